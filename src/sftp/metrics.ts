@@ -3,9 +3,14 @@ import type { Families } from "../observe/metrics/families.ts";
 import type { Metrics } from "../observe/metrics/metrics.ts";
 
 /** Counted since the start of this node. */
-export type SftpFacts = Readonly<
-  { isUp: boolean } & Record<"port" | "connections" | "logins" | "refusedLogins" | "restarts", number>
->;
+export interface SftpFacts {
+  readonly isUp: boolean;
+  readonly port: number;
+  readonly connections: number;
+  readonly logins: number;
+  readonly refusedLogins: number;
+  readonly restarts: number;
+}
 
 export function addSftpMetrics(metrics: Metrics, facts: () => SftpFacts): void {
   metrics.add("node", (families) => sftpFamilies(families, facts()));

@@ -95,10 +95,14 @@ export class SftpService {
   private async supervise(): Promise<void> {
     const { clock, log } = this.options;
     const { signal } = this.stopping;
+
     let message = await this.child?.exited;
     while (!signal.aborted) {
-      Object.assign(this.totals, { isUp: false, connections: 0, restarts: this.totals.restarts + 1 });
+      this.totals.isUp = false;
+      this.totals.connections = 0;
+      this.totals.restarts++;
       log.error("SFTP process ended", { message });
+
       message = await clock
         .sleep(RESTART_MS, signal)
         .then(() => this.spawn())
@@ -113,22 +117,40 @@ export class SftpService {
 
     const child = spawnSelf(CHILD_COMMAND, (received) => {
       const message = FROM_CHILD.safeParse(received).data;
+      if (message === undefined) return;
+
       const send = (response: ToChild): void => child.send(response);
-      if (message?.kind === "ready") send({ kind: "listen", ...this.options.listen, address: this.address });
-      else if (message?.kind === "failed") started.resolve(message.message);
-      else if (message?.kind === "connections") this.totals.connections = message.count;
-      else if (message?.kind === "logout") sessions.delete(message.id);
-      else if (message?.kind === "login")
-        this.grant(message, sessions).then((grant) => send({ kind: "login", id: message.id, grant }), started.resolve);
-      else if (message?.kind === "listening") {
-        this.address = { ...this.address, port: message.port };
-        started.resolve(null);
+      switch (message.kind) {
+        case "ready":
+          send({ kind: "listen", ...this.options.listen, address: this.address });
+          break;
+        case "listening":
+          this.address = { ...this.address, port: message.port };
+          started.resolve(null);
+          break;
+        case "failed":
+          started.resolve(message.message);
+          break;
+        case "connections":
+          this.totals.connections = message.count;
+          break;
+        case "login":
+          this.grant(message, sessions).then(
+            (grant) => send({ kind: "login", id: message.id, grant }),
+            started.resolve,
+          );
+          break;
+        case "logout":
+          sessions.delete(message.id);
+          break;
       }
     });
     this.child = child;
+
     const failure = await Promise.race([started.promise, child.exited]);
     this.totals.isUp = failure === null;
     if (failure === null) return;
+
     await child.stop();
     throw new SftpStartError("CannotStart", `--sftp: ${failure}`);
   }
@@ -137,29 +159,26 @@ export class SftpService {
   private review({ iam }: SftpBackend): void {
     for (const [id, identity] of this.sessions) {
       const current = findAgain(iam.known, identity);
-      if (current === null || isSuspended(current.principal))
-        this.child?.send({ kind: "revoke", id } satisfies ToChild);
+      const isRevoked = current === null || isSuspended(current.principal);
+      if (isRevoked) this.child?.send({ kind: "revoke", id } satisfies ToChild);
     }
   }
 
   /** Adds a granted login to `sessions`. Does not throw. */
   private async grant(login: Login, sessions: Map<number, FoundIdentity>): Promise<Grant | null> {
     const { backend, loginLimiter, totals } = this;
-    const { authorities, log } = this.options;
-    let message = backend === null ? "the server is starting" : "wrong credentials, or too many attempts";
-    const credentials =
-      backend &&
-      (await logIn({ ...backend, loginLimiter, authorities }, login).catch((error: unknown) => {
-        message = messageOf(error);
-        return null;
-      }));
-    const identity = credentials && backend?.iam.known.find(credentials.accessKey);
-    if (backend === null || credentials === null || identity == null || isSuspended(identity.principal)) {
-      totals.refusedLogins++;
-      // Without the name, which is sometimes a mistyped password.
-      if (this.refusals.shouldLog()) log.warn("SFTP login refused", { address: login.address, message });
+    const { authorities } = this.options;
+    if (backend === null) return this.refuse(login, "the server is starting");
+
+    let reason = "wrong credentials, or too many attempts";
+    const credentials = await logIn({ ...backend, loginLimiter, authorities }, login).catch((error: unknown) => {
+      reason = messageOf(error);
       return null;
-    }
+    });
+    if (credentials === null) return this.refuse(login, reason);
+
+    const identity = backend.iam.known.find(credentials.accessKey);
+    if (identity == null || isSuspended(identity.principal)) return this.refuse(login, reason);
 
     totals.logins++;
     // With the secret that the session has got, which may have been replaced since.
@@ -173,5 +192,12 @@ export class SftpService {
       endpoint,
       headers: gatewayHeaders(this.options.gatewayToken, login.address),
     };
+  }
+
+  /** Logs the refusal without the name, which is sometimes a mistyped password. */
+  private refuse({ address }: Login, message: string): null {
+    this.totals.refusedLogins++;
+    if (this.refusals.shouldLog()) this.options.log.warn("SFTP login refused", { address, message });
+    return null;
   }
 }
