@@ -36,9 +36,11 @@ export class KeyUse {
   async save(nowMs: number): Promise<void> {
     const day = Math.floor(nowMs / DAY_MS);
     if (day !== this.saved.day) this.saved = { day, keys: new Set() };
+
     const keys = this.unsaved.difference(this.saved.keys);
     this.unsaved = new Set();
     if (keys.size === 0) return;
+
     try {
       await DOCUMENT.at(this.documents, PATH).change((stored) => {
         const { sinceDay, days } = usesIn(stored, day);
@@ -49,6 +51,7 @@ export class KeyUse {
       for (const key of keys) if (this.exists(key)) this.unsaved.add(key);
       throw error;
     }
+
     for (const key of keys) this.saved.keys.add(key);
   }
 

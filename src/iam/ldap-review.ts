@@ -12,6 +12,10 @@ import { normalDn } from "./ldap.ts";
 /** If this many users are all missing, the lookup account or the search settings are more likely to be wrong. */
 const IMPLAUSIBLE_USERS = 3;
 const REVIEW_MS = 10 * 60_000;
+const KEYS_PER_TURN = 256;
+
+/** Null: the directory has no user of that name. */
+type FoundUser = Awaited<ReturnType<LdapDirectory["find"]>>;
 
 /** Has one node review the keys at its start, and then periodically. Does nothing if LDAP is not configured. */
 export function addLdapReview(jobs: JobTable, iam: IamStore, ldap: LdapDirectory | null, log: Log): void {
@@ -37,13 +41,15 @@ export function ldapNameOf({ sessionToken, claims }: StoredIdentity): string {
  */
 export async function reviewLdapKeys(iam: IamStore, ldap: LdapDirectory, log: Log, signal: AbortSignal): Promise<void> {
   const keys: { kind: "service" | "sts"; accessKey: string; name: string }[] = [];
-  for (const kind of ["service", "sts"] as const)
+  for (const kind of ["service", "sts"] as const) {
     for (const [at, key] of [...iam.state.identities[kind].values()].entries()) {
-      if (at % 256 === 0) await iam.options.clock.yieldNow();
+      if (at % KEYS_PER_TURN === 0) await iam.options.clock.yieldNow();
       const name = key.isEnabled ? ldapNameOf(key) : "";
       if (name !== "") keys.push({ kind, accessKey: key.accessKey, name });
     }
-  const users = new Map<string, Awaited<ReturnType<LdapDirectory["find"]>>>();
+  }
+
+  const users = new Map<string, FoundUser>();
   for (const name of new Set(keys.map((key) => key.name))) {
     signal.throwIfAborted();
     try {
@@ -52,20 +58,19 @@ export async function reviewLdapKeys(iam: IamStore, ldap: LdapDirectory, log: Lo
       if (!(error instanceof LdapError) || error.code !== "Ambiguous") throw error;
     }
   }
-  if (users.size >= IMPLAUSIBLE_USERS && users.values().every((user) => user === null))
+  if (users.size >= IMPLAUSIBLE_USERS && users.values().every((user) => user === null)) {
     throw new LdapError("Unreachable", "The LDAP server finds none of the users who have keys, so none is disabled.");
+  }
+
   for (const { kind, accessKey, name } of keys) {
     signal.throwIfAborted();
     const user = users.get(name);
     const revised = (key: StoredIdentity | undefined): StoredIdentity | null => {
       if (key === undefined || user === undefined || ldapNameOf(key) !== name) return null;
-      const updatedNs = iam.options.clock.nowNs();
-      if (user === null || normalDn(user.dn).toLowerCase() !== normalDn(key.parentUser).toLowerCase())
-        return { ...key, isEnabled: false, updatedNs };
-      const groups = user.groups.map(normalDn);
-      return new Set(groups).symmetricDifference(new Set(key.groups)).size === 0 ? null : { ...key, groups, updatedNs };
+      return revisedKey(key, user, iam.options.clock.nowNs());
     };
     if (revised(iam.state.identities[kind].get(accessKey)) === null) continue;
+
     await iam.change(async (change) => {
       const key = revised(change.state.identities[kind].get(accessKey));
       if (key === null) return;
@@ -73,4 +78,15 @@ export async function reviewLdapKeys(iam: IamStore, ldap: LdapDirectory, log: Lo
       if (!key.isEnabled) log.warn("access key of a removed LDAP user disabled", { accessKey, user: key.parentUser });
     });
   }
+}
+
+/** Returns the key as it must be for this user, or null if it is so already. */
+function revisedKey(key: StoredIdentity, user: FoundUser, updatedNs: bigint): StoredIdentity | null {
+  if (user === null || normalDn(user.dn).toLowerCase() !== normalDn(key.parentUser).toLowerCase()) {
+    return { ...key, isEnabled: false, updatedNs };
+  }
+
+  const groups = user.groups.map(normalDn);
+  const hasSameGroups = new Set(groups).symmetricDifference(new Set(key.groups)).size === 0;
+  return hasSameGroups ? null : { ...key, groups, updatedNs };
 }
