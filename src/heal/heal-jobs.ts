@@ -88,6 +88,7 @@ export class HealJobs {
     const quarantined = await Promise.all(sets.map(({ set }) => countQuarantine(set)));
     const lost = await Promise.all(sets.map(({ set }) => recordNames(set)));
     const comparisons = comparison.jobs.reduce((sum, job) => sum + job.comparisons, 0);
+
     return {
       hints: sets.flatMap(({ set, hintStore }) => hintStore.facts().map((facts) => hintFactsOf(set, facts))),
       belowFull,
@@ -109,7 +110,9 @@ function sumOf<K extends string>(
   sum: Record<K, number>,
   { jobs }: { readonly jobs: readonly { readonly totals: Record<NoInfer<K>, number> }[] },
 ): Record<K, number> {
-  for (const { totals } of jobs) for (const name of Object.keys(sum) as K[]) sum[name] += totals[name];
+  for (const { totals } of jobs) {
+    for (const name of Object.keys(sum) as K[]) sum[name] += totals[name];
+  }
   return sum;
 }
 

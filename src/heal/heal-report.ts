@@ -104,6 +104,7 @@ interface KeysRequest {
   readonly part: number;
   readonly parts: number;
 }
+
 const KEYS = new RpcTopic<KeysRequest, readonly number[]>(PEER_TOPIC.damagedKeys, {
   request: z.object({ sets: z.array(z.int()), part: z.int(), parts: z.int() }),
   response: z.array(z.number()),
@@ -140,6 +141,7 @@ export class HealReports {
     const { peers, clock } = this.options;
     const asked = peers.others;
     const beganMs = clock.elapsedMs();
+
     this.surveying ??= REPORT.broadcast(asked, {}, clock).then((reports) => {
       this.surveying = null;
       const own = this.report();
@@ -163,11 +165,15 @@ export class HealReports {
    * stopped responding, or has too many keys to transfer.
    */
   async countKeys({ others }: Survey, sets: readonly number[]): Promise<number | null> {
-    const sizeOf = ({ report }: Survey["others"][number]): number =>
-      report?.drives.reduce((sum, { set, hintCount }) => sum + (sets.includes(set) ? hintCount : 0), report.damaged) ??
-      0;
+    const sizeOf = ({ report }: Survey["others"][number]): number => {
+      if (report === null) return 0;
+      const ofSets = report.drives.filter(({ set }) => sets.includes(set));
+      return ofSets.reduce((sum, { hintCount }) => sum + hintCount, report.damaged);
+    };
     const selected = others.filter((one) => sizeOf(one) > 0).map(({ peer }) => peer);
-    const parts = Math.min(PARTS_MAX, Math.ceil(others.reduce((sum, one) => sum + sizeOf(one), 1) / PART_KEYS));
+    const keysAtMost = others.reduce((sum, one) => sum + sizeOf(one), 1);
+    const parts = Math.min(PARTS_MAX, Math.ceil(keysAtMost / PART_KEYS));
+
     let count = 0;
     for (let part = 0; part < parts && sets.length > 0; part++) {
       const request = { sets, part, parts };
@@ -193,6 +199,7 @@ export class HealReports {
     const { jobs, clock } = this.options;
     const rebuild = jobs.rebuild.on(set);
     const isRebuilding = rebuild?.isRunning === true && rebuild.job.repeats === 0;
+
     return hintStore.facts().map(({ position, keys, oldestMs, offlineMs, isIncomplete }) => {
       const drive = set.drives[position] ?? null;
       const needsRebuild = slots[position]?.remote === null && slots[position].isIncomplete;
@@ -221,11 +228,14 @@ export class HealReports {
     const { clock } = this.options;
     const hashes = new Set<number>();
     let names = 0;
+
     await clock.yieldNow();
     for (const name of this.namesIn(sets)) {
       hashes.add(Number(Bun.hash.xxHash64(name) >> 11n));
-      if (++names % NAMES_PER_TICK === 0) await clock.yieldNow();
+      names++;
+      if (names % NAMES_PER_TICK === 0) await clock.yieldNow();
     }
+
     const forget = (): void => {
       this.hashed = null;
     };
@@ -239,6 +249,7 @@ export class HealReports {
     const selected = this.options.sets.filter(({ set }) => ids.includes(set.id));
     const sets = new Set<ErasureSet>(selected.map(({ set }) => set));
     for (const { hintStore } of selected) yield* hintStore.hintedNames();
+
     for (const name of queue.names()) {
       const slash = name.indexOf("/");
       const key = { bucket: name.slice(0, slash), path: name.slice(slash + 1) };

@@ -103,8 +103,9 @@ function repairFamilies({ gauge, counter }: Families, sources: HealSources): voi
 }
 
 function redundancyFamilies({ gauge, counter }: Families, facts: HealFacts, nowMs: number): void {
-  const hints = (of: (facts: HealFacts["hints"][number]) => number | null): Row[] =>
-    facts.hints.map((hints) => [{ drive: hints.endpoint }, of(hints)]);
+  const hints = (of: (drive: HealFacts["hints"][number]) => number | null): Row[] =>
+    facts.hints.map((drive) => [{ drive: drive.endpoint }, of(drive)]);
+
   gauge(
     "sherd_drive_hint_bytes",
     "Size of the hints for writes that the drive missed",
@@ -130,6 +131,7 @@ function redundancyFamilies({ gauge, counter }: Families, facts: HealFacts, nowM
     "Memory held for acknowledged writes that the drive has not confirmed yet",
     hints((d) => d.lateBytes),
   );
+
   gauge(
     "sherd_objects_below_full_redundancy",
     "Keys missing from at least one drive in the cluster (all keys of a set with an offline drive); absent until all drives are compared",
@@ -140,6 +142,7 @@ function redundancyFamilies({ gauge, counter }: Families, facts: HealFacts, nowM
     "Estimated time until all drives are up to date; absent while a drive is offline or the rate is unknown",
     [[{}, facts.secondsLeft]],
   );
+
   counter("sherd_hints_replayed_total", "Keys that were brought up to date on drives after a missed write", [
     [{}, facts.replay.settled],
   ]);
@@ -149,6 +152,7 @@ function redundancyFamilies({ gauge, counter }: Families, facts: HealFacts, nowM
   counter("sherd_drive_comparisons_total", "Comparisons of all drives of a set by their indexes", [
     [{}, facts.replay.comparisons],
   ]);
+
   gauge("sherd_lost_versions", "Versions of the whole store with too few shards to be read", [[{}, facts.lost]]);
   gauge("sherd_quarantine_versions", "Versions quarantined because too few drives have them", [
     [{}, facts.quarantined],
@@ -159,8 +163,10 @@ function scanFamilies({ gauge, counter }: Families, scan: HealFacts["scan"]): vo
   counter("minio_node_scanner_objects_scanned", "Objects scanned", [[{}, scan.objects]]);
   counter("minio_node_scanner_versions_scanned", "Versions scanned", [[{}, scan.versions]]);
   counter("minio_node_scanner_directories_scanned", "Directories scanned", [[{}, scan.directories]]);
-  for (const what of ["started", "finished"])
+  for (const what of ["started", "finished"]) {
     counter(`minio_node_scanner_bucket_scans_${what}`, "Buckets scanned, counted once per set", [[{}, scan.buckets]]);
+  }
+
   counter("sherd_scanner_rounds_total", "Completed scanner passes", [[{}, scan.rounds]]);
   counter("sherd_scanner_damaged_total", "Damaged objects that the scanner queued for healing", [[{}, scan.damaged]]);
   counter("sherd_scanner_index_rows_corrected_total", "Incorrect key index rows that the scanner corrected", [
@@ -175,10 +181,7 @@ function scanFamilies({ gauge, counter }: Families, scan: HealFacts["scan"]): vo
   roundFamilies(gauge, "sherd_scanner", scan.sets);
 }
 
-function scrubFamilies(
-  { gauge, counter }: Families,
-  scrub: { objects: number; bytes: number; damaged: number; rounds: number; sets: readonly RoundFacts[] },
-): void {
+function scrubFamilies({ gauge, counter }: Families, scrub: NonNullable<HealFacts["scrub"]>): void {
   counter("sherd_scrub_objects_total", "Objects whose shards were read and verified", [[{}, scrub.objects]]);
   counter("sherd_scrub_bytes_total", "Bytes of shards read and verified", [[{}, scrub.bytes]]);
   counter("sherd_scrub_damaged_total", "Objects in which the scrub found corrupt or missing shards", [
@@ -192,6 +195,7 @@ function roundFamilies(gauge: Families["gauge"], name: string, sets: readonly Ro
   const each = (of: (set: RoundFacts) => number | null): Row[] =>
     sets.map((set) => [{ pool: String(set.pool), set: String(set.set) }, of(set)]);
   const seconds = (ms: number | null): number | null => (ms === null ? null : ms / 1000);
+
   gauge(
     `${name}_round`,
     "Number of the current pass",
