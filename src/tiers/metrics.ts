@@ -3,9 +3,14 @@ import type { Families } from "../observe/metrics/families.ts";
 import type { Metrics } from "../observe/metrics/metrics.ts";
 
 /** Counted since the start of this node. */
-export type TierFacts = Readonly<
-  Record<"transitions" | "transitionedBytes" | "restores" | "deletes" | "failures" | "queued", number>
->;
+export interface TierFacts {
+  readonly transitions: number;
+  readonly transitionedBytes: number;
+  readonly restores: number;
+  readonly deletes: number;
+  readonly failures: number;
+  readonly queued: number;
+}
 
 export function addTierMetrics(metrics: Metrics, facts: () => TierFacts): void {
   metrics.add("node", (families) => tierFamilies(families, facts()));

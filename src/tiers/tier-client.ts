@@ -46,9 +46,12 @@ export class TierClient {
     const range = `${offset}-${offset + length - 1}`;
     const headers = { range: `bytes=${range}` };
     using response = await this.bucket.get(this.prefix + remote.name, { ...this.optionsFor(remote), headers });
+
+    // A server may respond to a range that covers the whole object with 200.
     const isWhole = length === sizeBytes && response.headers.get("content-length") === String(length);
-    if (response.status === 200 ? !isWhole : response.headers.get("content-range") !== `bytes ${range}/${sizeBytes}`)
-      throw new RemoteError("BadResponse", `${remote.name} does not have the size of the version`);
+    const hasSize =
+      response.status === 200 ? isWhole : response.headers.get("content-range") === `bytes ${range}/${sizeBytes}`;
+    if (!hasSize) throw new RemoteError("BadResponse", `${remote.name} does not have the size of the version`);
 
     let left = length;
     for (let bytes = await response.body.next(); bytes !== null; bytes = await response.body.next()) {
@@ -56,8 +59,9 @@ export class TierClient {
       if (left < 0) break;
       await sink.write(bytes);
     }
-    if (left !== 0)
+    if (left !== 0) {
       throw new RemoteError("BadResponse", `${this.bucket.client.host} did not send the range of ${remote.name}`);
+    }
   }
 
   /** Returns null if the object does not exist. */
@@ -114,8 +118,9 @@ export class TierClient {
     let emptyPages = 0;
     for await (const { entries } of bucket.pages({ scope: "current", prefix }, { signal: this.options.signal })) {
       emptyPages = entries.length === 0 ? emptyPages + 1 : 0;
-      if (emptyPages > EMPTY_PAGES_MAX)
+      if (emptyPages > EMPTY_PAGES_MAX) {
         throw new RemoteError("BadResponse", `${bucket.client.host} lists without an end`);
+      }
 
       for (const { key } of entries) yield key.slice(prefix.length);
     }
@@ -134,6 +139,7 @@ async function withMd5(source: Source, offset: number, length: number) {
     return Promise.resolve();
   };
   await source.stream({ write }, offset, length);
+
   const body = { length, writeTo: (sink: ByteSink) => source.stream(sink, offset, length) };
   return { headers: { "content-md5": md5.digest("base64") }, body };
 }
