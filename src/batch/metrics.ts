@@ -25,6 +25,7 @@ function batchFamilies({ gauge, counter }: Families, jobs: BatchFacts): void {
       each("objectsFailed"),
     );
   }
+
   const byState = [...Map.groupBy(jobs, (job) => job.state)].map(([state, own]): Row => [{ state }, own.length]);
   gauge("sherd_batch_jobs", "Batch jobs by state, on the node that runs them", byState);
 }

@@ -19,6 +19,7 @@ export function addJobMetrics(metrics: Metrics, facts: () => readonly JobFacts[]
 function jobFamilies({ gauge }: Families, jobs: readonly JobFacts[]): void {
   const each = (of: (job: JobFacts) => number | boolean): Row[] =>
     jobs.map((one) => [{ name: one.job, pool: String(one.pool), set: String(one.set) }, Number(of(one))]);
+
   gauge(
     "sherd_job_running",
     "1 if this node is running the background job on the set",

@@ -32,10 +32,12 @@ export function addLifecycleMetrics(metrics: Metrics, facts: () => LifecycleFact
 }
 
 function lifecycleFamilies({ gauge, counter }: Families, facts: LifecycleFacts): void {
-  for (const [action, count] of facts.actions)
+  for (const [action, count] of facts.actions) {
     counter(`minio_node_ilm_action_count_${action}`, "Lifecycle actions of this kind", [[{}, count]]);
+  }
   counter("minio_node_ilm_versions_scanned", "Versions that lifecycle has examined", [[{}, facts.versionsScanned]]);
   gauge("minio_node_ilm_expiry_pending_tasks", "Recently written keys that await lifecycle", [[{}, facts.queued]]);
+
   counter("sherd_lifecycle_removed_bytes_total", "Size of the versions that lifecycle has removed", [
     [{}, facts.bytes],
   ]);
@@ -43,6 +45,7 @@ function lifecycleFamilies({ gauge, counter }: Families, facts: LifecycleFacts):
   counter("sherd_lifecycle_failures_total", "Attempts of lifecycle to change a key that failed", [
     [{}, facts.failures],
   ]);
+
   const each = (of: (pass: LastPassFacts) => number | null): Row[] =>
     facts.buckets.map((pass) => [{ bucket: pass.bucket }, of(pass)]);
   gauge(

@@ -39,6 +39,7 @@ export function addMoveMetrics(metrics: Metrics, sources: MoveSources): void {
 function markingFamilies({ gauge }: Families, sets: readonly MarkingFacts[]): void {
   const each = (field: keyof MarkingFacts): Row[] =>
     sets.map((one) => [{ pool: String(one.pool), set: String(one.set) }, Number(one[field])]);
+
   gauge("sherd_pool_marking_done", "1 if the set's keys are marked, so that they need no other pool", each("isDone"));
   gauge("sherd_pool_marking_keys", "Keys that the marking job has visited in its current or last pass", each("keys"));
   gauge(
@@ -51,6 +52,7 @@ function markingFamilies({ gauge }: Families, sets: readonly MarkingFacts[]): vo
 function poolFamilies({ gauge }: Families, pools: readonly PoolMoveFacts[]): void {
   const states = pools.map(({ index, state }): Row => [{ pool: String(index), state }, 1]);
   gauge("sherd_pool_state", "1 = the pool is in this state", states);
+
   for (const [name, help, field] of GAUGES) {
     const rows = pools.flatMap((pool) =>
       (["drain", "rebalance"] as const).flatMap((kind): Row[] => {
