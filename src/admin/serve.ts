@@ -6,7 +6,7 @@
 import type { HeaderList } from "../http/response.ts";
 import type { HttpExchange, HttpRequest } from "../http/server.ts";
 import { IamError } from "../iam/iam-error.ts";
-import { type Refusal, ServedRequest, type ServingDeps, type Surface } from "../observe/served-request.ts";
+import { type ErrorResponse, ServedRequest, type ServingDeps, type Surface } from "../observe/served-request.ts";
 import { SettingsError } from "../settings/errors.ts";
 import { SiteError } from "../sites/errors.ts";
 import { AdminCall, type AdminReply, type AdminRequest, type AdminScope } from "./call.ts";
@@ -91,7 +91,7 @@ class AdminSurface implements Surface {
     return status;
   }
 
-  refusal(error: unknown): Refusal {
+  refusal(error: unknown): ErrorResponse {
     const { options, served } = this;
     const { code, status, message } = factsOf(error, options);
     const body = {

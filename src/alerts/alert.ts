@@ -26,7 +26,7 @@ export const ALERT = z.object({
 });
 export type Alert = z.infer<typeof ALERT>;
 
-export type Verdict = Pick<StatusSummary, "state" | "headline" | "problems"> & {
+export type HealthVerdict = Pick<StatusSummary, "state" | "headline" | "problems"> & {
   /** The drives that are not in order. */
   readonly drives: readonly Pick<StatusSummary["drives"][number], "endpoint" | "state">[];
 };
@@ -41,7 +41,7 @@ const LABELS: Readonly<Record<StoreState, string>> = {
 };
 
 /** Returns the fields of an alert that describe a verdict. */
-export function describedVerdict({ state, headline, problems }: Verdict) {
+export function describedVerdict({ state, headline, problems }: HealthVerdict) {
   const kept = problems.slice(0, PROBLEMS_MAX).map(({ text, action }) => ({
     text: text.slice(0, TEXT_LENGTH_MAX),
     action: action.slice(0, TEXT_LENGTH_MAX),

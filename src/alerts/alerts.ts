@@ -14,11 +14,11 @@ import type { StoreState } from "../observe/status/status-summary.ts";
 import type { ConfigStore } from "../settings/config-store.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Rng } from "../sys/rng.ts";
-import { type Alert, describedVerdict, type Verdict } from "./alert.ts";
+import { type Alert, describedVerdict, type HealthVerdict } from "./alert.ts";
 import { attempt, Courier } from "./courier.ts";
-import { Damper, type Sample } from "./damper.ts";
+import { Damper, type VerdictSample } from "./damper.ts";
 import { Election } from "./election.ts";
-import { Ledger } from "./ledger.ts";
+import { AlertLedger } from "./ledger.ts";
 import type { AlertFacts } from "./metrics.ts";
 import { type Receiver, receiversIn, requireAllowed, type Send } from "./receivers.ts";
 
@@ -36,7 +36,7 @@ export interface AlertsDeps {
   readonly peers: Peers;
   readonly send: Send;
   /** Gathers the verdict from all nodes. */
-  readonly verdict: () => Promise<Verdict>;
+  readonly verdict: () => Promise<HealthVerdict>;
   readonly origin: Pick<Alert, "site" | "deploymentId" | "node">;
   readonly clock: Clock;
   readonly rng: Pick<Rng, "uuid">;
@@ -45,7 +45,7 @@ export interface AlertsDeps {
 }
 
 export class Alerts {
-  readonly ledger: Ledger;
+  readonly ledger: AlertLedger;
   private readonly election: Election;
   private readonly loop: Loop;
   private readonly stopping = new AbortController();
@@ -67,7 +67,7 @@ export class Alerts {
   constructor(private readonly deps: AlertsDeps) {
     const { config, documents, peers, clock, loops } = deps;
     const mayExist = (name: string): boolean => this.appliedRead === 0 || this.enabled.some((one) => one.name === name);
-    this.ledger = new Ledger(documents, () => clock.nowMs(), mayExist);
+    this.ledger = new AlertLedger(documents, () => clock.nowMs(), mayExist);
     this.election = new Election(peers, clock, this.ledger);
     this.known = receiversIn(config.effectiveOfEnvironment());
 
@@ -169,7 +169,7 @@ export class Alerts {
     await this.ledger.save();
   }
 
-  private async sample(): Promise<Sample> {
+  private async sample(): Promise<VerdictSample> {
     const { clock } = this.deps;
     const verdict = await this.deps.verdict();
 
@@ -197,7 +197,7 @@ export class Alerts {
   }
 
   /** Adds an alert for the receiver if one is due, and returns whether it has. */
-  private observe({ name }: Receiver, sample: Sample): boolean {
+  private observe({ name }: Receiver, sample: VerdictSample): boolean {
     const entry = this.ledger.of(name);
     const announced = this.dampers.get(name)?.observe(entry.announced, sample) ?? null;
     if (announced === null) return false;
@@ -207,7 +207,7 @@ export class Alerts {
     return true;
   }
 
-  private alertOf(type: Alert["type"], verdict: Verdict, previousState: StoreState): Alert {
+  private alertOf(type: Alert["type"], verdict: HealthVerdict, previousState: StoreState): Alert {
     const { rng, clock, origin } = this.deps;
     const time = new Date(clock.nowMs()).toISOString();
     return { id: rng.uuid(), type, time, previousState, ...describedVerdict(verdict), ...origin };

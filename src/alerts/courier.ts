@@ -6,7 +6,7 @@ import type { Loop, Loops } from "../observe/loops.ts";
 import type { Clock } from "../sys/clock.ts";
 import { deliverOnce } from "../sys/targets/deliver-once.ts";
 import type { Alert } from "./alert.ts";
-import type { Ledger } from "./ledger.ts";
+import type { AlertLedger } from "./ledger.ts";
 import type { Receiver, Send } from "./receivers.ts";
 
 const RETRY = { firstMs: 2_000, maxMs: 5 * 60_000 };
@@ -19,7 +19,7 @@ export interface CourierDeps {
   readonly clock: Clock;
   readonly log: Log;
   readonly loops: Loops;
-  readonly ledger: Ledger;
+  readonly ledger: AlertLedger;
   /** Called after an attempt has been recorded in the ledger. */
   readonly attempted: (name: string, isSent: boolean) => Promise<void>;
 }

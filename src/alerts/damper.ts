@@ -3,7 +3,7 @@
  * the more often it has been followed by a relapse. Pure. Times are in ms. Source: ADR 0136.
  */
 import { STORE_STATES, type StoreState } from "../observe/status/status-summary.ts";
-import type { Verdict } from "./alert.ts";
+import type { HealthVerdict } from "./alert.ts";
 
 /** The time that a cause has been in trouble is forgotten once it has been in order for this long. */
 const MEMORY_MS = 5 * 60_000;
@@ -23,8 +23,8 @@ export interface Announced {
 
 export const NOTHING_ANNOUNCED: Announced = { state: "safe", recoveredMs: 0, relapses: 0 };
 
-export interface Sample {
-  readonly verdict: Verdict;
+export interface VerdictSample {
+  readonly verdict: HealthVerdict;
   /** The time since the last sample. */
   readonly spanMs: number;
   readonly nowMs: number;
@@ -45,7 +45,7 @@ export class Damper {
   constructor(private readonly delayMs: number) {}
 
   /** Returns what is announced from now on, or null if no alert is due. */
-  observe(announced: Announced, { verdict, spanMs, nowMs }: Sample): Announced | null {
+  observe(announced: Announced, { verdict, spanMs, nowMs }: VerdictSample): Announced | null {
     const { state } = verdict;
     const change = STORE_STATES.indexOf(state) - STORE_STATES.indexOf(announced.state);
     const causes = causesOf(verdict);
@@ -88,7 +88,7 @@ export class Damper {
 }
 
 /** Empty if the store only catches up. Lost versions have no drive to blame. */
-function causesOf({ state, drives }: Verdict): ReadonlySet<string> {
+function causesOf({ state, drives }: HealthVerdict): ReadonlySet<string> {
   const broken = drives.filter((drive) => drive.state !== "catching-up").map(({ endpoint }) => endpoint);
   return new Set(broken.length === 0 && state !== "degraded" ? [state] : broken);
 }

@@ -6,7 +6,7 @@ import { z } from "zod";
 import { PEER_TOPIC, type Peer, type Peers } from "../core/peers.ts";
 import { RpcTopic } from "../core/rpc-topic.ts";
 import type { Clock } from "../sys/clock.ts";
-import { ENTRIES, type Ledger } from "./ledger.ts";
+import { type AlertLedger, ENTRIES } from "./ledger.ts";
 
 /** A leader acts only after this many rounds: one that was merely slow to respond has been noticed by then. */
 const SETTLING_ROUNDS = 3;
@@ -28,7 +28,7 @@ export class Election {
   constructor(
     private readonly peers: Peers,
     private readonly clock: Clock,
-    private readonly ledger: Ledger,
+    private readonly ledger: AlertLedger,
   ) {
     EXCHANGE.handle(peers, ({ entries }) => {
       ledger.merge(entries);

@@ -1,6 +1,6 @@
 /**
- * Ledger holds, for each receiver, what it has been told and what still waits for it. Processes exchange their copies,
- * so it survives the loss of the leader without a quorum. A document keeps it over a restart of all nodes.
+ * AlertLedger holds, for each receiver, what it has been told and what still waits for it. Processes exchange their
+ * copies, so it survives the loss of the leader without a quorum. A document keeps it over a restart of all nodes.
  */
 import { z } from "zod";
 import { OperatingError } from "../core/errors.ts";
@@ -25,12 +25,12 @@ export const ENTRIES = z.array(
     changedMs: z.number(),
   }),
 );
-export type Entry = z.infer<typeof ENTRIES>[number];
+export type LedgerEntry = z.infer<typeof ENTRIES>[number];
 
 const DOCUMENT = documentType({ name: PATH, version: 1, schema: z.object({ entries: ENTRIES }), ifDamaged: "empty" });
 
-export class Ledger {
-  private readonly entries = new Map<string, Entry>();
+export class AlertLedger {
+  private readonly entries = new Map<string, LedgerEntry>();
   private isRead = false;
   private isSaved = true;
 
@@ -41,22 +41,22 @@ export class Ledger {
     private readonly isKept: (name: string) => boolean,
   ) {}
 
-  get all(): Entry[] {
+  get all(): LedgerEntry[] {
     return [...this.entries.values()];
   }
 
-  of(name: string): Entry {
+  of(name: string): LedgerEntry {
     const empty = { name, announced: NOTHING_ANNOUNCED, pending: [], failure: null, sentMs: 0, changedMs: 0 };
     return this.entries.get(name) ?? empty;
   }
 
-  update(name: string, change: Partial<Entry>): void {
+  update(name: string, change: Partial<LedgerEntry>): void {
     const entry = this.of(name);
     this.set({ ...entry, ...change, changedMs: Math.max(entry.changedMs + 1, this.nowMs()) });
   }
 
   /** Takes the entries that are newer than its own. */
-  merge(entries: readonly Entry[]): void {
+  merge(entries: readonly LedgerEntry[]): void {
     for (const entry of entries) if (this.isKept(entry.name) && isNewer(entry, this.of(entry.name))) this.set(entry);
   }
 
@@ -98,7 +98,7 @@ export class Ledger {
     }
   }
 
-  private set(entry: Entry): void {
+  private set(entry: LedgerEntry): void {
     this.entries.set(entry.name, entry);
     this.isSaved = false;
   }
@@ -108,6 +108,6 @@ export class Ledger {
  * After a partition, the side that has reached the receiver last wins, because its entry is what the receiver believes.
  * Otherwise a node that was cut off would deliver its view, that nothing can be read, when it is back.
  */
-function isNewer(entry: Entry, known: Entry): boolean {
+function isNewer(entry: LedgerEntry, known: LedgerEntry): boolean {
   return entry.sentMs === known.sentMs ? entry.changedMs > known.changedMs : entry.sentMs > known.sentMs;
 }

@@ -1,5 +1,5 @@
 /** Metrics of the alerts about the store's health. */
-import type { Families, Row } from "../observe/metrics/families.ts";
+import type { Families, MetricRow } from "../observe/metrics/families.ts";
 import type { Metrics } from "../observe/metrics/metrics.ts";
 
 /** One for each enabled receiver. `sent` and `failures` count the attempts of this process since its start. */
@@ -15,7 +15,8 @@ export function addAlertMetrics(metrics: Metrics, facts: () => AlertFacts): void
 }
 
 function alertFamilies({ gauge, counter }: Families, facts: AlertFacts): void {
-  const rows = (of: "pending" | "sent" | "failures"): Row[] => facts.map((one) => [{ receiver: one.name }, one[of]]);
+  const rows = (of: "pending" | "sent" | "failures"): MetricRow[] =>
+    facts.map((one) => [{ receiver: one.name }, one[of]]);
 
   counter("sherd_alerts_sent_total", "Alerts that a receiver has accepted from this node", rows("sent"));
   counter("sherd_alert_failures_total", "Failed attempts of this node to deliver an alert", rows("failures"));

@@ -1,13 +1,18 @@
 /** Opens the alerts about the store's health. */
 import type { Node } from "../feature/node.ts";
 import type { ConfigStore } from "../settings/config-store.ts";
-import type { Verdict } from "./alert.ts";
+import type { HealthVerdict } from "./alert.ts";
 import { Alerts } from "./alerts.ts";
 import { addAlertMetrics } from "./metrics.ts";
 import { checkValues, networkSender } from "./receivers.ts";
 
 /** `verdict` gathers the health of all nodes. Throws SettingsError if a variable has an invalid value. */
-export function openAlerts(node: Node, config: ConfigStore, site: string, verdict: () => Promise<Verdict>): Alerts {
+export function openAlerts(
+  node: Node,
+  config: ConfigStore,
+  site: string,
+  verdict: () => Promise<HealthVerdict>,
+): Alerts {
   checkValues(config.effectiveOfEnvironment());
 
   const alerts = new Alerts({

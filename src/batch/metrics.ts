@@ -1,5 +1,5 @@
 /** Metrics of batch jobs: MinIO's `minio_bucket_batch_*`, and `sherd_batch_jobs`. */
-import type { Families, Row } from "../observe/metrics/families.ts";
+import type { Families, MetricRow } from "../observe/metrics/families.ts";
 import type { Metrics } from "../observe/metrics/metrics.ts";
 
 export type BatchFacts = readonly {
@@ -16,7 +16,7 @@ export function addBatchMetrics(metrics: Metrics, facts: () => BatchFacts): void
 
 function batchFamilies({ gauge, counter }: Families, jobs: BatchFacts): void {
   for (const [type, own] of Map.groupBy(jobs, (job) => job.type)) {
-    const each = (name: "objects" | "objectsFailed"): Row[] =>
+    const each = (name: "objects" | "objectsFailed"): MetricRow[] =>
       own.map(({ bucket, id, counts }) => [{ bucket, jobId: id }, counts[name]]);
     counter(`minio_bucket_batch_${type}_objects`, "Versions that the batch job has done", each("objects"));
     counter(
@@ -26,6 +26,6 @@ function batchFamilies({ gauge, counter }: Families, jobs: BatchFacts): void {
     );
   }
 
-  const byState = [...Map.groupBy(jobs, (job) => job.state)].map(([state, own]): Row => [{ state }, own.length]);
+  const byState = [...Map.groupBy(jobs, (job) => job.state)].map(([state, own]): MetricRow => [{ state }, own.length]);
   gauge("sherd_batch_jobs", "Batch jobs by state, on the node that runs them", byState);
 }

@@ -1,5 +1,5 @@
 /** Metrics about peers: MinIO's node counts and traffic, and `sherd_node_*` for each peer. */
-import type { Families, Row } from "../observe/metrics/families.ts";
+import type { Families, MetricRow } from "../observe/metrics/families.ts";
 import type { Metrics } from "../observe/metrics/metrics.ts";
 
 export interface OtherNodeFacts {
@@ -35,7 +35,7 @@ function nodeFamilies({ gauge }: Families, others: readonly OtherNodeFacts[]): v
   gauge("minio_cluster_nodes_online_total", "Online nodes", [[{}, 1 + online]]);
   gauge("minio_cluster_nodes_offline_total", "Offline nodes", [[{}, others.length - online]]);
 
-  const each = (of: (node: OtherNodeFacts) => number | null): Row[] =>
+  const each = (of: (node: OtherNodeFacts) => number | null): MetricRow[] =>
     others.map((node) => [{ node: node.name }, of(node)]);
   gauge(
     "sherd_node_connected",

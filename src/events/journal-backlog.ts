@@ -5,7 +5,7 @@
 import type { Clock } from "../sys/clock.ts";
 import type { Backlog } from "../sys/targets/backlog.ts";
 import type { BucketEvent } from "./event.ts";
-import { type Entry, idOf, type Journal, LOADED_SEGMENTS, type Segment, summaryOf } from "./journal.ts";
+import { idOf, type Journal, type JournalEntry, LOADED_SEGMENTS, type Segment, summaryOf } from "./journal.ts";
 
 /** The most characters that `next` returns. */
 const BATCH_SIZE = 256 * 1024;
@@ -33,7 +33,7 @@ export interface Ticket {
   readonly id: number;
 }
 
-export class JournalBacklog implements Backlog<Entry, Ticket> {
+export class JournalBacklog implements Backlog<JournalEntry, Ticket> {
   private appendedMs = 0;
   /** When `next` may find what it has had to skip. */
   private skippedUntilMs = NEVER;
@@ -47,7 +47,7 @@ export class JournalBacklog implements Backlog<Entry, Ticket> {
     });
   }
 
-  async next(max: number): Promise<readonly Entry[]> {
+  async next(max: number): Promise<readonly JournalEntry[]> {
     for (;;) {
       const taken = await this.take(max);
       const kept = await this.withoutFalseIntents(taken);
@@ -55,15 +55,15 @@ export class JournalBacklog implements Backlog<Entry, Ticket> {
     }
   }
 
-  keyOf({ event }: Entry): string {
+  keyOf({ event }: JournalEntry): string {
     return `${event.bucket}/${event.key}`;
   }
 
-  done(entry: Entry): void {
+  done(entry: JournalEntry): void {
     this.journal.remove(entry);
   }
 
-  defer(entry: Entry): Ticket {
+  defer(entry: JournalEntry): Ticket {
     const ticket = { segment: entry.segment as Segment, id: idOf(entry.line) };
     entry.state = "deferred";
     ticket.segment.deferred ??= new Set();
@@ -71,7 +71,7 @@ export class JournalBacklog implements Backlog<Entry, Ticket> {
     return ticket;
   }
 
-  async recall({ segment, id }: Ticket): Promise<Entry | "gone" | "unreadable"> {
+  async recall({ segment, id }: Ticket): Promise<JournalEntry | "gone" | "unreadable"> {
     await this.load(segment);
     if (segment.entries === null) return "unreadable"; // also if it was unloaded again during the await
     segment.deferred?.delete(id);
@@ -109,10 +109,10 @@ export class JournalBacklog implements Backlog<Entry, Ticket> {
   }
 
   /** Marks the oldest new entries as taken. */
-  private async take(max: number): Promise<Entry[]> {
+  private async take(max: number): Promise<JournalEntry[]> {
     const { segments } = this.journal;
     const nowMs = this.deps.clock.elapsedMs();
-    const batch: Entry[] = [];
+    const batch: JournalEntry[] = [];
     let size = 0;
     this.skippedUntilMs = NEVER;
 
@@ -144,9 +144,9 @@ export class JournalBacklog implements Backlog<Entry, Ticket> {
     this.skippedUntilMs = Math.min(this.skippedUntilMs, dueMs);
   }
 
-  private async withoutFalseIntents(batch: readonly Entry[]): Promise<Entry[]> {
+  private async withoutFalseIntents(batch: readonly JournalEntry[]): Promise<JournalEntry[]> {
     const { deps } = this;
-    const kept: Entry[] = [];
+    const kept: JournalEntry[] = [];
 
     for (const entry of batch) {
       try {

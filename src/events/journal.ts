@@ -32,7 +32,7 @@ const LINGER_MAX_MS = 5;
 
 export type JournalStore = Pick<Store, "readDocument" | "writeDocument" | "changeDocument" | "listDocuments">;
 
-export interface Entry {
+export interface JournalEntry {
   readonly event: BucketEvent;
   readonly line: string;
   /** Not before this elapsed time is it delivered. Infinite for a running intent. */
@@ -48,7 +48,7 @@ export interface Segment {
   /** The number of the node that wrote it. */
   readonly owner: number;
   /** The undelivered events; null while they are only on the drives. */
-  entries: Set<Entry> | null;
+  entries: Set<JournalEntry> | null;
   /** How many events are undelivered, and the time of the first. Null until the segment has been read. */
   summary: { readonly count: number; readonly oldestMs: number } | null;
   /** Lines that are delivered, but still on the drives. */
@@ -62,11 +62,11 @@ export interface Segment {
 }
 
 interface Append {
-  readonly entry: Entry;
+  readonly entry: JournalEntry;
   readonly done: PromiseWithResolvers<void>;
 }
 
-export function entryOf(event: BucketEvent, line = JSON.stringify(event)): Entry {
+export function entryOf(event: BucketEvent, line = JSON.stringify(event)): JournalEntry {
   return { event, line, dueMs: 0, state: "new", segment: null };
 }
 
@@ -111,7 +111,7 @@ export class Journal {
   }
 
   /** Resolves when the entry is durable. Throws QuorumError. */
-  append(entry: Entry): Promise<void> {
+  append(entry: JournalEntry): Promise<void> {
     const done = Promise.withResolvers<void>();
     this.waiting.push({ entry, done });
     this.writing ??= this.writeAll();
@@ -160,7 +160,7 @@ export class Journal {
     return this.waiting.splice(0, count);
   }
 
-  private async write(entries: readonly Entry[]): Promise<void> {
+  private async write(entries: readonly JournalEntry[]): Promise<void> {
     const { store, clock } = this.deps;
     const deadlineMs = clock.elapsedMs() + WRITE_TIMEOUT_MS;
 
@@ -253,13 +253,13 @@ export class Journal {
   }
 
   /** Marks a durable entry as delivered. The next write or compaction of its segment removes it from the drives. */
-  remove(entry: Entry): void {
+  remove(entry: JournalEntry): void {
     if (entry.segment?.entries?.delete(entry) === true) entry.segment.delivered.push(entry.line);
   }
 
   /** Reads the undelivered events of a segment. Lines that are not events count as delivered. Throws QuorumError. */
-  async read(segment: Segment): Promise<Set<Entry>> {
-    const entries = new Set<Entry>();
+  async read(segment: Segment): Promise<Set<JournalEntry>> {
+    const entries = new Set<JournalEntry>();
     const lines = linesOf(await this.deps.store.readDocument(segment.path));
     const delivered = new Set(segment.delivered);
 
@@ -323,7 +323,7 @@ export class Journal {
   }
 }
 
-function segmentAt(path: string, owner: number, entries: Set<Entry> | null): Segment {
+function segmentAt(path: string, owner: number, entries: Set<JournalEntry> | null): Segment {
   return { path, owner, entries, summary: null, delivered: [], deferred: null, isAllDeferred: false, retryMs: 0 };
 }
 

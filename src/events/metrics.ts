@@ -1,10 +1,10 @@
 /** Metrics of bucket notifications. Each node reports the events that it has queued or adopted. */
 import type { QueueState } from "../core/queue-state.ts";
-import type { Families, Row } from "../observe/metrics/families.ts";
+import type { Families, MetricRow } from "../observe/metrics/families.ts";
 import type { Metrics } from "../observe/metrics/metrics.ts";
 
 /** An event target as one node sees it. The counters run since the node's start. */
-export interface TargetFacts {
+export interface EventTargetFacts {
   readonly id: string;
   /** Such as "webhook". */
   readonly type: string;
@@ -21,14 +21,15 @@ export interface TargetFacts {
   readonly state: QueueState;
 }
 
-export function addEventMetrics(metrics: Metrics, facts: () => readonly TargetFacts[]): void {
+export function addEventMetrics(metrics: Metrics, facts: () => readonly EventTargetFacts[]): void {
   metrics.add("node", (families) => eventFamilies(families, facts()));
 }
 
-function eventFamilies({ gauge, counter }: Families, targets: readonly TargetFacts[]): void {
-  type Value = (target: TargetFacts) => number;
-  const each = (of: Value): Row[] => targets.map((one) => [{ target_id: one.id, target_name: one.type }, of(one)]);
-  const sum = (of: Value): Row[] => [[{}, targets.reduce((total, one) => total + of(one), 0)]];
+function eventFamilies({ gauge, counter }: Families, targets: readonly EventTargetFacts[]): void {
+  type Value = (target: EventTargetFacts) => number;
+  const each = (of: Value): MetricRow[] =>
+    targets.map((one) => [{ target_id: one.id, target_name: one.type }, of(one)]);
+  const sum = (of: Value): MetricRow[] => [[{}, targets.reduce((total, one) => total + of(one), 0)]];
 
   counter(
     "minio_notify_events_sent_total",

@@ -13,8 +13,8 @@ import { remoteDataOf, restoredUntilMs } from "../object/context/remote-data.ts"
 import type { Feed, Feeds } from "../observe/live/feed.ts";
 import type { QueueFacts } from "../observe/status/queues.ts";
 import { type BucketEvent, bucketEventOf, type Deployment, messageOfEvent, recordOf } from "./event.ts";
-import { type Entry, entryOf } from "./journal.ts";
-import type { TargetFacts } from "./metrics.ts";
+import { entryOf, type JournalEntry } from "./journal.ts";
+import type { EventTargetFacts } from "./metrics.ts";
 import type { TargetQueue } from "./target-queue.ts";
 import { Targets, type TargetsDeps } from "./targets.ts";
 
@@ -77,7 +77,7 @@ export class Notifier implements EventSink {
   async publishAround(intents: readonly Intent[], change: () => Promise<readonly ObjectEvent[]>): Promise<void> {
     if (intents.length === 0) return await this.publish(await change());
 
-    const held: [TargetQueue, Entry][] = [];
+    const held: [TargetQueue, JournalEntry][] = [];
     const hold = (queue: TargetQueue, stored: BucketEvent): Promise<void> => {
       const entry = { ...entryOf(stored), dueMs: Number.POSITIVE_INFINITY };
       held.push([queue, entry]);
@@ -126,12 +126,12 @@ export class Notifier implements EventSink {
   }
 
   /** Like `facts`, after the changes of the configuration so far have been applied. */
-  async status(): Promise<TargetFacts[]> {
+  async status(): Promise<EventTargetFacts[]> {
     await this.targets.loaded();
     return this.facts();
   }
 
-  facts(): TargetFacts[] {
+  facts(): EventTargetFacts[] {
     return this.targets.active.map((queue) => queue.facts());
   }
 

@@ -8,9 +8,9 @@ import type { Rng } from "../sys/rng.ts";
 import { Delivery } from "../sys/targets/delivery.ts";
 import { Adoption } from "./adoption.ts";
 import type { BucketEvent } from "./event.ts";
-import { type Entry, entryOf, Journal, type JournalStore, summaryOf } from "./journal.ts";
+import { entryOf, Journal, type JournalEntry, type JournalStore, summaryOf } from "./journal.ts";
 import { JournalBacklog, type JournalBacklogDeps, type Ticket } from "./journal-backlog.ts";
-import type { TargetFacts } from "./metrics.ts";
+import type { EventTargetFacts } from "./metrics.ts";
 
 const TICK_MS = 1_000;
 /** Segments from before a restart that are counted per tick, for the metrics. */
@@ -32,7 +32,7 @@ export interface QueueDeps extends Pick<JournalBacklogDeps, "clock" | "hasHappen
 
 export class TargetQueue {
   readonly journal: Journal;
-  readonly delivery: Delivery<Entry, Ticket>;
+  readonly delivery: Delivery<JournalEntry, Ticket>;
   private readonly backlog: JournalBacklog;
   private readonly limiter: LogLimiter;
   private dropped = 0;
@@ -117,14 +117,14 @@ export class TargetQueue {
   }
 
   /** Withdraws an intent whose events are in the journal, or else has it checked and delivered. */
-  settleIntent(entry: Entry, isPublished: boolean): void {
+  settleIntent(entry: JournalEntry, isPublished: boolean): void {
     entry.dueMs = 0;
     if (isPublished) this.journal.remove(entry);
     if (entry.segment !== null) this.journal.unloadIfMany(entry.segment);
     this.journal.appended.emit();
   }
 
-  facts(): TargetFacts {
+  facts(): EventTargetFacts {
     let queued = 0;
     let oldestMs = Number.POSITIVE_INFINITY;
     for (const segment of this.journal.segments) {

@@ -11,7 +11,7 @@ import { type Connector, reasonOf, TargetLink } from "../sys/targets/target-link
 import type { TargetType } from "../sys/targets/target-types.ts";
 import { removeAbandoned } from "./abandoned.ts";
 import type { BucketEvent } from "./event.ts";
-import type { Entry } from "./journal.ts";
+import type { JournalEntry } from "./journal.ts";
 import { type ImportDeps, importQueueDir } from "./queue-import.ts";
 import { folderOf, type QueueDeps, TargetQueue } from "./target-queue.ts";
 
@@ -179,11 +179,11 @@ export class Targets {
     });
   }
 
-  private linkTo(type: TargetType, values: Values): TargetLink<Pick<Entry, "event">> {
+  private linkTo(type: TargetType, values: Values): TargetLink<Pick<JournalEntry, "event">> {
     const { trust, hash, clock } = this.deps;
     const setting = (key: string): string => values.get(key) ?? "";
 
-    const connect: Connector<Pick<Entry, "event">> = async (signal, onBroken) => {
+    const connect: Connector<Pick<JournalEntry, "event">> = async (signal, onBroken) => {
       const connection = await type.connect({ setting, trust, hash, signal, onBroken });
       return {
         ...(connection.sendsSingly === true ? SINGLY : IN_BATCHES),

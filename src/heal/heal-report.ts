@@ -56,7 +56,7 @@ export interface NodeReport {
   readonly scanned: number;
 }
 
-export interface Survey {
+export interface HealSurvey {
   /** When the requests were sent, on the monotonic clock. A shared survey may be older than its caller. */
   readonly beganMs: number;
   readonly own: NodeReport;
@@ -128,7 +128,7 @@ export function isBehind({ hintCount, needsComparison, needsRebuild }: DriveRepo
 }
 
 export class HealReports {
-  private surveying: Promise<Survey> | null = null;
+  private surveying: Promise<HealSurvey> | null = null;
   private hashed: { readonly of: string; readonly hashes: Promise<Float64Array> } | null = null;
 
   constructor(private readonly options: HealReportsOptions) {
@@ -137,7 +137,7 @@ export class HealReports {
   }
 
   /** Queries all nodes. Concurrent callers share one survey, so that clients cannot flood the nodes. */
-  survey(): Promise<Survey> {
+  survey(): Promise<HealSurvey> {
     const { peers, clock } = this.options;
     const asked = peers.others;
     const beganMs = clock.elapsedMs();
@@ -164,8 +164,8 @@ export class HealReports {
    * Counts the distinct keys of these sets for which any surveyed node has a hint or a damage report. Null: a node
    * stopped responding, or has too many keys to transfer.
    */
-  async countKeys({ others }: Survey, sets: readonly number[]): Promise<number | null> {
-    const sizeOf = ({ report }: Survey["others"][number]): number => {
+  async countKeys({ others }: HealSurvey, sets: readonly number[]): Promise<number | null> {
+    const sizeOf = ({ report }: HealSurvey["others"][number]): number => {
       if (report === null) return 0;
       const ofSets = report.drives.filter(({ set }) => sets.includes(set));
       return ofSets.reduce((sum, { hintCount }) => sum + hintCount, report.damaged);

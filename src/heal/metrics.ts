@@ -2,7 +2,7 @@
  * Metrics about repairs, hints, scanner, scrub and quarantine, under MinIO's names where it has the same metric
  * (docs/s3.md §6.2), otherwise as `sherd_*`. Times are in seconds since 1970.
  */
-import type { Families, Row } from "../observe/metrics/families.ts";
+import type { Families, MetricRow } from "../observe/metrics/families.ts";
 import type { Metrics } from "../observe/metrics/metrics.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { HealQueue } from "./heal-queue.ts";
@@ -103,7 +103,7 @@ function repairFamilies({ gauge, counter }: Families, sources: HealSources): voi
 }
 
 function redundancyFamilies({ gauge, counter }: Families, facts: HealFacts, nowMs: number): void {
-  const hints = (of: (drive: HealFacts["hints"][number]) => number | null): Row[] =>
+  const hints = (of: (drive: HealFacts["hints"][number]) => number | null): MetricRow[] =>
     facts.hints.map((drive) => [{ drive: drive.endpoint }, of(drive)]);
 
   gauge(
@@ -192,7 +192,7 @@ function scrubFamilies({ gauge, counter }: Families, scrub: NonNullable<HealFact
 }
 
 function roundFamilies(gauge: Families["gauge"], name: string, sets: readonly RoundFacts[]): void {
-  const each = (of: (set: RoundFacts) => number | null): Row[] =>
+  const each = (of: (set: RoundFacts) => number | null): MetricRow[] =>
     sets.map((set) => [{ pool: String(set.pool), set: String(set.set) }, of(set)]);
   const seconds = (ms: number | null): number | null => (ms === null ? null : ms / 1000);
 
@@ -229,7 +229,7 @@ function lastActivityFamilies(
   { scannedMs, healedMs }: { readonly scannedMs: number | null; readonly healedMs: number | null },
   nowMs: number,
 ): void {
-  const since = (ms: number | null): Row[] => [[{}, ms === null ? null : Math.max(0, nowMs - ms) * 1_000_000]];
+  const since = (ms: number | null): MetricRow[] => [[{}, ms === null ? null : Math.max(0, nowMs - ms) * 1_000_000]];
   gauge("minio_usage_last_activity_nano_seconds", "Time since the scanner last finished a pass", since(scannedMs));
   gauge("sherd_scanner_last_activity_seconds", "Time since the scanner last finished a pass", [
     [{}, scannedMs === null ? null : (nowMs - scannedMs) / 1000],

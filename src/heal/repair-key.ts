@@ -9,7 +9,7 @@ import { inspectKey, type KeyCondition } from "../erasure/repair/inspect-key.ts"
 import type { HealOutcome, LostVersion } from "../erasure/set/damage.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { isOnline } from "../erasure/set/health.ts";
-import type { Span, SpanSink } from "../observe/live/trace.ts";
+import type { SpanSink, TraceSpan } from "../observe/live/trace.ts";
 import type { Log } from "../observe/log.ts";
 import type { ObjectPath } from "../storage/drive/drive.ts";
 import { isUploadKey } from "../storage/drive/paths.ts";
@@ -65,7 +65,7 @@ export async function inspectOrRepair(
 
 function traceHeal(spans: SpanSink, set: ErasureSet, { bucket, path }: ObjectPath, healing: Promise<Repaired>): void {
   const startedMs = set.clock.elapsedMs();
-  const publish = (outcome: Pick<Span, "error" | "bytes" | "details">): void => {
+  const publish = (outcome: Pick<TraceSpan, "error" | "bytes" | "details">): void => {
     const durationMs = set.clock.elapsedMs() - startedMs;
     spans.publish({ type: "healing", name: "heal.Object", path: `${bucket}/${path}`, durationMs, ...outcome });
   };

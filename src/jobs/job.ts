@@ -4,7 +4,7 @@
  */
 import type { DriveView } from "../erasure/repair/walk-set.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
-import type { Span } from "../observe/live/trace.ts";
+import type { TraceSpan } from "../observe/live/trace.ts";
 import type { ObjectPath } from "../storage/drive/drive.ts";
 import type { JobStatus } from "./status.ts";
 
@@ -53,7 +53,7 @@ export interface Job {
   /** How often the status is saved during a pass. Default: every 30 s. */
   readonly checkpointMs?: number;
   /** The type and name under which `mc admin trace` shows visits of objects. Default: it does not. */
-  readonly tracedAs?: Pick<Span, "type" | "name">;
+  readonly tracedAs?: Pick<TraceSpan, "type" | "name">;
 
   /**
    * The id of the pass that should run now; null = none. An unfinished pass with the same id resumes at its cursor;

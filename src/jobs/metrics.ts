@@ -1,5 +1,5 @@
 /** Metrics of the background jobs that this node runs. */
-import type { Families, Row } from "../observe/metrics/families.ts";
+import type { Families, MetricRow } from "../observe/metrics/families.ts";
 import type { Metrics } from "../observe/metrics/metrics.ts";
 
 /** One background job on one set, as this node runs it. */
@@ -17,7 +17,7 @@ export function addJobMetrics(metrics: Metrics, facts: () => readonly JobFacts[]
 }
 
 function jobFamilies({ gauge }: Families, jobs: readonly JobFacts[]): void {
-  const each = (of: (job: JobFacts) => number | boolean): Row[] =>
+  const each = (of: (job: JobFacts) => number | boolean): MetricRow[] =>
     jobs.map((one) => [{ name: one.job, pool: String(one.pool), set: String(one.set) }, Number(of(one))]);
 
   gauge(

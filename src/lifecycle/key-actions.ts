@@ -2,7 +2,7 @@
 import type { LifecycleStep } from "../bucket/lifecycle-plan.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { expireKey, type LifecycleTarget, type StepSink } from "../object/expire-key.ts";
-import type { Span } from "../observe/live/trace.ts";
+import type { TraceSpan } from "../observe/live/trace.ts";
 import type { LifecycleTotals } from "./metrics.ts";
 
 const ACTION_NAMES = {
@@ -51,7 +51,7 @@ function spanOf(
   { bucket, key }: LifecycleTarget,
   { action, version, ruleId }: LifecycleStep,
   durationMs: number,
-): Span {
+): TraceSpan {
   const details = { "ilm-action": ACTION_NAMES[action], "ilm-rule-id": ruleId, "version-id": version.versionId };
   const path = `${bucket}/${key}`;
   return {

@@ -1,5 +1,5 @@
 /** Metrics of lifecycle: MinIO's `minio_node_ilm_*`, and `sherd_lifecycle_*`. */
-import type { Families, Row } from "../observe/metrics/families.ts";
+import type { Families, MetricRow } from "../observe/metrics/families.ts";
 import type { Metrics } from "../observe/metrics/metrics.ts";
 
 /** Counted since the start of this node. */
@@ -46,7 +46,7 @@ function lifecycleFamilies({ gauge, counter }: Families, facts: LifecycleFacts):
     [{}, facts.failures],
   ]);
 
-  const each = (of: (pass: LastPassFacts) => number | null): Row[] =>
+  const each = (of: (pass: LastPassFacts) => number | null): MetricRow[] =>
     facts.buckets.map((pass) => [{ bucket: pass.bucket }, of(pass)]);
   gauge(
     "sherd_lifecycle_last_pass_timestamp_seconds",

@@ -1,5 +1,5 @@
 /** Metrics about the states of pools, their drains and rebalances, and the marking of keys. */
-import type { Families, Row } from "../observe/metrics/families.ts";
+import type { Families, MetricRow } from "../observe/metrics/families.ts";
 import type { Metrics } from "../observe/metrics/metrics.ts";
 import type { PoolMoveFacts } from "../observe/status/pool-facts.ts";
 
@@ -37,7 +37,7 @@ export function addMoveMetrics(metrics: Metrics, sources: MoveSources): void {
 }
 
 function markingFamilies({ gauge }: Families, sets: readonly MarkingFacts[]): void {
-  const each = (field: keyof MarkingFacts): Row[] =>
+  const each = (field: keyof MarkingFacts): MetricRow[] =>
     sets.map((one) => [{ pool: String(one.pool), set: String(one.set) }, Number(one[field])]);
 
   gauge("sherd_pool_marking_done", "1 if the set's keys are marked, so that they need no other pool", each("isDone"));
@@ -50,12 +50,12 @@ function markingFamilies({ gauge }: Families, sets: readonly MarkingFacts[]): vo
 }
 
 function poolFamilies({ gauge }: Families, pools: readonly PoolMoveFacts[]): void {
-  const states = pools.map(({ index, state }): Row => [{ pool: String(index), state }, 1]);
+  const states = pools.map(({ index, state }): MetricRow => [{ pool: String(index), state }, 1]);
   gauge("sherd_pool_state", "1 = the pool is in this state", states);
 
   for (const [name, help, field] of GAUGES) {
     const rows = pools.flatMap((pool) =>
-      (["drain", "rebalance"] as const).flatMap((kind): Row[] => {
+      (["drain", "rebalance"] as const).flatMap((kind): MetricRow[] => {
         const value = pool[kind]?.outcome === "running" ? pool[kind][field] : null;
         return value === null ? [] : [[{ pool: String(pool.index), kind }, value]];
       }),

@@ -16,7 +16,7 @@ import type { Entry, Job, Pass } from "../jobs/job.ts";
 import type { JobKind, RunnerDeps } from "../jobs/runner.ts";
 import { type FailedKey, hasPassed, type JobStatus, noteOf, saveStatus } from "../jobs/status.ts";
 import { walkKeys } from "../jobs/walk-keys.ts";
-import type { Span } from "../observe/live/trace.ts";
+import type { TraceSpan } from "../observe/live/trace.ts";
 import { nameOf } from "../storage/drive/drive.ts";
 import { isPoolLocal, isUploadKey, SYSTEM_BUCKET } from "../storage/drive/paths.ts";
 import { type ConcludeDeps, concludeMove } from "./conclude-move.ts";
@@ -89,7 +89,7 @@ export class MoveJob implements Job {
     this.pacer = new MovePacer({ turns: deps.turns, clock: deps.clockOf(MOVER), bytesPerSecond });
   }
 
-  get tracedAs(): Pick<Span, "type" | "name"> {
+  get tracedAs(): Pick<TraceSpan, "type" | "name"> {
     return this.isRebalanceSource
       ? { type: "rebalance", name: "rebalance.RebalanceObject" }
       : { type: "decommission", name: "decommission.DecommissionObject" };

@@ -6,7 +6,7 @@
 import { TurnWatch } from "../core/turn-watch.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Log } from "./log.ts";
-import type { Families, Row } from "./metrics/families.ts";
+import type { Families, MetricRow } from "./metrics/families.ts";
 
 /** CPU time, so that a thread that waits for a busy machine is never blamed. */
 const LOGGED_FROM_MS = 1_000;
@@ -39,7 +39,7 @@ export class LongTurns {
   }
 
   families({ counter }: Families): void {
-    const each = (of: (turns: Turns) => number): Row[] =>
+    const each = (of: (turns: Turns) => number): MetricRow[] =>
       [...this.byOperation].map(([operation, turns]) => [{ operation }, of(turns)]);
 
     counter(

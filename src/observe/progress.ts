@@ -12,7 +12,7 @@ export interface ProgressOptions {
 }
 
 /** How far a command has got. */
-export interface Step {
+export interface ProgressStep {
   readonly done: number;
   /** Null if it is not known. */
   readonly total: number | null;
@@ -38,7 +38,7 @@ export class Progress {
     this.shownMs = this.startedMs;
   }
 
-  show(step: Step): void {
+  show(step: ProgressStep): void {
     const { clock, columns, write } = this.options;
     const nowMs = clock.elapsedMs();
     if (nowMs - this.shownMs < (columns === null ? PRINT_MS : DRAW_MS)) return;
@@ -77,7 +77,7 @@ export class Progress {
 }
 
 /** Returns, for example, "12,300 of 28,400 objects (43 %), 310/s, 52 s left". */
-export function progressText(step: Step, elapsedMs: number): string {
+export function progressText(step: ProgressStep, elapsedMs: number): string {
   const { done, total, unit } = step;
   const share = shareOf(step);
   const count = share === null ? `${number(done)} ${unit}` : `${number(done)} of ${number(total ?? 0)} ${unit}`;
@@ -100,7 +100,7 @@ export function durationText(seconds: number): string {
 }
 
 /** Null if the total is not known, or was too small. */
-function shareOf({ done, total }: Step): number | null {
+function shareOf({ done, total }: ProgressStep): number | null {
   return total === null || total <= 0 || done > total ? null : done / total;
 }
 

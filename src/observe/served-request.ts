@@ -52,9 +52,9 @@ export interface FinishedRequest {
   readonly bucket: string;
   readonly key: string;
   readonly objects: NamedObjects | undefined;
-  readonly caller: Caller | null;
+  readonly caller: RequestSigner | null;
   readonly status: number;
-  readonly refusal: Refusal | null;
+  readonly refusal: ErrorResponse | null;
   readonly durationMs: number;
   /** NaN if nothing was sent. */
   readonly firstByteMs: number;
@@ -64,7 +64,7 @@ export interface FinishedRequest {
 export type NamedObjects = readonly { readonly key: string; readonly versionText: string }[];
 
 /** Who signed a request. */
-export interface Caller {
+export interface RequestSigner {
   readonly accessKey: string;
   /** The user who owns a service account or a session. Otherwise "". */
   readonly parentUser: string;
@@ -72,7 +72,7 @@ export interface Caller {
 }
 
 /** An error response. */
-export interface Refusal {
+export interface ErrorResponse {
   readonly status: number;
   readonly code: string;
   readonly headers: HeaderList;
@@ -89,7 +89,7 @@ export interface Surface {
   readonly family: "s3" | "admin" | "sts";
   /** Handles the request and sends the response. Returns its status. */
   handle(): Promise<number>;
-  refusal(error: unknown): Refusal | Promise<Refusal>;
+  refusal(error: unknown): ErrorResponse | Promise<ErrorResponse>;
 }
 
 export class ServedRequest {
@@ -99,7 +99,7 @@ export class ServedRequest {
   key = "";
   objects: NamedObjects | undefined = undefined;
   /** Null until the request is authenticated. */
-  caller: Caller | null = null;
+  caller: RequestSigner | null = null;
   private readonly startedMs: number;
   private isBegun = false;
   /** The bucket counter in which this request is counted as in flight. */
@@ -124,7 +124,7 @@ export class ServedRequest {
 
   async serve(surface: Surface): Promise<void> {
     let status = 500;
-    let refusal: Refusal | null = null;
+    let refusal: ErrorResponse | null = null;
     try {
       status = await surface.handle();
     } catch (error) {
@@ -140,7 +140,7 @@ export class ServedRequest {
     }
   }
 
-  private summary(family: Surface["family"], status: number, refusal: Refusal | null): FinishedRequest {
+  private summary(family: Surface["family"], status: number, refusal: ErrorResponse | null): FinishedRequest {
     const { id, exchange, api, bucket, key, objects, caller, startedMs } = this;
     const { clientLeft, firstByteMs } = exchange.response;
     return {
@@ -159,7 +159,7 @@ export class ServedRequest {
     };
   }
 
-  private async refuse(refusal: Refusal, thrown: unknown): Promise<number> {
+  private async refuse(refusal: ErrorResponse, thrown: unknown): Promise<number> {
     const { status, code, headers, body, error = thrown, about } = refusal;
     if (status >= 500 && status !== 501) {
       const stack = code === "InternalError" && error instanceof Error ? error.stack : undefined;

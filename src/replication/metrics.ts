@@ -1,5 +1,5 @@
 /** Metrics of bucket replication. MinIO has none for the lag, so those have names of sherd's own. */
-import type { Families, Family, Row } from "../observe/metrics/families.ts";
+import type { Families, Family, MetricRow } from "../observe/metrics/families.ts";
 import type { Metrics } from "../observe/metrics/metrics.ts";
 
 interface Amount {
@@ -152,15 +152,19 @@ function sum<T>(all: readonly T[], of: (one: T) => number): number {
 }
 
 /** `rows` returns the rows for one count of a bucket's proxied reads. */
-function proxiedFamilies(counter: Family, prefix: string, rows: (of: (reads: ProxiedReads) => number) => Row[]): void {
+function proxiedFamilies(
+  counter: Family,
+  prefix: string,
+  rows: (of: (reads: ProxiedReads) => number) => MetricRow[],
+): void {
   for (const [name, what, kind] of PROXIED) {
-    const counts = (field: keyof Reads): Row[] => rows((reads) => (kind === null ? 0 : reads[kind][field]));
+    const counts = (field: keyof Reads): MetricRow[] => rows((reads) => (kind === null ? 0 : reads[kind][field]));
     counter(`${prefix}_proxied_${name}_requests_total`, `${what} requests proxied to a target`, counts("total"));
     counter(`${prefix}_proxied_${name}_requests_failures`, `Proxied ${what} requests that failed`, counts("failed"));
   }
 }
 
-function byTarget({ targets }: ReplicationFacts, of: Column[2]): Row[] {
+function byTarget({ targets }: ReplicationFacts, of: Column[2]): MetricRow[] {
   return targets.map((target) => [{ bucket: target.bucket, targetArn: target.arn }, of(target)]);
 }
 
@@ -181,7 +185,7 @@ function replicationLagFamilies({ gauge }: Families, facts: ReplicationFacts): v
 /** MinIO's totals for site replication. `facts` has the counters of all nodes. */
 function siteReplicationFamilies({ gauge, counter }: Families, facts: ReplicationFacts): void {
   const NAME = "minio_cluster_replication";
-  const total = <T>(all: readonly T[], of: (one: T) => number): Row[] => [[{}, sum(all, of)]];
+  const total = <T>(all: readonly T[], of: (one: T) => number): MetricRow[] => [[{}, sum(all, of)]];
   for (const [name, help, of] of TOTALS) counter(`${NAME}_${name}`, help, total(facts.targets, of));
   for (const [name, help, of] of RECENT) gauge(`${NAME}_${name}`, help, total(facts.targets, of));
   gauge(
@@ -201,12 +205,13 @@ function bucketReplicationFamilies({ gauge, counter }: Families, facts: Replicat
   const NAME = "minio_bucket_replication";
   for (const [name, help, of] of TOTALS) counter(`${NAME}_${name}`, help, byTarget(facts, of));
   for (const [name, help, of] of RECENT) gauge(`${NAME}_${name}`, help, byTarget(facts, of));
-  const received = (field: keyof Amount): Row[] => facts.received.map((one) => [{ bucket: one.bucket }, one[field]]);
+  const received = (field: keyof Amount): MetricRow[] =>
+    facts.received.map((one) => [{ bucket: one.bucket }, one[field]]);
   gauge(`${NAME}_received_count`, "Replicas that the bucket has received", received("count"));
   counter(`${NAME}_received_bytes`, "Stored size of the replicas that the bucket has received", received("bytes"));
   proxiedFamilies(counter, NAME, (of) => facts.proxied.map((reads) => [{ bucket: reads.bucket }, of(reads)]));
   const latencies = facts.targets.flatMap(({ bucket, arn, uploads }) =>
-    SIZE_CLASSES.map(([range], i): Row => {
+    SIZE_CLASSES.map(([range], i): MetricRow => {
       const { count = 0, ms = 0 } = uploads[i] ?? {};
       return [{ bucket, operation: "upload", range, targetArn: arn }, ms / Math.max(1, count)];
     }),

@@ -13,7 +13,7 @@ import { isBucketName } from "../object/context/names.ts";
 import { rescueContext } from "../object/context/rescue.ts";
 import type { VersionInfo } from "../object/context/types.ts";
 import type { Rejection } from "../observe/metrics/request-counters.ts";
-import { type Refusal, ServedRequest, type ServingDeps, type Surface } from "../observe/served-request.ts";
+import { type ErrorResponse, ServedRequest, type ServingDeps, type Surface } from "../observe/served-request.ts";
 import { denied } from "./auth/access.ts";
 import { type AuthOptions, authenticate, forAnyRegion, type Identity } from "./auth/authenticate.ts";
 import type { Call, PostedForm } from "./call/call.ts";
@@ -186,7 +186,7 @@ class S3Surface implements Surface {
     return reply.status;
   }
 
-  async refusal(cause: unknown): Promise<Refusal> {
+  async refusal(cause: unknown): Promise<ErrorResponse> {
     const { options, served, operation, handled, place } = this;
     served.objects = handled?.namedObjects;
     const early = handled?.earlyResponse?.stop() === true ? handled.earlyResponse : null;

@@ -18,7 +18,7 @@ import {
   StsError,
   type StsErrorCode,
 } from "../iam/sts.ts";
-import { type Refusal, ServedRequest, type ServingDeps, type Surface } from "../observe/served-request.ts";
+import { type ErrorResponse, ServedRequest, type ServingDeps, type Surface } from "../observe/served-request.ts";
 import { type AuthOptions, authenticate, forAnyRegion } from "./auth/authenticate.ts";
 import { RequestValues } from "./auth/request-values.ts";
 import { wholeBody } from "./auth/signed-call.ts";
@@ -102,7 +102,7 @@ class StsSurface implements Surface {
     return 200;
   }
 
-  refusal(error: unknown): Refusal {
+  refusal(error: unknown): ErrorResponse {
     const { code, status, message } = factsOf(error);
     const facts: XmlNode = [
       "Error",

@@ -1,5 +1,5 @@
 /** Metrics of site replication, for buckets and identities. The lag of objects is that of bucket replication. */
-import type { Families, Row } from "../observe/metrics/families.ts";
+import type { Families, MetricRow } from "../observe/metrics/families.ts";
 import type { Metrics } from "../observe/metrics/metrics.ts";
 
 /** A peer site as this node sees it. */
@@ -16,7 +16,7 @@ export function addSiteMetrics(metrics: Metrics, facts: () => readonly SiteFacts
 }
 
 function siteFamilies({ gauge }: Families, sites: readonly SiteFacts[]): void {
-  const each = (of: (site: SiteFacts) => number): Row[] => sites.map((site) => [{ site: site.name }, of(site)]);
+  const each = (of: (site: SiteFacts) => number): MetricRow[] => sites.map((site) => [{ site: site.name }, of(site)]);
   gauge(
     "sherd_site_online",
     "1 if this node's last request to the site succeeded",

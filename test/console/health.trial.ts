@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
-import { type History, type Sample, SERIES_NAMES } from "../../src/observe/history/series.ts";
+import { type History, type HistorySample, SERIES_NAMES } from "../../src/observe/history/series.ts";
 import type { StatusSummary } from "../../src/observe/status/status-summary.ts";
 import { evaluateStatus } from "../../src/observe/status/status-verdict.ts";
 import { NodeProcesses } from "../process/node-processes.ts";
@@ -27,7 +27,7 @@ async function pretendMonthsOfUse(page: Page): Promise<void> {
     space: { objectBytes: 240 * TIB, parityBytes: 240 * TIB, otherBytes: 6 * TIB, freeBytes: 214 * TIB },
   }));
   await replaceResponse<History>(page, "sherd/history", (real) => {
-    const samples = real.series.requests.map((_, i): Sample => {
+    const samples = real.series.requests.map((_, i): HistorySample => {
       const requests = 15_000 + 3_000 * Math.sin(i / 30) + 500 * Math.sin(i / 2.3) * Math.sin(i / 7);
       const usedBytes = (243 - (Date.now() - real.fromMs - i * real.stepMs) / DAY_MS) * TIB;
       const kinds = {

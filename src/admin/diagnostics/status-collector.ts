@@ -5,7 +5,7 @@
  * `observe/status/status-verdict.ts` evaluates the facts.
  */
 
-import type { Verdict } from "../../alerts/alert.ts";
+import type { HealthVerdict } from "../../alerts/alert.ts";
 import { isStuck } from "../../core/queue-state.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { SharedResult } from "../../core/shared-result.ts";
@@ -63,7 +63,7 @@ export class StatusCollector {
   }
 
   /** Returns the verdict for alerts. Stuck queues and loops do not affect the state, and their errors may name keys. */
-  async verdict(): Promise<Verdict> {
+  async verdict(): Promise<HealthVerdict> {
     const summary = await this.summary(0);
     return { ...evaluateStatus({ ...summary, stuckQueues: [], stuckLoops: [] }), drives: summary.drives };
   }

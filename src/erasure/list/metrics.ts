@@ -1,5 +1,5 @@
 /** Metrics about the contents of buckets, under MinIO's names (docs/s3.md §6.2). */
-import type { Families, Row } from "../../observe/metrics/families.ts";
+import type { Families, MetricRow } from "../../observe/metrics/families.ts";
 import type { Metrics } from "../../observe/metrics/metrics.ts";
 
 /** Per-bucket distributions are omitted above this many buckets: at 17 series each, they would dominate a scrape. */
@@ -41,9 +41,9 @@ export function addUsageMetrics(metrics: Metrics, sources: UsageSources): void {
 }
 
 function bucketUsageFamilies({ gauge }: Families, buckets: readonly BucketUsageFacts[]): void {
-  const each = (of: (b: BucketUsageFacts) => number): Row[] => buckets.map((b) => [{ bucket: b.bucket }, of(b)]);
-  const ranges = (of: (b: BucketUsageFacts) => ReadonlyMap<string, number>): Row[] =>
-    buckets.flatMap((b) => [...of(b)].map(([range, count]): Row => [{ bucket: b.bucket, range }, count]));
+  const each = (of: (b: BucketUsageFacts) => number): MetricRow[] => buckets.map((b) => [{ bucket: b.bucket }, of(b)]);
+  const ranges = (of: (b: BucketUsageFacts) => ReadonlyMap<string, number>): MetricRow[] =>
+    buckets.flatMap((b) => [...of(b)].map(([range, count]): MetricRow => [{ bucket: b.bucket, range }, count]));
   const NAME = "minio_bucket_usage";
   gauge(
     `${NAME}_total_bytes`,
@@ -79,8 +79,8 @@ function bucketUsageFamilies({ gauge }: Families, buckets: readonly BucketUsageF
 }
 
 function clusterUsageFamilies({ gauge }: Families, usage: UsageFacts): void {
-  const sum = (of: (b: UsageFacts) => number): Row[] => [[{}, of(usage)]];
-  const ranges = (of: (b: UsageFacts) => ReadonlyMap<string, number>): Row[] =>
+  const sum = (of: (b: UsageFacts) => number): MetricRow[] => [[{}, of(usage)]];
+  const ranges = (of: (b: UsageFacts) => ReadonlyMap<string, number>): MetricRow[] =>
     [...of(usage)].map(([range, count]) => [{ range }, count]);
   gauge(
     "minio_cluster_usage_total_bytes",

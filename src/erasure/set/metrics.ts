@@ -1,5 +1,5 @@
 /** Metrics of the erasure sets: their drives, capacity, health and parity, mostly under MinIO's names. */
-import type { Families, Labels, MetricsKind, Row } from "../../observe/metrics/families.ts";
+import type { Families, Labels, MetricRow, MetricsKind } from "../../observe/metrics/families.ts";
 import type { Metrics } from "../../observe/metrics/metrics.ts";
 
 export interface DriveFacts {
@@ -76,7 +76,7 @@ function parityFamilies({ gauge }: Families, sources: SetSources): void {
 }
 
 function blockFamilies({ gauge }: Families, { blocks }: SetSources): void {
-  const each = (of: keyof BlockMemory): Row[] => [
+  const each = (of: keyof BlockMemory): MetricRow[] => [
     [{ pool: "writes" }, blocks.writes[of]],
     [{ pool: "reads" }, blocks.reads[of]],
   ];
@@ -89,7 +89,7 @@ function blockFamilies({ gauge }: Families, { blocks }: SetSources): void {
 function driveFamilies({ gauge }: Families, all: readonly DriveFacts[], kind: MetricsKind): void {
   const drives = all.filter((d) => d.isRemote !== true);
   const online = drives.filter((d) => d.online).length;
-  const each = (of: (space: NonNullable<DriveFacts["space"]>) => number): Row[] =>
+  const each = (of: (space: NonNullable<DriveFacts["space"]>) => number): MetricRow[] =>
     (kind === "cluster" ? all : drives).map((d) => [driveLabels(d), d.space === null ? null : of(d.space)]);
 
   gauge("minio_node_drive_total", "Drives of this node", [[{}, drives.length]]);
@@ -137,7 +137,7 @@ function capacityFamilies({ gauge }: Families, drives: readonly DriveFacts[], he
     const set = health.sets.find((s) => s.poolIndex === d.poolIndex && s.setIndex === d.setIndex);
     return set === undefined ? 1 : set.readQuorum / set.drives; // k of n shards are data
   };
-  const sum = (of: (d: DriveFacts) => number): Row[] => [
+  const sum = (of: (d: DriveFacts) => number): MetricRow[] => [
     [{}, Math.floor(drives.reduce((total, d) => total + of(d), 0))],
   ];
 
@@ -170,7 +170,7 @@ function healthFamilies({ gauge }: Families, health: HealthFacts): void {
   gauge("minio_cluster_health_status", "1 if every erasure set has a write quorum", [[{}, health.writable ? 1 : 0]]);
   gauge("minio_cluster_write_quorum", "Largest write quorum of any set", [[{}, health.writeQuorum]]);
 
-  const sets = (of: (s: SetFacts) => number): Row[] =>
+  const sets = (of: (s: SetFacts) => number): MetricRow[] =>
     health.sets.map((s) => [{ pool: String(s.poolIndex), set: String(s.setIndex) }, of(s)]);
   const NAME = "minio_cluster_health_erasure_set";
   gauge(
@@ -206,7 +206,7 @@ function toleranceFamilies({ gauge }: Families, sets: readonly SetFacts[]): void
     write: (set: SetFacts) => set.online - set.writeQuorum,
   };
   for (const [what, toleranceOf] of Object.entries(tolerances)) {
-    const each = (of: (tolerance: number) => number): Row[] =>
+    const each = (of: (tolerance: number) => number): MetricRow[] =>
       sets.map((set) => [{ pool: String(set.poolIndex), set: String(set.setIndex) }, of(toleranceOf(set))]);
     gauge(
       `sherd_erasure_set_${what}_tolerance`,

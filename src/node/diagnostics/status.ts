@@ -5,7 +5,7 @@ import { isStuck } from "../../core/queue-state.ts";
 import type { HealJobs } from "../../heal/heal-jobs.ts";
 import { busiestInterface, deviceCounters, readProcFile } from "../../observe/metrics/kernel-counters.ts";
 import type { TimedCount } from "../../observe/metrics/last-minute.ts";
-import type { Disk } from "../../observe/status/status-summary.ts";
+import type { DiskLabel } from "../../observe/status/status-summary.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import type { DriveSlot } from "../../storage/slot/drive-slot.ts";
 import type { BuiltNode } from "../build-node.ts";
@@ -56,7 +56,7 @@ function detailSample(slot: DriveSlot): NonNullable<NodeSample["details"]>[numbe
   return { driveId: slot.guard.id, disk: diskOf(slot), errors: ioErrors + timeouts, latencyMs };
 }
 
-function diskOf({ record }: DriveSlot): Disk | undefined {
+function diskOf({ record }: DriveSlot): DiskLabel | undefined {
   return record === null ? undefined : { device: record.device, model: record.model, serial: record.serial };
 }
 

@@ -7,7 +7,7 @@ import { nodeOfPeer, onOtherNodes, type Peers, processOfPeer } from "../../core/
 import { withTimeout } from "../../core/timeout.ts";
 import { isOnline } from "../../erasure/set/health.ts";
 import type { ManagedSet } from "../../heal/drives/managed-set.ts";
-import type { DriveReport, HealReports, NodeReport, Survey } from "../../heal/heal-report.ts";
+import type { DriveReport, HealReports, HealSurvey, NodeReport } from "../../heal/heal-report.ts";
 import type { EventLoopLag } from "../../observe/event-loop-lag.ts";
 import type { Log } from "../../observe/log.ts";
 import type { Loop, Loops } from "../../observe/loops.ts";
@@ -153,7 +153,7 @@ export class OutageRecovery {
     }
   }
 
-  private async check(): Promise<Survey> {
+  private async check(): Promise<HealSurvey> {
     const { reports, sets, clock, log } = this.options;
     const survey = await reports.survey();
     const nowMs = clock.elapsedMs();
@@ -198,7 +198,7 @@ export class OutageRecovery {
    * Whether all of this node's drives in the set lack writes that they missed while they were offline. One slow drive
    * must not move the load to other nodes.
    */
-  private wasOffline({ set, slots }: ManagedSet, survey: Survey, nowMs: number): boolean {
+  private wasOffline({ set, slots }: ManagedSet, survey: HealSurvey, nowMs: number): boolean {
     const isNew = (agoMs: number | null): boolean => agoMs !== null && nowMs - agoMs > this.stalledMs;
     // A drive is compared for other reasons too, so that counts only just after a return.
     const hasReturned = this.outage !== null && nowMs - this.stalledMs > STALLED_MS;
@@ -214,7 +214,7 @@ export class OutageRecovery {
 }
 
 /** What all nodes report on the drives of a set. `needsComparison` is true only where it singles out some drives. */
-function reportsOn({ id, size }: ManagedSet["set"], { own, others }: Survey): DriveReport[] {
+function reportsOn({ id, size }: ManagedSet["set"], { own, others }: HealSurvey): DriveReport[] {
   return [own, ...others.map(({ report }) => report)].flatMap((report) => {
     const drives = report?.drives.filter(({ set }) => set === id) ?? [];
     // A node that has crashed compares all drives, and is unready itself meanwhile.
@@ -224,7 +224,7 @@ function reportsOn({ id, size }: ManagedSet["set"], { own, others }: Survey): Dr
 }
 
 /** The reports that show one of this process's drives in the set as lagging since before `cutoffMs`. */
-function laggingDrives({ set, slots }: ManagedSet, survey: Survey, cutoffMs: number, nowMs: number): DriveReport[] {
+function laggingDrives({ set, slots }: ManagedSet, survey: HealSurvey, cutoffMs: number, nowMs: number): DriveReport[] {
   return reportsOn(set, survey).filter((one) => {
     const slot = slots[one.position];
     if (slot?.remote !== null || !canCatchUp(slot, nowMs)) return false;

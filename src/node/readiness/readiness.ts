@@ -7,7 +7,7 @@ import { nodeOfPeer, processOfPeer } from "../../core/peers.ts";
 import type { Pools } from "../../erasure/pools/pools.ts";
 import { type ClusterHealth, clusterHealth, type SetHealth } from "../../erasure/set/health.ts";
 import type { ManagedSet } from "../../heal/drives/managed-set.ts";
-import { type DriveReport, isBehind, type NodeReport, type Survey } from "../../heal/heal-report.ts";
+import { type DriveReport, type HealSurvey, isBehind, type NodeReport } from "../../heal/heal-report.ts";
 import { LogLimiter, ONCE } from "../../observe/log-limiter.ts";
 import type { Loop } from "../../observe/loops.ts";
 import {
@@ -154,12 +154,12 @@ export class Readiness {
   }
 
   /** The first process of each other node. Majorities count machines. */
-  private oncePerNode({ others }: Survey): Survey["others"] {
+  private oncePerNode({ others }: HealSurvey): HealSurvey["others"] {
     const own = nodeOfPeer(this.options.peers.place.number);
     return others.filter(({ peer }) => processOfPeer(peer.number) === 0 && peer.number !== own);
   }
 
-  private evaluate(survey: Survey): boolean {
+  private evaluate(survey: HealSurvey): boolean {
     const { others, drives } = survey;
     const { sets, clock, log } = this.options;
     const nowMs = clock.elapsedMs();

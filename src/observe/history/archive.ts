@@ -5,7 +5,7 @@
 import { z } from "zod";
 import { type DocumentStore, documentType } from "../../core/formats/document-type.ts";
 import { mapLimit } from "../../core/map-limit.ts";
-import { meanOf, type Sample, SERIES_NAMES } from "./series.ts";
+import { type HistorySample, meanOf, SERIES_NAMES } from "./series.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
@@ -25,7 +25,7 @@ export const FINE: Resolution = { name: "5m", stepMs: 5 * MINUTE_MS, chunkMs: DA
 export const COARSE: Resolution = { name: "1h", stepMs: HOUR_MS, chunkMs: 30 * DAY_MS, chunks: 26 };
 
 /** A sample, and the start of the step that it describes. */
-export type Point = readonly [timeMs: number, sample: Sample];
+export type Point = readonly [timeMs: number, sample: HistorySample];
 
 /** Each row is a time, followed by one value for each of `names`. */
 const CHUNK = z.object({ names: z.array(z.string()), rows: z.array(z.array(z.number().nullable())) });
@@ -101,7 +101,7 @@ function pointsIn(chunk: Chunk | null, { chunkMs }: Resolution, timeMs: number):
   const columns = SERIES_NAMES.map((name) => [name, names.indexOf(name)] as const).filter(([, at]) => at >= 0);
 
   const points = rows.map((row): Point => {
-    const sample: Sample = {};
+    const sample: HistorySample = {};
     for (const [name, at] of columns) if (row[at + 1] != null) sample[name] = row[at + 1] as number;
     return [row[0] ?? 0, sample];
   });

@@ -9,7 +9,7 @@ import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
 import { RpcTopic } from "../../core/rpc-topic.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { FINE, floorTo, nodeFolder } from "./archive.ts";
-import { type BucketHistory, REQUEST_SERIES, type Sample, SERIES_NAMES, type Values } from "./series.ts";
+import { type BucketHistory, type HistorySample, REQUEST_SERIES, SERIES_NAMES, type SeriesValues } from "./series.ts";
 
 export const MINUTE_MS = 60_000;
 const RECENT_MS = 3_600_000;
@@ -36,12 +36,12 @@ export interface BucketTrafficDeps {
   readonly peers: Peers;
   readonly documents: DocumentStore;
   /** Each bucket's totals since the process started. */
-  counters(): ReadonlyMap<string, Sample>;
+  counters(): ReadonlyMap<string, HistorySample>;
 }
 
 export class BucketTraffic {
   private recent: Row[] = [];
-  private last: { readonly timeMs: number; readonly counters: ReadonlyMap<string, Sample> };
+  private last: { readonly timeMs: number; readonly counters: ReadonlyMap<string, HistorySample> };
   /** Rows before this time have been saved. */
   private savedMs = 0;
 
@@ -115,7 +115,7 @@ export class BucketTraffic {
 
     // The last step is still running.
     const secondsOf = (i: number): number => Math.max(1000, Math.min(stepMs, nowMs - fromMs - i * stepMs)) / 1000;
-    const ratesOf = (column: number): Values =>
+    const ratesOf = (column: number): SeriesValues =>
       Array.from({ length: count }, (_, i) => (column < 0 ? null : (steps.get(i)?.[column] ?? 0) / secondsOf(i)));
     const series = SERIES_NAMES.map((name) => [name, ratesOf(REQUEST_SERIES.indexOf(name))]);
     return { fromMs, stepMs, series: Object.fromEntries(series), latest: {}, buckets: rankingOf(totals) };
@@ -125,7 +125,7 @@ export class BucketTraffic {
     return [...this.recent, ...this.sinceLast(this.deps.counters())];
   }
 
-  private sinceLast(counters: ReadonlyMap<string, Sample>): Row[] {
+  private sinceLast(counters: ReadonlyMap<string, HistorySample>): Row[] {
     const rows = [...counters].map(([bucket, now]): Row => {
       const before = this.last.counters.get(bucket);
       return [this.last.timeMs, bucket, REQUEST_SERIES.map((name) => (now[name] ?? 0) - (before?.[name] ?? 0))];

@@ -14,7 +14,7 @@ import type { Clock } from "../../sys/clock.ts";
 import type { Log } from "../log.ts";
 import type { Loop, Loops } from "../loops.ts";
 import { COARSE, FINE, floorTo, HistoryArchive, type Point, type Resolution } from "./archive.ts";
-import { combine, type History, meanOf, type Sample, SERIES_NAMES, type SeriesName } from "./series.ts";
+import { combine, type History, type HistorySample, meanOf, SERIES_NAMES, type SeriesName } from "./series.ts";
 
 const SAMPLE_MS = 10_000;
 const RECENT_MS = 3_600_000;
@@ -35,10 +35,10 @@ export interface HistoryDeps {
   readonly peers: Peers;
   readonly documents: DocumentStore;
   /** Totals since the process started. The history records their rates. */
-  counters(): Sample;
-  gauges(): Sample;
+  counters(): HistorySample;
+  gauges(): HistorySample;
   /** Gauges that need the drives. They are read only when a point is archived. */
-  space(): Promise<Sample>;
+  space(): Promise<HistorySample>;
   /** Other records. Each is given the time after a point has been archived. */
   readonly recorders?: readonly ((nowMs: number) => Promise<void>)[];
 }
@@ -46,7 +46,7 @@ export interface HistoryDeps {
 export class MetricHistory {
   private readonly archive: HistoryArchive;
   private readonly recent: Point[] = [];
-  private last: { readonly elapsedMs: number; readonly counters: Sample };
+  private last: { readonly elapsedMs: number; readonly counters: HistorySample };
   /** The end of the last step that was archived, or the start of the process. */
   private archivedMs: number;
   private saving: Promise<void> | null = null;
@@ -167,6 +167,6 @@ function resolutionFor(spanMs: number): Resolution | null {
   return spanMs <= FINE_SPAN_MS ? FINE : COARSE;
 }
 
-function sampleOf([, sample]: Point): Sample {
+function sampleOf([, sample]: Point): HistorySample {
   return sample;
 }

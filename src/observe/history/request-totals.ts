@@ -1,6 +1,6 @@
 /** Turns request counters into the series of the history. */
 import type { BucketCounter } from "../metrics/request-counters.ts";
-import type { Sample } from "./series.ts";
+import type { HistorySample } from "./series.ts";
 
 const KINDS = new Map(
   Object.entries({
@@ -14,7 +14,7 @@ const KINDS = new Map(
 );
 
 /** Returns the totals of a bucket, or of the node, since the process started. */
-export function requestTotals({ apis, bytesIn, bytesOut }: BucketCounter): Sample {
+export function requestTotals({ apis, bytesIn, bytesOut }: BucketCounter): HistorySample {
   const kinds = { reads: 0, writes: 0, lists: 0, deletes: 0 };
   const all = { requests: 0, clientErrors: 0, serverErrors: 0, firstByteSeconds: 0 };
 

@@ -41,26 +41,26 @@ export const REQUEST_SERIES: readonly SeriesName[] = [
 ];
 
 /** One value for each series that is known. */
-export type Sample = Partial<Record<SeriesName, number>>;
-export type Values = readonly (number | null)[];
+export type HistorySample = Partial<Record<SeriesName, number>>;
+export type SeriesValues = readonly (number | null)[];
 
 /** Value `i` of a series is its mean during the step that begins at `fromMs + i * stepMs`. Null: no sample. */
 export interface History {
   readonly fromMs: number;
   readonly stepMs: number;
-  readonly series: Readonly<Record<SeriesName, Values>>;
+  readonly series: Readonly<Record<SeriesName, SeriesValues>>;
   /** The latest sample of each node that responded, by its name. */
-  readonly latest: Readonly<Record<string, Sample>>;
+  readonly latest: Readonly<Record<string, HistorySample>>;
 }
 
 /** The response of `sherd/bucket-traffic`: the series of one bucket, and the totals of the busiest buckets. */
 export interface BucketHistory extends History {
-  readonly buckets: readonly { readonly name: string; readonly totals: Sample }[];
+  readonly buckets: readonly { readonly name: string; readonly totals: HistorySample }[];
 }
 
 /** Returns the mean of each series over the samples that have it. */
-export function meanOf(samples: readonly Sample[]): Sample {
-  const mean: Sample = {};
+export function meanOf(samples: readonly HistorySample[]): HistorySample {
+  const mean: HistorySample = {};
   for (const name of SERIES_NAMES) {
     const known = samples.map((sample) => sample[name]).filter((value) => value !== undefined);
     if (known.length > 0) mean[name] = known.reduce((sum, value) => sum + value, 0) / known.length;
@@ -69,8 +69,8 @@ export function meanOf(samples: readonly Sample[]): Sample {
 }
 
 /** Combines the samples that several nodes took at the same time. */
-export function combine(samples: readonly Sample[]): Sample {
-  const all: Sample = {};
+export function combine(samples: readonly HistorySample[]): HistorySample {
+  const all: HistorySample = {};
   for (const name of SERIES_NAMES) {
     const known = samples.map((sample) => sample[name]).filter((value) => value !== undefined);
     if (known.length === 0) continue;

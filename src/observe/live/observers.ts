@@ -23,11 +23,11 @@ import { type Feed, Feeds } from "./feed.ts";
 import { type LogEntry, logRecordOf, type NodeIdentity, ServerLog } from "./server-log.ts";
 import {
   openTraceFeed,
-  type Span,
   type SpanSink,
   spanOfRequest,
   TRACE_TYPES,
   type TraceFilter,
+  type TraceSpan,
   type TraceType,
 } from "./trace.ts";
 
@@ -35,7 +35,7 @@ const REQUEST_TYPES = TRACE_TYPES.s3 | TRACE_TYPES.internal;
 
 export class Observers implements RequestObserver, ObjectAudit, SpanSink, NodeIdentity {
   readonly feeds: Feeds;
-  readonly trace: Feed<Span, TraceFilter>;
+  readonly trace: Feed<TraceSpan, TraceFilter>;
   readonly serverLog: ServerLog;
   private identity: NodeIdentity | null = null;
   private logTargets: LogTargets | null = null;
@@ -127,7 +127,7 @@ export class Observers implements RequestObserver, ObjectAudit, SpanSink, NodeId
     return type === "ilm" && this.isAudited;
   }
 
-  publish(span: Span): void {
+  publish(span: TraceSpan): void {
     if (span.type === "ilm" && this.isAudited) {
       this.targets?.offer("audit", auditOfExpiry(span, this, this.clock.nowMs()));
     }

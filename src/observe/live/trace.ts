@@ -3,7 +3,7 @@ import { z } from "zod";
 import { formatRfc3339 } from "../../core/formats/go-time.ts";
 import type { HttpRequest } from "../../http/server.ts";
 import type { Clock } from "../../sys/clock.ts";
-import type { Caller, FinishedRequest } from "../served-request.ts";
+import type { FinishedRequest, RequestSigner } from "../served-request.ts";
 import type { Feed, Feeds } from "./feed.ts";
 import { decodeLeniently, redactHeaders, redactLinks, redactQuery } from "./redact.ts";
 import type { NodeIdentity } from "./server-log.ts";
@@ -26,7 +26,7 @@ const FILTER = z.object({ types: z.number(), onlyErrors: z.boolean(), thresholdM
 export type TraceFilter = z.infer<typeof FILTER>;
 
 /** A call that has just ended. */
-export interface Span {
+export interface TraceSpan {
   readonly type: TraceType;
   /** For example `s3.PutObject`. */
   readonly name: string;
@@ -45,7 +45,7 @@ export interface Span {
 export interface SpanSink {
   /** False while nobody listens to this type. Check it before building a span. */
   wants(type: TraceType): boolean;
-  publish(span: Span): void;
+  publish(span: TraceSpan): void;
 }
 
 /** `onTypes` receives the bits that any subscriber wants, whenever they may have changed. */
@@ -53,8 +53,8 @@ export function openTraceFeed(
   feeds: Feeds,
   identity: NodeIdentity,
   onTypes: (types: number) => void,
-): Feed<Span, TraceFilter> {
-  return feeds.open<Span, TraceFilter>({
+): Feed<TraceSpan, TraceFilter> {
+  return feeds.open<TraceSpan, TraceFilter>({
     name: "trace",
     filter: FILTER,
     accepts: ({ types, onlyErrors, thresholdMs }, { type, error, durationMs }) =>
@@ -93,7 +93,7 @@ function capitalized(word: string): string {
 }
 
 /** Converts an HTTP request. As in MinIO, only S3 calls have the type `s3`. */
-export function spanOfRequest(request: FinishedRequest): Span {
+export function spanOfRequest(request: FinishedRequest): TraceSpan {
   const { family, status, durationMs, exchange, refusal } = request;
   return {
     type: family === "s3" ? "s3" : "internal",
@@ -109,7 +109,7 @@ export function nanoseconds(ms: number): number {
   return Number.isFinite(ms) ? Math.round(ms * 1e6) : 0;
 }
 
-function recordOf(span: Span, node: string, clock: Clock): object {
+function recordOf(span: TraceSpan, node: string, clock: Clock): object {
   const { type, name, path, durationMs, error, request, bytes, details } = span;
   const dur = nanoseconds(durationMs);
   const endNs = BigInt(Math.floor(clock.nowMs())) * 1_000_000n;
@@ -148,7 +148,7 @@ function recordOf(span: Span, node: string, clock: Clock): object {
 const NAME_CLAIMS = ["ldap:username", "jwt:preferred_username", "jwt:email"];
 
 /** The name by which people know the owner of a key. Undefined if the request was not authenticated. */
-function userNameOf(caller: Caller | null): string | undefined {
+function userNameOf(caller: RequestSigner | null): string | undefined {
   if (caller === null) return undefined;
 
   const claimed = NAME_CLAIMS.map((name) => caller.claims.get(name)).find((value) => typeof value === "string");

@@ -4,9 +4,9 @@ export type MetricsKind = "node" | "cluster" | "bucket" | "resource";
 
 export type Labels = Readonly<Record<string, string>>;
 
-export type Row = readonly [labels: Labels, value: number | null | undefined];
+export type MetricRow = readonly [labels: Labels, value: number | null | undefined];
 
-export type Family = (name: string, help: string, rows: readonly Row[]) => void;
+export type Family = (name: string, help: string, rows: readonly MetricRow[]) => void;
 
 export interface Families {
   readonly gauge: Family;

@@ -1,7 +1,7 @@
 /** The metrics of background loops. Loops of one name share a series. */
 
 import type { LoopFacts } from "../loops.ts";
-import type { Families, Row } from "./families.ts";
+import type { Families, MetricRow } from "./families.ts";
 import type { Metrics } from "./metrics.ts";
 
 export function addLoopMetrics(metrics: Metrics, facts: () => readonly LoopFacts[]): void {
@@ -9,7 +9,8 @@ export function addLoopMetrics(metrics: Metrics, facts: () => readonly LoopFacts
 }
 
 function loopFamilies({ gauge, counter }: Families, loops: readonly LoopFacts[]): void {
-  const each = (of: (facts: LoopFacts) => number): Row[] => loops.map((facts) => [{ loop: facts.name }, of(facts)]);
+  const each = (of: (facts: LoopFacts) => number): MetricRow[] =>
+    loops.map((facts) => [{ loop: facts.name }, of(facts)]);
 
   counter(
     "sherd_loop_rounds_total",

@@ -4,7 +4,7 @@
  * MinIO does not have. Each scrape gets its own registry. Unknown values are omitted.
  */
 
-import type { Families, MetricsKind, Row } from "./families.ts";
+import type { Families, MetricRow, MetricsKind } from "./families.ts";
 import { mergeFamilies, type RecordedFamily, recordFamilies } from "./metric-totals.ts";
 import { translatedToV3, type V3Selection } from "./metrics-v3.ts";
 import { newRegistry } from "./registry.ts";
@@ -98,7 +98,7 @@ export class Metrics {
   /** What this process contributes to the metrics of its node. It leaves out most of what describes the store. */
   part(kind: PartKind): Promise<RecordedFamily[]> {
     return recordFamilies(async (families) => {
-      const operations = Array.from(this.requests.apis.keys(), (api): Row => [{ api }, 0]);
+      const operations = Array.from(this.requests.apis.keys(), (api): MetricRow => [{ api }, 0]);
       families.counter(OPERATIONS, "", operations);
       await this.collect(SCOPES_OF_PART[kind], kind === "cluster" ? "node" : kind, families);
     });

@@ -1,6 +1,6 @@
 /** Connects metric families to a registry of prom-client, which renders them. */
 import type { Counter, Gauge, Registry } from "prom-client";
-import type { Families, Labels, Row } from "./families.ts";
+import type { Families, Labels, MetricRow } from "./families.ts";
 
 export async function newRegistry(): Promise<{ readonly registry: Registry; readonly families: Families }> {
   // prom-client is loaded at the first scrape. It costs 70 ms and 18 MB, which a server without scrapes saves.
@@ -14,7 +14,7 @@ export async function newRegistry(): Promise<{ readonly registry: Registry; read
  * without rows.
  */
 function familiesOf(registry: Registry, types: { Gauge: typeof Gauge; Counter: typeof Counter }): Families {
-  const known = (rows: readonly Row[]): (readonly [Labels, number])[] =>
+  const known = (rows: readonly MetricRow[]): (readonly [Labels, number])[] =>
     rows.flatMap(([labels, value]) => (value === null || value === undefined ? [] : [[labels, value] as const]));
   const settings = (name: string, help: string, rows: readonly (readonly [Labels, number])[]) => ({
     name,

@@ -1,10 +1,10 @@
 /** Metrics of the requests to the S3 and admin APIs. */
-import type { Families, Labels, Row } from "./families.ts";
+import type { Families, Labels, MetricRow } from "./families.ts";
 import { type ApiCounter, type RequestCounters, TTFB_SECONDS } from "./request-counters.ts";
 
 export function requestFamilies({ gauge, counter }: Families, requests: RequestCounters): void {
   const { apis, rejected, bytesIn, bytesOut } = requests;
-  const each = (of: (c: ApiCounter) => number): Row[] =>
+  const each = (of: (c: ApiCounter) => number): MetricRow[] =>
     [...apis].map(([api, c]) => [{ api: labelOf(api) }, of(c)] as const);
 
   const NAME = "minio_s3_requests";
@@ -54,7 +54,7 @@ export function requestFamilies({ gauge, counter }: Families, requests: RequestC
 
 export function adminFamilies({ gauge, counter }: Families, requests: RequestCounters): void {
   const { apis } = requests;
-  const each = (of: (c: ApiCounter) => number): Row[] =>
+  const each = (of: (c: ApiCounter) => number): MetricRow[] =>
     [...apis].map(([api, c]) => [{ api: labelOf(api) }, of(c)] as const);
 
   counter(
@@ -76,7 +76,7 @@ export function adminFamilies({ gauge, counter }: Families, requests: RequestCou
 
 export function bucketFamilies({ gauge, counter }: Families, requests: RequestCounters): void {
   const buckets = [...requests.buckets];
-  const each = (of: (c: ApiCounter) => number): Row[] =>
+  const each = (of: (c: ApiCounter) => number): MetricRow[] =>
     buckets.flatMap(([bucket, { apis }]) =>
       [...apis].map(([api, c]) => [{ bucket, api: labelOf(api) }, of(c)] as const),
     );
@@ -136,10 +136,10 @@ export function labelOf(api: string): string {
   return api.toLowerCase();
 }
 
-function distribution(apis: ReadonlyMap<string, ApiCounter>, labels: Labels): Row[] {
+function distribution(apis: ReadonlyMap<string, ApiCounter>, labels: Labels): MetricRow[] {
   return [...apis].flatMap(([api, { slots }]) => {
     let sum = 0;
-    return [...slots].map((count, i): Row => {
+    return [...slots].map((count, i): MetricRow => {
       sum += count;
       return [{ ...labels, api: labelOf(api), le: i < TTFB_SECONDS.length ? String(TTFB_SECONDS[i]) : "+Inf" }, sum];
     });

@@ -1,6 +1,6 @@
 /** The queues of background work, as `sherd status` and the metrics show them (ADR 0060). */
 import { isStuck, type QueueState } from "../../core/queue-state.ts";
-import type { Families, Row } from "../metrics/families.ts";
+import type { Families, MetricRow } from "../metrics/families.ts";
 import type { Metrics } from "../metrics/metrics.ts";
 import type { QueueKind } from "./status-summary.ts";
 
@@ -36,7 +36,7 @@ export function addQueueMetrics(metrics: Metrics, queues: Queues): void {
 
 function queueFamilies({ gauge }: Families, queues: readonly QueueFacts[]): void {
   const groups = partsOfQueues(queues);
-  const each = (of: (parts: (typeof groups)[number]) => number): Row[] =>
+  const each = (of: (parts: (typeof groups)[number]) => number): MetricRow[] =>
     groups.map((parts) => [{ queue: parts[0].kind, target: parts[0].target }, of(parts)]);
 
   gauge(

@@ -29,7 +29,7 @@ const SET = z.object({
 
 /** The disk that a drive is on, or was on when it was last seen. Texts are "" if they are unknown. */
 export const DISK = z.object({ device: text, model: text, serial: text });
-export type Disk = z.infer<typeof DISK>;
+export type DiskLabel = z.infer<typeof DISK>;
 
 /** A disk with several drives of one set. */
 const SHARED_DISK = z.object({
@@ -50,7 +50,7 @@ export interface DriveDetails {
   readonly pool: number;
   readonly set: number;
   readonly position: number;
-  readonly disk: Disk | null;
+  readonly disk: DiskLabel | null;
   /** Of its whole file system. */
   readonly space: Readonly<Record<"totalBytes" | "usedBytes" | "totalInodes" | "freeInodes", number>> | null;
   /** I/O errors and timeouts since its node started. */

@@ -2,7 +2,7 @@
 import { statusText } from "../../http/response.ts";
 import { decodeLeniently, redactHeaders, redactLinks, redactQuery } from "../live/redact.ts";
 import type { NodeIdentity } from "../live/server-log.ts";
-import { minioNameOf, nanoseconds, type Span, sentHeadersOf } from "../live/trace.ts";
+import { minioNameOf, nanoseconds, sentHeadersOf, type TraceSpan } from "../live/trace.ts";
 import type { FinishedRequest } from "../served-request.ts";
 
 /** No valid key or version id is longer. */
@@ -91,7 +91,7 @@ export function auditOfObject(access: ObjectAccess, identity: NodeIdentity, nowM
 }
 
 /** Returns the entry for a version that a lifecycle rule has expired. */
-export function auditOfExpiry({ name, object, details }: Span, identity: NodeIdentity, nowMs: number): object {
+export function auditOfExpiry({ name, object, details }: TraceSpan, identity: NodeIdentity, nowMs: number): object {
   return {
     version: "1",
     deploymentid: identity.deploymentId,

@@ -10,7 +10,7 @@ const ENTRY_BYTES = 320;
 /** The limits of a spool file. A single entry may be larger. */
 const FILE = { entries: 1_000, bytes: 1024 * 1024 };
 
-export interface LogEntry {
+export interface QueuedEntry {
   /** One line of JSON. */
   readonly line: string;
   /** When it was offered, or its file was written, in ms since 1970. */
@@ -20,21 +20,21 @@ export interface LogEntry {
   readonly from: { readonly file: SpoolFile; left: number } | null;
 }
 
-export function logEntryOf(line: string, timeMs: number, from: LogEntry["from"] = null): LogEntry {
+export function queuedEntryOf(line: string, timeMs: number, from: QueuedEntry["from"] = null): QueuedEntry {
   // A string with any character outside of Latin-1 takes two bytes for each.
   const isAscii = Buffer.byteLength(line) === line.length;
   return { line, timeMs, from, bytes: ENTRY_BYTES + (isAscii ? 1 : 2) * line.length };
 }
 
-export class LogBacklog extends MemoryBacklog<LogEntry> {
+export class LogBacklog extends MemoryBacklog<QueuedEntry> {
   /** Null until it is opened, and without `queue_dir`. */
   spool: Spool | null = null;
   /** Of all entries in memory. */
   bytes = 0;
   /** Entries that `flush` has not handled yet. */
-  private readonly incoming: LogEntry[] = [];
+  private readonly incoming: QueuedEntry[] = [];
   /** Entries that are being written to the spool. */
-  private writing: readonly LogEntry[] = [];
+  private writing: readonly QueuedEntry[] = [];
   private readonly removals = new Set<Promise<unknown>>();
 
   constructor(
@@ -61,7 +61,7 @@ export class LogBacklog extends MemoryBacklog<LogEntry> {
   }
 
   /** Returns false if the entry does not fit. */
-  offer(entry: LogEntry): boolean {
+  offer(entry: QueuedEntry): boolean {
     if (this.bytes + entry.bytes > this.bytesMax()) return false;
     this.incoming.push(entry);
     this.bytes += entry.bytes;
@@ -93,7 +93,7 @@ export class LogBacklog extends MemoryBacklog<LogEntry> {
     return this.incoming.length;
   }
 
-  private async write(spool: Spool, entries: readonly LogEntry[]): Promise<void> {
+  private async write(spool: Spool, entries: readonly QueuedEntry[]): Promise<void> {
     this.writing = entries;
     try {
       const lines = this.writing.map(({ line }) => line);
@@ -111,20 +111,20 @@ export class LogBacklog extends MemoryBacklog<LogEntry> {
     return this.bytes < this.bytesMax() / 2;
   }
 
-  override async next(max: number): Promise<readonly LogEntry[]> {
+  override async next(max: number): Promise<readonly QueuedEntry[]> {
     while (this.unseenLength === 0 && this.spool?.oldest !== undefined && this.mayRead) {
       await this.readOldest(this.spool);
     }
     return await super.next(max);
   }
 
-  override done(entry: LogEntry): void {
+  override done(entry: QueuedEntry): void {
     super.done(entry);
     this.release(entry);
   }
 
   /** Moves a rejected entry to the end of the spool, if its memory is needed to read the others. */
-  requeue(entry: LogEntry): boolean {
+  requeue(entry: QueuedEntry): boolean {
     if (this.mayRead || this.spool?.oldest === undefined) return false;
 
     this.entries.delete(entry);
@@ -134,7 +134,7 @@ export class LogBacklog extends MemoryBacklog<LogEntry> {
   }
 
   /** The entry is delivered, or in a newer file. */
-  private release(entry: LogEntry): void {
+  private release(entry: QueuedEntry): void {
     this.bytes -= entry.bytes;
     if (entry.from === null) return;
 
@@ -148,7 +148,7 @@ export class LogBacklog extends MemoryBacklog<LogEntry> {
   }
 
   /** The entries that are neither done nor spooled. */
-  unspooled(): LogEntry[] {
+  unspooled(): QueuedEntry[] {
     return [...this.entries, ...this.incoming].filter(({ from }) => from === null);
   }
 
@@ -160,7 +160,7 @@ export class LogBacklog extends MemoryBacklog<LogEntry> {
       if (lines.length === 0) this.remove(file);
 
       for (const line of lines) {
-        const entry = logEntryOf(line, file.timeMs, from);
+        const entry = queuedEntryOf(line, file.timeMs, from);
         this.bytes += entry.bytes;
         this.add(entry);
       }

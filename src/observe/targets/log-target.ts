@@ -13,7 +13,7 @@ import type { Spool } from "../../sys/targets/spool.ts";
 import { type Channel, TargetLink } from "../../sys/targets/target-link.ts";
 import type { Log } from "../log.ts";
 import { type LogLimit, LogLimiter, ONCE } from "../log-limiter.ts";
-import { LogBacklog, type LogEntry, logEntryOf } from "./log-backlog.ts";
+import { LogBacklog, type QueuedEntry, queuedEntryOf } from "./log-backlog.ts";
 
 const REQUESTS_AT_ONCE = 8;
 /** While a queue is fuller than this, rejected entries are not retried. They could otherwise keep out all new ones. */
@@ -44,7 +44,7 @@ export interface LogTargetOptions {
 
 export class LogTarget {
   private readonly backlog: LogBacklog;
-  private readonly delivery: Delivery<LogEntry, LogEntry>;
+  private readonly delivery: Delivery<QueuedEntry, QueuedEntry>;
   private offered = 0;
   private dropped = 0;
   private readonly drops: LogLimiter;
@@ -109,7 +109,7 @@ export class LogTarget {
     const { backlog, length } = this;
     this.offered++;
 
-    const isQueued = length < this.options.queueSize && backlog.offer(logEntryOf(line, timeMs));
+    const isQueued = length < this.options.queueSize && backlog.offer(queuedEntryOf(line, timeMs));
     if (!isQueued) {
       this.drop("the queue is full");
       return;
@@ -133,7 +133,7 @@ export class LogTarget {
   }
 
   /** After `stop`: the entries that are neither delivered nor spooled. */
-  takeBacklog(): readonly LogEntry[] {
+  takeBacklog(): readonly QueuedEntry[] {
     return this.backlog.unspooled();
   }
 
@@ -158,7 +158,7 @@ export class LogTarget {
     await this.flush();
   }
 
-  private async connect(signal: AbortSignal): Promise<Channel<LogEntry>> {
+  private async connect(signal: AbortSignal): Promise<Channel<QueuedEntry>> {
     const send = await this.options.connect(signal);
     return {
       batchMax: this.options.batchSize,

@@ -1,6 +1,6 @@
 /** Metrics of audit and log targets, under MinIO's names where it has the same metric. */
 import type { QueueState } from "../../core/queue-state.ts";
-import type { Families, Labels, Row } from "../metrics/families.ts";
+import type { Families, Labels, MetricRow } from "../metrics/families.ts";
 import type { Metrics } from "../metrics/metrics.ts";
 
 export interface LogTargetFacts {
@@ -30,7 +30,7 @@ export function addLogTargetMetrics(metrics: Metrics, facts: () => readonly LogT
 function logTargetFamilies({ gauge, counter }: Families, targets: readonly LogTargetFacts[]): void {
   const rowsOf =
     (selected: readonly LogTargetFacts[], labelsOf: (target: LogTargetFacts) => Labels) =>
-    (of: (target: LogTargetFacts) => number | null): Row[] =>
+    (of: (target: LogTargetFacts) => number | null): MetricRow[] =>
       selected.map((target) => [labelsOf(target), of(target)]);
 
   const audit = rowsOf(

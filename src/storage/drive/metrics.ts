@@ -1,5 +1,5 @@
 /** Metrics of the calls to local drives, under MinIO's names. */
-import type { Families, Row } from "../../observe/metrics/families.ts";
+import type { Families, MetricRow } from "../../observe/metrics/families.ts";
 import type { Metrics } from "../../observe/metrics/metrics.ts";
 
 export interface DriveCallFacts {
@@ -20,7 +20,7 @@ export function addDriveCallMetrics(metrics: Metrics, facts: () => readonly Driv
 }
 
 function driveCallFamilies({ gauge, counter }: Families, drives: readonly DriveCallFacts[]): void {
-  const each = (of: (drive: DriveCallFacts) => number): Row[] =>
+  const each = (of: (drive: DriveCallFacts) => number): MetricRow[] =>
     drives.map((drive) => [{ drive: drive.endpoint }, of(drive)]);
   const NAME = "minio_node_drive";
   counter(
@@ -47,7 +47,7 @@ function driveCallFamilies({ gauge, counter }: Families, drives: readonly DriveC
     `${NAME}_latency_us`,
     "Mean latency of drive operations over the last minute, in microseconds",
     drives.flatMap(({ endpoint, meanMs }) =>
-      [...meanMs].map(([call, ms]): Row => [{ drive: endpoint, api: `storage.${call}` }, Math.round(ms * 1000)]),
+      [...meanMs].map(([call, ms]): MetricRow => [{ drive: endpoint, api: `storage.${call}` }, Math.round(ms * 1000)]),
     ),
   );
 }

@@ -1,5 +1,5 @@
 /** Metrics of the drives' commit logs. */
-import type { Families, Row } from "../../observe/metrics/families.ts";
+import type { Families, MetricRow } from "../../observe/metrics/families.ts";
 import type { Metrics } from "../../observe/metrics/metrics.ts";
 
 export interface LogFacts {
@@ -24,7 +24,7 @@ export function addCommitLogMetrics(metrics: Metrics, facts: () => readonly LogF
 }
 
 function logFamilies({ gauge, counter }: Families, logs: readonly LogFacts[]): void {
-  const each = (of: (log: LogFacts) => number): Row[] => logs.map((log) => [{ drive: log.endpoint }, of(log)]);
+  const each = (of: (log: LogFacts) => number): MetricRow[] => logs.map((log) => [{ drive: log.endpoint }, of(log)]);
   const NAME = "sherd_commit_log";
   gauge(
     `${NAME}_used_bytes`,

@@ -2,7 +2,7 @@
 import { newRecord } from "../../../src/batch/job-store.ts";
 import { RunningJob } from "../../../src/batch/running-job.ts";
 import { NO_PEERS } from "../../../src/core/peers.ts";
-import type { Entry, JournalStore } from "../../../src/events/journal.ts";
+import type { JournalEntry, JournalStore } from "../../../src/events/journal.ts";
 import { TargetQueue } from "../../../src/events/target-queue.ts";
 import { Loops } from "../../../src/observe/loops.ts";
 import { LogTarget } from "../../../src/observe/targets/log-target.ts";
@@ -37,7 +37,7 @@ function events(name: string, limits: { batchMax: number; requestsMax: number })
     install(world, bytesMax) {
       const store = documentsInMemory();
       const rng = seededRng(1);
-      const send = (entries: readonly Entry[]) => Promise.all(entries.map(({ event }) => world.take(event.key)));
+      const send = (entries: readonly JournalEntry[]) => Promise.all(entries.map(({ event }) => world.take(event.key)));
 
       return (clock) => {
         const log = silentLog(clock);

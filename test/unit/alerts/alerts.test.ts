@@ -1,6 +1,6 @@
 /** When alerts are sent, and by whom: several nodes on simulated time. */
 import { expect, test } from "bun:test";
-import type { Verdict } from "../../../src/alerts/alert.ts";
+import type { HealthVerdict } from "../../../src/alerts/alert.ts";
 import { Alerts } from "../../../src/alerts/alerts.ts";
 import { Damper, NOTHING_ANNOUNCED } from "../../../src/alerts/damper.ts";
 import { Emitter } from "../../../src/core/emitter.ts";
@@ -16,7 +16,7 @@ import { SimulatedClock } from "../../sim/seeded.ts";
 const MINUTE_MS = 60_000;
 const NUMBERS = [0, 1, 2];
 
-function verdictOf(state: StoreState, drive = "/d1"): Verdict {
+function verdictOf(state: StoreState, drive = "/d1"): HealthVerdict {
   return {
     state,
     headline: state,
@@ -26,7 +26,7 @@ function verdictOf(state: StoreState, drive = "/d1"): Verdict {
 }
 
 /** Returns the states that are announced in so many minutes. `at` gives the verdict for each fifth second. */
-function announcedIn(minutes: number, at: (second: number) => Verdict): StoreState[] {
+function announcedIn(minutes: number, at: (second: number) => HealthVerdict): StoreState[] {
   const damper = new Damper(30_000);
   const all = [NOTHING_ANNOUNCED];
   for (let second = 0; second < 60 * minutes; second += 5) {

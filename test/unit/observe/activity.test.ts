@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { NO_PEERS, type Peer, type Peers } from "../../../src/core/peers.ts";
 import { Activity } from "../../../src/observe/history/activity.ts";
-import type { Sample } from "../../../src/observe/history/series.ts";
+import type { HistorySample } from "../../../src/observe/history/series.ts";
 import { Observers } from "../../../src/observe/live/observers.ts";
 import { createLog } from "../../../src/observe/log.ts";
 import { Loops } from "../../../src/observe/loops.ts";
@@ -17,13 +17,13 @@ const NO_BOUND = Number.MAX_SAFE_INTEGER;
 function start(
   clock: SimulatedClock,
   documents: MemoryDocuments,
-  rates: Record<string, Sample> = {},
+  rates: Record<string, HistorySample> = {},
   peers = NO_PEERS,
 ) {
   const observers = new Observers(clock);
   const log = observers.logTo(createLog({ json: true, quiet: true, clock, write: () => undefined }));
   const startedMs = clock.elapsedMs();
-  const totalsOf = (rate: Sample): Sample =>
+  const totalsOf = (rate: HistorySample): HistorySample =>
     Object.fromEntries(
       Object.entries(rate).map(([name, value]) => [name, (value * (clock.elapsedMs() - startedMs)) / 1000]),
     );

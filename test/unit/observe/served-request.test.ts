@@ -4,10 +4,10 @@ import { AssertionError } from "../../../src/core/assert.ts";
 import type { HttpExchange } from "../../../src/http/server.ts";
 import type { Log } from "../../../src/observe/log.ts";
 import { type ApiCounter, RequestCounters } from "../../../src/observe/metrics/request-counters.ts";
-import { type Refusal, ServedRequest, type Surface } from "../../../src/observe/served-request.ts";
+import { type ErrorResponse, ServedRequest, type Surface } from "../../../src/observe/served-request.ts";
 
 /** Serves one request, and returns the outcome. */
-async function outcomeOf(handle: Surface["handle"], refusal: Partial<Refusal> = {}, response: object = {}) {
+async function outcomeOf(handle: Surface["handle"], refusal: Partial<ErrorResponse> = {}, response: object = {}) {
   const sent: unknown[] = [];
   const logged: unknown[] = [];
   const counts = new RequestCounters();

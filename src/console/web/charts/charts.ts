@@ -1,12 +1,12 @@
 /** The table of charts: which series each shows, and in which unit. */
-import type { History, SeriesName, Values } from "../../../observe/history/series.ts";
+import type { History, SeriesName, SeriesValues } from "../../../observe/history/series.ts";
 import { formatBytes } from "../ui/format.ts";
 
 export interface Curve {
   readonly name: string;
   /** The class that colours it. */
   readonly colour: "a" | "b" | "c" | "d" | "e";
-  readonly values: (series: History["series"]) => Values;
+  readonly values: (series: History["series"]) => SeriesValues;
 }
 
 export interface Chart {

@@ -1,6 +1,6 @@
 /** A chart of the metric history. Its legend shows the values under the crosshair, or else the latest ones. */
 import type { ReactNode } from "react";
-import type { History, Values } from "../../../observe/history/series.ts";
+import type { History, SeriesValues } from "../../../observe/history/series.ts";
 import { Card } from "../ui/card.tsx";
 import { formatTime } from "../ui/format.ts";
 import type { Chart } from "./charts.ts";
@@ -15,7 +15,7 @@ const MONTH = new Intl.DateTimeFormat("en-GB", { month: "short", year: "numeric"
 export type Crosshair = readonly [step: number | null, set: (step: number | null) => void];
 
 /** Leaves out the zeros of a red curve, except at the feet of its peaks. An idle store must not look failing. */
-function withoutCalm(values: Values): Values {
+function withoutCalm(values: SeriesValues): SeriesValues {
   return values.map((value, i) => (value || values[i - 1] || values[i + 1] ? value : null));
 }
 
