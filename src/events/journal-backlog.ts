@@ -2,6 +2,7 @@
  * JournalBacklog offers the events of a journal to a Delivery. It keeps only a few segments in memory, also if many
  * have events that are set aside, and removes delivered events from the drives.
  */
+import { present } from "../core/assert.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Backlog } from "../sys/targets/backlog.ts";
 import type { BucketEvent } from "./event.ts";
@@ -64,7 +65,7 @@ export class JournalBacklog implements Backlog<JournalEntry, Ticket> {
   }
 
   defer(entry: JournalEntry): Ticket {
-    const ticket = { segment: entry.segment as Segment, id: idOf(entry.line) };
+    const ticket = { segment: present(entry.segment, "the segment of a taken event"), id: idOf(entry.line) };
     entry.state = "deferred";
     ticket.segment.deferred ??= new Set();
     ticket.segment.deferred.add(ticket.id);

@@ -8,6 +8,7 @@
  * one. Only the process that created a segment adds to it. Any node may remove delivered lines from it, by
  * compare-and-swap, so a node that is wrongly taken for dead loses nothing: its events are only delivered twice.
  */
+import { assert } from "../core/assert.ts";
 import { Emitter } from "../core/emitter.ts";
 import { messageOf } from "../core/message-of.ts";
 import { QuorumError } from "../core/quorum-error.ts";
@@ -112,6 +113,8 @@ export class Journal {
 
   /** Resolves when the entry is durable. Throws QuorumError. */
   append(entry: JournalEntry): Promise<void> {
+    assert(entry.segment === null, "an event is in one segment");
+
     const done = Promise.withResolvers<void>();
     this.waiting.push({ entry, done });
     this.writing ??= this.writeAll();
@@ -131,6 +134,8 @@ export class Journal {
       await (shouldLinger ? clock.sleep(this.lingerMs) : clock.yieldNow());
       const beganMs = clock.elapsedMs();
       const batch = this.takeBatch();
+      // A write replaces the open segment with what is in memory, so it would drop the events that are not.
+      assert(this.open === null || this.open.entries !== null, "the open segment is in memory");
 
       try {
         await this.write(batch.map(({ entry }) => entry));
