@@ -73,7 +73,8 @@ export async function replicationStatus(call: AdminCall): Promise<AdminReply> {
   async function linesOf(bucket: string, settings: Bucket | null): Promise<object[]> {
     if (settings === null) return [{ bucket, error: "too few drives have its settings" }];
     try {
-      const reports = replicator.book.rules(settings).length === 0 ? [] : await targetReports(replicator, settings);
+      const reports =
+        replicator.ruleCache.rules(settings).length === 0 ? [] : await targetReports(replicator, settings);
       return await Promise.all(reports.map((report) => shownReport(call, report)));
     } catch (error) {
       if (!(error instanceof OperatingError || error instanceof FormatError)) throw error;

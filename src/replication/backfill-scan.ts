@@ -23,7 +23,7 @@ const RESTART: Backoff = { firstMs: 60_000, maxMs: 86_400_000 };
 
 export interface ScanContext {
   readonly objects: ObjectContext;
-  readonly book: RuleCache;
+  readonly ruleCache: RuleCache;
   readonly bucket: Bucket;
   readonly signal: AbortSignal;
 }
@@ -47,17 +47,19 @@ export async function scanPage(context: ScanContext, scan: Scan, pass: Pick<Task
       skippedKeys++;
     }
   });
+
   if (page.isTruncated) return { ...scan, cursor: page.next, queued, skippedKeys };
 
   const nowMs = objects.clock.nowMs();
   if (skippedKeys > 0) restartMs ??= nowMs + delayAfter(RESTART, scan.passes + 1);
+
   const cursor = page.entries.at(-1)?.key ?? scan.cursor;
   return { ...scan, cursor, queued, skippedKeys, restartMs, endedMs: nowMs, passes: scan.passes + 1 };
 }
 
 /** The rule prefix that covers all rules of the target, or "". */
-export function commonPrefix({ book, bucket }: ScanContext, arn: string): string {
-  const prefixes = book.rules(bucket).flatMap((rule) => (rule.arn === arn && rule.isEnabled ? [rule.prefix] : []));
+export function commonPrefix({ ruleCache, bucket }: ScanContext, arn: string): string {
+  const prefixes = ruleCache.rules(bucket).flatMap((rule) => (rule.arn === arn && rule.isEnabled ? [rule.prefix] : []));
   return prefixes.find((prefix) => prefixes.every((other) => other.startsWith(prefix))) ?? "";
 }
 
@@ -67,10 +69,10 @@ function rulesSinceMs(scan: Scan): number {
 }
 
 /** Saves the read of a key where the listing shows that no rule can select a version. */
-function mayNeedMarks({ book, bucket }: ScanContext, scan: Scan, { key, versions }: ListedKey): boolean {
-  if (!book.match(bucket, key, null).some(({ arn }) => arn === scan.arn)) return false;
+function mayNeedMarks({ ruleCache, bucket }: ScanContext, scan: Scan, { key, versions }: ListedKey): boolean {
+  if (!ruleCache.match(bucket, key, null).some(({ arn }) => arn === scan.arn)) return false;
 
-  const takesExisting = book.rules(bucket).some((rule) => rule.arn === scan.arn && rule.existingObjects);
+  const takesExisting = ruleCache.rules(bucket).some((rule) => rule.arn === scan.arn && rule.existingObjects);
   return takesExisting || versions.some((version) => version.modTimeMs >= rulesSinceMs(scan));
 }
 
@@ -87,12 +89,14 @@ async function markKey(context: ScanContext, scan: Scan, key: string, queued: Sc
     const marked = await editMarksOfAll({ ...context, key }, [...listed.keys()], (marks, version) => {
       isDisplaced ||= version.modTimeNs !== listed.get(version.versionId)?.modTimeNs;
       if (isDisplaced || !needsMark(context, scan, key, version)) return;
+
       marks.pending(scan.arn, objects.clock.nowNs());
       if (scan.kind === "resync") marks.note(RESYNC_KEY, scan.arn, scan.id);
     });
 
     queued.count += marked.length;
     for (const [versionId, version] of listed) if (marked.includes(versionId)) queued.bytes += actualSize(version);
+
     // A replica has moved the null version to another id since the key was read.
     if (isDisplaced) return await markKey(context, scan, key, queued);
   }
@@ -115,12 +119,13 @@ async function labelOldExpiries(
   await editMarksOfAll({ ...context, key }, [...times.keys()], (marks, { versionId, modTimeNs }) => {
     if (times.get(versionId) === modTimeNs) marks.entries.set(EXPIRED_KEY, timeEntry(modTimeNs));
   });
+
   return markers.length > 0;
 }
 
 /** Whether the scan queues this version when it reaches the key. */
 export function needsMark(
-  { book, bucket }: Pick<ScanContext, "book" | "bucket">,
+  { ruleCache, bucket }: Pick<ScanContext, "ruleCache" | "bucket">,
   scan: Scan,
   key: string,
   version: StoredVersion,
@@ -128,7 +133,7 @@ export function needsMark(
   if (isExpiryMarker(version)) return false;
 
   const { arn, olderThanMs } = scan;
-  const rule = book.match(bucket, key, version.metaUsr.get(TAGGING_KEY) ?? "").find((one) => one.arn === arn);
+  const rule = ruleCache.match(bucket, key, version.metaUsr.get(TAGGING_KEY) ?? "").find((one) => one.arn === arn);
   if (rule === undefined || version.isPurged || (version.isDeleteMarker && !rule.deleteMarkers)) return false;
 
   if (scan.kind === "resync") {

@@ -61,10 +61,12 @@ export async function changeScans(
   await DOCUMENT.at(store, scansPath(bucket.name)).change((stored) => {
     const before = scansIn(stored, bucket);
     result = change(before);
+
     if (result.length === 0) return "remove";
     if (Bun.deepEquals(before, result)) return "keep";
     return { created: `${bucket.createdNs}`, scans: [...result] };
   });
+
   return result;
 }
 

@@ -39,7 +39,7 @@ const BACKFILL: TaskKind = {
 export interface BackfillDeps {
   readonly objects: ObjectContext;
   readonly pools: Pick<Pools, "allSets">;
-  readonly book: RuleCache;
+  readonly ruleCache: RuleCache;
   readonly links: Links;
   readonly jobs: Pick<JobTable, "addTasks">;
   readonly log: Log;
@@ -99,11 +99,11 @@ export class Backfill implements TaskJob {
 
   /** Whether a scan may still queue the version. A scan that this node has not seen finished counts as open. */
   willQueue(bucket: Bucket, key: string, version: StoredVersion): boolean {
-    const { book } = this.deps;
-    if (book.rules(bucket).length === 0) return false;
+    const { ruleCache } = this.deps;
+    if (ruleCache.rules(bucket).length === 0) return false;
 
     return this.reconciled(bucket, this.knownScans(bucket.name)).some(
-      (scan) => (isScanning(scan) || scan.restartMs !== null) && needsMark({ book, bucket }, scan, key, version),
+      (scan) => (isScanning(scan) || scan.restartMs !== null) && needsMark({ ruleCache, bucket }, scan, key, version),
     );
   }
 
@@ -115,11 +115,14 @@ export class Backfill implements TaskJob {
     // A page that is being scanned would save its progress after a visit has removed the document.
     for (const [name, atMs] of [...this.watched]) {
       if (atMs > clock.elapsedMs() || share.isBusy(name)) continue;
+
       await this.step(name, signal, (recheckMs) => this.visit(name, recheckMs));
     }
 
     let nextMs = this.mustListBuckets ? clock.elapsedMs() + RECHECK_MS : Number.POSITIVE_INFINITY;
-    for (const [name, atMs] of this.watched) if (atMs < nextMs && !share.isBusy(name)) nextMs = atMs;
+    for (const [name, atMs] of this.watched) {
+      if (atMs < nextMs && !share.isBusy(name)) nextMs = atMs;
+    }
     this.dueInMs = nextMs - clock.elapsedMs();
 
     for (const name of this.ready) if (!share.owns(name)) this.ready.delete(name);
@@ -132,13 +135,13 @@ export class Backfill implements TaskJob {
   }
 
   private async listBuckets(signal: AbortSignal): Promise<void> {
-    const { objects, book } = this.deps;
+    const { objects, ruleCache } = this.deps;
     this.mustListBuckets = false;
 
     try {
       for await (const { name, settings } of objects.buckets.list()) {
         if (signal.aborted) return;
-        if (settings === null || book.rules(settings).length > 0) this.watched.set(name, 0);
+        if (settings === null || ruleCache.rules(settings).length > 0) this.watched.set(name, 0);
       }
       for (const name of this.replicated.keys()) this.watched.set(name, 0);
     } catch (error) {
@@ -154,6 +157,7 @@ export class Backfill implements TaskJob {
     work: (recheckMs: number) => Promise<number | null>,
   ): Promise<void> {
     if (signal.aborted) return;
+
     const recheckMs = Math.max(RECHECK_MS, this.watched.size * RECHECK_MS_PER_BUCKET);
     this.watched.delete(name);
 
@@ -169,9 +173,9 @@ export class Backfill implements TaskJob {
 
   /** Reads the bucket's scans. */
   private async visit(name: string, recheckMs: number): Promise<number | null> {
-    const { objects, book, links } = this.deps;
+    const { objects, ruleCache, links } = this.deps;
     const bucket = await objects.buckets.get(name);
-    if (bucket === null || book.rules(bucket).length === 0) {
+    if (bucket === null || ruleCache.rules(bucket).length === 0) {
       links.forget(name);
       if (this.replicated.has(name)) await objects.store.changeDocument(scansPath(name), () => null);
       this.replicated.delete(name);
@@ -199,43 +203,46 @@ export class Backfill implements TaskJob {
   /** Drops the scans of targets without a rule, and starts a backfill for each target whose rules have changed. */
   private reconciled(bucket: Bucket, stored: readonly Scan[]): readonly Scan[] {
     const nowMs = this.deps.objects.clock.nowMs();
-    return this.deps.book.ruleSets(bucket).flatMap(({ rules, sinceNs }) => {
+    return this.deps.ruleCache.ruleSets(bucket).flatMap(({ rules, sinceNs }) => {
       const arns = new Set(rules.map(({ arn }) => arn));
       return [...arns].flatMap((arn) => scansOfTarget(stored, arn, sinceNs, nowMs));
     });
   }
 
   private async advanceAll(name: string, recheckMs: number, pass: TaskPass): Promise<number> {
-    const { objects, book } = this.deps;
+    const { objects, ruleCache } = this.deps;
     const bucket = await objects.buckets.get(name);
-    if (bucket === null || book.rules(bucket).length === 0) return 0;
+    if (bucket === null || ruleCache.rules(bucket).length === 0) return 0;
 
+    const scans = await changeScans(objects.store, bucket, (stored) => this.reconciled(bucket, stored));
     let isPaused = true;
-    for (const scan of await changeScans(objects.store, bucket, (stored) => this.reconciled(bucket, stored))) {
+    for (const scan of scans) {
       if (this.waitMs(scan) === 0 && (await this.advance(bucket, scan, pass))) isPaused = false;
     }
+
     return isPaused ? recheckMs : 0;
   }
 
   /** Scans one page and saves the progress. Returns false if the scan has to pause. */
   private async advance(bucket: Bucket, stored: Scan, pass: TaskPass): Promise<boolean> {
-    const { objects, book, pools, log, onQueued } = this.deps;
+    const { objects, ruleCache, pools, log, onQueued } = this.deps;
     const queue = queueName({ bucket: bucket.name, state: "pending", arn: stored.arn });
     const { queues } = await listQueues(pools.allSets, queue);
     if ((queues.find(({ name }) => name === queue)?.versions ?? 0) >= PENDING_MAX) return false;
 
-    const isEnabled = book.rules(bucket).some((rule) => rule.arn === stored.arn && rule.isEnabled);
+    const isEnabled = ruleCache.rules(bucket).some((rule) => rule.arn === stored.arn && rule.isEnabled);
     if (!isEnabled && stored.kind === "resync") return false;
 
     const restarts = stored.restartMs !== null && stored.restartMs <= objects.clock.nowMs();
     const from = restarts ? { ...stored, cursor: "", endedMs: null, restartMs: null, skippedKeys: 0 } : stored;
     const next = isEnabled
-      ? await scanPage({ objects, book, bucket, signal: pass.signal }, from, pass)
+      ? await scanPage({ objects, ruleCache, bucket, signal: pass.signal }, from, pass)
       : { ...from, endedMs: objects.clock.nowMs(), restartMs: null };
     await changeScans(objects.store, bucket, (scans) => scans.map((one) => (Bun.deepEquals(one, stored) ? next : one)));
 
     const { arn: target, kind, queued, skippedKeys } = next;
-    if (next.endedMs !== null && (skippedKeys > 0 || (next.restartMs === null && queued.count > 0))) {
+    const isNotable = skippedKeys > 0 || (next.restartMs === null && queued.count > 0);
+    if (next.endedMs !== null && isNotable) {
       log.info("replication scan finished", { bucket: bucket.name, target, kind, queued: queued.count, skippedKeys });
     }
 

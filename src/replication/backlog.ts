@@ -30,11 +30,12 @@ export interface BacklogEntry extends QueuedVersion {
 
 /** Yields one entry for each version and target: for each target the failed ones first, then oldest first. */
 export async function* listBacklog(replicator: Replicator, filter: BacklogFilter): AsyncGenerator<BacklogEntry> {
-  const { store } = replicator.deps.objects;
+  const { objects } = replicator.deps;
   for await (const entry of queued(replicator, filter)) {
-    const versions = await store.readAllVersions(filter.bucket.name, entry.key);
+    const versions = await objects.store.readAllVersions(filter.bucket.name, entry.key);
     const version = versions.find(({ versionId }) => versionId === entry.versionId);
     if (version === undefined || !isOutstanding(statusesOf(version).get(entry.arn))) continue;
+
     const failure = failureOf(version.metaSys, entry.arn);
     if (failure !== null || !filter.onlyFailed) yield { ...entry, version, failure };
   }
@@ -45,17 +46,21 @@ export async function retryFailed(replicator: Replicator, filter: Omit<BacklogFi
   const { objects } = replicator.deps;
   const { bucket, signal } = filter;
   const beganNs = objects.clock.nowNs();
+
   let count = 0;
   await forEachLimit(queued(replicator, { ...filter, onlyFailed: true }), RETRIES_AT_ONCE, async (entry) => {
     // A version that fails again returns to the end of the queue that is being read.
     if (entry.dueNs > beganNs) return;
+
     const isQueued = await editMarks({ objects, bucket, key: entry.key, signal }, entry.versionId, (marks, version) => {
       if (statusesOf(version).get(entry.arn) === "FAILED") marks.pending(entry.arn);
     });
     if (!isQueued) return;
+
     count++;
     replicator.queued(queueName({ bucket: bucket.name, state: "pending", arn: entry.arn }));
   });
+
   return count;
 }
 
@@ -64,11 +69,16 @@ async function* queued(
   filter: BacklogFilter,
 ): AsyncGenerator<QueuedVersion & { readonly arn: string }> {
   const { queues, isComplete } = await listQueues(pools.allSets, `${filter.bucket.name}/`);
-  if (!isComplete)
+  if (!isComplete) {
     throw new QuorumError("ReadQuorum", "the backlog is unknown: too few drives have a complete key index");
+  }
+
   for (const { name } of queues) {
     const { state, arn } = parseQueueName(name);
-    if (state === "confirmed" || (filter.onlyFailed && state !== "failed") || ![arn, ""].includes(filter.arn)) continue;
+    const isWantedState = filter.onlyFailed ? state === "failed" : state !== "confirmed";
+    const isWantedTarget = filter.arn === "" || filter.arn === arn;
+    if (!isWantedState || !isWantedTarget) continue;
+
     for await (const entry of queueEntries(pools.allSets, name)) {
       filter.signal.throwIfAborted();
       if (entry.key.startsWith(filter.prefix)) yield { ...entry, arn };

@@ -1,7 +1,10 @@
 /** Replication support for the S3 API: checks of rules, and MinIO's JSON documents for status and resync. */
+
 import type { Bucket } from "../bucket/catalog.ts";
 import type { ReplicationRule } from "../bucket/replication-rules.ts";
 import type { Cancellation } from "../core/cancellation.ts";
+import type { ObjectContext } from "../object/context/context.ts";
+import type { Transport } from "../sys/net/transport.ts";
 import { isScanning } from "./backfill.ts";
 import { comparisonWith, readComparisons, verdictOf } from "./comparison/comparison-state.ts";
 import { describeRange, type RangeRequest, type RangeResponse } from "./comparison/key-range.ts";
@@ -17,17 +20,17 @@ const NEVER = "0001-01-01T00:00:00Z";
 
 export class BucketReplicationApi {
   readonly readThrough: ReadThrough;
+  private readonly objects: ObjectContext;
+  private readonly transport: Transport;
 
   constructor(
     private readonly replicator: Replicator,
     private readonly nodeName: string,
   ) {
-    this.readThrough = new ReadThrough(
-      replicator.deps.objects,
-      replicator.book,
-      replicator.deps.transport,
-      replicator.proxied,
-    );
+    const { objects, transport } = replicator.deps;
+    this.objects = objects;
+    this.transport = transport;
+    this.readThrough = new ReadThrough(objects, replicator.ruleCache, transport, replicator.proxied);
   }
 
   /**
@@ -41,36 +44,42 @@ export class BucketReplicationApi {
 
   /** Checks the targets of all enabled rules. Throws ReplicationError. */
   checkStoredRules(bucket: Bucket): Promise<void> {
-    return this.check(bucket, this.replicator.book.rules(bucket), () => true);
+    return this.check(bucket, this.replicator.ruleCache.rules(bucket), () => true);
   }
 
   hasRules(bucket: Bucket): boolean {
-    return this.replicator.book.rules(bucket).length > 0;
+    return this.replicator.ruleCache.rules(bucket).length > 0;
   }
 
   /** The document of `?replication-metrics=2`. Its `currStats` is that of the first version. */
   async metrics(bucket: Bucket): Promise<{ readonly currStats: object }> {
-    const { status, links, backfill, deps } = this.replicator;
+    const { status, links, backfill } = this.replicator;
+    const { store, clock } = this.objects;
+
     // Scans first: one that ends between the two reads has filled the queue by then.
     const scans = await backfill.scans(bucket);
     const [lag, nodes, targets, comparisons] = await Promise.all([
       status.lag(bucket.name),
       status.traffic(bucket.name),
       links.of(bucket),
-      readComparisons(deps.objects.store, bucket),
+      readComparisons(store, bucket),
     ]);
+
     const all = nodes.flatMap((node) => node.links);
     const stats = [...targets].map(([arn, { target }]) => {
       const traffic = addTraffic(all.filter((link) => link.arn === arn).map((link) => link.traffic));
       const own = lagOf(lag, bucket.name, arn);
-      const rates = { limitInBits: target.bytesPerSecond, currentBandwidth: traffic.bytesPerSecond };
-      const evidence = {
+      const ofTarget = {
+        ...counters(traffic, [own]),
+        limitInBits: target.bytesPerSecond,
+        currentBandwidth: traffic.bytesPerSecond,
         oldestPendingSeconds: status.ageMs(own) / 1000,
         isBacklogComplete: lag.isComplete && !scans.some((scan) => scan.arn === arn && isScanning(scan)),
-        comparison: verdictOf(comparisonWith(target, comparisons), deps.objects.clock.nowMs()),
+        comparison: verdictOf(comparisonWith(target, comparisons), clock.nowMs()),
       };
-      return [arn, { ...counters(traffic, [own]), ...rates, ...evidence }] as const;
+      return [arn, ofTarget] as const;
     });
+
     const received = addAmounts(nodes.flatMap((node) => node.received.map(({ amount }) => amount)));
     const queued = addAmounts(lag.targets.flatMap(({ pending, failed }) => [pending, failed]));
     const uptime = Math.round((nodes[0]?.uptimeMs ?? 0) / 1000);
@@ -82,6 +91,7 @@ export class BucketReplicationApi {
       queued: gauge(queued),
       isBacklogComplete: lag.isComplete,
     };
+
     // mc adds up the nodes' queues. The backlog belongs to no node, so the first one reports it.
     const reports = nodes.map((node, i) => this.nodeReport(node, i === 0 ? queued : { count: 0, bytes: 0 }));
     const document = { uptime, currStats, queueStats: { nodes: reports, uptime }, proxyStats: this.proxyStats(nodes) };
@@ -90,8 +100,8 @@ export class BucketReplicationApi {
 
   /** Answers a source that compares its bucket with this one. Throws QuorumError. */
   describeRange(bucket: Bucket, request: RangeRequest & { readonly signal: Cancellation }): Promise<RangeResponse> {
-    const { deps, status } = this.replicator;
-    return describeRange(deps.objects, bucket, { ...request, uptimeMs: status.uptimeMs });
+    const { uptimeMs } = this.replicator.status;
+    return describeRange(this.objects, bucket, { ...request, uptimeMs });
   }
 
   /** Throws ReplicationError. */
@@ -125,11 +135,13 @@ export class BucketReplicationApi {
     rules: readonly ReplicationRule[],
     counts: (error: ReplicationError) => boolean,
   ): Promise<void> {
-    const { book, deps } = this.replicator;
-    const remote = { transport: deps.transport, clock: deps.objects.clock };
-    for (const target of await book.targets(bucket)) {
+    const { ruleCache } = this.replicator;
+    const remote = { transport: this.transport, clock: this.objects.clock };
+
+    for (const target of await ruleCache.targets(bucket)) {
       const own = rules.filter((rule) => rule.isEnabled && rule.arn === target.arn);
       if (own.length === 0) continue;
+
       await checkRules(remote, bucket, target, own).catch((error: unknown) => {
         if (!(error instanceof ReplicationError) || counts(error)) throw error;
       });
@@ -160,6 +172,7 @@ export class BucketReplicationApi {
       };
       return { Small: rate, Total: rate }; // not broken down by size
     };
+
     return {
       nodeName: node === "" ? this.nodeName : node,
       uptime: Math.round(uptimeMs / 1000),
@@ -173,7 +186,9 @@ export class BucketReplicationApi {
 }
 
 function counters({ sent, errors }: Traffic, lags: readonly TargetLag[]): object {
-  const [pending, failed] = [addAmounts(lags.map((one) => one.pending)), addAmounts(lags.map((one) => one.failed))];
+  const pending = addAmounts(lags.map((one) => one.pending));
+  const failed = addAmounts(lags.map((one) => one.failed));
+
   return {
     completedReplicationSize: sent.bytes,
     replicationCount: sent.count,

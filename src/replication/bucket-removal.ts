@@ -19,30 +19,35 @@ const REMOVALS_AT_ONCE = 16;
 interface RemovalDeps {
   readonly objects: ObjectContext;
   readonly pools: Pick<Pools, "allSets">;
-  readonly book: Pick<RuleCache, "rules">;
+  readonly ruleCache: Pick<RuleCache, "rules">;
 }
 
 /** Removes the tombstones of an otherwise empty bucket. Throws BucketNotEmpty while a target still needs a purge. */
 export async function removeTombstonesOf(bucket: Bucket, deps: RemovalDeps): Promise<void> {
-  const { objects, pools, book } = deps;
+  const { objects, pools, ruleCache } = deps;
   const prefix = `${bucket.name}/`;
   if ((await listQueues(pools.allSets, prefix)).queues.length === 0) return;
+
   const listing = { bucket: bucket.name, prefix: "", delimiter: "", after: "", inclusive: false, allVersions: true };
   if ((await objects.store.list({ ...listing, limit: 1, signal: NEVER_ABORTED })).entries.length > 0) return;
-  const arns = new Set(book.rules(bucket).map(({ arn }) => arn));
-  await demandPurgesSent(bucket, deps);
-  for (const { name } of (await listQueues(pools.allSets, prefix)).queues)
+
+  const arns = new Set(ruleCache.rules(bucket).map(({ arn }) => arn));
+  await requirePurgesSent(bucket, deps);
+
+  const { queues } = await listQueues(pools.allSets, prefix);
+  for (const { name } of queues) {
     await forEachLimit(queueEntries(pools.allSets, name), REMOVALS_AT_ONCE, async ({ key, versionId }) => {
       await changeVersion({ objects, bucket, key, signal: NEVER_ABORTED }, versionId, (version) => {
         const isNeeded = [...statusesOf(version)].some(([arn, status]) => arns.has(arn) && isOutstanding(status));
         return version.isPurged && !isNeeded ? { kind: "delete-version", versionId } : null;
       });
     });
+  }
 }
 
 /** Waits while the backlog of an empty bucket shrinks. Throws BucketNotEmpty if a target still needs a purge then. */
-export async function demandPurgesSent(bucket: Bucket, deps: RemovalDeps): Promise<void> {
-  const arns = new Set(deps.book.rules(bucket).map(({ arn }) => arn));
+export async function requirePurgesSent(bucket: Bucket, deps: RemovalDeps): Promise<void> {
+  const arns = new Set(deps.ruleCache.rules(bucket).map(({ arn }) => arn));
   const unsent = await awaitPurges(`${bucket.name}/`, arns, deps);
   if (unsent === 0) return;
 
@@ -54,11 +59,12 @@ export async function demandPurgesSent(bucket: Bucket, deps: RemovalDeps): Promi
  * Whether a purge waits for the target `arn`. The head of the queue suffices: versions that fill it are data, which
  * outlive the removal anyway.
  */
-export async function owesPurges(bucket: string, arn: string, deps: Omit<RemovalDeps, "book">): Promise<boolean> {
+export async function owesPurges(bucket: string, arn: string, deps: Omit<RemovalDeps, "ruleCache">): Promise<boolean> {
   const { entries } = await readQueue(deps.pools.allSets, queueName({ bucket, state: "pending", arn }), "");
 
   for (const { position, bytes } of entries) {
     if (bytes > 0) continue;
+
     const { key, versionId } = parseQueuePosition(position);
     const versions = await deps.objects.store.readAllVersions(bucket, key);
     if (versions.some((version) => version.versionId === versionId && version.isPurged)) return true;
@@ -72,16 +78,18 @@ async function awaitPurges(
   arns: ReadonlySet<string>,
   { objects, pools }: RemovalDeps,
 ): Promise<number> {
-  let [unsent, stalledChecks] = [Number.POSITIVE_INFINITY, 0];
+  let unsent = Number.POSITIVE_INFINITY;
+  let stalledChecks = 0;
+
   for (let checks = 1; ; checks++) {
     const { queues } = await listQueues(pools.allSets, prefix);
-    const now = queues.reduce(
-      (sum, { name, versions }) => sum + (arns.has(parseQueueName(name).arn) ? versions : 0),
-      0,
-    );
+    const ofTargets = queues.filter(({ name }) => arns.has(parseQueueName(name).arn));
+    const now = ofTargets.reduce((sum, { versions }) => sum + versions, 0);
+
     stalledChecks = now < unsent ? 0 : stalledChecks + 1;
     unsent = now;
     if (unsent === 0 || stalledChecks === DRAIN.stalledChecksMax || checks === DRAIN.checksMax) return unsent;
+
     await objects.clock.sleep(DRAIN.checkMs);
   }
 }

@@ -26,7 +26,8 @@ export class DeliveryBatch implements Disposable {
 
   /** All versions of the key, with delete markers and tombstones, newest first. */
   async versions(): Promise<readonly StoredVersion[]> {
-    return (await this.read()).versions;
+    const key = await this.read();
+    return key.versions;
   }
 
   /**
@@ -36,24 +37,28 @@ export class DeliveryBatch implements Disposable {
    */
   async acquireSlots(slots: Semaphore, versions: number): Promise<void> {
     if (versions < MANY_VERSIONS || this.releaseSlots !== null) return;
+
     const { objects, signal } = this.context;
     if (!slots.tryAcquire(versions)) {
       this.closeKey();
       await slots.acquire(versions);
       this.beganMs = objects.clock.elapsedMs();
     }
+
     const cancel = objects.clock.after(BATCH_MS, () => this.releaseSlots?.());
     this.releaseSlots = () => {
       this.releaseSlots = null;
       cancel();
       slots.release(versions);
     };
+
     signal.throwIfAborted();
   }
 
   /** Returns null if the version is gone. */
   async open(versionId: string): Promise<VersionReader | null> {
-    return await (await this.read()).open(versionId);
+    const key = await this.read();
+    return await key.open(versionId);
   }
 
   /** Defers an edit of a version's marks until `commit`. */
@@ -66,6 +71,7 @@ export class DeliveryBatch implements Disposable {
     const edits = new Map(this.edits);
     this.edits.clear();
     this.closeKey();
+
     await editMarksOfAll(this.context, [...edits.keys()], (marks, now) => edits.get(now.versionId)?.(marks, now));
     this.releaseSlots?.();
     this.beganMs = this.context.objects.clock.elapsedMs();
@@ -84,6 +90,7 @@ export class DeliveryBatch implements Disposable {
   private async read(): Promise<KeyReader> {
     const { objects, bucket, key } = this.context;
     if (this.key !== null) return this.key;
+
     if (this.edits.size === 0) this.beganMs = objects.clock.elapsedMs();
     this.key = await objects.store.openKey(bucket.name, key);
     return this.key;

@@ -49,6 +49,7 @@ export class Lanes {
       const voters = [...nodes.slice(first), ...nodes.slice(0, first)];
       return [lane, { name: `${SYSTEM_BUCKET}/replication/lane-${lane}`, purpose: "replication", voters }] as const;
     });
+
     const leases = new SpreadLeases(new Map(specs), deps);
     leases.acquisitions.listen(deps.onAcquire);
     return leases;
@@ -58,6 +59,7 @@ export class Lanes {
   followNodes(): void {
     const nodes = this.deps.nodes();
     if (nodes.join() === this.nodes.join()) return;
+
     this.leases.stop();
     this.nodes = nodes;
     this.leases = this.newLeases();
@@ -70,9 +72,12 @@ export class Lanes {
     this.cancelIdle?.();
     if (!this.isActive && !this.deps.stopping.aborted) this.leases.start();
     this.isActive = true;
+
     return {
       [Symbol.dispose]: () => {
-        if (--this.users > 0 || this.deps.stopping.aborted) return;
+        this.users--;
+        if (this.users > 0 || this.deps.stopping.aborted) return;
+
         this.cancelIdle = this.deps.clock.after(IDLE_MS, () => this.release());
       },
     };
@@ -88,6 +93,7 @@ export class Lanes {
   leaseFor(name: string): AbortSignal | null {
     const lease = this.leases.of(this.count === 1 ? 0 : Bun.hash.xxHash32(name) % this.count);
     if (lease === null) return null;
+
     const signal = this.signals.get(lease) ?? AbortSignal.any([lease, this.deps.stopping]);
     this.signals.set(lease, signal);
     return signal;
@@ -96,7 +102,9 @@ export class Lanes {
   /** The fraction of the lanes that this node holds. */
   get share(): number {
     let held = 0;
-    for (let lane = 0; lane < this.count; lane++) if (this.leases.of(lane) !== null) held++;
+    for (let lane = 0; lane < this.count; lane++) {
+      if (this.leases.of(lane) !== null) held++;
+    }
     return held / this.count;
   }
 }

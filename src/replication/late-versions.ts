@@ -24,22 +24,22 @@ const MARKER_GRACE_NS = 3_600_000_000_000n;
 const FRESH_NS = MARKER_GRACE_NS / 2n;
 
 /** The time before which no change of another site is still waiting to be sent to this bucket, as far as is known. */
-export function settledNs(objects: ObjectContext, book: RuleCache, bucket: string): bigint {
-  return BigInt(Math.floor(Math.min(objects.time.nowMs(), book.receivedUntilMs(bucket)))) * 1_000_000n;
+export function settledNs(objects: ObjectContext, ruleCache: RuleCache, bucket: string): bigint {
+  return BigInt(Math.floor(Math.min(objects.time.nowMs(), ruleCache.receivedUntilMs(bucket)))) * 1_000_000n;
 }
 
 /** Whether the version is a delete marker below which another site's version may still arrive. */
 export function mustKeepMarker(
   objects: ObjectContext,
-  book: RuleCache,
+  ruleCache: RuleCache,
   bucket: Bucket,
   version: StoredVersion,
 ): boolean {
   if (!isClientMarker(version)) return false;
 
   const resentNs = timeOf(version.metaSys, RESENT_KEY);
-  const isShared = version.metaSys.has(REPLICA_KEY) || resentNs !== null || book.rules(bucket).length > 0;
-  return isShared && (resentNs ?? version.writeStamp) + MARKER_GRACE_NS > settledNs(objects, book, bucket.name);
+  const isShared = version.metaSys.has(REPLICA_KEY) || resentNs !== null || ruleCache.rules(bucket).length > 0;
+  return isShared && (resentNs ?? version.writeStamp) + MARKER_GRACE_NS > settledNs(objects, ruleCache, bucket.name);
 }
 
 /**

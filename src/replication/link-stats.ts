@@ -46,6 +46,7 @@ export function addTraffic(all: readonly Traffic[]): Traffic {
   const errors = (window: keyof Traffic["errors"]): Amount => addAmounts(all.map((one) => one.errors[window]));
   const sum = (field: "bytesPerSecond" | "peakBytesPerSecond" | "active"): number =>
     all.reduce((total, one) => total + one[field], 0);
+
   return {
     sent: addAmounts(all.map((one) => one.sent)),
     errors: { lastMinute: errors("lastMinute"), lastHour: errors("lastHour"), totals: errors("totals") },
@@ -72,7 +73,10 @@ class SlidingWindow {
     const slot = Math.floor(nowMs / this.slotMs);
     const amount = this.slots.get(slot) ?? { count: 0, bytes: 0 };
     this.slots.set(slot, { count: amount.count + 1, bytes: amount.bytes + bytes });
-    for (const old of this.slots.keys()) if (old < slot - this.kept) this.slots.delete(old);
+
+    for (const old of this.slots.keys()) {
+      if (old < slot - this.kept) this.slots.delete(old);
+    }
   }
 
   sum(nowMs: number): Amount {
@@ -105,7 +109,8 @@ export class LinkStats {
 
   /** Records how long it took to send the content of a version. */
   uploaded(bytes: number, ms: number): void {
-    this.uploads[SIZE_CLASSES.findIndex(([, belowBytes]) => bytes < belowBytes)]?.add(ms, this.clock.elapsedMs());
+    const sizeClass = SIZE_CLASSES.findIndex(([, belowBytes]) => bytes < belowBytes);
+    this.uploads[sizeClass]?.add(ms, this.clock.elapsedMs());
   }
 
   failed(bytes: number): void {

@@ -30,36 +30,41 @@ const UNMARKED = { metaSys: new Map<string, Uint8Array>(), isPurged: false };
 const SETTING_ENTRIES: readonly string[] = SETTING_NAMES.flatMap((name) => SETTINGS[name].names);
 
 /** Returns the change to commit in place of the proposed one. */
-export function markChange(book: RuleCache, proposed: ProposedChange, nowNs: bigint): VersionChange {
+export function markChange(ruleCache: RuleCache, proposed: ProposedChange, nowNs: bigint): VersionChange {
   const { bucket, key, by, origin, change, versionOf } = proposed;
   assert(proposed.cause !== "lifecycle" || origin === "server", "lifecycle's changes stay on their site");
 
   if (origin === "server" || change.kind === "delete-versions" || change.kind === "patch-versions") return change;
+
   if (origin === "replica" && isTombstone(change)) {
     // This site may have sent the version to a target after that target's own tombstone was gone.
     const held = versionOf(change.versionId, true);
     // An older null version is not purged. It lives on under another id, with its marks.
     const isDisplaced = held?.modTimeNs !== change.modTimeNs && keepsNullVersions(bucket, key);
     const purged = held === null || isDisplaced ? UNMARKED : held;
-    const rules = book
+    const rules = ruleCache
       .match(bucket, key, null)
       .filter((rule) => rule.purges && (statusesOf(purged).has(rule.arn) || forwards(rule, by.sender)));
     return rules.length === 0 ? change : markPurge(change, purged, rules, nowNs);
   }
+
   if (isTombstone(change)) {
     // A client has deleted a version that is not here. At a target outside the group it may be somebody else's.
-    const sites = book.match(bucket, key, null).filter((rule) => rule.forwardsReplicas === true);
+    const sites = ruleCache.match(bucket, key, null).filter((rule) => rule.forwardsReplicas === true);
     return markPurge(change, UNMARKED, sites, nowNs);
   }
+
   const match = (tagging: string | null): readonly ReplicationRule[] => {
-    const rules = book.match(bucket, key, tagging);
+    const rules = ruleCache.match(bucket, key, tagging);
     if (origin === "client") return rules;
     return rules.filter((rule) => forwards(rule, by.sender)).map((rule) => ({ ...rule, replicaChanges: true }));
   };
   if (change.kind === "put") return markNew(change, match(change.metaUsr.get(TAGGING_KEY) ?? ""));
-  if (change.kind === "delete-marker") return markNew(change, markerRules(book, proposed, change, nowNs));
+  if (change.kind === "delete-marker") return markNew(change, markerRules(ruleCache, proposed, change, nowNs));
+
   const version = versionOf(change.versionId);
   if (version === null || isExpiryMarker(version)) return change;
+
   // A target that has the version keeps getting its changes, even if the tags no longer match the filter.
   const byTags = match(taggingAfter(version, change));
   const known = match(null).filter(
@@ -67,20 +72,22 @@ export function markChange(book: RuleCache, proposed: ProposedChange, nowNs: big
   );
   const rules = [...byTags, ...known];
   if (change.kind === "patch") return markSettings(change, version, rules, nowNs);
+
   const purging = rules.filter((rule) => rule.purges);
   if (purging.length === 0) return change;
+
   const holdTimeNs = timeOf(version.metaSys, SETTINGS.legalHold.timeKey);
   return markPurge(tombstoneOf({ ...version, holdTimeNs, statuses: new Map(), nowNs }), version, purging, nowNs);
 }
 
 /** The rules under which a new delete marker is sent. */
 function markerRules(
-  book: RuleCache,
+  ruleCache: RuleCache,
   { bucket, key, by, origin, versionOf }: ProposedChange,
   { modTimeNs }: Change<"delete-marker">,
   nowNs: bigint,
 ): readonly ReplicationRule[] {
-  const rules = book.match(bucket, key, "").filter((rule) => rule.deleteMarkers);
+  const rules = ruleCache.match(bucket, key, "").filter((rule) => rule.deleteMarkers);
   if (origin === "client" || rules.length === 0) return rules;
 
   const versions = versionOf.all();
@@ -105,6 +112,7 @@ function taggingAfter(version: StoredVersion, change: Change<"patch" | "delete-v
 
 function markNew(change: Change<"put" | "delete-marker">, rules: readonly ReplicationRule[]): VersionChange {
   if (rules.length === 0) return change;
+
   const marks = new MarkEdit(UNMARKED);
   for (const { arn } of rules) marks.pending(arn);
   return { ...change, metaSys: marks.appliedTo(change.metaSys) };
@@ -117,9 +125,11 @@ function markSettings(
   nowNs: bigint,
 ): VersionChange {
   if (!SETTING_ENTRIES.some((name) => change.metaUsr?.has(name) === true)) return change;
+
   const marks = new MarkEdit(version);
-  for (const { arn, replicaChanges } of rules)
+  for (const { arn, replicaChanges } of rules) {
     if (replicaChanges || !version.metaSys.has(REPLICA_KEY)) marks.pending(arn, nowNs);
+  }
   return { ...change, metaSys: new Map([...(change.metaSys ?? []), ...marks.entries]) };
 }
 
@@ -132,6 +142,7 @@ function markPurge(
   const marks = new MarkEdit({ metaSys: tombstone.metaSys, isPurged: true });
   for (const { arn } of rules) marks.pending(arn, nowNs);
   const metaSys = marks.appliedTo(tombstone.metaSys);
+
   // The purge needs them to find the version, or its unfinished upload, at the target.
   for (const name of [REMOTE_ID_KEY, UPLOAD_KEY]) {
     const entry = purged.metaSys.get(name);

@@ -83,9 +83,10 @@ export class MarkEdit {
   /** Returns `metaSys` with the changes applied. */
   appliedTo(metaSys: ReadonlyMap<string, Uint8Array> | undefined): Map<string, Uint8Array> {
     const merged = new Map(metaSys);
-    for (const [name, value] of this.entries)
+    for (const [name, value] of this.entries) {
       if (value === null) merged.delete(name);
       else merged.set(name, value);
+    }
     return merged;
   }
 
@@ -100,9 +101,11 @@ export class MarkEdit {
   private set(name: string, arn: string, value: string | null): this {
     const before = parseTargetList(this.entries.has(name) ? this.entries.get(name) : this.version.metaSys.get(name));
     if ((before.get(arn) ?? null) === value) return this;
+
     const values = new Map(before);
     if (value === null) values.delete(arn);
     else values.set(arn, value);
+
     // A tombstone without its purge status would turn into a visible delete marker.
     if (name === PURGE_STATUS_KEY) this.entries.set(name, purgeStatusEntry(values));
     else this.entries.set(name, values.size === 0 ? null : encodeTargetList(values));
@@ -169,15 +172,18 @@ export async function editMarksOfAll(
       return patches.length > 1 ? { kind: "patch-versions", patches } : (patches[0] ?? null);
     });
     if (committed === null) break;
+
     const { versionId, patched = [versionId] } = committed.after;
     changed.push(...patched);
     left = patches.map((patch) => patch.versionId).filter((id) => !patched.includes(id));
   }
+
   return changed;
 }
 
 function patchOf(version: StoredVersion | null, edit: MarkEditor): VersionPatch | null {
   if (version === null) return null;
+
   const marks = new MarkEdit(version);
   edit(marks, version);
   return marks.entries.size === 0 ? null : { kind: "patch", versionId: version.versionId, metaSys: marks.entries };

@@ -25,7 +25,7 @@ export const SIZE_CLASSES: readonly (readonly [label: string, belowBytes: number
 ];
 
 /** One target of one bucket. Times are in milliseconds. */
-export interface TargetFacts {
+export interface BucketTargetFacts {
   readonly bucket: string;
   readonly arn: string;
   readonly host: string;
@@ -57,7 +57,7 @@ export interface TargetFacts {
 }
 
 export interface ReplicationFacts {
-  readonly targets: readonly TargetFacts[];
+  readonly targets: readonly BucketTargetFacts[];
   readonly isComplete: boolean;
   /** Null if the deployment neither sends nor receives. */
   readonly tombstones: number | null;
@@ -68,7 +68,7 @@ export interface ReplicationFacts {
   readonly proxied: readonly (ProxiedReads & { readonly bucket: string })[];
 }
 
-type Column = readonly [name: string, help: string, of: (target: TargetFacts) => number];
+type Column = readonly [name: string, help: string, of: (target: BucketTargetFacts) => number];
 
 const LAG: readonly Column[] = [
   ["lag_seconds", "Age of the oldest change that the target has not confirmed", (t) => t.ageMs / 1000],
@@ -83,11 +83,13 @@ const LAG: readonly Column[] = [
     (t) => Math.floor((t.comparison.endedMs ?? 0) / 1000),
   ],
 ];
+
 const TOTALS: readonly Column[] = [
   ["sent_bytes", "Bytes of versions that the target has stored", (t) => t.sent.bytes],
   ["total_failed_count", "Failed attempts to send to the target", (t) => t.errors.totals.count],
   ["total_failed_bytes", "Size of the versions in failed attempts", (t) => t.errors.totals.bytes],
 ];
+
 const RECENT: readonly Column[] = [
   ["sent_count", "Versions, changes and deletions that the target has confirmed", (t) => t.sent.count],
   ["last_minute_failed_count", "Failed attempts in the last minute", (t) => t.errors.lastMinute.count],
@@ -95,6 +97,7 @@ const RECENT: readonly Column[] = [
   ["last_hour_failed_count", "Failed attempts in the last hour", (t) => t.errors.lastHour.count],
   ["last_hour_failed_bytes", "Size of the versions in those failed attempts", (t) => t.errors.lastHour.bytes],
 ];
+
 const SUMS: readonly Column[] = [
   ["current_active_workers", "Keys that this node is sending", (t) => t.active],
   ["current_transfer_rate", "Bytes per second that this node is sending", (t) => t.bytesPerSecond],
@@ -102,6 +105,7 @@ const SUMS: readonly Column[] = [
   ["last_minute_queued_bytes", "Size of the pending versions of the whole deployment", (t) => t.pending.bytes],
   ["recent_backlog_count", "Refused versions of the whole deployment", (t) => t.failed.count],
 ];
+
 const LINK: readonly Column[] = [
   ["link_online", "1 if this node's last contact with the target succeeded", (t) => Number(t.isOnline)],
   ["link_downtime_duration_seconds", "Time for which the target was offline", (t) => t.downtimeMs / 1000],
@@ -116,6 +120,7 @@ const HISTORY = [
   ["queued_count", "pending versions of the whole deployment", "count"],
   ["queued_bytes", "size of the pending versions of the whole deployment", "bytes"],
 ] as const;
+
 /** sherd changes tags only locally. The last two exist for MinIO's dashboards, and are always 0. */
 const PROXIED: readonly (readonly [name: string, what: string, kind: keyof ProxiedReads | null])[] = [
   ["get", "GET", "GET"],
@@ -170,6 +175,7 @@ function byTarget({ targets }: ReplicationFacts, of: Column[2]): MetricRow[] {
 
 function replicationLagFamilies({ gauge }: Families, facts: ReplicationFacts): void {
   for (const [name, help, of] of LAG) gauge(`sherd_replication_${name}`, help, byTarget(facts, of));
+
   gauge(
     "sherd_replication_lag_incomplete",
     "1 while drives are offline or being indexed, so that the lag may be larger than shown",
@@ -186,18 +192,13 @@ function replicationLagFamilies({ gauge }: Families, facts: ReplicationFacts): v
 function siteReplicationFamilies({ gauge, counter }: Families, facts: ReplicationFacts): void {
   const NAME = "minio_cluster_replication";
   const total = <T>(all: readonly T[], of: (one: T) => number): MetricRow[] => [[{}, sum(all, of)]];
+
   for (const [name, help, of] of TOTALS) counter(`${NAME}_${name}`, help, total(facts.targets, of));
   for (const [name, help, of] of RECENT) gauge(`${NAME}_${name}`, help, total(facts.targets, of));
-  gauge(
-    `${NAME}_received_count`,
-    "Replicas received",
-    total(facts.received, ({ count }) => count),
-  );
-  counter(
-    `${NAME}_received_bytes`,
-    "Stored size of the replicas received",
-    total(facts.received, ({ bytes }) => bytes),
-  );
+
+  const received = (field: keyof Amount): MetricRow[] => total(facts.received, (amount) => amount[field]);
+  gauge(`${NAME}_received_count`, "Replicas received", received("count"));
+  counter(`${NAME}_received_bytes`, "Stored size of the replicas received", received("bytes"));
   proxiedFamilies(counter, NAME, (of) => total(facts.proxied, of));
 }
 
@@ -205,11 +206,13 @@ function bucketReplicationFamilies({ gauge, counter }: Families, facts: Replicat
   const NAME = "minio_bucket_replication";
   for (const [name, help, of] of TOTALS) counter(`${NAME}_${name}`, help, byTarget(facts, of));
   for (const [name, help, of] of RECENT) gauge(`${NAME}_${name}`, help, byTarget(facts, of));
+
   const received = (field: keyof Amount): MetricRow[] =>
     facts.received.map((one) => [{ bucket: one.bucket }, one[field]]);
   gauge(`${NAME}_received_count`, "Replicas that the bucket has received", received("count"));
   counter(`${NAME}_received_bytes`, "Stored size of the replicas that the bucket has received", received("bytes"));
   proxiedFamilies(counter, NAME, (of) => facts.proxied.map((reads) => [{ bucket: reads.bucket }, of(reads)]));
+
   const latencies = facts.targets.flatMap(({ bucket, arn, uploads }) =>
     SIZE_CLASSES.map(([range], i): MetricRow => {
       const { count = 0, ms = 0 } = uploads[i] ?? {};
@@ -223,22 +226,23 @@ function nodeReplicationFamilies({ gauge }: Families, { targets, history, uptime
   const NAME = "minio_node_replication";
   const single = (name: string, help: string, value: number): void =>
     gauge(`${NAME}_${name}`, help, targets.length === 0 ? [] : [[{}, value]]);
+
   for (const [name, help, of] of SUMS) single(name, help, sum(targets, of));
   for (const [name, what, field] of HISTORY) {
     single(`average_${name}`, `Average since the start: ${what}`, history[field].average);
     single(`max_${name}`, `Maximum since the start: ${what}`, history[field].max);
   }
+
   const averageRate = (1000 * sum(targets, (t) => t.sent.bytes)) / Math.max(1, uptimeMs);
   const peakRate = targets.reduce((max, t) => Math.max(max, t.peakBytesPerSecond), averageRate);
   single("average_transfer_rate", "Bytes per second that this node has sent since the start", averageRate);
   single("max_transfer_rate", "Most bytes per second that this node has sent to one target", peakRate);
+
   // Of several buckets on one server, an offline one represents it.
   const contacted = targets.filter(({ isOnline }) => isOnline !== null);
   const byHost = new Map(contacted.sort((a, b) => Number(b.isOnline) - Number(a.isOnline)).map((t) => [t.host, t]));
-  for (const [name, help, of] of LINK)
-    gauge(
-      `${NAME}_${name}`,
-      help,
-      [...byHost].map(([endpoint, target]) => [{ endpoint }, of(target)]),
-    );
+  for (const [name, help, of] of LINK) {
+    const rows = Array.from(byHost, ([endpoint, target]): MetricRow => [{ endpoint }, of(target)]);
+    gauge(`${NAME}_${name}`, help, rows);
+  }
 }

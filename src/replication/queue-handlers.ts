@@ -19,9 +19,9 @@ import {
 import { settledNs } from "./late-versions.ts";
 import type { Links } from "./links.ts";
 import { changeVersion, editMarks, hasOutstanding, type KeyContext, RETRY_FAILED_NS } from "./marks.ts";
-import type { Dispatcher, QueueHandler, Task } from "./queue-worker.ts";
+import type { Dispatcher, Opening, QueueHandler, QueueTask } from "./queue-worker.ts";
+import type { ReplicationLink } from "./replication-link.ts";
 import type { RuleCache } from "./rule-cache.ts";
-import type { TargetLink } from "./target-link.ts";
 
 /** A tombstone outlives every request that was in flight when its version was purged. */
 const TOMBSTONE_GRACE_NS = 3_600_000_000_000n;
@@ -31,7 +31,7 @@ const RECHECK_MS = 5_000;
 
 export interface HandlerDeps {
   readonly objects: ObjectContext;
-  readonly book: RuleCache;
+  readonly ruleCache: RuleCache;
   readonly links: Links;
   readonly log: Log;
   /** Limits the commits of all local cleanup together. */
@@ -39,10 +39,10 @@ export interface HandlerDeps {
 }
 
 /** Entries of this queue with a later time are not due yet. Null if all are due. */
-export function dueBeforeNs({ bucket, state }: QueueId, objects: ObjectContext, book: RuleCache): bigint | null {
+export function dueBeforeNs({ bucket, state }: QueueId, objects: ObjectContext, ruleCache: RuleCache): bigint | null {
   if (state === "pending") return null;
   if (state === "failed") return objects.clock.nowNs() - RETRY_FAILED_NS;
-  return settledNs(objects, book, bucket) - TOMBSTONE_GRACE_NS;
+  return settledNs(objects, ruleCache, bucket) - TOMBSTONE_GRACE_NS;
 }
 
 export class OutboxHandler implements QueueHandler {
@@ -54,52 +54,63 @@ export class OutboxHandler implements QueueHandler {
   ) {}
 
   dueBeforeNs(): bigint | null {
-    return this.missingSinceMs === null ? dueBeforeNs(this.queue, this.deps.objects, this.deps.book) : null;
+    return this.missingSinceMs === null ? dueBeforeNs(this.queue, this.deps.objects, this.deps.ruleCache) : null;
   }
 
-  async open(): Promise<Dispatcher | number | null> {
-    const { objects, links, book } = this.deps;
+  async open(): Promise<Opening> {
+    const { objects, links, ruleCache } = this.deps;
     const { state, arn } = this.queue;
     const bucket = await objects.buckets.get(this.queue.bucket);
-    if (bucket === null) return null;
+    if (bucket === null) return { kind: "end" };
+
     if (state === "confirmed") return this.cleanup(bucket, (key, id) => removeTombstone(key, id, this.dueBeforeNs()));
+
     const link = (await links.of(bucket)).get(arn);
     // Without a target or a rule nothing would ever send these versions, and a pending version does not expire.
-    if (link === undefined || book.lacksRuleFor(bucket, arn)) {
+    if (link === undefined || ruleCache.lacksRuleFor(bucket, arn)) {
       this.missingSinceMs ??= objects.clock.elapsedMs();
-      if (objects.clock.elapsedMs() - this.missingSinceMs < MISSING_TARGET_GRACE_MS) return RECHECK_MS;
+      const missingMs = objects.clock.elapsedMs() - this.missingSinceMs;
+      if (missingMs < MISSING_TARGET_GRACE_MS) return { kind: "wait", waitMs: RECHECK_MS };
+
       return this.cleanup(bucket, (key, id) => editMarks(key, id, (marks) => marks.dropped(arn)));
     }
+
     this.missingSinceMs = null;
     // A disabled rule pauses its backlog.
-    if (!book.rules(bucket).some((rule) => rule.arn === arn && rule.isEnabled)) return null;
-    return link.pauseMs > 0 ? link.pauseMs : await this.sending(bucket, link);
+    if (!ruleCache.rules(bucket).some((rule) => rule.arn === arn && rule.isEnabled)) return { kind: "end" };
+    if (link.pauseMs > 0) return { kind: "wait", waitMs: link.pauseMs };
+    return await this.sending(bucket, link);
   }
 
-  private async sending(bucket: Bucket, link: TargetLink): Promise<Dispatcher | number> {
+  private async sending(bucket: Bucket, link: ReplicationLink): Promise<Opening> {
     const { queues } = link.slots;
     await queues.acquire(1);
+
     let isConnected = false;
     try {
       isConnected = (await link.connect()) !== null;
     } finally {
       if (!isConnected) queues.release(1);
     }
-    if (!isConnected) return link.pauseMs;
-    return {
+    if (!isConnected) return { kind: "wait", waitMs: link.pauseMs };
+
+    const dispatcher: Dispatcher = {
       epoch: link.epoch,
       start: (task) => this.send(bucket, link, task),
       [Symbol.dispose]: () => queues.release(1),
     };
+    return { kind: "ready", dispatcher };
   }
 
-  private async send(bucket: Bucket, link: TargetLink, task: Task): ReturnType<Dispatcher["start"]> {
+  private async send(bucket: Bucket, link: ReplicationLink, task: QueueTask): ReturnType<Dispatcher["start"]> {
     const { slots, busyKeys } = link;
     const { key, signal, isFirstAttempt } = task;
-    if (busyKeys.has(key) || (task.bytes > SMALL_BYTES_MAX && !link.admitsLargeVersion(LARGE_VERSIONS_MAX)))
-      return "skip";
+    if (busyKeys.has(key)) return "skip";
+    if (task.bytes > SMALL_BYTES_MAX && !link.admitsLargeVersion(LARGE_VERSIONS_MAX)) return "skip";
+
     busyKeys.add(key);
     await slots.keys.acquire(1);
+
     let hasSlot = true;
     const releaseSlot = (): void => {
       if (hasSlot) slots.keys.release(1);
@@ -109,15 +120,17 @@ export class OutboxHandler implements QueueHandler {
       releaseSlot();
       busyKeys.delete(key);
     };
+
     const { remote } = link;
     if (remote === null || signal.aborted) {
       end();
       return "halt";
     }
-    const { objects, log, book } = this.deps;
+
+    const { objects, log, ruleCache } = this.deps;
     const job: DeliveryJob = {
       objects,
-      book,
+      ruleCache,
       log,
       bucket,
       key,
@@ -131,16 +144,17 @@ export class OutboxHandler implements QueueHandler {
     return { outcome: this.settle(deliverKey(job), signal, (error) => logDelay(job, error)).finally(end) };
   }
 
-  private cleanup(bucket: Bucket, change: (key: KeyContext, versionId: string) => Promise<boolean>): Dispatcher {
+  private cleanup(bucket: Bucket, change: (key: KeyContext, versionId: string) => Promise<boolean>): Opening {
     const { objects, cleanupSlots, log } = this.deps;
-    const start = async ({ key, versionId, signal }: Task): ReturnType<Dispatcher["start"]> => {
+    const start = async ({ key, versionId, signal }: QueueTask): ReturnType<Dispatcher["start"]> => {
       await cleanupSlots.acquire(1);
       const work = change({ objects, bucket, key, signal }, versionId).then((done) => (done ? "progress" : "idle"));
       const report = (error: unknown): void =>
         log.debug("replication delayed", { bucket: bucket.name, key, message: messageOf(error) });
       return { outcome: this.settle(work, signal, report).finally(() => cleanupSlots.release(1)) };
     };
-    return { epoch: 0, start, [Symbol.dispose]: () => undefined };
+
+    return { kind: "ready", dispatcher: { epoch: 0, start, [Symbol.dispose]: () => undefined } };
   }
 
   /** One key's failure never ends the worker. */
@@ -153,6 +167,7 @@ export class OutboxHandler implements QueueHandler {
       return await work;
     } catch (error) {
       if (signal.aborted) return "retry";
+
       if (error instanceof OperatingError || error instanceof FormatError) report(error);
       else this.deps.log.error("background work failed", { message: messageOf(error) });
       return "retry";

@@ -27,7 +27,7 @@ const BACKOFF = { idle: { firstMs: 100, maxMs: 60_000 }, retry: { firstMs: 1_000
 const DEFERRED_MAX = 4_096;
 const OVERFLOW_PAUSE_MS_MAX = 5_000;
 
-export interface Task extends QueuedVersion {
+export interface QueueTask extends QueuedVersion {
   readonly bytes: number;
   /** Aborts when this node loses the key's lane. */
   readonly signal: AbortSignal;
@@ -42,14 +42,19 @@ export interface Dispatcher extends Disposable {
    * Waits for a free slot and starts the task, whose outcome never rejects. "skip" leaves this entry for a later pass,
    * and "halt" all remaining ones.
    */
-  start(task: Task): Promise<{ readonly outcome: Promise<DeliveryOutcome> } | "skip" | "halt">;
+  start(task: QueueTask): Promise<{ readonly outcome: Promise<DeliveryOutcome> } | "skip" | "halt">;
 }
+
+/** The queue cannot be worked on now: the worker tries again within `waitMs`, or it ends. */
+type Interruption = { readonly kind: "wait"; readonly waitMs: number } | { readonly kind: "end" };
+
+export type Opening = { readonly kind: "ready"; readonly dispatcher: Dispatcher } | Interruption;
 
 export interface QueueHandler {
   /** Entries with a later time are not due yet. Null if all are due. */
   dueBeforeNs(): bigint | null;
-  /** Returns the time in ms to wait if the queue cannot be worked on now. Null ends the worker. */
-  open(): Promise<Dispatcher | number | null>;
+  /** Called before each page. */
+  open(): Promise<Opening>;
 }
 
 export interface WorkerDeps {
@@ -78,6 +83,8 @@ interface Pass {
   after: string;
 }
 
+type PassOutcome = { readonly kind: "finished"; readonly pass: Pass } | Interruption;
+
 /** The entries that have failed and have no Deferral. They are retried in turn, and slowly while they keep failing. */
 class Overflow {
   /** The last position of such an entry. Those before it count as failed too. */
@@ -99,6 +106,7 @@ class Overflow {
   /** Returns whether it is this entry's turn. Call it in the order of the queue. */
   takeTurn(position: string, nowMs: number): boolean {
     if (compareKeys(position, this.retried) <= 0) return false;
+
     this.isBraked ||= this.brake.untilMs > nowMs;
     if (!this.isBraked) this.retried = position;
     return !this.isBraked;
@@ -169,13 +177,14 @@ export class QueueWorker {
   private async round(): Promise<void> {
     const { clock } = this.deps;
     const beganMs = clock.elapsedMs();
-    const pass = await this.pass();
-    if (pass === null) return this.end();
-    if (typeof pass === "number") {
-      this.pause = { minMs: PASS_GAP_MS, maxMs: pass };
+    const outcome = await this.pass();
+    if (outcome.kind === "end") return this.end();
+    if (outcome.kind === "wait") {
+      this.pause = { minMs: PASS_GAP_MS, maxMs: outcome.waitMs };
       return;
     }
 
+    const { pass } = outcome;
     const isEmpty = pass.started + pass.skipped === 0;
     if (isEmpty && this.tasks.size === 0 && !this.loop.isWoken) return this.end();
 
@@ -186,30 +195,32 @@ export class QueueWorker {
     };
   }
 
-  /** Returns what the handler's `open` has returned if the pass could not be finished. */
-  private async pass(): Promise<Pass | number | null> {
+  private async pass(): Promise<PassOutcome> {
     if (this.unfinished === null) this.passes++;
     this.unfinished ??= { started: 0, skipped: 0, after: "" };
     const pass = this.unfinished;
 
     for (;;) {
-      const opened = await this.handler.open();
-      if (opened === null || typeof opened === "number") return opened;
-      using dispatcher = opened;
+      const opening = await this.handler.open();
+      if (opening.kind !== "ready") return opening;
+
+      using dispatcher = opening.dispatcher;
       using _ = this.deps.lanes.use();
       if (dispatcher.epoch !== this.epoch) this.beginEpoch(dispatcher.epoch, pass);
 
       const page: QueuePage = await readQueue(this.deps.pools.allSets, this.name, pass.after);
       const end = await this.dispatch(page, dispatcher, pass);
-      if (end === "halt") return PASS_GAP_MS;
+      if (end === "halt") return { kind: "wait", waitMs: PASS_GAP_MS };
       if (end === "not due" || page.next === null) break;
       pass.after = page.next;
     }
 
     this.unfinished = null;
     this.overflow.endPass();
-    for (const [position, { pass: seen }] of this.deferred) if (seen < this.passes) this.deferred.delete(position);
-    return pass;
+    for (const [position, deferral] of this.deferred) {
+      if (deferral.pass < this.passes) this.deferred.delete(position);
+    }
+    return { kind: "finished", pass };
   }
 
   private beginEpoch(epoch: number, pass: Pass): void {
@@ -222,13 +233,16 @@ export class QueueWorker {
   private async dispatch(page: QueuePage, dispatcher: Dispatcher, pass: Pass): Promise<"halt" | "not due" | "more"> {
     const { lanes, clock, stopping } = this.deps;
     const dueBeforeNs = this.handler.dueBeforeNs();
+
     for (const { position, bytes } of page.entries) {
       if (stopping.aborted) return "halt";
+
       const entry = parseQueuePosition(position);
       if (dueBeforeNs !== null && entry.dueNs > dueBeforeNs) return "not due";
 
       const deferral = this.deferred.get(position);
       if (deferral !== undefined) deferral.pass = this.passes;
+
       const isInOverflow = deferral === undefined && this.overflow.has(position);
       const isFirstAttempt = deferral === undefined && !isInOverflow;
       const nowMs = clock.elapsedMs();
@@ -239,8 +253,9 @@ export class QueueWorker {
       if (started === "halt") return started;
 
       pass.after = position;
-      if (started === "skip") pass.skipped++;
-      else {
+      if (started === "skip") {
+        pass.skipped++;
+      } else {
         pass.started++;
         this.track(position, started.outcome, isInOverflow);
       }
@@ -253,6 +268,7 @@ export class QueueWorker {
     const task = outcome.then((result) => {
       lanes[Symbol.dispose]();
       this.tasks.delete(task);
+
       if (isInOverflow) this.overflow.record(result, this.deps.clock.elapsedMs());
       if (result === "progress") this.deferred.delete(position);
       else this.defer(position, result);

@@ -52,7 +52,7 @@ export class ReadThrough {
 
   constructor(
     private readonly objects: ObjectContext,
-    private readonly book: RuleCache,
+    private readonly ruleCache: RuleCache,
     private readonly transport: Transport,
     /** By bucket. */
     private readonly counts: Map<string, ProxiedReads>,
@@ -61,7 +61,7 @@ export class ReadThrough {
   /** Whether a rule matches the key. It is called for every missing key, so it must be cheap. */
   mayHave(name: string, key: string): boolean {
     const bucket = knownBucket(this.objects, name);
-    return bucket !== null && this.book.match(bucket, key, null).length > 0;
+    return bucket !== null && this.ruleCache.match(bucket, key, null).length > 0;
   }
 
   /** Returns null if no target has the version or responds in time. */
@@ -83,15 +83,18 @@ export class ReadThrough {
   private async queryTargets(bucket: Bucket, wanted: ProxiedRead): Promise<ProxiedResponse | null> {
     const { clock } = this.objects;
     // Without its targets, as while the KMS is down, the bucket is served from local data.
-    const targets = await this.book.targets(bucket).catch(() => []);
+    const targets = await this.ruleCache.targets(bucket).catch(() => []);
     const hasKey = Object.keys(wanted.headers).some(isCustomerKey);
-    for (const rule of this.book.match(bucket, wanted.key, null)) {
+
+    for (const rule of this.ruleCache.match(bucket, wanted.key, null)) {
       const target = targets.find(({ arn }) => arn === rule.arn);
       if (target === undefined || !target.allowsReadThrough || target.kind === "s3") continue;
+
       const { origin } = target.endpoint;
-      if ((hasKey && !origin.startsWith("https:")) || (this.pausedUntilMs.get(origin) ?? 0) > clock.elapsedMs())
-        continue;
+      if (hasKey && !origin.startsWith("https:")) continue;
+      if ((this.pausedUntilMs.get(origin) ?? 0) > clock.elapsedMs()) continue;
       if (this.pausedUntilMs.has(origin)) this.pausedUntilMs.set(origin, clock.elapsedMs() + PAUSE_MS);
+
       const counts = this.counts.getOrInsertComputed(bucket.name, () => addProxiedReads([]))[wanted.kind];
       counts.total++;
       try {
@@ -100,6 +103,7 @@ export class ReadThrough {
         if (response !== null) return response;
       } catch (error) {
         if (!(error instanceof RemoteError)) throw error;
+
         if (error.status !== 404 && error.status !== 405) counts.failed++;
         if (error.isRetryable && error.code !== "Refused") this.pausedUntilMs.set(origin, clock.elapsedMs() + PAUSE_MS);
         else this.pausedUntilMs.delete(origin);
@@ -118,6 +122,7 @@ export class ReadThrough {
       this.clients.get(target) ??
       new RemoteClient(target.endpoint, { transport: this.transport, clock: this.objects.clock });
     this.clients.set(target, client);
+
     const { key, kind, partNumber } = wanted;
     const place = { bucket: target.bucket, key };
     const head = await client.call({
@@ -131,8 +136,10 @@ export class ReadThrough {
       },
       timeoutMs: LOOKUP_TIMEOUT_MS,
     });
+
     const versionId = head.headers.get("x-amz-version-id") ?? "null";
     if (await this.mayBeDeleted(bucket, rule, wanted, versionId, head.headers)) return null;
+
     try {
       const response = await client.send({
         ...place,
@@ -143,6 +150,7 @@ export class ReadThrough {
       return { ...response, errorCode: "" };
     } catch (error) {
       if (!isRefusal(error, 304, 400, 412, 416)) throw error;
+
       const { status, headers } = error;
       const errorCode = error.s3Code || (status === 412 ? "PreconditionFailed" : "InvalidRange");
       return { status, errorCode, headers, body: sourceOf(new Uint8Array(0)), [Symbol.dispose]: () => undefined };
@@ -161,6 +169,7 @@ export class ReadThrough {
     const { key } = wanted;
     const status = headers.get("x-amz-replication-status");
     const hasLifecycle = bucket.metadata.documents.lifecycle.length > 0;
+
     const stored = await objects.store.readAllVersions(bucket.name, key);
     const own = stored.find((one) => one.versionId === versionId);
 
@@ -186,7 +195,7 @@ export class ReadThrough {
   /** Whether a version is older than the rules. Earlier rules may have been paused, or have left out deletes. */
   private hasSeenOtherRules(bucket: Bucket, lastModified: string): boolean {
     const secondNs = BigInt(Date.parse(lastModified) || 0) * 1_000_000n;
-    return this.book.ruleSets(bucket).some(({ sinceNs }) => secondNs <= sinceNs);
+    return this.ruleCache.ruleSets(bucket).some(({ sinceNs }) => secondNs <= sinceNs);
   }
 }
 

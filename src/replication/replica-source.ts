@@ -61,11 +61,13 @@ export async function openReplica(
   const { versionId, modTimeNs } = version;
   const common = { key: place.key, versionId, modTimeNs, settings: replicaSettings(version) };
   const headers = metadataHeaders(version, to);
+
   if (encryptionKind(version.metaSys) === "SSE-C") {
     const sealed = sealedFields(version, place, to);
     const replica = { ...common, ...sealed, headers: { ...headers, ...sealed.headers } };
     return { replica, write: writerOf(replica, throughTier(objects, reader)), [Symbol.dispose]: () => undefined };
   }
+
   const content = await contentOf(objects, place, reader, undefined);
   const { info } = content;
   const isMd5 = /^[0-9a-f]{32}$/.test(info.etag) && info.encryption?.kind !== "SSE-KMS";
@@ -83,6 +85,7 @@ export async function openReplica(
 function writerOf({ parts, size }: Replica, content: Pick<VersionReader, "stream">): ReplicaSource["write"] {
   const offsets = [0];
   for (const part of parts ?? [{ size }]) offsets.push((offsets.at(-1) as number) + part.size);
+
   return async (index, sink) => {
     const [start = 0, end = 0] = offsets.slice(index, index + 2);
     if (end > start) await content.stream(sink, start, end - start);
@@ -93,8 +96,10 @@ function writerOf({ parts, size }: Replica, content: Pick<VersionReader, "stream
 function layoutOf(info: VersionInfo, kind: TargetKind): Pick<Replica, "parts" | "checksum"> {
   const stored = kind === "minio" && info.internal.has(OWN_CRC_KEY) ? null : info.checksum;
   const checksum = stored === null ? null : { algorithm: stored.algorithm, type: stored.type, value: stored.value };
+
+  const isMultipart = info.isMultipart || info.parts.length > 1;
   const hasSmallParts = info.parts.slice(0, -1).some(({ sizeBytes }) => sizeBytes < PART_BYTES_MIN);
-  if ((info.isMultipart || info.parts.length > 1) && (kind === "sherd" || !hasSmallParts)) {
+  if (isMultipart && (kind === "sherd" || !hasSmallParts)) {
     const parts = info.parts.map(({ number, sizeBytes }, i) => ({
       number,
       size: sizeBytes,
@@ -102,6 +107,7 @@ function layoutOf(info: VersionInfo, kind: TargetKind): Pick<Replica, "parts" | 
     }));
     return { parts, checksum };
   }
+
   if (kind === "s3" && info.sizeBytes > PUT_BYTES_MAX) return { parts: evenParts(info.sizeBytes), checksum: null };
   return { parts: null, checksum: checksum?.type === "FULL_OBJECT" ? checksum : null };
 }
@@ -118,10 +124,13 @@ function metadataHeaders({ metaUsr }: StoredVersion, to: Destination): Record<st
   const headers: Record<string, string> = {};
   for (const [stored, value] of metaUsr) {
     const name = stored.toLowerCase();
-    if (name === STORAGE_CLASS || (name === REDIRECT && to.kind !== "minio")) headers[name] = headerValue(value);
-    else if (COPIED_HEADER.test(name))
+    if (name === STORAGE_CLASS || (name === REDIRECT && to.kind !== "minio")) {
+      headers[name] = headerValue(value);
+    } else if (COPIED_HEADER.test(name)) {
       headers[name] = name.startsWith("x-") ? userValue(value, to.kind) : headerValue(value);
+    }
   }
+
   if (to.storageClass !== "") headers[STORAGE_CLASS] = to.storageClass;
   return headers;
 }
@@ -138,6 +147,7 @@ function encryptionHeaders(encryption: EncryptionInfo | null, kind: TargetKind):
   if (encryption.kind === "SSE-S3") return { [SSE]: "AES256" };
   // Our key names mean nothing to another vendor's KMS, so it uses the bucket's default key.
   if (kind === "s3") return { [SSE]: "aws:kms" };
+
   const { keyId, context } = encryption;
   return {
     [SSE]: "aws:kms",
@@ -150,8 +160,9 @@ function encryptionHeaders(encryption: EncryptionInfo | null, kind: TargetKind):
 export function sealedObstacle({ metaSys }: StoredVersion, bucket: string, to: Destination): string | null {
   if (encryptionKind(metaSys) !== "SSE-C") return null;
   if (to.kind === "s3") return "a plain S3 target cannot receive SSE-C versions";
-  if (to.bucket !== bucket)
+  if (to.bucket !== bucket) {
     return "the key of an SSE-C version is bound to the bucket name, which the target must share";
+  }
   return metaSys.has(COMPRESSION_KEY) ? "a compressed SSE-C version would be unreadable at the target" : null;
 }
 
@@ -159,18 +170,21 @@ function sealedFields(version: StoredVersion, place: ObjectPlace, to: Destinatio
   const { metaSys } = version;
   const obstacle = sealedObstacle(version, place.bucket, to);
   if (obstacle !== null) throw new UnsendableVersion(obstacle);
+
   const headers: Record<string, string> = {};
-  for (const name of ["Iv", "Seal-Algorithm", "Sealed-Key"])
-    headers[`x-minio-replication-server-side-encryption-${name.toLowerCase()}`] = textOf(
-      metaSys,
-      `X-Minio-Internal-Server-Side-Encryption-${name}`,
-    );
+  for (const name of ["Iv", "Seal-Algorithm", "Sealed-Key"]) {
+    const value = textOf(metaSys, `X-Minio-Internal-Server-Side-Encryption-${name}`);
+    headers[`x-minio-replication-server-side-encryption-${name.toLowerCase()}`] = value;
+  }
+
   for (const [name, header] of SEALED_CHECKSUMS) {
     const checksum = metaSys.get(name);
     if (checksum !== undefined) headers[header] = Buffer.from(checksum).toString("base64");
   }
+
   const isMultipart = metaSys.has(ENCRYPTED_MULTIPART);
   if (isMultipart) headers["x-minio-replication-encrypted-multipart"] = "";
+
   const parts = version.parts.map(({ number, sizeBytes }) => ({ number, size: sizeBytes, checksum: null }));
   return {
     headers,
@@ -188,6 +202,7 @@ function replicaSettings(version: StoredVersion): ReplicaSettings {
     const wasEverSet = values[0] !== "" || version.metaSys.has(SETTINGS[name].timeKey);
     return wasEverSet ? { value: convert(values), timeNs } : null;
   };
+
   return {
     tags: setting("tags", ([tagging = ""]) => headerValue(tagging)),
     retention: setting("retention", ([mode = "", until = ""]) => (mode === "" ? null : { mode, until })),

@@ -67,7 +67,7 @@ export interface ReplicatorDeps {
 }
 
 export class Replicator {
-  readonly book: RuleCache;
+  readonly ruleCache: RuleCache;
   readonly links: Links;
   readonly backfill: Backfill;
   readonly status: ReplicationStatus;
@@ -89,24 +89,28 @@ export class Replicator {
 
   /** Marks commits from now on. Sending begins with `start`. */
   constructor(readonly deps: ReplicatorDeps) {
-    const { objects, peers, log, loops, transport } = deps;
+    const { objects, pools, peers, log, loops, transport } = deps;
     const { clock } = objects;
     const stopping = this.stopping.signal;
-    const book = (this.book = new RuleCache(objects.transforms));
-    const lanes = (this.lanes = new Lanes({
+
+    this.ruleCache = new RuleCache(objects.transforms);
+    this.lanes = new Lanes({
       peers,
-      nodes: () => [...new Set(deps.pools.allSets.flatMap(deps.nodesOf))].sort((a, b) => a - b),
+      nodes: () => [...new Set(pools.allSets.flatMap(deps.nodesOf))].sort((a, b) => a - b),
       locks: deps.nodeLocks,
       clock,
       loops,
       stopping,
       onAcquire: () => this.wakeAll(null),
-    }));
-    deps.pools.layout.changes.listen(() => lanes.followNodes());
-    const links = (this.links = new Links(book, { transport, clock, log, stopping, share: () => lanes.share }));
-    this.backfill = new Backfill({ ...deps, book, links, onQueued: (queue) => this.queued(queue) });
-    const { backfill, received, proxied } = this;
-    this.status = new ReplicationStatus({ ...deps, clock, links, backfill, received, proxied });
+    });
+    pools.layout.changes.listen(() => this.lanes.followNodes());
+
+    const { ruleCache, lanes, received, proxied } = this;
+    const links = new Links(ruleCache, { transport, clock, log, stopping, share: () => lanes.share });
+    const onQueued = (queue: string): void => this.queued(queue);
+    this.links = links;
+    this.backfill = new Backfill({ objects, pools, jobs: deps.jobs, log, ruleCache, links, onQueued });
+    this.status = new ReplicationStatus({ pools, peers, clock, links, backfill: this.backfill, received, proxied });
     this.failures = new LogLimiter(clock, ONCE_A_MINUTE);
 
     this.polling = loops.add({
@@ -125,14 +129,16 @@ export class Replicator {
     });
 
     objects.hooks.add({
-      rewritesRemovals: (bucket, key) => book.match(bucket, key, null).length > 0,
+      rewritesRemovals: (bucket, key) => ruleCache.match(bucket, key, null).length > 0,
       beforeCommit: (proposed) =>
-        book.rules(proposed.bucket).length === 0 ? proposed.change : markChange(book, proposed, clock.nowNs()),
+        ruleCache.rules(proposed.bucket).length === 0
+          ? proposed.change
+          : markChange(ruleCache, proposed, clock.nowNs()),
       afterCommit: (change) => this.committed(change),
       holds: (bucket, key, version) =>
-        this.backfill.willQueue(bucket, key, version) || mustKeepMarker(objects, book, bucket, version),
-      replicates: (bucket, key) => book.rules(bucket).some(({ prefix }) => key.startsWith(prefix)),
-      beforeBucketRemoval: (bucket) => removeTombstonesOf(bucket, { ...deps, book }),
+        this.backfill.willQueue(bucket, key, version) || mustKeepMarker(objects, ruleCache, bucket, version),
+      replicates: (bucket, key) => ruleCache.rules(bucket).some(({ prefix }) => key.startsWith(prefix)),
+      beforeBucketRemoval: (bucket) => removeTombstonesOf(bucket, { objects, pools, ruleCache }),
     });
     objects.buckets.changes.listen((bucket) => this.rulesChanged(bucket));
     WAKE.handle(peers, ({ queues }) => {
@@ -148,7 +154,7 @@ export class Replicator {
 
   /** Adds rules and targets for any bucket. Call `rulesChanged` on every node whenever they change. */
   addRuleSource(source: RuleSource): void {
-    this.book.add(source);
+    this.ruleCache.add(source);
     this.rulesChanged(null);
   }
 
@@ -163,6 +169,7 @@ export class Replicator {
   queued(queue: string): void {
     this.wake(queue);
     if (this.deps.peers.others.length === 0 || this.unannounced.size >= WAKE_QUEUES_MAX) return;
+
     this.unannounced.add(queue);
     this.announcing.wake();
   }
@@ -184,16 +191,19 @@ export class Replicator {
 
   private committed({ bucket, origin, change }: CommittedChange): void {
     if (origin === "server" || !("metaSys" in change)) return;
+
     if (origin === "replica" && change.kind === "put") {
       const { count, bytes } = this.received.get(bucket.name) ?? { count: 0, bytes: 0 };
       this.received.set(bucket.name, { count: count + 1, bytes: bytes + change.staged.sizeBytes });
     }
-    if (this.book.rules(bucket).length === 0) return;
+
+    if (this.ruleCache.rules(bucket).length === 0) return;
+
     // A patch of a version that is pending already carries no status, and its worker is running.
-    for (const [arn, status] of parseTargetList(
-      change.metaSys?.get(PURGE_STATUS_KEY) ?? change.metaSys?.get(STATUS_KEY),
-    ))
+    const statuses = parseTargetList(change.metaSys?.get(PURGE_STATUS_KEY) ?? change.metaSys?.get(STATUS_KEY));
+    for (const [arn, status] of statuses) {
       if (status === "PENDING") this.queued(queueName({ bucket: bucket.name, state: "pending", arn }));
+    }
   }
 
   private wake(queue: string): void {
@@ -203,7 +213,9 @@ export class Replicator {
   }
 
   private wakeAll(bucket: string | null): void {
-    for (const [queue, worker] of this.workers) if (bucket === null || queue.startsWith(`${bucket}/`)) worker.wake();
+    for (const [queue, worker] of this.workers) {
+      if (bucket === null || queue.startsWith(`${bucket}/`)) worker.wake();
+    }
   }
 
   /** A worker that fails, for example on unreadable bucket settings, is started again by the next poll. */
@@ -211,13 +223,14 @@ export class Replicator {
     const stopping = this.stopping.signal;
     if (stopping.aborted || this.workers.has(queue)) return;
 
-    const { book, links, lanes, cleanupSlots, deps } = this;
-    const handler = new OutboxHandler(parseQueueName(queue), { ...deps, book, links, cleanupSlots });
+    const { ruleCache, links, lanes, cleanupSlots } = this;
+    const { objects, pools, log, loops } = this.deps;
+    const handler = new OutboxHandler(parseQueueName(queue), { objects, log, ruleCache, links, cleanupSlots });
     const worker: QueueWorker = new QueueWorker(queue, handler, {
-      pools: deps.pools,
+      pools,
       lanes,
-      clock: deps.objects.clock,
-      loops: deps.loops,
+      clock: objects.clock,
+      loops,
       stopping,
       onEnd: () => {
         this.workers.delete(queue);
@@ -239,7 +252,7 @@ export class Replicator {
     for (const { name, first } of queues) {
       const id = parseQueueName(name);
       const { dueNs } = parseQueuePosition(first);
-      const isDue = dueNs <= (dueBeforeNs(id, objects, this.book) ?? dueNs);
+      const isDue = dueNs <= (dueBeforeNs(id, objects, this.ruleCache) ?? dueNs);
       // Failed entries of a removed target or rule are discarded at once.
       const isOrphan = id.state === "failed" && !this.hasTargetAndRule(id);
       if (isDue || isOrphan) this.startWorker(name);
@@ -250,7 +263,7 @@ export class Replicator {
   private hasTargetAndRule({ bucket: name, arn }: QueueId): boolean {
     const bucket = this.deps.objects.buckets.known(name);
     if (!this.links.known(name).some(({ target }) => target.arn === arn)) return false;
-    return !!bucket && !this.book.lacksRuleFor(bucket, arn);
+    return !!bucket && !this.ruleCache.lacksRuleFor(bucket, arn);
   }
 
   private announce(): void {

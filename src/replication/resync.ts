@@ -32,13 +32,16 @@ export interface ResyncStatus {
 /** Starts a resync, which replaces an earlier one for the target. Returns the target's ARN. Throws ReplicationError. */
 export async function startResync(replicator: Replicator, bucket: Bucket, request: ResyncRequest): Promise<string> {
   const { objects, register } = replicator.deps;
-  const rules = replicator.book.rules(bucket).filter((rule) => [rule.arn, ""].includes(request.arn));
+  const rules = replicator.ruleCache.rules(bucket).filter((rule) => [rule.arn, ""].includes(request.arn));
   if (rules.length === 0) throw new ReplicationError("NoSuchTarget", "No replication rule names this remote target.");
+
   const arns = new Set(rules.flatMap((rule) => (rule.isEnabled && rule.existingObjects ? [rule.arn] : [])));
   const [arn] = arns;
-  if (arn === undefined)
+  if (arn === undefined) {
     throw new ReplicationError("NoExistingObjects", "No enabled rule for this target replicates existing objects.");
+  }
   if (arns.size > 1) throw new ReplicationError("Invalid", "The bucket has several targets. Name one by its ARN.");
+
   const startedMs = objects.clock.nowMs();
   const olderThanMs = request.minAgeMs === 0 ? null : startedMs - request.minAgeMs;
   const scan = newScan({ arn, kind: "resync", id: request.id, startedMs, olderThanMs });
@@ -46,6 +49,7 @@ export async function startResync(replicator: Replicator, bucket: Bucket, reques
     ...scans.filter((one) => one.arn !== arn || one.kind !== "resync"),
     scan,
   ]);
+
   replicator.backfill.changed(bucket.name);
   await register.announce([scansPath(bucket.name)]);
   return arn;
@@ -55,15 +59,19 @@ export async function startResync(replicator: Replicator, bucket: Bucket, reques
 export async function resyncStatus(replicator: Replicator, bucket: Bucket): Promise<ResyncStatus[]> {
   const scans = (await replicator.backfill.scans(bucket)).filter(({ kind }) => kind === "resync");
   const lag = await replicator.status.lag(bucket.name);
+
   return scans.map((scan: Scan) => {
     const { arn, id, startedMs, endedMs, queued, cursor } = scan;
     const { pending, failed, oldestNs } = lagOf(lag, bucket.name, arn);
     const hasOlderChanges = oldestNs !== null && Number(oldestNs / 1_000_000n) <= (endedMs ?? 0);
     const isOngoing = isScanning(scan) || hasOlderChanges || !lag.isComplete;
+
     const sentOf = (field: keyof Amount): number =>
       Math.max(0, queued[field] - failed[field] - (isOngoing ? pending[field] : 0));
-    const state = isOngoing ? "Ongoing" : failed.count > 0 ? "Failed" : "Completed";
     const sent = { count: sentOf("count"), bytes: sentOf("bytes") };
+
+    const endState = failed.count > 0 ? "Failed" : "Completed";
+    const state = isOngoing ? "Ongoing" : endState;
     return { arn, id, state, startedMs, endedMs, sent, failed, lastKey: cursor };
   });
 }

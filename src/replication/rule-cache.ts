@@ -45,10 +45,8 @@ export class RuleCache {
 
   ruleSets(bucket: Bucket): RuleSet[] {
     const supplied = this.sources.flatMap((source) => source.rulesOf(bucket) ?? []);
-    const stored = unreplaced(
-      bucket.replication,
-      supplied.flatMap(({ rules }) => rules),
-    );
+    const suppliedRules = supplied.flatMap(({ rules }) => rules);
+    const stored = unreplaced(bucket.replication, suppliedRules);
     const own = { rules: stored, sinceNs: bucket.metadata.updatedAt.replication };
     return [own, ...supplied].filter(({ rules }) => rules.length > 0);
   }
@@ -88,8 +86,10 @@ export class RuleCache {
 
   private async storedTargets({ name, metadata: { documents } }: Bucket): Promise<readonly RemoteTarget[]> {
     if (documents.targets.length === 0) return [];
+
     const cached = this.opened.get(name);
     if (cached !== undefined && Buffer.compare(cached.document, documents.targets) === 0) return cached.targets;
+
     const targets = parseTargets(await openTargets(this.transforms, name, documents));
     this.opened.set(name, { document: documents.targets.slice(), targets });
     return targets;

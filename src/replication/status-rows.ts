@@ -2,10 +2,10 @@
 import type { QueueFacts } from "../observe/status/queues.ts";
 import type { StatusFacts } from "../observe/status/status-summary.ts";
 import { sumOfVerdicts } from "./comparison/comparison-state.ts";
-import type { ReplicationFacts, TargetFacts } from "./metrics.ts";
+import type { BucketTargetFacts, ReplicationFacts } from "./metrics.ts";
 
 /** The outbox of one target of one bucket. `facts` must have the traffic of all nodes. */
-export function outboxFacts(facts: TargetFacts): QueueFacts {
+export function outboxFacts(facts: BucketTargetFacts): QueueFacts {
   const { host, pending, ageMs, isOnline, lastError, errors, active, bytesPerSecond } = facts;
   const isMoving = active > 0 || bytesPerSecond > 0;
   // The retries of a version are more than a minute apart.
@@ -28,10 +28,10 @@ export function targetRows({ targets, isComplete }: ReplicationFacts): StatusFac
 
 function targetRow(
   host: string,
-  targets: readonly TargetFacts[],
+  targets: readonly BucketTargetFacts[],
   isComplete: boolean,
 ): StatusFacts["replication"][number] {
-  const sum = (of: (target: TargetFacts) => number): number => targets.reduce((total, one) => total + of(one), 0);
+  const sum = (of: (target: BucketTargetFacts) => number): number => targets.reduce((total, one) => total + of(one), 0);
   const pendingBytes = sum(({ pending }) => pending.bytes);
   const bytesPerSecond = sum((target) => target.bytesPerSecond);
   const isOnline = targets.every((target) => target.isOnline !== false);

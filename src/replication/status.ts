@@ -14,8 +14,8 @@ import { type Backfill, isScanning } from "./backfill.ts";
 import { TARGET_VERDICT, type TargetVerdict, verdictOf } from "./comparison/comparison-state.ts";
 import { Amount, addAmounts, addProxiedReads, addTraffic, GaugeHistory, ProxiedReads, Traffic } from "./link-stats.ts";
 import type { Links } from "./links.ts";
-import type { ReplicationFacts } from "./metrics.ts";
-import type { LinkHealth } from "./target-link.ts";
+import type { BucketTargetFacts, ReplicationFacts } from "./metrics.ts";
+import type { LinkHealth, ReplicationLink } from "./replication-link.ts";
 
 /** Bounds the size of a response between nodes. */
 const REPORTED_MAX = 3_000;
@@ -105,6 +105,7 @@ export class ReplicationStatus {
   /** The backlog of one bucket, or of all. It is exact when the drives agree, and too high otherwise. */
   async lag(bucket: string | null): Promise<Lag> {
     const { queues, isComplete } = await listQueues(this.deps.pools.allSets, bucket === null ? "" : `${bucket}/`);
+
     const targets = new Map<string, TargetLag>();
     let tombstones = 0;
     for (const { name, versions: count, bytes, first } of queues) {
@@ -113,9 +114,13 @@ export class ReplicationStatus {
         tombstones += count;
         continue;
       }
-      const lag = { ...(targets.get(`${bucket}/${arn}`) ?? noLag(bucket, arn)), [state]: { count, bytes } };
-      targets.set(`${bucket}/${arn}`, state === "failed" ? lag : { ...lag, oldestNs: parseQueuePosition(first).dueNs });
+
+      const id = `${bucket}/${arn}`;
+      const lag = targets.get(id) ?? noLag(bucket, arn);
+      if (state === "failed") targets.set(id, { ...lag, failed: { count, bytes } });
+      else targets.set(id, { ...lag, pending: { count, bytes }, oldestNs: parseQueuePosition(first).dueNs });
     }
+
     return { targets: [...targets.values()], isComplete, tombstones };
   }
 
@@ -123,6 +128,7 @@ export class ReplicationStatus {
   sample(queues: readonly { readonly name: string; readonly versions: number; readonly bytes: number }[]): void {
     const isPending = ({ name }: { readonly name: string }): boolean => parseQueueName(name).state === "pending";
     const pending = addAmounts(queues.filter(isPending).map(({ versions: count, bytes }) => ({ count, bytes })));
+
     this.hasQueues = queues.length > 0;
     this.history.active.add(this.activeKeys());
     this.history.count.add(pending.count);
@@ -141,8 +147,11 @@ export class ReplicationStatus {
   /** True only if the target has confirmed everything that the bucket's rules select. Null means all targets. */
   async isInSync(bucket: Bucket, arn: string | null): Promise<boolean> {
     const isSelected = (one: { readonly arn: string }): boolean => arn === null || one.arn === arn;
+
     // Scans first: one that ends between the two reads has filled the queue by then.
-    if ((await this.deps.backfill.scans(bucket)).filter(isSelected).some(isScanning)) return false;
+    const scans = await this.deps.backfill.scans(bucket);
+    if (scans.filter(isSelected).some(isScanning)) return false;
+
     const { targets, isComplete } = await this.lag(bucket.name);
     return isComplete && !targets.some(isSelected);
   }
@@ -158,10 +167,12 @@ export class ReplicationStatus {
   /** The counters of all nodes that respond. The first entry is this node, whose name is "". */
   async traffic(bucket: string | null): Promise<(NodeTraffic & { readonly node: string })[]> {
     const { peers, clock } = this.deps;
-    const [others, remote] = [peers.others, onOtherNodes(peers)];
+    const { others } = peers;
+    const remote = onOtherNodes(peers);
     const responses = await TRAFFIC.broadcast(others, { bucket }, clock);
     const names = others.map((peer) => (remote.includes(peer) ? peer.name : ""));
     const received = responses.flatMap((one, i) => (one === null ? [] : [{ ...one, node: names[i] ?? "" }]));
+
     const byNode = Map.groupBy([{ ...this.ownTraffic(bucket), node: "" }, ...received], ({ node }) => node);
     return Array.from(byNode, ([node, processes]) => ({
       node,
@@ -176,34 +187,17 @@ export class ReplicationStatus {
 
   /** For the metrics. `ofAllNodes`: counters are summed over the deployment instead of being this node's. */
   async facts(ofAllNodes: boolean): Promise<ReplicationFacts> {
-    const { links, backfill } = this.deps;
+    const { links } = this.deps;
     const known = links.known(null);
     const isUnused = known.length === 0 && this.deps.received.size === 0 && !this.hasQueues;
     const lag = isUnused ? { targets: [], isComplete: true, tombstones: null } : await this.lag(null);
     const nodes = ofAllNodes ? await this.traffic(null) : [this.ownTraffic(null)];
-    const lags = new Map(lag.targets.map((one) => [`${one.bucket}/${one.arn}`, one]));
-    const sent = Map.groupBy(
-      nodes.flatMap((node) => node.links),
-      ({ bucket, arn }) => `${bucket}/${arn}`,
-    );
-    const received = Map.groupBy(
-      nodes.flatMap((node) => node.received),
-      ({ bucket }) => bucket,
-    );
-    const verdicts = new Map(nodes.flatMap((node) => node.verdicts).map((one) => [`${one.bucket}/${one.arn}`, one]));
-    const targets = known.map(({ bucket, target: { arn, endpoint }, health }) => {
-      const own = lags.get(`${bucket}/${arn}`) ?? noLag(bucket, arn);
-      const traffic = addTraffic((sent.get(`${bucket}/${arn}`) ?? []).map((one) => one.traffic));
-      const host = endpoint.origin.replace(/^https?:\/\//, "");
-      const comparison = verdicts.get(`${bucket}/${arn}`) ?? verdictOf(undefined, 0);
-      const isScanning = backfill.isScanning(bucket);
-      return { ...own, ...traffic, ...health, host, ageMs: this.ageMs(own), isScanning, comparison };
-    });
-    const proxied = Map.groupBy(
-      nodes.flatMap((node) => node.proxied),
-      ({ bucket }) => bucket,
-    );
+
+    const targets = this.targetFacts(known, lag.targets, nodes);
     const pending = addAmounts(targets.map((target) => target.pending));
+    const received = byBucket(nodes.flatMap((node) => node.received));
+    const proxied = byBucket(nodes.flatMap((node) => node.proxied));
+
     return {
       targets,
       isComplete: lag.isComplete,
@@ -222,10 +216,33 @@ export class ReplicationStatus {
     };
   }
 
+  private targetFacts(
+    links: readonly ReplicationLink[],
+    backlogs: readonly TargetLag[],
+    nodes: readonly NodeTraffic[],
+  ): BucketTargetFacts[] {
+    const idOf = ({ bucket, arn }: { readonly bucket: string; readonly arn: string }): string => `${bucket}/${arn}`;
+    const lags = new Map(backlogs.map((one) => [idOf(one), one]));
+    const verdicts = new Map(nodes.flatMap((node) => node.verdicts).map((one) => [idOf(one), one]));
+    const reported = nodes.flatMap((node) => node.links);
+    const sent = Map.groupBy(reported, idOf);
+
+    return links.map(({ bucket, target: { arn, endpoint }, health }) => {
+      const id = idOf({ bucket, arn });
+      const own = lags.get(id) ?? noLag(bucket, arn);
+      const traffic = addTraffic((sent.get(id) ?? []).map((one) => one.traffic));
+      const host = endpoint.origin.replace(/^https?:\/\//, "");
+      const comparison = verdicts.get(id) ?? verdictOf(undefined, 0);
+      const isScanning = this.deps.backfill.isScanning(bucket);
+      return { ...own, ...traffic, ...health, host, ageMs: this.ageMs(own), isScanning, comparison };
+    });
+  }
+
   private ownTraffic(bucket: string | null): NodeTraffic {
     const { links, received, proxied } = this.deps;
     const wanted = <T>(all: ReadonlyMap<string, T>): [string, T][] =>
       [...all].filter(([name]) => bucket === null || name === bucket).slice(0, REPORTED_MAX);
+
     return {
       uptimeMs: this.uptimeMs,
       links: links
@@ -246,4 +263,8 @@ export class ReplicationStatus {
         .slice(0, REPORTED_MAX),
     };
   }
+}
+
+function byBucket<T extends { readonly bucket: string }>(all: readonly T[]): Map<string, T[]> {
+  return Map.groupBy(all, ({ bucket }) => bucket);
 }

@@ -16,6 +16,7 @@ export async function checkTarget(deps: RemoteDeps, target: RemoteTarget, prefix
   } catch (error) {
     throw error instanceof RemoteError ? unusable(target, error) : error;
   }
+
   if (facts.isVersioned) return facts;
   throw new ReplicationError("TargetNotVersioned", "The remote target does not have versioning enabled");
 }
@@ -29,17 +30,20 @@ export async function checkRules(
 ): Promise<TargetFacts> {
   const facts = await checkTarget(deps, target, rules[0]?.prefix);
   const { hasObjectLock: isLockable, putRefusal, deleteRefusal } = facts;
-  if (hasObjectLock(bucket) && !isLockable)
+  if (hasObjectLock(bucket) && !isLockable) {
     throw new ReplicationError(
       "TargetWithoutLock",
       `The bucket has object lock, so the remote bucket ${target.bucket} needs it too, and its user needs ` +
         "s3:GetBucketObjectLockConfiguration",
     );
+  }
+
   const deny = (actions: string, { message }: RemoteError): ReplicationError =>
     new ReplicationError("TargetDenies", `The user of the remote target needs ${actions}: ${message}`);
   if (putRefusal !== null) throw deny("s3:ReplicateObject and s3:PutObject", putRefusal);
-  if (deleteRefusal !== null && rules.some((rule) => rule.purges || rule.deleteMarkers))
+  if (deleteRefusal !== null && rules.some((rule) => rule.purges || rule.deleteMarkers)) {
     throw deny("s3:ReplicateDelete and s3:DeleteObject", deleteRefusal);
+  }
   return facts;
 }
 
@@ -48,13 +52,13 @@ export async function checkRules(
  * The precise reason goes to the log.
  */
 export function unusable({ bucket, endpoint }: RemoteTarget, cause: RemoteError): ReplicationError {
-  if (cause.s3Code === "NoSuchBucket")
+  if (cause.s3Code === "NoSuchBucket") {
     return new ReplicationError("NoSuchTarget", `The remote bucket ${bucket} does not exist`);
-  if (cause.s3Code === "AccessDenied")
-    return new ReplicationError(
-      "TargetDenies",
-      `The user of the remote target needs s3:GetBucketVersioning on ${bucket}`,
-    );
+  }
+  if (cause.s3Code === "AccessDenied") {
+    const message = `The user of the remote target needs s3:GetBucketVersioning on ${bucket}`;
+    return new ReplicationError("TargetDenies", message);
+  }
 
   const problem = credentialsProblem(cause);
   if (problem !== null) {

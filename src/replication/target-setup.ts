@@ -84,11 +84,10 @@ async function readRules(client: RemoteClient, bucket: string): Promise<XmlEleme
   const request = { method: "GET", bucket, query: { replication: "" }, timeoutMs: TIMEOUT_MS } as const;
   try {
     const { xml } = await client.callXml(request, "ReplicationConfiguration");
-    if (textOf(xml, "Role"))
-      throw new ReplicationError(
-        "Invalid",
-        "The bucket there has rules in the old form with a Role. Add the rule there.",
-      );
+    if (textOf(xml, "Role")) {
+      const message = "The bucket there has rules in the old form with a Role. Add the rule there.";
+      throw new ReplicationError("Invalid", message);
+    }
     return allChildren(xml, "Rule");
   } catch (error) {
     if (isMissing(error)) return [];

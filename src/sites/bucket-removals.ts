@@ -14,7 +14,7 @@ import { ObjectError } from "../object/context/errors.ts";
 import { checkBucketName } from "../object/context/names.ts";
 import { VersionWrite } from "../object/write-version.ts";
 import { RemoteError } from "../remote/errors.ts";
-import { demandPurgesSent, owesPurges, removeTombstonesOf } from "../replication/bucket-removal.ts";
+import { owesPurges, removeTombstonesOf, requirePurgesSent } from "../replication/bucket-removal.ts";
 import type { Replicator } from "../replication/replicator.ts";
 import { startResync } from "../replication/resync.ts";
 import { SiteError } from "./errors.ts";
@@ -61,7 +61,7 @@ export class BucketRemovals {
     // The removal itself reports that.
     if ((await this.pages(name).next()).value?.length !== 0) return;
     const { objects, pools, replicator } = this.deps;
-    await demandPurgesSent(bucket, { objects, pools, book: replicator.book });
+    await requirePurgesSent(bucket, { objects, pools, ruleCache: replicator.ruleCache });
 
     for (const answer of await this.ask(name)) {
       const site = `the site "${answer.site.name}"`;
@@ -130,9 +130,9 @@ export class BucketRemovals {
       if (!answer.exists) gone.add(arnOf(site, bucket.name));
     }
 
-    const rules = replicator.book.rules(bucket).filter(({ arn }) => !gone.has(arn));
+    const rules = replicator.ruleCache.rules(bucket).filter(({ arn }) => !gone.has(arn));
     try {
-      await removeTombstonesOf(bucket, { objects, pools, book: { rules: () => rules } });
+      await removeTombstonesOf(bucket, { objects, pools, ruleCache: { rules: () => rules } });
     } catch (error) {
       if (!(error instanceof ObjectError) || error.code !== "BucketNotEmpty") throw error;
       return { kind: "purges-pending", message: error.message };

@@ -3,7 +3,12 @@ import type { Bucket } from "../bucket/catalog.ts";
 import { forEachLimit } from "../core/map-limit.ts";
 import { messageOf } from "../core/message-of.ts";
 import { isScanning } from "../replication/backfill.ts";
-import { readComparisons, sumOfVerdicts, type Verdict, verdictOf } from "../replication/comparison/comparison-state.ts";
+import {
+  type ComparisonVerdict,
+  readComparisons,
+  sumOfVerdicts,
+  verdictOf,
+} from "../replication/comparison/comparison-state.ts";
 import { addAmounts } from "../replication/link-stats.ts";
 import { BUCKET_PREFIX } from "./bucket-fields.ts";
 import { asUnreadable } from "./errors.ts";
@@ -58,7 +63,7 @@ export async function reportOf(sites: SiteReplication): Promise<SiteReport> {
   const unreadable = [...errors.keys()];
   const behind = new Set<string>();
   const unverified: string[] = [];
-  const verdicts: Verdict[] = [];
+  const verdicts: ComparisonVerdict[] = [];
   // Scans first: one that ends between the two reads has filled the queue by then.
   await forEachLimit(objects.buckets.list(), READS_AT_ONCE, async ({ name, settings }) => {
     const scans = settings === null ? null : await replicator.backfill.scans(settings).catch(asUnreadable);
@@ -86,7 +91,7 @@ export async function reportOf(sites: SiteReplication): Promise<SiteReport> {
 }
 
 /** What the comparisons of a bucket with each other site have found. `bucket` is null if it cannot be read. */
-async function verdictsOf(sites: SiteReplication, name: string, bucket: Bucket | null): Promise<Verdict[]> {
+async function verdictsOf(sites: SiteReplication, name: string, bucket: Bucket | null): Promise<ComparisonVerdict[]> {
   const { store, clock } = sites.deps.objects;
   const comparisons = bucket === null ? null : await readComparisons(store, bucket).catch(asUnreadable);
   return sites.demandGroup().links.map(({ site }) => {

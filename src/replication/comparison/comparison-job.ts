@@ -7,15 +7,14 @@ import { type Backoff, delayAfter } from "../../core/backoff.ts";
 import { OperatingError } from "../../core/errors.ts";
 import type { JobTable } from "../../jobs/job-table.ts";
 import type { TaskId, TaskJob, TaskKind, TaskPass, TaskShare } from "../../jobs/task.ts";
-import type { Log } from "../../observe/log.ts";
 import { RemoteClient } from "../../remote/client.ts";
 import { RemoteError } from "../../remote/errors.ts";
 import { queueName } from "../../storage/xl-meta/outbox-queue.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { isScanning } from "../backfill.ts";
 import type { Scan } from "../backfill-state.ts";
-import type { Replicator } from "../replicator.ts";
-import type { TargetLink } from "../target-link.ts";
+import type { ReplicationLink } from "../replication-link.ts";
+import type { Replicator, ReplicatorDeps } from "../replicator.ts";
 import type { RemoteTarget } from "../targets.ts";
 import {
   addDifference,
@@ -52,21 +51,39 @@ const TARGET_COMPARISON: TaskKind = {
 
 /** Adds the job, and lets the status of replication report its results. */
 export function addComparisons(replicator: Replicator, jobs: Pick<JobTable, "addTasks">): void {
+  const { ruleCache, links, backfill, status } = replicator;
   const { objects, transport, log } = replicator.deps;
-  const servers = new TargetServers({ transport, clock: objects.clock }, replicator.stopSignal);
-  const job = new ComparisonJob(objects.clock, { replicator, servers, log });
+  const job = new ComparisonJob(objects.clock, {
+    objects,
+    transport,
+    ruleCache,
+    links,
+    backfill,
+    status,
+    servers: new TargetServers({ transport, clock: objects.clock }, replicator.stopSignal),
+    log,
+    onQueued: (queue) => replicator.queued(queue),
+  });
   const runner = jobs.addTasks(TARGET_COMPARISON, job);
 
-  replicator.backfill.finished.listen((bucket) => {
+  backfill.finished.listen((bucket) => {
     if (runner.owns(bucket)) runner.wake();
   });
-  replicator.status.useVerdicts(() => job.verdicts().filter(({ bucket }) => runner.owns(bucket)));
+  status.useVerdicts(() => job.verdicts().filter(({ bucket }) => runner.owns(bucket)));
 }
 
-interface ComparisonDeps {
-  readonly replicator: Replicator;
+interface ComparisonDeps
+  extends Pick<Replicator, "ruleCache" | "links" | "backfill" | "status">,
+    Pick<ReplicatorDeps, "objects" | "transport" | "log"> {
   readonly servers: TargetServers;
-  readonly log: Log;
+  /** Called with the name of a queue that has new entries. */
+  readonly onQueued: (queue: string) => void;
+}
+
+interface FinishedScans {
+  readonly backfill: Scan;
+  /** Changes with the bucket, its rules, the target's address, and each resync. */
+  readonly revision: string;
 }
 
 /** What the job remembers of one target of one bucket. Times are elapsed ms. */
@@ -98,14 +115,14 @@ class ComparisonJob implements TaskJob {
   }
 
   async due(share: TaskShare): Promise<TaskId[]> {
-    const { replicator, servers } = this.deps;
+    const { servers } = this.deps;
     await this.forgetStale(share);
 
-    const links = replicator.links.known(null).filter(({ bucket }) => share.owns(bucket));
+    const links = this.deps.links.known(null).filter(({ bucket }) => share.owns(bucket));
     const compared = links.filter((link) => this.visitOf(link)?.comparison.last != null).map(({ target }) => target);
     await servers.probe(compared);
 
-    const ready: TargetLink[] = [];
+    const ready: ReplicationLink[] = [];
     const isRepeating = links.some((link) => (this.visitOf(link)?.comparison.repeats ?? 0) > 0);
     let soonestMs = isRepeating ? PAUSE_MS : Number.POSITIVE_INFINITY;
     for (const link of links.filter((one) => this.isDue(one))) {
@@ -115,13 +132,13 @@ class ComparisonJob implements TaskJob {
     }
     this.dueInMs = Math.max(RETRY.firstMs, soonestMs);
 
-    const lastVisitMs = (link: TargetLink): number => this.visitOf(link)?.atMs ?? -1;
+    const lastVisitMs = (link: ReplicationLink): number => this.visitOf(link)?.atMs ?? -1;
     ready.sort((a, b) => lastVisitMs(a) - lastVisitMs(b));
     return ready.map(({ bucket, target }) => ({ bucket, name: target.arn }));
   }
 
   async run({ bucket: name, name: arn }: TaskId, pass: TaskPass): Promise<void> {
-    const { links, deps } = this.deps.replicator;
+    const { links, objects } = this.deps;
     const link = links.known(name).find(({ target }) => target.arn === arn);
     if (link === undefined || this.waitMs(link) > 0) return;
 
@@ -129,22 +146,23 @@ class ComparisonJob implements TaskJob {
     const before = this.visitOf(link);
     const failures = (before?.failures ?? 0) + 1;
     this.remember(link, before?.comparison ?? comparisonWith(link.target, []), failures, pass.signal);
-    const bucket = await deps.objects.buckets.get(name);
+
+    const bucket = await objects.buckets.get(name);
     if (bucket === null) return;
 
-    const stored = comparisonWith(link.target, await readComparisons(deps.objects.store, bucket));
+    const stored = comparisonWith(link.target, await readComparisons(objects.store, bucket));
     const comparison = structuredClone(stored);
     comparison.problem = await this.attemptSlice(bucket, link, comparison, pass);
 
     const arns = links.known(name).map(({ target }) => target.arn);
-    if (!Bun.deepEquals(comparison, stored)) await saveComparison(deps.objects.store, bucket, comparison, arns);
+    if (!Bun.deepEquals(comparison, stored)) await saveComparison(objects.store, bucket, comparison, arns);
     this.remember(link, comparison, comparison.problem === "" ? 0 : failures, pass.signal);
   }
 
   /** Advances `comparison` if a pass is due. Returns why that failed, or "". */
   private async attemptSlice(
     bucket: Bucket,
-    link: TargetLink,
+    link: ReplicationLink,
     comparison: Comparison,
     pass: TaskPass,
   ): Promise<string> {
@@ -159,8 +177,10 @@ class ComparisonJob implements TaskJob {
       return "";
     } catch (error) {
       if (!(error instanceof OperatingError)) throw error;
-      if (error instanceof RemoteError && (error.code === "Unreachable" || error.code === "Timeout"))
-        this.deps.servers.unreachable(link.target, clock.elapsedMs() - beganMs);
+
+      const isUnanswered = error instanceof RemoteError && (error.code === "Unreachable" || error.code === "Timeout");
+      if (isUnanswered) this.deps.servers.unreachable(link.target, clock.elapsedMs() - beganMs);
+
       return error.message;
     }
   }
@@ -172,12 +192,11 @@ class ComparisonJob implements TaskJob {
     scans: FinishedScans,
     run: TaskPass,
   ): Promise<void> {
-    const { replicator } = this.deps;
-    const { objects, transport } = replicator.deps;
-    const { clock } = objects;
+    const { objects, transport, ruleCache, onQueued } = this.deps;
+    const { clock } = this;
     const comparer = new RangeComparer({
       objects,
-      book: replicator.book,
+      ruleCache,
       bucket,
       target,
       client: new RemoteClient(target.endpoint, { transport, clock }),
@@ -193,13 +212,15 @@ class ComparisonJob implements TaskJob {
     }
 
     const pass = comparison.running;
-    for (const endMs = clock.elapsedMs() + SLICE_MS; clock.elapsedMs() < endMs; ) {
+    const endMs = clock.elapsedMs() + SLICE_MS;
+    while (clock.elapsedMs() < endMs) {
       const { next, versions, expired, differences } = await comparer.compareAfter(pass.after);
       pass.versions += versions;
       pass.expired += expired;
       for (const difference of differences) addDifference(pass, difference);
-      if (differences.some(({ kind }) => kind === "queued"))
-        replicator.queued(queueName({ bucket: bucket.name, state: "pending", arn: target.arn }));
+      if (differences.some(({ kind }) => kind === "queued")) {
+        onQueued(queueName({ bucket: bucket.name, state: "pending", arn: target.arn }));
+      }
 
       if (next === null) return this.endPass(bucket, comparison, pass);
       pass.after = next;
@@ -217,28 +238,29 @@ class ComparisonJob implements TaskJob {
     if (isNews) this.deps.log.warn("replication target differs", fields);
   }
 
-  private isDue(link: TargetLink): boolean {
+  private isDue(link: ReplicationLink): boolean {
     const visited = this.visitOf(link);
     if (visited === undefined || visited.failures > 0) return true;
+
     const scans = this.finishedScans(link);
     return scans !== null && this.isPassDue(link, visited.comparison, scans);
   }
 
-  private isPassDue({ target }: TargetLink, comparison: Comparison, { revision }: FinishedScans): boolean {
-    const { replicator, servers } = this.deps;
+  private isPassDue({ target }: ReplicationLink, comparison: Comparison, { revision }: FinishedScans): boolean {
+    const { status, servers } = this.deps;
     const nowMs = this.clock.nowMs();
-    const startedMs = nowMs - replicator.status.uptimeMs;
+    const startedMs = nowMs - status.uptimeMs;
     return isPassDue(comparison, { revision, nowMs, startedMs, targetStartedMs: servers.startedMs(target) });
   }
 
-  private waitMs(link: TargetLink): number {
+  private waitMs(link: ReplicationLink): number {
     const backoffMs = (this.visitOf(link)?.notBeforeMs ?? 0) - this.clock.elapsedMs();
     return Math.max(0, backoffMs, this.deps.servers.pauseMs(link.target));
   }
 
   /** Null while a backfill or resync still queues versions, which a comparison would find missing. */
-  private finishedScans({ bucket, target }: TargetLink): FinishedScans | null {
-    const scans = this.deps.replicator.backfill.knownScans(bucket).filter(({ arn }) => arn === target.arn);
+  private finishedScans({ bucket, target }: ReplicationLink): FinishedScans | null {
+    const scans = this.deps.backfill.knownScans(bucket).filter(({ arn }) => arn === target.arn);
     const backfill = scans.find(({ kind }) => kind === "backfill");
     if (backfill === undefined || scans.some(isScanning)) return null;
 
@@ -247,38 +269,40 @@ class ComparisonJob implements TaskJob {
     return { backfill, revision: [placeOf(target), ...names].join() };
   }
 
-  private visitOf({ bucket, target }: TargetLink): Visited | undefined {
+  private visitOf({ bucket, target }: ReplicationLink): Visited | undefined {
     return this.visited.get(bucket)?.get(target.arn);
   }
 
-  private remember({ bucket, target }: TargetLink, comparison: Comparison, failures: number, lease: AbortSignal): void {
+  private remember(
+    { bucket, target }: ReplicationLink,
+    comparison: Comparison,
+    failures: number,
+    lease: AbortSignal,
+  ): void {
     const atMs = this.clock.elapsedMs();
     // Passes are apart even without failures, because nodes with different clocks can make one due again at once.
     const pauseMs = comparison.running === null && comparison.last !== null ? PAUSE_MS : 0;
     const backoffMs = failures === 0 ? pauseMs : delayAfter(RETRY, failures);
+
     const targets = this.visited.get(bucket) ?? new Map<string, Visited>();
     targets.set(target.arn, { comparison, atMs, failures, notBeforeMs: atMs + backoffMs, lease });
     this.visited.set(bucket, targets);
   }
 
   private async forgetStale(share: TaskShare): Promise<void> {
-    const { links, deps } = this.deps.replicator;
+    const { links, objects } = this.deps;
     for (const [bucket, targets] of this.visited) {
       // A slice that is still running would save its comparison again.
       if (share.isBusy(bucket)) continue;
 
       const arns = share.owns(bucket) ? links.known(bucket).map(({ target }) => target.arn) : [];
-      for (const [arn, { lease }] of targets) if (lease.aborted || !arns.includes(arn)) targets.delete(arn);
+      for (const [arn, { lease }] of targets) {
+        if (lease.aborted || !arns.includes(arn)) targets.delete(arn);
+      }
       if (targets.size > 0) continue;
 
       this.visited.delete(bucket);
-      if (links.known(bucket).length === 0) await removeComparisons(deps.objects.store, bucket);
+      if (links.known(bucket).length === 0) await removeComparisons(objects.store, bucket);
     }
   }
-}
-
-interface FinishedScans {
-  readonly backfill: Scan;
-  /** Changes with the bucket, its rules, the target's address, and each resync. */
-  readonly revision: string;
 }

@@ -73,13 +73,13 @@ export const VERDICT = z.object({
   endedMs: z.number().nullable(),
   differences: z.number(),
 });
-export type Verdict = z.infer<typeof VERDICT>;
+export type ComparisonVerdict = z.infer<typeof VERDICT>;
 
 export const TARGET_VERDICT = VERDICT.extend({ bucket: z.string(), arn: z.string() });
 export type TargetVerdict = z.infer<typeof TARGET_VERDICT>;
 
 /** The differences of a running pass count at once, because a pass over a large bucket takes hours. */
-export function verdictOf(comparison: Comparison | undefined, nowMs: number): Verdict {
+export function verdictOf(comparison: Comparison | undefined, nowMs: number): ComparisonVerdict {
   const endedMs = comparison?.last?.endedMs ?? null;
   const differences = Math.max(differencesIn(comparison?.last ?? null), differencesIn(comparison?.running ?? null));
   if (differences > 0) return { state: "differs", endedMs, differences };
@@ -89,10 +89,11 @@ export function verdictOf(comparison: Comparison | undefined, nowMs: number): Ve
 }
 
 /** Several verdicts as one. Its time is that of the oldest comparison, and null if there is a target without any. */
-export function sumOfVerdicts(verdicts: readonly Verdict[]): Verdict {
+export function sumOfVerdicts(verdicts: readonly ComparisonVerdict[]): ComparisonVerdict {
   const differences = verdicts.reduce((sum, verdict) => sum + verdict.differences, 0);
   const oldestMs = verdicts.reduce((least, { endedMs }) => Math.min(least, endedMs ?? 0), Number.POSITIVE_INFINITY);
   const endedMs = oldestMs > 0 && Number.isFinite(oldestMs) ? oldestMs : null;
+
   if (differences > 0) return { state: "differs", endedMs, differences };
   return { state: verdicts.every(({ state }) => state === "equal") ? "equal" : "unknown", endedMs, differences };
 }

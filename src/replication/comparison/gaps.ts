@@ -2,7 +2,7 @@
 import type { LifecycleRule } from "../../bucket/lifecycle.ts";
 import { type PlannedVersion, planKey } from "../../bucket/lifecycle-plan.ts";
 import type { ListedKey, ListedVersion } from "../../erasure/store.ts";
-import { identityOf, type Row, tagsDigest } from "./key-range.ts";
+import { identityOf, type RangeRow, tagsDigest } from "./key-range.ts";
 
 /** Bounds the plans that are made for a key with thousands of versions. */
 const EARLIER_STATES_MAX = 8;
@@ -21,8 +21,9 @@ export interface TargetRules {
 }
 
 /** `rows`: the target's versions of the key. Those that only the target has are no gaps. */
-export function gapsOf({ key, versions }: ListedKey, rows: readonly Row[], rules: TargetRules): Gap[] {
+export function gapsOf({ key, versions }: ListedKey, rows: readonly RangeRow[], rules: TargetRules): Gap[] {
   const theirs = new Map(rows.map((row) => [row.id, row]));
+
   // A folder has one version, which a later write on any site replaces.
   const isReplaced = ({ versionId, modTimeMs }: ListedVersion): boolean =>
     key.endsWith("/") && versionId === "null" && rows.some((row) => row.modTimeMs > modTimeMs);
@@ -33,6 +34,7 @@ export function gapsOf({ key, versions }: ListedKey, rows: readonly Row[], rules
     const row = theirs.get(identityOf(version));
     return row !== undefined && row.tags !== tagsDigest(version.tagging);
   });
+
   return [
     ...absent.map((version): Gap => ({ key, version, kind: expired.has(version) ? "expired" : "missing" })),
     ...retagged.map((version): Gap => ({ key, version, kind: "tags" })),
@@ -40,7 +42,7 @@ export function gapsOf({ key, versions }: ListedKey, rows: readonly Row[], rules
 }
 
 /** The versions that the target would have if it had removed none, newest first. */
-function historyOf(versions: readonly ListedVersion[], rows: readonly Row[]): PlannedVersion[] {
+function historyOf(versions: readonly ListedVersion[], rows: readonly RangeRow[]): PlannedVersion[] {
   const ours = new Set(versions.map(identityOf));
   const onlyTheirs = rows.filter(({ id }) => !ours.has(id)).map((row) => ({ ...row, versionId: row.id, tagging: "" }));
   return [...versions, ...onlyTheirs].sort((a, b) => b.modTimeMs - a.modTimeMs);

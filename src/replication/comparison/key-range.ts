@@ -39,7 +39,7 @@ const ROW = z.object({
   /** See `tagsDigest`. */
   tags: z.string(),
 });
-export type Row = z.infer<typeof ROW>;
+export type RangeRow = z.infer<typeof ROW>;
 
 const RESPONSE = z.object({
   /** The target's time, and when its responding process started. In ms since 1970, by the target's clock. */
@@ -64,9 +64,11 @@ export async function listRange(
   let versions = 0;
   for (const [at, entry] of page.entries.entries()) {
     versions += entry.versions.length;
-    if (versions > RANGE_VERSIONS)
+    if (versions > RANGE_VERSIONS) {
       return { entries: page.entries.slice(0, at + 1), isTruncated: true, next: entry.key };
+    }
   }
+
   return page;
 }
 
@@ -78,6 +80,7 @@ export function identityOf({ versionId, modTimeMs }: ListedVersion): string {
 /** Equal for the same tags in any order and encoding. */
 export function tagsDigest(tagging: string): string {
   if (tagging === "") return "";
+
   const tags = new URLSearchParams(tagging);
   tags.sort();
   return Bun.hash.xxHash64(tags.toString()).toString(36);
@@ -113,7 +116,7 @@ export async function describeRange(
   return { ...equal, last, keys, lifecycle };
 }
 
-function rowOf(version: ListedVersion): Row {
+function rowOf(version: ListedVersion): RangeRow {
   const { modTimeMs, isDeleteMarker, sizeBytes, tagging } = version;
   return { id: identityOf(version), modTimeMs, isDeleteMarker, sizeBytes, tags: tagsDigest(tagging) };
 }
@@ -131,6 +134,7 @@ export async function requestRange(
 
   const response = responseIn(body);
   if (response === null) throw new RemoteError("BadResponse", `${client.host} is not sherd, or an older release`);
+
   const advances = compareKeys(response.last, after) > 0 && compareKeys(response.last, last) < 0;
   if (response.last !== last && !advances) throw new RemoteError("BadResponse", `${client.host} sent another range`);
   return response;

@@ -71,6 +71,7 @@ export class RangeComparer {
   async compareAfter(after: string): Promise<RangeOutcome> {
     const { objects, bucket, signal, pace } = this.context;
     await pace(RANGE_OPERATIONS);
+
     const page = await listRange(objects, { bucket: bucket.name, prefix: this.prefix, after, signal });
     const pageEnd = page.isTruncated ? page.next : null;
     const ours = page.entries.flatMap((entry) => this.selected(entry));
@@ -102,11 +103,12 @@ export class RangeComparer {
 
   /** The key with those of its versions that the filters of the rules select. Empty if there are none. */
   private selected({ key, versions }: ListedKey): ListedKey[] {
-    const { book, bucket, target } = this.context;
+    const { ruleCache, bucket, target } = this.context;
     const isSelected = ({ tagging, isDeleteMarker }: ListedVersion): boolean =>
-      book
+      ruleCache
         .match(bucket, key, tagging)
         .some((rule) => rule.arn === target.arn && (rule.deleteMarkers || !isDeleteMarker));
+
     const selected = versions.filter(isSelected);
     return selected.length === 0 ? [] : [{ key, versions: selected }];
   }
@@ -117,13 +119,15 @@ export class RangeComparer {
     const response = await requestRange(client, target.bucket, range);
 
     this.targetNowMs = response.nowMs;
-    if (response.lifecycle !== null)
+    if (response.lifecycle !== null) {
       this.lifecycle = await readStoredLifecycle(Buffer.from(response.lifecycle), () => objects.clock.yieldNow());
+    }
     return response;
   }
 
   private gapsIn(ours: readonly ListedKey[], response: RangeResponse): Gap[] {
     if (response.keys === null) return [];
+
     const theirs = new Map(response.keys.map(({ key, rows }) => [key, rows]));
     const rules = { lifecycle: this.lifecycle ?? [], nowMs: response.nowMs };
     return coveredBy(response, ours).flatMap((entry) => gapsOf(entry, theirs.get(entry.key) ?? [], rules));
@@ -131,10 +135,8 @@ export class RangeComparer {
 
   /** Reads the keys of the gaps, because the key index has no replication status. */
   private async faultsAmong(gaps: readonly Gap[]): Promise<Fault[]> {
-    const byKey = Map.groupBy(
-      gaps.filter(({ kind }) => kind !== "expired"),
-      ({ key }) => key,
-    );
+    const unexplained = gaps.filter(({ kind }) => kind !== "expired");
+    const byKey = Map.groupBy(unexplained, ({ key }) => key);
     const faults = await mapLimit([...byKey], KEYS_AT_ONCE, ([key, ofKey]) => this.faultsOfKey(key, ofKey));
     return faults.flat();
   }
@@ -142,6 +144,7 @@ export class RangeComparer {
   private async faultsOfKey(key: string, gaps: readonly Gap[]): Promise<Fault[]> {
     const { objects, bucket, pace } = this.context;
     await pace(1);
+
     try {
       const versions = await objects.store.readAllVersions(bucket.name, key);
       const stored = new Map(versions.map((version) => [version.versionId, version]));
@@ -164,17 +167,19 @@ export class RangeComparer {
     { key, kind, version: listed }: Gap,
     version: StoredVersion | undefined,
   ): "none" | "repair" | "name" {
-    const { book, bucket, target, backfill } = this.context;
+    const { ruleCache, bucket, target, backfill } = this.context;
     if (version === undefined || !isUnchanged(version, listed)) return "none";
+
     const status = statusesOf(version).get(target.arn);
     if (isOutstanding(status)) return "none";
 
-    const rules = book.match(bucket, key, listed.tagging);
+    const rules = ruleCache.match(bucket, key, listed.tagging);
     const isSite = rules.some(({ arn, forwardsReplicas }) => arn === target.arn && forwardsReplicas === true);
     const isExpected = status !== undefined || (isSite && version.metaSys.has(REPLICA_KEY));
-    // A delete marker without a status is the work of lifecycle, here or under MinIO.
-    if (!isExpected)
+    if (!isExpected) {
+      // A delete marker without a status is the work of lifecycle, here or under MinIO.
       return !version.isDeleteMarker && needsMark(this.context, backfill, key, version) ? "repair" : "none";
+    }
 
     const mayRepair = kind === "missing" && noteOf(version, RESYNC_KEY, target.arn) !== REPAIRED;
     return mayRepair && this.isUndeletable(version) ? "repair" : "name";

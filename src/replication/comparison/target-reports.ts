@@ -23,13 +23,15 @@ export type TargetReport = z.infer<typeof TARGET_REPORT>;
 
 /** Throws QuorumError, and if the bucket's targets cannot be read. */
 export async function targetReports(replicator: Replicator, bucket: Bucket): Promise<TargetReport[]> {
-  const { book, backfill, status, deps } = replicator;
+  const { ruleCache, backfill, status } = replicator;
+  const { objects } = replicator.deps;
+
   // Scans first: one that ends between the two reads has filled the queue by then.
   const scans = await backfill.scans(bucket);
   const [lag, targets, comparisons, health] = await Promise.all([
     status.lag(bucket.name),
-    book.targets(bucket),
-    readComparisons(deps.objects.store, bucket),
+    ruleCache.targets(bucket),
+    readComparisons(objects.store, bucket),
     status.health(bucket),
   ]);
 
@@ -38,6 +40,7 @@ export async function targetReports(replicator: Replicator, bucket: Bucket): Pro
     const comparison = comparisonWith(target, comparisons);
     const backlog = lagOf(lag, bucket.name, arn);
     const link = health.get(arn);
+
     return {
       bucket: bucket.name,
       arn,
@@ -46,7 +49,7 @@ export async function targetReports(replicator: Replicator, bucket: Bucket): Pro
       failed: backlog.failed.count,
       lagMs: status.ageMs(backlog),
       isBacklogComplete: lag.isComplete && !scans.some((scan) => scan.arn === arn && isScanning(scan)),
-      verdict: verdictOf(comparison, deps.objects.clock.nowMs()),
+      verdict: verdictOf(comparison, objects.clock.nowMs()),
       outage: link?.isOnline === false ? link.lastError || "it does not respond" : "",
       running: comparison.running,
       last: comparison.last,

@@ -55,11 +55,14 @@ export class TargetServers {
     server.nextProbeMs = nowMs + PROBE_EVERY_MS;
 
     // In turn, or one bucket that is gone would hide the restart from all others.
-    const { endpoint, bucket } = targets[server.probes++ % targets.length] as RemoteTarget;
+    const { endpoint, bucket } = targets[server.probes % targets.length] as RemoteTarget;
+    server.probes++;
+
     const range = { prefix: "", after: "", last: "", hash: "", wantsLifecycle: false, signal: this.stopping };
     try {
       const client = new RemoteClient(endpoint, this.deps);
-      server.startedMs = (await requestRange(client, bucket, { ...range, timeoutMs: PROBE_TIMEOUT_MS })).startedMs;
+      const response = await requestRange(client, bucket, { ...range, timeoutMs: PROBE_TIMEOUT_MS });
+      server.startedMs = response.startedMs;
     } catch (error) {
       if (!(error instanceof RemoteError)) throw error;
     }

@@ -10,7 +10,7 @@ import { RemoteError } from "../../../src/remote/errors.ts";
 import * as delivery from "../../../src/replication/delivery.ts";
 import { OutboxHandler } from "../../../src/replication/queue-handlers.ts";
 import { QueueWorker } from "../../../src/replication/queue-worker.ts";
-import { ServerSlots, TargetLink } from "../../../src/replication/target-link.ts";
+import { ReplicationLink, ServerSlots } from "../../../src/replication/replication-link.ts";
 import { type QueueEntry, queuePosition } from "../../../src/storage/xl-meta/outbox-queue.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
 import { type Queue, type Subject, silentLog, type World } from "./subject.ts";
@@ -79,11 +79,17 @@ function startWorker(clock: Clock): Queue {
   const log = silentLog(clock);
   const transport = () => Promise.resolve({ status: 200, headers: new Map(), body: sourceOf(VERSIONED) });
   const target = { arn: ARN, bucket: "copy", endpoint: ENDPOINT } as never;
-  const link = new TargetLink("bucket", target, new ServerSlots(), { transport, clock, log, stopping, share: () => 1 });
+  const link = new ReplicationLink("bucket", target, new ServerSlots(), {
+    transport,
+    clock,
+    log,
+    stopping,
+    share: () => 1,
+  });
 
   const objects = { clock, buckets: { get: () => ({ name: "bucket" }) } };
-  const book = { lacksRuleFor: () => false, rules: () => [{ arn: ARN, isEnabled: true }] };
-  const deps = { objects, book, log, links: { of: () => new Map([[ARN, link]]) } } as never;
+  const ruleCache = { lacksRuleFor: () => false, rules: () => [{ arn: ARN, isEnabled: true }] };
+  const deps = { objects, ruleCache, log, links: { of: () => new Map([[ARN, link]]) } } as never;
   const handler = new OutboxHandler({ bucket: "bucket", state: "pending", arn: ARN }, deps);
   const lanes = { use: () => ({ [Symbol.dispose]() {} }), leaseFor: () => stopping } as never;
 

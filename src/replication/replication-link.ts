@@ -1,5 +1,5 @@
 /**
- * TargetLink is one node's connection to one target: whether it is online, when to try again, and the bandwidth limit.
+ * ReplicationLink is one node's connection to one target: whether it is online, when to try again, and its bandwidth.
  * While a target is offline only probes go to it, so an outage costs neither memory nor reads of the queue.
  */
 import { Semaphore } from "../core/semaphore.ts";
@@ -64,7 +64,7 @@ export interface LinkHealth {
   readonly latencyMs: { readonly last: number; readonly average: number; readonly max: number };
 }
 
-export class TargetLink {
+export class ReplicationLink {
   readonly stats: LinkStats;
   /** For log lines about single versions. */
   readonly limiter: LogLimiter;
@@ -98,7 +98,12 @@ export class TargetLink {
   /** Applies changed settings, and ends any pause so that corrected credentials are tried at once. */
   update(target: RemoteTarget, slots: ServerSlots): void {
     if (target === this.target || Bun.deepEquals(target, this.target)) return;
-    Object.assign(this, { target, slots, facts: null, pausedUntilMs: 0, probedMs: Number.NEGATIVE_INFINITY });
+
+    this.target = target;
+    this.slots = slots;
+    this.facts = null;
+    this.pausedUntilMs = 0;
+    this.probedMs = Number.NEGATIVE_INFINITY;
     this.epoch++;
   }
 
@@ -120,13 +125,19 @@ export class TargetLink {
   get health(): LinkHealth {
     const { offlineSinceMs, history, latency } = this;
     const outageMs = offlineSinceMs === null ? 0 : this.deps.clock.elapsedMs() - offlineSinceMs;
+
     return {
       ...history,
-      isOnline: offlineSinceMs !== null ? false : latency.probes > 0 ? true : null,
+      isOnline: this.isOnline,
       downtimeMs: history.downtimeMs + outageMs,
       outageMs,
       latencyMs: { last: latency.last, average: latency.sum / Math.max(1, latency.probes), max: latency.max },
     };
+  }
+
+  private get isOnline(): boolean | null {
+    if (this.offlineSinceMs !== null) return false;
+    return this.latency.probes > 0 ? true : null;
   }
 
   /** Like `remote`, but first probes a target whose state is unknown. */
@@ -154,12 +165,15 @@ export class TargetLink {
   async isTransient(error: RemoteError, isFirstAttempt: boolean): Promise<boolean> {
     this.history.lastError = error.message;
     if (error.code === "Unsendable") return false;
+
     const isOverloaded = error.isRetryable && (error.status >= 500 || error.status === 429);
     if (error.retryAfterMs !== null) this.pause(error.retryAfterMs);
     if (!isOverloaded) await this.refresh(error.isRetryable ? 0 : PROBE_FRESH_MS);
+
     // A version can arrive just before its bucket is created or gets versioning, which the probe then finds done.
     const isOfTarget = this.facts === null || ["NoSuchBucket", "InvalidBucketState"].includes(error.s3Code);
     const isTransient = error.isRetryable || isOfTarget || (error.status === 403 && !!this.facts?.putRefusal);
+
     // Retries do not count, or a few versions that always fail would slow down all others.
     if (isTransient && isFirstAttempt) this.extendStreak(isOfTarget || [403, 429, 503].includes(error.status));
     return isTransient;
@@ -175,13 +189,15 @@ export class TargetLink {
       await sink.write(bytes);
       this.stats.transferred(bytes.length);
     };
+
     return { write, client: AS_CLIENT };
   }
 
   private extendStreak(blamesTarget: boolean): void {
     const nowMs = this.deps.clock.elapsedMs();
     this.streak.sinceMs ||= nowMs;
-    if (++this.streak.errors % ERROR_STREAK_MAX !== 0) return;
+    this.streak.errors++;
+    if (this.streak.errors % ERROR_STREAK_MAX !== 0) return;
 
     this.pause(blamesTarget ? backoffMs(nowMs - this.streak.sinceMs) : STREAK_PAUSE_MS);
   }
@@ -199,23 +215,29 @@ export class TargetLink {
 
   private async probeOnce(): Promise<void> {
     const { target, deps } = this;
-    if (target.endpoint.credentials.secretKey === REDACTED)
+    if (target.endpoint.credentials.secretKey === REDACTED) {
       return this.wentOffline(
         "the target was imported without its secret key: set it with `mc replicate update --remote-bucket`",
       );
-    const outcome = await probeTarget(new RemoteClient(target.endpoint, deps), target.bucket, {
-      signal: deps.stopping,
-    }).catch((error: unknown) => {
-      if (error instanceof RemoteError) return error.message;
+    }
+
+    const client = new RemoteClient(target.endpoint, deps);
+    const outcome = await probeTarget(client, target.bucket, { signal: deps.stopping }).catch((error: unknown) => {
+      if (error instanceof RemoteError) return error;
       throw error;
     });
     if (target !== this.target) return await this.probeOnce();
+
     this.probedMs = deps.clock.elapsedMs();
-    if (typeof outcome === "string") this.wentOffline(outcome);
-    else if (!outcome.isVersioned) this.wentOffline(`versioning is not enabled on the target bucket ${target.bucket}`);
-    else if (outcome.kind === "s3" && (target.kind ?? "s3") !== "s3")
+    if (outcome instanceof RemoteError) {
+      this.wentOffline(outcome.message);
+    } else if (!outcome.isVersioned) {
+      this.wentOffline(`versioning is not enabled on the target bucket ${target.bucket}`);
+    } else if (outcome.kind === "s3" && (target.kind ?? "s3") !== "s3") {
       this.wentOffline("the target no longer accepts replicas with their version ids");
-    else this.cameOnline(outcome);
+    } else {
+      this.cameOnline(outcome);
+    }
   }
 
   private cameOnline(facts: TargetFacts): void {
@@ -223,9 +245,13 @@ export class TargetLink {
     const { latency, history } = this;
     this.facts = facts;
     history.lastOnlineMs = clock.nowMs();
-    Object.assign(latency, { last: facts.latencyMs, sum: latency.sum + facts.latencyMs, probes: latency.probes + 1 });
+
+    latency.last = facts.latencyMs;
+    latency.sum += facts.latencyMs;
+    latency.probes++;
     latency.max = Math.max(latency.max, facts.latencyMs);
     if (this.offlineSinceMs === null) return;
+
     history.downtimeMs += clock.elapsedMs() - this.offlineSinceMs;
     history.lastError = "";
     this.offlineSinceMs = null;
@@ -238,11 +264,13 @@ export class TargetLink {
     const nowMs = this.deps.clock.elapsedMs();
     this.facts = null;
     this.history.lastError = message;
+
     if (this.offlineSinceMs === null) {
       this.offlineSinceMs = nowMs;
       this.history.outages++;
       this.deps.log.warn("replication target offline", { bucket: this.bucket, target: this.target.arn, message });
     }
+
     this.pause(backoffMs(nowMs - this.offlineSinceMs));
   }
 }
