@@ -79,8 +79,9 @@ export function settingsOf({ metadata }: Bucket): Map<string, string> {
     // The id outlives its policy, so that an administrator's removal of a policy wins too.
     const revocationId = name === POLICY ? policyRevocationOf(metadata) : "";
 
-    if (document.length + ownDocument.length + revocationId.length > 0)
+    if (document.length + ownDocument.length + revocationId.length > 0) {
       values.set(name, encodeSetting(document, ownDocument, revocationId));
+    }
   }
   return values;
 }
@@ -93,10 +94,11 @@ export function fieldsOfSettings(bucket: Bucket): Map<string, string> {
 
 /** When the settings were stored, in ms since 1970, by field. Only MinIO's documents have a time. */
 export function settingTimesOf({ metadata }: Bucket): Map<string, number> {
+  const generation = generationOf(metadata);
   const times = new Map<string, number>();
-  for (const [name, { document }] of SETTINGS)
-    if (document !== undefined)
-      times.set(fieldOf(generationOf(metadata), name), Number(metadata.updatedAt[document] / 1_000_000n));
+  for (const [name, { document }] of SETTINGS) {
+    if (document !== undefined) times.set(fieldOf(generation, name), Number(metadata.updatedAt[document] / 1_000_000n));
+  }
   return times;
 }
 
@@ -121,6 +123,7 @@ export function decodeSetting(value: string | null): readonly [document: Uint8Ar
 export function isAcceptable(name: string, document: Uint8Array, hasLock: boolean): boolean {
   if (name === "objectLock") return document.length > 0;
   if (name !== "versioning") return true;
+
   const { status, excludeFolders, excludedPrefixes } = parseStoredVersioning(document);
   return status === "Enabled" && !(hasLock && (excludeFolders || excludedPrefixes.length > 0));
 }
@@ -132,8 +135,10 @@ export function newBucketOf(generation: number, values: FieldValues): NewBucket 
   for (const [name, place] of SETTINGS) {
     const [document, ownDocument] = decodeSetting(values.get(name) ?? null);
     if (!isAcceptable(name, document, values.get("objectLock") != null)) continue;
+
     if (place.document !== undefined && document.length > 0) documents[place.document] = document;
     if (place.own !== undefined && ownDocument.length > 0) own.set(place.own, ownDocument);
   }
+
   return { documents, own, generation, revocationId: revocationIdIn(values.get(POLICY)) };
 }

@@ -68,8 +68,13 @@ export class BucketRecords implements RecordSource {
     for await (const { name, settings } of this.objects.buckets.list()) {
       const isReady = !this.options.enablesVersioning || settings?.versioning.status === "Enabled";
       const bucket = isReady ? settings : await this.versioned(name).catch(asUnreadable);
-      const hashes = bucket === null ? null : (this.hashes.get(bucket) ?? hashesOf(this.contentOf(bucket)));
-      if (bucket !== null && hashes !== null) this.hashes.set(bucket, hashes);
+      if (bucket === null) {
+        yield [BUCKET_PREFIX + name, null];
+        continue;
+      }
+
+      const hashes = this.hashes.get(bucket) ?? hashesOf(this.contentOf(bucket));
+      this.hashes.set(bucket, hashes);
       yield [BUCKET_PREFIX + name, hashes];
     }
   }
@@ -94,7 +99,10 @@ export class BucketRecords implements RecordSource {
 
     const generation = generationOf(bucket.metadata);
     const values = settingsOf(bucket).set(EXISTS, "true");
-    if (this.options.replicatesExpiry) for (const [name, value] of expiryOf(bucket)) values.set(name, value);
+    if (this.options.replicatesExpiry) {
+      for (const [name, value] of expiryOf(bucket)) values.set(name, value);
+    }
+
     const fields = new Map([...values].map(([name, value]) => [fieldOf(generation, name), value]));
     return {
       values: fields,
@@ -136,6 +144,7 @@ export class BucketRecords implements RecordSource {
     if (hasSuccessor) return await this.replace(bucket, arrival);
     if (isRemoved) return await this.removeOrKeep(bucket, arrival);
     if (changes.size < values.size) throw ofRemovedBucket();
+
     await this.changeSettings(bucket, changes);
     await this.changeExpiry(bucket, changes);
   }
@@ -146,9 +155,10 @@ export class BucketRecords implements RecordSource {
     if (policy == null) return;
 
     const confirm = (current: Bucket): void => {
-      demandSame(bucket, current);
+      requireSame(bucket, current);
       if (policyRevocationOf(current.metadata) !== overrides) throw changedMeanwhile();
     };
+
     const target = { name: bucket.name, confirm, revocationId: revocationIdIn(policy) };
     const [document, ownDocument] = decodeSetting(policy);
     await this.objects.buckets.setDocument(target, "policy", document, new Map([["ownPolicy", ownDocument]]));
@@ -196,7 +206,7 @@ export class BucketRecords implements RecordSource {
     // A real removal comes first, because only that fails if a client writes meanwhile.
     if (!hasData && (await removals.remove(old)).kind === "removed") return await this.create(name, next);
 
-    await objects.buckets.replace({ name, confirm: (current) => demandSame(old, current) }, next);
+    await objects.buckets.replace({ name, confirm: (current) => requireSame(old, current) }, next);
     if (hasData) await removals.resend(await bucketOf(objects, name));
     await objects.store.abortUploads(name, (upload) => belongsTo(old, upload));
   }
@@ -205,6 +215,7 @@ export class BucketRecords implements RecordSource {
     const { buckets } = this.objects;
     const before = settingsOf(bucket);
     const hasLock = before.has("objectLock") || values.get("objectLock") != null;
+
     for (const [field, place] of SETTINGS) {
       // Object lock needs a version of every key, so it ends any exclusion from versioning.
       const mustReset = field === "versioning" && !isAcceptable(field, bucket.metadata.documents.versioning, hasLock);
@@ -214,7 +225,7 @@ export class BucketRecords implements RecordSource {
       if (!isTaken && !mustReset) continue;
 
       const confirm = (current: Bucket): void => {
-        demandSame(bucket, current);
+        requireSame(bucket, current);
         if (settingsOf(current).get(field) !== before.get(field)) throw changedMeanwhile();
       };
       const target = { name: bucket.name, confirm, revocationId: revocationIdIn(value) };
@@ -233,16 +244,12 @@ export class BucketRecords implements RecordSource {
     if (lifecycle === null) return;
 
     const confirm = (current: Bucket): void => {
-      demandSame(bucket, current);
-      if (Buffer.compare(current.metadata.documents.lifecycle, bucket.metadata.documents.lifecycle) !== 0)
-        throw changedMeanwhile();
+      requireSame(bucket, current);
+      const isSame = Buffer.compare(current.metadata.documents.lifecycle, bucket.metadata.documents.lifecycle) === 0;
+      if (!isSame) throw changedMeanwhile();
     };
-    await this.objects.buckets.setDocument(
-      { name: bucket.name, confirm },
-      "lifecycle",
-      lifecycle.document,
-      lifecycle.own,
-    );
+    const target = { name: bucket.name, confirm };
+    await this.objects.buckets.setDocument(target, "lifecycle", lifecycle.document, lifecycle.own);
   }
 }
 
@@ -264,7 +271,7 @@ function valuesOf(generation: number, values: SubjectWrite["values"]): FieldValu
   return own;
 }
 
-function demandSame(bucket: Bucket, current: Bucket): void {
+function requireSame(bucket: Bucket, current: Bucket): void {
   if (isReplaced(bucket, current)) throw changedMeanwhile();
 }
 

@@ -18,7 +18,7 @@ import { owesPurges, removeTombstonesOf, requirePurgesSent } from "../replicatio
 import type { Replicator } from "../replication/replicator.ts";
 import { startResync } from "../replication/resync.ts";
 import { SiteError } from "./errors.ts";
-import type { Peer } from "./membership.ts";
+import type { PeerSite } from "./membership.ts";
 import type { PeerClient, ResponseOf } from "./peer-protocol.ts";
 import { arnOf, isSiteArn } from "./site-rules.ts";
 
@@ -28,13 +28,13 @@ const PAGE_KEYS = 250;
 const KEYS_AT_ONCE = 16;
 
 interface Link {
-  readonly site: Peer;
+  readonly site: PeerSite;
   readonly client: PeerClient;
 }
 
 type Answer =
-  | ({ readonly kind: "answered"; readonly site: Peer } & ResponseOf<"bucket">)
-  | { readonly kind: "offline"; readonly site: Peer; readonly reason: string };
+  | ({ readonly kind: "answered"; readonly site: PeerSite } & ResponseOf<"bucket">)
+  | { readonly kind: "offline"; readonly site: PeerSite; readonly reason: string };
 
 export type RemovalOutcome =
   | { readonly kind: "removed" }
@@ -58,22 +58,26 @@ export class BucketRemovals {
   /** For a client's removal. Throws BucketNotEmpty if another site would bring the bucket back with known versions. */
   async check(bucket: Bucket): Promise<void> {
     const { name } = bucket;
-    // The removal itself reports that.
-    if ((await this.pages(name).next()).value?.length !== 0) return;
+    const firstPage = await this.pages(name).next();
+    // The removal itself reports a bucket that is not empty here.
+    if (firstPage.value?.length !== 0) return;
+
     const { objects, pools, replicator } = this.deps;
     await requirePurgesSent(bucket, { objects, pools, ruleCache: replicator.ruleCache });
 
     for (const answer of await this.ask(name)) {
       const site = `the site "${answer.site.name}"`;
-      if (answer.kind === "answered" && answer.hasData)
+      if (answer.kind === "answered" && answer.hasData) {
         throw notEmpty(name, `The bucket is not empty on ${site}. Delete its versions there too.`);
-      if (answer.kind === "offline" && mayHaveDeletedAlone(bucket))
+      }
+      if (answer.kind === "offline" && mayHaveDeletedAlone(bucket)) {
         throw notEmpty(name, `The bucket may have versions on ${site} that have expired here. That site is offline.`);
+      }
     }
   }
 
   /** The response to a peer that removes the bucket, or applies its removal. */
-  async describe(name: string, caller: Peer | undefined): Promise<ResponseOf<"bucket">> {
+  async describe(name: string, caller: PeerSite | undefined): Promise<ResponseOf<"bucket">> {
     checkBucketName(name);
     if ((await this.objects.buckets.get(name)) === null) return { exists: false, hasData: false, owesPurges: false };
 
@@ -91,9 +95,12 @@ export class BucketRemovals {
     // A write that has not left this site must not wait for one that is offline.
     const { targets } = await this.deps.replicator.status.lag(bucket.name);
     const hasUnsent = targets.some(({ arn }) => isSiteArn(arn, bucket.name, this.peers));
-    for (const answer of await this.ask(bucket.name))
-      if (answer.kind === "answered" ? answer.owesPurges : !hasUnsent)
+    for (const answer of await this.ask(bucket.name)) {
+      const mustWait = answer.kind === "answered" ? answer.owesPurges : !hasUnsent;
+      if (mustWait) {
         throw new SiteError("Waiting", `the site ${answer.site.name} may have deletes for the removed bucket`);
+      }
+    }
 
     // The last of them may have arrived since the first look.
     return await this.hasData(bucket.name);
@@ -105,8 +112,9 @@ export class BucketRemovals {
     log.warn("bucket kept for all sites", { bucket: bucket.name, message: "it is not empty here" });
 
     const id = this.objects.rng.uuid();
-    for (const { site } of this.peers)
+    for (const { site } of this.peers) {
       await startResync(replicator, bucket, { arn: arnOf(site, bucket.name), id, minAgeMs: 0 });
+    }
   }
 
   /**
@@ -122,11 +130,10 @@ export class BucketRemovals {
     const gone = new Set<string>();
     for (const answer of await this.ask(bucket.name, waiting)) {
       const { site } = answer;
-      if (answer.kind === "offline")
-        return {
-          kind: "purges-pending",
-          message: `deletes are still pending for the site ${site.name}: ${answer.reason}`,
-        };
+      if (answer.kind === "offline") {
+        const message = `deletes are still pending for the site ${site.name}: ${answer.reason}`;
+        return { kind: "purges-pending", message };
+      }
       if (!answer.exists) gone.add(arnOf(site, bucket.name));
     }
 
@@ -144,8 +151,9 @@ export class BucketRemovals {
 
   /** Delete markers do not count: each site's lifecycle makes its own, which outlast the versions below them. */
   async hasData(name: string): Promise<boolean> {
-    for await (const entries of this.pages(name))
+    for await (const entries of this.pages(name)) {
       if (entries.some(({ versions }) => versions.some(({ isDeleteMarker }) => !isDeleteMarker))) return true;
+    }
     return false;
   }
 
@@ -161,13 +169,13 @@ export class BucketRemovals {
     return Promise.all(answers);
   }
 
-  private owesPurges(bucket: string, site: Peer): Promise<boolean> {
+  private owesPurges(bucket: string, site: PeerSite): Promise<boolean> {
     return owesPurges(bucket, arnOf(site, bucket), this.deps);
   }
 
   private async dropLoneMarkers(bucket: Bucket): Promise<void> {
     const by = { accessKey: null, signal: this.signal };
-    for await (const entries of this.pages(bucket.name))
+    for await (const entries of this.pages(bucket.name)) {
       await forEachLimit(entries, KEYS_AT_ONCE, async ({ key, versions }) => {
         for (const { versionId } of versions) {
           const write = new VersionWrite(this.objects, bucket, { bucket: bucket.name, key, by, origin: "server" });
@@ -178,12 +186,14 @@ export class BucketRemovals {
           });
         }
       });
+    }
   }
 
   /** Yields at least one page. */
   private async *pages(bucket: string): AsyncGenerator<readonly ListedKey[], undefined> {
     const all = { bucket, prefix: "", delimiter: "", inclusive: false, allVersions: true, limit: PAGE_KEYS };
-    for (let after = ""; ; ) {
+    let after = "";
+    for (;;) {
       const page = await this.objects.store.list({ ...all, after, signal: this.signal });
       yield page.entries;
       if (!page.isTruncated) return;

@@ -6,14 +6,19 @@ import { z } from "zod";
 import { documentName } from "../iam/iam-state.ts";
 import { BUCKET_PREFIX, parseField } from "./bucket-fields.ts";
 import { MinioPeer } from "./minio-state.ts";
-import { Entry, outranks } from "./records.ts";
+import { outranks, RecordEntry } from "./records.ts";
 
 /** `meaning` is null for a removal, and for a document without effect. */
-const DatedRecord = z.object({ subject: z.string(), field: z.string(), meaning: z.string().nullable(), entry: Entry });
+const DatedRecord = z.object({
+  subject: z.string(),
+  field: z.string(),
+  meaning: z.string().nullable(),
+  entry: RecordEntry,
+});
 export type DatedRecord = z.infer<typeof DatedRecord>;
 
 /** What a site that MinIO had joined tells before it joins again. */
-export const Takeover = z.object({
+export const TakeoverHistory = z.object({
   /** Since when it records its changes, in ms since 1970. */
   sinceMs: z.int(),
   /** Those that have not joined it again. */
@@ -23,12 +28,12 @@ export const Takeover = z.object({
   /** Identities without sessions, and the settings of buckets. */
   records: z.array(DatedRecord),
 });
-export type Takeover = z.infer<typeof Takeover>;
+export type TakeoverHistory = z.infer<typeof TakeoverHistory>;
 
 export interface DriftingSite {
   readonly id: string;
   readonly name: string;
-  readonly takeover: Takeover;
+  readonly takeover: TakeoverHistory;
 }
 
 /** "merged": joining applies it to the other site. "conflict": only the operator knows which site is right. */
@@ -54,8 +59,9 @@ export function driftBetween(one: DriftingSite, other: DriftingSite): Drift[] {
     drifts.push(counterpart === undefined ? driftOfOne(side, other) : driftOfBoth(side, counterpart));
   }
 
-  for (const [key, side] of theirs)
+  for (const [key, side] of theirs) {
     if (!ours.has(key) && side.record.meaning !== null) drifts.push(driftOfOne(side, one));
+  }
   return drifts;
 }
 
@@ -75,10 +81,12 @@ function bucketDrift(site: DriftingSite, other: DriftingSite): Drift[] {
   const theirs = new Map(other.takeover.buckets.map(({ name, sharedWith }) => [name, sharedWith]));
   return site.takeover.buckets.flatMap(({ name, sharedWith }): Drift[] => {
     const counterpart = theirs.get(name);
-    if (!sharedWith.includes(other.id))
+    if (!sharedWith.includes(other.id)) {
       return counterpart === undefined ? [merged(`bucket "${name}" is copied from ${site.name}`)] : [];
+    }
 
     if (counterpart?.includes(site.id) === true) return [];
+
     const what = counterpart === undefined ? "was removed" : "was made again, or has lost MinIO's rule,";
     return [conflict(`bucket "${name}" ${what} on ${other.name}, but not on ${site.name}`)];
   });
@@ -116,8 +124,9 @@ function driftOfBoth(one: Side, other: Side): Drift {
   const apartSinceMs = Math.min(one.site.takeover.sinceMs, other.site.takeover.sinceMs);
   const isChanged = ({ record }: Side): boolean => record.entry.timeMs > apartSinceMs;
   const what = textOf(winner.record);
-  if (!isChanged(winner) || isChanged(loser))
+  if (!isChanged(winner) || isChanged(loser)) {
     return conflict(`${what} differs on ${one.site.name} and ${other.site.name}`);
+  }
 
   const outcome = winner.record.entry.hash === null ? "removed" : "changed";
   return merged(`${what} is ${outcome} on ${loser.site.name}, as on ${winner.site.name}`);

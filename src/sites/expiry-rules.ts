@@ -64,6 +64,7 @@ export function withExpiry(bucket: Bucket | null, changes: FieldValues): StoredL
   const before = bucket === null ? [] : rulesOf(bucket);
   const rules = new Map(before.map((rule) => [rule.id, rule]));
   const taken = new Set([...rules.keys(), ...changed.map(([name]) => name.slice(RULE_PREFIX.length))]);
+
   for (const [name, value] of changed) {
     const id = name.slice(RULE_PREFIX.length);
     const local = rules.get(id);
@@ -75,6 +76,7 @@ export function withExpiry(bucket: Bucket | null, changes: FieldValues): StoredL
     const sent = ruleOf(id, z.array(Element).parse(JSON.parse(value)));
     const sharesScope = local !== undefined && Bun.deepEquals(local.scope, sent.scope);
     rules.set(id, { ...sent, transitions: sharesScope ? local.transitions : [] });
+
     // The transitions must keep their filter and status, and the expiry must not take them over.
     if (local !== undefined && !sharesScope) {
       const ownId = freeId(id, taken);
@@ -84,6 +86,7 @@ export function withExpiry(bucket: Bucket | null, changes: FieldValues): StoredL
 
   const kept = [...rules.values()].filter(({ expiries, transitions }) => expiries.length + transitions.length > 0);
   const document = kept.length === 0 ? EMPTY : storedDocument("LifecycleConfiguration", kept.map(elementOf));
+
   const waited = bucket !== null && before.length > 0 && !hasStarted(bucket);
   const waits = changes.has(EXPIRY_WAITS) ? changes.get(EXPIRY_WAITS) !== null : waited;
   return { document, own: new Map([waits ? ["lifecycleStarted", EMPTY] : startEntry(document)]) };

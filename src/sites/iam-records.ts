@@ -20,7 +20,7 @@ import {
   type StoredMapping,
   type StoredPolicy,
 } from "../iam/documents.ts";
-import { BATCH, type IamChange, inBatches, WriteConflict } from "../iam/iam-change.ts";
+import { BATCH, type IamChange, type IamOptions, inBatches, WriteConflict } from "../iam/iam-change.ts";
 import {
   type DocumentName,
   documentName,
@@ -53,16 +53,26 @@ export class IamRecords implements RecordSource {
   /** The objects of the IAM state are immutable, so each is hashed once. */
   private readonly hashes = new WeakMap<Stored, Hashes>();
 
-  constructor(private readonly iam: IamStore) {}
+  private readonly documents: IamOptions["documents"];
+  private readonly root: IamOptions["root"];
+  private readonly clock: IamOptions["clock"];
+
+  constructor(private readonly iam: IamStore) {
+    const { documents, root, clock } = iam.options;
+    this.documents = documents;
+    this.root = root;
+    this.clock = clock;
+  }
 
   knows(subject: string, field: string): boolean {
     return field === FIELD && documentName(subject) !== null && !/\/\.\.?\//.test(subject);
   }
 
   async *scan(): AsyncGenerator<readonly [string, Hashes]> {
-    const pace = new Pace(this.iam.options.clock);
+    const pace = new Pace(this.clock);
     for (const [path, stored] of documentsOf(this.iam.state)) {
       await pace.pause();
+
       const hashes = this.hashes.get(stored) ?? hashesOf(this.contentOf(nameOf(path), stored));
       this.hashes.set(stored, hashes);
       if (hashes.size > 0 && !this.hasEnded(nameOf(path), stored)) yield [path, hashes];
@@ -71,7 +81,7 @@ export class IamRecords implements RecordSource {
 
   /** Subject and meaning of every document except sessions. Equal documents that were made apart mean the same. */
   async fingerprints(): Promise<[subject: string, hash: string][]> {
-    const pace = new Pace(this.iam.options.clock);
+    const pace = new Pace(this.clock);
     const found: [string, string][] = [];
     for (const [path, stored] of documentsOf(this.iam.state)) {
       await pace.pause();
@@ -86,7 +96,7 @@ export class IamRecords implements RecordSource {
   }
 
   async read(subject: string): Promise<Content> {
-    const bytes = await this.iam.options.documents.read(subject);
+    const bytes = await this.documents.read(subject);
     const name = nameOf(subject);
     return this.contentOf(name, bytes === null ? undefined : DECODERS[name.type](bytes));
   }
@@ -105,7 +115,8 @@ export class IamRecords implements RecordSource {
   async write(writes: readonly SubjectWrite[]): Promise<ReadonlyMap<string, unknown>> {
     const errors = new Map<string, unknown>();
     const writer = this.iam.writerFor({ user: "", isOtherSite: true, confirm: () => undefined });
-    for (let at = 0; at < writes.length; at += BATCH)
+
+    for (let at = 0; at < writes.length; at += BATCH) {
       await writer.change((change) =>
         inBatches(writes.slice(at, at + BATCH), async (write) => {
           errors.delete(write.subject);
@@ -115,6 +126,8 @@ export class IamRecords implements RecordSource {
           });
         }),
       );
+    }
+
     return errors;
   }
 
@@ -125,10 +138,11 @@ export class IamRecords implements RecordSource {
     if ((current.values.get(FIELD) ?? null) === value) return;
 
     const isOverridden = current.values.size > 0 && current.revocationId === overrides;
-    if (!isOverridden && !areEqual(hashesOf(current), expected))
+    if (!isOverridden && !areEqual(hashesOf(current), expected)) {
       throw new SiteError("Changed", "it was changed here meanwhile");
+    }
 
-    const updatedNs = this.iam.options.clock.nowNs();
+    const updatedNs = this.clock.nowNs();
     const bytes = value === null ? null : Buffer.from(value);
     if (name.type === "identity") {
       if (bytes === null && name.kind === "user") await dropUser(change, name.name);
@@ -137,8 +151,9 @@ export class IamRecords implements RecordSource {
     } else if (name.type === "mapping") {
       const mapping = bytes === null ? { policies: [] } : decodeMapping(bytes);
       await change.putMapping(name.kind, name.name, { ...mapping, updatedNs });
-    } else if (name.type === "group") await change.putGroup(name.name, bytes && { ...decodeGroup(bytes), updatedNs });
-    else {
+    } else if (name.type === "group") {
+      await change.putGroup(name.name, bytes && { ...decodeGroup(bytes), updatedNs });
+    } else {
       const createdNs = change.state.policies.get(name.name)?.createdNs ?? 0n;
       const times = { createdNs: createdNs > 0n ? createdNs : updatedNs, updatedNs };
       await change.putPolicy(name.name, bytes && { ...decodePolicy(bytes), ...times });
@@ -146,12 +161,13 @@ export class IamRecords implements RecordSource {
   }
 
   private hasEnded(name: DocumentName, stored: Stored): boolean {
-    return (endOf(name, stored) ?? Number.POSITIVE_INFINITY) <= this.iam.options.clock.nowMs();
+    return (endOf(name, stored) ?? Number.POSITIVE_INFINITY) <= this.clock.nowMs();
   }
 
   private contentOf(name: DocumentName, stored: Stored | undefined): Content {
     const bytes = stored === undefined ? null : this.portable(name, stored);
     if (stored === undefined || bytes === null) return NOTHING;
+
     return {
       values: new Map([[FIELD, Buffer.from(bytes).toString()]]),
       expiresMs: endOf(name, stored),
@@ -165,14 +181,16 @@ export class IamRecords implements RecordSource {
     const undated = { createdNs: 0n, updatedNs: 0n };
     if ("members" in stored) return encodeGroup({ ...stored, ...undated });
     if ("policies" in stored) return stored.policies.length === 0 ? null : encodeMapping({ ...stored, ...undated });
-    if ("document" in stored)
+    if ("document" in stored) {
       return isCanned(name.name, stored.document) ? null : encodePolicy({ ...stored, ...undated });
+    }
+
     // An identity that this node has made lacks what reading its document would fill in.
     return this.portableIdentity(name, decodeIdentity(encodeIdentity(stored)));
   }
 
   private portableIdentity(name: DocumentName, stored: StoredIdentity): Uint8Array | null {
-    const { root } = this.iam.options;
+    const { root } = this;
     const { sessionToken } = stored;
     const isSession = name.type === "identity" && name.kind === "sts";
     const isOfSites = isSiteKey(name.name) || name.name === MINIO_SITE_KEY;
@@ -188,13 +206,15 @@ export class IamRecords implements RecordSource {
   }
 
   private localized(kind: IdentityKind, accessKey: string, bytes: Uint8Array): StoredIdentity {
-    const { root } = this.iam.options;
+    const { root } = this;
     const sent = { ...decodeIdentity(bytes), accessKey };
     // The keys of another site's user would get the rights of this site's root.
-    if (accessKey === root.accessKey || sent.parentUser === root.accessKey)
+    if (accessKey === root.accessKey || sent.parentUser === root.accessKey) {
       throw new SiteError("Invalid", "it names a user whose name is that of root on this site");
-    if (isSiteKey(accessKey) || accessKey === MINIO_SITE_KEY)
+    }
+    if (isSiteKey(accessKey) || accessKey === MINIO_SITE_KEY) {
       throw new SiteError("Invalid", "its name is reserved for the keys of sites");
+    }
 
     const identity = sent.parentUser === ROOT ? withParent(sent, root.accessKey) : sent;
     return kind === "sts" ? { ...identity, sessionToken: resignToken(sent.sessionToken, root.secretKey) } : identity;
@@ -239,8 +259,11 @@ function storedIn(state: IamState, name: DocumentName): Stored | undefined {
 function* documentsOf(state: IamState): Generator<readonly [string, Stored]> {
   for (const [name, policy] of state.policies) yield [policyPath(name), policy];
   for (const [name, group] of state.groups) yield [groupPath(name), group];
-  for (const kind of ["user", "group", "sts"] as const)
+
+  for (const kind of ["user", "group", "sts"] as const) {
     for (const [name, mapping] of state.mappings[kind]) yield [mappingPath(kind, name), mapping];
-  for (const kind of ["user", "service", "sts"] as const)
+  }
+  for (const kind of ["user", "service", "sts"] as const) {
     for (const [name, identity] of state.identities[kind]) yield [identityPath(kind, name), identity];
+  }
 }

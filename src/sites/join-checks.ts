@@ -25,7 +25,9 @@ export function checkJoin(sites: readonly JoiningSite[]): string[] {
   const isGroupFromMinio = sites.some(({ membership, takeover }) => membership !== null && takeover !== null);
   const isFromMinio = ({ membership, takeover }: JoiningSite): boolean =>
     takeover !== null || (membership !== null && isGroupFromMinio);
-  for (const [one, other] of meeting) if (!isFromMinio(one) || !isFromMinio(other)) checkNames(one, other);
+  for (const [one, other] of meeting) {
+    if (!isFromMinio(one) || !isFromMinio(other)) checkNames(one, other);
+  }
 
   const drifts = meeting.flatMap((pair) => {
     const [one, other] = pair.flatMap(drifting);
@@ -35,8 +37,9 @@ export function checkJoin(sites: readonly JoiningSite[]): string[] {
 }
 
 function checkSettings(one: JoiningSite, other: JoiningSite): void {
-  if (one.providers !== other.providers)
+  if (one.providers !== other.providers) {
     throw invalid(`The sites "${one.name}" and "${other.name}" have different identity providers.`);
+  }
   if (one.hasKms === other.hasKms) return;
 
   const keyed = one.hasKms ? one : other;
@@ -87,6 +90,7 @@ function collisionsOf(site: JoiningSite, other: JoiningSite): string[] {
 
     const document = documentName(subject);
     if (document?.type !== "identity") return attached.has(subject);
+
     const otherKind = document.kind === "user" ? "service" : "user";
     return document.name === other.rootUser || theirs.has(identityPath(otherKind, document.name));
   };
@@ -99,11 +103,12 @@ function drifting({ site: id, name, takeover }: JoiningSite): DriftingSite[] {
 
 function acceptedDrift(drifts: readonly Drift[]): string[] {
   const conflicts = drifts.filter(({ kind }) => kind === "conflict").map(({ text }) => text);
-  if (conflicts.length > 0)
+  if (conflicts.length > 0) {
     throw invalid(
       `The sites differ, and it is not known which one is right: ${listed(conflicts)}. Make these equal on all sites, ` +
         "and try again. To keep a user or access key that only one site has, disable and enable it there.",
     );
+  }
 
   return drifts.length === 0 ? [] : [`Changes since the takeover: ${listed(drifts.map(({ text }) => text))}.`];
 }

@@ -1,6 +1,6 @@
 /**
- * Ledger stores the state of all records in SHARDS documents, and caches them. Any node may change a shard: changes are
- * compare-and-swap. Throws QuorumError, and FormatError for a damaged shard.
+ * RecordLedger stores the state of all records in SHARDS documents, and caches them. Any node may change a shard:
+ * changes are compare-and-swap. Throws QuorumError, and FormatError for a damaged shard.
  */
 import { z } from "zod";
 import { documentType } from "../core/formats/document-type.ts";
@@ -43,7 +43,7 @@ interface Cached {
   digest?: ShardDigest;
 }
 
-export class Ledger {
+export class RecordLedger {
   private readonly cache = new Map<number, Cached>();
 
   constructor(
@@ -53,9 +53,14 @@ export class Ledger {
 
   /** Drops the shards that another node has changed; null = all. */
   invalidate(paths: readonly string[] | null): void {
-    if (paths === null) this.cache.clear();
-    for (const path of paths ?? [])
+    if (paths === null) {
+      this.cache.clear();
+      return;
+    }
+
+    for (const path of paths) {
       if (path.startsWith(FOLDER)) this.cache.delete(parseInt(path.slice(FOLDER.length), 10));
+    }
   }
 
   shard(shard: number): Promise<Subjects> {
@@ -82,14 +87,17 @@ export class Ledger {
   async change(shard: number, edit: (subjects: Map<string, SubjectState>) => Promise<void> | void): Promise<void> {
     const { documents, register, clock } = this.deps;
     let isChanged = false;
+
     try {
       await documents.change(pathOf(shard), async (bytes) => {
         const stored = DOCUMENT.decode(bytes, pathOf(shard));
         const subjects = this.subjectsIn(stored);
         await edit(subjects);
+
         const isNeeded = (state: SubjectState): boolean =>
           !isExpired(state, clock.nowMs()) && (state.pending !== undefined || Object.keys(state.fields).length > 0);
         const kept = [...subjects].filter(([, state]) => isNeeded(state));
+
         const next = DOCUMENT.encode({ ...stored, token: this.token, subjects: kept });
         isChanged = bytes === null ? kept.length > 0 : Buffer.compare(next, bytes) !== 0;
         return kept.length === 0 ? null : next;
@@ -97,6 +105,7 @@ export class Ledger {
     } finally {
       this.cache.delete(shard);
     }
+
     if (isChanged) await register.announce([pathOf(shard)]);
   }
 
@@ -109,10 +118,13 @@ export class Ledger {
     const readMs = this.deps.clock.elapsedMs();
     const known = this.cache.get(shard);
     if (known !== undefined && readMs - known.readMs < CACHED_MS) return known;
+
     const subjects = this.deps.documents.read(pathOf(shard)).then((bytes) => this.decode(shard, bytes));
     subjects.catch(() => this.cache.delete(shard));
-    this.cache.set(shard, { subjects, readMs });
-    return this.cache.get(shard) as Cached;
+
+    const cached = { subjects, readMs };
+    this.cache.set(shard, cached);
+    return cached;
   }
 
   private decode(shard: number, bytes: Uint8Array | null): Subjects {

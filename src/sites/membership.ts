@@ -26,7 +26,7 @@ export const Site = z.object({
 export type Site = z.infer<typeof Site>;
 
 /** Another site, with the secret that it shares with this one. Both sign their requests to each other with it. */
-export interface Peer extends Site {
+export interface PeerSite extends Site {
   readonly secretKey: string;
   /** By bucket: the ARN under which MinIO had sent it to this site. The statuses of its versions stay valid with it. */
   readonly minioArns?: ReadonlyMap<string, string>;
@@ -61,7 +61,7 @@ const Stored = z.object({
   secrets: PairSecrets.default({}),
   /** When this site last got a new peer, by its own clock. Versions from before are found by a backfill. */
   sinceMs: z.int(),
-  /** See `Peer`. By the token of the peer. */
+  /** See `PeerSite`. By the token of the peer. */
   minioArns: z.record(Token, BucketArns).optional(),
   /** Whether the site goes on with the ledger that it began at its takeover from MinIO. */
   keepsLedger: z.boolean().optional(),
@@ -86,7 +86,7 @@ function isLater({ revision: one }: Membership, { revision: other }: Membership)
 }
 
 /** The listed sites with which this one shares a secret. It neither calls nor admits any other. */
-export function peersOf(stored: Pick<StoredMembership, "membership" | "secrets" | "minioArns">): Peer[] {
+export function peersOf(stored: Pick<StoredMembership, "membership" | "secrets" | "minioArns">): PeerSite[] {
   return stored.membership.sites.flatMap((site) => {
     const secretKey = stored.secrets[site.token];
     return secretKey === undefined ? [] : [{ ...site, secretKey, minioArns: new Map(stored.minioArns?.[site.token]) }];

@@ -17,6 +17,7 @@ export function addSiteMetrics(metrics: Metrics, facts: () => readonly SiteFacts
 
 function siteFamilies({ gauge }: Families, sites: readonly SiteFacts[]): void {
   const each = (of: (site: SiteFacts) => number): MetricRow[] => sites.map((site) => [{ site: site.name }, of(site)]);
+
   gauge(
     "sherd_site_online",
     "1 if this node's last request to the site succeeded",

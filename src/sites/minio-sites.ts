@@ -17,10 +17,10 @@ import type { Loop } from "../observe/loops.ts";
 import { BUCKET_PREFIX, fieldsOfSettings } from "./bucket-fields.ts";
 import { BucketRecords } from "./bucket-records.ts";
 import { BucketRemovals } from "./bucket-removals.ts";
-import type { DatedRecord, Takeover } from "./drift.ts";
+import type { DatedRecord, TakeoverHistory } from "./drift.ts";
 import { SiteError } from "./errors.ts";
 import { IamRecords } from "./iam-records.ts";
-import { ALL_SHARDS, Ledger, TAKEOVER_TOKEN } from "./ledger.ts";
+import { ALL_SHARDS, RecordLedger, TAKEOVER_TOKEN } from "./ledger.ts";
 import { meaningOfSetting } from "./meaning.ts";
 import { type Inheritance, MEMBERSHIP_PATH } from "./membership.ts";
 import {
@@ -70,6 +70,7 @@ export class MinioSites {
     const { id, iam, objects, documents, register, loops } = deps;
     const { clock } = objects;
     this.limiter = new LogLimiter(clock, ONCE_A_MINUTE);
+
     this.loop = loops.add({
       name: "site-takeover",
       everyMs: () => (this.unfinished === 0 ? POLL_MS : delayAfter(RETRY, this.unfinished)),
@@ -81,7 +82,7 @@ export class MinioSites {
 
     const removals = new BucketRemovals(deps, [], signal);
     const buckets = new BucketRecords(objects, removals, { replicatesExpiry: false, enablesVersioning: false });
-    const ledger = new Ledger({ documents, register, clock }, TAKEOVER_TOKEN);
+    const ledger = new RecordLedger({ documents, register, clock }, TAKEOVER_TOKEN);
     this.sync = new RecordSync(ledger, [new IamRecords(iam), buckets], id, clock, { backdates: true });
   }
 
@@ -96,7 +97,7 @@ export class MinioSites {
   }
 
   /** For the checks before a join. Null if this site has no history with sites of MinIO. Throws SiteError. */
-  async describe(): Promise<Takeover | null> {
+  async describe(): Promise<TakeoverHistory | null> {
     const group = this.groupOf();
     const peers = await this.peers();
     if (peers.length === 0 || (group !== null && group.stored.keepsLedger !== true)) return null;
@@ -143,12 +144,15 @@ export class MinioSites {
   async retire(ids: readonly string[]): Promise<void> {
     const { iam, objects, documents, register, log } = this.deps;
     const { store, buckets } = objects;
+
     // A node that knew neither the new list of sites nor MinIO's targets would discard their backlog.
     await register.announce([MEMBERSHIP_PATH]);
 
-    for (const bucket of await this.buckets())
-      if (ids.some((id) => minioArnOf(bucket, id) !== undefined))
+    for (const bucket of await this.buckets()) {
+      if (ids.some((id) => minioArnOf(bucket, id) !== undefined)) {
         await buckets.changeDocuments({ name: bucket.name }, (current) => this.withoutRules(current, ids));
+      }
+    }
 
     const peers = await this.peers();
     if (peers.every(({ id }) => ids.includes(id))) {
@@ -158,7 +162,9 @@ export class MinioSites {
 
     // MinIO does not seal this document.
     await store.changeDocument(MINIO_STATE_PATH, (stored) => stored && withoutMinioPeers(stored, ids));
-    for (const { id, name } of peers) if (ids.includes(id)) log.info("site rules of MinIO removed", { site: name });
+    for (const { id, name } of peers) {
+      if (ids.includes(id)) log.info("site rules of MinIO removed", { site: name });
+    }
     this.changed();
   }
 
@@ -177,7 +183,8 @@ export class MinioSites {
     const group = this.groupOf();
     if (group === null) {
       await this.sinceMs();
-      return (await this.sync.observe()).errors.size === 0;
+      const { errors } = await this.sync.observe();
+      return errors.size === 0;
     }
 
     // A peer that has missed its join still sends with MinIO's key, and the next attempt needs MinIO's rules.
@@ -210,18 +217,23 @@ export class MinioSites {
     return all;
   }
 
-  private async recordsIn(ledger: Ledger, buckets: readonly Bucket[]): Promise<DatedRecord[]> {
+  private async recordsIn(ledger: RecordLedger, buckets: readonly Bucket[]): Promise<DatedRecord[]> {
     const identities = new Map(await new IamRecords(this.deps.iam).fingerprints());
     const settings = new Map(buckets.map((bucket) => [BUCKET_PREFIX + bucket.name, fieldsOfSettings(bucket)]));
 
     const records: DatedRecord[] = [];
-    for (const shard of ALL_SHARDS)
-      for (const [subject, { fields, expiresMs }] of await ledger.readCurrent(shard))
-        for (const [field, entry] of expiresMs === undefined ? Object.entries(fields) : []) {
+    for (const shard of ALL_SHARDS) {
+      for (const [subject, { fields, expiresMs }] of await ledger.readCurrent(shard)) {
+        const isSession = expiresMs !== undefined;
+        if (isSession) continue;
+
+        for (const [field, entry] of Object.entries(fields)) {
           const value = settings.get(subject)?.get(field);
           const meaning = value === undefined ? identities.get(subject) : meaningOfSetting(value);
           records.push({ subject, field, entry, meaning: meaning ?? null });
         }
+      }
+    }
     return records;
   }
 

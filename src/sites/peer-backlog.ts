@@ -4,7 +4,7 @@
  */
 import type { Replicator } from "../replication/replicator.ts";
 import type { Clock } from "../sys/clock.ts";
-import type { Peer } from "./membership.ts";
+import type { PeerSite } from "./membership.ts";
 import type { PeerClient, ResponseOf } from "./peer-protocol.ts";
 import { arnOf } from "./site-rules.ts";
 
@@ -14,7 +14,7 @@ const REFRESH_MS = 60_000;
  * This site's backlog for a peer. Versions that the peer has refused do not count: a lock can refuse one for years, and
  * the tombstones of all other keys would pile up meanwhile.
  */
-export async function backlogFor({ status }: Replicator, peer: Peer): Promise<ResponseOf<"backlog">> {
+export async function backlogFor({ status }: Replicator, peer: PeerSite): Promise<ResponseOf<"backlog">> {
   const { targets, isComplete } = await status.lag(null);
   const waiting = targets.filter(({ arn, bucket, pending }) => arn === arnOf(peer, bucket) && pending.count > 0);
   return { isComplete, agesMs: waiting.map((lag) => [lag.bucket, status.ageMs(lag)]) };

@@ -7,9 +7,9 @@ import { type PasswordEnvelope, SealError } from "../iam/password-envelope.ts";
 import { RemoteClient, type RemoteDeps, type RemoteEndpoint } from "../remote/client.ts";
 import { RemoteError } from "../remote/errors.ts";
 import { VERDICT } from "../replication/comparison/comparison-state.ts";
-import { Takeover } from "./drift.ts";
+import { TakeoverHistory } from "./drift.ts";
 import { Membership, PairSecrets } from "./membership.ts";
-import { type RemoteRecords, SUBJECTS_AT_ONCE, type Values } from "./record-sync.ts";
+import { type RecordValues, type RemoteRecords, SUBJECTS_AT_ONCE } from "./record-sync.ts";
 import { SHARDS, SubjectState, type Subjects } from "./records.ts";
 
 export const PEER_PATH = "site-replication/sherd";
@@ -39,7 +39,7 @@ export const PEER_CALLS = {
       attachedPolicies: z.array(z.string()),
       rootUser: z.string(),
       /** Null unless MinIO had joined the site with others, which have not all joined it again. */
-      takeover: Takeover.nullable(),
+      takeover: TakeoverHistory.nullable(),
     }),
   },
   /** Hands over a new list of sites. Signed by a member, or by root, who can also join the site and give it secrets. */
@@ -120,9 +120,11 @@ export class PeerClient implements RemoteRecords {
     const { envelope, signal } = this.deps;
     const plain = Buffer.from(JSON.stringify(request));
     const body = await (this.isPassword ? envelope.seal(this.#secret, plain) : envelope.sealFast(this.#secret, plain));
+
     const path = `/minio/admin/v3/${PEER_PATH}/${call}`;
     const sent = { method: "POST", path, body, signal, timeoutMs } as const;
     const response = await this.client.call(sent, RESPONSE_BYTES_MAX);
+
     try {
       const text = Buffer.from(await envelope.open(this.#secret, response.body)).toString();
       return PEER_CALLS[call].response.parse(JSON.parse(text)) as ResponseOf<Call>;
@@ -136,7 +138,7 @@ export class PeerClient implements RemoteRecords {
     return new Map((await this.call("shard", { shard })).subjects);
   }
 
-  async values(subjects: readonly string[]): Promise<Values> {
+  async values(subjects: readonly string[]): Promise<RecordValues> {
     const { values } = await this.call("values", { subjects: [...subjects] });
     return new Map(values.map(([subject, fields]) => [subject, new Map(fields)]));
   }

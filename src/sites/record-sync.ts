@@ -8,13 +8,12 @@ import { forEachLimit } from "../core/map-limit.ts";
 import { processLocks } from "../core/process-locks.ts";
 import type { Clock } from "../sys/clock.ts";
 import { asUnreadable } from "./errors.ts";
-import { ALL_SHARDS, type Ledger } from "./ledger.ts";
+import { ALL_SHARDS, type RecordLedger } from "./ledger.ts";
 import {
   areEqual,
   type Content,
   digestOf,
   dropOldestRemovals,
-  type Entry,
   expecting,
   type Hashes,
   hasGoneBack,
@@ -26,6 +25,7 @@ import {
   newerEntries,
   type Observer,
   observed,
+  type RecordEntry,
   type RecordSource,
   revokedMsOf,
   type SubjectState,
@@ -40,13 +40,13 @@ const RESPONSE_BYTES_MAX = 8 * 1024 * 1024;
 const READS_AT_ONCE = 16;
 
 /** Subject -> field -> value. */
-export type Values = ReadonlyMap<string, ReadonlyMap<string, string>>;
+export type RecordValues = ReadonlyMap<string, ReadonlyMap<string, string>>;
 
 /** Read access to a peer's records. */
 export interface RemoteRecords {
   shard(shard: number): Promise<Subjects>;
   /** The response may leave subjects out. */
-  values(subjects: readonly string[]): Promise<Values>;
+  values(subjects: readonly string[]): Promise<RecordValues>;
 }
 
 export interface SyncResult {
@@ -68,7 +68,7 @@ export class RecordSync {
   private readonly confirmed = new WeakSet<Subjects>();
 
   constructor(
-    readonly ledger: Ledger,
+    readonly ledger: RecordLedger,
     private readonly sources: readonly RecordSource[],
     private readonly site: string,
     private readonly clock: Clock,
@@ -79,13 +79,16 @@ export class RecordSync {
   async observe(): Promise<SyncResult> {
     const result: SyncResult = { hasNews: false, errors: new Map() };
     const suspects: string[] = [];
-    for (const source of this.sources)
+    for (const source of this.sources) {
       await this.findChanged(source, suspects).catch((error: unknown) => result.errors.set(source.prefix, error));
-    for (const [shard, subjects] of Map.groupBy(suspects, shardOf))
+    }
+
+    for (const [shard, subjects] of Map.groupBy(suspects, shardOf)) {
       for (const some of chunksOf(subjects)) {
         using _ = await this.locks.acquire(`${shard}`);
         await this.reconcile(shard, some, result, (state) => state);
       }
+    }
     return result;
   }
 
@@ -99,17 +102,21 @@ export class RecordSync {
   private async findChanged(source: RecordSource, suspects: string[]): Promise<void> {
     await this.ledger.digests(); // reads the shards in parallel
     const shards = await Promise.all(ALL_SHARDS.map((shard) => this.ledger.shard(shard)));
+
     const seen = new Set<string>();
     for await (const [subject, hashes] of source.scan()) {
       seen.add(subject);
       const state = shards[shardOf(subject)]?.get(subject) ?? NO_STATE;
       if (hashes === null || !areEqual(hashes, liveHashes(state))) suspects.push(subject);
     }
+
     const nowMs = this.clock.nowMs();
-    for (const subjects of shards)
-      for (const [subject, state] of subjects)
-        if (subject.startsWith(source.prefix) && !seen.has(subject) && !isExpired(state, nowMs))
-          if (liveHashes(state).size > 0) suspects.push(subject);
+    for (const subjects of shards) {
+      for (const [subject, state] of subjects) {
+        const isGone = subject.startsWith(source.prefix) && !seen.has(subject) && !isExpired(state, nowMs);
+        if (isGone && liveHashes(state).size > 0) suspects.push(subject);
+      }
+    }
   }
 
   /**
@@ -121,7 +128,7 @@ export class RecordSync {
     subjects: readonly string[],
     result: SyncResult,
     more: (state: SubjectState, subject: string, content: Content) => SubjectState,
-    declined?: ReadonlyMap<string, ReadonlyMap<string, Entry>>,
+    declined?: ReadonlyMap<string, ReadonlyMap<string, RecordEntry>>,
   ): Promise<void> {
     const { site } = this;
     await this.ledger.change(shard, (states) =>
@@ -135,9 +142,11 @@ export class RecordSync {
             declined: declined?.get(subject),
             backdates: this.options.backdates,
           });
-          const isUnseen = ([field, entry]: [string, Entry]): boolean =>
+
+          const isUnseen = ([field, entry]: [string, RecordEntry]): boolean =>
             entry.site === site && entry !== before.fields[field];
           result.hasNews ||= Object.entries(state.fields).some(isUnseen);
+
           states.set(subject, more(state, subject, content));
         } catch (error) {
           result.errors.set(subject, error);
@@ -151,21 +160,27 @@ export class RecordSync {
     const result: SyncResult = { hasNews: false, errors: new Map() };
     const incoming: Incoming[] = [];
     for (const shard of shards) {
-      const [all, own] = [await remote.shard(shard), await this.ledger.shard(shard)];
+      const all = await remote.shard(shard);
+      const own = await this.ledger.shard(shard);
       for (const [subject, theirs] of all) {
         const newer = this.newer(subject, own.get(subject) ?? NO_STATE, theirs);
         if (newer.size === 0) continue;
-        incoming.push({ subject, theirs, rank: this.sourceOf(subject).rank(subject, liveHashes(theirs).size === 0) });
+
+        const isRemoval = liveHashes(theirs).size === 0;
+        incoming.push({ subject, theirs, rank: this.sourceOf(subject).rank(subject, isRemoval) });
       }
     }
+
     incoming.sort((a, b) => a.rank - b.rank);
-    for (const batch of Map.groupBy(incoming, ({ rank, subject }) => `${rank} ${shardOf(subject)}`).values())
+    const batches = Map.groupBy(incoming, ({ rank, subject }) => `${rank} ${shardOf(subject)}`);
+    for (const batch of batches.values()) {
       for (const some of chunksOf(batch)) await this.apply(remote, some, result);
+    }
     return result;
   }
 
-  private newer(subject: string, own: SubjectState, theirs: SubjectState): Map<string, Entry> {
-    const source = this.sources.find(({ prefix }) => subject.startsWith(prefix));
+  private newer(subject: string, own: SubjectState, theirs: SubjectState): Map<string, RecordEntry> {
+    const source = this.findSource(subject);
     const entries = [...newerEntries(own, theirs, this.clock.nowMs())];
     return new Map(entries.filter(([field]) => source?.knows(subject, field) === true));
   }
@@ -173,19 +188,23 @@ export class RecordSync {
   /** `batch` is of one shard and one source. */
   private async apply(remote: RemoteRecords, batch: readonly Incoming[], result: SyncResult): Promise<void> {
     const first = batch[0]?.subject ?? "";
+    const shard = shardOf(first);
+
     // Another node may have applied them since they were listed.
-    const own = await this.ledger.shard(shardOf(first));
+    const own = await this.ledger.shard(shard);
     const left = batch.filter(
       ({ subject, theirs }) => this.newer(subject, own.get(subject) ?? NO_STATE, theirs).size > 0,
     );
     if (left.length === 0) return;
+
     const sent = new Map(left.map(({ subject, theirs }) => [subject, theirs]));
     const subjects = [...sent.keys()];
     const values = await remote.values(subjects);
-    using _ = await this.locks.acquire(`${shardOf(first)}`);
+
+    using _ = await this.locks.acquire(`${shard}`);
     const writes = new Map<string, SubjectWrite>();
-    const wanted = new Map<string, ReadonlyMap<string, Entry>>();
-    await this.reconcile(shardOf(first), subjects, result, (state, subject, content) => {
+    const wanted = new Map<string, ReadonlyMap<string, RecordEntry>>();
+    await this.reconcile(shard, subjects, result, (state, subject, content) => {
       const theirs = sent.get(subject) ?? NO_STATE;
       const entries = this.newer(subject, state, theirs);
       const write = writeOf(subject, entries, hashesOf(content), values.get(subject));
@@ -197,24 +216,29 @@ export class RecordSync {
       const isRepeated = hasGoneBack(this.confirmable(subject, state), [...entries.values()]);
       if (write.values.size > 0) writes.set(subject, { ...write, overrides, isRepeated });
       wanted.set(subject, entries);
+
       const observer = { site: this.site, nowMs: this.clock.nowMs() };
       return observed(expecting(state, entries, theirs.expiresMs), content, observer);
     });
+
     const due = [...writes.values()].filter(({ subject }) => !result.errors.has(subject));
     if (due.length === 0) return;
     for (const [subject, error] of await this.sourceOf(first).write(due)) result.errors.set(subject, error);
+
     const written = due.map(({ subject }) => subject).filter((subject) => !result.errors.has(subject));
-    await this.reconcile(shardOf(first), written, result, (state) => state, wanted);
+    await this.reconcile(shard, written, result, (state) => state, wanted);
   }
 
   /** The current values of subjects, for a peer. Unreadable ones are left out, and so is the rest of a long list. */
-  async values(subjects: readonly string[]): Promise<Values> {
+  async values(subjects: readonly string[]): Promise<RecordValues> {
     const found = new Map<string, ReadonlyMap<string, string>>();
     let bytes = 0;
     await forEachLimit(subjects, READS_AT_ONCE, async (subject) => {
       if (bytes > RESPONSE_BYTES_MAX || !(await this.ledger.shard(shardOf(subject))).has(subject)) return;
+
       const content = await this.sourceOf(subject).read(subject).catch(asUnreadable);
       if (content === null) return;
+
       found.set(subject, content.values);
       for (const value of content.values.values()) bytes += value.length;
     });
@@ -230,7 +254,10 @@ export class RecordSync {
   async confirm(shard: number, hash: string): Promise<void> {
     const cached = await this.ledger.shard(shard);
     if (this.confirmed.has(cached)) return;
-    if (this.unconfirmed(cached).length === 0) return void this.confirmed.add(cached);
+    if (this.unconfirmed(cached).length === 0) {
+      this.confirmed.add(cached);
+      return;
+    }
 
     await this.ledger.change(shard, (states) => {
       // An entry may have been added since the sites were compared.
@@ -239,21 +266,23 @@ export class RecordSync {
     });
   }
 
-  private unconfirmed(subjects: Subjects): Entry[] {
+  private unconfirmed(subjects: Subjects): RecordEntry[] {
     const entries = [...subjects].flatMap(([subject, state]) => this.confirmable(subject, state));
     return entries.filter(({ isConfirmed }) => isConfirmed !== true);
   }
 
-  private confirmable(subject: string, { fields }: SubjectState): Entry[] {
-    const source = this.sources.find(({ prefix }) => subject.startsWith(prefix));
+  private confirmable(subject: string, { fields }: SubjectState): RecordEntry[] {
+    const source = this.findSource(subject);
     return Object.entries(fields).flatMap(([field, entry]) => (source?.confirms?.(field) === true ? [entry] : []));
   }
 
+  /** Undefined for a subject of a newer release. */
+  private findSource(subject: string): RecordSource | undefined {
+    return this.sources.find(({ prefix }) => subject.startsWith(prefix));
+  }
+
   private sourceOf(subject: string): RecordSource {
-    return present(
-      this.sources.find(({ prefix }) => subject.startsWith(prefix)),
-      "the source of a subject",
-    );
+    return present(this.findSource(subject), "the source of a subject");
   }
 }
 
@@ -263,15 +292,18 @@ export class RecordSync {
  */
 function writeOf(
   subject: string,
-  entries: ReadonlyMap<string, Entry>,
+  entries: ReadonlyMap<string, RecordEntry>,
   expected: Hashes,
   sent: ReadonlyMap<string, string> | undefined,
 ): SubjectWrite | null {
   const values = new Map<string, string | null>();
   for (const [field, { hash }] of entries) {
     if (hash === (expected.get(field) ?? null)) continue;
+
     const value = sent?.get(field) ?? null;
-    if (sent === undefined || (value === null ? null : hashOf(value)) !== hash) return null;
+    const sentHash = value === null ? null : hashOf(value);
+    if (sent === undefined || sentHash !== hash) return null;
+
     values.set(field, value);
   }
   return { subject, values, expected };

@@ -24,7 +24,7 @@ const Revocation = z.object({ id: z.string().max(64), timeMs: z.int() });
 type Revocation = z.infer<typeof Revocation>;
 
 /** `hash` is null for a removal. `site` made the change, and breaks ties. */
-export const Entry = z.object({
+export const RecordEntry = z.object({
   hash: z.string().max(64).nullable(),
   timeMs: z.int(),
   site: z.string().max(64),
@@ -32,15 +32,15 @@ export const Entry = z.object({
   /** Set once every site has had this entry, and only for fields that their source confirms. Digests leave it out. */
   isConfirmed: z.literal(true).optional(),
 });
-export type Entry = z.infer<typeof Entry>;
+export type RecordEntry = z.infer<typeof RecordEntry>;
 
 export const SubjectState = z.object({
-  fields: z.record(z.string(), Entry),
+  fields: z.record(z.string(), RecordEntry),
   /**
    * Entries of other sites that are being applied. They are stored first: otherwise a crash after the write would make
    * it look like a new local change, which could override a later one.
    */
-  pending: z.record(z.string(), z.array(Entry)).optional(),
+  pending: z.record(z.string(), z.array(RecordEntry)).optional(),
   /** For a session: when it ends, and all sites forget it. In ms since 1970. */
   expiresMs: z.number().optional(),
 });
@@ -115,7 +115,7 @@ export function shardOf(subject: string): number {
 }
 
 /** Whether `one` wins over `other`. It is a total order. */
-export function outranks(one: Entry, other: Entry | undefined): boolean {
+export function outranks(one: RecordEntry, other: RecordEntry | undefined): boolean {
   if (other === undefined) return true;
   if (revokedMsOf(one) !== revokedMsOf(other)) return revokedMsOf(one) > revokedMsOf(other);
   if (one.timeMs !== other.timeMs) return one.timeMs > other.timeMs;
@@ -123,7 +123,7 @@ export function outranks(one: Entry, other: Entry | undefined): boolean {
 }
 
 /** The time of the last revocation that an entry contains, or 0. */
-export function revokedMsOf(entry: Entry | undefined): number {
+export function revokedMsOf(entry: RecordEntry | undefined): number {
   return entry?.revocation?.timeMs ?? 0;
 }
 
@@ -141,7 +141,7 @@ export interface Observer {
   readonly site: string;
   readonly nowMs: number;
   /** Entries that this site has declined to apply, by field. Its own value gets a time above them. */
-  readonly declined?: ReadonlyMap<string, Entry> | undefined;
+  readonly declined?: ReadonlyMap<string, RecordEntry> | undefined;
   /** Whether a value without any record gets the time at which it was stored. Otherwise it counts as made now. */
   readonly backdates?: boolean | undefined;
 }
@@ -154,24 +154,30 @@ export function observed(state: SubjectState, content: Content, observer: Observ
   const { site, nowMs, declined, backdates } = observer;
   const hashes = hashesOf(content);
   const fields = { ...state.fields };
-  const pending: Record<string, Entry[]> = {};
+  const pending: Record<string, RecordEntry[]> = {};
+
   for (const field of new Set([...Object.keys({ ...fields, ...state.pending }), ...hashes.keys()])) {
     const hash = hashes.get(field) ?? null;
-    const [known, coming = []] = [fields[field], state.pending?.[field]];
+    const known = fields[field];
+    const coming = state.pending?.[field] ?? [];
     const refused = declined?.get(field);
     const arrived = coming.find((entry) => entry.hash === hash);
-    if (arrived !== undefined) fields[field] = arrived;
-    else if (backdates === true && known === undefined && hash !== null)
+
+    if (arrived !== undefined) {
+      fields[field] = arrived;
+    } else if (backdates === true && known === undefined && hash !== null) {
       fields[field] = backdated(content, field, { hash, timeMs: nowMs, site });
-    else if (hash !== (known?.hash ?? null) || (refused !== undefined && outranks(refused, known))) {
+    } else if (hash !== (known?.hash ?? null) || (refused !== undefined && outranks(refused, known))) {
       const seen = [known, refused, ...coming].filter((entry) => entry !== undefined);
       const timeMs = Math.max(nowMs, ...seen.map((entry) => entry.timeMs + 1));
       const revocation = revocationOf(revocationIdOf(content, field), hash, seen, timeMs);
       fields[field] = revocation === undefined ? { hash, timeMs, site } : { hash, timeMs, site, revocation };
     }
+
     const left = coming.filter((entry) => outranks(entry, fields[field]));
     if (left.length > 0) pending[field] = left;
   }
+
   return stateOf(fields, pending, content.expiresMs ?? state.expiresMs);
 }
 
@@ -182,7 +188,7 @@ function revocationIdOf({ revocationId, revocableField }: Content, field: string
 }
 
 /** A document of MinIO has no revocation id. It ranks below every revocation, whatever their times are. */
-function backdated(content: Content, field: string, now: Entry): Entry {
+function backdated(content: Content, field: string, now: RecordEntry): RecordEntry {
   const id = revocationIdOf(content, field);
   const timeMs = Math.min(now.timeMs, Math.max(0, content.writtenMs?.get(field) ?? now.timeMs));
   if (id === undefined) return { ...now, timeMs };
@@ -197,7 +203,7 @@ function backdated(content: Content, field: string, now: Entry): Entry {
 function revocationOf(
   id: string | undefined,
   hash: string | null,
-  seen: readonly Entry[],
+  seen: readonly RecordEntry[],
   timeMs: number,
 ): Revocation | undefined {
   if (id === undefined) return undefined;
@@ -208,17 +214,25 @@ function revocationOf(
 }
 
 /** Adds entries of another site as pending. The next `observed` adopts those whose value is stored. */
-export function expecting(state: SubjectState, entries: ReadonlyMap<string, Entry>, expiresMs?: number): SubjectState {
+export function expecting(
+  state: SubjectState,
+  entries: ReadonlyMap<string, RecordEntry>,
+  expiresMs?: number,
+): SubjectState {
   const pending = { ...state.pending };
   for (const [field, entry] of entries) {
     const same = pending[field]?.find(({ hash }) => hash === entry.hash);
     const others = (pending[field] ?? []).filter((one) => one !== same);
-    pending[field] = [outranks(entry, same) ? entry : (same as Entry), ...others].slice(0, PENDING_MAX);
+    pending[field] = [outranks(entry, same) ? entry : (same as RecordEntry), ...others].slice(0, PENDING_MAX);
   }
   return stateOf(state.fields, pending, state.expiresMs ?? expiresMs);
 }
 
-function stateOf(fields: SubjectState["fields"], pending: Record<string, Entry[]>, expiresMs?: number): SubjectState {
+function stateOf(
+  fields: SubjectState["fields"],
+  pending: Record<string, RecordEntry[]>,
+  expiresMs?: number,
+): SubjectState {
   return {
     fields,
     ...(Object.keys(pending).length === 0 ? {} : { pending }),
@@ -227,8 +241,9 @@ function stateOf(fields: SubjectState["fields"], pending: Record<string, Entry[]
 }
 
 /** The entries of another site that win over this site's. An old removal of something unknown is not worth keeping. */
-export function newerEntries(own: SubjectState, theirs: SubjectState, nowMs: number): Map<string, Entry> {
+export function newerEntries(own: SubjectState, theirs: SubjectState, nowMs: number): Map<string, RecordEntry> {
   if (isExpired(theirs, nowMs)) return new Map();
+
   return new Map(
     Object.entries(theirs.fields).filter(([field, entry]) => {
       const known = own.fields[field];
@@ -241,7 +256,7 @@ export function newerEntries(own: SubjectState, theirs: SubjectState, nowMs: num
  * Whether this site has had one of the `newer` entries before. `own` are its entries of the fields that are confirmed.
  * A site that has just joined lacks confirmed entries too, but what it has made itself is later than those.
  */
-export function hasGoneBack(own: readonly Entry[], newer: readonly Entry[]): boolean {
+export function hasGoneBack(own: readonly RecordEntry[], newer: readonly RecordEntry[]): boolean {
   const values = own.filter(({ hash }) => hash !== null);
   return newer.some((entry) => entry.isConfirmed === true && values.some(({ timeMs }) => timeMs < entry.timeMs));
 }
@@ -251,7 +266,7 @@ export function isExpired({ expiresMs }: SubjectState, nowMs: number): boolean {
   return expiresMs !== undefined && expiresMs <= nowMs;
 }
 
-function isOldRemoval({ hash, timeMs }: Entry, nowMs: number): boolean {
+function isOldRemoval({ hash, timeMs }: RecordEntry, nowMs: number): boolean {
   return hash === null && timeMs + REMOVAL_KEPT_MS <= nowMs;
 }
 
@@ -284,7 +299,8 @@ export function digestOf(subjects: Subjects, nowMs: number): ShardDigest {
   let validUntilMs = Number.POSITIVE_INFINITY;
   let hasEndedSession = false;
   let oldRemovals = 0;
-  for (const [subject, { fields, expiresMs = Number.POSITIVE_INFINITY }] of subjects)
+
+  for (const [subject, { fields, expiresMs = Number.POSITIVE_INFINITY }] of subjects) {
     for (const [field, { hash, timeMs, site }] of Object.entries(fields)) {
       const untilMs = hash === null ? Math.min(expiresMs, timeMs + REMOVAL_KEPT_MS) : expiresMs;
       if (expiresMs <= nowMs) hasEndedSession = true;
@@ -294,6 +310,7 @@ export function digestOf(subjects: Subjects, nowMs: number): ShardDigest {
       validUntilMs = Math.min(validUntilMs, untilMs);
       lines.push(JSON.stringify([subject, field, hash, timeMs, site]));
     }
+  }
 
   const hasGarbage = hasEndedSession || oldRemovals > OLD_REMOVALS_KEPT;
   return { hash: hashOf(lines.sort().join()), validUntilMs, hasGarbage };

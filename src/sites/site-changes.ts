@@ -8,7 +8,7 @@ import type { Rng } from "../sys/rng.ts";
 import { SiteError } from "./errors.ts";
 import { IamRecords } from "./iam-records.ts";
 import { checkJoin } from "./join-checks.ts";
-import { type Membership, type PairSecrets, type Peer, SITES_MAX, type Site } from "./membership.ts";
+import { type Membership, type PairSecrets, type PeerSite, SITES_MAX, type Site } from "./membership.ts";
 import { PeerClient, type ResponseOf } from "./peer-protocol.ts";
 import { hashOf } from "./records.ts";
 import type { SiteGroup } from "./site-group.ts";
@@ -58,6 +58,7 @@ export async function describeSite(sites: SiteReplication, providers: string): P
   const { id, iam, objects } = sites.deps;
   const identities = await new IamRecords(iam).fingerprints();
   const peers = sites.group?.links.map(({ site }) => site) ?? [];
+
   return {
     site: id,
     region: objects.region,
@@ -84,8 +85,10 @@ export async function addSites(
   options: { readonly replicatesExpiry: boolean },
 ): Promise<JoinOutcome> {
   if (addresses.length < 2 || addresses.length > SITES_MAX) throw invalid(`Name between 2 and ${SITES_MAX} sites.`);
-  if (new Set(addresses.map(({ name }) => name)).size < addresses.length)
+  if (new Set(addresses.map(({ name }) => name)).size < addresses.length) {
     throw invalid("Two sites have the same name.");
+  }
+
   const candidates = await Promise.all(addresses.map((address) => describe(sites, address)));
   const before = sites.group?.membership ?? null;
   checkGroup(sites.deps.id, before, candidates);
@@ -112,7 +115,7 @@ export async function addSites(
 
 /** Gives each pair of sites a new secret, unless both have the same one already. */
 function dealSecrets(members: readonly Member[], rng: Rng): void {
-  for (const [i, one] of members.entries())
+  for (const [i, one] of members.entries()) {
     for (const other of members.slice(0, i)) {
       const hash = one.secretHashes[other.entry.token];
       if (hash !== undefined && hash === other.secretHashes[one.entry.token]) continue;
@@ -121,6 +124,7 @@ function dealSecrets(members: readonly Member[], rng: Rng): void {
       one.secrets[other.entry.token] = secret;
       other.secrets[one.entry.token] = secret;
     }
+  }
 }
 
 async function describe(sites: SiteReplication, address: SiteAddress): Promise<Candidate> {
@@ -129,16 +133,20 @@ async function describe(sites: SiteReplication, address: SiteAddress): Promise<C
   const endpoint = originOf(address.endpoint);
   const deps = { transport, clock: objects.clock, envelope, signal: sites.signal };
   const credentials = { accessKey, secretKey, sessionToken: "" };
+
   try {
     const { server, region } = await identify(new RemoteClient({ origin: endpoint, region: "", credentials }, deps));
-    if (server.startsWith("MinIO"))
+    if (server.startsWith("MinIO")) {
       throw invalid(
         `The site "${name}" is a MinIO server. Site replication works only between sherd deployments: MinIO's protocol can ` +
           "lose deletes and locks. Use mc replicate add for single buckets, or sherd import to move everything.",
       );
+    }
+
     const client = new PeerClient({ origin: endpoint, region, credentials }, deps, true);
     const beganMs = objects.clock.nowMs();
     const description = await client.call("describe", {});
+
     const skewMs = Math.max(beganMs - description.nowMs, description.nowMs - objects.clock.nowMs());
     if (skewMs > CLOCK_SKEW_MS_MAX) throw invalid(`The clock of "${name}" differs by ${Math.round(skewMs / 1000)} s.`);
     return { ...address, ...description, endpoint, client };
@@ -166,14 +174,19 @@ function checkGroup(ownId: string, before: Membership | null, candidates: readon
     const duplicate = candidates.slice(0, i).find((other) => other.site === site);
     if (duplicate !== undefined) throw invalid(`The sites "${duplicate.name}" and "${name}" are the same deployment.`);
     if (membership === null) continue;
-    if (before === null)
+
+    if (before === null) {
       throw invalid(`The site "${name}" replicates with other sites already. Name it first, and list them all.`);
-    if (membership.group !== before.group || !before.sites.some(({ id }) => id === site))
+    }
+    if (membership.group !== before.group || !before.sites.some(({ id }) => id === site)) {
       throw invalid(
         `The site "${name}" has its own list of sites. Clear it by: mc admin replicate rm ${name} --all --force`,
       );
+    }
   }
+
   if (!candidates.some(({ site }) => site === ownId)) throw invalid("The site that gets this request is not listed.");
+
   const missing = before?.sites.find(({ id }) => !candidates.some(({ site }) => site === id));
   if (missing === undefined) return;
 
@@ -194,17 +207,19 @@ export interface SiteUpdate {
 
 /** Changes the address of a site, or the bandwidth towards it. Returns the failures. Throws SiteError. */
 export async function updateSite(sites: SiteReplication, update: SiteUpdate): Promise<string[]> {
-  const group = sites.demandGroup();
+  const group = sites.requireGroup();
   const known = group.membership.sites.find(({ id }) => id === update.id);
   if (known === undefined) throw invalid(`No site has the deployment id ${update.id}.`);
+
   const endpoint = update.endpoint === undefined ? known.endpoint : originOf(update.endpoint);
   const changed = { ...known, endpoint, bytesPerSecond: update.bytesPerSecond ?? known.bytesPerSecond };
   const peers = group.links.map(({ site }) => (site.id === known.id ? { ...site, endpoint } : site));
 
   if (endpoint !== known.endpoint && known.id !== group.own.id) {
     const peer = peers.find(({ id }) => id === known.id);
-    if (peer === undefined)
+    if (peer === undefined) {
       throw invalid(`The site "${known.name}" was not joined with this one. Add all sites again.`);
+    }
 
     const seen = await clientFor(sites, group, peer).call("compare", { hasNews: false }).catch(messageOf);
     if (typeof seen === "string") throw invalid(`The site "${known.name}" cannot be reached at ${endpoint}: ${seen}`);
@@ -217,7 +232,7 @@ export async function updateSite(sites: SiteReplication, update: SiteUpdate): Pr
 
 /** Starts or stops the replication of expiry rules. Every site keeps the rules that it has. Returns the failures. */
 export async function setExpiryReplication(sites: SiteReplication, isOn: boolean): Promise<string[]> {
-  const group = sites.demandGroup();
+  const group = sites.requireGroup();
   const peers = group.links.map(({ site }) => site);
   return await publish(sites, group, group.membership.sites, peers, isOn);
 }
@@ -228,7 +243,7 @@ export async function setExpiryReplication(sites: SiteReplication, isOn: boolean
  */
 export async function removeSites(sites: SiteReplication, names: readonly string[] | null): Promise<string[]> {
   const minioPeers = await sites.minio.peers();
-  const group = minioPeers.length > 0 ? sites.group : sites.demandGroup();
+  const group = minioPeers.length > 0 ? sites.group : sites.requireGroup();
   const all = group?.membership.sites ?? [];
   const unknown = names?.find((name) => ![...all, ...minioPeers].some((site) => site.name === name));
   if (unknown !== undefined) throw invalid(`No site has the name "${unknown}".`);
@@ -248,7 +263,7 @@ async function publish(
   sites: SiteReplication,
   group: SiteGroup,
   listed: readonly Site[],
-  recipients: readonly Peer[],
+  recipients: readonly PeerSite[],
   replicatesExpiry?: boolean,
 ): Promise<string[]> {
   const membership = revised(sites, group.membership, listed, replicatesExpiry);
@@ -258,7 +273,7 @@ async function publish(
   return failures;
 }
 
-function clientFor({ deps, signal }: SiteReplication, { own }: SiteGroup, peer: Peer): PeerClient {
+function clientFor({ deps, signal }: SiteReplication, { own }: SiteGroup, peer: PeerSite): PeerClient {
   const { transport, objects } = deps;
   return new PeerClient(endpointOf(own, peer), { transport, clock: objects.clock, envelope: deps.envelope, signal });
 }
@@ -283,14 +298,16 @@ function revised(
   const timeMs = Math.max(clock.nowMs(), (before?.revision.timeMs ?? 0) + 1);
   const leaving = (before?.sites ?? []).filter(({ token }) => !sites.some((site) => site.token === token));
   const removed = [...(before?.removed ?? []), ...leaving.map(({ token }) => token)].sort();
+
   const revision = { timeMs, site: deps.id };
   return { group: before?.group ?? rng.uuid(), revision, sites: [...sites], removed, replicatesExpiry };
 }
 
 function originOf(endpoint: string): string {
   const url = URL.parse(endpoint);
-  if (url === null || !/^https?:$/.test(url.protocol) || url.pathname !== "/")
+  if (url === null || !/^https?:$/.test(url.protocol) || url.pathname !== "/") {
     throw invalid("The address of a site must have the form https://host:port.");
+  }
   return url.origin;
 }
 

@@ -18,8 +18,8 @@ import { BucketRecords } from "./bucket-records.ts";
 import { BucketRemovals } from "./bucket-removals.ts";
 import { SiteError } from "./errors.ts";
 import { IamRecords } from "./iam-records.ts";
-import { ALL_SHARDS, Ledger, TAKEOVER_TOKEN } from "./ledger.ts";
-import { type Membership, type Peer, peersOf, type Site, type StoredMembership } from "./membership.ts";
+import { ALL_SHARDS, RecordLedger, TAKEOVER_TOKEN } from "./ledger.ts";
+import { type Membership, type PeerSite, peersOf, type Site, type StoredMembership } from "./membership.ts";
 import { PeerBacklog } from "./peer-backlog.ts";
 import { PeerClient, type ResponseOf } from "./peer-protocol.ts";
 import { RecordSync, type SyncResult } from "./record-sync.ts";
@@ -53,7 +53,7 @@ export interface GroupHost {
 
 /** This node's view of a peer. Times are in ms since 1970. */
 export interface PeerLink {
-  readonly site: Peer;
+  readonly site: PeerSite;
   readonly client: PeerClient;
   /** Compares the records with those of the peer, and pulls what differs. */
   readonly loop: Loop;
@@ -95,6 +95,7 @@ export class SiteGroup {
     const { signal } = this.stopping;
     this.limiter = new LogLimiter(clock, ONCE_A_MINUTE);
     this.membership = stored.membership;
+
     const peers = peersOf(stored);
     this.links = peers.map((site, i) => ({
       site,
@@ -111,12 +112,14 @@ export class SiteGroup {
     }));
     this.rules = new SiteRules(own, peers, stored.sinceMs);
     this.observing = this.loopOf("site-records", own.name, () => this.maintain());
+
     this.identities = new IamRecords(iam);
     this.removals = new BucketRemovals(deps, this.links, signal);
     const replicatesExpiry = this.membership.replicatesExpiry === true;
     const buckets = new BucketRecords(objects, this.removals, { replicatesExpiry, enablesVersioning: true });
+
     const token = stored.keepsLedger === true ? TAKEOVER_TOKEN : own.token;
-    const ledger = new Ledger({ documents, register, clock }, token);
+    const ledger = new RecordLedger({ documents, register, clock }, token);
     this.sync = new RecordSync(ledger, [this.identities, buckets], own.id, clock);
   }
 
@@ -139,7 +142,9 @@ export class SiteGroup {
 
   /** Called when a bucket or an identity may have changed. */
   changed(what: "bucket" | "identity"): void {
-    if (what === "bucket") for (const link of this.links) link.resends = RESENDS;
+    if (what === "bucket") {
+      for (const link of this.links) link.resends = RESENDS;
+    }
     this.observing.wake();
   }
 
@@ -163,7 +168,8 @@ export class SiteGroup {
 
   private async recordsOf(name: string): Promise<SubjectState> {
     const subject = BUCKET_PREFIX + name;
-    return (await this.sync.ledger.readCurrent(shardOf(subject))).get(subject) ?? NO_STATE;
+    const subjects = await this.sync.ledger.readCurrent(shardOf(subject));
+    return subjects.get(subject) ?? NO_STATE;
   }
 
   /** The response to a peer that compares. */
@@ -173,7 +179,9 @@ export class SiteGroup {
   }
 
   private announced(result: SyncResult): SyncResult {
-    for (const link of result.hasNews ? this.links : []) {
+    if (!result.hasNews) return result;
+
+    for (const link of this.links) {
       link.hasNews = true;
       link.loop.wake();
     }
@@ -206,8 +214,11 @@ export class SiteGroup {
     await ensureSiteKeys(this.deps.iam, this.stored);
     if (this.stored.keepsLedger === true && this.host.keepsRemovals()) return errors.size === 0;
 
-    for (const [shard, { hash, hasGarbage }] of (await this.sync.ledger.digests()).entries())
+    const digests = await this.sync.ledger.digests();
+    for (const [shard, { hash, hasGarbage }] of digests.entries()) {
       if (hasGarbage && this.isShared(shard, hash)) await this.sync.prune(shard);
+    }
+
     return errors.size === 0;
   }
 
@@ -216,26 +227,35 @@ export class SiteGroup {
     const { place } = this.deps.peers;
     const { hasNews } = link;
     link.hasNews = false;
+
     try {
       const { site, membership, digests } = await link.client.call("compare", { hasNews });
       if (site !== link.site.id) throw new RemoteError("BadResponse", `${link.site.endpoint} is another site`);
-      Object.assign(link, { isOnline: true, lastOnlineMs: clock.nowMs(), digests });
+
+      link.isOnline = true;
+      link.lastOnlineMs = clock.nowMs();
+      link.digests = digests;
       await this.host.adopt(membership);
+
       // Each node begins at another shard, so that the nodes share a long pull instead of colliding on every subject.
       const shards = await this.differing(digests);
       const start = Math.floor((shards.length * place.number) / place.count);
-      const { errors } = this.announced(await this.sync.pull(link.client, [...shards.splice(start), ...shards]));
+      const rotated = [...shards.slice(start), ...shards.slice(0, start)];
+      const { errors } = this.announced(await this.sync.pull(link.client, rotated));
       link.failures = errors.size;
       for (const [subject, error] of errors) this.warn(link.site.name, subject, error);
+
       // A peer of an earlier release does not know the call. That only keeps markers and tombstones longer.
       await link.backlog.refresh(link.client).catch((error: unknown) => this.warn(link.site.name, "", error));
       if ((await this.differing(digests)).length > 0) return false;
+
       link.lastEqualMs = clock.nowMs();
       await this.confirmShared();
       await this.resendRefused(link);
       return true;
     } catch (error) {
-      Object.assign(link, { hasNews: link.hasNews || hasNews, digests: null });
+      link.hasNews ||= hasNews;
+      link.digests = null;
       if (error instanceof RemoteError) link.isOnline = false;
       throw error;
     }
@@ -244,8 +264,10 @@ export class SiteGroup {
   private async confirmShared(): Promise<void> {
     if (this.unpaired.length > 0) return;
 
-    for (const [shard, { hash }] of (await this.sync.ledger.digests()).entries())
+    const digests = await this.sync.ledger.digests();
+    for (const [shard, { hash }] of digests.entries()) {
       if (this.isShared(shard, hash)) await this.sync.confirm(shard, hash);
+    }
   }
 
   /** Whether every peer had this digest of the shard at its last comparison. */
@@ -265,8 +287,12 @@ export class SiteGroup {
     // The refusal may be recorded after the setting has arrived, so the next comparison resends too.
     if (link.resends === 0) return;
     link.resends--;
-    for (const { bucket: name, arn, failed } of (await replicator.status.lag(null)).targets) {
-      const bucket = failed.count > 0 && arn === arnOf(link.site, name) ? await objects.buckets.get(name) : null;
+
+    const { targets } = await replicator.status.lag(null);
+    for (const { bucket: name, arn, failed } of targets) {
+      if (failed.count === 0 || arn !== arnOf(link.site, name)) continue;
+
+      const bucket = await objects.buckets.get(name);
       if (bucket !== null) await retryFailed(replicator, { bucket, prefix: "", arn, signal: this.stopping.signal });
     }
   }

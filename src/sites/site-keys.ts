@@ -6,7 +6,7 @@ import type { StoredIdentity } from "../iam/documents.ts";
 import type { IamStore } from "../iam/iam-store.ts";
 import { addServiceAccount } from "../iam/service-accounts.ts";
 import { isSiteKey, SITE_KEY_PREFIX } from "../iam/users.ts";
-import { type Peer, peersOf, readMembership, type Site, type StoredMembership } from "./membership.ts";
+import { type PeerSite, peersOf, readMembership, type Site, type StoredMembership } from "./membership.ts";
 
 const POLICY = {
   Version: "2012-10-17",
@@ -26,9 +26,11 @@ export function accessKeyOf({ token }: Pick<Site, "token">): string {
  * sites. Throws IamError and QuorumError.
  */
 export async function ensureSiteKeys(iam: IamStore, known: StoredMembership | null): Promise<void> {
-  const parent = iam.options.root.accessKey;
-  const fits = (key: StoredIdentity | undefined, site: Peer): boolean =>
+  const { root, documents } = iam.options;
+  const parent = root.accessKey;
+  const fits = (key: StoredIdentity | undefined, site: PeerSite): boolean =>
     key?.accessKey === accessKeyOf(site) && key.secretKey === site.secretKey && key.parentUser === parent;
+
   const planFor = (stored: StoredMembership | null) => {
     const { service } = iam.state.identities;
     const peers = stored === null ? [] : peersOf(stored);
@@ -36,18 +38,19 @@ export async function ensureSiteKeys(iam: IamStore, known: StoredMembership | nu
     const unwanted = [...iam.state.keysOf("service", parent)].filter(
       (key) => isSiteKey(key.accessKey) && !peers.some((site) => fits(key, site)),
     );
-    return {
-      missing,
-      stale: new Set([...unwanted, ...missing.flatMap((site) => service.get(accessKeyOf(site)) ?? [])]),
-    };
+    const outdated = missing.flatMap((site) => service.get(accessKeyOf(site)) ?? []);
+    return { missing, stale: new Set([...unwanted, ...outdated]) };
   };
+
   const first = planFor(known);
   if (first.stale.size + first.missing.length === 0) return;
+
   await iam.change(async (change) => {
     // The caller's list may be out of date, and must not bring back the account of a removed site.
-    const { stale, missing } = planFor(await readMembership(iam.options.documents));
+    const { stale, missing } = planFor(await readMembership(documents));
     for (const { accessKey } of stale) await change.dropIdentity("service", accessKey);
-    for (const site of missing)
+
+    for (const site of missing) {
       await addServiceAccount(change, {
         parent,
         groups: [],
@@ -60,5 +63,6 @@ export async function ensureSiteKeys(iam: IamStore, known: StoredMembership | nu
         expiresNs: null,
         isForSite: true,
       });
+    }
   });
 }

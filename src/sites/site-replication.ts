@@ -10,7 +10,7 @@ import type { Loop } from "../observe/loops.ts";
 import type { RuleSet, RuleSource } from "../replication/rule-cache.ts";
 import type { RemoteTarget } from "../replication/targets.ts";
 import { SiteError } from "./errors.ts";
-import { Ledger } from "./ledger.ts";
+import { RecordLedger } from "./ledger.ts";
 import {
   adopted,
   changeMembership,
@@ -53,6 +53,7 @@ export class SiteReplication implements RuleSource, GroupHost {
       onFailure: (error) => this.failed(error),
     });
     this.minio = new MinioSites(deps, () => this.group, this.stopping.signal);
+
     register.listen((paths) => {
       this.minio.sync.ledger.invalidate(paths);
       this.current?.sync.ledger.invalidate(paths);
@@ -62,6 +63,7 @@ export class SiteReplication implements RuleSource, GroupHost {
     });
     iam.changes.listen(() => this.changed("identity"));
     objects.buckets.changes.listen(() => this.changed("bucket"));
+
     objects.hooks.add({
       requiresVersioning: () => this.current != null,
       hasOtherSites: () => this.current != null,
@@ -111,7 +113,7 @@ export class SiteReplication implements RuleSource, GroupHost {
   }
 
   /** Throws SiteError if this site belongs to no group. */
-  demandGroup(): SiteGroup {
+  requireGroup(): SiteGroup {
     const { group } = this;
     if (group === null) throw new SiteError("NotMember", "Site replication is not enabled on this site.");
     return group;
@@ -130,8 +132,8 @@ export class SiteReplication implements RuleSource, GroupHost {
     if (this.current === undefined) {
       // A bucket's own rules stay active, unless the backlog of a site would be discarded as that of a removed target.
       const { targets } = await this.deps.replicator.status.lag(bucket.name);
-      if (targets.length > 0 && targets.every(({ arn }) => bucket.replication.some((rule) => rule.arn === arn)))
-        return [];
+      const isAllOwn = targets.every(({ arn }) => bucket.replication.some((rule) => rule.arn === arn));
+      if (targets.length > 0 && isAllOwn) return [];
     }
     return this.group?.rules.targetsOf(bucket) ?? [];
   }
@@ -156,8 +158,8 @@ export class SiteReplication implements RuleSource, GroupHost {
     const inheritance = secrets === null ? null : await this.minio.inheritance();
     let leftAs: string | undefined;
     await changeMembership(documents, (stored) => {
-      if (stored === null ? secrets === null : stored.membership.group !== membership.group)
-        throw new SiteError("NotMember", "The sites do not belong to the same group of replicated sites.");
+      const isForeign = stored === null ? secrets === null : stored.membership.group !== membership.group;
+      if (isForeign) throw new SiteError("NotMember", "The sites do not belong to the same group of replicated sites.");
 
       const next = adopted(stored, { membership, secrets: secrets ?? {}, inheritance }, id, nowMs);
       leftAs = next === null ? stored?.membership.sites.find((site) => site.id === id)?.token : undefined;
@@ -173,7 +175,7 @@ export class SiteReplication implements RuleSource, GroupHost {
     }
     if (leftAs === undefined) return;
 
-    await new Ledger(this.deps, leftAs).clear();
+    await new RecordLedger(this.deps, leftAs).clear();
     await this.minio.forgetRecords();
   }
 
@@ -184,9 +186,12 @@ export class SiteReplication implements RuleSource, GroupHost {
   /** For the metrics. */
   facts(): readonly SiteFacts[] {
     const nowMs = this.deps.clock.nowMs();
-    return (this.current?.links ?? []).map(({ site, isOnline, lastEqualMs, failures }) => {
-      return { name: site.name, isOnline: isOnline === true, sinceEqualMs: Math.max(0, nowMs - lastEqualMs), failures };
-    });
+    return (this.current?.links ?? []).map(({ site, isOnline, lastEqualMs, failures }) => ({
+      name: site.name,
+      isOnline: isOnline === true,
+      sinceEqualMs: Math.max(0, nowMs - lastEqualMs),
+      failures,
+    }));
   }
 
   /**
@@ -243,12 +248,14 @@ export class SiteReplication implements RuleSource, GroupHost {
     const { heard } = this.announcements;
     const stored = await readMembership(this.deps.documents);
     this.announcements.read = heard;
+
     if (this.current !== undefined && Bun.deepEquals(stored, this.current?.stored ?? null)) return;
     this.use(stored);
   }
 
   private use(stored: StoredMembership | null): void {
     const own = stored?.membership.sites.find(({ id }) => id === this.deps.id);
+
     // Not awaited: one of its loops may be the caller.
     this.background = Promise.all([this.background, this.current?.stop()]);
     this.current = stored === null || own === undefined ? null : new SiteGroup(this.deps, stored, own, this);

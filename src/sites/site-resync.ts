@@ -15,8 +15,9 @@ export type BucketFailures = ReadonlyMap<string, string>;
 
 /** Sends all versions to the peer again, unless it has them. Throws SiteError. */
 export function startSiteResync(sites: SiteReplication, peerId: string, id: string): Promise<BucketFailures> {
+  const { replicator } = sites.deps;
   return forEachBucket(sites, peerId, async (bucket, arn) => {
-    await startResync(sites.deps.replicator, bucket, { arn, id, minAgeMs: 0 });
+    await startResync(replicator, bucket, { arn, id, minAgeMs: 0 });
   });
 }
 
@@ -36,9 +37,11 @@ export async function siteResyncStatus(
   sites: SiteReplication,
   peerId: string,
 ): Promise<{ readonly buckets: ReadonlyMap<string, ResyncStatus>; readonly failures: BucketFailures }> {
+  const { replicator } = sites.deps;
   const buckets = new Map<string, ResyncStatus>();
   const failures = await forEachBucket(sites, peerId, async (bucket, arn) => {
-    const status = (await resyncStatus(sites.deps.replicator, bucket)).find((one) => one.arn === arn);
+    const statuses = await resyncStatus(replicator, bucket);
+    const status = statuses.find((one) => one.arn === arn);
     if (status !== undefined) buckets.set(bucket.name, status);
   });
   return { buckets, failures };
@@ -49,10 +52,12 @@ async function forEachBucket(
   peerId: string,
   work: (bucket: Bucket, arn: string) => Promise<void>,
 ): Promise<BucketFailures> {
-  const peer = sites.demandGroup().links.find(({ site }) => site.id === peerId)?.site;
+  const peer = sites.requireGroup().links.find(({ site }) => site.id === peerId)?.site;
   if (peer === undefined) throw new SiteError("Invalid", `No other site has the deployment id ${peerId}.`);
+
+  const { objects } = sites.deps;
   const failures = new Map<string, string>();
-  await forEachLimit(sites.deps.objects.buckets.list(), BUCKETS_AT_ONCE, async ({ name, settings }) => {
+  await forEachLimit(objects.buckets.list(), BUCKETS_AT_ONCE, async ({ name, settings }) => {
     if (settings === null) failures.set(name, "its settings cannot be read");
     else await work(settings, arnOf(peer, name)).catch((error: unknown) => failures.set(name, messageOf(error)));
   });

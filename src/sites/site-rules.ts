@@ -5,24 +5,24 @@ import { Generations } from "../core/generations.ts";
 import type { RemoteEndpoint } from "../remote/client.ts";
 import type { RuleSet } from "../replication/rule-cache.ts";
 import type { RemoteTarget } from "../replication/targets.ts";
-import type { Peer, Site } from "./membership.ts";
+import type { PeerSite, Site } from "./membership.ts";
 import { accessKeyOf } from "./site-keys.ts";
 
 const ARN_PREFIX = "arn:minio:replication::site-";
 const CACHED_BUCKETS = 4096;
 
 /** The ARN under which a bucket's versions are queued for a site. */
-export function arnOf({ token, minioArns }: Peer, bucket: string): string {
+export function arnOf({ token, minioArns }: PeerSite, bucket: string): string {
   return minioArns?.get(bucket) ?? `${ARN_PREFIX}${token}:${bucket}`;
 }
 
 /** Whether an ARN of a bucket names one of these sites. */
-export function isSiteArn(arn: string, bucket: string, peers: readonly { readonly site: Peer }[]): boolean {
+export function isSiteArn(arn: string, bucket: string, peers: readonly { readonly site: PeerSite }[]): boolean {
   return peers.some(({ site }) => arn === arnOf(site, bucket));
 }
 
 /** How `own` reaches `peer`. */
-export function endpointOf(own: Site, peer: Peer): RemoteEndpoint {
+export function endpointOf(own: Site, peer: PeerSite): RemoteEndpoint {
   const credentials = { accessKey: accessKeyOf(own), secretKey: peer.secretKey, sessionToken: "" };
   return { origin: peer.endpoint, region: peer.region, credentials };
 }
@@ -32,14 +32,15 @@ export class SiteRules {
 
   constructor(
     private readonly own: Site,
-    private readonly peers: readonly Peer[],
+    private readonly peers: readonly PeerSite[],
     private readonly sinceMs: number,
   ) {}
 
   rulesOf({ name }: Bucket): RuleSet {
     const known = this.rules.get(name);
     if (known !== undefined) return known;
-    const ruleFor = (peer: Peer): ReplicationRule => ({
+
+    const ruleFor = (peer: PeerSite): ReplicationRule => ({
       id: `site-${peer.name}`,
       isEnabled: true,
       priority: 0,
@@ -52,6 +53,7 @@ export class SiteRules {
       replicaChanges: true,
       forwardsReplicas: true,
     });
+
     const rules = { rules: this.peers.map(ruleFor), sinceNs: BigInt(this.sinceMs) * 1_000_000n };
     this.rules.set(name, rules);
     return rules;

@@ -57,29 +57,35 @@ export interface GroupStatus {
 
 /** This site's records and backlog, as they are now. */
 export async function reportOf(sites: SiteReplication): Promise<SiteReport> {
-  const group = sites.demandGroup();
+  const group = sites.requireGroup();
   const { replicator, objects } = sites.deps;
   const { errors } = await group.observe();
   const unreadable = [...errors.keys()];
+
   const behind = new Set<string>();
   const unverified: string[] = [];
   const verdicts: ComparisonVerdict[] = [];
   // Scans first: one that ends between the two reads has filled the queue by then.
   await forEachLimit(objects.buckets.list(), READS_AT_ONCE, async ({ name, settings }) => {
     const scans = settings === null ? null : await replicator.backfill.scans(settings).catch(asUnreadable);
-    if (scans?.some((scan) => isSiteArn(scan.arn, name, group.links) && isScanning(scan)) !== false) behind.add(name);
+    const isQueueing = scans?.some((scan) => isSiteArn(scan.arn, name, group.links) && isScanning(scan)) ?? true;
+    if (isQueueing) behind.add(name);
+
     const ofBucket = await verdictsOf(sites, name, settings);
     if (ofBucket.some(({ state }) => state !== "equal")) unverified.push(name);
     verdicts.push(...ofBucket);
   });
+
   const { targets, isComplete } = await replicator.status.lag(null);
   if (!isComplete || group.unpaired.length > 0) unreadable.push(BUCKET_PREFIX);
+
   const backlog = group.links.map(({ site }) => {
     const own = targets.filter(({ arn, bucket }) => arn === arnOf(site, bucket));
     for (const { bucket } of own) behind.add(bucket);
     const sum = (state: "pending" | "failed") => addAmounts(own.map((lag) => lag[state]));
     return { site: site.id, pending: sum("pending"), failed: sum("failed") };
   });
+
   return {
     ...(await group.summary()),
     unreadable,
@@ -92,43 +98,51 @@ export async function reportOf(sites: SiteReplication): Promise<SiteReport> {
 
 /** What the comparisons of a bucket with each other site have found. `bucket` is null if it cannot be read. */
 async function verdictsOf(sites: SiteReplication, name: string, bucket: Bucket | null): Promise<ComparisonVerdict[]> {
-  const { store, clock } = sites.deps.objects;
-  const comparisons = bucket === null ? null : await readComparisons(store, bucket).catch(asUnreadable);
-  return sites.demandGroup().links.map(({ site }) => {
+  const { objects } = sites.deps;
+  const comparisons = bucket === null ? null : await readComparisons(objects.store, bucket).catch(asUnreadable);
+  return sites.requireGroup().links.map(({ site }) => {
     const comparison = comparisons?.find(({ arn }) => arn === arnOf(site, name));
-    return verdictOf(comparison, clock.nowMs());
+    return verdictOf(comparison, objects.clock.nowMs());
   });
 }
 
 /** Queries every site. Throws SiteError if this site belongs to no group. */
 export async function groupStatus(sites: SiteReplication): Promise<GroupStatus> {
-  const group = sites.demandGroup();
-  const nowMs = sites.deps.clock.nowMs();
+  const group = sites.requireGroup();
+  const { clock } = sites.deps;
+  const nowMs = clock.nowMs();
+
   const report = await reportOf(sites);
   const shards = await Promise.all(ALL_SHARDS.map((shard) => group.sync.ledger.shard(shard)));
   const own: SiteView = { site: group.own, report, error: "", latencyMs: 0, shards };
   const peers = await Promise.all(group.links.map((link) => viewOf(sites, group, link, own)));
   const views = [own, ...peers, ...group.unpaired.map(unpairedView)];
+
   const doubts = views.map(({ report: seen }) => doubtsOf(seen));
   const subjects: SubjectStatus[] = [];
   for (const shard of ALL_SHARDS) {
-    await sites.deps.clock.yieldNow();
+    await clock.yieldNow();
     for (const subject of new Set(views.flatMap((view) => [...(view.shards[shard]?.keys() ?? [])]))) {
       const states = views.map((view) => view.shards[shardOf(subject)]?.get(subject));
       const hashes = states.map((state) =>
         state === undefined || isExpired(state, nowMs) ? NO_HASHES : liveHashes(state),
       );
       if (hashes.every(({ size }) => size === 0)) continue;
+
       const isBehind = doubts.map((isDoubtful) => isDoubtful(subject));
-      const isInSync = !isBehind.includes(true) && hashes.every((one) => areEqual(one, hashes[0] as Hashes));
+      const isInSync = !isBehind.includes(true) && areAllEqual(hashes);
       subjects.push({ subject, hashes, isBehind, isInSync });
     }
   }
+
   const isValid = ({ report: seen }: SiteView): boolean => seen?.unreadable.length === 0 && seen.behind.length === 0;
-  const isShared = ({ hashes }: SubjectStatus): boolean => hashes.every((one) => areEqual(one, hashes[0] as Hashes));
-  const isDelivered = views.every(isValid) && subjects.every(isShared);
+  const isDelivered = views.every(isValid) && subjects.every(({ hashes }) => areAllEqual(hashes));
   const isVerified = views.every(({ report: seen }) => seen?.unverified.length === 0);
   return { views, subjects, isDelivered, isInSync: isDelivered && isVerified };
+}
+
+function areAllEqual(hashes: readonly Hashes[]): boolean {
+  return hashes.every((one) => areEqual(one, hashes[0] as Hashes));
 }
 
 async function viewOf(sites: SiteReplication, group: SiteGroup, link: PeerLink, own: SiteView): Promise<SiteView> {
@@ -138,12 +152,16 @@ async function viewOf(sites: SiteReplication, group: SiteGroup, link: PeerLink, 
     const beganMs = clock.elapsedMs();
     const report = await client.call("report", {});
     const latencyMs = clock.elapsedMs() - beganMs;
+
     // A site with another list does not send to the same peers, so its backlog proves nothing.
-    if (report.site !== site.id || !Bun.deepEquals(report.membership, group.membership))
+    if (report.site !== site.id || !Bun.deepEquals(report.membership, group.membership)) {
       return { site, report: null, error: "it has another list of sites", latencyMs, shards: [] };
+    }
+
     const shards = [...own.shards];
-    for (const shard of ALL_SHARDS)
+    for (const shard of ALL_SHARDS) {
       if (report.digests[shard] !== own.report?.digests[shard]) shards[shard] = await client.shard(shard);
+    }
     return { site, report, error: "", latencyMs, shards };
   } catch (error) {
     return { site, report: null, error: messageOf(error), latencyMs: 0, shards: [] };
@@ -157,6 +175,7 @@ function unpairedView(site: Site): SiteView {
 
 function doubtsOf(report: SiteReport | null): (subject: string) => boolean {
   if (report === null) return () => true;
+
   const buckets = [...report.behind, ...report.unverified];
   const named = new Set([...report.unreadable, ...buckets.map((bucket) => BUCKET_PREFIX + bucket)]);
   const prefixes = report.unreadable.filter((subject) => subject.endsWith("/"));

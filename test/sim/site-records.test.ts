@@ -3,7 +3,7 @@
  * between any two steps. The ledger and the merge are the real ones; the drives and the network are maps.
  */
 import { expect, test } from "bun:test";
-import { ALL_SHARDS, Ledger } from "../../src/sites/ledger.ts";
+import { ALL_SHARDS, RecordLedger } from "../../src/sites/ledger.ts";
 import { RecordSync } from "../../src/sites/record-sync.ts";
 import { areEqual, hashesOf, type RecordSource, shardOf } from "../../src/sites/records.ts";
 import type { Clock } from "../../src/sys/clock.ts";
@@ -65,7 +65,7 @@ class Site {
       return Promise.resolve();
     };
     const newNode = () =>
-      new RecordSync(new Ledger({ documents, register: { announce }, clock }, id), [this.source()], id, clock);
+      new RecordSync(new RecordLedger({ documents, register: { announce }, clock }, id), [this.source()], id, clock);
     this.nodes = [newNode(), newNode()];
   }
 

@@ -28,13 +28,13 @@ const HANDLERS: Handlers = {
   },
   compare(call, { hasNews }) {
     if (hasNews) callerOf(call)?.loop.wake();
-    return call.context.sites.demandGroup().summary();
+    return call.context.sites.requireGroup().summary();
   },
   shard: async ({ context }, { shard }) => ({
-    subjects: [...(await context.sites.demandGroup().sync.ledger.shard(shard))],
+    subjects: [...(await context.sites.requireGroup().sync.ledger.shard(shard))],
   }),
   async values({ context }, { subjects }) {
-    const values = await context.sites.demandGroup().sync.values(subjects);
+    const values = await context.sites.requireGroup().sync.values(subjects);
     return { values: [...values].map(([subject, fields]) => [subject, [...fields]]) };
   },
   backlog(call) {
@@ -42,7 +42,7 @@ const HANDLERS: Handlers = {
     if (caller === undefined) throw new AdminError("AccessDenied", "Only a site can ask for its backlog.");
     return backlogFor(call.context.replicator, caller.site);
   },
-  bucket: (call, { name }) => call.context.sites.demandGroup().removals.describe(name, callerOf(call)?.site),
+  bucket: (call, { name }) => call.context.sites.requireGroup().removals.describe(name, callerOf(call)?.site),
   report: ({ context }) => reportOf(context.sites),
 };
 

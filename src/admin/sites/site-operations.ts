@@ -70,7 +70,7 @@ export async function editSiteReplication(call: AdminCall): Promise<AdminReply> 
   const { deploymentID: id, endpoint, sync, defaultbandwidth: limit } = parsed(PeerInfo, await call.opened());
 
   // The other sites would send all objects to the new address.
-  const known = call.context.sites.demandGroup().membership.sites.find((site) => site.id === id);
+  const known = call.context.sites.requireGroup().membership.sites.find((site) => site.id === id);
   if (endpoint !== "" && endpoint !== known?.endpoint && !isUnrestricted(call.principal)) {
     throw new AdminError("AccessDenied", "Only root can change the address of a site.");
   }

@@ -15,7 +15,7 @@ import { addServiceAccount, removeServiceAccount, updateServiceAccount } from ".
 import { addMembers, putUser, removeMembers, removeUser, setUserStatus } from "../../../src/iam/users.ts";
 import { Loops } from "../../../src/observe/loops.ts";
 import { IamRecords } from "../../../src/sites/iam-records.ts";
-import { ALL_SHARDS, Ledger } from "../../../src/sites/ledger.ts";
+import { ALL_SHARDS, RecordLedger } from "../../../src/sites/ledger.ts";
 import { RecordSync } from "../../../src/sites/record-sync.ts";
 import {
   digestOf,
@@ -87,7 +87,7 @@ class Site {
     const records = new IamRecords(this.iam);
     const write = records.write.bind(records);
     records.write = (writes) => this.beforeWrite().then(() => write(writes));
-    this.sync = new RecordSync(new Ledger(options, id), [records], id, clock);
+    this.sync = new RecordSync(new RecordLedger(options, id), [records], id, clock);
   }
 
   as(user: string, accessKey = user): IamWriter {

@@ -16,7 +16,7 @@ test("while the list of sites cannot be read, changes that no site would get are
   const versionId = await site.put("k");
   const { replicator } = site.server;
   let read = (): Promise<null> => Promise.reject(new QuorumError("ReadQuorum", "the set is offline"));
-  const stubs = { iam: { changes: new Emitter() }, documents: { read: () => read() } };
+  const stubs = { iam: { changes: new Emitter(), options: {} }, documents: { read: () => read() } };
   const sites = new SiteReplication({ ...replicator.deps, ...stubs, id: "a", replicator } as unknown as SiteDeps);
 
   await sites.open();
