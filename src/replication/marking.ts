@@ -20,6 +20,7 @@ import {
 } from "../object/context/replication-meta.ts";
 import type { Sender } from "../object/context/types.ts";
 import { TAGGING_KEY } from "../object/context/version-info.ts";
+import { PURGE_STATUS_KEY, STATUS_KEY } from "../storage/xl-meta/replication-status.ts";
 import { mustFollowVersions } from "./late-versions.ts";
 import { MarkEdit, REMOTE_ID_KEY, statusesOf } from "./marks.ts";
 import type { RuleCache } from "./rule-cache.ts";
@@ -115,7 +116,10 @@ function markNew(change: Change<"put" | "delete-marker">, rules: readonly Replic
 
   const marks = new MarkEdit(UNMARKED);
   for (const { arn } of rules) marks.pending(arn);
-  return { ...change, metaSys: marks.appliedTo(change.metaSys) };
+  const metaSys = marks.appliedTo(change.metaSys);
+
+  assert(metaSys.has(STATUS_KEY), "a version and the duty to replicate it are one commit");
+  return { ...change, metaSys };
 }
 
 function markSettings(
@@ -148,5 +152,7 @@ function markPurge(
     const entry = purged.metaSys.get(name);
     if (entry !== undefined) metaSys.set(name, entry.slice());
   }
+
+  assert(metaSys.has(PURGE_STATUS_KEY), "a purge and the duty to replicate it are one commit");
   return { ...tombstone, metaSys };
 }
