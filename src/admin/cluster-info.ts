@@ -44,7 +44,7 @@ function shapeOf({ pools }: Node): Shape {
 /** Returns an entry for every position of every set. */
 async function drivesOf({ node, nodes }: AdminContext): Promise<JsonObject[]> {
   const { pools } = node;
-  const sets = pools.allSets;
+  const sets = pools.activeSets;
   const space = await StoreSpace.measure(sets);
   const drives = sets.flatMap((set) => drivesOfSet(set, space.sharesOf(set)));
   if (nodes === null) return drives;
@@ -75,7 +75,7 @@ export async function backgroundHealStatus(call: AdminCall): Promise<AdminReply>
   const drives = plain.map((drive) => withHealInfo(drive, status, clock.nowMs()));
   const healing = drives.filter((drive) => drive["healing"] === true);
 
-  const sets = pools.allSets.map(({ poolIndex, setIndex }) => {
+  const sets = pools.activeSets.map(({ poolIndex, setIndex }) => {
     const disks = drives.filter((drive) => drive["pool_index"] === poolIndex && drive["set_index"] === setIndex);
     const isHealing = disks.some((drive) => healing.includes(drive));
     return {
@@ -199,10 +199,10 @@ export async function serverInfo(call: AdminCall): Promise<AdminReply> {
 /** Returns pool → set → space and usage. Usage is not counted by set, so the first set shows the total. */
 function setsOf({ pools }: Node, drives: readonly JsonObject[], total: Usage["total"]): JsonObject {
   const found: Record<string, Record<string, JsonObject>> = {};
-  for (const set of pools.allSets) {
+  for (const set of pools.activeSets) {
     const own = drives.filter((d) => d["pool_index"] === set.poolIndex && d["set_index"] === set.setIndex);
     const sum = (field: string): number => own.reduce((all, drive) => all + Number(drive[field] ?? 0), 0);
-    const isFirst = set === pools.allSets[0];
+    const isFirst = set === pools.activeSets[0];
 
     const pool = found[String(set.poolIndex)] ?? {};
     found[String(set.poolIndex)] = pool;

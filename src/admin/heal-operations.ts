@@ -49,7 +49,7 @@ async function start(
   const { heals } = call.context;
   const settings = settingsOf(await call.json());
 
-  const sets = pools.allSets.filter(
+  const sets = pools.activeSets.filter(
     ({ poolIndex, setIndex }) => poolIndex === (settings.pool ?? poolIndex) && setIndex === (settings.set ?? setIndex),
   );
   if (sets.length === 0) throw new AdminError("XMinioAdminInvalidArgument", "There is no such pool or set.");
@@ -147,7 +147,7 @@ async function poll(call: AdminCall, path: string, token: string): Promise<Admin
 
 function resultOf({ pools }: Node, item: HealItem, resultId: number): JsonObject {
   const { type, bucket, key, versionId, detail, dataShards, sizeBytes } = item;
-  const drives = item.sets.flatMap((set) => pools.allSets.find(({ id }) => id === set)?.drives ?? []);
+  const drives = item.sets.flatMap((set) => pools.activeSets.find(({ id }) => id === set)?.drives ?? []);
   const shown = (states: readonly string[]): JsonObject => ({
     drives: states.map((state, i) => ({ uuid: "", endpoint: drives[i]?.endpoint ?? "", state })),
   });

@@ -16,15 +16,15 @@ const MARKER = /^(\d{1,6})\/([0-9a-f-]{0,40})$/;
 /** Lists one page of lost versions. A page covers one set, and may be empty even if more pages follow. */
 export async function listLostVersions(call: AdminCall): Promise<AdminReply> {
   const [, from, after = ""] = MARKER.exec(call.optional("marker") || "0/") ?? [];
-  const { allSets } = call.node.pools;
+  const { activeSets } = call.node.pools;
   const number = Number(from);
-  const set = allSets[number];
+  const set = activeSets[number];
   if (set === undefined) throw new AdminError("InvalidArgument", "marker is not from an earlier response.");
 
   const { names, isFull } = await recordNames(set);
   const rest = names.filter((name) => name > after);
   const page = rest.slice(0, PAGE_RECORDS);
-  const nextSet = number + 1 < allSets.length ? `${number + 1}/` : "";
+  const nextSet = number + 1 < activeSets.length ? `${number + 1}/` : "";
   const isReadable = setHealth(set).readable;
   const rows = await mapLimit(page, READS_AT_ONCE, (name) => describe(call, set, name));
 

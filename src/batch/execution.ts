@@ -15,7 +15,7 @@ import { RemoteError } from "../remote/errors.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Definition } from "./definition.ts";
 import type { JobRecord } from "./job-store.ts";
-import { addVersion, type CountedVersion, type Item, type Outcome, type Task } from "./task.ts";
+import { addVersion, type CountedVersion, type Item, type Task, type VersionCounter } from "./task.ts";
 
 const PAGE_KEYS = 256;
 const KEYS_AT_ONCE = 16;
@@ -142,7 +142,7 @@ export class Execution {
   }
 }
 
-class KeyOutcome implements Outcome {
+class KeyOutcome implements VersionCounter {
   private readonly counted = new Set<string>();
   private current: CountedVersion = { isDeleteMarker: false };
 

@@ -8,7 +8,7 @@ import type { StoredVersion } from "../erasure/store.ts";
 import { actualSize, modTimeMs } from "../object/context/version-info.ts";
 import type { ExpireDefinition, ExpireRule } from "./definition.ts";
 import { isInTime } from "./selection.ts";
-import type { Outcome, Task, TaskContext } from "./task.ts";
+import type { Task, TaskContext, VersionCounter } from "./task.ts";
 
 /** Bounds the record in the commit log, which names the data directory of each version. */
 const VERSIONS_A_COMMIT_MAX = 1000;
@@ -60,7 +60,7 @@ async function expire(
   context: TaskContext,
   rules: readonly ExpireRule[],
   key: string,
-  outcome: Outcome,
+  outcome: VersionCounter,
 ): Promise<void> {
   const isLocked = ({ metaUsr }: StoredVersion): boolean => isProtected(metaUsr, context.objects.time.nowMs(), false);
 

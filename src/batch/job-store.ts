@@ -12,10 +12,14 @@ const ID = /^[a-z]+-[0-9A-Za-z]{22}:0$/;
 
 const count = z.number().default(0);
 export const COUNTS = z.object({
-  ...{ objects: count, objectsFailed: count, deleteMarkers: count, deleteMarkersFailed: count },
-  ...{ bytesTransferred: count, bytesFailed: count },
+  objects: count,
+  objectsFailed: count,
+  deleteMarkers: count,
+  deleteMarkersFailed: count,
+  bytesTransferred: count,
+  bytesFailed: count,
 });
-export type Counts = z.infer<typeof COUNTS>;
+export type JobCounts = z.infer<typeof COUNTS>;
 
 const RECORD = z.object({
   id: z.string(),

@@ -11,7 +11,7 @@ import type { RequestHeaders } from "../object/context/user-rights.ts";
 import { modTimeMs } from "../object/context/version-info.ts";
 import type { KeyrotateDefinition } from "./definition.ts";
 import { isInTime } from "./selection.ts";
-import type { Outcome, Task, TaskContext } from "./task.ts";
+import type { Task, TaskContext, VersionCounter } from "./task.ts";
 
 const SSE = "x-amz-server-side-encryption";
 const OBJECT = { isDeleteMarker: false };
@@ -58,7 +58,7 @@ function isSelected({ record }: TaskContext, { encryption, flags }: KeyrotateDef
   return isInTime(filter, record, modTimeMs(version));
 }
 
-async function rotateKey(context: TaskContext, definition: KeyrotateDefinition, key: string, outcome: Outcome) {
+async function rotateKey(context: TaskContext, definition: KeyrotateDefinition, key: string, outcome: VersionCounter) {
   const { objects, owner, record } = context;
   const place = { bucket: record.bucket, key };
 

@@ -9,7 +9,7 @@ import { textOf } from "../core/formats/xml.ts";
 import type { RequestOrigin } from "../iam/principal.ts";
 import { rangesOf } from "../object/context/prefix-ranges.ts";
 import { RemoteClient } from "../remote/client.ts";
-import { type ListedVersion, listKeys } from "../remote/copy/listing.ts";
+import { listKeys, type RemoteListedVersion } from "../remote/copy/listing.ts";
 import { ConnectError, connect, hasBucket, type Place, withRetries } from "../remote/copy/server.ts";
 import { uploadSlots, VersionCopy } from "../remote/copy/version-copy.ts";
 import { contentHeaders, headVersion, needsCustomerKey, withTags } from "../remote/copy/version-details.ts";
@@ -18,7 +18,7 @@ import { bareEtag } from "../remote/replica.ts";
 import type { Transport } from "../sys/net/transport.ts";
 import { BatchError, type Filter, type ReplicateDefinition, type Side } from "./definition.ts";
 import { hasLabels, isInTime } from "./selection.ts";
-import type { Outcome, Task, TaskContext } from "./task.ts";
+import type { Task, TaskContext, VersionCounter } from "./task.ts";
 
 const NS_PER_MS = 1_000_000n;
 const NO_EVENTS = { sent: () => undefined, etagIsNoDigest: () => undefined };
@@ -122,7 +122,7 @@ class KeyCopier {
   }
 
   /** Oldest first, so that an interrupted job shows an older state of the key, and no marker without its object. */
-  async copyKey(key: string, newestFirst: readonly ListedVersion[], outcome: Outcome): Promise<void> {
+  async copyKey(key: string, newestFirst: readonly RemoteListedVersion[], outcome: VersionCounter): Promise<void> {
     const versions = newestFirst.toReversed();
     let sameMs = 0n;
     for (const [at, version] of versions.entries()) {
@@ -139,7 +139,7 @@ class KeyCopier {
     }
   }
 
-  private async copy(key: string, version: ListedVersion, modTimeNs: bigint): Promise<boolean> {
+  private async copy(key: string, version: RemoteListedVersion, modTimeNs: bigint): Promise<boolean> {
     const { to, copier } = this;
     if (!(await this.hasLabels(key, version))) return false;
 
@@ -155,7 +155,7 @@ class KeyCopier {
     throw new BatchError("Invalid", "it was overwritten while it was being copied");
   }
 
-  private async hasLabels(key: string, version: ListedVersion): Promise<boolean> {
+  private async hasLabels(key: string, version: RemoteListedVersion): Promise<boolean> {
     const { from, filter } = this;
     if (filter.tags.length + filter.metadata.length === 0) return true;
     if (version.isMarker) return false;

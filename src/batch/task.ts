@@ -1,6 +1,6 @@
 /** The interface between a type of batch job and its execution. */
 import type { ObjectContext } from "../object/context/context.ts";
-import type { Counts, JobRecord } from "./job-store.ts";
+import type { JobCounts, JobRecord } from "./job-store.ts";
 import type { Owner } from "./owner.ts";
 
 export interface TaskContext {
@@ -13,7 +13,7 @@ export interface TaskContext {
 }
 
 /** Counts the versions of one key by their ids. Each counts once, however often the key is retried. */
-export interface Outcome {
+export interface VersionCounter {
   done(id: string, version: CountedVersion): void;
   failed(id: string, version: CountedVersion, reason: string): void;
   /**
@@ -31,14 +31,18 @@ export interface CountedVersion {
 export interface Item {
   readonly key: string;
   /** Must be idempotent. If it throws a temporary error, it is called again. Null: the key needs nothing. */
-  readonly visit: ((outcome: Outcome) => Promise<void>) | null;
+  readonly visit: ((outcome: VersionCounter) => Promise<void>) | null;
 }
 
 /** Yields the job's keys after the cursor, in order. */
 export type Task = (cursor: string) => AsyncIterable<Item>;
 
 /** Adds one version to the counts. */
-export function addVersion(counts: Counts, { isDeleteMarker, sizeBytes = 0 }: CountedVersion, isFailed: boolean): void {
+export function addVersion(
+  counts: JobCounts,
+  { isDeleteMarker, sizeBytes = 0 }: CountedVersion,
+  isFailed: boolean,
+): void {
   const kind = isDeleteMarker ? "deleteMarkers" : "objects";
   counts[isFailed ? (`${kind}Failed` as const) : kind]++;
   counts[isFailed ? "bytesFailed" : "bytesTransferred"] += sizeBytes;

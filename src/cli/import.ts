@@ -5,7 +5,7 @@ import { bytesText } from "../core/formats/bytes-text.ts";
 import { Generations } from "../core/generations.ts";
 import { MigrationError } from "../migration/errors.ts";
 import { Import } from "../migration/import-run.ts";
-import { type Counts, type Finding, Tally, type TallyListener } from "../migration/report.ts";
+import { type Finding, type ImportCounts, ImportTally, type TallyListener } from "../migration/report.ts";
 import { verify } from "../migration/verify.ts";
 import { onOneLine } from "../observe/log.ts";
 import { counted } from "../observe/status/status-verdict.ts";
@@ -78,7 +78,7 @@ async function runVerify(a: Place, b: Place, { options }: TwoServers, output: Ou
 }
 
 async function runPasses(run: Import, from: Place, { options, to }: TwoServers, output: Output): Promise<number> {
-  let tally: Tally;
+  let tally: ImportTally;
   let hasChanged: boolean;
   let passes = 0;
   do {
@@ -163,7 +163,7 @@ async function follow(run: Import, from: Place, output: Output): Promise<number>
     }
   };
 
-  const ofEvents = new Tally({ found: (finding) => output.found(finding), progressed: () => undefined });
+  const ofEvents = new ImportTally({ found: (finding) => output.found(finding), progressed: () => undefined });
   const tasks = [run.followEvents(ofEvents), passes()];
   await Promise.all(tasks).catch((error: unknown) =>
     from.signal.aborted ? Promise.allSettled(tasks) : Promise.reject(error),
@@ -174,7 +174,7 @@ async function follow(run: Import, from: Place, output: Output): Promise<number>
   return 0;
 }
 
-function summaryOf(counts: Counts, target: string): string {
+function summaryOf(counts: ImportCounts, target: string): string {
   const number = (value: number): string => value.toLocaleString("en-US");
   const parts = [
     `${number(counts.equal)} equal`,
@@ -203,12 +203,12 @@ class Output implements TallyListener {
     private readonly print: (text: string) => void,
   ) {}
 
-  newTally(): Tally {
+  newTally(): ImportTally {
     this.runtime.progress.restart();
-    return new Tally(this);
+    return new ImportTally(this);
   }
 
-  progressed({ counts }: Tally): void {
+  progressed({ counts }: ImportTally): void {
     const unit = counts.bytes > 0 ? `versions, ${bytesText(counts.bytes)}` : "versions";
     this.runtime.progress.show({ done: counts.versions, total: this.total, unit });
   }

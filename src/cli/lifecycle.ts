@@ -4,7 +4,7 @@ import type { Command } from "../config/command-line.ts";
 import { bytesText } from "../core/formats/bytes-text.ts";
 import { PREVIEW, type Preview } from "../lifecycle/preview.ts";
 import { BUCKET_STATUS } from "../lifecycle/status.ts";
-import type { Counts } from "../lifecycle/tally.ts";
+import type { LifecycleCounts } from "../lifecycle/tally.ts";
 import { durationText } from "../observe/progress.ts";
 import { counted } from "../observe/status/status-verdict.ts";
 import type { RemoteClient } from "../remote/client.ts";
@@ -126,7 +126,7 @@ function statusLines(status: Status): string[] {
   return lines;
 }
 
-function countsText(counts: Counts, would: string): string {
+function countsText(counts: LifecycleCounts, would: string): string {
   const parts: [number, string][] = [
     [counts.versions, `${counted(counts.versions, "version")} (${bytesText(counts.bytes)}) ${would}removed`],
     [counts.markersAdded, `${counted(counts.markersAdded, "delete marker")} ${would}added`],

@@ -157,7 +157,7 @@ export class HealReports {
   /** The nodes whose pools have not joined yet, or are drained. They are not missed if they are offline. */
   unusedNodes(): ReadonlySet<number> {
     const { pools, nodesOf } = this.options;
-    return new Set(pools.everySet.flatMap(nodesOf)).difference(new Set(pools.allSets.flatMap(nodesOf)));
+    return new Set(pools.configuredSets.flatMap(nodesOf)).difference(new Set(pools.activeSets.flatMap(nodesOf)));
   }
 
   /**
@@ -186,7 +186,9 @@ export class HealReports {
 
   private report(): NodeReport {
     const { pools, sets, queue, jobs, readiness } = this.options;
-    const drives = sets.filter(({ set }) => pools.allSets.includes(set)).flatMap((managed) => this.drivesOf(managed));
+    const drives = sets
+      .filter(({ set }) => pools.activeSets.includes(set))
+      .flatMap((managed) => this.drivesOf(managed));
     return {
       ...readiness(),
       drives: drives.filter((drive) => drive.isOffline || isBehind(drive)),

@@ -45,7 +45,7 @@ interface Contents {
 /** Collects the reports of all nodes, and returns the heal state of the whole store. */
 export async function healStatus(pools: Pools, reports: HealReports): Promise<HealStatus> {
   const survey = await reports.survey();
-  const sets = pools.allSets.map((set) => {
+  const sets = pools.activeSets.map((set) => {
     const behind = survey.drives.filter((drive) => drive.set === set.id && isBehind(drive));
     const isShort = !set.drives.every(isOnline) || behind.some(({ needsRebuild }) => needsRebuild);
     return { set, behind, isShort };
@@ -67,7 +67,7 @@ export async function healStatus(pools: Pools, reports: HealReports): Promise<He
     }
   }
 
-  const isAllOnline = pools.allSets.every((set) => set.drives.every(isOnline));
+  const isAllOnline = pools.activeSets.every((set) => set.drives.every(isOnline));
   return {
     silentNodes: [...new Set(survey.others.flatMap(({ peer, report }) => (report === null ? [peer.name] : [])))],
     scanned: survey.others.reduce((sum, { report }) => sum + (report?.scanned ?? 0), survey.own.scanned),
@@ -133,6 +133,6 @@ async function lackingIn(
 /** Null: too few drives have a complete index. */
 async function contentsOf(set: ErasureSet, buckets: readonly string[]): Promise<Contents | null> {
   const usage = (bucket: string) => bucketUsage([set], bucket, null);
-  const { total, isComplete } = await totalUsage({ allSets: [set], usage }, buckets);
+  const { total, isComplete } = await totalUsage({ activeSets: [set], usage }, buckets);
   return isComplete ? total : null;
 }

@@ -6,17 +6,17 @@ import type { DriveOutcome, QuarantinedVersion } from "../storage/drive/drive.ts
 import { decodeKey } from "../storage/drive/key-path.ts";
 
 export interface QuarantineStore {
-  readonly allSets: readonly ErasureSet[];
+  readonly activeSets: readonly ErasureSet[];
   readonly locks: Locks;
 }
 
 /** Restores or drops one version. Throws DriveError. */
 export async function quarantineCommand(
-  { allSets, locks }: QuarantineStore,
+  { activeSets, locks }: QuarantineStore,
   { id, restores }: { readonly id: string; readonly restores: boolean },
 ): Promise<{ readonly text: string; readonly failed: boolean }> {
   let drives = 0;
-  for (const set of allSets) {
+  for (const set of activeSets) {
     drives += restores ? await restoreQuarantined(set, id, locks) : await dropQuarantined(set, id);
   }
 

@@ -28,7 +28,7 @@ export class JobTable {
 
   /** Adds a job that works on erasure sets. `jobs` has one for each configured set. */
   add<J extends Job>(kind: JobKind, jobs: readonly J[]): JobRunner<J> {
-    const isInUse = (set: ErasureSet): boolean => this.deps.pools.allSets.includes(set);
+    const isInUse = (set: ErasureSet): boolean => this.deps.pools.activeSets.includes(set);
     const runner = new JobRunner(kind, jobs, { ...this.deps, isInUse });
     this.runners.push({ runner, isLeased: kind.scope === "leased" });
     return runner;

@@ -19,8 +19,8 @@ import { type TaskId, type TaskJob, type TaskKind, type TaskPass, type TaskShare
 import { Throttle } from "./throttle.ts";
 
 export interface TaskRunnerDeps extends Omit<RunnerDeps, "isInUse"> {
-  /** Tasks are spread over `allSets`, which leaves out the pools that are drained or have not joined. */
-  readonly pools: Pick<Pools, "allSets" | "everySet">;
+  /** Tasks are spread over `activeSets`, which leaves out the pools that are drained or have not joined. */
+  readonly pools: Pick<Pools, "activeSets" | "configuredSets">;
 }
 
 interface Running {
@@ -97,7 +97,7 @@ export class TaskRunner implements TaskShare {
   }
 
   ownsAny(): boolean {
-    return this.deps.pools.allSets.some((set) => this.holds(set));
+    return this.deps.pools.activeSets.some((set) => this.holds(set));
   }
 
   isBusy(bucket: string): boolean {
@@ -108,7 +108,7 @@ export class TaskRunner implements TaskShare {
   facts(): JobFacts[] {
     const failuresBySet = Map.groupBy(this.failures.values(), ({ task }) => this.setOf(task.bucket));
 
-    return this.deps.pools.everySet.map((set) => {
+    return this.deps.pools.configuredSets.map((set) => {
       const isHeld = this.holds(set);
       const failures = isHeld ? (failuresBySet.get(set) ?? []) : [];
       const failedKeys = failures.filter(({ task }) => task.bucket !== WHOLE_STORE).length;
@@ -206,7 +206,7 @@ export class TaskRunner implements TaskShare {
   private pollFailed(message: string): void {
     if (this.loop.failures?.count === 1) this.pollErrors.reset();
 
-    const set = this.deps.pools.allSets.find((one) => this.holds(one));
+    const set = this.deps.pools.activeSets.find((one) => this.holds(one));
     if (set !== undefined && this.pollErrors.shouldLog(message)) this.logSuspension(set, message);
   }
 
@@ -216,12 +216,12 @@ export class TaskRunner implements TaskShare {
 
   /** The hash of WHOLE_STORE is 0. */
   private setOf(bucket: string): ErasureSet {
-    const { allSets } = this.deps.pools;
-    return present(allSets[Bun.hash.crc32(bucket) % allSets.length], "a set in use");
+    const { activeSets } = this.deps.pools;
+    return present(activeSets[Bun.hash.crc32(bucket) % activeSets.length], "a set in use");
   }
 
   private holds(set: ErasureSet): boolean {
-    return this.deps.lease(set) !== null && this.deps.pools.allSets.includes(set);
+    return this.deps.lease(set) !== null && this.deps.pools.activeSets.includes(set);
   }
 
   private runningUnder(set: ErasureSet): number {

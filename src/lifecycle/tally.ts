@@ -17,9 +17,9 @@ export const COUNTS = z.object({
   /** Versions that are due, but locked or not replicated yet. */
   held: count,
 });
-export type Counts = z.infer<typeof COUNTS>;
+export type LifecycleCounts = z.infer<typeof COUNTS>;
 
-export function noCounts(): Counts {
+export function noCounts(): LifecycleCounts {
   return COUNTS.parse({});
 }
 
@@ -28,7 +28,7 @@ export interface PassSink extends StepSink {
 }
 
 /** A sink that adds every step to the counts that `countsOf` returns for it. */
-export function countingSink(countsOf: (key: string, ruleId: string) => Counts): PassSink {
+export function countingSink(countsOf: (key: string, ruleId: string) => LifecycleCounts): PassSink {
   return {
     done(key: string, { action, version, ruleId }: LifecycleStep, isRemoved: boolean) {
       const counts = countsOf(key, ruleId);

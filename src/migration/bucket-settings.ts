@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import type { RemoteRequest } from "../remote/client.ts";
 import { fetchBody, hasBucket, type Place } from "../remote/copy/server.ts";
 import { isRefusal, RemoteError } from "../remote/errors.ts";
-import type { Tally } from "./report.ts";
+import type { ImportTally } from "./report.ts";
 
 /**
  * "late" settings act on objects, so they wait for the end of the move: lifecycle rules would delete what is then
@@ -54,7 +54,7 @@ export async function createBucket(from: Place, to: Place): Promise<boolean> {
 }
 
 /** Copies the settings of one stage. A setting that the source does not have is left at the target, with a note. */
-export async function copyBucketSettings(from: Place, to: Place, stage: Stage, tally: Tally): Promise<void> {
+export async function copyBucketSettings(from: Place, to: Place, stage: Stage, tally: ImportTally): Promise<void> {
   for (const setting of SETTINGS.filter((one) => one.stage === stage)) {
     const subject = `${setting.name} of bucket ${from.bucket}`;
     try {
@@ -76,7 +76,7 @@ export async function copyBucketSettings(from: Place, to: Place, stage: Stage, t
  * Removes the target's bucket policy if the source has none. A bucket that was made private during the move must not
  * stay public. A policy with a Deny is kept, because removing it would grant something. Throws RemoteError.
  */
-export async function removeRevokedPolicy(from: Place, to: Place, tally: Tally): Promise<void> {
+export async function removeRevokedPolicy(from: Place, to: Place, tally: ImportTally): Promise<void> {
   const present = await read(to, POLICY);
   if (present === null || present.includes('"Deny"') || (await read(from, POLICY)) !== null) return;
 

@@ -8,18 +8,18 @@ import {
   hasSameContent,
   isEmpty,
   type KeyPair,
-  type ListedVersion,
   listKey,
   listKeys,
   mergeKeys,
+  type RemoteListedVersion,
 } from "../remote/copy/listing.ts";
 import { type Place, withRetries } from "../remote/copy/server.ts";
 import { VersionCopy } from "../remote/copy/version-copy.ts";
 import { type Headers, headVersion, needsCustomerKey } from "../remote/copy/version-details.ts";
 import { isRefusal, RemoteError } from "../remote/errors.ts";
-import type { Scope } from "../remote/list-page.ts";
+import type { ListScope } from "../remote/list-page.ts";
 import { MigrationError } from "./errors.ts";
-import type { Tally } from "./report.ts";
+import type { ImportTally } from "./report.ts";
 
 /** A key that changes while it is copied is listed and copied again this many times in all. */
 const ROUNDS_MAX = 3;
@@ -38,7 +38,7 @@ export interface SyncRules {
 
 export class BucketSync {
   private readonly copier: VersionCopy;
-  private readonly scope: Scope;
+  private readonly scope: ListScope;
   /** Requests in a row that found no server, each after its retries. */
   private unanswered = 0;
   /** An empty source more likely means a wrong address or a teardown than an intent to delete everything. */
@@ -59,7 +59,7 @@ export class BucketSync {
   }
 
   /** Throws RemoteError if a listing fails, and MigrationError if a server stays offline. */
-  async pass(tally: Tally): Promise<void> {
+  async pass(tally: ImportTally): Promise<void> {
     this.isSourceEmpty = await isEmpty(this.from, this.scope);
 
     const pairs = mergeKeys(listKeys(this.from, this.scope), listKeys(this.to, "versions"));
@@ -71,13 +71,13 @@ export class BucketSync {
   }
 
   /** Synchronizes one key that is known to have changed. */
-  async syncKey(key: string, tally: Tally): Promise<void> {
+  async syncKey(key: string, tally: ImportTally): Promise<void> {
     const pair = await this.guarded(key, undefined, tally, () => this.relist(key));
     if (pair !== null) await this.syncUntilStable(pair, tally);
   }
 
-  private async visit(pair: KeyPair, tally: Tally): Promise<void> {
-    const isEqual = (version: ListedVersion, index: number): boolean => {
+  private async visit(pair: KeyPair, tally: ImportTally): Promise<void> {
+    const isEqual = (version: RemoteListedVersion, index: number): boolean => {
       const copy = pair.b[index];
       return copy !== undefined && isCopyOf(version, copy) && hasSameSettings(version, copy);
     };
@@ -88,7 +88,7 @@ export class BucketSync {
     tally.add("versions", pair.a.length);
   }
 
-  private async syncUntilStable(listed: KeyPair, tally: Tally): Promise<void> {
+  private async syncUntilStable(listed: KeyPair, tally: ImportTally): Promise<void> {
     const { key } = listed;
     const done = new Set<string>();
     let pair = listed;
@@ -104,7 +104,7 @@ export class BucketSync {
     { key, a, b }: KeyPair,
     isLast: boolean,
     done: Set<string>,
-    tally: Tally,
+    tally: ImportTally,
   ): Promise<boolean> {
     const copies = new Map(b.map((version) => [version.versionId, version]));
     let isStable = true;
@@ -150,10 +150,10 @@ export class BucketSync {
 
   private async syncVersion(
     key: string,
-    version: ListedVersion,
-    copy: ListedVersion | undefined,
+    version: RemoteListedVersion,
+    copy: RemoteListedVersion | undefined,
     extraNs: bigint,
-    tally: Tally,
+    tally: ImportTally,
   ): Promise<"equal" | "copied" | "updated" | "skipped" | "present" | "changed"> {
     const { sinceMs } = this.rules;
     if (copy !== undefined && isCopyOf(version, copy)) {
@@ -187,13 +187,13 @@ export class BucketSync {
     return outcome === "stored" ? "copied" : outcome;
   }
 
-  private noteDelivered(key: string, version: ListedVersion): void {
+  private noteDelivered(key: string, version: RemoteListedVersion): void {
     if (version.modTimeMs >= (this.rules.sinceMs ?? Number.POSITIVE_INFINITY))
       this.delivered.add(writeOf(key, version));
   }
 
   /** What a client wrote at the target, or at a site that replicates to it, is never touched. */
-  private async removeIfImported(key: string, copy: ListedVersion, tally: Tally): Promise<void> {
+  private async removeIfImported(key: string, copy: RemoteListedVersion, tally: ImportTally): Promise<void> {
     const { from, to } = this;
     const { versionId, modTimeMs } = copy;
     const mayRemove = this.rules.removes && !this.isSourceEmpty && (this.scope === "versions" || versionId === "null");
@@ -231,7 +231,7 @@ export class BucketSync {
   private async guarded<T>(
     key: string,
     versionId: string | undefined,
-    tally: Tally,
+    tally: ImportTally,
     work: () => Promise<T>,
   ): Promise<T | null> {
     try {
@@ -266,17 +266,17 @@ export class BucketSync {
 }
 
 /** A null version that was written again with the same content may have other metadata, so its time counts. */
-function isCopyOf(version: ListedVersion, copy: ListedVersion): boolean {
+function isCopyOf(version: RemoteListedVersion, copy: RemoteListedVersion): boolean {
   const isCurrent = version.versionId !== "null" || copy.modTimeMs >= version.modTimeMs;
   return version.versionId === copy.versionId && hasSameContent(version, copy) && isCurrent;
 }
 
 /** False if a listing does not show them. */
-function hasSameSettings(version: ListedVersion, copy: ListedVersion): boolean {
+function hasSameSettings(version: RemoteListedVersion, copy: RemoteListedVersion): boolean {
   return version.settings !== null && version.settings === copy.settings;
 }
 
-function writeOf(key: string, { versionId, modTimeMs }: ListedVersion): string {
+function writeOf(key: string, { versionId, modTimeMs }: RemoteListedVersion): string {
   return `${versionId} ${modTimeMs} ${key}`;
 }
 

@@ -7,7 +7,7 @@ import { z } from "zod";
 import { unzip } from "../core/formats/unzip.ts";
 import { fetchBody, type Server } from "../remote/copy/server.ts";
 import { RemoteError } from "../remote/errors.ts";
-import type { Tally } from "./report.ts";
+import type { ImportTally } from "./report.ts";
 
 const FOLDER = "iam-assets/";
 const ARCHIVE_BYTES_MAX = 256 * 1024 * 1024;
@@ -52,7 +52,12 @@ export interface IdentityRules {
   readonly revokes: boolean;
 }
 
-export async function copyIdentities(from: Server, to: Server, rules: IdentityRules, tally: Tally): Promise<void> {
+export async function copyIdentities(
+  from: Server,
+  to: Server,
+  rules: IdentityRules,
+  tally: ImportTally,
+): Promise<void> {
   const { onlyNew, revokes } = rules;
   const [source, target] = await Promise.all([exportOf(from), exportOf(to)]);
 

@@ -13,7 +13,7 @@ import { BucketSync, type SyncRules } from "./bucket-sync.ts";
 import { ChangeFeed } from "./change-feed.ts";
 import { MigrationError } from "./errors.ts";
 import { copyIdentities } from "./identities.ts";
-import type { Tally } from "./report.ts";
+import type { ImportTally } from "./report.ts";
 
 const USAGE = z.object({
   bucketsUsageInfo: z.record(z.string(), z.object({ objectsCount: z.number(), versionsCount: z.number().default(0) })),
@@ -42,7 +42,7 @@ export class Import {
   }
 
   /** Copies everything that differs. Throws RemoteError or MigrationError if a server stays offline. */
-  async pass(tally: Tally): Promise<void> {
+  async pass(tally: ImportTally): Promise<void> {
     const { from, to } = this;
     if (from.bucket !== "" && !(await hasBucket(from)))
       throw new MigrationError("NoSuchBucket", `${from.name} has no bucket ${from.bucket}`);
@@ -70,13 +70,13 @@ export class Import {
   }
 
   /** Copies the settings that had to wait for the end of the move. Call it after `pass`. */
-  async finish(tally: Tally): Promise<void> {
+  async finish(tally: ImportTally): Promise<void> {
     if (!this.copiesSettings) return;
     for (const { from, to } of this.buckets.values()) await copyBucketSettings(from, to, "late", tally);
   }
 
   /** Copies keys as the source reports their changes, until the signal aborts. */
-  followEvents(tally: Tally): Promise<void> {
+  followEvents(tally: ImportTally): Promise<void> {
     if (this.from.kind === "s3") return Promise.resolve();
     return this.feed.run(this.rules.workers, async (bucket, key) => {
       try {
@@ -124,7 +124,7 @@ export class Import {
     return this.rules.removes && this.rules.sinceMs === null;
   }
 
-  private async prepare(name: string, tally: Tally): Promise<BucketSync> {
+  private async prepare(name: string, tally: ImportTally): Promise<BucketSync> {
     const from = { ...this.from, bucket: name };
     const to = { ...this.to, bucket: this.to.bucket || name };
     const isNew = await createBucket(from, to);
@@ -143,7 +143,7 @@ export class Import {
 }
 
 /** A refusal concerns one subject, and the import continues with the next. An outage ends the pass. */
-async function reported(subject: string, tally: Tally, work: () => Promise<void>): Promise<void> {
+async function reported(subject: string, tally: ImportTally, work: () => Promise<void>): Promise<void> {
   try {
     await work();
   } catch (error) {

@@ -12,7 +12,7 @@ export interface Finding {
 export interface TallyListener {
   found(finding: Finding): void;
   /** Called whenever a count has changed. */
-  progressed(tally: Tally): void;
+  progressed(tally: ImportTally): void;
 }
 
 const ZERO = {
@@ -33,14 +33,14 @@ const ZERO = {
   identities: 0,
   problems: 0,
 };
-export type Counts = typeof ZERO;
+export type ImportCounts = typeof ZERO;
 
-export class Tally {
-  readonly counts: Counts = { ...ZERO };
+export class ImportTally {
+  readonly counts: ImportCounts = { ...ZERO };
 
   constructor(private readonly listener: TallyListener) {}
 
-  add(name: keyof Counts, amount = 1): void {
+  add(name: keyof ImportCounts, amount = 1): void {
     this.counts[name] += amount;
     this.listener.progressed(this);
   }

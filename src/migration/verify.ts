@@ -1,7 +1,7 @@
 /** Compares buckets on two servers, and changes nothing. Each difference is a problem of the tally. */
 import { decodeMetadata } from "../core/formats/rfc2047.ts";
 import { forEachLimit } from "../core/map-limit.ts";
-import { type KeyPair, type ListedVersion, listKey, listKeys, mergeKeys } from "../remote/copy/listing.ts";
+import { type KeyPair, listKey, listKeys, mergeKeys, type RemoteListedVersion } from "../remote/copy/listing.ts";
 import { hasBucket, listBuckets, type Place, withRetries } from "../remote/copy/server.ts";
 import {
   checksumOf,
@@ -13,8 +13,8 @@ import {
   withTags,
 } from "../remote/copy/version-details.ts";
 import { RemoteError } from "../remote/errors.ts";
-import type { Scope } from "../remote/list-page.ts";
-import type { Tally } from "./report.ts";
+import type { ListScope } from "../remote/list-page.ts";
+import type { ImportTally } from "./report.ts";
 
 const DEFAULT_TYPE = /^(?:binary|application)\/octet-stream$/;
 /** For each line of `settingsText`. */
@@ -27,7 +27,7 @@ export interface VerifyRules {
 }
 
 /** Compares two buckets, or all buckets if the operands name none. Throws RemoteError if a listing fails. */
-export async function verify(a: Place, b: Place, rules: VerifyRules, tally: Tally): Promise<void> {
+export async function verify(a: Place, b: Place, rules: VerifyRules, tally: ImportTally): Promise<void> {
   const names = a.bucket === "" ? new Set([...(await listBuckets(a)), ...(await listBuckets(b))]) : [a.bucket];
   for (const name of names) {
     const places = [
@@ -47,14 +47,14 @@ export async function verify(a: Place, b: Place, rules: VerifyRules, tally: Tall
 
 class Comparison {
   /** Plain S3 gives copies its own ids and times, so only current objects can be compared. */
-  private readonly scope: Scope;
+  private readonly scope: ListScope;
   private readonly names: readonly [string, string];
 
   constructor(
     private readonly a: Place,
     private readonly b: Place,
     private readonly rules: VerifyRules,
-    private readonly tally: Tally,
+    private readonly tally: ImportTally,
   ) {
     this.scope = a.kind === "s3" || b.kind === "s3" ? "current" : "versions";
     this.names = [`${a.name}/${a.bucket}`, `${b.name}/${b.bucket}`];
@@ -85,13 +85,13 @@ class Comparison {
       this.tally.problem(subject, `missing at ${this.names[0]}`, version.versionId);
     }
 
-    const ids = (versions: readonly ListedVersion[]): string[] => versions.map(({ versionId }) => versionId);
+    const ids = (versions: readonly RemoteListedVersion[]): string[] => versions.map(({ versionId }) => versionId);
     if (ids(a).sort().join() === ids(b).sort().join() && ids(a).join() !== ids(b).join())
       this.tally.problem(subject, "the versions are in another order");
     this.tally.add("versions", a.length + others.size);
   }
 
-  private listedDifference(a: ListedVersion, b: ListedVersion | undefined): string | null {
+  private listedDifference(a: RemoteListedVersion, b: RemoteListedVersion | undefined): string | null {
     if (b?.versionId !== a.versionId) return `missing at ${this.names[1]}`;
     if (a.isMarker !== b.isMarker) return `a delete marker only at ${this.names[a.isMarker ? 0 : 1]}`;
     if (a.size !== b.size) return `the sizes differ: ${a.size} and ${b.size}`;
@@ -101,14 +101,14 @@ class Comparison {
 
     // An import moves the time of a null version by a millisecond if the source has listed two with the same time.
     const slackMs = a.versionId === "null" ? 999 : 0;
-    const time = ({ modTimeMs }: ListedVersion): string => new Date(modTimeMs).toISOString();
+    const time = ({ modTimeMs }: RemoteListedVersion): string => new Date(modTimeMs).toISOString();
     if (this.scope === "versions" && Math.abs(a.modTimeMs - b.modTimeMs) > slackMs)
       return `the times differ: ${time(a)} and ${time(b)}`;
 
     return a.settings !== null && b.settings !== null ? settingsDifference(a.settings, b.settings) : null;
   }
 
-  private async deepDifference(key: string, version: ListedVersion): Promise<string | null> {
+  private async deepDifference(key: string, version: RemoteListedVersion): Promise<string | null> {
     if (!this.rules.deep || version.isMarker) return null;
     const id = this.scope === "current" ? undefined : version.versionId;
 

@@ -27,7 +27,7 @@ export async function* indexedKeys(
   // Without indexes, every page would read its directories again.
   if ((await storedOn([set], [bucket])) === null) return requireQuorum(set);
 
-  const where = { setsOf: () => [set], allSets: [set], bucket, prefix: "", signal };
+  const where = { setsOf: () => [set], activeSets: [set], bucket, prefix: "", signal };
   const request = { ...where, delimiter: "", inclusive: false, limit: PAGE_KEYS, allVersions: true };
   for (let after = decodeKey(path); ; ) {
     let page: ListPage;

@@ -44,8 +44,8 @@ export class MarkJob implements Job {
 
   /** Null: the set's keys are not to be marked. While a mover runs, unmarked keys keep arriving. */
   factsOf({ id, endedMs, keys, found, failed, dropped }: JobStatus): MarkingFacts | null {
-    const { allSets, layout } = this.deps.pools;
-    if (!this.isWanted || !allSets.includes(this.set)) return null;
+    const { activeSets, layout } = this.deps.pools;
+    if (!this.isWanted || !activeSets.includes(this.set)) return null;
 
     const isStable = !layout.current.pools.some(({ state }) => isMoving(state));
     const isDone = isStable && id === this.passId && endedMs !== null && failed.length + dropped === 0;

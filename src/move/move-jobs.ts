@@ -20,8 +20,8 @@ export function addMoveJobs(jobs: JobTable, deps: MoveJobsDeps): MoveJobs {
 
   const streams = new Semaphore(STREAMS_MAX);
   const turns = new KeyTurns({ ...deps, clock: deps.clockOf(MOVE.name) });
-  const moveJobs = pools.everySet.map((set) => new MoveJob(set, { ...deps, streams, turns }));
-  const markJobs = pools.everySet.map((set) => new MarkJob(set, deps));
+  const moveJobs = pools.configuredSets.map((set) => new MoveJob(set, { ...deps, streams, turns }));
+  const markJobs = pools.configuredSets.map((set) => new MarkJob(set, deps));
 
   const mover = jobs.add(MOVE, moveJobs);
   const marking = jobs.add(MARKING, markJobs);

@@ -183,7 +183,7 @@ export class MoveJob implements Job {
       return totalBytes === 0 ? null : 1 - freeBytes / totalBytes;
     };
 
-    const open = pools.allSets.filter((set) => pools.stateOf(set) === "open");
+    const open = pools.activeSets.filter((set) => pools.stateOf(set) === "open");
     const [own, ...used] = await Promise.all([this.set, ...open].map(usedOf));
     const full = open.filter((_, i) => (used[i] ?? 0) >= level);
 

@@ -121,7 +121,7 @@ function objectContextOf(options: ServerOptions, facilities: Facilities, store: 
   const buckets = new BucketCatalog(pools, clock, store.register, {
     log,
     cacheBytes: budget.bucketCacheBytes,
-    readsAhead: pools.everySet.length > 1,
+    readsAhead: pools.configuredSets.length > 1,
   });
 
   const kms = withCache(facilities.kms, facilities.clock);

@@ -70,7 +70,7 @@ export class Maintenance {
     const eventLoopLag = (): number => lag.lastSeconds;
     this.lag = lag;
 
-    this.leases = new SetLeases({ sets: pools.everySet, nodesOf, locks: store.nodeLocks, peers, loops });
+    this.leases = new SetLeases({ sets: pools.configuredSets, nodesOf, locks: store.nodeLocks, peers, loops });
     const lease = (set: ErasureSet): AbortSignal | null => this.leases.of(set);
     const jobs = new JobTable({ pools, lease, clockOf, loops, log, load, eventLoopLag });
     this.jobs = jobs;
@@ -81,7 +81,7 @@ export class Maintenance {
     this.removals = new RemovalReplay(pools, peers, clock);
     pools.useRemovalReplay(this.removals);
 
-    const shared = pools.isShared ? pools.everySet : [];
+    const shared = pools.isShared ? pools.configuredSets : [];
     this.doubts = shared.map((set) => new DoubtSweep({ set, locks, background, clock: clockOf("doubts"), loops }));
 
     this.moveJobs = addMoveJobs(jobs, { pools, layoutStore, settings, clockOf, log, load, eventLoopLag, threadCpuMs });
@@ -116,10 +116,10 @@ export class Maintenance {
     });
 
     // The sets of a pool that has joined have had no jobs so far.
-    let setCount = pools.allSets.length;
+    let setCount = pools.activeSets.length;
     pools.layout.changes.listen(() => {
-      if (pools.allSets.length > setCount) jobs.driveReturned();
-      setCount = pools.allSets.length;
+      if (pools.activeSets.length > setCount) jobs.driveReturned();
+      setCount = pools.activeSets.length;
     });
 
     REPLAY_HINTS.handle(peers, () => {

@@ -3,13 +3,13 @@ import { allChildren, firstChild, textOf, type XmlElement } from "../core/format
 import { RemoteError } from "./errors.ts";
 
 /** "current" lists what a GET would return, each object as the version "null". All S3 servers can do that. */
-export type Scope = "versions" | "current";
+export type ListScope = "versions" | "current";
 
 /** The query parameters that continue a listing. */
 export type ListPosition = Readonly<Record<string, string | undefined>>;
 
-export interface ListRequest {
-  readonly scope: Scope;
+export interface RemoteListRequest {
+  readonly scope: ListScope;
   readonly prefix: string;
   readonly delimiter?: string | undefined;
   /** The listing begins after this key. */
@@ -36,7 +36,7 @@ export interface ListEntry {
   readonly metadata: ReadonlyMap<string, string> | null;
 }
 
-export interface ListPage {
+export interface RemotePage {
   readonly entries: readonly ListEntry[];
   /** The common prefixes. */
   readonly folders: readonly string[];
@@ -49,7 +49,7 @@ export interface ListPage {
 
 const ENTRY_NAMES = ["Version", "DeleteMarker", "Contents"];
 
-export function listQuery(request: ListRequest): Record<string, string | undefined> {
+export function listQuery(request: RemoteListRequest): Record<string, string | undefined> {
   const { scope, after } = request;
   return {
     ...(scope === "versions" ? { versions: "", "key-marker": after } : { "list-type": "2", "start-after": after }),
@@ -63,7 +63,7 @@ export function listQuery(request: ListRequest): Record<string, string | undefin
 }
 
 /** Reads the root element of a response of `bytes`. Throws RemoteError if a key cannot be decoded. */
-export function listPageIn(xml: XmlElement, bytes: number): ListPage {
+export function listPageIn(xml: XmlElement, bytes: number): RemotePage {
   const isEncoded = textOf(xml, "EncodingType") === "url";
   const keyIn = (parent: XmlElement, name: string): string => {
     // Not `textOf`: a key may begin or end with white space.

@@ -5,7 +5,7 @@
 import { allChildren, textOf } from "../core/formats/xml.ts";
 import type { CallOptions, RemoteClient, RemoteRequest, StreamedResponse, WholeResponse } from "./client.ts";
 import { isMissing, RemoteError } from "./errors.ts";
-import { type ListPage, type ListRequest, listPageIn, listQuery } from "./list-page.ts";
+import { listPageIn, listQuery, type RemoteListRequest, type RemotePage } from "./list-page.ts";
 import { RemoteUpload } from "./remote-upload.ts";
 
 export interface ObjectOptions extends CallOptions {
@@ -42,7 +42,7 @@ export class RemoteBucket {
   }
 
   /** Reads one page of a listing. */
-  async list(request: ListRequest, options: CallOptions = {}): Promise<ListPage> {
+  async list(request: RemoteListRequest, options: CallOptions = {}): Promise<RemotePage> {
     const root = request.scope === "versions" ? "ListVersionsResult" : "ListBucketResult";
     const get = { ...options, method: "GET", bucket: this.name, query: listQuery(request) } as const;
     const { xml, body } = await this.client.callXml(get, root);
@@ -50,7 +50,7 @@ export class RemoteBucket {
   }
 
   /** Yields pages for as long as the server names a next one. A server that is not trusted may do so for ever. */
-  async *pages(request: ListRequest, options: CallOptions = {}): AsyncGenerator<ListPage> {
+  async *pages(request: RemoteListRequest, options: CallOptions = {}): AsyncGenerator<RemotePage> {
     let { position } = request;
     do {
       const page = await this.list({ ...request, position }, options);

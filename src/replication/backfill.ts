@@ -38,7 +38,7 @@ const BACKFILL: TaskKind = {
 
 export interface BackfillDeps {
   readonly objects: ObjectContext;
-  readonly pools: Pick<Pools, "allSets">;
+  readonly pools: Pick<Pools, "activeSets">;
   readonly ruleCache: RuleCache;
   readonly links: Links;
   readonly jobs: Pick<JobTable, "addTasks">;
@@ -227,7 +227,7 @@ export class Backfill implements TaskJob {
   private async advance(bucket: Bucket, stored: Scan, pass: TaskPass): Promise<boolean> {
     const { objects, ruleCache, pools, log, onQueued } = this.deps;
     const queue = queueName({ bucket: bucket.name, state: "pending", arn: stored.arn });
-    const { queues } = await listQueues(pools.allSets, queue);
+    const { queues } = await listQueues(pools.activeSets, queue);
     if ((queues.find(({ name }) => name === queue)?.versions ?? 0) >= PENDING_MAX) return false;
 
     const isEnabled = ruleCache.rules(bucket).some((rule) => rule.arn === stored.arn && rule.isEnabled);

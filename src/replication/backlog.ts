@@ -68,7 +68,7 @@ async function* queued(
   { deps: { pools } }: Replicator,
   filter: BacklogFilter,
 ): AsyncGenerator<QueuedVersion & { readonly arn: string }> {
-  const { queues, isComplete } = await listQueues(pools.allSets, `${filter.bucket.name}/`);
+  const { queues, isComplete } = await listQueues(pools.activeSets, `${filter.bucket.name}/`);
   if (!isComplete) {
     throw new QuorumError("ReadQuorum", "the backlog is unknown: too few drives have a complete key index");
   }
@@ -79,7 +79,7 @@ async function* queued(
     const isWantedTarget = filter.arn === "" || filter.arn === arn;
     if (!isWantedState || !isWantedTarget) continue;
 
-    for await (const entry of queueEntries(pools.allSets, name)) {
+    for await (const entry of queueEntries(pools.activeSets, name)) {
       filter.signal.throwIfAborted();
       if (entry.key.startsWith(filter.prefix)) yield { ...entry, arn };
     }

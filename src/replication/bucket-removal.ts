@@ -18,7 +18,7 @@ const REMOVALS_AT_ONCE = 16;
 
 interface RemovalDeps {
   readonly objects: ObjectContext;
-  readonly pools: Pick<Pools, "allSets">;
+  readonly pools: Pick<Pools, "activeSets">;
   readonly ruleCache: Pick<RuleCache, "rules">;
 }
 
@@ -26,7 +26,7 @@ interface RemovalDeps {
 export async function removeTombstonesOf(bucket: Bucket, deps: RemovalDeps): Promise<void> {
   const { objects, pools, ruleCache } = deps;
   const prefix = `${bucket.name}/`;
-  if ((await listQueues(pools.allSets, prefix)).queues.length === 0) return;
+  if ((await listQueues(pools.activeSets, prefix)).queues.length === 0) return;
 
   const listing = { bucket: bucket.name, prefix: "", delimiter: "", after: "", inclusive: false, allVersions: true };
   if ((await objects.store.list({ ...listing, limit: 1, signal: NEVER_ABORTED })).entries.length > 0) return;
@@ -34,9 +34,9 @@ export async function removeTombstonesOf(bucket: Bucket, deps: RemovalDeps): Pro
   const arns = new Set(ruleCache.rules(bucket).map(({ arn }) => arn));
   await requirePurgesSent(bucket, deps);
 
-  const { queues } = await listQueues(pools.allSets, prefix);
+  const { queues } = await listQueues(pools.activeSets, prefix);
   for (const { name } of queues) {
-    await forEachLimit(queueEntries(pools.allSets, name), REMOVALS_AT_ONCE, async ({ key, versionId }) => {
+    await forEachLimit(queueEntries(pools.activeSets, name), REMOVALS_AT_ONCE, async ({ key, versionId }) => {
       await changeVersion({ objects, bucket, key, signal: NEVER_ABORTED }, versionId, (version) => {
         const isNeeded = [...statusesOf(version)].some(([arn, status]) => arns.has(arn) && isOutstanding(status));
         return version.isPurged && !isNeeded ? { kind: "delete-version", versionId } : null;
@@ -60,7 +60,7 @@ export async function requirePurgesSent(bucket: Bucket, deps: RemovalDeps): Prom
  * outlive the removal anyway.
  */
 export async function owesPurges(bucket: string, arn: string, deps: Omit<RemovalDeps, "ruleCache">): Promise<boolean> {
-  const { entries } = await readQueue(deps.pools.allSets, queueName({ bucket, state: "pending", arn }), "");
+  const { entries } = await readQueue(deps.pools.activeSets, queueName({ bucket, state: "pending", arn }), "");
 
   for (const { position, bytes } of entries) {
     if (bytes > 0) continue;
@@ -82,7 +82,7 @@ async function awaitPurges(
   let stalledChecks = 0;
 
   for (let checks = 1; ; checks++) {
-    const { queues } = await listQueues(pools.allSets, prefix);
+    const { queues } = await listQueues(pools.activeSets, prefix);
     const ofTargets = queues.filter(({ name }) => arns.has(parseQueueName(name).arn));
     const now = ofTargets.reduce((sum, { versions }) => sum + versions, 0);
 

@@ -58,7 +58,7 @@ export interface QueueHandler {
 }
 
 export interface WorkerDeps {
-  readonly pools: Pick<Pools, "allSets">;
+  readonly pools: Pick<Pools, "activeSets">;
   readonly lanes: Lanes;
   readonly clock: Clock;
   readonly loops: Loops;
@@ -208,7 +208,7 @@ export class QueueWorker {
       using _ = this.deps.lanes.use();
       if (dispatcher.epoch !== this.epoch) this.beginEpoch(dispatcher.epoch, pass);
 
-      const page: QueuePage = await readQueue(this.deps.pools.allSets, this.name, pass.after);
+      const page: QueuePage = await readQueue(this.deps.pools.activeSets, this.name, pass.after);
       const end = await this.dispatch(page, dispatcher, pass);
       if (end === "halt") return { kind: "wait", waitMs: PASS_GAP_MS };
       if (end === "not due" || page.next === null) break;

@@ -53,9 +53,9 @@ const WAKE = new RpcTopic(PEER_TOPIC.wakeReplication, {
 
 export interface ReplicatorDeps {
   readonly objects: ObjectContext;
-  readonly pools: Pick<Pools, "allSets" | "layout">;
+  readonly pools: Pick<Pools, "activeSets" | "layout">;
   /** The numbers of the nodes that have drives of the set. */
-  readonly nodesOf: (set: Pools["allSets"][number]) => readonly number[];
+  readonly nodesOf: (set: Pools["activeSets"][number]) => readonly number[];
   readonly register: ChangeRegister;
   readonly peers: Peers;
   readonly nodeLocks: NodeLocks;
@@ -96,7 +96,7 @@ export class Replicator {
     this.ruleCache = new RuleCache(objects.transforms);
     this.lanes = new Lanes({
       peers,
-      nodes: () => [...new Set(pools.allSets.flatMap(deps.nodesOf))].sort((a, b) => a - b),
+      nodes: () => [...new Set(pools.activeSets.flatMap(deps.nodesOf))].sort((a, b) => a - b),
       locks: deps.nodeLocks,
       clock,
       loops,
@@ -245,7 +245,7 @@ export class Replicator {
 
   private async poll(): Promise<void> {
     const { objects, pools } = this.deps;
-    const { queues, isComplete } = await listQueues(pools.allSets, "");
+    const { queues, isComplete } = await listQueues(pools.activeSets, "");
     this.lastPoll = { queues: queues.length, isComplete };
     this.status.sample(queues);
 

@@ -69,7 +69,7 @@ function noLag(bucket: string, arn: string): TargetLag {
 }
 
 export interface StatusDeps {
-  readonly pools: Pick<Pools, "allSets">;
+  readonly pools: Pick<Pools, "activeSets">;
   readonly peers: Peers;
   readonly clock: Clock;
   readonly links: Links;
@@ -104,7 +104,7 @@ export class ReplicationStatus {
 
   /** The backlog of one bucket, or of all. It is exact when the drives agree, and too high otherwise. */
   async lag(bucket: string | null): Promise<Lag> {
-    const { queues, isComplete } = await listQueues(this.deps.pools.allSets, bucket === null ? "" : `${bucket}/`);
+    const { queues, isComplete } = await listQueues(this.deps.pools.activeSets, bucket === null ? "" : `${bucket}/`);
 
     const targets = new Map<string, TargetLag>();
     let tombstones = 0;

@@ -7,7 +7,7 @@ import { connectToParent } from "../sys/child-process.ts";
 import type { Clock } from "../sys/clock.ts";
 import { listenSftp, type SftpListenerOptions } from "../sys/net/sftp-listener.ts";
 import { fetchTransport } from "../sys/net/transport.ts";
-import { FROM_CHILD, type FromChild, type Grant, type ToChild } from "./messages.ts";
+import { FROM_CHILD, type FromChild, type LoginGrant, type ToChild } from "./messages.ts";
 import { Session } from "./session.ts";
 import { SessionMemory, SFTP_MEMORY_BYTES } from "./session-memory.ts";
 
@@ -17,7 +17,7 @@ const STOP_MS = 2_000;
 /** Serves until the server ends or asks it to. */
 export async function runSftpChild(clock: Clock): Promise<void> {
   const settings = Promise.withResolvers<Extract<ToChild, { kind: "listen" }> | null>();
-  const logins = new Map<number, (grant: Grant | null) => void>();
+  const logins = new Map<number, (grant: LoginGrant | null) => void>();
   /** Login id → the function that ends its connection. */
   const sessions = new Map<number, () => void>();
 
@@ -37,7 +37,7 @@ export async function runSftpChild(clock: Clock): Promise<void> {
     const request = { kind: "login", id: lastId, user, proof, address } as const;
     if (!FROM_CHILD.safeParse(request).success) return null;
 
-    const grant = await new Promise<Grant | null>((resolve) => {
+    const grant = await new Promise<LoginGrant | null>((resolve) => {
       logins.set(request.id, resolve);
       send(request);
     });

@@ -32,7 +32,7 @@ export const FROM_CHILD = z.discriminatedUnion("kind", [
 export type FromChild = z.infer<typeof FROM_CHILD>;
 
 /** How a user who has logged in reaches the S3 API. */
-export interface Grant {
+export interface LoginGrant {
   /** The user to whom the keys belong. */
   readonly user: string;
   readonly endpoint: RemoteEndpoint;
@@ -42,6 +42,6 @@ export interface Grant {
 
 export type ToChild =
   | ({ readonly kind: "listen" } & Pick<SftpListenerOptions, "address" | "hostKey" | "methods" | "algorithms">)
-  | { readonly kind: "login"; readonly id: number; readonly grant: Grant | null }
+  | { readonly kind: "login"; readonly id: number; readonly grant: LoginGrant | null }
   /** The keys of this login no longer work. */
   | { readonly kind: "revoke"; readonly id: number };

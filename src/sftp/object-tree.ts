@@ -7,7 +7,7 @@ import { allChildren, firstChild, textOf } from "../core/formats/xml.ts";
 import { encodeS3 } from "../core/sigv4.ts";
 import type { RemoteClient } from "../remote/client.ts";
 import { isRefusal } from "../remote/errors.ts";
-import type { ListRequest } from "../remote/list-page.ts";
+import type { RemoteListRequest } from "../remote/list-page.ts";
 import { RemoteBucket } from "../remote/remote-bucket.ts";
 import { SftpError } from "./errors.ts";
 
@@ -17,14 +17,14 @@ export interface Path {
   readonly key: string;
 }
 
-export interface Entry {
+export interface TreeEntry {
   readonly name: string;
   readonly isDirectory: boolean;
   readonly sizeBytes: number;
   readonly modTimeMs: number;
 }
 
-export interface File extends Entry {
+export interface File extends TreeEntry {
   readonly etag: string;
 }
 
@@ -50,7 +50,7 @@ export class ObjectTree {
   }
 
   /** An object hides a directory of the same name. */
-  async stat(path: Path): Promise<Entry> {
+  async stat(path: Path): Promise<TreeEntry> {
     let denial: unknown = null;
     const unlessDenied = (error: unknown): null => {
       if (!isRefusal(error, 403)) throw error;
@@ -70,7 +70,7 @@ export class ObjectTree {
   }
 
   /** Yields the entries of a directory, a page at a time. */
-  async *list(path: Path): AsyncGenerator<Entry[]> {
+  async *list(path: Path): AsyncGenerator<TreeEntry[]> {
     if (path.bucket === "") {
       const { xml } = await this.client.callXml({ method: "GET", path: "/" }, "ListAllMyBucketsResult");
       const buckets = allChildren(firstChild(xml, "Buckets") ?? xml, "Bucket");
@@ -83,7 +83,7 @@ export class ObjectTree {
     const { length } = prefixOf(path);
     for await (const page of this.bucketOf(path).pages({ ...listingOf(path), delimiter: "/" })) {
       const directories = page.folders.map((folder) => this.directory(folder.slice(length, -1)));
-      const files = page.entries.map(({ key, size, modTimeMs }): Entry => {
+      const files = page.entries.map(({ key, size, modTimeMs }): TreeEntry => {
         return { name: key.slice(length), isDirectory: false, sizeBytes: size, modTimeMs };
       });
 
@@ -149,7 +149,7 @@ export class ObjectTree {
     return new RemoteBucket(this.client, bucket);
   }
 
-  private directory(name: string, modTimeMs = this.client.clock.nowMs()): Entry {
+  private directory(name: string, modTimeMs = this.client.clock.nowMs()): TreeEntry {
     return { name, isDirectory: true, sizeBytes: 0, modTimeMs };
   }
 }
@@ -158,7 +158,7 @@ function prefixOf({ key }: Path): string {
   return key === "" ? "" : `${key}/`;
 }
 
-function listingOf(path: Path): ListRequest {
+function listingOf(path: Path): RemoteListRequest {
   return { scope: "current", prefix: prefixOf(path), encodesKeys: true };
 }
 

@@ -17,7 +17,7 @@ import { type ChildProcess, spawnSelf } from "../sys/child-process.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Authorities } from "./certificates.ts";
 import { logIn } from "./logins.ts";
-import { CHILD_COMMAND, FROM_CHILD, type Grant, type Login, type ToChild } from "./messages.ts";
+import { CHILD_COMMAND, FROM_CHILD, type Login, type LoginGrant, type ToChild } from "./messages.ts";
 import type { SftpFacts } from "./metrics.ts";
 
 const RESTART_MS = 1_000;
@@ -165,7 +165,7 @@ export class SftpService {
   }
 
   /** Adds a granted login to `sessions`. Does not throw. */
-  private async grant(login: Login, sessions: Map<number, FoundIdentity>): Promise<Grant | null> {
+  private async grant(login: Login, sessions: Map<number, FoundIdentity>): Promise<LoginGrant | null> {
     const { backend, loginLimiter, totals } = this;
     const { authorities } = this.options;
     if (backend === null) return this.refuse(login, "the server is starting");

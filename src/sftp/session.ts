@@ -4,7 +4,7 @@ import type { RemoteClient } from "../remote/client.ts";
 import { isRefusal } from "../remote/errors.ts";
 import { type Attributes, type Name, type SftpHandler, type SftpResponse, STATUS } from "../sys/net/sftp-listener.ts";
 import { SftpError } from "./errors.ts";
-import { type Entry, type File, ObjectTree, type Path, pathOf } from "./object-tree.ts";
+import { type File, ObjectTree, type Path, pathOf, type TreeEntry } from "./object-tree.ts";
 import type { SessionMemory } from "./session-memory.ts";
 import { notSequential, Upload } from "./upload.ts";
 
@@ -27,7 +27,7 @@ const EOF = { status: STATUS.eof };
 type Opened =
   | { readonly path: Path; readonly file: File }
   | { readonly upload: Upload }
-  | { readonly pages: AsyncGenerator<Entry[]>; entries: Entry[] };
+  | { readonly pages: AsyncGenerator<TreeEntry[]>; entries: TreeEntry[] };
 
 export class Session implements SftpHandler {
   private readonly tree: ObjectTree;
@@ -173,7 +173,7 @@ export class Session implements SftpHandler {
   }
 
   /** Some clients check a file before they close it. */
-  private beingWritten({ bucket, key }: Path): Entry | null {
+  private beingWritten({ bucket, key }: Path): TreeEntry | null {
     for (const opened of this.handles.values()) {
       if (!("upload" in opened)) continue;
       const { target } = opened.upload;
@@ -182,7 +182,7 @@ export class Session implements SftpHandler {
     return null;
   }
 
-  private entryOf({ target, sizeBytes }: Upload): Entry {
+  private entryOf({ target, sizeBytes }: Upload): TreeEntry {
     return { name: target.key, isDirectory: false, sizeBytes, modTimeMs: this.client.clock.nowMs() };
   }
 
@@ -228,13 +228,13 @@ async function readDirectory(
   return { names: directory.entries.splice(0, NAMES_A_RESPONSE).map(nameOf) };
 }
 
-function attributesOf({ isDirectory, sizeBytes, modTimeMs }: Entry): Attributes {
+function attributesOf({ isDirectory, sizeBytes, modTimeMs }: TreeEntry): Attributes {
   const mtime = Math.floor(modTimeMs / 1000);
   return { mode: isDirectory ? 0o40755 : 0o100644, size: sizeBytes, uid: 0, gid: 0, atime: mtime, mtime };
 }
 
 /** `longname` is the line that `ls -l` prints. */
-function nameOf(entry: Entry): Name {
+function nameOf(entry: TreeEntry): Name {
   const [, day, month, year] = new Date(entry.modTimeMs).toUTCString().split(" ");
   const mode = entry.isDirectory ? "drwxr-xr-x" : "-rw-r--r--";
   const longname = `${mode} 1 0 0 ${String(entry.sizeBytes).padStart(12)} ${month} ${day}  ${year} ${entry.name}`;

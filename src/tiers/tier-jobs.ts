@@ -53,7 +53,7 @@ export class WalkJob implements Job {
 
   due({ endedMs }: JobStatus): string | null {
     const { objects, pools } = this.deps;
-    if (!objects.hooks.tiers.mayExist || !pools.allSets.includes(this.set)) return null;
+    if (!objects.hooks.tiers.mayExist || !pools.activeSets.includes(this.set)) return null;
     return endedMs === null || hasPassed(WALK_MS, endedMs, this.set.clock.nowMs()) ? "" : null;
   }
 

@@ -105,7 +105,7 @@ export class Tiers implements TierAccess {
     const queues = [this.transitions, this.restores, this.records];
 
     const sweep = jobs.addPeriodic(journalSweep({ objects, pools }, this.records));
-    const walkJobs = pools.everySet.map((set) => new WalkJob(set, { objects, pools, work }));
+    const walkJobs = pools.configuredSets.map((set) => new WalkJob(set, { objects, pools, work }));
     const walk = jobs.add(TIER_WALK, walkJobs);
     // New keys may let work succeed that is backing off.
     this.registry.changes.listen(() => {

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { makeVersionedBucket, replicateBucket } from "../../scripts/replicate-bucket.ts";
 import { BucketSync } from "../../src/migration/bucket-sync.ts";
-import { Tally } from "../../src/migration/report.ts";
+import { ImportTally } from "../../src/migration/report.ts";
 import { RemoteClient } from "../../src/remote/client.ts";
 import { connect, type Place } from "../../src/remote/copy/server.ts";
 import { uploadSlots } from "../../src/remote/copy/version-copy.ts";
@@ -236,7 +236,7 @@ test("a later pass with --since does not bring back what an earlier one copied a
   await send(from, "PUT", "/late/k", "1");
   const rules = { removes: true, sinceMs: 0, workers: 1, uploads: uploadSlots() };
   const sync = new BucketSync(await placeAt(from), await placeAt(to), rules);
-  const tally = new Tally({ found: () => undefined, progressed: () => undefined });
+  const tally = new ImportTally({ found: () => undefined, progressed: () => undefined });
   await sync.pass(tally);
   await send(to, "DELETE", "/late/k");
   await sync.pass(tally);

@@ -61,7 +61,7 @@ test.each(IS_LONG ? takeoverSets() : ["pools-decom"])(
                 ...{ bucket: name, prefix, delimiter, after: "", inclusive: false, limit: 1000, allVersions, signal },
               };
               const walked = await walkPage(
-                { ...asked, setsOf: (p) => pools.setsOf(p), allSets: pools.allSets },
+                { ...asked, setsOf: (p) => pools.setsOf(p), activeSets: pools.activeSets },
                 asked,
               );
               const listed = await pools.list(asked);

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { zipSync } from "fflate";
 import { sourceOf } from "../../src/core/streams/byte-stream.ts";
 import { copyIdentities } from "../../src/migration/identities.ts";
-import { Tally } from "../../src/migration/report.ts";
+import { ImportTally } from "../../src/migration/report.ts";
 import { RemoteClient } from "../../src/remote/client.ts";
 import { listKey, listKeys } from "../../src/remote/copy/listing.ts";
 import { listBuckets, type Place } from "../../src/remote/copy/server.ts";
@@ -74,7 +74,7 @@ test("an export of identities whose members are too large together is refused", 
     archive.writeUInt32LE(200_000_000, at + 24);
 
   const source = sourceWith(() => archive);
-  const tally = new Tally({ found: () => undefined, progressed: () => undefined });
+  const tally = new ImportTally({ found: () => undefined, progressed: () => undefined });
   const copied = copyIdentities(source, source, { onlyNew: false, revokes: false }, tally);
   await expect(copied).rejects.toThrow("cannot be read");
 });
@@ -82,7 +82,7 @@ test("an export of identities whose members are too large together is refused", 
 test("an export of identities cannot understate a member", async () => {
   const archive = Buffer.from(zipSync({ "iam-assets/users.json": Buffer.from("{}".padEnd(100_000)) }));
   const source = sourceWith(() => archive);
-  const tally = new Tally({ found: () => undefined, progressed: () => undefined });
+  const tally = new ImportTally({ found: () => undefined, progressed: () => undefined });
   const copy = () => copyIdentities(source, source, { onlyNew: false, revokes: false }, tally);
   await copy();
 

@@ -145,7 +145,7 @@ export function listRequest(part: Partial<ListRequest> = {}): ListRequest {
 
 /** Returns the page as a walk over the directories gives it. */
 export function walked(pools: Pools, asked: ListRequest): Promise<ListPage> {
-  return walkPage({ ...asked, setsOf: (key) => pools.setsOf(key), allSets: pools.allSets }, asked);
+  return walkPage({ ...asked, setsOf: (key) => pools.setsOf(key), activeSets: pools.activeSets }, asked);
 }
 
 export async function putBytes(

@@ -201,10 +201,22 @@ const BANNED_CALLS: readonly Ban[] = [
   },
   {
     rule: "job of the first set",
-    pattern: /\ballSets(?:\[0\]|\.at\(0\))\s*[!=]==|[!=]==\s*(?:\w+\.)*allSets(?:\[0\]|\.at\(0\))(?![?.])/g,
+    pattern: /\ballSets(?:\[0\]|\.at\(0\))\s*[!=]==|[!=]==\s*(?:\w+\.)*activeSets(?:\[0\]|\.at\(0\))(?![?.])/g,
     // It runs no job: a report shows the usage of the store as that of the first set.
     allowed: ["src/admin/cluster-info.ts"],
     instead: "work that belongs to no set is a task: see addTasks and addPeriodic in src/jobs/job-table.ts",
+  },
+  {
+    rule: "tuple in place of statements",
+    pattern: /^ *(?:const |let )?\[[\w., ]+\](?:: [^=\n]+)? = \[(?!\.\.\.)[^\n]*\];$/gm,
+    allowed: [WEB],
+    instead: "give each variable a line of its own",
+  },
+  {
+    rule: "spread of a literal",
+    pattern: /\.\.\.\{/g,
+    allowed: [WEB],
+    instead: "list the fields, and let the formatter give each a line",
   },
   {
     rule: "mutable module state",

@@ -8,7 +8,7 @@ export async function driveTable({ context }: AdminCall): Promise<AdminReply> {
   const { nodes, server } = context;
   const { samples } = context.status;
 
-  const sets = pools.allSets;
+  const sets = pools.activeSets;
   const [space, sampled] = await Promise.all([StoreSpace.measure(sets), samples.collect(server.endpoint, ["details"])]);
   const reported = [...sampled.values()].flatMap((sample) => sample?.details ?? []);
   const details = new Map(reported.map((one) => [one.driveId, one]));

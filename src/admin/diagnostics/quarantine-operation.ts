@@ -10,7 +10,7 @@ const SETS_AT_ONCE = 4;
 
 /** Counts the versions on all drives that respond. With `list=true`, it also describes some of them. */
 export async function listQuarantine(call: AdminCall): Promise<AdminReply> {
-  const sets = call.node.pools.allSets;
+  const sets = call.node.pools.activeSets;
   const counts = await mapLimit(sets, SETS_AT_ONCE, countQuarantine);
 
   const versions: QuarantineRow[] = [];

@@ -114,7 +114,7 @@ interface DriveSample {
 /** Matches by id, because each node may spell the endpoints differently. */
 function drivesOf({ pools }: Node, samples: readonly NodeSample[]): DriveSample[] {
   const byId = new Map(samples.flatMap(({ drives = [] }) => drives).map(({ driveId, iostats }) => [driveId, iostats]));
-  return pools.allSets.flatMap((set) =>
+  return pools.activeSets.flatMap((set) =>
     set.drives.flatMap((drive, position) => {
       const iostats = byId.get(drive?.id ?? "");
       if (drive === null || iostats === undefined) return [];

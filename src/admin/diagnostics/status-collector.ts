@@ -71,7 +71,7 @@ export class StatusCollector {
 
 async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<StatusSummary> {
   const { pools, healReports, moves, replicator, nodes } = sources;
-  const sets = pools.allSets;
+  const sets = pools.activeSets;
   const [heal, { space, sampled }, objectBytes, lost, poolFacts, replication] = await Promise.all([
     unlessNoQuorum(healStatus(pools, healReports)),
     measureDrives(sources, sets),

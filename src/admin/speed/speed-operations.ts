@@ -80,7 +80,7 @@ export async function objectSpeed(call: AdminCall): Promise<AdminReply> {
   }
 
   const bytesAtOnce = sizeBytes * workers * peers.place.count;
-  const { freeBytes } = await usableSpaceOf(pools.allSets);
+  const { freeBytes } = await usableSpaceOf(pools.activeSets);
   const keysEach = Math.min(KEYS_EACH_MAX, Math.floor((FREE_SHARE_MAX * freeBytes) / bytesAtOnce));
   if (keysEach === 0) {
     throw new AdminError(
@@ -94,7 +94,7 @@ export async function objectSpeed(call: AdminCall): Promise<AdminReply> {
   // `run` does not throw: a node that fails has a result with an error.
   const lines = run(call, { kind: "object", bucket, sizeBytes, workers, keysEach, durationMs }).then(async (nodes) => {
     await deleteBucket(objects, bucket).catch(() => call.node.log.warn("speed test left its bucket", { bucket }));
-    const disks = pools.allSets.reduce((sum, set) => sum + set.size, 0);
+    const disks = pools.activeSets.reduce((sum, set) => sum + set.size, 0);
     const shape = { version: server.version, servers: nodes.length, disks, size: sizeBytes, concurrent: workers };
     return [{ ...shape, PUTStats: statsOf(nodes, "put", sizeBytes), GETStats: statsOf(nodes, "get", sizeBytes) }];
   });

@@ -25,7 +25,7 @@ export const SUMMED_AT_ONCE = 250;
 const SINGLY_MAX = 32;
 const QUERIED_AT_ONCE = 16;
 
-type Usages = Pick<Store, "usage"> & { readonly allSets: readonly ErasureSet[] };
+type Usages = Pick<Store, "usage"> & { readonly activeSets: readonly ErasureSet[] };
 
 /**
  * The usage of a bucket; null = some set has too few drives with a complete index. `page`: null = never count key by
@@ -117,7 +117,7 @@ function plurality(numbers: readonly number[]): number {
 
 /** Yields the names in batches, and lets other work run between them. */
 async function* batchesOf(pools: Usages, names: readonly string[], size: number): AsyncGenerator<readonly string[]> {
-  const pace = new Pace((pools.allSets[0] as ErasureSet).clock);
+  const pace = new Pace((pools.activeSets[0] as ErasureSet).clock);
   for (let at = 0; at < names.length; at += size) {
     await pace.pause();
     yield names.slice(at, at + size);
@@ -151,7 +151,7 @@ export async function totalUsage(pools: Usages, names: readonly string[]): Promi
 
   const parts: (BucketUsage | undefined)[] = [];
   for await (const some of batchesOf(pools, names, SUMMED_AT_ONCE)) {
-    const ofSets = await Promise.all(pools.allSets.map((set) => usageOnSet(set, (drive) => drive.usageSum(some))));
+    const ofSets = await Promise.all(pools.activeSets.map((set) => usageOnSet(set, (drive) => drive.usageSum(some))));
     parts.push(...ofSets.map((one) => one?.usage));
   }
   return { total: addUsage(parts.filter((part) => part !== undefined)), isComplete: !parts.includes(undefined) };

@@ -24,13 +24,13 @@ type MakePage = (options: WalkOptions, request: ListRequest) => Promise<ListPage
 
 /** Returns the page that `make` makes, corrected if there are several pools. */
 export function pageOverPools(options: WalkOptions, request: ListRequest, make: MakePage): Promise<ListPage> {
-  const hasOnePool = options.allSets[0]?.poolIndex === options.allSets.at(-1)?.poolIndex;
+  const hasOnePool = options.activeSets[0]?.poolIndex === options.activeSets.at(-1)?.poolIndex;
   return hasOnePool ? make(options, request) : correctedPage(options, request, make);
 }
 
 async function correctedPage(options: WalkOptions, request: ListRequest, make: MakePage): Promise<ListPage> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-    const watches = await Promise.all(options.allSets.map((set) => watchRemovals(set, request.bucket)));
+    const watches = await Promise.all(options.activeSets.map((set) => watchRemovals(set, request.bucket)));
     const page = await make(options, request);
     const removed = await Promise.all(watches.map((watch) => watch()));
     if (!removed.every((paths) => paths !== null)) continue;

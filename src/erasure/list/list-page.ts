@@ -118,7 +118,7 @@ class IndexedPage {
   private async open(start: { readonly after: string; readonly inclusive: boolean }): Promise<IndexedKeys> {
     const { bucket, prefix, delimiter, allVersions, limit } = this.request;
     const request = { bucket, prefix, delimiter, allVersions, ...start, limit: limit + 1 };
-    return await IndexedKeys.open(this.options.allSets, request);
+    return await IndexedKeys.open(this.options.activeSets, request);
   }
 
   private page(isTruncated: boolean): ListPage {

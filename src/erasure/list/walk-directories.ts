@@ -16,7 +16,7 @@ const LISTINGS_AT_ONCE = 32;
 export async function candidateKeys(options: WalkOptions, isLeaf: (key: string) => boolean): Promise<string[]> {
   const found = new Set(await escapedKeys(options));
   // A directory is listed only in the sets that showed it, so the cost does not grow with their number.
-  const open = options.allSets.map((set): [ErasureSet, string] => [set, options.prefix.slice(0, -1)]);
+  const open = options.activeSets.map((set): [ErasureSet, string] => [set, options.prefix.slice(0, -1)]);
 
   while (open.length > 0) {
     const listings = open.splice(-LISTINGS_AT_ONCE).map(async ([set, directory]) => {

@@ -52,7 +52,7 @@ interface WalkCursor {
 export interface WalkOptions {
   /** The set of a key in each pool. */
   setsOf(key: ObjectPath): readonly ErasureSet[];
-  readonly allSets: readonly ErasureSet[];
+  readonly activeSets: readonly ErasureSet[];
   /** See `Deciding`. */
   readonly replayRemovals?: (key: ObjectPath) => Promise<void>;
   readonly bucket: string;
@@ -296,7 +296,7 @@ async function readDirectory(options: WalkOptions, path: string): Promise<Direct
   );
 
   // Keys below this one may be in other sets, and only those show their directories.
-  for (const set of options.allSets) {
+  for (const set of options.activeSets) {
     if (own.includes(set)) continue;
     for (const name of await namesOnQuorum(set, options.bucket, path)) directories.add(name);
   }
@@ -326,7 +326,7 @@ async function confirmed(
 async function namesIn(options: WalkOptions, directory: string): Promise<Set<string>> {
   const names = new Set<string>();
   await Promise.all(
-    options.allSets.map(async (set) => {
+    options.activeSets.map(async (set) => {
       for (const name of await namesOnQuorum(set, options.bucket, directory)) names.add(name);
     }),
   );

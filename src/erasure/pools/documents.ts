@@ -33,7 +33,7 @@ const DOCUMENTS_A_PAGE = 1000;
 const TRIES = 50;
 
 interface DocumentHost extends Pick<Store, "openVersion" | "readVersion" | "stage" | "commit" | "clearDamage"> {
-  readonly allSets: readonly ErasureSet[];
+  readonly activeSets: readonly ErasureSet[];
   setsOf(key: ObjectPath): readonly ErasureSet[];
 }
 
@@ -175,7 +175,7 @@ export class Documents {
   async list(prefix: string, isLeaf?: (path: string) => boolean): Promise<readonly string[]> {
     const { host } = this;
     const where = { bucket: SYSTEM_BUCKET, prefix, signal: NEVER_ABORTED };
-    const options = { ...where, setsOf: (key: ObjectPath) => host.setsOf(key), allSets: host.allSets };
+    const options = { ...where, setsOf: (key: ObjectPath) => host.setsOf(key), activeSets: host.activeSets };
     if (isLeaf !== undefined) return await candidateKeys(options, isLeaf);
 
     const page = { ...where, delimiter: "", inclusive: false, limit: DOCUMENTS_A_PAGE, allVersions: false };

@@ -16,7 +16,7 @@ export async function findUpload(
   key: ObjectPath,
 ): Promise<PlacedVersion | undefined> {
   const sets = [set];
-  const by = { locks, background, allSets: sets, setsOf: () => sets };
+  const by = { locks, background, activeSets: sets, setsOf: () => sets };
   return findVersion(await whenDecided(by, null, () => locateKey(sets, key)), undefined);
 }
 

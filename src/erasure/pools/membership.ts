@@ -160,7 +160,7 @@ export class PoolMembership {
   /** Queries the nodes that may serve requests. Those of a drained pool may be permanently gone. */
   private async survey(): Promise<readonly Surveyed[]> {
     const { pools, peers, nodesOf, clock } = this.deps;
-    const needed = new Set(pools.everySet.filter((set) => pools.stateOf(set) !== "drained").flatMap(nodesOf));
+    const needed = new Set(pools.configuredSets.filter((set) => pools.stateOf(set) !== "drained").flatMap(nodesOf));
     const queried = peers.others.filter(({ number, isConnected }) => isConnected || needed.has(nodeOfPeer(number)));
 
     const responses = await STATUS.broadcast(queried, {}, clock);

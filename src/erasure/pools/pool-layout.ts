@@ -22,7 +22,7 @@ export interface PoolsOptions {
 }
 
 export interface UploadHost {
-  readonly allSets: readonly ErasureSet[];
+  readonly activeSets: readonly ErasureSet[];
   readonly locks: Locks;
   readonly background: BackgroundWork;
   setsOf(key: ObjectPath): readonly ErasureSet[];

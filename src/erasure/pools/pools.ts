@@ -113,9 +113,9 @@ export class Pools implements Store {
   readonly locks = processLocks();
   readonly layout: KnownLayout;
   /** The sets of all pools of the command line, also of drained ones. */
-  readonly everySet: readonly ErasureSet[];
+  readonly configuredSets: readonly ErasureSet[];
   /** The sets that may hold keys: those of the pools that are not drained. It changes with the layout. */
-  allSets: readonly ErasureSet[] = NO_SETS;
+  activeSets: readonly ErasureSet[] = NO_SETS;
   /** Emits when drives refuse to remove a bucket in which no listing shows anything. */
   readonly leftovers = new Emitter();
   /** See `Deciding`. It does nothing until `useRemovalReplay`. */
@@ -136,7 +136,7 @@ export class Pools implements Store {
 
   constructor(readonly options: PoolsOptions) {
     this.layout = options.layout ?? new KnownLayout();
-    this.everySet = options.pools.flatMap((pool) => pool.sets);
+    this.configuredSets = options.pools.flatMap((pool) => pool.sets);
     this.uploads = new Uploads(this, options);
     this.chooser = new PoolChooser((set) => ({ state: this.stateOf(set), setCount: this.poolOf(set).sets.length }));
     this.followLayout();
@@ -155,7 +155,7 @@ export class Pools implements Store {
     this.readable = pools
       .filter((pool) => mayHoldKeys(this.layout.stateOf(pool)))
       .map(({ sets, placement }) => ({ sets, chooser: new SetChooser(placement, deploymentId, sets.length) }));
-    this.allSets = this.readable.flatMap(({ sets }) => sets);
+    this.activeSets = this.readable.flatMap(({ sets }) => sets);
     this.hasSeveralPools = this.readable.length > 1;
     this.hasUnlistedPool = pools.some((pool) => this.layout.stateOf(pool) === "unlisted");
   }
@@ -186,7 +186,7 @@ export class Pools implements Store {
 
   /** Re-encodes what resolvers commit without spare shards. A view of one pool must not call it: it cannot fence. */
   addParityAfterRollForward(): void {
-    for (const set of this.everySet) {
+    for (const set of this.configuredSets) {
       set.rolledForward.listen(({ key, stamp }) => {
         if (key.bucket !== SYSTEM_BUCKET) this.background.track(addParity(this, set, key, stamp), key.bucket);
       });
@@ -204,7 +204,7 @@ export class Pools implements Store {
   }
 
   get isShared(): boolean {
-    return (this.allSets[0] as ErasureSet).isShared;
+    return (this.activeSets[0] as ErasureSet).isShared;
   }
 
   get background(): BackgroundWork {
@@ -213,7 +213,7 @@ export class Pools implements Store {
 
   /** The set that may hold the key in each pool, in the order of the pools. */
   setsOf(key: ObjectPath): readonly ErasureSet[] {
-    return this.allSets.length === 1 ? this.allSets : this.chosenFor(storedAs(key).path);
+    return this.activeSets.length === 1 ? this.activeSets : this.chosenFor(storedAs(key).path);
   }
 
   private chosenFor(path: string): readonly ErasureSet[] {
@@ -223,7 +223,7 @@ export class Pools implements Store {
   // ---- buckets
 
   async makeBucket(bucket: string, stamp?: Stamp): Promise<void> {
-    for (const set of this.allSets) {
+    for (const set of this.activeSets) {
       const call = (drive: Drive): Promise<DriveOutcome<void>> => drive.makeBucket(bucket, stamp);
       await writeToQuorum(set, "make bucket", {
         positions: set.present(),
@@ -238,9 +238,9 @@ export class Pools implements Store {
     if (await this.hasKeys(bucket)) return "not-empty";
 
     // Data of deleted versions are removed when the delete is settled. Readers do not keep an empty bucket alive.
-    await this.background.finished(bucket, SETTLED_MS, (this.allSets[0] as ErasureSet).clock);
+    await this.background.finished(bucket, SETTLED_MS, (this.activeSets[0] as ErasureSet).clock);
 
-    for (const set of this.allSets) {
+    for (const set of this.activeSets) {
       const needed = deleteQuorum(set.size);
       const call = (drive: Drive): Promise<DriveOutcome<void>> => drive.removeBucket(bucket, stamp);
       const outcomes = await writeToDrives(set, { positions: set.present(), needed, call, fine: DONE });
@@ -497,7 +497,7 @@ export class Pools implements Store {
       } else if (hasSeveralPools) {
         set = await this.chooser.choose(sets, path, { sizeBytes: 0, home: located?.versions[0]?.set });
       }
-      if (!this.allSets.includes(set)) {
+      if (!this.activeSets.includes(set)) {
         throw new QuorumError("WriteQuorum", `pool ${set.poolIndex + 1} was drained during the request`);
       }
 
@@ -544,16 +544,16 @@ export class Pools implements Store {
 
   list(request: ListRequest): Promise<ListPage> {
     const { bucket, prefix, signal } = request;
-    const { allSets, replayRemovals } = this;
-    const keys = { setsOf: (key: ObjectPath) => this.setsOf(key), allSets, replayRemovals, bucket, prefix, signal };
+    const { activeSets, replayRemovals } = this;
+    const keys = { setsOf: (key: ObjectPath) => this.setsOf(key), activeSets, replayRemovals, bucket, prefix, signal };
     const page = this.tracked(whenDecided(this, null, () => pageOverPools(keys, request, listPage)));
-    return this.hasSeveralPools ? namingOfflinePool(this.allSets, page) : page;
+    return this.hasSeveralPools ? namingOfflinePool(this.activeSets, page) : page;
   }
 
   usage(bucket: string): Promise<StoredUsage | null> {
     const where = { bucket, prefix: "", delimiter: "", after: "", inclusive: false };
     const request = { ...where, limit: USAGE_KEYS_MAX, allVersions: true, signal: NEVER_ABORTED };
-    return bucketUsage(this.allSets, bucket, () => this.list(request));
+    return bucketUsage(this.activeSets, bucket, () => this.list(request));
   }
 
   // ---- uploads: uploads.ts

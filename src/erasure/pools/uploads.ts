@@ -205,7 +205,7 @@ export class Uploads {
   ): Promise<Folder[]> {
     const exact = guess === null ? null : uploadParent(guess.bucket, guess.key);
     const folders: Folder[] = [];
-    for (const set of this.pools.allSets) {
+    for (const set of this.pools.activeSets) {
       const add = (parent: string, named: Named | null): void => {
         if (named !== null && isWanted(named)) folders.push({ ...named, set, parent });
       };
@@ -267,14 +267,14 @@ export class Uploads {
 
   /** See Store.abortUploads. Requests that come during a scan share the next one. */
   async abortAll(bucket: string, shouldAbort: (upload: UploadState) => boolean): Promise<void> {
-    const { background, allSets } = this.pools;
+    const { background, activeSets } = this.pools;
     this.pendingAborts.set(bucket, [...(this.pendingAborts.get(bucket) ?? []), shouldAbort]);
     if (!this.isSweeping) background.track(this.sweep(), SWEEP);
-    await background.finished(SWEEP, SWEEP_WAIT_MS, (allSets[0] as ErasureSet).clock);
+    await background.finished(SWEEP, SWEEP_WAIT_MS, (activeSets[0] as ErasureSet).clock);
   }
 
   private async sweep(): Promise<void> {
-    const { clock } = this.pools.allSets[0] as ErasureSet;
+    const { clock } = this.pools.activeSets[0] as ErasureSet;
     this.isSweeping = true;
     try {
       while (this.pendingAborts.size > 0) {

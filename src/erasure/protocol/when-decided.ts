@@ -17,7 +17,7 @@ const DECIDING_MS = 20_000;
 export interface Deciding {
   readonly locks: Locks;
   readonly background: BackgroundWork;
-  readonly allSets: readonly ErasureSet[];
+  readonly activeSets: readonly ErasureSet[];
   setsOf(key: ObjectPath): readonly ErasureSet[];
   /** Has all nodes replay the removals of the key that drives missed. It needs the key's lock. Never throws. */
   replayRemovals?(key: ObjectPath): Promise<void>;
@@ -25,7 +25,7 @@ export interface Deciding {
 
 /** `locked`: the name of the key whose lock the caller has; null = none. */
 export async function whenDecided<T>(by: Deciding, locked: string | null, read: () => Promise<T>): Promise<T> {
-  const { clock } = by.allSets[0] as ErasureSet;
+  const { clock } = by.activeSets[0] as ErasureSet;
   const untilMs = clock.elapsedMs() + DECIDING_MS;
   let unstable: ObjectPath | null = null;
   let replayed: Set<string> | null = null;

@@ -20,7 +20,7 @@ const LOG_EVERY_MS = 10_000;
 
 /** The part of Pools that heals use. */
 export interface HealStore {
-  readonly allSets: readonly ErasureSet[];
+  readonly activeSets: readonly ErasureSet[];
   readonly locks: Locks;
   listBuckets(): Promise<readonly { readonly name: string }[]>;
 }
@@ -163,7 +163,7 @@ export async function healDrives(store: HealStore, options: HealDrivesOptions): 
     }
   };
 
-  await Promise.all(store.allSets.map(healSet));
+  await Promise.all(store.activeSets.map(healSet));
   signal.throwIfAborted();
   return progress;
 }

@@ -28,7 +28,7 @@ export function hasBanner({ json, quiet }: ServerOptions): boolean {
 
 /** Asks the drives. Those that do not respond are left out. */
 export async function servedStoreOf(store: OpenedStore, peers: PeerNodes | null, clock: Clock): Promise<ServedStore> {
-  const sets = store.pools.allSets;
+  const sets = store.pools.activeSets;
   const drives = sets.flatMap((set) => set.drives);
   const local = store.sets.flatMap(({ slots }) => slots).filter(({ drive }) => drive !== null);
 

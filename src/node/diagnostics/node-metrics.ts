@@ -97,8 +97,8 @@ function addStoreMetrics(metrics: Metrics, store: OpenedStore): void {
         space.driveFactsOf(set).map((facts, i) => ({ ...facts, isRemote: !isOnThisNode(set.drives[i]) })),
       );
     },
-    health: () => clusterHealth(pools.allSets, { isHealing: rebuildingIn(pools.allSets) }),
-    parity: () => pools.allSets[0] as ErasureSet,
+    health: () => clusterHealth(pools.activeSets, { isHealing: rebuildingIn(pools.activeSets) }),
+    parity: () => pools.activeSets[0] as ErasureSet,
     blocks: { writes: resources.blocks, reads: resources.readBlocks },
   });
 

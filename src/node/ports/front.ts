@@ -83,7 +83,7 @@ function s3Handler(node: BuiltNode, features: Features, { auth, serving }: Intak
     notifier: features.notifier,
     replication: new BucketReplicationApi(features.replicator, node.endpoint),
     access: features.access.facts,
-    usableSpace: () => usableSpaceOf(node.pools.allSets),
+    usableSpace: () => usableSpaceOf(node.pools.activeSets),
     dropsLeadingSlashes: options.leadingSlashes === "drop",
     domains: options.domains,
     websiteDomains: options.websiteDomains,
@@ -131,7 +131,7 @@ function adminRoute(node: BuiltNode, context: AdminContext, { auth, serving }: I
 }
 
 function adminContextOf(node: BuiltNode, features: Features, extras: AdminExtras): AdminContext {
-  const { standardParity, reducedParity } = node.pools.allSets[0] as ErasureSet;
+  const { standardParity, reducedParity } = node.pools.activeSets[0] as ErasureSet;
   return {
     node,
     server: {

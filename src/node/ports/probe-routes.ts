@@ -106,7 +106,7 @@ async function clusterProbe(
   isLeaving: boolean,
   { pools, readiness }: HealthDeps,
 ): Promise<ProbeResult> {
-  const now = clusterHealth(pools.allSets, { isHealing: rebuildingIn(pools.allSets) });
+  const now = clusterHealth(pools.activeSets, { isHealing: rebuildingIn(pools.activeSets) });
   const headers: ProbeResult["headers"] = [
     [`x-minio-${quorum}-quorum`, String(quorum === "write" ? now.writeQuorum : now.readQuorum)],
     ["x-minio-storage-class-defaults", "true"],

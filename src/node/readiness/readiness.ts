@@ -24,7 +24,7 @@ const TAKEOVER_MS = 60_000;
 
 export interface ReadinessOptions extends OutageRecoveryOptions {
   /** Its sets are those that requests use. A drained pool, or one that has not joined yet, may be offline. */
-  readonly pools: Pick<Pools, "allSets">;
+  readonly pools: Pick<Pools, "activeSets">;
   /** Whether the store has other nodes. */
   readonly isShared: boolean;
 }
@@ -97,8 +97,8 @@ export class Readiness {
     const { pools, reports, isShared } = this.options;
     if (!isShared) return false;
 
-    const { allSets } = pools;
-    const own = clusterHealth(allSets);
+    const { activeSets } = pools;
+    const own = clusterHealth(activeSets);
     if (own.writable) return false;
     if (!own.sets.some(({ readable }) => readable)) return true;
 
@@ -115,7 +115,7 @@ export class Readiness {
     const here = capabilities(({ online }) => online);
     return received.some(({ drives }) => {
       const offlineIn = (number: number): number =>
-        drives.filter(({ set, isOffline }) => set === allSets[number]?.id && isOffline).length;
+        drives.filter(({ set, isOffline }) => set === activeSets[number]?.id && isOffline).length;
       return capabilities((set, number) => set.drives - offlineIn(number)) > here;
     });
   }
@@ -138,7 +138,7 @@ export class Readiness {
       }
     }
 
-    return clusterHealth(pools.allSets, { without: (id) => isUnknown || ids.has(id) });
+    return clusterHealth(pools.activeSets, { without: (id) => isUnknown || ids.has(id) });
   }
 
   private setWith(id: number): ManagedSet | undefined {

@@ -45,7 +45,7 @@ import {
 } from "./seen-pools.ts";
 import type { StoreDeps, StoreSettings } from "./store-deps.ts";
 
-export interface Opening extends Pick<SetLinks, "contendedOf"> {
+export interface PoolOpening extends Pick<SetLinks, "contendedOf"> {
   readonly deps: StoreDeps;
   readonly settings: StoreSettings;
   readonly resources: SetResources;
@@ -77,7 +77,7 @@ interface Pending extends Omit<SeenLayout, "pool"> {
 }
 
 /** Throws StartError. */
-export async function openPools(layouts: readonly PoolLayout[], opening: Opening): Promise<OpenedPools> {
+export async function openPools(layouts: readonly PoolLayout[], opening: PoolOpening): Promise<OpenedPools> {
   const { others } = opening.deps;
   const opener = new PoolOpener(layouts, opening);
   const opened = others === undefined ? await opener.onSingleNode() : await opener.inCluster(others);
@@ -111,7 +111,7 @@ class PoolOpener {
 
   constructor(
     private readonly layouts: readonly PoolLayout[],
-    private readonly opening: Opening,
+    private readonly opening: PoolOpening,
   ) {}
 
   private get deploymentId(): string | null {
@@ -410,7 +410,7 @@ function setsOf(
   pool: OpenedPool,
   poolIndex: number,
   layout: PoolLayout,
-  opening: Opening & Pick<SetLinks, "otherPoolsOf">,
+  opening: PoolOpening & Pick<SetLinks, "otherPoolsOf">,
 ): ManagedSet[] {
   const { endpoints, setSize, setCount } = layout;
   const { driveDeps, resources, background, reconnects, settings, deps, contendedOf, otherPoolsOf } = opening;

@@ -52,7 +52,7 @@ export function startTakeoverNotice(
 }
 
 async function awaitWriteQuorum({ pools, objects }: BuiltNode, stop: AbortSignal): Promise<void> {
-  const sets = pools.allSets;
+  const sets = pools.activeSets;
   while (!clusterHealth(sets).writable) await objects.clock.sleep(QUORUM_POLL_MS, stop);
 }
 

@@ -5,13 +5,13 @@
 
 import { compareKeys } from "../../core/key-order.ts";
 import { RemoteError } from "../errors.ts";
-import type { ListEntry, ListPage, ListPosition, ListRequest, Scope } from "../list-page.ts";
+import type { ListEntry, ListPosition, ListScope, RemoteListRequest, RemotePage } from "../list-page.ts";
 import { RemoteBucket } from "../remote-bucket.ts";
 import { bareEtag } from "../replica.ts";
 import { type Place, withRetries } from "./server.ts";
 import { settingsText } from "./version-details.ts";
 
-export interface ListedVersion {
+export interface RemoteListedVersion {
   readonly versionId: string;
   readonly isMarker: boolean;
   readonly modTimeMs: number;
@@ -22,16 +22,16 @@ export interface ListedVersion {
   readonly settings: string | null;
 }
 
-export interface ListedKey {
+export interface RemoteListedKey {
   readonly key: string;
   /** Newest first. */
-  readonly versions: readonly ListedVersion[];
+  readonly versions: readonly RemoteListedVersion[];
 }
 
 export interface KeyPair {
   readonly key: string;
-  readonly a: readonly ListedVersion[];
-  readonly b: readonly ListedVersion[];
+  readonly a: readonly RemoteListedVersion[];
+  readonly b: readonly RemoteListedVersion[];
 }
 
 /** 10,000 parts of 5 GiB. */
@@ -40,17 +40,17 @@ const OBJECT_BYTES_MAX = 10_000 * 5 * 1024 ** 3;
 const KEY_PAGES_BYTES_MAX = 256 * 1024 * 1024;
 
 /** Yields the keys of a place in order, beginning after the key `after`. */
-export function listKeys(place: Place, scope: Scope, after = ""): AsyncGenerator<ListedKey> {
+export function listKeys(place: Place, scope: ListScope, after = ""): AsyncGenerator<RemoteListedKey> {
   return keysOf(place, { scope, prefix: place.prefix, after: after || undefined });
 }
 
-export async function isEmpty(place: Place, scope: Scope): Promise<boolean> {
+export async function isEmpty(place: Place, scope: ListScope): Promise<boolean> {
   const { page } = await readPage(place, { scope, prefix: place.prefix, keysMax: 2 });
   return page.entries.length === 0 && !page.isTruncated;
 }
 
 /** Returns the versions that one key has now. */
-export async function listKey(place: Place, scope: Scope, key: string): Promise<readonly ListedVersion[]> {
+export async function listKey(place: Place, scope: ListScope, key: string): Promise<readonly RemoteListedVersion[]> {
   // The key is the first of all that begin with it.
   for await (const listed of keysOf(place, { scope, prefix: key, delimiter: "/", keysMax: 100 })) {
     return listed.key === key ? listed.versions : [];
@@ -62,8 +62,12 @@ export async function listKey(place: Place, scope: Scope, key: string): Promise<
  * Pairs the keys of two listings. If a server lists a key out of order, that key comes twice, each time with one side
  * empty. So callers list a key again before they trust a difference.
  */
-export async function* mergeKeys(a: AsyncIterator<ListedKey>, b: AsyncIterator<ListedKey>): AsyncGenerator<KeyPair> {
-  const next = async (keys: AsyncIterator<ListedKey>): Promise<ListedKey | undefined> => (await keys.next()).value;
+export async function* mergeKeys(
+  a: AsyncIterator<RemoteListedKey>,
+  b: AsyncIterator<RemoteListedKey>,
+): AsyncGenerator<KeyPair> {
+  const next = async (keys: AsyncIterator<RemoteListedKey>): Promise<RemoteListedKey | undefined> =>
+    (await keys.next()).value;
 
   let [inA, inB] = await Promise.all([next(a), next(b)]);
   for (let first = inA ?? inB; first !== undefined; first = inA ?? inB) {
@@ -73,8 +77,8 @@ export async function* mergeKeys(a: AsyncIterator<ListedKey>, b: AsyncIterator<L
   }
 }
 
-async function* keysOf(place: Place, request: ListRequest): AsyncGenerator<ListedKey> {
-  let current = null as { key: string; versions: ListedVersion[]; pageBytes: number } | null;
+async function* keysOf(place: Place, request: RemoteListRequest): AsyncGenerator<RemoteListedKey> {
+  let current = null as { key: string; versions: RemoteListedVersion[]; pageBytes: number } | null;
   let position: ListPosition | undefined;
   const visited = new Set<number | bigint>();
 
@@ -104,7 +108,7 @@ async function* keysOf(place: Place, request: ListRequest): AsyncGenerator<Liste
   if (current !== null) yield current;
 }
 
-async function readPage(place: Place, request: ListRequest): Promise<{ page: ListPage; hasSettings: boolean }> {
+async function readPage(place: Place, request: RemoteListRequest): Promise<{ page: RemotePage; hasSettings: boolean }> {
   const bucket = new RemoteBucket(place.client, place.bucket);
   const options = { signal: place.signal, timeoutMs: 600_000 };
   const read = async (hasMetadata: boolean) => {
@@ -123,7 +127,7 @@ async function readPage(place: Place, request: ListRequest): Promise<{ page: Lis
 /** Undefined after the last page. `visited` has the hashes of the earlier positions, and gets that of the next one. */
 function nextPosition(
   place: Place,
-  { isTruncated, next }: ListPage,
+  { isTruncated, next }: RemotePage,
   visited: Set<number | bigint>,
 ): ListPosition | undefined {
   if (!isTruncated) return undefined;
@@ -138,7 +142,7 @@ function badListing({ name, bucket }: Place, fault: string): RemoteError {
   return new RemoteError("BadResponse", `the listing of ${name}/${bucket} ${fault}`);
 }
 
-function versionOf(entry: ListEntry, hasSettings: boolean): ListedVersion {
+function versionOf(entry: ListEntry, hasSettings: boolean): RemoteListedVersion {
   const { versionId, isMarker, modTimeMs, size, metadata } = entry;
   if (Number.isNaN(modTimeMs)) throw new RemoteError("BadResponse", "a listing has a version without a time");
   if (isMarker) return { versionId, isMarker, modTimeMs, etag: "", size: 0, settings: "" };
@@ -151,6 +155,6 @@ function versionOf(entry: ListEntry, hasSettings: boolean): ListedVersion {
 }
 
 /** Whether two versions have the same content, based on their listing entries. */
-export function hasSameContent(a: ListedVersion, b: ListedVersion): boolean {
+export function hasSameContent(a: RemoteListedVersion, b: RemoteListedVersion): boolean {
   return a.isMarker === b.isMarker && a.etag === b.etag && a.size === b.size;
 }

@@ -4,7 +4,7 @@ import type { ByteSink, ByteSource } from "../../core/streams/byte-stream.ts";
 import { isMissing, isRefusal, RemoteError } from "../errors.ts";
 import { bareEtag, type Replica, type ReplicaPart } from "../replica.ts";
 import { ReplicaTarget } from "../replica-target.ts";
-import type { ListedVersion } from "./listing.ts";
+import type { RemoteListedVersion } from "./listing.ts";
 import { type Place, withRetries } from "./server.ts";
 import {
   checksumOf,
@@ -55,11 +55,11 @@ export class VersionCopy {
   }
 
   /** The id by which the source knows a listed version. Of plain S3 only current objects are listed. */
-  idAtSource({ versionId }: ListedVersion): string | undefined {
+  idAtSource({ versionId }: RemoteListedVersion): string | undefined {
     return this.from.kind === "s3" ? undefined : versionId;
   }
 
-  async copy(key: string, version: ListedVersion, modTimeNs: bigint, events: CopyEvents): Promise<CopyOutcome> {
+  async copy(key: string, version: RemoteListedVersion, modTimeNs: bigint, events: CopyEvents): Promise<CopyOutcome> {
     if (version.isMarker) {
       const marker = { key: this.folder + key, versionId: version.versionId, modTimeNs };
       return (await withRetries(this.to, () => this.target.putMarker(marker, this.to.signal))).outcome;
@@ -78,7 +78,7 @@ export class VersionCopy {
   }
 
   /** Gives the target the tags, retention and hold of the source. Returns whether they differed. */
-  copySettings(key: string, version: ListedVersion): Promise<boolean> {
+  copySettings(key: string, version: RemoteListedVersion): Promise<boolean> {
     return withRetries(this.to, async () => {
       const read = async (place: Place, id: string | undefined): Promise<Headers | null> => {
         const headers = await headVersion(place, key, id);
@@ -117,7 +117,7 @@ export class VersionCopy {
 
   private async copyWhole(
     key: string,
-    version: ListedVersion,
+    version: RemoteListedVersion,
     modTimeNs: bigint,
     events: CopyEvents,
   ): Promise<CopyOutcome> {
@@ -152,7 +152,7 @@ export class VersionCopy {
 
   private async copyParts(
     key: string,
-    version: ListedVersion,
+    version: RemoteListedVersion,
     modTimeNs: bigint,
     events: CopyEvents,
   ): Promise<CopyOutcome> {
@@ -201,7 +201,7 @@ export class VersionCopy {
     }
   }
 
-  private async describeParts(key: string, version: ListedVersion, modTimeNs: bigint): Promise<Replica | null> {
+  private async describeParts(key: string, version: RemoteListedVersion, modTimeNs: bigint): Promise<Replica | null> {
     const id = this.idAtSource(version);
     const headers = await headVersion(this.from, key, id);
     if (headers === null || !isAsListed(version, headers)) return null;
@@ -218,7 +218,7 @@ export class VersionCopy {
 
   private replicaOf(
     key: string,
-    { versionId, etag, size }: ListedVersion,
+    { versionId, etag, size }: RemoteListedVersion,
     modTimeNs: bigint,
     headers: Headers,
   ): Replica {
@@ -240,7 +240,7 @@ export class VersionCopy {
 class SourceChanged extends Error {}
 
 /** The version "null" may have been overwritten since it was listed. */
-function isAsListed(version: ListedVersion, headers: Headers): boolean {
+function isAsListed(version: RemoteListedVersion, headers: Headers): boolean {
   const isNewer = Date.parse(headers.get("last-modified") ?? "") > version.modTimeMs + 1_000;
   return !isNewer && bareEtag(headers.get("etag")) === version.etag;
 }

@@ -4,7 +4,7 @@ import type { Families } from "../../observe/metrics/families.ts";
 import type { Metrics } from "../../observe/metrics/metrics.ts";
 import type { FlowThreads } from "../../sys/flow-threads.ts";
 
-export interface FileFacts {
+export interface FileWorkFacts {
   readonly nativePool: Readonly<Record<"threads" | "idle" | "waiting" | "completed", number>>;
   readonly groupSyncs: readonly { readonly syncs: number; readonly served: number }[];
   readonly flowThreads: Pick<FlowThreads, "counts" | "running" | "max">;
@@ -12,7 +12,7 @@ export interface FileFacts {
   readonly servedLinks: number;
 }
 
-export function addFileMetrics(metrics: Metrics, facts: () => FileFacts): void {
+export function addFileMetrics(metrics: Metrics, facts: () => FileWorkFacts): void {
   metrics.add("node", (families) => {
     const now = facts();
     taskFamilies(families, now);
@@ -20,7 +20,7 @@ export function addFileMetrics(metrics: Metrics, facts: () => FileFacts): void {
   });
 }
 
-function taskFamilies({ counter, gauge }: Families, { nativePool: pool, groupSyncs }: FileFacts): void {
+function taskFamilies({ counter, gauge }: Families, { nativePool: pool, groupSyncs }: FileWorkFacts): void {
   gauge("sherd_native_pool_threads", "Threads of the native pool", [
     [{ state: "busy" }, pool.threads - pool.idle],
     [{ state: "idle" }, pool.idle],
@@ -33,7 +33,7 @@ function taskFamilies({ counter, gauge }: Families, { nativePool: pool, groupSyn
   counter("sherd_group_sync_callers_total", "Callers served by group commit syncs", [[{}, total("served")]]);
 }
 
-function flowFamilies({ counter, gauge }: Families, facts: FileFacts): void {
+function flowFamilies({ counter, gauge }: Families, facts: FileWorkFacts): void {
   const { flowThreads: threads, dialledLinks, servedLinks } = facts;
   const { counts } = threads;
 

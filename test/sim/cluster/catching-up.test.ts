@@ -45,7 +45,7 @@ test("a rebuild does not fail because another node overwrites its current key", 
   await all.time.finish(all.node(4).start());
   const { pools, healQueue } = all.store(4);
   await all.time.finish(healQueue.stop());
-  const drive = pools.allSets[0]?.drives[3] as Drive;
+  const drive = pools.activeSets[0]?.drives[3] as Drive;
   const stage = drive.stageWhole.bind(drive);
   drive.stageWhole = async (...call) => {
     drive.stageWhole = stage;
@@ -95,7 +95,7 @@ test.each([0, 1_300, 2_600, 3_900])("an online drive gets a missed removal withi
   await all.time.finish(clients.put({ node: 1, key: "k" }, 900));
   await all.time.pass(70_000 + ms);
   await all.time.finish(all.store(1).healQueue.stop());
-  const drive = all.store(1).pools.allSets[0]?.drives[3] as Drive;
+  const drive = all.store(1).pools.activeSets[0]?.drives[3] as Drive;
   spyOn(drive, "commit").mockResolvedValueOnce({ ok: false, error: new DriveError("Io", "injected") });
   await all.time.finish(clients.remove({ node: 1, key: "k" }));
   const read = () => all.time.finish(drive.read({ bucket: "bucket", path: "k" }));

@@ -235,7 +235,7 @@ class Run {
       if (unhealed > 0) left.push(`node ${number}: ${unhealed} keys wait to be healed`);
       if (pools.locks.size > 0) left.push(`node ${number}: ${pools.locks.size} keys are locked for ever`);
       if (nodeLocks.size > 0) left.push(`node ${number}: ${nodeLocks.size} locks between nodes stay for ever`);
-      if (disk.openFiles > OPEN_FILES_MAX * pools.everySet.length)
+      if (disk.openFiles > OPEN_FILES_MAX * pools.configuredSets.length)
         left.push(`node ${number}: ${disk.openFiles} files are open`);
     }
     return left;

@@ -120,7 +120,7 @@ export function delayCalls(cluster: SimulatedCluster): void {
       },
     });
   for (const node of cluster.nodes)
-    for (const set of cluster.store(node.number).pools.allSets) {
+    for (const set of cluster.store(node.number).pools.activeSets) {
       const drives = set.drives as Drive[];
       for (const [position, drive] of drives.entries()) drives[position] = delayed(drive, node);
     }

@@ -33,7 +33,7 @@ const REQUESTS: Record<string, (all: SimulatedCluster) => Promise<() => Promise<
     await all.node(2).stop();
     await putBytes(pools, key, BYTES);
     await all.node(2).start();
-    await healKey(pools.allSets[0] as ErasureSet, { bucket: "bucket", path: key }, pools.locks, { deep: false });
+    await healKey(pools.activeSets[0] as ErasureSet, { bucket: "bucket", path: key }, pools.locks, { deep: false });
     return () => getBytes(pools, key);
   },
 };

@@ -158,7 +158,7 @@ test("a node that was cut off is ready again when it has all keys, and the other
   await time.pass(2_000);
   for (const [from, to] of routes) network.mend(from, to);
   const isConnected = (): boolean =>
-    at.all.store(4).pools.allSets[0]?.drives.every((one) => one?.state === "ok") === true;
+    at.all.store(4).pools.activeSets[0]?.drives.every((one) => one?.state === "ok") === true;
   await time.run(isConnected, 5_000);
   for (const node of [1, 2, 3, 4]) at.all.store(node).reconnects.emit(); // as the listener does when a node connects
   expect(await ready()).toEqual([200, 503]);
@@ -247,7 +247,7 @@ test("a node that was cut off is not ready before its last peer has reconnected"
   at.hints(1).addHint(MISSED, [3]);
   for (const other of [2, 3]) {
     connect(other, "mend");
-    await time.run(() => at.all.store(4).pools.allSets[0]?.drives[other - 1]?.state === "ok", 5_000);
+    await time.run(() => at.all.store(4).pools.activeSets[0]?.drives[other - 1]?.state === "ok", 5_000);
     at.all.store(4).reconnects.emit(); // as the listener does when a node connects
   }
   expect(await at.health(4, "ready")).toBe(503);

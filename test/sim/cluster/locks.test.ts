@@ -87,7 +87,7 @@ test.each(ENDS)("one node maintains a set, and another takes over within 3 s whe
   const all = await SimulatedCluster.start(codec, 1, { ...FOUR, hasMaintenance: true, logsDebug: true });
   const caring = (nodes: readonly number[]): number[] =>
     nodes.filter(
-      (n) => all.node(n).process?.maintenance?.leases.of(all.store(n).pools.allSets[0] as ErasureSet) != null,
+      (n) => all.node(n).process?.maintenance?.leases.of(all.store(n).pools.activeSets[0] as ErasureSet) != null,
     );
   const scanners = (): Set<string> =>
     new Set(all.log.splice(0).flatMap((line) => (line.includes("scan finished") ? [line.slice(0, 6)] : [])));

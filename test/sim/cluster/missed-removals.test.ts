@@ -80,7 +80,7 @@ test.each([1, 2, 3])("node %d serves the version below it", async (node) => {
 
 test("without the hint, the read fails instead of guessing", async () => {
   const all = await missedRemoval();
-  const { hints } = all.store(1).pools.allSets[0] as ErasureSet;
+  const { hints } = all.store(1).pools.activeSets[0] as ErasureSet;
   Object.assign(hints as object, { removed: () => null });
   for (const node of [1, 2])
     expect(await rejectionOf(all.time.finish(getBytes(all.store(node).pools, "k")))).toMatchObject({
@@ -92,7 +92,7 @@ test("without the hint, the read fails instead of guessing", async () => {
 async function withReplay() {
   const all = await missedRemoval();
   const { pools } = all.store(1);
-  const set = pools.allSets[0] as ErasureSet;
+  const set = pools.activeSets[0] as ErasureSet;
   const removals = new RemovalReplay(pools, NO_PEERS, set.clock);
   const replay = (...paths: string[]) =>
     all.time.finish(Promise.all(paths.map((path) => removals.replay({ bucket: "bucket", path }))));
@@ -142,7 +142,7 @@ test("a resolver's hint names the removed write, and no later one of the same id
   all.node(4).kill();
   await time.pass(3_000);
   const key = { bucket: "bucket", path: "k" };
-  const set = pools.allSets[0] as ErasureSet;
+  const set = pools.activeSets[0] as ErasureSet;
   const terms = { stamp: set.resources.stamps.above(writeStamp), prior: null, settles: [] };
   await time.finish(set.each((drive) => drive.commit(key, { kind: "delete-version", versionId: "null" }, terms)));
   await time.finish(resolveDoubt(set, key));
@@ -157,7 +157,7 @@ async function threeNodes(parity = 3): Promise<readonly [SimulatedCluster, reado
   const all = await SimulatedCluster.start(loadCodec(), 1, { ...THREE, parity });
   await all.time.finish(putBytes(all.store(1).pools, "k", BODY, OBJECT));
   await all.time.pass(100);
-  return [all, (all.store(1).pools.allSets[0] as ErasureSet).drives as Drive[]];
+  return [all, (all.store(1).pools.activeSets[0] as ErasureSet).drives as Drive[]];
 }
 
 test("a node that has a removed delete marker in doubt does not bring it back (ADR 0057)", async () => {

@@ -20,9 +20,9 @@ async function scene(sizeBytes: number, alter = (file: Uint8Array): Uint8Array |
   };
   const clients = new KeyClients(all);
   await put();
-  const { allSets } = all.store(2).pools;
+  const { activeSets } = all.store(2).pools;
   const asked = new Set<unknown>();
-  for (const drive of allSets[0]?.drives ?? []) {
+  for (const drive of activeSets[0]?.drives ?? []) {
     if (!(drive instanceof TravellingDrive)) continue;
     const copyMeta = drive.copyMeta.bind(drive);
     drive.copyMeta = async (key, fileBytes) => {
@@ -32,7 +32,7 @@ async function scene(sizeBytes: number, alter = (file: Uint8Array): Uint8Array |
     };
   }
   const read = (withContent: boolean) =>
-    all.time.finish(Promise.resolve(quickRead(allSets, { bucket: "bucket", path: "k" }, undefined, withContent)));
+    all.time.finish(Promise.resolve(quickRead(activeSets, { bucket: "bucket", path: "k" }, undefined, withContent)));
   const forget = (): void => {
     for (const { disk } of all.nodes) disk.hasCache = false;
   };
@@ -57,7 +57,7 @@ test("content in files stays on all drives while its reader lives, and no longer
   const { all, put, read } = await scene(60_000);
   const { data, pin } = present(await read(true), "a quick read");
   const dataDir = present(data.files?.places[0], "a shard").dataDir;
-  const drives = all.store(2).pools.allSets[0]?.drives ?? [];
+  const drives = all.store(2).pools.activeSets[0]?.drives ?? [];
   const file = { bucket: "bucket", path: "k", dataDir, part: 1 };
   const copies = async (): Promise<number> => {
     const sizes = await all.time.finish(Promise.all(drives.map(async (drive) => await drive?.shardSize(file))));

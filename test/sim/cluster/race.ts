@@ -43,7 +43,7 @@ export class Race {
   }
 
   set(node: number): ErasureSet {
-    return this.all.store(node).pools.allSets[0] as ErasureSet;
+    return this.all.store(node).pools.activeSets[0] as ErasureSet;
   }
 
   /** A test holds calls back to fix their order, however long that takes. So the node must not treat them as hung. */

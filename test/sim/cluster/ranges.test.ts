@@ -37,7 +37,7 @@ async function expectRange(all: SimulatedCluster, offset: number, length: number
 
 test("a small range reads one shard, and a download is one flow that reads each data shard once", async () => {
   const all = await filled();
-  const set = present(all.store(1).pools.allSets[0], "a set");
+  const set = present(all.store(1).pools.activeSets[0], "a set");
   const flows = spyOn(set.resources.flows, "download");
   const spies = set.drives.map((drive) => spyOn(drive as Drive, "readFrames"));
   const takeCalls = (): number[] => spies.flatMap(({ mock }) => mock.calls.splice(0).map(([, { length }]) => length));
@@ -68,7 +68,7 @@ test("ranges at the edges of shards, blocks and runs are right, also with a dead
 test("an upload appends runs of blocks, and gives all memory back even if its body breaks off within a run", async () => {
   const all = await SimulatedCluster.start(loadCodec(), 1, SHAPE);
   const { pools } = all.store(1);
-  const set = present(pools.allSets[0], "a set");
+  const set = present(pools.activeSets[0], "a set");
   const drive = present(
     set.drives.find((one) => one?.local === null),
     "a remote drive",

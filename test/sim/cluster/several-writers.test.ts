@@ -150,7 +150,10 @@ test.each([1_000, 5_000])("what a partition at %d ms left in doubt is resolved a
   await all.time.pass(1_000); // the heal fails, and backs off
   expect(await drive?.doubts(null)).toMatchObject({ value: [{ path: key }] });
   for (const [from, to] of routes) all.network.mend(from, to);
-  await all.time.run(() => all.store(1).pools.allSets[0]?.drives.every((one) => one?.state === "ok") === true, 5_000);
+  await all.time.run(
+    () => all.store(1).pools.activeSets[0]?.drives.every((one) => one?.state === "ok") === true,
+    5_000,
+  );
   all.store(1).reconnects.emit(); // as the listener does when a node connects
   await all.time.pass(1_000);
   expect(await drive?.doubts(null)).toEqual({ ok: true, value: [] });

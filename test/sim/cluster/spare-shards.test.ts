@@ -127,7 +127,7 @@ test.each(Object.keys(HALF_PARITY))("%s is acknowledged on a read quorum and one
   const { pools } = all.store(1);
   let waiting = 0;
   // Five drives respond at once, which is a write quorum.
-  for (const [i, drive] of ((pools.allSets[0] as ErasureSet).drives.slice(5) as Drive[]).entries()) {
+  for (const [i, drive] of ((pools.activeSets[0] as ErasureSet).drives.slice(5) as Drive[]).entries()) {
     const commit = drive.commit.bind(drive);
     drive.commit = async (...args) => {
       waiting++;
@@ -174,7 +174,7 @@ test("of two Completes with different parts while a node is dead, one makes the 
 
 test("a drive that refuses every write of a key stops none of them", async () => {
   const all = await start();
-  const [{ drives }] = all.store(1).pools.allSets as [ErasureSet];
+  const [{ drives }] = all.store(1).pools.activeSets as [ErasureSet];
   const refusal = good({ accepted: false, reason: "stale", stamp: 1n });
   Object.assign(drives[7] as object, { commit: () => Promise.resolve(refusal) });
   await all.time.finish(putBytes(all.store(1).pools, key, LARGE));
@@ -205,7 +205,7 @@ test.each([...LAYOUTS, REDUCED])(DYING_WRITER, async (layout) => {
       await all.time.finish(putBytes(all.store(2).pools, key, Buffer.from("old")));
       await all.time.pass(100);
       // The COMMIT reaches only so many of the other nodes.
-      const { drives } = all.store(1).pools.allSets[0] as ErasureSet;
+      const { drives } = all.store(1).pools.activeSets[0] as ErasureSet;
       for (const drive of drives.slice((1 + reached) * layout.drivesEach))
         Object.assign(drive as object, { commit: () => new Promise(() => undefined) });
       for (const drive of drives) Object.assign(drive as object, { settle: () => new Promise(() => undefined) });
@@ -225,7 +225,7 @@ test.each([...LAYOUTS, REDUCED])(DYING_WRITER, async (layout) => {
 test("a write that was read without its fast quorum is not rolled back by a node that reaches other drives", async () => {
   const all = await start();
   const never = (): Promise<never> => new Promise(() => undefined);
-  const drivesOf = (node: number) => (all.store(node).pools.allSets[0] as ErasureSet).drives;
+  const drivesOf = (node: number) => (all.store(node).pools.activeSets[0] as ErasureSet).drives;
   await all.time.finish(putBytes(all.store(1).pools, key, Buffer.from("old")));
   await all.time.pass(100);
   // The write reaches nodes 1 to 3, and its writer gets no further. Only node 1 learns that it is settled.
@@ -244,7 +244,7 @@ test("a write that was read without its fast quorum is not rolled back by a node
 
 test("a read whose responses are from before and after a write does not treat the new version as lost", async () => {
   const all = await start();
-  const [{ drives }] = all.store(2).pools.allSets as [ErasureSet];
+  const [{ drives }] = all.store(2).pools.activeSets as [ErasureSet];
   const written = Promise.withResolvers<void>();
   // Node 4 and one drive of node 3 respond immediately. The others respond to their first read after the write.
   for (const drive of drives.slice(0, 5) as Drive[]) {
@@ -252,7 +252,7 @@ test("a read whose responses are from before and after a write does not treat th
     Object.defineProperty(drive, "local", { value: null });
     Object.assign(drive, { read: (path: ObjectPath) => written.promise.then(() => read(path)) });
   }
-  const reading = readKey(all.store(2).pools.allSets[0] as ErasureSet, KEY, true);
+  const reading = readKey(all.store(2).pools.activeSets[0] as ErasureSet, KEY, true);
   await all.time.pass(20);
   await all.time.finish(putBytes(all.store(1).pools, key, LARGE));
   await all.time.pass(20);
@@ -267,7 +267,7 @@ test("a heal that hangs on a drive does not hold the key", async () => {
   await all.time.finish(putBytes(pools, key, SMALL));
   await all.time.finish(all.node(4).start());
   await all.time.pass(2_000);
-  const set = pools.allSets[0] as ErasureSet;
+  const set = pools.activeSets[0] as ErasureSet;
   Object.assign(set.drives[7] as object, { commit: () => new Promise(() => undefined) });
   healKey(set, KEY, pools.locks, { deep: false }).catch(String);
   await all.time.pass(100);
@@ -313,14 +313,14 @@ test("when all drives are slow, the last ones to respond do not count as stalled
     for (const drive of [1, 2]) disk.fail({ prefix: `/n${number}d${drive}`, effect: () => resumed });
   }
   await all.time.finish(putBytes(all.store(1).pools, key, SMALL));
-  const { merged } = await all.time.finish(readKey(all.store(1).pools.allSets[0] as ErasureSet, KEY, true));
+  const { merged } = await all.time.finish(readKey(all.store(1).pools.activeSets[0] as ErasureSet, KEY, true));
   expect(merged.versions[0]).toMatchObject({ header: { ecN: 2 }, copies: { length: 8 } });
 });
 
 test.each([SMALL, LARGE])("a write that a resolver finishes gets spare shards without its node", async (body) => {
   const all = await start();
   const never = (): Promise<never> => new Promise(() => undefined);
-  for (const drive of (all.store(4).pools.allSets[0] as ErasureSet).drives)
+  for (const drive of (all.store(4).pools.activeSets[0] as ErasureSet).drives)
     for (const callee of [drive, drive?.node]) Object.assign(callee ?? {}, { settle: never });
   await all.time.finish(putBytes(all.store(4).pools, key, body));
   const { modTimeNs } = (await all.time.finish(all.store(4).pools.readVersion("bucket", key))) as StoredVersion;

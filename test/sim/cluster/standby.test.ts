@@ -60,7 +60,7 @@ function offline(drive: Drive): Drive {
 
 test.each(Object.entries(LAYOUTS))("%s: all users are known without either half", async (_, shape) => {
   const { pools, statesWithout } = await withUsers(shape);
-  for (const set of pools.allSets)
+  for (const set of pools.activeSets)
     expect(await statesWithout(set)).toEqual([...new Array<string>(5).fill("1 policies"), "0 policies"]);
 });
 

@@ -29,7 +29,7 @@ export class TwoPools extends Race {
   }
 
   override set(node: number): ErasureSet {
-    return this.all.store(node).pools.allSets[this.pool] as ErasureSet;
+    return this.all.store(node).pools.activeSets[this.pool] as ErasureSet;
   }
   /** Selects the pool that `set` and `disturb` mean. */
   in(pool: number): this {

@@ -34,7 +34,7 @@ async function sendBoth(all: SimulatedCluster, upload: Upload): Promise<void> {
 }
 const pathOf = ({ id }: Upload): string => uploadPath("bucket", key, decodeUploadId(id) as string);
 const driveOf = (all: SimulatedCluster, node: number): Drive =>
-  all.store(node).pools.allSets[0]?.drives[node - 1] as Drive;
+  all.store(node).pools.activeSets[0]?.drives[node - 1] as Drive;
 
 /** The part numbers on the drive of a node; null = it has no xl.meta of the upload. */
 async function partsOn(all: SimulatedCluster, node: number, upload: Upload): Promise<number[] | null> {
@@ -91,7 +91,7 @@ test("a replaced drive gets the open uploads of its set", async () => {
 test("no other node may be stopped while a drive lacks a part", async () => {
   const all = await started();
   const upload = await begun(all);
-  const drive = all.store(1).pools.allSets[0]?.drives[3] as Drive;
+  const drive = all.store(1).pools.activeSets[0]?.drives[3] as Drive;
   const { putPart } = drive;
   drive.putPart = (request) => putPart.call(drive, { ...request, uploadPath: "multipart/no/such" });
   await sendBoth(all, upload);
@@ -133,7 +133,7 @@ test("a part that is sent again during its heal is not mixed into the rebuilt sh
     return await drive.stage(...call);
   };
   const at = { bucket: SYSTEM_BUCKET, path: pathOf(upload) };
-  const healing = healKey(pools.allSets[0] as ErasureSet, at, pools.locks, { deep: false });
+  const healing = healKey(pools.activeSets[0] as ErasureSet, at, pools.locks, { deep: false });
   expect(await all.time.finish(healing.catch((error: Error) => error.message))).toContain("a part was uploaded again");
   await expectWhole(all, upload, "b2");
 });

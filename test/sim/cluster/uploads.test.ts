@@ -87,7 +87,7 @@ test("a Complete whose outcome was unknown can be repeated on another node at on
   await all.time.finish(sendPart(on(1), upload, 2, filled("2")));
   await all.store(1).healQueue.stop();
   const lost = (): Promise<unknown> => Promise.resolve(bad(new DriveError("Timeout", "lost on its way")));
-  for (const drive of on(1).allSets[0]?.drives.slice(2) ?? [])
+  for (const drive of on(1).activeSets[0]?.drives.slice(2) ?? [])
     Object.assign(drive ?? {}, { commit: lost, fence: lost });
   const first = completeUpload(on(1), upload).catch((error: { code: string }) => error.code);
   expect(await all.time.finish(first)).toBe("OutcomeUnknown");
@@ -101,7 +101,7 @@ test.each(["creation", "removal"])("a node that dies in the %s of an upload fail
   const id = await all.time.finish(beginUpload(pools, key));
   const upload = await all.time.finish(pools.openUpload("bucket", key, id));
   const never = (): Promise<never> => new Promise(() => undefined);
-  const drives = pools.allSets[0]?.drives ?? [];
+  const drives = pools.activeSets[0]?.drives ?? [];
   for (const drive of drives.slice(4)) Object.assign(drive ?? {}, { commit: never, removeUpload: never });
   for (const drive of drives) Object.assign(drive ?? {}, { fence: never, settle: never });
   for (const drive of drives) Object.assign(drive?.node ?? {}, { settle: never });

@@ -507,13 +507,13 @@ test("S1: of two first writes in different pools the later one counts, whatever 
     const disk = SimulatedDisk.create(codec, seed, [...mounts(4, "a"), ...mounts(4, "b")]);
     const { pools } = await simulatedStore(codec, disk, { clock: jumping, rng: seededRng(seed) }, TWO_POOLS);
     await pools.makeBucket("bucket");
-    const unused = [...pools.allSets];
+    const unused = [...pools.activeSets];
     pools.chooser.choose = () => Promise.resolve(present(unused.shift(), "a pool"));
     const started = ["first", "later"].map((text) => ({ text, bytes: Buffer.alloc(900, text) }));
     const staged = await Promise.all(started.map(({ bytes }) => stagedBytes(pools, bytes))); // both see no key
     for (const [i, one] of staged.entries()) {
       aheadNs = i === 0 ? 60_000_000_000n : 0n;
-      Object.assign(pools.allSets[0]?.resources.stamps ?? {}, { last: 0n }); // as another node, which gave no stamp yet
+      Object.assign(pools.activeSets[0]?.resources.stamps ?? {}, { last: 0n }); // as another node, which gave no stamp yet
       await pools.commit({
         bucket: "bucket",
         key: KEY,

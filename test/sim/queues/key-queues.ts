@@ -84,7 +84,7 @@ const CHANGE_FEED: Subject = {
 /** Starts Tiers on a journal in memory, and sweeps that once. */
 export function startTiers(world: World, clock: Clock, journal: Map<string, Uint8Array>, queueBytes: number) {
   const store = {
-    everySet: [],
+    configuredSets: [],
     readDocument: (path: string) => Promise.resolve(journal.get(path) ?? null),
     writeDocument: (path: string, bytes: Uint8Array) => Promise.resolve(journal.set(path, bytes)),
     listDocuments: (folder: string) => Promise.resolve([...journal.keys()].filter((path) => path.startsWith(folder))),

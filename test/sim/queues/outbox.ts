@@ -100,7 +100,7 @@ function startWorker(clock: Clock): Queue {
     if (root.worker !== null) return;
 
     const worker: QueueWorker = new QueueWorker("", handler, {
-      pools: { allSets: [] },
+      pools: { activeSets: [] },
       lanes,
       clock,
       loops,

@@ -11,7 +11,7 @@ class World {
   readonly time = new SimulatedTime();
   readonly clock = new NodeClock(this.time, 0);
   readonly sets = [0, 1].map((set) => ({ poolIndex: set, setIndex: 0, logFields: {} }) as unknown as ErasureSet);
-  readonly pools = { allSets: this.sets, everySet: this.sets };
+  readonly pools = { activeSets: this.sets, configuredSets: this.sets };
   /** The buckets that have work. */
   readonly open: Set<string>;
   polls = 0;
@@ -110,7 +110,7 @@ test("when the first pool is drained, its tasks and those of the whole store mov
   await world.time.pass(1_000);
   expect([world.open.size > 0, sweeps]).toEqual([true, 0]);
 
-  world.pools.allSets = world.sets.slice(1);
+  world.pools.activeSets = world.sets.slice(1);
   await world.time.pass(300_000);
   expect([world.open.size, sweeps]).toEqual([0, 1]);
   await world.time.pass(600_000);

@@ -271,7 +271,7 @@ export class Site {
     };
     const transport = this.network.from(this, () => node.process === process);
     const { pools, nodesOf, nodeLocks: locks, peers, loops } = store;
-    const leases = new SetLeases({ sets: pools.everySet, nodesOf, locks, peers, loops });
+    const leases = new SetLeases({ sets: pools.configuredSets, nodesOf, locks, peers, loops });
     const table = jobTableOf(pools, clock, { log, loops, load: this.load, lease: (set) => leases.of(set) });
     leases.acquisitions.listen(() => table.leaseAcquired());
     const replicator = new Replicator({ ...store, objects, jobs: table, log, transport });

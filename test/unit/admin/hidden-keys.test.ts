@@ -74,7 +74,7 @@ const CONTEXT = {
       store: { readDocument: async () => Buffer.from(JSON.stringify({ last: PASS })) },
     },
     clock: realClock(),
-    pools: { allSets: [SET], layout: { current: { rebalance: { id: "", stoppedMs: null } } } },
+    pools: { activeSets: [SET], layout: { current: { rebalance: { id: "", stoppedMs: null } } } },
   },
   status: {
     summary: async () => ({ ...FACTS, ...evaluateStatus(FACTS) }),

@@ -4,7 +4,7 @@ import { FirstBytes } from "../../../src/erasure/shards/first-bytes.ts";
 
 const WANTED = 1000;
 
-/** A body with pieces of these sizes. Each is filled with its number, and overwritten when the next one is asked for. */
+/** A body with pieces of these sizes. Each is filled with its number, and overwritten when the next is read. */
 function setUp(sizes: readonly number[]) {
   const pieces = sizes.map((size, i) => new Uint8Array(size).fill(i + 1));
   const content = Buffer.concat(pieces);

@@ -11,7 +11,7 @@ test("a heal pauses until its items are fetched, and is dropped when nobody poll
   const time = new SimulatedTime();
   const clock = new NodeClock(time);
   const buckets = Array.from({ length: 200 }, (_, i) => ({ name: String(i).padEnd(10_000, "b") }));
-  const store = { allSets: [], locks: processLocks(), listBuckets: () => Promise.resolve(buckets) };
+  const store = { activeSets: [], locks: processLocks(), listBuckets: () => Promise.resolve(buckets) };
   const log = createLog({ json: true, quiet: true, clock, write: () => undefined });
   const heals = new HealSequences({ store, peers: NO_PEERS, clock, rng: seededRng(1), log });
   const order = { bucket: "", prefix: "", isRecursive: true, isDryRun: false, isDeep: false, sets: [] };

@@ -43,7 +43,7 @@ export async function createDownloadLink(
   const isFolder = key.endsWith("/");
   // The server would make the link in any case, and its recipient would be the first to see that it does not work.
   if (isFolder) await listPage(bucket, { prefix: key, max: 1 });
-  else await demandFile(bucket, key);
+  else await requireFile(bucket, key);
 
   const expiresMs = serverNowMs() + seconds * 1000;
   const json = { bucket, key, expiration: new Date(expiresMs).toISOString() };
@@ -56,7 +56,7 @@ export async function createDownloadLink(
   return { url, hasOwnKey: true, expiresMs };
 }
 
-async function demandFile(bucket: string, key: string): Promise<void> {
+async function requireFile(bucket: string, key: string): Promise<void> {
   const found = await orElse(s3("HEAD", bucket, { key }), null, "NoSuchKey");
   if (found === null) throw new Error("This file does not exist any more.");
 }
