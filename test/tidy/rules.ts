@@ -201,7 +201,7 @@ const BANNED_CALLS: readonly Ban[] = [
   },
   {
     rule: "job of the first set",
-    pattern: /\ballSets(?:\[0\]|\.at\(0\))\s*[!=]==|[!=]==\s*(?:\w+\.)*activeSets(?:\[0\]|\.at\(0\))(?![?.])/g,
+    pattern: /\bactiveSets(?:\[0\]|\.at\(0\))\s*[!=]==|[!=]==\s*(?:\w+\.)*activeSets(?:\[0\]|\.at\(0\))(?![?.])/g,
     // It runs no job: a report shows the usage of the store as that of the first set.
     allowed: ["src/admin/cluster-info.ts"],
     instead: "work that belongs to no set is a task: see addTasks and addPeriodic in src/jobs/job-table.ts",

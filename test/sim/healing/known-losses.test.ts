@@ -513,7 +513,8 @@ test("S1: of two first writes in different pools the later one counts, whatever 
     const staged = await Promise.all(started.map(({ bytes }) => stagedBytes(pools, bytes))); // both see no key
     for (const [i, one] of staged.entries()) {
       aheadNs = i === 0 ? 60_000_000_000n : 0n;
-      Object.assign(pools.activeSets[0]?.resources.stamps ?? {}, { last: 0n }); // as another node, which gave no stamp yet
+      // As another node, which gave no stamp yet.
+      Object.assign(pools.activeSets[0]?.resources.stamps ?? {}, { last: 0n });
       await pools.commit({
         bucket: "bucket",
         key: KEY,
