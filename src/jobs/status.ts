@@ -92,13 +92,15 @@ export function estimatedEndMs(status: JobStatus, nowMs: number): number | null 
 export async function loadStatus(set: ErasureSet, note: string): Promise<JobStatus> {
   const outcomes = await set.each((drive) => drive.maintenance.readNote(note));
   const responses = outcomes.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
-  if (2 * responses.length < set.size)
+  if (2 * responses.length < set.size) {
     throw new QuorumError("ReadQuorum", `${responses.length} of ${set.size} drives of the set responded`);
+  }
   let best = emptyStatus();
   for (const bytes of responses) {
     const read = DOCUMENT.decode(bytes, `sherd/${note}`);
-    if (read !== null && (read.round > best.round || (read.round === best.round && read.saves > best.saves)))
+    if (read !== null && (read.round > best.round || (read.round === best.round && read.saves > best.saves))) {
       best = read;
+    }
   }
   return best;
 }

@@ -59,8 +59,9 @@ export class BuiltinKms implements Kms {
 
     const { aead, sealed } = this.parse(ciphertext);
     const key = openSmall(this.deps.codec, aead, sealed, Buffer.from(contextText(context)));
-    if (key === null || key.length !== KEY_BYTES)
+    if (key === null || key.length !== KEY_BYTES) {
       throw new KmsError("CannotDecrypt", `A data key cannot be decrypted with the master key ${keyId}.`);
+    }
     return key;
   }
 

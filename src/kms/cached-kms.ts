@@ -66,8 +66,9 @@ export class CachedKms implements Kms {
 
   status(): Promise<KmsStatus> {
     const now = this.clock.elapsedMs();
-    if (this.state === null || this.state.untilMs <= now)
+    if (this.state === null || this.state.untilMs <= now) {
       this.state = { status: this.inner.status(), untilMs: now + STATUS_MS };
+    }
     return this.state.status;
   }
 

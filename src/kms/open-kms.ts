@@ -39,8 +39,9 @@ interface OpenKmsDeps extends KmsDeps {
 /** Returns null if no KMS is configured. Servers are not contacted, because they may start later. */
 export async function openKms(options: KmsOptions, deps: OpenKmsDeps): Promise<Kms | null> {
   const configured = [options.kmsSecretKey !== null, options.kesEndpoint !== null, options.vaultEndpoint !== null];
-  if (configured.filter(Boolean).length > 1)
+  if (configured.filter(Boolean).length > 1) {
     throw refused("only one of MINIO_KMS_SECRET_KEY, MINIO_KMS_KES_ENDPOINT and SHERD_KMS_VAULT_ENDPOINT may be set");
+  }
 
   if (options.kesEndpoint !== null) return await openKes(options, options.kesEndpoint, deps.trust);
   if (options.vaultEndpoint !== null) return await openVault(options, options.vaultEndpoint, deps);
@@ -57,12 +58,15 @@ export async function openKms(options: KmsOptions, deps: OpenKmsDeps): Promise<K
 /** Rejects KMS settings whose main setting is missing, because the operator wants encryption and would not get it. */
 function refuseLeftoverOptions(options: KmsOptions): void {
   const { kesKeyName, kesApiKey, kesCertFile, kesKeyFile } = options;
-  if ([kesKeyName, kesApiKey, kesCertFile, kesKeyFile].some((value) => value !== null))
+  if ([kesKeyName, kesApiKey, kesCertFile, kesKeyFile].some((value) => value !== null)) {
     throw refused("MINIO_KMS_KES_ENDPOINT must name the KES servers of the other MINIO_KMS_KES_… settings");
-  if (options.vaultToken !== null || options.vaultKeyName !== null)
+  }
+  if (options.vaultToken !== null || options.vaultKeyName !== null) {
     throw refused("SHERD_KMS_VAULT_ENDPOINT must be set with the token and the key's name");
-  if (options.kmsAutoEncryption === true)
+  }
+  if (options.kmsAutoEncryption === true) {
     throw refused("MINIO_KMS_AUTO_ENCRYPTION needs a KMS: MINIO_KMS_SECRET_KEY, or a server");
+  }
 }
 
 async function openKes(options: KmsOptions, endpoint: string, trust: TrustStore): Promise<Kms> {
@@ -72,14 +76,17 @@ async function openKes(options: KmsOptions, endpoint: string, trust: TrustStore)
     .filter((e) => e !== "");
 
   if (options.kesKeyName === null) throw refused("MINIO_KMS_KES_KEY_NAME must name the default master key");
-  if ((options.kesCertFile === null) !== (options.kesKeyFile === null))
+  if ((options.kesCertFile === null) !== (options.kesKeyFile === null)) {
     throw refused("MINIO_KMS_KES_CERT_FILE and MINIO_KMS_KES_KEY_FILE must be set together");
-  if (options.kesApiKey !== null && options.kesCertFile !== null)
+  }
+  if (options.kesApiKey !== null && options.kesCertFile !== null) {
     throw refused("MINIO_KMS_KES_API_KEY and MINIO_KMS_KES_CERT_FILE are mutually exclusive");
+  }
 
   const identity = options.kesApiKey === null ? null : identityOfApiKey(options.kesApiKey);
-  if (identity === null && options.kesApiKey !== null)
+  if (identity === null && options.kesApiKey !== null) {
     throw refused("MINIO_KMS_KES_API_KEY must be an API key of KES: kes:v1: and base64 of 33 bytes");
+  }
 
   const keyPassword = options.kesKeyPassword ?? null;
   const files = { certFile: options.kesCertFile, keyFile: options.kesKeyFile, keyPassword, caFile: options.kesCaPath };
@@ -87,8 +94,9 @@ async function openKes(options: KmsOptions, endpoint: string, trust: TrustStore)
 }
 
 async function openVault(options: KmsOptions, endpoint: string, { rng, trust }: OpenKmsDeps): Promise<Kms> {
-  if (options.vaultToken === null || options.vaultKeyName === null)
+  if (options.vaultToken === null || options.vaultKeyName === null) {
     throw refused("SHERD_KMS_VAULT_TOKEN and SHERD_KMS_VAULT_KEY_NAME must be set with the endpoint");
+  }
 
   const { vaultToken: token, vaultKeyName: defaultKeyId, vaultMount: mount } = options;
   const call = await clientOf({ certFile: null, keyFile: null, caFile: options.vaultCaPath }, trust);
@@ -105,8 +113,9 @@ async function clientOf(...given: Parameters<typeof openHttpClient>): ReturnType
 }
 
 function checkedUrl(text: string): string {
-  if (!URL.canParse(text) || !/^https?:\/\//.test(text))
+  if (!URL.canParse(text) || !/^https?:\/\//.test(text)) {
     throw refused(`the KMS endpoint ${redactUrls(text)} is not a URL`);
+  }
   return trimEndOf(text, "/");
 }
 

@@ -60,8 +60,9 @@ function reasonOf(body: string): string {
 
 export function base64Of(value: unknown, bytes: number | null): Uint8Array {
   const decoded = typeof value === "string" ? new Uint8Array(Buffer.from(value, "base64")) : new Uint8Array(0);
-  if (decoded.length === 0 || (bytes !== null && decoded.length !== bytes))
+  if (decoded.length === 0 || (bytes !== null && decoded.length !== bytes)) {
     throw new KmsError("Unavailable", "The KMS response has no key of the right size.");
+  }
   return decoded;
 }
 

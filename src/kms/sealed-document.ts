@@ -104,8 +104,9 @@ function parse(sealed: Uint8Array): ParsedDocument {
   if (!isSealedDocument(sealed)) throw damaged("it is not in the format");
   const length = Buffer.from(sealed.buffer, sealed.byteOffset, sealed.length).readUInt32LE(1);
   const bodyAt = PREFIX_BYTES + length;
-  if (length > HEADER_MAX || sealed.length > DOCUMENT_MAX || bodyAt > sealed.length)
+  if (length > HEADER_MAX || sealed.length > DOCUMENT_MAX || bodyAt > sealed.length) {
     throw damaged("its header is too long");
+  }
 
   let header: unknown;
   try {
@@ -115,8 +116,9 @@ function parse(sealed: Uint8Array): ParsedDocument {
   }
 
   const { keyid, kmskey, algorithm, nonce } = (header ?? {}) as Record<string, unknown>;
-  if (typeof keyid !== "string" || typeof kmskey !== "string" || typeof nonce !== "string")
+  if (typeof keyid !== "string" || typeof kmskey !== "string" || typeof nonce !== "string") {
     throw damaged("its header lacks a field");
+  }
   if (algorithm !== "AES-256-GCM" && algorithm !== "ChaCha20-Poly1305") throw damaged("its cipher is not known");
 
   const nonceBytes = new Uint8Array(Buffer.from(nonce, "base64"));

@@ -42,8 +42,9 @@ export class VaultKms implements Kms {
     });
 
     const { ciphertext } = data;
-    if (typeof ciphertext !== "string" || ciphertext === "")
+    if (typeof ciphertext !== "string" || ciphertext === "") {
       throw new KmsError("Unavailable", "Vault's response has no ciphertext.");
+    }
     return { keyId: name, plaintext, ciphertext: Buffer.from(ciphertext) };
   }
 

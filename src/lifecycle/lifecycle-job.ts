@@ -84,8 +84,9 @@ export class LifecycleJob implements TaskJob {
 
     try {
       const bucket = await objects.buckets.get(name);
-      if (bucket === null || bucket.lifecycle.length === 0)
+      if (bucket === null || bucket.lifecycle.length === 0) {
         await objects.store.removeDocument(`${STATE_FOLDER}${name}.json`);
+      }
     } catch (error) {
       if (!(error instanceof QuorumError)) throw error; // a leftover state matches no later revision
     }

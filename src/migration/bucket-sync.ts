@@ -66,8 +66,9 @@ export class BucketSync {
     const before = tally.counts.onlyAtTarget;
     await forEachLimit(pairs, this.rules.workers, (pair) => this.visit(pair, tally));
 
-    if (this.isSourceEmpty && this.rules.removes && tally.counts.onlyAtTarget > before)
+    if (this.isSourceEmpty && this.rules.removes && tally.counts.onlyAtTarget > before) {
       tally.note(`bucket ${this.to.bucket}`, `it is empty at ${this.from.name}, so as a precaution nothing is removed`);
+    }
   }
 
   /** Synchronizes one key that is known to have changed. */
@@ -164,8 +165,9 @@ export class BucketSync {
 
     if (sinceMs !== null && version.modTimeMs < sinceMs) return "skipped";
     if (this.delivered.has(writeOf(key, version))) return "skipped";
-    if (copy !== undefined && version.versionId !== "null")
+    if (copy !== undefined && version.versionId !== "null") {
       throw new RemoteError("BadResponse", `${this.to.name} has other content under this version id`);
+    }
 
     let modTimeNs = BigInt(version.modTimeMs) * NS_PER_MS + extraNs;
     if (copy !== undefined && copy.modTimeMs >= version.modTimeMs) {
@@ -188,8 +190,9 @@ export class BucketSync {
   }
 
   private noteDelivered(key: string, version: RemoteListedVersion): void {
-    if (version.modTimeMs >= (this.rules.sinceMs ?? Number.POSITIVE_INFINITY))
+    if (version.modTimeMs >= (this.rules.sinceMs ?? Number.POSITIVE_INFINITY)) {
       this.delivered.add(writeOf(key, version));
+    }
   }
 
   /** What a client wrote at the target, or at a site that replicates to it, is never touched. */

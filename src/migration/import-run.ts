@@ -44,12 +44,14 @@ export class Import {
   /** Copies everything that differs. Throws RemoteError or MigrationError if a server stays offline. */
   async pass(tally: ImportTally): Promise<void> {
     const { from, to } = this;
-    if (from.bucket !== "" && !(await hasBucket(from)))
+    if (from.bucket !== "" && !(await hasBucket(from))) {
       throw new MigrationError("NoSuchBucket", `${from.name} has no bucket ${from.bucket}`);
+    }
 
     const how = { onlyNew: this.rules.sinceMs !== null, revokes: this.revokes };
-    if (from.bucket === "" && from.kind !== "s3")
+    if (from.bucket === "" && from.kind !== "s3") {
       await reported("identities", tally, () => copyIdentities(from, to, how, tally));
+    }
 
     const names = from.bucket === "" ? await listBuckets(from) : [from.bucket];
     const listed = new Set(names);

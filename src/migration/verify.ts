@@ -86,8 +86,9 @@ class Comparison {
     }
 
     const ids = (versions: readonly RemoteListedVersion[]): string[] => versions.map(({ versionId }) => versionId);
-    if (ids(a).sort().join() === ids(b).sort().join() && ids(a).join() !== ids(b).join())
+    if (ids(a).sort().join() === ids(b).sort().join() && ids(a).join() !== ids(b).join()) {
       this.tally.problem(subject, "the versions are in another order");
+    }
     this.tally.add("versions", a.length + others.size);
   }
 
@@ -96,14 +97,16 @@ class Comparison {
     if (a.isMarker !== b.isMarker) return `a delete marker only at ${this.names[a.isMarker ? 0 : 1]}`;
     if (a.size !== b.size) return `the sizes differ: ${a.size} and ${b.size}`;
     // Plain S3 computes its own ETag. With --deep the content decides.
-    if (a.etag !== b.etag && !(this.scope === "current" && this.rules.deep))
+    if (a.etag !== b.etag && !(this.scope === "current" && this.rules.deep)) {
       return `the ETags differ: ${a.etag} and ${b.etag}`;
+    }
 
     // An import moves the time of a null version by a millisecond if the source has listed two with the same time.
     const slackMs = a.versionId === "null" ? 999 : 0;
     const time = ({ modTimeMs }: RemoteListedVersion): string => new Date(modTimeMs).toISOString();
-    if (this.scope === "versions" && Math.abs(a.modTimeMs - b.modTimeMs) > slackMs)
+    if (this.scope === "versions" && Math.abs(a.modTimeMs - b.modTimeMs) > slackMs) {
       return `the times differ: ${time(a)} and ${time(b)}`;
+    }
 
     return a.settings !== null && b.settings !== null ? settingsDifference(a.settings, b.settings) : null;
   }

@@ -117,10 +117,11 @@ async function repeatedResponse(
 
   // The first request may have ended between its commit and its event.
   const event = { name: "s3:ObjectCreated:CompleteMultipartUpload", bucket, key, by: request.by, versionId };
-  if (request.replica === undefined && ctx.hooks.events.isWanted(bucket))
+  if (request.replica === undefined && ctx.hooks.events.isWanted(bucket)) {
     await ctx.hooks.events.publish([
       { ...event, sequencer: version.writeStamp, content: versionInfo(bucket.name, key, version) },
     ]);
+  }
 
   return {
     etag: version.metaUsr.get("etag") ?? "",

@@ -186,8 +186,9 @@ export class VersionWrite implements Disposable {
     const change = { bucket: this.currentBucket(), key, by, origin, cause, ...outcome };
     if (!hooks.isEmpty) await hooks.afterCommit(change);
     // The response waits for this, so every acknowledged change has its event (ADR 0100).
-    if (hooks.events.isWanted(change.bucket))
+    if (hooks.events.isWanted(change.bucket)) {
       await hooks.events.publish(eventsOf(change, { versionOf: lookup, shown: this.shown }));
+    }
     return change;
   }
 

@@ -107,8 +107,9 @@ export class RemoteClient {
     private readonly commonHeaders: Readonly<Record<string, string>> = {},
   ) {
     const url = URL.parse(endpoint.origin);
-    if (url === null || !/^https?:$/.test(url.protocol))
+    if (url === null || !/^https?:$/.test(url.protocol)) {
       throw new RemoteError("Unsendable", "the endpoint is not an http or https URL");
+    }
 
     this.host = url.host;
     this.origin = url.origin;
@@ -215,8 +216,9 @@ export class RemoteClient {
     headers.set("host", this.host).set("x-amz-date", date).set("x-amz-content-sha256", request.payloadHash);
     if (sessionToken !== "") headers.set("x-amz-security-token", sessionToken);
     for (const [name, value] of headers) {
-      if (!HEADER_NAME.test(name) || !HEADER_VALUE.test(value))
+      if (!HEADER_NAME.test(name) || !HEADER_VALUE.test(value)) {
         throw new RemoteError("Unsendable", `the header ${JSON.stringify(name)} has characters that HTTP cannot carry`);
+      }
     }
 
     const signedHeaders = [...headers.keys()].sort();
@@ -385,11 +387,13 @@ function pathOf(resource: Resource): { readonly signed: string; readonly sent: s
   }
 
   const { bucket, key } = resource;
-  if (bucket === "" || bucket.includes("/") || DOT_SEGMENT.test(bucket))
+  if (bucket === "" || bucket.includes("/") || DOT_SEGMENT.test(bucket)) {
     throw new RemoteError("Unsendable", `${JSON.stringify(bucket)} is not a bucket name`);
+  }
   // An empty key would turn a request for an object into one for its bucket.
-  if (key === "" || key?.isWellFormed() === false)
+  if (key === "" || key?.isWellFormed() === false) {
     throw new RemoteError("Unsendable", "the key is empty or not Unicode");
+  }
 
   const base = `/${encodeS3(bucket, false)}`;
   const signed = key === undefined ? base : `${base}/${encodeS3(key, true)}`;

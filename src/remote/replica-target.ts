@@ -116,8 +116,9 @@ export class ReplicaTarget {
     if (this.kind === "s3") return this.stored(marker, await this.client.call(request));
 
     // MinIO removes a marker that it receives a second time.
-    if (this.kind === "minio" && (await this.head(key, versionId, signal))?.isMarker === true)
+    if (this.kind === "minio" && (await this.head(key, versionId, signal))?.isMarker === true) {
       return { outcome: "present", versionId };
+    }
 
     const headers = { ...AS_REPLICA, [SOURCE_DELETE_MARKER]: "true", [SOURCE_MTIME]: formatRfc3339(marker.modTimeNs) };
     await this.client.call({ ...request, query: { versionId }, headers });
@@ -156,8 +157,9 @@ export class ReplicaTarget {
 
   /** Sends the settings of a version that may not have arrived yet, and the version itself if it has not. */
   async sendSettings(replica: Replica, content: ReplicaContent, options: PutOptions = {}): Promise<PutResult> {
-    if ((await this.copySettings(replica, options.signal)) === "copied")
+    if ((await this.copySettings(replica, options.signal)) === "copied") {
       return { outcome: "present", versionId: replica.versionId };
+    }
 
     const result = await this.put(replica, content, options);
     // An earlier PUT, with older settings, may have arrived between the two requests.
@@ -174,8 +176,9 @@ export class ReplicaTarget {
     } catch (error) {
       if (isRefusal(error, 405)) return { isMarker: true, headers: error.headers };
       // A version with SSE-C exists, but is not described to a caller without its key.
-      if (isRefusal(error, 400) && error.s3Code === "InvalidRequest")
+      if (isRefusal(error, 400) && error.s3Code === "InvalidRequest") {
         return { isMarker: false, headers: error.headers };
+      }
       if (isMissing(error)) return null;
       throw error;
     }

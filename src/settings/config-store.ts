@@ -135,8 +135,9 @@ export class ConfigStore {
     const stored = await this.load();
     const targets = [...this.effectiveOf(stored, subSystem).keys()];
 
-    if (isOne && !targets.includes(target))
+    if (isOne && !targets.includes(target)) {
       throw new SettingsError("XMinioConfigNotFoundError", `no such target '${target}' of '${subSystem}'`);
+    }
     return (isOne ? [target] : targets).map((name) => this.lineOf(stored, subSystem, name, isSecret)).join("");
   }
 
@@ -202,8 +203,9 @@ export class ConfigStore {
     if (line.values.size > 0) this.apply(stored, line, false);
 
     const effective = this.effectiveOf(stored, subSystem).get(target);
-    if (effective === undefined)
+    if (effective === undefined) {
       throw new SettingsError("XMinioAdminNoSuchConfigTarget", `no such target '${target}' of '${subSystem}'`);
+    }
 
     const values = new Map(effective).set("enable", "on");
     requireComplete(subSystem, target, values);
@@ -253,8 +255,9 @@ export class ConfigStore {
 
   private resetLine(stored: Stored, { subSystem, target, keys, values }: ConfigLine): void {
     const own = stored.get(subSystem)?.get(target);
-    if (own === undefined && target !== DEFAULT_TARGET)
+    if (own === undefined && target !== DEFAULT_TARGET) {
       throw new SettingsError("XMinioAdminNoSuchConfigTarget", `no such target '${target}' of '${subSystem}'`);
+    }
 
     const gone = [...keys, ...values.keys()];
     if (gone.length === 0) stored.get(subSystem)?.delete(target);
@@ -288,8 +291,9 @@ export class ConfigStore {
 
   async restore(restoreId: string, confirm: Confirm): Promise<void> {
     const bytes = await this.options.documents.read(historyPath(restoreId));
-    if (bytes === null)
+    if (bytes === null) {
       throw new SettingsError("XMinioConfigNotFoundError", `no such entry of the history: ${restoreId}`);
+    }
 
     await this.set(Buffer.from(bytes).toString("utf8"), confirm, false);
     await this.options.documents.remove(historyPath(restoreId));

@@ -32,8 +32,9 @@ export function parseTarget(text: string): { readonly subSystem: string; readonl
   const target = colon < 0 ? DEFAULT_TARGET : text.slice(colon + 1);
 
   const { hasTargets } = subSystemNamed(subSystem);
-  if (target !== DEFAULT_TARGET && (!hasTargets || !TARGET.test(target)))
+  if (target !== DEFAULT_TARGET && (!hasTargets || !TARGET.test(target))) {
     throw new SettingsError("XMinioConfigError", `sub-system '${subSystem}' has no target '${target}'`);
+  }
   return { subSystem, target };
 }
 
@@ -101,8 +102,9 @@ function isKey(subSystem: string, name: string): boolean {
 }
 
 function requireKey(subSystem: string, key: string): void {
-  if (!isKey(subSystem, key))
+  if (!isKey(subSystem, key)) {
     throw new SettingsError("XMinioConfigError", `found invalid keys (${key}) for '${subSystem}' sub-system`);
+  }
 }
 
 /** Returns the name of the variable that overrides a key. For the default target it has no suffix. */

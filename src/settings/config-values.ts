@@ -197,8 +197,9 @@ export function checkedValue(subSystem: string, key: string, value: string, pari
   if (value === "") return value;
 
   const kind = kindOf(subSystem, key, parityMax);
-  if (!kind.takes(value))
+  if (!kind.takes(value)) {
     throw new SettingsError("XMinioAdminConfigBadJSON", `${subSystem}: the value of '${key}' must be ${kind.what}`);
+  }
   return kind === SWITCH ? asSwitch(value) : value;
 }
 

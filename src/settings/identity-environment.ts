@@ -16,8 +16,9 @@ export function validateIdentityEnvironment(environment: ReadonlyMap<string, str
     if (key === null) fail(`${name} is not a known setting of an identity provider`);
 
     if (key.fallback === "off" && !/^(?:on|off|true|false)$/.test(value)) fail(`${name}: expected on or off`);
-    if (key.name === "config_url" && !/^https?:\/\/[^\s/]/.test(value))
+    if (key.name === "config_url" && !/^https?:\/\/[^\s/]/.test(value)) {
       fail(`${name}: expected a URL with http or https`);
+    }
   }
 }
 

@@ -81,8 +81,9 @@ export function ignoredBucketSettings(metadata: BucketMetadataFile | null, names
   const { documents } = metadata;
   if (!isUsablePolicy(documents.policy)) ignored.push("an unreadable policy (it denies all but root)");
   if (quotaOf(documents.quota)?.quotatype === "fifo") ignored.push("a FIFO quota");
-  if (!isEmpty(documents.versioning) && parseStoredVersioning(documents.versioning).status === "")
+  if (!isEmpty(documents.versioning) && parseStoredVersioning(documents.versioning).status === "") {
     ignored.push("unreadable versioning");
+  }
 
   const ownKeys = [HAS_OWN_KEY, GENERATION_KEY, POLICY_REVOCATION_KEY];
   const unknownKeys = [...metadata.unknownKeys.keys()].filter((key) => !ownKeys.includes(key));

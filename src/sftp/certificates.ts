@@ -74,8 +74,9 @@ function isSignedBy({ type, key }: PublicKey, data: Buffer, signature: Buffer): 
   const algorithm = reader.text();
   const bytes = reader.string();
 
-  if (type === "ssh-rsa")
+  if (type === "ssh-rsa") {
     return /^rsa-sha2-(?:256|512)$/.test(algorithm) && verify(`sha${algorithm.slice(-3)}`, data, key, bytes);
+  }
   if (algorithm !== type) return false;
 
   const curve = CURVES[type];

@@ -124,8 +124,9 @@ export class Upload {
 
   private accept(offset: number, data: Buffer): void {
     if (data.length === 0) return;
-    if (offset < this.sizeBytes || this.ahead.has(offset) || offset - this.sizeBytes > AHEAD_BYTES_MAX)
+    if (offset < this.sizeBytes || this.ahead.has(offset) || offset - this.sizeBytes > AHEAD_BYTES_MAX) {
       throw notSequential();
+    }
 
     if (offset === this.sizeBytes) {
       this.append(data);

@@ -510,6 +510,7 @@ function systemKey(path: string): ObjectPath {
  */
 function noteMissed({ set, path }: UploadPlace, done: readonly number[], removed: readonly string[]): void {
   const missed = [...set.positions].filter((position) => !done.includes(position));
-  if (missed.length > 0)
+  if (missed.length > 0) {
     set.hints?.addHint({ key: systemKey(path), stamp: set.resources.stamps.above(0n), removed }, missed);
+  }
 }

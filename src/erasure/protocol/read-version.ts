@@ -386,7 +386,8 @@ function takeInto(
 function reconcile(set: ErasureSet, key: ObjectPath, states: readonly (KeyState | undefined)[]): KeyReading {
   const { reading, isDamaged } = reconcileKey(set, key, states, distrusted(set, key, states));
   // A drive that differs may be about to accept the unsettled write.
-  if ((reading.merged.differing.length > 0 || isDamaged) && !set.unsettled.has(nameOf(key)))
+  if ((reading.merged.differing.length > 0 || isDamaged) && !set.unsettled.has(nameOf(key))) {
     set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" });
+  }
   return reading;
 }

@@ -196,8 +196,9 @@ function nullIfUnavailable(error: unknown): null {
 
 /** Adds the pool to the message of a QuorumError. Clients see it, so it has the pool's number and no host. */
 export function inPool(error: unknown, { poolIndex }: ErasureSet): unknown {
-  if (error instanceof QuorumError && !error.message.startsWith("waiting for pool"))
+  if (error instanceof QuorumError && !error.message.startsWith("waiting for pool")) {
     error.message = `waiting for pool ${poolIndex + 1}: ${error.message}`;
+  }
   return error;
 }
 

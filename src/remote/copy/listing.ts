@@ -85,8 +85,9 @@ async function* keysOf(place: Place, request: RemoteListRequest): AsyncGenerator
   do {
     const { page, hasSettings } = await readPage(place, { ...request, position });
     if (current !== null) current.pageBytes += page.bytes;
-    if (current !== null && current.pageBytes > KEY_PAGES_BYTES_MAX)
+    if (current !== null && current.pageBytes > KEY_PAGES_BYTES_MAX) {
       throw badListing(place, `has too many versions of ${JSON.stringify(current.key)}`);
+    }
 
     for (const entry of page.entries) {
       const { key } = entry;
@@ -147,8 +148,9 @@ function versionOf(entry: ListEntry, hasSettings: boolean): RemoteListedVersion 
   if (Number.isNaN(modTimeMs)) throw new RemoteError("BadResponse", "a listing has a version without a time");
   if (isMarker) return { versionId, isMarker, modTimeMs, etag: "", size: 0, settings: "" };
 
-  if (!Number.isInteger(size) || size < 0 || size > OBJECT_BYTES_MAX)
+  if (!Number.isInteger(size) || size < 0 || size > OBJECT_BYTES_MAX) {
     throw new RemoteError("BadResponse", "a listing has a version with an impossible size");
+  }
 
   const settings = hasSettings && metadata !== null ? settingsText(metadata) : null;
   return { versionId, isMarker, modTimeMs, etag: bareEtag(entry.etag), size, settings };

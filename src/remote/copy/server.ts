@@ -109,12 +109,14 @@ export async function listBuckets(server: Server): Promise<string[]> {
     const { xml, body } = await withRetries(server, () => server.client.callXml(request, "ListAllMyBucketsResult"));
     bytes += body.length;
 
-    if (tokens.has(token) || bytes > BUCKET_LIST_BYTES_MAX)
+    if (tokens.has(token) || bytes > BUCKET_LIST_BYTES_MAX) {
       throw new RemoteError("BadResponse", `the list of buckets of ${server.name} does not end`);
+    }
     tokens.add(token);
 
-    for (const bucket of allChildren(firstChild(xml, "Buckets") ?? xml, "Bucket"))
+    for (const bucket of allChildren(firstChild(xml, "Buckets") ?? xml, "Bucket")) {
       names.push(textOf(bucket, "Name") ?? "");
+    }
     token = textOf(xml, "ContinuationToken");
   } while (token);
   return names;

@@ -66,8 +66,9 @@ export class VersionCopy {
     }
 
     try {
-      if (version.etag.includes("-") || version.size > SINGLE_PUT_BYTES_MAX)
+      if (version.etag.includes("-") || version.size > SINGLE_PUT_BYTES_MAX) {
         return await this.copyParts(key, version, modTimeNs, events);
+      }
       return await this.copyWhole(key, version, modTimeNs, events);
     } catch (error) {
       // The target's 412 and 404 are outcomes or other errors, so these are the source's.
