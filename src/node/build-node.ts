@@ -51,6 +51,7 @@ export function buildNode(options: ServerOptions, facilities: Facilities, joined
   const address = `${reachableHost(options.address)}:${joined.port}`;
   const endpoint = peerNodes?.cluster.name ?? address;
   observers.connect(peers, { node: endpoint, deploymentId });
+  stops.add("before drain", () => observers.feeds.stop());
 
   const standby = startStandby(store, { clock, log });
   stops.add("jobs", () => standby.stop());
