@@ -2,8 +2,8 @@
 import { OperatingError } from "../../core/errors.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
-import { Superseded } from "../protocol/commit-version.ts";
 import { whenDecided } from "../protocol/when-decided.ts";
+import { Superseded } from "../protocol/write-on-read.ts";
 import { isSameReading, type LocatedKey, readPools } from "../read/locate.ts";
 
 /**

@@ -4,9 +4,10 @@
  */
 import { assert } from "../../core/assert.ts";
 import { nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
-import { commitChange, writeOnRead } from "../protocol/commit-version.ts";
+import { commitChange } from "../protocol/commit-version.ts";
 import { otherPools } from "../protocol/other-pools.ts";
 import { holdsNothing, MARK_KEY, markEntry, markedVersion, markPlan } from "../protocol/pool-mark.ts";
+import { writeOnRead } from "../protocol/write-on-read.ts";
 import { highestOf, type LocatedKey, placedEntries } from "../read/locate.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { changed } from "./confirm-reading.ts";

@@ -24,9 +24,9 @@ import { bucketUsage } from "../list/bucket-usage.ts";
 import { pageOverPools } from "../list/concurrent-removals.ts";
 import { listPage } from "../list/list-page.ts";
 import { clearAfterDelete, recheckAfterMiss, recheckUnlessLost, removeLeftoversBelow } from "../list/stale-rows.ts";
-import { writeOnRead } from "../protocol/commit-version.ts";
 import { MARK_KEY } from "../protocol/pool-mark.ts";
 import { whenDecided } from "../protocol/when-decided.ts";
+import { writeOnRead } from "../protocol/write-on-read.ts";
 import { KeyLocator, namingOfflinePool } from "../read/key-locator.ts";
 import {
   combine,

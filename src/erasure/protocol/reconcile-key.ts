@@ -24,7 +24,10 @@ export interface KeyReading {
   readonly key: ObjectPath;
   /** By position in the set; undefined = the drive did not respond. */
   readonly states: readonly (KeyState | undefined)[];
-  /** The decoded xl.meta by position. Operations in doubt that cannot be committed are rolled back in it. */
+  /**
+   * The decoded xl.meta by position, in which operations in doubt that cannot be committed are rolled back. Null: the
+   * drive has none that is readable. Undefined: it did not respond.
+   */
   readonly metas: readonly (XlMeta | null | undefined)[];
   readonly merged: Merged;
   /** The highest stamp or promise that a drive showed. */
@@ -166,6 +169,7 @@ export function reconcileKey(
   let highest = 0n;
   for (const [i, state] of states.entries()) {
     if (state === undefined) continue;
+
     const isRolledBack = state.prev !== null && verdict.rollBack.has(state.stamp);
     const found = readMeta(isRolledBack ? state.prev.meta : state.meta);
     const meta = typeof found === "string" ? null : found;
@@ -226,51 +230,7 @@ export function copiesMin(set: SetShape, key: ObjectPath): number {
 function withoutStale(set: SetShape, merged: Merged, views: readonly View[]): Merged {
   if (set.rebuilding.size === 0) return merged;
 
-  const isIntact = (position: number): boolean => !set.rebuilding.has(position);
-  if (views.filter(({ drive }) => isIntact(drive)).length < readQuorum(set.size)) return merged;
-  return { ...merged, versions: merged.versions.filter(({ copies }) => copies.some(isIntact)) };
-}
-
-/**
- * True for a free version: MinIO's record of data that still have to be removed from a remote tier. No client sees it.
- */
-export function isFree(version: MergedVersion): boolean {
-  return (version.header.flags & 1) !== 0;
-}
-
-interface Known<V> {
-  /** Committed versions that clients may see, newest first. */
-  readonly versions: readonly V[];
-  /** For each pool, the versions for which too few drives responded to determine whether they are committed. */
-  readonly pools: readonly { readonly reading: { readonly merged: { readonly undecided: readonly XlHeader[] } } }[];
-}
-
-/**
- * The version with this id, or the latest one without an id; undefined = there is none. "undecided": a newer version
- * may be committed, so the result is unknown.
- */
-export function pickVersion<V extends { readonly merged: { readonly header: XlHeader } }>(
-  { versions, pools }: Known<V>,
-  versionId: string | undefined,
-): V | undefined | "undecided" {
-  const found = versionId === undefined ? versions[0] : withId(versions, versionId);
-  for (const { reading } of pools) {
-    for (const header of reading.merged.undecided) {
-      const isRequested = versionId === undefined || header.versionId === versionId;
-      if (isRequested && (found === undefined || supersedes(header, found.merged.header))) return "undecided";
-    }
-  }
-  return found;
-}
-
-/** Whether `one` would be returned instead of `other` if it were committed. */
-function supersedes(one: XlHeader, other: XlHeader): boolean {
-  return one.versionId === other.versionId ? one.writeStamp > other.writeStamp : one.modTime > other.modTime;
-}
-
-function withId<V extends { readonly merged: { readonly header: XlHeader } }>(
-  versions: readonly V[],
-  versionId: string,
-): V | undefined {
-  return versions.find((version) => version.merged.header.versionId === versionId);
+  const isComplete = (position: number): boolean => !set.rebuilding.has(position);
+  if (views.filter(({ drive }) => isComplete(drive)).length < readQuorum(set.size)) return merged;
+  return { ...merged, versions: merged.versions.filter(({ copies }) => copies.some(isComplete)) };
 }

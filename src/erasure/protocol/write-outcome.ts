@@ -34,7 +34,7 @@ const FINISHING_ROUNDS = 14;
 const REFUSAL_MS = 10_000;
 
 /** The request sent to the drives in one attempt. */
-export interface Attempt {
+export interface Proposal {
   readonly plan: CommitPlan;
   readonly changes: Changes;
   readonly terms: CommitTerms;
@@ -69,7 +69,7 @@ interface VoteRound {
  */
 export async function outcomeOf(
   set: ErasureSet,
-  proposal: Attempt,
+  proposal: Proposal,
   votes: readonly CommitVote[],
   contention: Contention,
 ): Promise<WriteOutcome | "below-quorum"> {
@@ -138,7 +138,7 @@ function fencedHolders(voters: readonly DriveVote[]): readonly KeyState[] {
   return voters.flatMap(({ fenced, isInDoubt }) => (isInDoubt && fenced?.promised === true ? [fenced.state] : []));
 }
 
-function evaluateWrite({ plan }: Attempt, voters: readonly DriveVote[]): RoundVerdict {
+function evaluateWrite({ plan }: Proposal, voters: readonly DriveVote[]): RoundVerdict {
   if (isHalf(voters, isHolder) && voters.some(hasSettled)) return "committed";
 
   const { quorum, fastQuorum } = plan.quorums;
@@ -158,7 +158,7 @@ function evaluateWrite({ plan }: Attempt, voters: readonly DriveVote[]): RoundVe
  * removed the version. For a plain removal it suffices that the version is gone.
  */
 function evaluateRemoval(
-  proposal: Attempt,
+  proposal: Proposal,
   versionIds: ReadonlySet<string>,
   voters: readonly DriveVote[],
 ): RoundVerdict {
@@ -190,7 +190,7 @@ function isVersionGone(quorum: number, versionIds: ReadonlySet<string>, voters: 
  * True if the write is a removal, and the drive had all its versions when it was read. A drive that lacked one would
  * count for the removal as soon as competing writes have removed the others.
  */
-function hadVersion({ plan: { reading }, changes }: Attempt, position: number): boolean {
+function hadVersion({ plan: { reading }, changes }: Proposal, position: number): boolean {
   if (reading === null || reading.isGuess === true) return false;
 
   const ids = new Set(removedIn(changes));
@@ -199,7 +199,7 @@ function hadVersion({ plan: { reading }, changes }: Attempt, position: number): 
 }
 
 /** Fences the drives, and collects the votes of those that can no longer receive the write. */
-async function collectVotes(set: ErasureSet, proposal: Attempt, votes: readonly CommitVote[]): Promise<VoteRound> {
+async function collectVotes(set: ErasureSet, proposal: Proposal, votes: readonly CommitVote[]): Promise<VoteRound> {
   const { plan, changes, terms } = proposal;
   let highest = terms.stamp;
   for (const state of await callDrives(set, (drive) => drive.read(plan.key))) {
@@ -230,7 +230,7 @@ async function collectVotes(set: ErasureSet, proposal: Attempt, votes: readonly 
 }
 
 /** Null: the drive does not know. */
-async function hasWrite(drive: Drive, position: number, proposal: Attempt): Promise<boolean | null> {
+async function hasWrite(drive: Drive, position: number, proposal: Proposal): Promise<boolean | null> {
   const { plan, changes, terms } = proposal;
   const change = changes[position] ?? null;
   const again = change === null ? null : await drive.commit(plan.key, change, terms);
@@ -253,7 +253,7 @@ function isClosedTo({ promised, state }: FenceResponse, stamp: Stamp): boolean {
  * to roll it forward. It is also gone if it is in doubt nowhere, and enough drives refused it, or still have the
  * version that it removes, to prove that it never had its quorum.
  */
-async function isGone(set: ErasureSet, proposal: Attempt, { fence, voters }: VoteRound): Promise<boolean> {
+async function isGone(set: ErasureSet, proposal: Proposal, { fence, voters }: VoteRound): Promise<boolean> {
   const { plan, terms, sentMs } = proposal;
   const mayKeep = ({ vote, has }: DriveVote): boolean => mayHold(vote) && has !== false;
   const responses = await callDrives(set, (drive, i) =>
@@ -290,7 +290,7 @@ function keepsAll({ fenced }: DriveVote, removed: readonly string[]): boolean {
 /**
  * The fewest drives from which a resolver can roll the write forward. Every new version needs a read quorum at least.
  */
-function copiesToFinish({ size }: ErasureSet, { changes }: Attempt): number {
+function copiesToFinish({ size }: ErasureSet, { changes }: Proposal): number {
   return changes.some((change) => change?.kind === "put") ? readQuorum(size) : holdersMin(size);
 }
 
@@ -298,7 +298,7 @@ function copiesToFinish({ size }: ErasureSet, { changes }: Attempt): number {
  * Rolls forward a write that half of the drives have in doubt. A resolver may find too few shards for that, but the
  * writer has them all. True: the write is committed.
  */
-async function finish(set: ErasureSet, { plan, changes, terms }: Attempt, round: VoteRound): Promise<boolean> {
+async function finish(set: ErasureSet, { plan, changes, terms }: Proposal, round: VoteRound): Promise<boolean> {
   const { fence, voters } = round;
   const { key } = plan;
   const { kind, quorum, fastQuorum } = plan.quorums;

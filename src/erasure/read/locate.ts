@@ -16,11 +16,12 @@ import { compareHeaders, type XlHeader } from "../../storage/xl-meta/xl-meta-hea
 import type { AnyVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { MergedVersion } from "../protocol/merge-versions.ts";
 import { type PoolReading, readKey } from "../protocol/read-version.ts";
-import { type KeyReading, pickVersion, UndecidedVersion, UnstableKey } from "../protocol/reconcile-key.ts";
+import { type KeyReading, UndecidedVersion, UnstableKey } from "../protocol/reconcile-key.ts";
 import { storedParts, versionOn } from "../protocol/shard-sources.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { versionQuorum } from "../set/quorum.ts";
 import type { StoredVersion } from "../store.ts";
+import { pickVersion } from "./pick-version.ts";
 
 /** How often the pools are read again before the reader takes the key's lock. */
 const REREADS_MAX = 4;
@@ -175,13 +176,12 @@ export interface Found extends PlacedVersion {
  * drives respond to decide.
  */
 export function findVersion(located: LocatedKey, versionId: string | undefined): Found | undefined {
-  const found = pickVersion(located, versionId);
-  if (found === undefined) return undefined;
+  const picked = pickVersion(located, versionId);
+  if (picked.kind === "absent") return undefined;
+  if (picked.kind === "undecided") throw new UndecidedVersion((located.pools[0] as PoolReading).reading.key);
 
-  if (found === "undecided") throw new UndecidedVersion((located.pools[0] as PoolReading).reading.key);
-
-  const { set, reading, merged } = found;
-  return { set, reading, merged, isLatest: found === located.versions[0] };
+  const { set, reading, merged } = picked.version;
+  return { set, reading, merged, isLatest: picked.version === located.versions[0] };
 }
 
 /** True if some version is undecided because a drive did not respond. */

@@ -4,7 +4,7 @@ import type { ObjectPath } from "../../storage/drive/drive.ts";
 import { decodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { MergedVersion } from "../protocol/merge-versions.ts";
 import { readKeyUnreported } from "../protocol/read-version.ts";
-import { isFree, type KeyReading } from "../protocol/reconcile-key.ts";
+import type { KeyReading } from "../protocol/reconcile-key.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { isOnline } from "../set/health.ts";
 import { versionQuorum } from "../set/quorum.ts";
@@ -32,7 +32,7 @@ export async function versionCopies(set: ErasureSet, key: ObjectPath, how: HealO
   for (const version of [...reading.merged.versions, ...strayVersions(reading)]) {
     const { header, holders } = version;
     const held = reading.metas[holders[0] ?? 0]?.find(header.versionId);
-    if (held === undefined || isFree(version)) continue;
+    if (held === undefined || version.header.isFreeVersion) continue;
 
     const states: CopyState[] = [];
     for (const position of set.positions) {

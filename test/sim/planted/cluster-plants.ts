@@ -3,6 +3,7 @@ import type { Plant } from "./plants.ts";
 
 const RULES = "src/storage/commit/commit-rules.ts";
 const COMMIT = "src/erasure/protocol/commit-version.ts";
+const SEND = "src/erasure/protocol/send-commit.ts";
 const RESOLVE = "src/erasure/protocol/resolve-doubt.ts";
 const DOUBTS = "src/erasure/protocol/doubts.ts";
 const FATE = "src/erasure/protocol/write-outcome.ts";
@@ -66,7 +67,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: a write overtakes a removal",
     file: COMMIT,
-    find: "if (merged.versions.every(isBalanced)) return;",
+    find: "if (merged.versions.every(isLevel)) return;",
     replace: "return;",
     by: REMOVALS,
     test: "do not both count",
@@ -250,7 +251,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: prior-as-blind",
-    file: COMMIT,
+    file: SEND,
     find: "if (reading === null) return terms;",
     replace: "if (reading === null || terms.stamp > 0n) return terms;",
     by: RACES,
@@ -258,7 +259,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: prior-as-blind (on drives that were not read)",
-    file: COMMIT,
+    file: SEND,
     find: "return set.isShared ? null : terms;",
     replace: "return terms;",
     by: RACES,
@@ -266,7 +267,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: prior-as-seen",
-    file: COMMIT,
+    file: SEND,
     find: "? state.prev.stamp : state.stamp;",
     replace: "? state.stamp : state.stamp;",
     by: RACES,

@@ -29,6 +29,7 @@ const LOG = "src/storage/commit/key-writes.ts";
 const RULES = "src/storage/commit/commit-rules.ts";
 const READS = "src/storage/commit/key-reads.ts";
 const COMMIT = "src/erasure/protocol/commit-version.ts";
+const SEND = "src/erasure/protocol/send-commit.ts";
 
 export const PLANTS: readonly Plant[] = [
   {
@@ -333,16 +334,16 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a drive that has not answered counts as one that took the write",
-    file: COMMIT,
-    find: 'outcome === null ? "late" : voteOf(outcome,',
-    replace: 'outcome === null ? "accepted" : voteOf(outcome,',
+    file: SEND,
+    find: 'response === null ? "late" : voteOf(response,',
+    replace: 'response === null ? "accepted" : voteOf(response,',
     by: "test/sim/faults/late-drives.test.ts",
     test: "",
     isQuick: true,
   },
   {
     name: "a late drive is held to what it showed",
-    file: COMMIT,
+    file: SEND,
     find: "  if (!set.isShared && known?.isLate(position) === true) return { ...terms, prior: known.stamp };\n",
     replace: "",
     by: "test/sim/faults/late-drives.test.ts",
@@ -394,7 +395,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "an upload begins, or ends, while a drive is late with it",
-    file: COMMIT,
+    file: SEND,
     find: "waitsForAll: plan.wantsAll === true",
     replace: "waitsForAll: false",
     by: "test/sim/faults/late-drives.test.ts",

@@ -4,7 +4,8 @@
  */
 import { describe, expect, test } from "bun:test";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
-import { agreeing, copiesMin, pickVersion, reconcileKey } from "../../../src/erasure/protocol/reconcile-key.ts";
+import { agreeing, copiesMin, reconcileKey } from "../../../src/erasure/protocol/reconcile-key.ts";
+import { pickVersion } from "../../../src/erasure/read/pick-version.ts";
 import { applyChange } from "../../../src/storage/commit/commit-rules.ts";
 import type { KeyState } from "../../../src/storage/drive/drive.ts";
 import type { XlHeader } from "../../../src/storage/xl-meta/xl-meta-header.ts";
@@ -136,7 +137,7 @@ test.each<[string, string, string, string | undefined, string | undefined]>([
 ])("pickVersion, %s: of %p, with %p undecided, %p is %p", (_, committed, undecided, asked, answer) => {
   const versions = headersOf(committed).map((header) => ({ merged: { header } }));
   for (const pools of [[poolOf(undecided)], [poolOf(""), poolOf(undecided)]]) {
-    const found = pickVersion({ versions, pools }, asked);
-    expect(typeof found === "object" ? found.merged.header.versionId : found).toBe(answer);
+    const picked = pickVersion({ versions, pools }, asked);
+    expect(picked.kind === "found" ? picked.version.merged.header.versionId : picked.kind).toBe(answer ?? "absent");
   }
 });
