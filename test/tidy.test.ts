@@ -145,8 +145,8 @@ test("a folder with layers has no others, and none of them is crowded", () => {
   }
 });
 
-test("ARCHITECTURE.md shows the import table that is enforced", () => {
-  const page = readFileSync(resolve(ROOT, "ARCHITECTURE.md"), "utf8");
+test("docs/internals/layers.md shows the import table that is enforced", () => {
+  const page = readFileSync(resolve(ROOT, "docs/internals/layers.md"), "utf8");
   for (const [folder, allowed] of Object.entries(IMPORT_TABLE)) {
     expect(page).toContain(`| \`${folder}\` | ${allowed.length === 0 ? "–" : `\`${allowed.join(" ")}\``} |`);
   }

@@ -1,6 +1,6 @@
 /**
  * The order of sub-folders: a file imports from its own sub-folder and from those that stand before it, types included.
- * "." are the files directly in the folder. ARCHITECTURE.md says what each holds.
+ * "." are the files directly in the folder. docs/internals/layers.md says what each holds.
  */
 import { posix } from "node:path";
 

@@ -1,7 +1,7 @@
 /**
  * The house rules that no off-the-shelf tool checks completely: who may import whom, what only `src/sys` may call,
  * sizes, headers, swallowed errors. Each rule is a function from a source file to violations. `tidy.test.ts` runs them
- * on the tree. ARCHITECTURE.md has the same table of imports: change it there first.
+ * on the tree. docs/internals/layers.md has the same table of imports: change it there first.
  */
 import { posix } from "node:path";
 import { layersBelow } from "./layers.ts";
