@@ -15,7 +15,7 @@ import type { StoredUsage } from "../erasure/store.ts";
 import type { Node } from "../feature/node.ts";
 import { type HealStatus, healStatus } from "../heal/heal-status.ts";
 import { CANNED_POLICIES, CONSOLE_ADMIN } from "../iam/canned-policies.ts";
-import { type JsonObject, tokenClaims } from "../iam/documents.ts";
+import { claimsOf, type JsonObject } from "../iam/documents.ts";
 import { mergedDocument } from "../iam/policies.ts";
 import { parsePolicy } from "../iam/policy/policy.ts";
 import { PolicyError } from "../iam/policy/policy-error.ts";
@@ -396,9 +396,7 @@ function effectivePolicy(call: AdminCall): JsonObject {
   if (call.principal.canonicalId === ROOT_ACCOUNT_ID) return CANNED_POLICIES.get(CONSOLE_ADMIN) as JsonObject;
 
   const identity = iam.state.find(call.principal.accessKey)?.identity;
-  const names = iam.known.effectiveNames(call.ownUser, identity?.groups ?? [], {
-    ...tokenClaims(identity?.sessionToken ?? ""),
-    ...identity?.claims,
-  });
+  const claims = identity === undefined ? {} : claimsOf(identity);
+  const names = iam.known.effectiveNames(call.ownUser, identity?.groups ?? [], claims);
   return mergedDocument(iam.state, names ?? []) ?? { Version: "", Statement: null };
 }

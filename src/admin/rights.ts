@@ -5,7 +5,7 @@
  */
 import { Pace } from "../core/pace.ts";
 import { CANNED_POLICIES, CONSOLE_ADMIN } from "../iam/canned-policies.ts";
-import { type JsonObject, type StoredIdentity, tokenClaims } from "../iam/documents.ts";
+import { claimsOf, type JsonObject, type StoredIdentity } from "../iam/documents.ts";
 import { isOfCaller, mayGrant, type Right } from "../iam/grants.ts";
 import { parsePolicy, type Statement } from "../iam/policy/policy.ts";
 import { PolicyError } from "../iam/policy/policy-error.ts";
@@ -48,8 +48,8 @@ export interface Holder {
 }
 
 /** Returns the holder to whom a key belongs. */
-export function holderOf({ parentUser, groups, sessionToken, claims }: StoredIdentity): Holder {
-  return { user: parentUser, groups, claims: { ...tokenClaims(sessionToken), ...claims } };
+export function holderOf(key: StoredIdentity): Holder {
+  return { user: key.parentUser, groups: key.groups, claims: claimsOf(key) };
 }
 
 /** Requires all permissions of a holder, including those that a disabled holder would have. */

@@ -188,7 +188,8 @@ export class Alerts {
       await courier.stop();
     }
 
-    const deps = { ...this.deps, ledger: this.ledger, attempted: this.attempted.bind(this) };
+    const { send, clock, log, loops } = this.deps;
+    const deps = { send, clock, log, loops, ledger: this.ledger, attempted: this.attempted.bind(this) };
     for (const receiver of receivers) {
       if (this.couriers.has(receiver.name)) continue;
       this.couriers.set(receiver.name, new Courier(receiver, deps));

@@ -1,14 +1,15 @@
 /** `sherd import` and `sherd replicate verify`: connects to both servers, runs `migration/`, and reports. */
+
 import type { Command } from "../config/command-line.ts";
 import type { RemoteOperand } from "../config/operands/remote-operand.ts";
 import { bytesText } from "../core/formats/bytes-text.ts";
+import { counted } from "../core/formats/counted.ts";
 import { Generations } from "../core/generations.ts";
 import { MigrationError } from "../migration/errors.ts";
 import { Import } from "../migration/import-run.ts";
 import { type Finding, type ImportCounts, ImportTally, type TallyListener } from "../migration/report.ts";
 import { verify } from "../migration/verify.ts";
 import { onOneLine } from "../observe/log.ts";
-import { counted } from "../observe/status/status-verdict.ts";
 import { connect, type Place, serverTimeMs } from "../remote/copy/server.ts";
 import { RemoteError } from "../remote/errors.ts";
 import type { CommandRuntime } from "./command.ts";

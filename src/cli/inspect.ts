@@ -1,8 +1,10 @@
 /** `sherd inspect`: shows what each drive has of a key. */
+
 import type { InspectCommand } from "../config/operands/diagnostic-commands.ts";
 import { bytesText } from "../core/formats/bytes-text.ts";
+import { counted } from "../core/formats/counted.ts";
 import { type DriveCopy, KEY_REPORT, type SetReport, type VersionReport } from "../observe/status/key-report-shape.ts";
-import { counted, setName } from "../observe/status/status-verdict.ts";
+import { setName } from "../observe/status/status-verdict.ts";
 import type { CommandRuntime } from "./command.ts";
 import { clientOf } from "./endpoint.ts";
 

@@ -1,12 +1,13 @@
 /** `sherd lifecycle`: previews rules, shows the state of the passes, and starts found rules on a running server. */
+
 import { z } from "zod";
 import type { Command } from "../config/command-line.ts";
 import { bytesText } from "../core/formats/bytes-text.ts";
+import { counted } from "../core/formats/counted.ts";
 import { PREVIEW, type Preview } from "../lifecycle/preview.ts";
 import { BUCKET_STATUS } from "../lifecycle/status.ts";
 import type { LifecycleCounts } from "../lifecycle/tally.ts";
 import { durationText } from "../observe/progress.ts";
-import { counted } from "../observe/status/status-verdict.ts";
 import type { RemoteClient } from "../remote/client.ts";
 import { RemoteError } from "../remote/errors.ts";
 import { FAILING_TRANSITIONS } from "../tiers/transition-failures.ts";

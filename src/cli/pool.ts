@@ -1,12 +1,13 @@
 /** `sherd pool`: shows the pools of a running server, and starts, follows and cancels drains and rebalances. */
+
 import { z } from "zod";
 import type { PoolCommand } from "../config/operands/pool-command.ts";
 import { OperatingError } from "../core/errors.ts";
 import { bytesText } from "../core/formats/bytes-text.ts";
+import { counted } from "../core/formats/counted.ts";
 import { returnAdvice } from "../node/takeover/pool-advice.ts";
 import { durationText } from "../observe/progress.ts";
 import type { MoveFacts, PoolMoveFacts } from "../observe/status/pool-facts.ts";
-import { counted } from "../observe/status/status-verdict.ts";
 import type { RemoteClient } from "../remote/client.ts";
 import { RemoteError } from "../remote/errors.ts";
 import type { CommandRuntime } from "./command.ts";

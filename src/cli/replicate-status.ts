@@ -1,8 +1,9 @@
 /** `sherd replicate status`: the backlog of each target, and what the last comparison with it found. */
+
 import { z } from "zod";
 import type { Command } from "../config/command-line.ts";
+import { counted } from "../core/formats/counted.ts";
 import { durationText } from "../observe/progress.ts";
-import { counted } from "../observe/status/status-verdict.ts";
 import { RemoteError } from "../remote/errors.ts";
 import { type ComparisonPass, type Difference, differencesIn } from "../replication/comparison/comparison-state.ts";
 import { TARGET_REPORT, type TargetReport } from "../replication/comparison/target-reports.ts";

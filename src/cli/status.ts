@@ -1,9 +1,12 @@
 /** `sherd status`: one screen that says whether the data is safe, what is being repaired, and what to do. */
+import { z } from "zod";
 import type { StatusCommand } from "../config/operands/diagnostic-commands.ts";
 import { bytesText } from "../core/formats/bytes-text.ts";
+import { counted } from "../core/formats/counted.ts";
 import { durationText } from "../observe/progress.ts";
 import { STATUS_SUMMARY, type StatusSummary, type StoreState } from "../observe/status/status-summary.ts";
-import { counted, setName } from "../observe/status/status-verdict.ts";
+import { setName } from "../observe/status/status-verdict.ts";
+import type { RemoteClient } from "../remote/client.ts";
 import { RemoteError } from "../remote/errors.ts";
 import type { CommandRuntime } from "./command.ts";
 import { clientOf } from "./endpoint.ts";
@@ -14,44 +17,66 @@ const WATCH_MS = 2_000;
 const LIST_MAX = 8;
 const CLEAR_SCREEN = "\u001b[H\u001b[2J";
 const CRITICAL: readonly StoreState[] = ["data-lost", "no-write", "no-read"];
+/** What a caller without the permission gets. */
+const STATE_ONLY = z.strictObject({ state: z.string() });
+const LABEL_COLUMNS = 13;
+
+type Print = (text: string) => void;
 
 /** Returns the exit code: 0 if all is well, 4 if requests fail or data is lost, otherwise 1. */
-export async function status(
-  { server, options }: StatusCommand,
-  runtime: CommandRuntime,
-  print: (text: string) => void,
-): Promise<number> {
-  const client = clientOf(server, options, runtime);
-  const read = async (): Promise<StatusSummary> => {
-    const { body } = await client.call({ method: "GET", path: "/minio/admin/v3/sherd/summary" });
-    const summary = STATUS_SUMMARY.safeParse(JSON.parse(body.toString())).data;
-    if (summary !== undefined) return summary;
-    throw new RemoteError(
-      "BadResponse",
-      `the key from ${server.credentialsFrom} needs the permission admin:ServerInfo`,
-    );
-  };
-  const textOf = (summary: StatusSummary): string => (options.json ? JSON.stringify(summary) : statusText(summary));
+export async function status(command: StatusCommand, runtime: CommandRuntime, print: Print): Promise<number> {
+  const client = clientOf(command.server, command.options, runtime);
+  const read = (): Promise<StatusSummary> => readSummary(client, command.server.credentialsFrom);
+  if (command.options.watch) return await watch(command, runtime, read, print);
 
-  if (!options.watch) {
-    const summary = await read();
-    print(`${textOf(summary)}\n`);
-    return exitCodeOf(summary);
+  const summary = await read();
+  print(`${textOf(summary, command)}\n`);
+  return exitCodeOf(summary);
+}
+
+/** Throws RemoteError. */
+async function readSummary(client: RemoteClient, credentialsFrom: string): Promise<StatusSummary> {
+  const { body } = await client.call({ method: "GET", path: "/minio/admin/v3/sherd/summary" });
+  const response: unknown = JSON.parse(body.toString());
+
+  const summary = STATUS_SUMMARY.safeParse(response).data;
+  if (summary !== undefined) return summary;
+
+  if (STATE_ONLY.safeParse(response).success) {
+    throw new RemoteError("BadResponse", `the key from ${credentialsFrom} needs the permission admin:ServerInfo`);
   }
+  throw new RemoteError("BadResponse", "the summary of the server cannot be read: it may be of another release");
+}
 
+/** Goes on while the server is offline. Without a terminal it prints only what has changed. */
+async function watch(
+  command: StatusCommand,
+  { clock, isTerminal }: CommandRuntime,
+  read: () => Promise<StatusSummary>,
+  print: Print,
+): Promise<never> {
+  const { server, options } = command;
   const whileOffline = (error: unknown): string => {
     if (!(error instanceof RemoteError) || !error.isRetryable) throw error;
     return options.json ? JSON.stringify({ error: error.message }) : `No status: ${error.message}`;
   };
 
-  for (let shown = ""; ; await runtime.clock.sleep(WATCH_MS)) {
-    const text = await read().then(textOf, whileOffline);
-    const head = `${server.name} at ${new Date(runtime.clock.nowMs()).toISOString().slice(0, 19)}Z`;
+  let shown = "";
+  for (;;) {
+    const text = await read().then((summary) => textOf(summary, command), whileOffline);
+    const head = `${server.name} at ${new Date(clock.nowMs()).toISOString().slice(0, 19)}Z`;
+
     if (options.json) print(`${text}\n`);
-    else if (runtime.isTerminal === true) print(`${CLEAR_SCREEN}${head}\n\n${text}\n`);
+    else if (isTerminal === true) print(`${CLEAR_SCREEN}${head}\n\n${text}\n`);
     else if (text !== shown) print(`${head}\n${text}\n\n`);
     shown = text;
+
+    await clock.sleep(WATCH_MS);
   }
+}
+
+function textOf(summary: StatusSummary, { options }: StatusCommand): string {
+  return options.json ? JSON.stringify(summary) : statusText(summary);
 }
 
 export function exitCodeOf({ state, problems }: StatusSummary): number {
@@ -72,9 +97,13 @@ export function statusText(summary: StatusSummary): string {
     ["Replication", summary.replication.map(targetLine)],
   ];
 
-  const table = rows.flatMap(([label, lines]) => cut(lines).map((line, i) => (i === 0 ? label : "").padEnd(13) + line));
+  const table = rows.flatMap(([label, lines]) => labelled(label, cut(lines)));
   const todo = cut(problems.map(({ text, action }) => `* ${text}\n  ${action}`));
   return [headline, ...notes, "", ...table, ...(todo.length === 0 ? [] : ["", ...todo])].join("\n");
+}
+
+function labelled(label: string, lines: readonly string[]): string[] {
+  return lines.map((line, i) => (i === 0 ? label : "").padEnd(LABEL_COLUMNS) + line);
 }
 
 function cut(lines: readonly string[]): readonly string[] {

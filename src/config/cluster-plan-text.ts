@@ -1,7 +1,8 @@
 /** Formats the output of `sherd plan` for a cluster: sets, parity, and how many nodes may be offline. */
+import { counted } from "../core/formats/counted.ts";
 import type { PoolLayout } from "./endpoints.ts";
 import type { NodeEndpoints } from "./node-endpoints.ts";
-import { counted, type PlanClasses, protectionLines, spareForWrites } from "./plan-text.ts";
+import { type PlanClasses, protectionLines, spareForWrites } from "./plan-text.ts";
 
 /** Returns the plan as text. `stateOf` returns the state of a local drive, or null if it is not known to be local. */
 export function clusterPlanText(

@@ -4,6 +4,7 @@
  */
 
 import { bytesText } from "../core/formats/bytes-text.ts";
+import { counted } from "../core/formats/counted.ts";
 import { addSpace, countSharers, type SharedSpace, type Space, shareOf, usableSpace } from "../core/shared-space.ts";
 import type { PoolLayout } from "./endpoints.ts";
 
@@ -106,11 +107,6 @@ function escapedLines(keys: number): readonly string[] {
   if (keys === 0) return [];
   const count = `${keys}${keys >= ESCAPED_COUNTED_MAX ? " or more" : ""} key${keys === 1 ? "" : "s"}`;
   return [`  ${count} that MinIO would not show: its layout cannot hold such names`];
-}
-
-/** Returns, for example, "1 node" or "2 nodes". */
-export function counted(count: number, what: string): string {
-  return `${count} ${what}${count === 1 ? "" : "s"}`;
 }
 
 /**

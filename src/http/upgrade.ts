@@ -27,10 +27,10 @@ export interface UpgradeTarget {
   readonly trust: TrustStore | null;
 }
 
-/** Connects to a server. `after` starts the connect timeout and returns a function that cancels it. */
+/** Connects to a server. `startTimeout` starts the connect timeout and returns a function that cancels it. */
 export function dialUpgrade(
   target: UpgradeTarget,
-  after: (giveUp: () => void) => () => void,
+  startTimeout: (giveUp: () => void) => () => void,
 ): Promise<Outcome<SocketConnection, HttpError>> {
   const { host, port, trust } = target;
   const { promise, resolve } = Promise.withResolvers<Outcome<SocketConnection, HttpError>>();
@@ -40,7 +40,7 @@ export function dialUpgrade(
     resolve(bad(new HttpError(code, why, { host, port })));
     ending.abort();
   };
-  const stop = after(() => fail("it is not responding"));
+  const cancelTimeout = startTimeout(() => fail("it is not responding"));
 
   const connected = (socket: Socket): void => {
     if (ending.signal.aborted) socket.close();
@@ -52,7 +52,7 @@ export function dialUpgrade(
     const { kind, text } = connectionFailureOf(error);
     fail(text, kind === "untrusted" || kind === "tls" ? "Untrusted" : "Unreachable");
   });
-  return promise.finally(stop);
+  return promise.finally(cancelTimeout);
 }
 
 /** Connects and verifies the server's certificate. `ending` aborts a handshake in progress. */

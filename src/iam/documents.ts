@@ -199,6 +199,11 @@ export function policyNames(list: string): string[] {
   return [...new Set(names)];
 }
 
+/** The claims of an identity: those that are stored with it, and those that only its token has. */
+export function claimsOf({ sessionToken, claims }: Pick<StoredIdentity, "sessionToken" | "claims">): JsonObject {
+  return { ...tokenClaims(sessionToken), ...claims };
+}
+
 /** Returns the claims of a stored JWT without checking its signature, or {} if there are none. */
 export function tokenClaims(token: string): JsonObject {
   const part = token.split(".")[1];

@@ -8,6 +8,7 @@ import { FormatError } from "../core/format-error.ts";
 import { GO_ZERO_TIME } from "../core/formats/go-time.ts";
 import { CANNED_POLICIES } from "./canned-policies.ts";
 import {
+  claimsOf,
   decodeGroup,
   decodeIdentity,
   decodeMapping,
@@ -16,7 +17,6 @@ import {
   type StoredIdentity,
   type StoredMapping,
   type StoredPolicy,
-  tokenClaims,
 } from "./documents.ts";
 
 export type IdentityKind = "user" | "service" | "sts";
@@ -247,7 +247,7 @@ export class IamState {
     if (userId !== undefined) return true;
     if (PROVIDER_NAME.test(parentUser) || this.mappings.sts.has(parentUser)) return false;
 
-    const all = { ...tokenClaims(sessionToken), ...claims };
+    const all = claimsOf({ sessionToken, claims });
     return !PROVIDER_CLAIMS.some((claim) => claim in all);
   }
 

@@ -5,7 +5,7 @@
 import type { JobTable } from "../jobs/job-table.ts";
 import type { Log } from "../observe/log.ts";
 import { type LdapDirectory, LdapError } from "../sys/net/ldap-directory.ts";
-import { type StoredIdentity, tokenClaims } from "./documents.ts";
+import { claimsOf, type StoredIdentity } from "./documents.ts";
 import type { IamStore } from "./iam-store.ts";
 import { normalDn } from "./ldap.ts";
 
@@ -30,8 +30,8 @@ export function addLdapReview(jobs: JobTable, iam: IamStore, ldap: LdapDirectory
 }
 
 /** The login name of the LDAP user to whom a key belongs, or "". */
-export function ldapNameOf({ sessionToken, claims }: StoredIdentity): string {
-  const name = { ...tokenClaims(sessionToken), ...claims }["ldapUsername"];
+export function ldapNameOf(key: StoredIdentity): string {
+  const name = claimsOf(key)["ldapUsername"];
   return typeof name === "string" ? name : "";
 }
 

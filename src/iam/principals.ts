@@ -5,7 +5,7 @@
  * cannot be parsed denies everything to its holders. Source: docs/internals/format.md §7.4, docs/s3.md §2.10.
  */
 import type { Clock } from "../sys/clock.ts";
-import { type JsonObject, policyNames, type StoredIdentity, tokenClaims } from "./documents.ts";
+import { claimsOf, type JsonObject, policyNames, type StoredIdentity } from "./documents.ts";
 import type { DocumentName, IamState, IdentityKind } from "./iam-state.ts";
 import { type Policy, parsePolicy } from "./policy/policy.ts";
 import { PolicyError } from "./policy/policy-error.ts";
@@ -171,7 +171,7 @@ export class Principals implements Identities {
     const found = { secretKey: identity.secretKey, sessionToken, principal };
     if (kind !== "service" || expiresMs === null || !isLinkKey(identity)) return { found, expiresMs };
 
-    const shared = sharedBy({ ...tokenClaims(identity.sessionToken), ...identity.claims });
+    const shared = sharedBy(claimsOf(identity));
     return { found: { ...found, isLink: true, shortLink: shared && { ...shared, expiresMs } }, expiresMs };
   }
 
@@ -191,7 +191,7 @@ export class Principals implements Identities {
 
   private child(kind: Exclude<IdentityKind, "user">, identity: StoredIdentity): Principal | null {
     const parent = identity.parentUser;
-    const claims = { ...tokenClaims(identity.sessionToken), ...identity.claims };
+    const claims = claimsOf(identity);
     if (parent === "" || (kind === "service" && claims["parent"] !== parent)) return null; // the key has no owner
 
     const isRoots = parent === this.root.accessKey;

@@ -2,7 +2,7 @@
  * Service accounts are additional keys of a user, of root or of a provider's identity. An inline policy can restrict
  * them. Throws IamError. Source: docs/admin.md §3.3.
  */
-import { type JsonObject, type StoredIdentity, tokenClaims } from "./documents.ts";
+import { claimsOf, type JsonObject, type StoredIdentity } from "./documents.ts";
 import type { IamWriter } from "./iam-change.ts";
 import { IamError } from "./iam-error.ts";
 import type { IamState } from "./iam-state.ts";
@@ -113,7 +113,7 @@ export async function updateServiceAccount(
     const known = requireServiceAccount(state, accessKey);
     const secretKey = wanted.secretKey ?? known.secretKey;
 
-    const stored: JsonObject = { ...tokenClaims(known.sessionToken), ...known.claims };
+    const stored: JsonObject = claimsOf(known);
     const { sessionPolicy, ...rest } = stored;
     const kept = sessionPolicy === undefined ? {} : { sessionPolicy };
     const policy = wanted.inlinePolicy === undefined ? kept : policyClaims(wanted.inlinePolicy);

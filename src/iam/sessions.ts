@@ -3,7 +3,7 @@
  * MinIO's, so they survive a restart. The stored tokens are signed with root's secret key and become invalid when it
  * changes; clients get them without that signature (session-token.ts). Throws IamError. Source: docs/s3.md §6.3.
  */
-import { type JsonObject, type StoredIdentity, tokenClaims } from "./documents.ts";
+import { claimsOf, type JsonObject, type StoredIdentity } from "./documents.ts";
 import { BATCH, type IamChange, type IamWriter, IDENTITIES_MAX, inBatches, KEYS_OF_USER_MAX } from "./iam-change.ts";
 import { IamError } from "./iam-error.ts";
 import type { IamState } from "./iam-state.ts";
@@ -108,8 +108,7 @@ async function evictIfFull(iam: IamStore, change: IamChange, parent: string): Pr
 
 /** Returns the temporary keys of a user: all, or those with this `tokenRevokeType`. */
 export function sessionsOf(state: IamState, user: string, type: string | null): readonly string[] {
-  const isSelected = ({ sessionToken, claims }: StoredIdentity): boolean =>
-    type === null || { ...tokenClaims(sessionToken), ...claims }["tokenRevokeType"] === type;
+  const isSelected = (key: StoredIdentity): boolean => type === null || claimsOf(key)["tokenRevokeType"] === type;
   return [...state.keysOf("sts", user)].filter(isSelected).map(({ accessKey }) => accessKey);
 }
 

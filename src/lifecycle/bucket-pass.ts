@@ -2,8 +2,10 @@
  * The lifecycle pass over one bucket. It runs in slices, so that a large bucket does not delay a rule that has just
  * been put on another one. Two nodes that run the same pass only duplicate work.
  */
+
 import type { Bucket } from "../bucket/catalog.ts";
 import { hasStarted } from "../bucket/lifecycle-start.ts";
+import { present } from "../core/assert.ts";
 import { forEachLimit } from "../core/map-limit.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { UploadRef } from "../erasure/store.ts";
@@ -34,26 +36,29 @@ export interface BucketPassDeps {
 }
 
 export class BucketPass {
-  private readonly pass: PassState;
   private readonly sink: PassSink;
   private readonly search: Search;
+  private readonly pass: PassState;
 
-  /** Resumes the pass in `state`, unless the rules have changed since it began. */
-  constructor(
+  private constructor(
     private readonly deps: BucketPassDeps,
     private readonly bucket: Bucket,
     private readonly state: BucketState,
     private readonly run: TaskPass,
   ) {
+    this.pass = present(state.running, "the running pass");
+    this.sink = countingSink(() => this.pass);
+    this.search = { bucket, atMs: deps.objects.time.nowMs(), signal: run.signal };
+  }
+
+  /** Resumes the pass in `state`. Begins a new one there if there is none, or the rules have changed since it began. */
+  static resume(deps: BucketPassDeps, bucket: Bucket, state: BucketState, run: TaskPass): BucketPass {
     const revision = revisionOf(bucket);
-    const atMs = deps.objects.time.nowMs();
     if (state.running?.revision !== revision) {
-      state.running = PASS.parse({ revision, isDryRun: !hasStarted(bucket), startedMs: atMs });
+      state.running = PASS.parse({ revision, isDryRun: !hasStarted(bucket), startedMs: deps.objects.time.nowMs() });
     }
 
-    this.pass = state.running;
-    this.sink = countingSink(() => this.pass);
-    this.search = { bucket, atMs, signal: run.signal };
+    return new BucketPass(deps, bucket, state, run);
   }
 
   /** Works for about SLICE_MS and saves the state. Throws if the bucket cannot be listed. */

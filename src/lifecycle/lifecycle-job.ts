@@ -69,7 +69,7 @@ export class LifecycleJob implements TaskJob {
     if (nextMs > nowMs) return;
 
     if (nextMs > 0 && state.last?.isDryRun === true) await startLifecycle(objects, bucket);
-    else await new BucketPass(this.deps, bucket, state, pass).runSlice();
+    else await BucketPass.resume(this.deps, bucket, state, pass).runSlice();
   }
 
   private hasChanged(bucket: Bucket): boolean {

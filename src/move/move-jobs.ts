@@ -15,11 +15,11 @@ export interface MoveJobs {
 
 /** Adds nothing to a store with one pool. */
 export function addMoveJobs(jobs: JobTable, deps: MoveJobsDeps): MoveJobs {
-  const { pools } = deps;
+  const { pools, load, eventLoopLag, threadCpuMs } = deps;
   if (pools.options.pools.length === 1) return { markingFacts: () => [] };
 
   const streams = new Semaphore(STREAMS_MAX);
-  const turns = new KeyTurns({ ...deps, clock: deps.clockOf(MOVE.name) });
+  const turns = new KeyTurns({ clock: deps.clockOf(MOVE.name), load, eventLoopLag, threadCpuMs });
   const moveJobs = pools.configuredSets.map((set) => new MoveJob(set, { ...deps, streams, turns }));
   const markJobs = pools.configuredSets.map((set) => new MarkJob(set, deps));
 

@@ -2,6 +2,9 @@
  * Backfill queues versions that no commit has marked: those older than their rule, those written while a node did not
  * know the rule yet, and all of them for a resync (ADR 0080). Every change of a bucket's rules starts one scan for each
  * target. All nodes watch the open scans. Each bucket has one task, which advances its scans by a page.
+ *
+ * A bucket that has changed is `watched`. When its time comes, `due` visits it and reads its scans. If one can go on,
+ * the bucket is `ready`, and the runner calls `run` for it on the node that has its lease.
  */
 import type { Bucket } from "../bucket/catalog.ts";
 import { Emitter } from "../core/emitter.ts";
@@ -27,6 +30,8 @@ const RULES_SETTLED_MS = 30_000;
 const PENDING_MAX = 10_000;
 const RECHECK_MS = 1_000;
 const RECHECK_MS_PER_BUCKET = 10;
+/** A bucket whose visit or page has failed waits this many times as long. */
+const RECHECKS_AFTER_FAILURE = 5;
 
 /** A key costs one operation to read, and one for each version that is queued. Under load: 1,000 keys per second. */
 const BACKFILL: TaskKind = {
@@ -59,7 +64,7 @@ export class Backfill implements TaskJob {
   /** Buckets that have changed or have an open scan, with the elapsed time at which to visit them. */
   private readonly watched = new Map<string, number>();
   /** Buckets that are known to have had rules, and so may have a document. */
-  private readonly replicated = new Map<string, readonly Scan[]>();
+  private readonly scansByBucket = new Map<string, readonly Scan[]>();
   /** Buckets whose last visit has found a scan that can go on, in the order of their turns. */
   private readonly ready = new Set<string>();
   private readonly runner: TaskRunner;
@@ -94,7 +99,7 @@ export class Backfill implements TaskJob {
 
   /** As of this node's last visit to the bucket. */
   knownScans(bucket: string): readonly Scan[] {
-    return this.replicated.get(bucket) ?? [];
+    return this.scansByBucket.get(bucket) ?? [];
   }
 
   /** Whether a scan may still queue the version. A scan that this node has not seen finished counts as open. */
@@ -143,7 +148,7 @@ export class Backfill implements TaskJob {
         if (signal.aborted) return;
         if (settings === null || ruleCache.rules(settings).length > 0) this.watched.set(name, 0);
       }
-      for (const name of this.replicated.keys()) this.watched.set(name, 0);
+      for (const name of this.scansByBucket.keys()) this.watched.set(name, 0);
     } catch (error) {
       this.mustListBuckets = true;
       if (!signal.aborted) this.report("", error);
@@ -163,7 +168,7 @@ export class Backfill implements TaskJob {
 
     const waitMs = await work(recheckMs).catch((error: unknown) => {
       if (!signal.aborted) this.report(name, error);
-      return 5 * recheckMs;
+      return RECHECKS_AFTER_FAILURE * recheckMs;
     });
 
     // A change that arrived meanwhile has put the bucket back already.
@@ -171,19 +176,19 @@ export class Backfill implements TaskJob {
     this.watched.set(name, this.deps.objects.clock.elapsedMs() + waitMs);
   }
 
-  /** Reads the bucket's scans. */
+  /** Reads the bucket's scans, or removes them if it has no rule left. Returns the time until the next visit. */
   private async visit(name: string, recheckMs: number): Promise<number | null> {
     const { objects, ruleCache, links } = this.deps;
     const bucket = await objects.buckets.get(name);
     if (bucket === null || ruleCache.rules(bucket).length === 0) {
       links.forget(name);
-      if (this.replicated.has(name)) await objects.store.changeDocument(scansPath(name), () => null);
-      this.replicated.delete(name);
+      if (this.scansByBucket.has(name)) await objects.store.changeDocument(scansPath(name), () => null);
+      this.scansByBucket.delete(name);
       return null;
     }
 
     const scans = await this.scans(bucket);
-    this.replicated.set(name, scans);
+    this.scansByBucket.set(name, scans);
     await links.of(bucket); // so that the metrics know its targets
     if (!scans.some(isScanning)) this.finished.emit(name);
 
@@ -217,7 +222,10 @@ export class Backfill implements TaskJob {
     const scans = await changeScans(objects.store, bucket, (stored) => this.reconciled(bucket, stored));
     let isPaused = true;
     for (const scan of scans) {
-      if (this.waitMs(scan) === 0 && (await this.advance(bucket, scan, pass))) isPaused = false;
+      if (this.waitMs(scan) > 0) continue;
+
+      const hasAdvanced = await this.advance(bucket, scan, pass);
+      if (hasAdvanced) isPaused = false;
     }
 
     return isPaused ? recheckMs : 0;

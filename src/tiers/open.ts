@@ -24,7 +24,6 @@ export async function openTiers(
     surveyBytes: budget.tierSurveyBytes,
   });
   objects.hooks.useTiers(tiers);
-  tiers.work.failures.shareWith(peers);
 
   addTierMetrics(node.metrics, () => tiers.facts());
   node.queues.add(() => tiers.queueFacts());

@@ -8,6 +8,7 @@ import { hasStarted } from "../bucket/lifecycle-start.ts";
 import { assert } from "../core/assert.ts";
 import { NEVER_ABORTED } from "../core/cancellation.ts";
 import { messageOf } from "../core/message-of.ts";
+import type { Peers } from "../core/peers.ts";
 import { type Rewrite, rewriteVersion } from "../erasure/move/rewrite-version.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import type { CommitRequest, StoredVersion } from "../erasure/store.ts";
@@ -62,13 +63,14 @@ export class TierWork {
     private readonly objects: ObjectContext,
     private readonly pools: Pools,
     private readonly registry: TierRegistry,
+    peers: Peers,
   ) {
     this.reader = new TierReader(
       objects,
       () => objects.transforms.tierWorkBlocks,
       (tier, send) => this.request(tier, send),
     );
-    this.failures = new TransitionFailures(objects.clock);
+    this.failures = new TransitionFailures(objects.clock, peers);
   }
 
   /** Moves the versions of a key that the bucket's rules make due. */

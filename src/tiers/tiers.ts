@@ -4,10 +4,11 @@
  * tier-work.ts transitions, restores and deletes, after a record in journal.ts. tier-reader.ts verifies the bytes that
  * return from a tier. tier-registry.ts has the configured tiers and their clients.
  */
+
 import { KeyQueue, type KeyQueueOptions, placeOf } from "../core/key-queue.ts";
 import type { NodeLocks } from "../core/locks.ts";
 import { messageOf } from "../core/message-of.ts";
-import { nodeNumbers, nodeOfPeer, type Peers } from "../core/peers.ts";
+import { NO_PEERS, nodeNumbers, nodeOfPeer, type Peers } from "../core/peers.ts";
 import type { ByteSink } from "../core/streams/byte-stream.ts";
 import type { ChangeRegister } from "../erasure/pools/change-register.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
@@ -80,7 +81,7 @@ export class Tiers implements TierAccess {
     this.cluster = deps.cluster;
     this.surveyBytes = deps.surveyBytes ?? SURVEY_BYTES_DEFAULT;
     this.registry = new TierRegistry(objects, register, transport, stopping.signal);
-    const work = new TierWork(objects, pools, this.registry);
+    const work = new TierWork(objects, pools, this.registry, deps.cluster?.peers ?? NO_PEERS);
     this.work = work;
     this.reader = new TierReader(
       objects,

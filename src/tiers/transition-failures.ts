@@ -40,13 +40,11 @@ interface FailedKey {
 
 export class TransitionFailures {
   private readonly buckets = new Map<string, { readonly keys: Map<number, FailedKey>; failure: string }>();
-  private peers: Peers | null = null;
 
-  constructor(private readonly clock: Clock) {}
-
-  /** Answers the other nodes from now on, and includes them in `ofAllNodes`. */
-  shareWith(peers: Peers): void {
-    this.peers = peers;
+  constructor(
+    private readonly clock: Clock,
+    private readonly peers: Peers,
+  ) {
     REPORT.handle(peers, ({ bucket }) => this.own(bucket).slice(0, BUCKETS_MAX));
   }
 
@@ -73,7 +71,7 @@ export class TransitionFailures {
 
   /** By bucket, for one bucket or for all. Those without failures are absent. */
   async ofAllNodes(bucket: string | null): Promise<ReadonlyMap<string, FailingTransitions>> {
-    const others = await REPORT.broadcast(this.peers?.others ?? [], { bucket }, this.clock);
+    const others = await REPORT.broadcast(this.peers.others, { bucket }, this.clock);
 
     const merged = new Map<string, FailingTransitions>();
     for (const report of [...this.own(bucket), ...others.flatMap((reports) => reports ?? [])]) {

@@ -1,6 +1,6 @@
 /** Admin API: service accounts and temporary keys. Source: docs/admin.md §3.3. */
 import { formatRfc3339, parseRfc3339 } from "../../core/formats/go-time.ts";
-import { type JsonObject, type StoredIdentity, tokenClaims } from "../../iam/documents.ts";
+import { claimsOf, type JsonObject, type StoredIdentity } from "../../iam/documents.ts";
 import { IamError } from "../../iam/iam-error.ts";
 import { mergedDocument } from "../../iam/policies.ts";
 import type { ConditionValues } from "../../iam/policy/policy-text.ts";
@@ -88,7 +88,7 @@ export function restrictionOf(
   wanted: JsonObject | null,
 ): JsonObject | null {
   if (own === undefined || call.principal.sessionPolicy === null) return wanted;
-  if (wanted === null) return inlineDocument({ ...tokenClaims(own.sessionToken), ...own.claims });
+  if (wanted === null) return inlineDocument(claimsOf(own));
   requireRightsInDocument(call, wanted);
   return wanted;
 }
@@ -99,7 +99,7 @@ export function restrictionOf(
  */
 export function providerClaims(own: StoredIdentity | undefined): JsonObject {
   if (own === undefined || own.parentUser === "") return {};
-  const { exp, accessKey, sessionPolicy, parent, ...rest } = { ...tokenClaims(own.sessionToken), ...own.claims };
+  const { exp, accessKey, sessionPolicy, parent, ...rest } = claimsOf(own);
   delete (rest as Record<string, unknown>)["sa-policy"];
   return withoutLinkClaim(rest);
 }
@@ -190,7 +190,7 @@ export async function infoAccessKey(call: AdminCall): Promise<AdminReply> {
     throw new AdminError("XMinioAdminNoSuchAccessKey", "The specified access key does not exist.");
   }
 
-  const claims = { ...tokenClaims(entry.identity.sessionToken), ...entry.identity.claims };
+  const claims = claimsOf(entry.identity);
   const text = (name: string): string => (typeof claims[name] === "string" ? claims[name] : "");
   const provider = providerNamedBy(text);
 
@@ -215,7 +215,7 @@ function providerNamedBy(claim: (name: string) => string): "ldap" | "openid" | "
 
 function described(call: AdminCall, identity: StoredIdentity): JsonObject {
   const { iam } = call.context;
-  const inline = inlineDocument({ ...tokenClaims(identity.sessionToken), ...identity.claims });
+  const inline = inlineDocument(claimsOf(identity));
   const isImplied = inline === null || isEmptyPolicy(inline);
   const names = iam.known.policyNamesOf(identity.parentUser, identity.groups) ?? [];
   const isRoots = identity.parentUser === iam.options.root.accessKey;
@@ -243,7 +243,7 @@ export async function listServiceAccounts(call: AdminCall): Promise<AdminReply> 
   const accounts = await jsonArrayOf(call, found, (account) => ({
     parentUser: account.parentUser,
     accountStatus: account.isEnabled ? "on" : "off",
-    impliedPolicy: inlineDocument({ ...tokenClaims(account.sessionToken), ...account.claims }) === null,
+    impliedPolicy: inlineDocument(claimsOf(account)) === null,
     accessKey: account.accessKey,
     ...(account.name === "" ? {} : { name: account.name }),
     ...(account.description === "" ? {} : { description: account.description }),

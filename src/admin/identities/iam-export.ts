@@ -4,7 +4,7 @@
  */
 import { formatRfc3339, parseRfc3339 } from "../../core/formats/go-time.ts";
 import { Pace } from "../../core/pace.ts";
-import { isObject, type JsonObject, policyNames, tokenClaims } from "../../iam/documents.ts";
+import { claimsOf, isObject, type JsonObject, policyNames } from "../../iam/documents.ts";
 import type { IamChange } from "../../iam/iam-change.ts";
 import { IamError } from "../../iam/iam-error.ts";
 import type { MappingKind } from "../../iam/iam-state.ts";
@@ -70,7 +70,7 @@ export async function exportIam(call: AdminCall): Promise<AdminReply> {
     ([, key]) => key.parentUser !== options.root.accessKey && !isOfOldSecret(state, key),
   );
   put("svcaccts.json", accounts, (account) => {
-    const claims = { ...tokenClaims(account.sessionToken), ...account.claims };
+    const claims = claimsOf(account);
     return {
       parent: account.parentUser,
       accessKey: account.accessKey,

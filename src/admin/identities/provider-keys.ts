@@ -1,5 +1,5 @@
 /** Admin API: the access keys of LDAP and OpenID users. Source: docs/identities.md. */
-import { type StoredIdentity, tokenClaims } from "../../iam/documents.ts";
+import { claimsOf, type StoredIdentity } from "../../iam/documents.ts";
 import { IamError } from "../../iam/iam-error.ts";
 import { isDn, normalDn } from "../../iam/ldap.ts";
 import type { AdminCall, AdminReply } from "../call.ts";
@@ -119,7 +119,7 @@ export async function listOpenIdAccessKeys(call: AdminCall): Promise<AdminReply>
   for (const [at, [user, key]] of [...oneKeyOfEachUser(call)].entries()) {
     if (at % 256 === 0) await call.node.clock.yieldNow();
 
-    const { sub, roleArn, name, email } = { ...tokenClaims(key.sessionToken), ...key.claims };
+    const { sub, roleArn, name, email } = claimsOf(key);
     const isNamed = users.length === 0 ? user === call.ownUser : users.includes(user) || users.includes(String(sub));
     const keys = typeof sub === "string" && (isAll || isNamed) ? keysByType(call, user, type) : undefined;
     if (keys === undefined) continue;

@@ -1,11 +1,12 @@
 /** The banner that a server prints once it serves: what is served, where to go, and what a newcomer must know. */
+
 import type { ServerOptions } from "../../config/options.ts";
 import { VERSION } from "../../config/version.ts";
 import { bytesText } from "../../core/formats/bytes-text.ts";
+import { counted } from "../../core/formats/counted.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { usableSpaceOf } from "../../erasure/pools/set-space.ts";
 import { isOnline } from "../../erasure/set/health.ts";
-import { counted } from "../../observe/status/status-verdict.ts";
 import { whileResponsive } from "../../storage/files/while-responsive.ts";
 import { mountKindOf } from "../../storage/slot/drive-root.ts";
 import type { DriveSlot } from "../../storage/slot/drive-slot.ts";

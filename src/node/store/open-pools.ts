@@ -108,11 +108,14 @@ class PoolOpener {
   private isFirstStart = false;
   /** The store over the pools that are open so far, in which a set finds the other sets of a key. */
   private store: Pools | null = null;
+  private readonly deps: PoolOpening["deps"];
 
   constructor(
     private readonly layouts: readonly PoolLayout[],
     private readonly opening: PoolOpening,
-  ) {}
+  ) {
+    this.deps = opening.deps;
+  }
 
   private get deploymentId(): string | null {
     return this.opened[0]?.format.deploymentId ?? null;
@@ -155,9 +158,7 @@ class PoolOpener {
 
     const pools = this.numbered(this.withNewOnes(reports), reports);
     // Without a layout every pool would count as open.
-    const seed = pools.some(({ isNew }) => isNew)
-      ? withPools(NO_LAYOUT, pools, this.opening.deps.clock.nowMs())
-      : NO_LAYOUT;
+    const seed = pools.some(({ isNew }) => isNew) ? withPools(NO_LAYOUT, pools, this.deps.clock.nowMs()) : NO_LAYOUT;
     const layout = new KnownLayout(reports.layout ?? seed);
     await this.awaitQuorum(this.opened.filter(({ pool }) => mayHoldKeys(layout.stateOf(pool))));
 
@@ -213,7 +214,7 @@ class PoolOpener {
 
   /** Opens new and offline pools. Returns why one of them must be waited for; null = all are open. */
   private async openRest(pending: readonly Pending[], reports: Reports): Promise<string | null> {
-    const { acceptLoss } = this.opening.deps;
+    const { acceptLoss } = this.deps;
     const fresh: { readonly one: Pending; readonly format: DriveFormat }[] = [];
 
     for (const one of pending) {
@@ -253,7 +254,7 @@ class PoolOpener {
   private recordedFormat({ layout, seen }: Pending, reports: Reports): DriveFormat | null {
     const entry = reports.layout?.pools.find(({ argument, isRemoved }) => argument === layout.argument && !isRemoved);
     if (entry?.format == null || entry.format.sets.flat().length !== layout.endpoints.length) return null;
-    if (isEmpty(seen) && entry.state !== "drained" && this.opening.deps.acceptLoss !== true) return null;
+    if (isEmpty(seen) && entry.state !== "drained" && this.deps.acceptLoss !== true) return null;
     return { ...entry.format, deploymentId: this.deploymentId ?? "", driveId: entry.id };
   }
 
@@ -320,7 +321,7 @@ class PoolOpener {
 
     const own = managed.flatMap(({ slots }) => slots).filter(({ remote }) => remote === null);
     const guards = own.map(({ guard }) => guard);
-    this.opening.deps.hosts?.serve(format.deploymentId, guards);
+    this.deps.hosts?.serve(format.deploymentId, guards);
 
     const opened = { layout, format, pool, managed };
     this.opened = [...this.opened, opened].sort(
@@ -332,7 +333,7 @@ class PoolOpener {
   private async awaitQuorum(some: readonly Opened[]): Promise<void> {
     const sets = some.filter((opened) => !this.met.has(opened)).flatMap(({ pool }) => pool.sets);
     for (const opened of some) this.met.add(opened);
-    if (sets.length > 0) await this.opening.deps.awaitQuorum?.(sets);
+    if (sets.length > 0) await this.deps.awaitQuorum?.(sets);
   }
 
   /** Loads the hinted-handoff records, and resolves the writes that a crash left in doubt. */
@@ -342,7 +343,7 @@ class PoolOpener {
     for (const { set } of managed) {
       const { decided, waiting } = await resolveAll(set);
       if (decided > 0 || waiting.length > 0) {
-        this.opening.deps.log.info("in-doubt writes recovered", { decided, waiting: waiting.length });
+        this.deps.log.info("in-doubt writes recovered", { decided, waiting: waiting.length });
       }
     }
 

@@ -9,10 +9,10 @@ import type { AssembledStore } from "./assemble-store.ts";
 /** Call it before the first read of an identity or a bucket. */
 export function startStandby(
   { pools, register, sets, loops }: Pick<AssembledStore, "pools" | "register" | "sets" | "loops">,
-  deps: Pick<StandbyDeps, "clock" | "log">,
+  { clock, log }: Pick<StandbyDeps, "clock" | "log">,
 ): Standby {
   const isForeign = sets.some(({ hintStore }) => hintStore.hasForeignWrites);
-  const standby = new Standby({ ...deps, pools, register, loops, scope: scopeOf(pools), isForeign });
+  const standby = new Standby({ clock, log, pools, register, loops, scope: scopeOf(pools), isForeign });
   pools.useFallback(standby);
   standby.start();
   return standby;

@@ -2,6 +2,7 @@
  * Determines from a MinIO deployment's drives which users and access keys it has, whether the given keys decrypt them,
  * and which root credentials they need. Writes nothing.
  */
+import { counted } from "../../core/formats/counted.ts";
 import { messageOf } from "../../core/message-of.ts";
 import type { ConfigSeal } from "../../iam/config-seal.ts";
 import { decodeIdentity } from "../../iam/documents.ts";
@@ -56,8 +57,4 @@ export async function adviseIdentities(
     );
   }
   return { notes, obstacle: null };
-}
-
-function counted(count: number, one: string, many = `${one}s`): string {
-  return `${count} ${count === 1 ? one : many}`;
 }

@@ -16,12 +16,12 @@ export function throughTransform(
   const chunks = transform[Symbol.asyncIterator]() as AsyncIterator<Uint8Array>;
 
   // The iterator listens for errors only from the first `next` on. An earlier one without a listener ends the process.
-  let damage: unknown = null;
+  let transformError: unknown = null;
   transform.on("error", (cause) => {
-    damage = cause;
+    transformError = cause;
   });
 
-  let failure: unknown = null;
+  let sourceError: unknown = null;
   const pump = async (): Promise<void> => {
     try {
       for (let chunk = await source.next(); chunk !== null; chunk = await source.next()) {
@@ -31,7 +31,7 @@ export function throughTransform(
       }
       transform.end();
     } catch (error) {
-      failure = error;
+      sourceError = error;
       transform.destroy();
     }
   };
@@ -43,11 +43,11 @@ export function throughTransform(
         const { value, done } = await chunks.next();
         if (done !== true) return value;
       } catch (cause) {
-        if (failure === null) throw broken(cause);
+        if (sourceError === null) throw broken(cause);
       }
 
-      if (failure !== null) throw failure;
-      if (damage !== null) throw broken(damage);
+      if (sourceError !== null) throw sourceError;
+      if (transformError !== null) throw broken(transformError);
       return null;
     },
 

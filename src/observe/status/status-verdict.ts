@@ -1,5 +1,7 @@
 /** Turns the facts of a store into its state, a headline, and the actions that an operator should take. Pure. */
+
 import { bytesText } from "../../core/formats/bytes-text.ts";
+import { counted } from "../../core/formats/counted.ts";
 import { durationText } from "../progress.ts";
 import type { QueueKind, StatusFacts, StatusSummary, StoreState } from "./status-summary.ts";
 
@@ -51,11 +53,6 @@ export function evaluateStatus(facts: StatusFacts): Pick<StatusSummary, "state" 
     ...loopProblems(facts, state),
   ];
   return { state, headline, notes: [...marginNotes(facts), ...diskNotes(facts)], problems };
-}
-
-/** Returns, for example, "1 drive" or "1,200 drives". */
-export function counted(count: number, noun: string): string {
-  return `${count.toLocaleString("en-US")} ${noun}${count === 1 ? "" : "s"}`;
 }
 
 /** Names a set as `sherd pool status` and `mc admin info` count: from 1. */

@@ -1,8 +1,10 @@
 /**
  * Transitions on four simulated nodes with two pools, partitioned or superseded during the upload. The tier is a map.
  */
+
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
+import { NO_PEERS } from "../../../src/core/peers.ts";
 import type { ByteSink } from "../../../src/core/streams/byte-stream.ts";
 import { putLifecycle } from "../../../src/object/buckets.ts";
 import { CommitHooks } from "../../../src/object/context/commit-hooks.ts";
@@ -57,7 +59,7 @@ test.each(["nothing", "a crash", "a sweep", "an overwrite"])(
         hooks: new CommitHooks(),
       } as unknown as ObjectContext;
       const registry = { clientOf: () => Promise.resolve(client) } as unknown as TierRegistry;
-      return { objects, work: new TierWork(objects, store.pools, registry) };
+      return { objects, work: new TierWork(objects, store.pools, registry, NO_PEERS) };
     };
     const [mover, sweeper] = [workOn(1, 0), workOn(2, 2 * 86_400_000)];
     const { pools } = cluster.store(2);
@@ -98,7 +100,7 @@ test.each([
   const head = (): Promise<null> => (probe === "hangs" ? new Promise(() => undefined) : Promise.resolve(null));
   const objects = { store: { readAllVersions: () => Promise.resolve([]) }, clock: { elapsedMs: () => 0 } };
   const registry = { clientOf: () => Promise.resolve({ remove, head }) };
-  const work = new TierWork(objects as never, {} as never, registry as never);
+  const work = new TierWork(objects as never, {} as never, registry as never, NO_PEERS);
   for (const tier of ["FROZEN", "FROZEN", "WELL"])
     await work.deleteUnnamed(PLACE, [{ tier, name: "name", versionId: "" }]).catch(() => undefined);
   expect(asked).toEqual([...expected]);
