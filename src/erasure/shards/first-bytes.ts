@@ -7,6 +7,8 @@ import type { ByteSource, ChunkDecoding, Scatter } from "../../core/streams/byte
 
 /** A collected byte counts as this many: the small pieces that brought it leave garbage and holes in the heap. */
 const COST_FACTOR = 3;
+/** Only a fast client sends such a piece. */
+const LARGE_PIECE_BYTES = 256 * 1024;
 
 /** All of the body must be read through it. */
 export class FirstBytes implements ByteSource, Disposable {
@@ -44,8 +46,11 @@ export class FirstBytes implements ByteSource, Disposable {
     let bytes = this.join(first, null, wanted);
     while (bytes.length < wanted) {
       const more = await this.next();
-      if (more === null || bytes.length + more.length > wanted) {
+      if (more === null) break;
+
+      if (bytes.length + more.length > wanted) {
         this.unread = more;
+        if (more.length < LARGE_PIECE_BYTES) this.by.holds?.(COST_FACTOR * (bytes.buffer.byteLength + more.length));
         break;
       }
 

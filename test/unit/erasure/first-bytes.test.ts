@@ -51,12 +51,20 @@ test("a large piece after a small one is not copied, and no thread reads past it
   expect(body.receive(into, 0)).not.toBeNull();
 });
 
-test("small pieces count for more than their bytes, until they are freed", async () => {
-  const { body, held } = setUp(new Array(200).fill(10));
+const SMALL_PIECES: [string, number[]][] = [
+  ["are collected", new Array(200).fill(10)],
+  ["end the collection", [10, 1000]],
+];
 
-  await body.collect(null, WANTED);
-  expect(held.bytes).toBeGreaterThan(WANTED);
+test.each(SMALL_PIECES)(
+  "small pieces that %s count for more than their bytes until they are freed",
+  async (_, sizes) => {
+    const { body, held } = setUp(sizes);
 
-  body.free();
-  expect(held.bytes).toBe(0);
-});
+    await body.collect(null, WANTED);
+    expect(held.bytes).toBeGreaterThan(WANTED);
+
+    body.free();
+    expect(held.bytes).toBe(0);
+  },
+);
