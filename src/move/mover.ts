@@ -11,7 +11,7 @@ import { bucketDirectoryTime } from "../erasure/pools/bucket-directories.ts";
 import type { Pool } from "../erasure/pools/pool-layout.ts";
 import { usableSpaceOf } from "../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
-import { deleteQuorum, readQuorum } from "../erasure/set/quorum.ts";
+import { majorityOf, readQuorum } from "../erasure/set/quorum.ts";
 import type { Entry, Job, Pass } from "../jobs/job.ts";
 import type { JobKind, RunnerDeps } from "../jobs/runner.ts";
 import { type FailedKey, hasPassed, type JobStatus, noteOf, saveStatus } from "../jobs/status.ts";
@@ -201,7 +201,7 @@ export class MoveJob implements Job {
     const { size, rebuilding } = this.set;
     const without = views.filter((view, at) => view?.hasMeta === false && !view.inDoubt && !rebuilding.has(at)).length;
     const offline = views.filter((view) => view === null).length;
-    return without >= readQuorum(size) && without + offline >= deleteQuorum(size);
+    return without >= readQuorum(size) && without + offline >= majorityOf(size);
   }
 
   async visit({ key }: Entry, pass: Pass): Promise<void> {

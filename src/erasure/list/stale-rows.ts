@@ -14,7 +14,7 @@ import { namesInTime } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { isOnline } from "../set/health.ts";
 import { pollDrives, queryDrives } from "../set/query-drives.ts";
-import { deleteQuorum } from "../set/quorum.ts";
+import { majorityOf } from "../set/quorum.ts";
 import { writeToDrives } from "../set/write-to-drives.ts";
 
 const ROWS_AT_ONCE = 256;
@@ -144,8 +144,8 @@ async function removeLeftovers(set: ErasureSet, key: ObjectPath): Promise<boolea
     },
   );
 
-  if (isThere || voters < deleteQuorum(set.size)) return false;
+  if (isThere || voters < majorityOf(set.size)) return false;
   const call = (drive: Drive) => drive.maintenance.leftovers(key, true);
-  if (folders > 0) await writeToDrives(set, { positions: set.present(), needed: deleteQuorum(set.size), call });
+  if (folders > 0) await writeToDrives(set, { positions: set.present(), needed: majorityOf(set.size), call });
   return true;
 }

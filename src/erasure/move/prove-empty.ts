@@ -10,7 +10,7 @@ import { QuorumError } from "../../core/quorum-error.ts";
 import { type Drive, type DriveOutcome, nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
 import { isPoolLocal, SYSTEM_BUCKET, SYSTEM_PATHS } from "../../storage/drive/paths.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { deleteQuorum } from "../set/quorum.ts";
+import { majorityOf } from "../set/quorum.ts";
 
 const BUCKETS_AT_ONCE = 8;
 
@@ -32,7 +32,7 @@ export async function sealAndProve(set: ErasureSet): Promise<string | null> {
   }
   await forEachLimit(await proof.buckets(), BUCKETS_AT_ONCE, (bucket) => proof.search({ bucket, path: "" }));
 
-  assert(sealed.length >= deleteQuorum(set.size), "a proof rests on a majority of sealed drives");
+  assert(sealed.length >= majorityOf(set.size), "a proof rests on a majority of sealed drives");
   return proof.found;
 }
 
@@ -44,7 +44,7 @@ class Proof {
     private readonly set: ErasureSet,
     private readonly sealed: readonly Drive[],
   ) {
-    this.majority = deleteQuorum(set.size);
+    this.majority = majorityOf(set.size);
   }
 
   async buckets(): Promise<readonly string[]> {

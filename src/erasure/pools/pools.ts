@@ -49,7 +49,7 @@ import type { BackgroundWork } from "../set/background-work.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { SetChooser } from "../set/placement.ts";
-import { deleteQuorum } from "../set/quorum.ts";
+import { majorityOf } from "../set/quorum.ts";
 import { parityFor } from "../set/redundancy.ts";
 import { hasSucceeded, writeToDrives, writeToQuorum } from "../set/write-to-drives.ts";
 import { stageShards } from "../shards/write-shards.ts";
@@ -227,7 +227,7 @@ export class Pools implements Store {
       const call = (drive: Drive): Promise<DriveOutcome<void>> => drive.makeBucket(bucket, stamp);
       await writeToQuorum(set, "make bucket", {
         positions: set.present(),
-        needed: deleteQuorum(set.size),
+        needed: majorityOf(set.size),
         call,
         fine: DONE,
       });
@@ -241,7 +241,7 @@ export class Pools implements Store {
     await this.background.finished(bucket, SETTLED_MS, (this.activeSets[0] as ErasureSet).clock);
 
     for (const set of this.activeSets) {
-      const needed = deleteQuorum(set.size);
+      const needed = majorityOf(set.size);
       const call = (drive: Drive): Promise<DriveOutcome<void>> => drive.removeBucket(bucket, stamp);
       const outcomes = await writeToDrives(set, { positions: set.present(), needed, call, fine: DONE });
       // The others hold nothing committed.

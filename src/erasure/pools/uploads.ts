@@ -36,7 +36,7 @@ import { namesInTime } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { takeUntil } from "../set/overdue-calls.ts";
 import { pollDrives } from "../set/query-drives.ts";
-import { deleteQuorum, writeQuorum } from "../set/quorum.ts";
+import { majorityOf, writeQuorum } from "../set/quorum.ts";
 import { countAvailable, parityFor } from "../set/redundancy.ts";
 import { writeToQuorum } from "../set/write-to-drives.ts";
 import type {
@@ -428,7 +428,7 @@ export class Uploads {
     const { set, path } = place;
     const done = await writeToQuorum(set, "remove the upload", {
       positions: set.present(),
-      needed: deleteQuorum(set.size),
+      needed: majorityOf(set.size),
       call: (drive) => drive.removeUpload(path),
     });
     noteMissed(place, done, [UPLOAD_ENDED]);

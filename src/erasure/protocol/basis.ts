@@ -7,7 +7,7 @@ import { type KeyState, type ObjectPath, type Stamp, UNKNOWN_BASIS } from "../..
 import { readMeta } from "../../storage/xl-meta/xl-meta.ts";
 import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { deleteQuorum } from "../set/quorum.ts";
+import { majorityOf } from "../set/quorum.ts";
 import { callDrives } from "../set/write-to-drives.ts";
 import { lastChange } from "./doubts.ts";
 import { versionName } from "./merge-versions.ts";
@@ -43,7 +43,7 @@ export async function isBasisIntact(
   for (const other of others) {
     const responses = await callDrives(other, (drive) => drive.fence(key, fence));
     const states = responses.flatMap((response) => (response.ok ? [response.value.state] : []));
-    const held = fencedVersions(states, fence, deleteQuorum(other.size));
+    const held = fencedVersions(states, fence, majorityOf(other.size));
     if (held === undefined || states.some((state) => lastChange(state) > written.stamp)) return false;
     for (const header of held) headers.push(header);
   }

@@ -38,7 +38,7 @@ import { outcomeOf, prefersPrecommit, type WriteOutcome } from "./write-outcome.
 export async function commitChange(set: ErasureSet, plan: CommitPlan, background: BackgroundWork): Promise<Stamp> {
   const { key, reading } = plan;
   let floor = later(reading?.highest ?? 0n, plan.above ?? 0n);
-  if (reading !== null && reading.merged.differing.length > 0) await requireLevel(set, reading, floor);
+  if (reading !== null && reading.merged.differing.length > 0) await requirePromisesCover(set, reading, floor);
 
   let contention: Contention | null = null;
   try {
@@ -54,7 +54,10 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
       if (writeOutcome === "committed") return stamp;
 
       const step = await afterFailure(set, round, { writeOutcome, contention, background });
-      if (step !== "retry" || !(await contention.mayTryAgain())) throw errorFor(set, step, round, writeOutcome);
+      if (step !== "retry") throw errorFor(set, step, round, writeOutcome);
+
+      const hasTimeLeft = await contention.mayTryAgain(); // backs off first
+      if (!hasTimeLeft) throw errorFor(set, step, round, writeOutcome);
 
       assert(writeOutcome === "gone", "a write is sent again only if its last attempt can never take effect");
       for (const refused of refusalsIn(round)) floor = later(floor, refused.stamp);
@@ -67,21 +70,24 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
 // ---- before an attempt: the key must still be as it was read
 
 /**
+ * Ensures that no removal that the read has not seen can still commit.
+ *
  * A removal leaves only a promise on a drive that lacks the version. Such a drive could count for the removal and then
  * for a write that depends on the version. So half of the drives must have the version and an equally high promise:
  * they have either reported that removal or will refuse it. Otherwise the drives are fenced and the key must be reread.
  */
-async function requireLevel(set: ErasureSet, { key, states, merged }: KeyReading, floor: Stamp): Promise<void> {
+async function requirePromisesCover(set: ErasureSet, { key, states, merged }: KeyReading, floor: Stamp): Promise<void> {
   const fence = set.resources.stamps.above(floor);
   const half = readQuorum(set.size);
   const promises = states.map((state) => (state === undefined ? 0n : later(state.promised, state.stamp)));
 
-  const isLevel = ({ copies }: MergedVersion): boolean => {
+  const isCovered = ({ copies }: MergedVersion): boolean => {
     // A drive whose promise no stamp can exceed accepts no write.
-    const most = promises.filter((promised, i) => !copies.includes(i) && promised < fence).reduce(later, 0n);
-    return copies.filter((i) => (promises[i] as Stamp) >= most).length >= Math.min(half, copies.length);
+    const withoutCopy = promises.filter((promised, i) => !copies.includes(i) && promised < fence);
+    const highest = withoutCopy.reduce(later, 0n);
+    return copies.filter((i) => (promises[i] as Stamp) >= highest).length >= Math.min(half, copies.length);
   };
-  if (merged.versions.every(isLevel)) return;
+  if (merged.versions.every(isCovered)) return;
 
   const fenced = await callDrives<unknown>(set, (drive, i) =>
     states[i] === undefined ? good(null) : drive.fence(key, fence),
@@ -93,8 +99,10 @@ async function requireLevel(set: ErasureSet, { key, states, merged }: KeyReading
   const error = new QuorumError("WriteQuorum", `the drives differ in ${nameOf(key)}${explanation}`, detail);
 
   const hasPromised = (i: number): boolean => fenced[i]?.ok === true;
-  const mayLevel = merged.versions.every((one) => isLevel(one) || one.copies.filter(hasPromised).length >= half);
-  throw mayLevel ? new Superseded(key, error) : error;
+  const isCoveredAfterFence = merged.versions.every(
+    (one) => isCovered(one) || one.copies.filter(hasPromised).length >= half,
+  );
+  throw isCoveredAfterFence ? new Superseded(key, error) : error;
 }
 
 /** Fences the other pools at the stamp of the change. Throws Superseded if one of them is no longer as it was read. */
@@ -139,15 +147,21 @@ async function finishOrRollBack(
   const { key } = plan;
   const { stamp } = proposal.terms;
 
-  const isKept = prefersPrecommit(plan, votes, set.size - missedIn(votes).length);
-  if (verdict === "short" && !isKept && (await rollBack(set, key, stamp, votes))) return "gone";
+  const holders = set.size - missedIn(votes).length;
+  if (verdict === "short" && !prefersPrecommit(plan, votes, holders)) {
+    const isGone = await rollBack(set, key, stamp, votes);
+    if (isGone) return "gone";
+  }
 
   const writeOutcome = await outcomeOf(set, proposal, votes, contention);
   if (writeOutcome === "gone" || writeOutcome === "unknown") return writeOutcome;
 
   addHintsForMissed(set, { plan, name: nameOf(key), stamp, votes, changes, isFirstTry: false }, replacedDamaged);
   settleInBackground(set, { key, stamp, removed: removedIn(changes) }, background);
-  plan.missedBy?.(missedIn(votes), writeOutcome === "committed");
+
+  // "below-quorum" is committed too, but fewer than W drives show it.
+  const hasQuorum = writeOutcome !== "below-quorum";
+  plan.missedBy?.(missedIn(votes), hasQuorum);
   return "committed";
 }
 

@@ -6,7 +6,7 @@
 import { type DriveOutcome, type KeyState, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { deleteQuorum } from "../set/quorum.ts";
+import { majorityOf } from "../set/quorum.ts";
 import { callDrives, isSkipped } from "../set/write-to-drives.ts";
 import { decideDoubt } from "./settle-write.ts";
 
@@ -97,7 +97,7 @@ export class Contention {
       const online = states.filter((state) => state.ok || isSkipped(state)).length;
       if (online < this.set.size) {
         failures++;
-        if (online < deleteQuorum(this.set.size) || failures > DEGRADED_TRIES) return false;
+        if (online < majorityOf(this.set.size) || failures > DEGRADED_TRIES) return false;
       }
       if (!(await this.mayTryAgain())) return false;
     }

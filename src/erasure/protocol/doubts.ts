@@ -11,7 +11,7 @@ import { changedAt } from "../../storage/xl-meta/version-stamp.ts";
 import { versionsIn } from "../../storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
-import { ackQuorum, deleteQuorum, holdersMin, versionQuorum } from "../set/quorum.ts";
+import { ackQuorum, holdersMin, majorityOf, versionQuorum } from "../set/quorum.ts";
 import { versionName } from "./merge-versions.ts";
 import { evaluateTally, tallyOf } from "./tally.ts";
 
@@ -42,7 +42,7 @@ export function changeOf(doubt: KeyState): Changed {
 /** W of the operation, as `quorumsOf` gave it to its writer. */
 export function doubtQuorum(doubt: KeyState, drives: number, defaultData: number): number {
   const quorums = changeOf(doubt).added.map((header) => ackQuorum(header, drives, defaultData));
-  return Math.max(deleteQuorum(drives), ...quorums);
+  return Math.max(majorityOf(drives), ...quorums);
 }
 
 /**

@@ -4,7 +4,7 @@
  */
 import { assert } from "../../core/assert.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { deleteQuorum, readQuorum, spareMin, writeQuorum } from "../set/quorum.ts";
+import { majorityOf, readQuorum, spareMin, writeQuorum } from "../set/quorum.ts";
 import { ackFloor, ackWanted, type SetNodes } from "../set/redundancy.ts";
 
 /** A change, as far as its quorums depend on it. `available`: the number of drives that it can count on now. */
@@ -44,12 +44,13 @@ export function quorumsOf(change: ChangeShape, set: QuorumSet): Quorums {
     assert(fastQuorum >= change.k + spareMin(size, change.classParity), "an acknowledged object has a spare shard");
   }
 
+  // A version without shards is acknowledged at the floor, but waits for spare copies on drives that do not hang.
   const wanted = change.kind === "shardless" ? ackWanted(set, readQuorum(size), standardParity, change.available) : 0;
   return { kind: change.kind, quorum, fewest, fastQuorum, awaited: Math.max(fastQuorum, wanted) };
 }
 
 function writeQuorumOf(change: ChangeShape, drives: number): number {
-  const majority = deleteQuorum(drives);
+  const majority = majorityOf(drives);
   switch (change.kind) {
     case "object":
     case "shardless":
@@ -74,7 +75,7 @@ function redundantFrom(change: ChangeShape, set: QuorumSet): number {
     case "marker": {
       // If this node dies, the others must hold enough copies to roll the marker forward, or few enough to roll it back
       // (ADR 0057). A marker can spare any minority of the drives, whatever the parity of objects.
-      const parity = nodes.length > 0 ? Math.max(standardParity, size - deleteQuorum(size)) : 0;
+      const parity = nodes.length > 0 ? Math.max(standardParity, size - majorityOf(size)) : 0;
       return Math.max(ackFloor(set, standardParity), ackWanted(set, readQuorum(size), parity, change.available));
     }
     case "shardless":

@@ -9,7 +9,7 @@ import { isReadable } from "../../storage/xl-meta/xl-meta.ts";
 import type { PendingCall } from "../set/drive-timeouts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { takeNext, takeUntil } from "../set/overdue-calls.ts";
-import { deleteQuorum, readQuorum, writeQuorum } from "../set/quorum.ts";
+import { majorityOf, readQuorum, writeQuorum } from "../set/quorum.ts";
 import { agreeing, InDoubt, type KeyReading, reconcileKey, UnstableKey } from "./reconcile-key.ts";
 import { addVanished } from "./vanished-copies.ts";
 
@@ -38,7 +38,7 @@ export function readKeyInTime(set: ErasureSet, key: ObjectPath): Promise<KeyRead
 
 /** A change that depends on a read is sent only to the drives that responded to that read. */
 function responsesToWrite({ size, standardParity: m }: ErasureSet): number {
-  return Math.max(deleteQuorum(size), writeQuorum(size - m, m));
+  return Math.max(majorityOf(size), writeQuorum(size - m, m));
 }
 
 /** Reads a key from every drive, and waits for each however long it takes. */
@@ -171,7 +171,7 @@ async function withoutSlow(set: ErasureSet, { key, states: first, how }: Pending
     const found = tryReconcile(set, key, states);
     const isStable = before?.every((state, i) => isUnchanged(state, states[i])) === true;
 
-    if (found instanceof InDoubt && responding.length >= deleteQuorum(set.size)) throw found;
+    if (found instanceof InDoubt && responding.length >= majorityOf(set.size)) throw found;
     if (found instanceof QuorumError) return null;
     if (found.merged.undecided.length === 0 && (isStable || !mayBeChanging(set, found))) return found;
     if (isStable) return null;
@@ -219,7 +219,7 @@ function mayBeChanging(set: ErasureSet, { merged, states }: KeyReading): boolean
   }
 
   if (2 * shown < set.size) return true;
-  return merged.versions.some(({ holders }) => holders.length < deleteQuorum(set.size));
+  return merged.versions.some(({ holders }) => holders.length < majorityOf(set.size));
 }
 
 /** A write that was settled between two responses may have reached drives that responded earlier. */

@@ -10,7 +10,7 @@ import { readMeta, type XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import { isSameHeader, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import type { HintSink } from "../set/damage.ts";
-import { deleteQuorum, readQuorum } from "../set/quorum.ts";
+import { majorityOf, readQuorum } from "../set/quorum.ts";
 import { doubtQuorum, evaluateDoubts } from "./doubts.ts";
 import { type Merged, type MergedVersion, mergeVersions, type View } from "./merge-versions.ts";
 
@@ -189,15 +189,18 @@ export function reconcileKey(
   const losses = { replaced: replaced.length, files: vanishedFiles(states, views) };
   const merged = withoutStale(set, mergeVersions(views, set.size, set.dataShards, losses), views);
 
-  const responses = views.length; // a drive whose xl.meta cannot be decoded does not count
-  const corrupt = states.filter((state) => state !== undefined).length - responses;
+  const valid = views.length;
+  const corrupt = states.filter((state) => state !== undefined).length - valid;
+  const offline = set.size - valid - corrupt;
   const isDamaged = corrupt > 0;
-  const unresponsive = set.size - responses;
-  const smallest = copiesMin(set, key);
-  if (merged.versions.length === 0 && unresponsive >= smallest) {
-    const counts = `${responses} valid, ${corrupt} corrupt, ${unresponsive - corrupt} offline or being rebuilt`;
-    const explanation = `no read quorum for ${key.bucket}/${key.path}: ${counts}; ${set.size - smallest + 1} valid are needed`;
-    throw new QuorumError("ReadQuorum", explanation, { key, responses, isDamaged });
+
+  // The key is absent only if the drives without a valid response cannot hide a committed version.
+  const fewestCopies = copiesMin(set, key);
+  if (merged.versions.length === 0 && corrupt + offline >= fewestCopies) {
+    const needed = set.size - fewestCopies + 1;
+    const counts = `${valid} valid, ${corrupt} corrupt, ${offline} offline or being rebuilt`;
+    const explanation = `no read quorum for ${key.bucket}/${key.path}: ${counts}; ${needed} valid are needed`;
+    throw new QuorumError("ReadQuorum", explanation, { key, responses: valid, isDamaged });
   }
 
   const reading = { key, states, metas, merged, highest, rolledBack: verdict.rollBack, replaced, partial: false };
@@ -219,7 +222,7 @@ function vanishedFiles(states: readonly (ReadState | undefined)[], views: readon
  * writes are on a majority of the drives, so buckets without such documents stay usable when every spare drive is gone.
  */
 export function copiesMin(set: SetShape, key: ObjectPath): number {
-  if (key.bucket === SYSTEM_BUCKET && OWN_DOCUMENT.test(key.path)) return deleteQuorum(set.size);
+  if (key.bucket === SYSTEM_BUCKET && OWN_DOCUMENT.test(key.path)) return majorityOf(set.size);
   return Math.min(set.dataShards, readQuorum(set.size));
 }
 

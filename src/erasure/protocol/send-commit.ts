@@ -128,10 +128,11 @@ function termsFor(set: ErasureSet, { plan, terms }: Proposal, position: number, 
   const { reading } = plan;
   if (reading === null) return terms;
 
-  const state = reading.states[position];
-  // Only this differs on a single node: nobody else has written since, so a slow drive need not miss the change and be
-  // healed (ADR 0044).
+  // On a single node nobody else has written since, so a slow drive need not miss the change and be healed (ADR 0044).
   if (!set.isShared && known?.isLate(position) === true) return { ...terms, prior: known.stamp };
+
+  // Another node may have changed a drive that was not read. On a single node none can.
+  const state = reading.states[position];
   if (state === undefined) return set.isShared ? null : terms;
 
   // An operation that can never commit is replaced together with the state before it.

@@ -11,7 +11,7 @@ import type { CommitTerms, Drive, FenceResponse, KeyState, Stamp } from "../../s
 import { later } from "../../storage/drive/key-memory.ts";
 import { isReadable } from "../../storage/xl-meta/xl-meta.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { deleteQuorum, holdersMin, readQuorum } from "../set/quorum.ts";
+import { holdersMin, majorityOf, readQuorum } from "../set/quorum.ts";
 import { callDrives } from "../set/write-to-drives.ts";
 import { type Changes, type CommitPlan, isRemoval, removedIn } from "./commit-plan.ts";
 import type { Contention } from "./contention.ts";
@@ -104,7 +104,7 @@ function isContended(voters: readonly DriveVote[], quorum: number, rounds: numbe
   if (responded === voters.length) return true;
 
   const mayFinish = responded >= quorum && isHalf(voters, ({ isInDoubt }) => isInDoubt);
-  const mayDecide = isOvertaken && responded >= deleteQuorum(voters.length);
+  const mayDecide = isOvertaken && responded >= majorityOf(voters.length);
   return (mayFinish || mayDecide) && rounds <= FINISHING_ROUNDS;
 }
 

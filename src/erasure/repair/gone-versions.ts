@@ -14,7 +14,7 @@ import type { Stamp } from "../../storage/drive/drive.ts";
 import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import { versionName } from "../protocol/merge-versions.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
-import { deleteQuorum, readQuorum } from "../set/quorum.ts";
+import { majorityOf, readQuorum } from "../set/quorum.ts";
 
 export interface MissedRemovals {
   /** Version id -> stamp of the missed operation that removed it; null = the drive has no hint. */
@@ -39,16 +39,19 @@ export function goneVersions(
 
   const kept = new Set(versions.map(({ header }) => header.versionId));
   const undecidedIds = new Set(undecided.map(({ versionId }) => versionId));
-  const hasHint: Proof = ({ versionId, writeStamp }) => writeStamp <= (removed?.get(versionId) ?? -1n);
+  const hasHint: Proof = ({ versionId, writeStamp }) => {
+    const removedAt = removed?.get(versionId);
+    return removedAt !== undefined && writeStamp <= removedAt;
+  };
   const isDeletedSince = keyIsGone(reading, position, own.stamp);
-  const isBehindGap = rebuilding.has(position) ? othersShowNone(reading, rebuilding) : NO_PROOF;
+  const isAbsentFromIntactDrives = rebuilding.has(position) ? othersShowNone(reading, rebuilding) : NO_PROOF;
 
   return held.flatMap(({ header }) => {
     if (kept.has(header.versionId)) return [];
     // Only a hint is independent of what the offline drives hold (ADR 0050).
     if (hasHint(header)) return [header.versionId];
     if (undecidedIds.has(header.versionId)) return [];
-    return isDeletedSince(header) || isBehindGap(header) ? [header.versionId] : [];
+    return isDeletedSince(header) || isAbsentFromIntactDrives(header) ? [header.versionId] : [];
   });
 }
 
@@ -62,7 +65,7 @@ function keyIsGone(reading: KeyReading, position: number, ownStamp: Stamp): Proo
     const voters = reading.states.filter(
       (state, i) => i !== position && state?.meta === null && state.prev === null && state.stamp > latest(header),
     );
-    return voters.length >= deleteQuorum(reading.states.length);
+    return voters.length >= majorityOf(reading.states.length);
   };
 }
 

@@ -12,7 +12,7 @@ import { isUuidText } from "../../storage/xl-meta/uuid.ts";
 import { XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import { namesOnAll } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { deleteQuorum } from "../set/quorum.ts";
+import { majorityOf } from "../set/quorum.ts";
 import { type DriveView, readViews } from "./walk-set.ts";
 
 type Views = readonly (DriveView | null)[];
@@ -21,7 +21,7 @@ type Views = readonly (DriveView | null)[];
 export function unnamedDirectories(set: ErasureSet, views: Views): readonly { position: number; name: string }[] {
   const responded = views.filter((view) => view !== null);
   const isClear = responded.every((view) => view.named !== null && !view.inDoubt);
-  if (responded.length < deleteQuorum(set.size) || !isClear) return [];
+  if (responded.length < majorityOf(set.size) || !isClear) return [];
 
   const named = new Set(responded.flatMap((view) => [...(view.named ?? [])]));
   return views.flatMap((view, position) =>
@@ -94,7 +94,7 @@ export async function removeStaleUploads(set: ErasureSet, locks: Locks, beforeNs
 async function isStale(set: ErasureSet, path: string, beforeNs: bigint): Promise<boolean> {
   const newest = await Promise.all(set.drives.map((drive) => (drive === null ? null : lastActivity(drive, path))));
   const responses = newest.filter((ns) => ns !== null);
-  return responses.length >= deleteQuorum(set.size) && responses.every((ns) => ns < beforeNs);
+  return responses.length >= majorityOf(set.size) && responses.every((ns) => ns < beforeNs);
 }
 
 /**

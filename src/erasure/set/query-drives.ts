@@ -13,7 +13,7 @@ import type { Drive, DriveOutcome } from "../../storage/drive/drive.ts";
 import type { PendingCall } from "./drive-timeouts.ts";
 import type { ErasureSet } from "./erasure-set.ts";
 import { takeUntil } from "./overdue-calls.ts";
-import { deleteQuorum, readQuorum } from "./quorum.ts";
+import { majorityOf, readQuorum } from "./quorum.ts";
 
 type Take<T> = (position: number, outcome: DriveOutcome<T>) => void;
 
@@ -40,7 +40,7 @@ function startCalls<T>(
  */
 export function listersOf(set: ErasureSet): number {
   const healthy = set.byNode.filter((position) => set.readPenalty(position) === 0).length;
-  return Math.max(readQuorum(set.size), Math.min(healthy, set.dataShards, deleteQuorum(set.size)));
+  return Math.max(readQuorum(set.size), Math.min(healthy, set.dataShards, majorityOf(set.size)));
 }
 
 export interface DriveQuery<T, R> {

@@ -10,7 +10,7 @@ export function writeQuorum(k: number, m: number): number {
 }
 
 /** The write quorum of changes without shards, such as deletes: a majority of the set's drives. */
-export function deleteQuorum(drives: number): number {
+export function majorityOf(drives: number): number {
   return Math.floor(drives / 2) + 1;
 }
 
@@ -40,7 +40,7 @@ export function holdersMin(drives: number): number {
 
 /** Drives that must have accepted a version before its write was acknowledged. */
 export function ackQuorum(header: Pick<XlHeader, "type" | "ecM" | "ecN">, drives: number, defaultData: number): number {
-  if (header.type === 2) return deleteQuorum(drives);
+  if (header.type === 2) return majorityOf(drives);
   const k = header.ecM > 0 ? header.ecM : defaultData;
   return writeQuorum(k, drives - k);
 }

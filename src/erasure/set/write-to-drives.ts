@@ -17,7 +17,7 @@ import { reasonsOf } from "./drive-reasons.ts";
 import type { PendingCall } from "./drive-timeouts.ts";
 import type { ErasureSet } from "./erasure-set.ts";
 import { takeArrived, takeUntil } from "./overdue-calls.ts";
-import { deleteQuorum } from "./quorum.ts";
+import { majorityOf } from "./quorum.ts";
 
 type Call<T> = PendingCall<DriveOutcome<T>>;
 
@@ -99,7 +99,7 @@ export async function callDrives<T>(
   );
 
   const slow = [...overdue, ...hanging];
-  const hasMajority = (): boolean => outcomes.filter(({ ok }) => ok).length >= deleteQuorum(set.size);
+  const hasMajority = (): boolean => outcomes.filter(({ ok }) => ok).length >= majorityOf(set.size);
   if (slow.length > 0) await awaitOrSkip(set, slow, take, hasMajority);
   return outcomes;
 }

@@ -67,7 +67,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: a write overtakes a removal",
     file: COMMIT,
-    find: "if (merged.versions.every(isLevel)) return;",
+    find: "if (merged.versions.every(isCovered)) return;",
     replace: "return;",
     by: REMOVALS,
     test: "do not both count",
@@ -124,7 +124,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: half of the drives need no second read",
     file: "src/erasure/protocol/read-version.ts",
-    find: "holders.length < deleteQuorum(set.size)",
+    find: "holders.length < majorityOf(set.size)",
     replace: "holders.length < 0",
     by: METADATA,
     test: "refused metadata",
@@ -204,8 +204,8 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: read-no-quorum",
     file: "src/erasure/protocol/reconcile-key.ts",
-    find: "unresponsive >= smallest",
-    replace: "unresponsive >= set.size",
+    find: "corrupt + offline >= fewestCopies",
+    replace: "corrupt + offline >= set.size",
     by: RACES,
     test: "cannot say alone",
   },
@@ -276,8 +276,8 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: restore-unsure (a writer)",
     file: COMMIT,
-    find: 'verdict === "short" && !isKept && (await rollBack',
-    replace: "(await rollBack",
+    find: 'verdict === "short" && !prefersPrecommit(plan, votes, holders)',
+    replace: "true",
     by: RACES,
     test: "got no responses",
   },
@@ -477,7 +477,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: pools: a fence on half of the drives",
     file: "src/erasure/protocol/other-pools.ts",
-    find: "const needed = deleteQuorum(set.size);",
+    find: "const needed = majorityOf(set.size);",
     replace: "const needed = Math.ceil(set.size / 2);",
     by: POOLS,
     test: "a create that half",

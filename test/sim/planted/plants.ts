@@ -44,8 +44,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "restore-unsure",
     file: COMMIT,
-    find: 'verdict === "short" && !isKept && (await rollBack',
-    replace: "(await rollBack",
+    find: 'verdict === "short" && !prefersPrecommit(plan, votes, holders)',
+    replace: "true",
     by: "test/sim/quorum-loss.test.ts",
     test: "",
   },
@@ -60,8 +60,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "read-no-quorum",
     file: "src/erasure/protocol/reconcile-key.ts",
-    find: "if (merged.versions.length === 0 && unresponsive >= smallest) {",
-    replace: "if (merged.versions.length === 0 && unresponsive > set.size) {",
+    find: "if (merged.versions.length === 0 && corrupt + offline >= fewestCopies) {",
+    replace: "if (merged.versions.length === 0 && corrupt + offline > set.size) {",
     by: "test/sim/storage/commit-crash.test.ts",
     test: "refused with a reason, not a 404",
     isQuick: true,
@@ -515,8 +515,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "pools: half of a set proves absence",
     file: "src/erasure/protocol/reconcile-key.ts",
-    find: "unresponsive >= smallest",
-    replace: "unresponsive > smallest",
+    find: "corrupt + offline >= fewestCopies",
+    replace: "corrupt + offline > fewestCopies",
     by: "test/sim/healing/known-losses.test.ts",
     test: "half of a set cannot prove",
   },

@@ -8,7 +8,7 @@ import {
   tallyOf,
   voteOfError,
 } from "../../../src/erasure/protocol/tally.ts";
-import { deleteQuorum, versionQuorum, writeQuorum } from "../../../src/erasure/set/quorum.ts";
+import { majorityOf, versionQuorum, writeQuorum } from "../../../src/erasure/set/quorum.ts";
 import { applyChange } from "../../../src/storage/commit/commit-rules.ts";
 import { DriveError, type DriveErrorCode, PRECOMMITTED } from "../../../src/storage/drive/drive.ts";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
@@ -40,7 +40,7 @@ describe("quorums", () => {
     [8, 5, 4],
     [16, 9, 8],
   ])("of %p drives a delete needs %p, and a marker counts with %p", (drives, needed, counts) => {
-    expect(deleteQuorum(drives)).toBe(needed);
+    expect(majorityOf(drives)).toBe(needed);
     expect(versionQuorum({ type: 2, ecM: 0 }, drives, 3)).toBe(counts);
     expect(versionQuorum({ type: 1, ecM: 2 }, drives, 3)).toBe(2);
     expect(versionQuorum({ type: 1, ecM: 0 }, drives, 3)).toBe(3);
