@@ -22,11 +22,10 @@ export function isTagText(text: string): boolean {
 /** Checks a Tagging document from an export and returns it as it is stored. */
 export function storedTagging(root: XmlElement): Uint8Array {
   const set = firstChild(root, "TagSet");
-  const tags = (set === undefined ? [] : allChildren(set, "Tag")).map(
-    (tag) => [textOf(tag, "Key") ?? "", textOf(tag, "Value") ?? ""] as const,
-  );
+  if (set === undefined) throw malformed("The TagSet element is missing.");
 
-  if (set === undefined || tags.length > TAGS_MAX) throw malformed(`A bucket can have at most ${TAGS_MAX} tags.`);
+  const tags = allChildren(set, "Tag").map((tag) => [textOf(tag, "Key") ?? "", textOf(tag, "Value") ?? ""] as const);
+  if (tags.length > TAGS_MAX) throw malformed(`A bucket can have at most ${TAGS_MAX} tags.`);
   if (tags.some(([key, value]) => key === "" || key.length > TAG_KEY_MAX || value.length > TAG_VALUE_MAX)) {
     throw malformed(`A tag has a key of at most ${TAG_KEY_MAX} and a value of at most ${TAG_VALUE_MAX} characters.`);
   }
