@@ -7,16 +7,15 @@
  */
 import { z } from "zod";
 import { matchesEvent, targetsOf } from "../bucket/notification.ts";
-import type { Store } from "../erasure/store.ts";
 import type { EventSink, Intent, ObjectEvent } from "../object/context/events.ts";
-import { remoteDataOf, restoredUntilMs } from "../object/context/remote-data.ts";
 import type { Feed, Feeds } from "../observe/live/feed.ts";
 import type { QueueFacts } from "../observe/status/queues.ts";
-import { type BucketEvent, bucketEventOf, type Deployment, messageOfEvent, recordOf } from "./event.ts";
+import type { Clock } from "../sys/clock.ts";
+import { type BucketEvent, bucketEventOf, type Deployment, recordOf } from "./event.ts";
 import { entryOf, type JournalEntry } from "./journal.ts";
 import type { EventTargetFacts } from "./metrics.ts";
 import type { TargetQueue } from "./target-queue.ts";
-import { Targets, type TargetsDeps } from "./targets.ts";
+import type { Targets } from "./targets.ts";
 
 const LISTENER = z.object({
   /** "" for all buckets. */
@@ -27,9 +26,10 @@ const LISTENER = z.object({
 });
 export type Listener = z.infer<typeof LISTENER>;
 
-export interface NotifierDeps extends Omit<TargetsDeps, "messageOf" | "hasHappened"> {
-  readonly store: Store;
+export interface NotifierDeps {
+  readonly targets: Targets;
   readonly feeds: Feeds;
+  readonly clock: Clock;
   readonly deployment: Deployment;
   /** This node's URL. */
   readonly origin: string;
@@ -41,13 +41,9 @@ export class Notifier implements EventSink {
   readonly origin: string;
 
   constructor(private readonly deps: NotifierDeps) {
-    const { store, deployment } = deps;
+    const { deployment } = deps;
     this.origin = deps.origin;
-    this.targets = new Targets({
-      ...deps,
-      messageOf: (event) => messageOfEvent(event, deployment),
-      hasHappened: (intent) => hasHappened(store, intent),
-    });
+    this.targets = deps.targets;
     this.listeners = deps.feeds.open<BucketEvent, Listener>({
       name: "events",
       filter: LISTENER,
@@ -138,16 +134,4 @@ export class Notifier implements EventSink {
   queueFacts(): QueueFacts[] {
     return this.facts().map(({ id, type, state }) => ({ kind: "events", target: `${id}:${type}`, ...state }));
   }
-}
-
-async function hasHappened(store: Store, { bucket, key, outcome }: BucketEvent): Promise<boolean> {
-  if (outcome === undefined) return true;
-
-  const found = await store.readVersion(bucket, key, outcome.versionId);
-  const version = String(found?.modTimeNs) === outcome.modTimeNs ? found : null;
-  if (version === null) return outcome.state === "removed" || outcome.state === "superseded";
-
-  if (outcome.state === "transitioned") return remoteDataOf(version) !== null;
-  if (outcome.state === "restored") return restoredUntilMs(version) !== null;
-  return outcome.state === "superseded" && !version.isLatest;
 }

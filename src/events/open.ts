@@ -4,8 +4,11 @@ import type { Node } from "../feature/node.ts";
 import type { ConfigStore } from "../settings/config-store.ts";
 import { REAL_QUEUE_DIRS } from "../sys/targets/queue-dir.ts";
 import { TARGET_TYPES, type TargetType } from "../sys/targets/target-types.ts";
+import { messageOfEvent } from "./event.ts";
+import { hasHappened } from "./has-happened.ts";
 import { addEventMetrics } from "./metrics.ts";
 import { Notifier } from "./notifier.ts";
+import { Targets } from "./targets.ts";
 
 /** Changes are journaled from now on, and delivery begins. */
 export async function openEvents(
@@ -15,12 +18,13 @@ export async function openEvents(
   types: readonly TargetType[] = TARGET_TYPES,
 ): Promise<Notifier> {
   const { objects, codec } = node;
-  const notifier = new Notifier({
+  const deployment = { id: node.deploymentId, region: objects.region, hostId: node.hostId };
+
+  const targets = new Targets({
     config,
     types,
     store: node.pools,
     peers: node.peers,
-    feeds: node.observers.feeds,
     trust: node.trust,
     clock: objects.clock,
     time: objects.time,
@@ -29,8 +33,8 @@ export async function openEvents(
     loops: node.loops,
     queueDirs: REAL_QUEUE_DIRS,
     laneBytes: budget.eventLaneBytes,
-    deployment: { id: node.deploymentId, region: objects.region, hostId: node.hostId },
-    origin: `${node.scheme}://${node.endpoint}`,
+    messageOf: (event) => messageOfEvent(event, deployment),
+    hasHappened: (intent) => hasHappened(node.pools, intent),
     decompress: (block) => codec.decodeS2Block(block),
     hash(data) {
       const digest = new Uint8Array(HASH_BYTES);
@@ -38,11 +42,14 @@ export async function openEvents(
       return digest;
     },
   });
+
+  const origin = `${node.scheme}://${node.endpoint}`;
+  const notifier = new Notifier({ targets, feeds: node.observers.feeds, clock: objects.clock, deployment, origin });
   objects.hooks.useEvents(notifier);
 
   addEventMetrics(node.metrics, () => notifier.facts());
   node.queues.add(() => notifier.queueFacts());
-  node.stops.add("targets", () => notifier.targets.stop());
+  node.stops.add("targets", () => targets.stop());
 
   await notifier.targets.start();
   return notifier;

@@ -47,10 +47,10 @@ export class TargetQueue {
     private readonly deps: QueueDeps,
     laneBytesMax: () => number,
   ) {
-    const { clock, hasHappened } = deps;
+    const { store, clock, rng, peers, hasHappened } = deps;
     this.limiter = new LogLimiter(clock);
-    this.journal = new Journal(folderOf(name), { ...deps, node: deps.peers.place.number });
-    this.adoption = new Adoption(this.journal, deps.peers, clock);
+    this.journal = new Journal(folderOf(name), { store, clock, rng, node: peers.place.number });
+    this.adoption = new Adoption(this.journal, peers, clock);
     this.backlog = new JournalBacklog(this.journal, {
       clock,
       hasHappened,

@@ -4,7 +4,7 @@
  */
 import type { HttpCall } from "../sys/net/http-client.ts";
 import { contextText, type DataKey, type Kms, type KmsContext, type KmsStatus } from "./kms.ts";
-import { base64Of, fromFirst, isOnline, type JsonObject, jsonOf } from "./remote-response.ts";
+import { base64Of, fromFirst, isOnline, jsonOf, type KmsResponse } from "./remote-response.ts";
 
 const KEY_BYTES = 32;
 
@@ -64,9 +64,9 @@ export class KesKms implements Kms {
   private async request(
     method: string,
     path: string,
-    body?: JsonObject,
+    body?: KmsResponse,
     codes: Parameters<typeof jsonOf>[1] = { 404: "KeyNotFound" },
-  ): Promise<JsonObject> {
+  ): Promise<KmsResponse> {
     const options = body === undefined ? {} : { body: JSON.stringify(body) };
     const result = await fromFirst(this.endpoints, (endpoint) => this.call(method, `${endpoint}/v1/${path}`, options));
     return jsonOf(result, codes);

@@ -5,7 +5,7 @@
 import { type HttpCall, HttpClientError, type HttpResult } from "../sys/net/http-client.ts";
 import { KmsError, type KmsErrorCode } from "./kms.ts";
 
-export type JsonObject = Readonly<Record<string, unknown>>;
+export type KmsResponse = Readonly<Record<string, unknown>>;
 
 /** Tries the endpoints in order and returns the first response. */
 export async function fromFirst(
@@ -26,17 +26,17 @@ export async function fromFirst(
   throw new KmsError("Unavailable", `No KMS server can be reached: ${reason}`, {}, { cause: last });
 }
 
-export function jsonOf({ status, body }: HttpResult, codes: Readonly<Record<number, KmsErrorCode>>): JsonObject {
+export function jsonOf({ status, body }: HttpResult, codes: Readonly<Record<number, KmsErrorCode>>): KmsResponse {
   if (status >= 200 && status < 300) return body === "" ? {} : parsed(body);
 
   const code = codes[status] ?? (status === 401 || status === 403 ? "AccessDenied" : "Unavailable");
   throw new KmsError(code, `The KMS responded with ${status}${reasonOf(body)}.`, { status });
 }
 
-function parsed(body: string): JsonObject {
+function parsed(body: string): KmsResponse {
   try {
     const value: unknown = JSON.parse(body);
-    if (typeof value === "object" && value !== null) return value as JsonObject;
+    if (typeof value === "object" && value !== null) return value as KmsResponse;
   } catch (cause) {
     throw new KmsError("Unavailable", "The KMS response is not JSON.", {}, { cause });
   }
@@ -53,7 +53,7 @@ function reasonOf(body: string): string {
     return "";
   }
 
-  const { message, error, errors } = (value ?? {}) as JsonObject;
+  const { message, error, errors } = (value ?? {}) as KmsResponse;
   const reason = message ?? error ?? (Array.isArray(errors) ? (errors as unknown[])[0] : undefined);
   return typeof reason === "string" ? `: ${reason.slice(0, REASON_MAX)}` : "";
 }

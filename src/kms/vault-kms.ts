@@ -7,7 +7,7 @@
 import type { HttpCall } from "../sys/net/http-client.ts";
 import type { Rng } from "../sys/rng.ts";
 import { contextText, type DataKey, type Kms, type KmsContext, KmsError, type KmsStatus } from "./kms.ts";
-import { base64Of, fromFirst, isOnline, type JsonObject, jsonOf } from "./remote-response.ts";
+import { base64Of, fromFirst, isOnline, jsonOf, type KmsResponse } from "./remote-response.ts";
 
 const KEY_BYTES = 32;
 
@@ -66,7 +66,7 @@ export class VaultKms implements Kms {
     const { status, body } = await this.send("GET", "keys?list=true");
     if (status === 404) return []; // Vault has no keys yet
 
-    const data = (jsonOf({ status, body }, {})["data"] ?? {}) as JsonObject;
+    const data = (jsonOf({ status, body }, {})["data"] ?? {}) as KmsResponse;
     const names = Array.isArray(data["keys"]) ? (data["keys"] as unknown[]) : [];
     return names.filter((n): n is string => typeof n === "string" && n.startsWith(prefix)).sort();
   }
@@ -87,13 +87,13 @@ export class VaultKms implements Kms {
   private async request(
     method: string,
     path: string,
-    body: JsonObject,
+    body: KmsResponse,
     codes: Parameters<typeof jsonOf>[1] = { 404: "KeyNotFound" },
-  ): Promise<JsonObject> {
-    return (jsonOf(await this.send(method, path, body), codes)["data"] ?? {}) as JsonObject;
+  ): Promise<KmsResponse> {
+    return (jsonOf(await this.send(method, path, body), codes)["data"] ?? {}) as KmsResponse;
   }
 
-  private async send(method: string, path: string, body?: JsonObject): ReturnType<HttpCall> {
+  private async send(method: string, path: string, body?: KmsResponse): ReturnType<HttpCall> {
     const { endpoint, mount } = this.options;
     const options = { headers: this.headers, ...(body === undefined ? {} : { body: JSON.stringify(body) }) };
     return await fromFirst([endpoint], (e) => this.call(method, `${e}/v1/${mount}/${path}`, options));

@@ -6,7 +6,7 @@ import type { MarkingFacts } from "./metrics.ts";
 import { KeyTurns, type TurnsDeps } from "./move-pacer.ts";
 import { MOVE, type MoveDeps, MoveJob, STREAMS_MAX } from "./mover.ts";
 
-export type MoveJobsDeps = Omit<MoveDeps, "streams" | "turns"> & Omit<TurnsDeps, "clock">;
+export type MoveJobsDeps = MoveDeps & Omit<TurnsDeps, "clock">;
 
 export interface MoveJobs {
   /** For the sets whose jobs this node runs. */
@@ -20,7 +20,7 @@ export function addMoveJobs(jobs: JobTable, deps: MoveJobsDeps): MoveJobs {
 
   const streams = new Semaphore(STREAMS_MAX);
   const turns = new KeyTurns({ clock: deps.clockOf(MOVE.name), load, eventLoopLag, threadCpuMs });
-  const moveJobs = pools.configuredSets.map((set) => new MoveJob(set, { ...deps, streams, turns }));
+  const moveJobs = pools.configuredSets.map((set) => new MoveJob(set, deps, { streams, turns }));
   const markJobs = pools.configuredSets.map((set) => new MarkJob(set, deps));
 
   const mover = jobs.add(MOVE, moveJobs);

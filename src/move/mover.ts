@@ -51,9 +51,12 @@ export interface MoveSettings {
 
 export interface MoveDeps extends ConcludeDeps, Pick<RunnerDeps, "clockOf"> {
   readonly settings: MoveSettings;
-  /** Slots for large objects, shared by the movers of this node. */
+}
+
+/** What the movers of a node share. */
+export interface SharedByMovers {
+  /** Slots for large objects. */
   readonly streams: Semaphore;
-  /** Shared by the movers of this node. */
   readonly turns: KeyTurns;
 }
 
@@ -82,11 +85,12 @@ export class MoveJob implements Job {
   constructor(
     readonly set: ErasureSet,
     private readonly deps: MoveDeps,
+    private readonly shared: SharedByMovers,
   ) {
     const { pools, settings } = deps;
     this.pool = pools.poolOf(set);
     const bytesPerSecond = (): number => pools.layout.current.bandwidth ?? settings.moveBytesPerSecond;
-    this.pacer = new MovePacer({ turns: deps.turns, clock: deps.clockOf(MOVER), bytesPerSecond });
+    this.pacer = new MovePacer({ turns: shared.turns, clock: deps.clockOf(MOVER), bytesPerSecond });
   }
 
   get tracedAs(): Pick<TraceSpan, "type" | "name"> {
@@ -218,7 +222,7 @@ export class MoveJob implements Job {
     }
 
     try {
-      await this.deps.turns.next(pass.signal);
+      await this.shared.turns.next(pass.signal);
       const commits = await moveKey(pools, key, this.set, this.controlOf(pass));
       this.commits += commits;
     } catch (error) {
@@ -250,9 +254,9 @@ export class MoveJob implements Job {
         }
 
         // The blocks of several streams would queue up in front of the clients' small requests.
-        const slots = this.deps.turns.hasClients() ? STREAMS_MAX : 1;
-        await this.deps.streams.acquire(slots);
-        return { [Symbol.dispose]: () => this.deps.streams.release(slots) };
+        const slots = this.shared.turns.hasClients() ? STREAMS_MAX : 1;
+        await this.shared.streams.acquire(slots);
+        return { [Symbol.dispose]: () => this.shared.streams.release(slots) };
       },
       copied: (sizeBytes) => {
         record.versions++;

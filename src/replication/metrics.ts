@@ -239,8 +239,10 @@ function nodeReplicationFamilies({ gauge }: Families, { targets, history, uptime
   single("max_transfer_rate", "Most bytes per second that this node has sent to one target", peakRate);
 
   // Of several buckets on one server, an offline one represents it.
-  const contacted = targets.filter(({ isOnline }) => isOnline !== null);
-  const byHost = new Map(contacted.sort((a, b) => Number(b.isOnline) - Number(a.isOnline)).map((t) => [t.host, t]));
+  const byHost = new Map<string, BucketTargetFacts>();
+  for (const target of targets.filter(({ isOnline }) => isOnline === true)) byHost.set(target.host, target);
+  for (const target of targets.filter(({ isOnline }) => isOnline === false)) byHost.set(target.host, target);
+
   for (const [name, help, of] of LINK) {
     const rows = Array.from(byHost, ([endpoint, target]): MetricRow => [{ endpoint }, of(target)]);
     gauge(`${NAME}_${name}`, help, rows);

@@ -82,7 +82,7 @@ export async function assembleStore(
   const healQueue = new HealQueue(deps.clockOf?.("repair") ?? clock, log, queueBudget.healBytes);
   const resources = resourcesOf(deps, settings, deps.damage ?? healQueue, background);
   const syncs = new GroupSyncs(disk);
-  const driveDeps: DriveDeps = { ...deps, syncs, warn: (message) => log.warn("drive", { message }) };
+  const driveDeps = driveDepsOf(deps, syncs);
 
   const reconnects = new Emitter();
   const peers = deps.peers ?? NO_PEERS;
@@ -202,6 +202,24 @@ async function warnAboutDoubts(closed: readonly LocalDrive[], log: Log): Promise
     const message = `${drive.endpoint}: in-doubt writes will be resolved at the next startup. Do not start MinIO on it before that`;
     log.warn("not flushed", { keys: doubts.value.length, message });
   }
+}
+
+function driveDepsOf(deps: StoreDeps, syncs: GroupSyncs): DriveDeps {
+  return {
+    rng: deps.rng,
+    clock: deps.clock,
+    syncs,
+    owners: deps.owners,
+    identify: deps.identify,
+    commitLog: deps.commitLog,
+    deadlineMs: deps.deadlineMs,
+    index: deps.index,
+    others: deps.others,
+    spans: deps.spans,
+    allowRootDrive: deps.allowRootDrive,
+    acceptLoss: deps.acceptLoss,
+    warn: (message) => deps.log.warn("drive", { message }),
+  };
 }
 
 /** Builds the resources shared by all erasure sets. */

@@ -10,10 +10,10 @@ import type { ConfigStore } from "../../settings/config-store.ts";
 import { ignoredBucketSettings, mayHaveOldFiles } from "../../settings/ignored-settings.ts";
 import type { TakeoverReport } from "../../settings/takeover-report.ts";
 import { MINIO_STATE_PATH, minioPeersIn } from "../../sites/minio-state.ts";
+import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import type { BuiltNode } from "../build-node.ts";
 import { isFirstProcess } from "../runtime.ts";
 
-const SYSTEM_BUCKET = ".minio.sys";
 /** `sherd plan` names all buckets. */
 const BUCKET_LINES_MAX = 100;
 
@@ -63,7 +63,11 @@ async function fillReport(
   stop: AbortSignal,
 ): Promise<void> {
   await logIgnoredSettings(node, config, report, stop);
-  for (const path of MINIO_TRACES) report.isFromMinio ||= !stop.aborted && (await exists(node.pools, path));
+
+  for (const path of MINIO_TRACES) {
+    if (stop.aborted || report.isFromMinio) return;
+    report.isFromMinio = await exists(node.pools, path);
+  }
 }
 
 async function exists(store: Store, path: string): Promise<boolean> {

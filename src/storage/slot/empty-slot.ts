@@ -28,7 +28,7 @@ export interface SlotFacts {
 export interface Permissions {
   readonly allowRootDrive: boolean;
   /** Accepts an empty drive even if the others cannot rebuild it. */
-  readonly acceptLoss?: boolean;
+  readonly acceptLoss?: boolean | undefined;
 }
 
 const REBUILT = "It is rebuilt from the other drives, without a restart.";

@@ -30,15 +30,15 @@ export interface DriveDeps extends Permissions {
   /** null = no other process can reach the drives. */
   readonly owners: DriveOwners | null;
   /** Finds out what a drive is on. Default: that stays unknown, and each drive counts as a disk of its own. */
-  readonly identify?: (disk: DriveDisk, path: string) => Promise<DriveIdentity>;
-  readonly commitLog?: CommitLogSettings;
+  readonly identify?: ((disk: DriveDisk, path: string) => Promise<DriveIdentity>) | undefined;
+  readonly commitLog?: CommitLogSettings | undefined;
   /** The deadline for one call of a drive, in milliseconds. */
-  readonly deadlineMs?: number;
+  readonly deadlineMs?: number | undefined;
   readonly warn: (message: string) => void;
   /** null = the drives have no key index. */
-  readonly index?: IndexOptions | null;
+  readonly index?: IndexOptions | null | undefined;
   /** Absent: all drives are local. */
-  readonly others?: OtherNodes;
+  readonly others?: OtherNodes | undefined;
   /** Receives traces of this work. Default: none are made. */
   readonly spans?: SpanSink | undefined;
 }
