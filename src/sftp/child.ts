@@ -5,11 +5,11 @@ import { MemoryShares } from "../http/memory-shares.ts";
 import { RemoteClient } from "../remote/client.ts";
 import { connectToParent } from "../sys/child-process.ts";
 import type { Clock } from "../sys/clock.ts";
-import { listenSftp, type SftpListenerOptions } from "../sys/net/sftp-listener.ts";
 import { fetchTransport } from "../sys/net/transport.ts";
 import { FROM_CHILD, type FromChild, type LoginGrant, type ToChild } from "./messages.ts";
 import { Session } from "./session.ts";
 import { SessionMemory, SFTP_MEMORY_BYTES } from "./session-memory.ts";
+import { listenSftp, type SftpListenerOptions } from "./ssh/listener.ts";
 
 /** How long open uploads may take to be aborted. */
 const STOP_MS = 2_000;

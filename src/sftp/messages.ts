@@ -1,7 +1,7 @@
 /** The messages between the server and its SFTP process. The server validates what it receives. */
 import { z } from "zod";
 import type { RemoteEndpoint } from "../remote/client.ts";
-import type { SftpListenerOptions } from "../sys/net/sftp-listener.ts";
+import type { SftpListenerOptions } from "./ssh/listener.ts";
 
 /** The command that runs the SFTP process. It is not for users. */
 export const CHILD_COMMAND = "sftp-child";

@@ -1,7 +1,7 @@
 /**
  * SftpService is the server's side of SFTP: it supervises the SFTP process and decides its logins (ADR 0131).
  *
- * In that process, `sys/net/sftp-listener.ts` speaks SSH, and session.ts turns each request into S3 calls.
+ * In that process, `sftp/ssh/listener.ts` speaks SSH, and session.ts turns each request into S3 calls.
  */
 import { OperatingError } from "../core/errors.ts";
 import { messageOf } from "../core/message-of.ts";

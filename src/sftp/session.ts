@@ -2,10 +2,10 @@
 import { messageOf } from "../core/message-of.ts";
 import type { RemoteClient } from "../remote/client.ts";
 import { isRefusal } from "../remote/errors.ts";
-import { type Attributes, type Name, type SftpHandler, type SftpResponse, STATUS } from "../sys/net/sftp-listener.ts";
 import { SftpError } from "./errors.ts";
 import { type File, ObjectTree, type Path, pathOf, type TreeEntry } from "./object-tree.ts";
 import type { SessionMemory } from "./session-memory.ts";
+import { type Attributes, type Name, type SftpHandler, type SftpResponse, STATUS } from "./ssh/listener.ts";
 import { notSequential, Upload } from "./upload.ts";
 
 /** The flags of OPEN. */

@@ -279,7 +279,7 @@ const PRIVATE_MECHANISMS: readonly Ban[] = [
       "src/s3/call/early-response.ts",
       // Queues.
       "src/sys/targets/delivery.ts",
-      "src/sys/net/sftp-admission.ts",
+      "src/sftp/ssh/admission.ts",
       // They watch a child process.
       "src/node/processes/",
       "src/sftp/service.ts",
@@ -341,7 +341,8 @@ const BANNED_MODULES: readonly ModuleBan[] = [
   {
     pattern:
       /^(?:node:)?(?:net|http|https|http2|tls|dns|dgram|child_process|cluster|os|process|readline|worker_threads|timers)(?:\/.*)?$/,
-    allowed: ["src/sys/", "src/http/"],
+    // Like the HTTP server, the SSH server owns its sockets.
+    allowed: ["src/sys/", "src/http/", "src/sftp/ssh/"],
     instead: "take it as an argument from who builds the server (src/node/server.ts)",
   },
   {

@@ -4,9 +4,9 @@ import { generateKeyPairSync } from "node:crypto";
 import { type EventEmitter, once } from "node:events";
 import type { Socket } from "node:net";
 import * as ssh2 from "ssh2";
+import { STALL_MS, UNREAD_HIGH_WATER } from "../../../src/sftp/ssh/channel.ts";
+import { LOGIN_MS, listenSftp, STATUS, UNREAD_RESPONSES_MAX } from "../../../src/sftp/ssh/listener.ts";
 import { realClock } from "../../../src/sys/clock.ts";
-import { STALL_MS, UNREAD_HIGH_WATER } from "../../../src/sys/net/sftp-channel.ts";
-import { listenSftp, STATUS, UNREAD_RESPONSES_MAX } from "../../../src/sys/net/sftp-listener.ts";
 import { waitFor } from "../../wait-for.ts";
 
 interface Sftp {
@@ -41,10 +41,10 @@ const buffered = new Map<string, number>();
 /** The timers of the channels that wait for their client. */
 const stalls = new Set<() => void>();
 
-/** The gaps between handshakes end at once. */
+/** The gaps between handshakes end at once, and a login never times out. */
 function after(ms: number, run: () => void): () => void {
   if (ms === STALL_MS) stalls.add(run);
-  else setImmediate(run);
+  else if (ms !== LOGIN_MS) setImmediate(run);
   return () => stalls.delete(run);
 }
 

@@ -3,8 +3,8 @@ import { expect, test } from "bun:test";
 import { MemoryShares } from "../../../src/http/memory-shares.ts";
 import { LoginLimiter } from "../../../src/iam/login-limiter.ts";
 import { SessionMemory } from "../../../src/sftp/session-memory.ts";
+import { SFTP_LIMITS, SftpAdmission } from "../../../src/sftp/ssh/admission.ts";
 import { Upload } from "../../../src/sftp/upload.ts";
-import { SFTP_LIMITS, SftpAdmission } from "../../../src/sys/net/sftp-admission.ts";
 
 const MIB = 1024 * 1024;
 

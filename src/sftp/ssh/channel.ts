@@ -5,7 +5,7 @@
  */
 import type { EventEmitter } from "node:events";
 import { WINDOW_THRESHOLD, windowAdjust } from "ssh2/lib/Channel.js";
-import type { Clock } from "../clock.ts";
+import type { Clock } from "../../sys/clock.ts";
 
 /** No request is served while the channel and the socket below it have more unread than this. */
 export const UNREAD_HIGH_WATER = { bytes: 2 * 1024 * 1024, responses: 256 };

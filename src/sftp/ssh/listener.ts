@@ -7,9 +7,9 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { Server } from "ssh2";
 import * as known from "ssh2/lib/protocol/constants.js";
 import { networkOf } from "../../core/formats/network-of.ts";
-import type { Clock } from "../clock.ts";
-import { type Applicant, SftpAdmission } from "./sftp-admission.ts";
-import { canRespond, type RawChannel, SftpChannel, type SftpRequest, type Unread, unreadOf } from "./sftp-channel.ts";
+import type { Clock } from "../../sys/clock.ts";
+import { type Applicant, SftpAdmission } from "./admission.ts";
+import { canRespond, type RawChannel, SftpChannel, type SftpRequest, type Unread, unreadOf } from "./channel.ts";
 
 /** Elliptic curves. Each takes a few milliseconds. */
 const DEFAULT_KEX = known.DEFAULT_KEX.filter((name) => !name.startsWith("diffie-hellman-"));
@@ -19,7 +19,7 @@ const SUPPORTED_KEX = known.SUPPORTED_KEX.filter(
 );
 /** What a client may send before it has logged in. */
 const LOGIN_BYTES_MAX = 256 * 1024;
-const LOGIN_MS = 60_000;
+export const LOGIN_MS = 60_000;
 const LOGIN_ATTEMPTS_MAX = 12;
 const CHANNELS_MAX = 8;
 /** The key exchanges that a connection may repeat after its login. Clients do so after a GiB or an hour. */
@@ -175,7 +175,7 @@ class SshConnection implements Applicant {
   /** Each channel with the promise of its end. */
   private readonly attached = new Map<SftpChannel, Promise<unknown>>();
   private queue: Promise<void> = Promise.resolve();
-  private readonly loginTimer: ReturnType<typeof setTimeout>;
+  private readonly cancelLoginTimeout: () => void;
 
   constructor(
     readonly socket: Socket,
@@ -187,7 +187,7 @@ class SshConnection implements Applicant {
     this.network = networkOf(this.address);
     this.openedMs = options.clock.elapsedMs();
 
-    this.loginTimer = setTimeout(() => socket.destroy(), LOGIN_MS);
+    this.cancelLoginTimeout = options.clock.after(LOGIN_MS, () => socket.destroy());
     socket.on("error", () => socket.destroy()).on("close", () => this.enqueue(() => this.release()));
     for (const event of ["drain", "close"]) socket.on(event, () => this.wakeChannels());
   }
@@ -275,7 +275,7 @@ class SshConnection implements Applicant {
   private async release(): Promise<void> {
     const { handler } = this;
     this.handler = null;
-    clearTimeout(this.loginTimer);
+    this.cancelLoginTimeout();
     await handler?.close();
   }
 
@@ -308,7 +308,7 @@ class SshConnection implements Applicant {
     if (this.handler === null) return attempt.reject(methods);
     if (!this.admission.logIn(this, this.handler.user)) throw new Error("too many connections");
 
-    clearTimeout(this.loginTimer);
+    this.cancelLoginTimeout();
     attempt.accept();
   }
 

@@ -4,7 +4,7 @@
  */
 import { ClientQueue } from "../../core/client-queue.ts";
 import { ConnectionShares, type SharedConnection } from "../../core/connection-shares.ts";
-import type { Clock } from "../clock.ts";
+import type { Clock } from "../../sys/clock.ts";
 
 export const SFTP_LIMITS = {
   /** Connections that have not logged in yet. */
