@@ -3,6 +3,7 @@
  * undone. Beside it a site stores its secrets, so the document is sealed like the IAM documents and never logged.
  */
 import { z } from "zod";
+import { assert } from "../core/assert.ts";
 import { documentType } from "../core/formats/document-type.ts";
 import type { ConfigDocuments } from "../iam/config-documents.ts";
 
@@ -105,6 +106,9 @@ export function adopted(
 
   const peers = peersOf({ membership, secrets: { ...stored?.secrets, ...handed.secrets } });
   const secrets = Object.fromEntries(peers.map(({ token, secretKey }) => [token, secretKey]));
+
+  const isRemoved = (token: string): boolean => stored?.membership.removed.includes(token) === true;
+  assert(!Object.keys(secrets).some(isRemoved), "a removed site never gets a secret again");
 
   const hasNewPeer = peers.some(({ token }) => stored?.secrets[token] === undefined);
   const sinceMs = hasNewPeer ? Math.max(nowMs, (stored?.sinceMs ?? 0) + 1) : (stored?.sinceMs ?? nowMs);

@@ -3,7 +3,7 @@
  * (ADR 0079). Any number of nodes may do both at once: every decision is made on values that were read from the drives
  * within the compare-and-swap of the ledger's shard.
  */
-import { present } from "../core/assert.ts";
+import { assert, present } from "../core/assert.ts";
 import { forEachLimit } from "../core/map-limit.ts";
 import { processLocks } from "../core/process-locks.ts";
 import type { Clock } from "../sys/clock.ts";
@@ -130,6 +130,9 @@ export class RecordSync {
     more: (state: SubjectState, subject: string, content: Content) => SubjectState,
     declined?: ReadonlyMap<string, ReadonlyMap<string, RecordEntry>>,
   ): Promise<void> {
+    const isInShard = (subject: string): boolean => shardOf(subject) === shard;
+    assert(subjects.every(isInShard), "a subject is decided within the compare-and-swap of its own shard");
+
     const { site } = this;
     await this.ledger.change(shard, (states) =>
       forEachLimit(subjects, READS_AT_ONCE, async (subject) => {
@@ -223,6 +226,10 @@ export class RecordSync {
 
     const due = [...writes.values()].filter(({ subject }) => !result.errors.has(subject));
     if (due.length === 0) return;
+
+    // Otherwise a crash after the write would make it look like a local change, which overrides later ones.
+    const isPending = ({ subject }: SubjectWrite): boolean => wanted.has(subject);
+    assert(due.every(isPending), "a peer's entries are stored as pending before their values are written");
     for (const [subject, error] of await this.sourceOf(first).write(due)) result.errors.set(subject, error);
 
     const written = due.map(({ subject }) => subject).filter((subject) => !result.errors.has(subject));
