@@ -55,3 +55,11 @@ test("JSON of another program and the wrong scheme are explained", async () => {
   respond = () => new Response("HTTP request to an HTTPS port", { status: 400 });
   expect(await failureOf("status HOST", host)).toEndWith(`give https://${host}`);
 });
+
+test("a summary that cannot be read is not taken for a missing permission", async () => {
+  respond = () => Response.json({ state: "ok" });
+  expect(await failureOf("status HOST", host)).toEndWith("needs the permission admin:ServerInfo");
+
+  respond = () => Response.json({ state: "ok", sets: "of another release" });
+  expect(await failureOf("status HOST", host)).toEndWith("it may be of another release");
+});
