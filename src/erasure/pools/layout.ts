@@ -69,6 +69,18 @@ const REBALANCE = z.object({
   givers: z.array(z.object({ id: z.string(), bytesToGive: z.number(), endedMs: z.number().nullable() })),
 });
 
+/** The last resize: a drain into pools that may lie on the same drives. It ends when all of `from` are drained. */
+const RESIZE = z.object({
+  /** Ids of the pools with the old shape. Their entries have the progress. */
+  from: z.array(z.string()),
+  /** Ids of the pools with the wanted shape. */
+  to: z.array(z.string()),
+  /** When the drain began, in ms since 1970. */
+  startedMs: z.number(),
+  /** It undoes a resize that had not ended. */
+  isTurnedBack: z.boolean(),
+});
+
 const LAYOUT = z.object({
   /** Grows with every change. 0 = there is no document yet. */
   revision: z.number().int(),
@@ -79,6 +91,7 @@ const LAYOUT = z.object({
   era: z.number().int(),
   pools: z.array(POOL_ENTRY),
   rebalance: REBALANCE.nullable(),
+  resize: RESIZE.optional(),
   /** Bytes per second that the mover of one set may copy. 0 = no limit; null = as each node is configured. */
   bandwidth: z.number().nullable(),
   /** A hash of the last pool.bin of MinIO that was imported, so that no node imports it twice. */
@@ -90,6 +103,7 @@ export type PoolState = z.infer<typeof POOL_STATE> | "unlisted";
 export type Drain = z.infer<typeof DRAIN>;
 export type PoolEntry = z.infer<typeof POOL_ENTRY>;
 export type Rebalance = z.infer<typeof REBALANCE>;
+export type Resize = z.infer<typeof RESIZE>;
 export type Layout = z.infer<typeof LAYOUT>;
 
 /** A pool of the command line. */
