@@ -5,7 +5,7 @@
 import { clusterPlanText } from "../config/cluster-plan-text.ts";
 import type { PoolLayout } from "../config/endpoints.ts";
 import type { NodeEndpoints } from "../config/node-endpoints.ts";
-import type { PlanClasses } from "../config/plan-text.ts";
+import type { PlanClassesOf } from "../config/plan-text.ts";
 import { FormatError } from "../core/format-error.ts";
 import { onRootOf } from "../node/takeover/plan-advice.ts";
 import { classifyFormats, type FormatReading, parseFormat } from "../storage/slot/format.ts";
@@ -15,14 +15,14 @@ const FORMAT = ".minio.sys/format.json";
 
 export function planOfNode(
   layouts: readonly PoolLayout[],
-  classes: PlanClasses,
+  classesOf: PlanClassesOf,
   nodes: NodeEndpoints,
   ownName: string | null,
 ): { readonly text: string; readonly isPossible: boolean } {
   const isOwn = (endpoint: string): boolean => nodes.hostOf(endpoint).name === ownName;
   const stateOf = (endpoint: string): string | null =>
     isOwn(endpoint) ? inspectDrive(nodes.pathOf(endpoint)).state : null;
-  const text = `${clusterPlanText(layouts, classes, nodes, stateOf)}\n`;
+  const text = `${clusterPlanText(layouts, classesOf, nodes, stateOf)}\n`;
 
   const names = nodes.hosts.map(({ name }) => name);
   if (ownName === null || !names.includes(ownName)) {

@@ -7,8 +7,8 @@ import { loadCodec } from "../codec/native.ts";
 import { NativePool } from "../codec/pool.ts";
 import { layoutPools } from "../config/endpoints.ts";
 import { nodeEndpoints } from "../config/node-endpoints.ts";
-import { ESCAPED_COUNTED_MAX, type PlannedDrive, planText } from "../config/plan-text.ts";
-import { storageClassesOf } from "../config/storage-class.ts";
+import { ESCAPED_COUNTED_MAX, type PlanClassesOf, type PlannedDrive, planText } from "../config/plan-text.ts";
+import { checkStorageClasses, storageClassesOf } from "../config/storage-class.ts";
 import { trustStoreOf } from "../node/ports/certificate-watch.ts";
 import { planAdvice } from "../node/takeover/plan-advice.ts";
 import { ESCAPED_KEYS } from "../storage/drive/key-path.ts";
@@ -29,14 +29,16 @@ export const plan: RunCommand = async ({ options, endpoints }, runtime, print) =
     layouts.flatMap((layout) => layout.endpoints),
     options.address.port,
   );
-  const classes = storageClassesOf(
-    layouts.map(({ setSize }) => setSize),
-    { standard: options.standardClass, reduced: options.reducedClass },
-  );
+
+  const classes = { standard: options.standardClass, reduced: options.reducedClass };
+  checkStorageClasses(layouts, classes);
+  const classesOf: PlanClassesOf = ({ setSize }) => {
+    const { standardParity, reducedParity } = storageClassesOf(setSize, classes);
+    return { standardParity, reducedParity, reducedCoversNode: options.reducedClass === "" };
+  };
 
   if (nodes !== null) {
-    const reducedCoversNode = options.reducedClass === "";
-    const { text, isPossible } = planOfNode(layouts, { ...classes, reducedCoversNode }, nodes, options.node);
+    const { text, isPossible } = planOfNode(layouts, classesOf, nodes, options.node);
     print(text);
     return isPossible ? 0 : 1;
   }
@@ -47,7 +49,7 @@ export const plan: RunCommand = async ({ options, endpoints }, runtime, print) =
     const tombstones = countSecondaryRows(indexPath(path), queueName({ bucket: "", state: "confirmed", arn: "" }));
     return { ...inspectDrive(path), escapedKeys: countFolders(`${path}/.minio.sys/buckets`, kind), tombstones };
   };
-  print(`${planText(layouts, classes, factsOf)}\n`);
+  print(`${planText(layouts, classesOf, factsOf)}\n`);
 
   const pools = layouts.map(({ argument, endpoints: own, setSize }) => ({
     argument,

@@ -2,16 +2,16 @@
 import { counted } from "../core/formats/counted.ts";
 import type { PoolLayout } from "./endpoints.ts";
 import type { NodeEndpoints } from "./node-endpoints.ts";
-import { type PlanClasses, protectionLines, spareForWrites } from "./plan-text.ts";
+import { type PlanClasses, type PlanClassesOf, protectionLines, spareForWrites } from "./plan-text.ts";
 
 /** Returns the plan as text. `stateOf` returns the state of a local drive, or null if it is not known to be local. */
 export function clusterPlanText(
   layouts: readonly PoolLayout[],
-  classes: PlanClasses,
+  classesOf: PlanClassesOf,
   nodes: NodeEndpoints,
   stateOf: (endpoint: string) => string | null,
 ): string {
-  const lines = layouts.flatMap((layout, i) => poolLines(i, layout, classes, nodes, stateOf));
+  const lines = layouts.flatMap((layout, i) => poolLines(i, layout, classesOf(layout), nodes, stateOf));
   return lines.join("\n");
 }
 

@@ -31,10 +31,12 @@ export interface PlanClasses {
   readonly reducedCoversNode?: boolean;
 }
 
+export type PlanClassesOf = (pool: PoolLayout) => PlanClasses;
+
 /** Returns the plan for a single node as text. `factsOf` is called once per drive. */
 export function planText(
   layouts: readonly PoolLayout[],
-  classes: PlanClasses,
+  classesOf: PlanClassesOf,
   factsOf: (endpoint: string) => PlannedDrive,
 ): string {
   const facts = new Map(layouts.flatMap((l) => l.endpoints).map((endpoint) => [endpoint, factsOf(endpoint)]));
@@ -51,7 +53,7 @@ export function planText(
 
   const lines: string[] = [];
   for (const [i, layout] of layouts.entries()) {
-    lines.push(...poolLines(i, layout, classes, { share, states, count }), "");
+    lines.push(...poolLines(i, layout, classesOf(layout), { share, states, count }), "");
   }
   if ([...sharers.values()].some((drives) => drives > 1)) {
     lines.push("note: some drives share a file system: they fail together, and share its space", "");

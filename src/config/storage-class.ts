@@ -1,8 +1,9 @@
 /**
- * Parity of the two storage classes: parses `EC:M`, chooses defaults by set size, and checks the rules for both
- * (docs/internals/format.md §2.2). Throws StorageClassError.
+ * Parity of the two storage classes in each pool: parses `EC:M`, chooses defaults by set size, and checks the rules for
+ * both (docs/internals/format.md §2.2). Throws StorageClassError.
  */
 import { OperatingError } from "../core/errors.ts";
+import type { PoolLayout } from "./endpoints.ts";
 
 export class StorageClassError extends OperatingError<"BadStorageClass"> {}
 
@@ -38,32 +39,55 @@ export interface StorageClassTexts {
   readonly reduced: string;
 }
 
-/** Returns the parities of a deployment. `setSizes` has one entry for each pool, in order. */
-export function storageClassesOf(setSizes: readonly number[], texts: StorageClassTexts): StorageClasses {
-  const standardParity = standardParityOf(setSizes, texts.standard);
-  const defaultReduced = (setSizes[0] ?? 1) <= 1 ? 0 : 1;
-  const reducedParity = texts.reduced === "" ? defaultReduced : parseStorageClass(texts.reduced);
+/** Returns the parities of a pool. A configured class that is too high for its sets is lowered to half of a set. */
+export function storageClassesOf(setSize: number, texts: StorageClassTexts): StorageClasses {
+  const { standardParity, reducedParity } = wantedClassesOf(setSize, texts);
+  const most = parityMaxOf(setSize);
+  return { standardParity: Math.min(standardParity, most), reducedParity: Math.min(reducedParity, most) };
+}
 
-  for (const setSize of setSizes) {
-    checkParity("STANDARD", standardParity, setSize);
-    checkParity("REDUCED_REDUNDANCY", reducedParity, setSize);
-  }
+/** True if sets of this size get less parity than the operator has configured. */
+export function isParityLowered(setSize: number, texts: StorageClassTexts): boolean {
+  const { standardParity, reducedParity } = wantedClassesOf(setSize, texts);
+  return Math.max(standardParity, reducedParity) > parityMaxOf(setSize);
+}
+
+/** Throws unless the classes fit one of the pools. `pools`: those that are to take new data, in order. */
+export function checkStorageClasses(
+  pools: readonly Pick<PoolLayout, "argument" | "setSize">[],
+  texts: StorageClassTexts,
+): void {
+  const setSize = Math.max(...pools.map((pool) => pool.setSize));
+  const { standardParity, reducedParity } = wantedClassesOf(setSize, texts);
+
+  checkParity("STANDARD", standardParity, setSize);
+  checkParity("REDUCED_REDUNDANCY", reducedParity, setSize);
   if (standardParity > 0 && reducedParity > standardParity) {
     fail(`REDUCED_REDUNDANCY EC:${reducedParity} has more parity than STANDARD EC:${standardParity}`);
   }
-  return { standardParity, reducedParity };
+
+  // Whoever appends a drive to the arguments wants a wider set, and not some of the objects without parity.
+  const lone = pools.slice(1).find((pool) => pool.setSize === 1);
+  if (lone !== undefined && standardParity > 0) {
+    fail(
+      `${lone.argument} would be a pool of one drive, whose objects have no parity. ` +
+        "To add a drive to a pool, change that pool's argument and name the old one with --resize-from",
+    );
+  }
 }
 
-/** Returns the default for the first pool whose sets have more than one drive. */
-function standardParityOf(setSizes: readonly number[], text: string): number {
-  if (text !== "") return parseStorageClass(text);
-  for (const setSize of setSizes) {
-    const parity = defaultParity(setSize);
-    if (parity > 0) return parity;
-  }
-  return 0;
+function wantedClassesOf(setSize: number, { standard, reduced }: StorageClassTexts): StorageClasses {
+  const defaultReduced = setSize <= 1 ? 0 : 1;
+  return {
+    standardParity: standard === "" ? defaultParity(setSize) : parseStorageClass(standard),
+    reducedParity: reduced === "" ? defaultReduced : parseStorageClass(reduced),
+  };
+}
+
+function parityMaxOf(setSize: number): number {
+  return Math.floor(setSize / 2);
 }
 
 function checkParity(name: string, parity: number, setSize: number): void {
-  if (parity > Math.floor(setSize / 2)) fail(`${name} EC:${parity} is more than half of a set of ${setSize} drives`);
+  if (parity > parityMaxOf(setSize)) fail(`${name} EC:${parity} is more than half of a set of ${setSize} drives`);
 }

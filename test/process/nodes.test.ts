@@ -104,6 +104,6 @@ test("a node warns if only its peer sets SHERD_STORAGE_CLASS_RRS, even to the de
   nodes.spawn(2, { env: { SHERD_STORAGE_CLASS_RRS: "EC:1" } });
 
   expect(await nodes.said(1, "node configuration mismatch", "storage classes")).toMatchObject({
-    message: expect.stringMatching(/reduced EC:1 here, EC:\d, reduced EC:1 exactly there$/),
+    message: expect.stringMatching(/reduced default here, default, reduced EC:1 there$/),
   });
 });

@@ -113,8 +113,7 @@ export async function simulatedStore(
   };
   const layouts = shape.layouts ?? (shape.pools ?? [DRIVES]).map(oneSet);
   const store = await assembleStore(layouts, deps, {
-    standardParity: shape.parity ?? 2,
-    reducedParity: shape.reducedParity ?? 1,
+    classes: { standard: `EC:${shape.parity ?? 2}`, reduced: `EC:${shape.reducedParity ?? 1}` },
     inlineBytesMax: shape.inlineBytesMax ?? 131_072,
     parityGrows: shape.parityGrows ?? false,
     writeBytesMax: BLOCKS_BYTES_MAX,

@@ -8,7 +8,7 @@ import { EndpointsError, layoutPools, type PoolLayout } from "../../config/endpo
 import { type NodeEndpoints, nodeEndpoints } from "../../config/node-endpoints.ts";
 import { reachableHost } from "../../config/option-values.ts";
 import type { ServerOptions } from "../../config/options.ts";
-import { storageClassesOf } from "../../config/storage-class.ts";
+import { checkStorageClasses } from "../../config/storage-class.ts";
 import { VERSION } from "../../config/version.ts";
 import { SpareBuffers } from "../../core/memory/spare-buffers.ts";
 import type { Facilities } from "../facilities.ts";
@@ -91,10 +91,8 @@ function factsOf(
   layouts: readonly PoolLayout[],
   { hosts, hostOf }: NodeEndpoints,
 ): Pick<NodeFacts, "pools" | "settings" | "version"> {
-  const { standardParity, reducedParity } = storageClassesOf(
-    layouts.map(({ setSize }) => setSize),
-    { standard: options.standardClass, reduced: options.reducedClass },
-  );
+  checkStorageClasses(layouts, { standard: options.standardClass, reduced: options.reducedClass });
+
   const masterKey = options.kesKeyName ?? options.vaultKeyName ?? options.kmsSecretKey?.split(":")[0] ?? "none";
   return {
     version: VERSION,
@@ -107,10 +105,8 @@ function factsOf(
     })),
     settings: new Map([
       ["drives", layouts.map(({ argument }) => argument).join(" ")],
-      [
-        "storage classes",
-        `EC:${standardParity}, reduced EC:${reducedParity}${options.reducedClass === "" ? "" : " exactly"}`,
-      ],
+      // As configured: the parities depend on the pools, and those differ during a rolling restart.
+      ["storage classes", `${options.standardClass || "default"}, reduced ${options.reducedClass || "default"}`],
       ["region", options.region],
       ["master key", masterKey],
       ["trusted network", options.trustedNetwork ? "on" : "off"],

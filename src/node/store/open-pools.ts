@@ -5,6 +5,7 @@
  */
 
 import type { PoolLayout } from "../../config/endpoints.ts";
+import { isParityLowered, storageClassesOf } from "../../config/storage-class.ts";
 import type { Emitter } from "../../core/emitter.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { entryOf, KnownLayout, mayHoldKeys, NO_LAYOUT, withPools } from "../../erasure/pools/layout.ts";
@@ -423,8 +424,13 @@ function setsOf(
     return { place, position, endpoints, format, isReplaced, deps: driveDeps, log: deps.log, onOnline };
   });
 
-  const { standardParity, reducedParity, hintBytesMax } = settings;
+  const { classes, hintBytesMax } = settings;
   const { log, seenAs } = deps;
+  const { standardParity, reducedParity } = storageClassesOf(setSize, classes);
+  if (isParityLowered(setSize, classes)) {
+    log.warn("a pool has less parity than configured", { pool: layout.argument, setSize, parity: standardParity });
+  }
+
   return Array.from({ length: setCount }, (_, setIndex) => {
     const slots = places.slice(setIndex * setSize, (setIndex + 1) * setSize);
     const shape = { poolIndex, setIndex, slots, standardParity, reducedParity, links: { contendedOf, otherPoolsOf } };

@@ -8,7 +8,7 @@ import { type Codec, loadCodec } from "../../codec/native.ts";
 import { NativePool } from "../../codec/pool.ts";
 import { layoutPools, type PoolLayout } from "../../config/endpoints.ts";
 import type { ServerOptions } from "../../config/options.ts";
-import { storageClassesOf } from "../../config/storage-class.ts";
+import { checkStorageClasses } from "../../config/storage-class.ts";
 import type { CautiousTime } from "../../core/cautious-time.ts";
 import { namedWaits } from "../../observe/long-turns.ts";
 import { Loops } from "../../observe/loops.ts";
@@ -161,12 +161,11 @@ export async function openLocked(options: ServerOptions, locked: LockedDrives, r
 
 /** Throws StorageClassError. */
 function settingsOf(options: ServerOptions, layouts: readonly PoolLayout[], budget: MemoryBudget): StoreSettings {
-  const setSizes = layouts.map(({ setSize }) => setSize);
-  const classes = storageClassesOf(setSizes, { standard: options.standardClass, reduced: options.reducedClass });
+  const classes = { standard: options.standardClass, reduced: options.reducedClass };
+  checkStorageClasses(layouts, classes);
 
   return {
-    standardParity: classes.standardParity,
-    reducedParity: classes.reducedParity,
+    classes,
     reducedCoversNode: options.reducedClass === "",
     inlineBytesMax: options.inlineBlockBytes ?? INLINE_BYTES_DEFAULT,
     parityGrows: options.storageClassOptimize === "availability",

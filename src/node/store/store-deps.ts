@@ -1,5 +1,6 @@
 /** What a store is built from: its dependencies and its settings. */
 import type { Codec } from "../../codec/native.ts";
+import type { StorageClassTexts } from "../../config/storage-class.ts";
 import type { CautiousTime } from "../../core/cautious-time.ts";
 import type { Peers } from "../../core/peers.ts";
 import type { DamageSink } from "../../erasure/set/damage.ts";
@@ -49,9 +50,9 @@ export interface StoreDeps extends Omit<DriveDeps, "syncs" | "warn"> {
 }
 
 export interface StoreSettings {
-  readonly standardParity: number;
-  readonly reducedParity: number;
-  /** True unless the operator chose `reducedParity`. See `SetResources`. */
+  /** Each pool derives its parities from these. */
+  readonly classes: StorageClassTexts;
+  /** True unless the operator chose the reduced class. See `SetResources`. */
   readonly reducedCoversNode?: boolean;
   /** A PUT whose shards have at most this many bytes is stored inside `xl.meta`. */
   readonly inlineBytesMax: number;

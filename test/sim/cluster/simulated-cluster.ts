@@ -186,7 +186,8 @@ export class SimulatedNode {
   private async assemble(deps: StoreDeps): Promise<AssembledStore> {
     const { layouts, shape } = this.cluster;
     const { parity, reducedParity = parity, inlineBytesMax } = shape;
-    const settings = { standardParity: parity, reducedParity, reducedCoversNode: true, inlineBytesMax };
+    const classes = { standard: `EC:${parity}`, reduced: `EC:${reducedParity}` };
+    const settings = { classes, reducedCoversNode: true, inlineBytesMax };
     const room = { writeBytesMax: BLOCKS_BYTES_MAX, readBytesMax: BLOCKS_BYTES_MAX };
     const named = layouts.filter(({ endpoints }) => this.names(endpoints[0] as string));
     return await assembleStore(named, deps, { ...settings, ...room, parityGrows: false });

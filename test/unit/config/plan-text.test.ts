@@ -8,9 +8,10 @@ import { planText } from "../../../src/config/plan-text.ts";
 import { bytesText } from "../../../src/core/formats/bytes-text.ts";
 
 const TIB = 1024 ** 4;
+const CLASSES = { standardParity: 2, reducedParity: 1 };
 
 test("usable bytes follow the smallest drive of each set", () => {
-  const text = planText(layoutPools(["/d{1...4}"]), { standardParity: 2, reducedParity: 1 }, (endpoint) => ({
+  const text = planText(layoutPools(["/d{1...4}"]), () => CLASSES, (endpoint) => ({
     state: "empty",
     device: Number(endpoint.slice(2)),
     totalBytes: endpoint === "/d4" ? TIB : 2 * TIB,
@@ -24,15 +25,14 @@ test("usable bytes follow the smallest drive of each set", () => {
 
 test("drives on one file system share its bytes, and the text says so", () => {
   const same = { state: "not there", device: 7, totalBytes: 4 * TIB, freeBytes: TIB } as const;
-  const text = planText(layoutPools(["/d{1...4}"]), { standardParity: 2, reducedParity: 1 }, () => same);
+  const text = planText(layoutPools(["/d{1...4}"]), () => CLASSES, () => same);
   expect(text).toContain("2.0 TiB usable of 4.0 TiB, 512 GiB of it free");
   expect(text).toContain("some drives share a file system");
 });
 
 test("keys that only sherd can hold are counted once for each set, up to a bound", () => {
-  const classes = { standardParity: 2, reducedParity: 1 };
   const planOf = (counts: readonly number[]): string =>
-    planText(layoutPools(["/d{1...4}"]), classes, (endpoint) => ({
+    planText(layoutPools(["/d{1...4}"]), () => CLASSES, (endpoint) => ({
       ...{ state: "formatted", device: 1, totalBytes: TIB, freeBytes: TIB },
       escapedKeys: counts[Number(endpoint.slice(2)) - 1] ?? 0,
     }));
@@ -59,7 +59,8 @@ test("the plan of several nodes says how many of them may be offline", () => {
       9000,
     ) as NodeEndpoints;
     const stateOf = (endpoint: string): string | null => (endpoint.startsWith("http://n1:") ? "empty" : null);
-    return clusterPlanText(layouts, { standardParity, reducedParity: 1, reducedCoversNode: true }, nodes, stateOf);
+    const classes = { standardParity, reducedParity: 1, reducedCoversNode: true };
+    return clusterPlanText(layouts, () => classes, nodes, stateOf);
   };
   const four = planOf(["http://n{1...4}:9000/d{1...4}"], 4);
   expect(four).toContain("16 drives on 4 nodes, 1 erasure set of 16");
