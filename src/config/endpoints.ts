@@ -9,8 +9,8 @@ export class EndpointsError extends OperatingError<"BadEndpoints"> {}
 
 export interface PoolLayout {
   /**
-   * The argument as written, which is the pool's name in pool.bin. Arguments without ellipses form one pool and are
-   * joined with spaces.
+   * The argument as written, which is the pool's name in pool.bin. Consecutive arguments without ellipses form one
+   * pool and are joined with spaces.
    */
   readonly argument: string;
   /** All drives in order. Set i has the endpoints from i * setSize to (i + 1) * setSize. */
@@ -33,10 +33,19 @@ function fail(message: string): never {
 export function layoutPools(args: readonly string[], setDriveCount = 0): PoolLayout[] {
   if (args.length === 0) fail("no drives given");
 
-  const withEllipses = args.filter(hasEllipses).length;
-  if (withEllipses === 0) return checked([plainPool(args, setDriveCount)]);
-  if (withEllipses < args.length) fail("either every argument is a pool with {a...b}, or none has an ellipsis");
-  return checked(args.map((argument) => ellipsesPool(argument, setDriveCount)));
+  const groups: string[][] = [];
+  for (const argument of args) {
+    const last = groups.at(-1);
+    if (last === undefined || [argument, last[0] as string].some(hasEllipses)) groups.push([argument]);
+    else last.push(argument);
+  }
+  return checked(groups.map((group) => poolOf(group, setDriveCount)));
+}
+
+/** `args`: one argument with ellipses, or consecutive ones without. */
+function poolOf(args: readonly string[], setDriveCount: number): PoolLayout {
+  const first = args[0] as string;
+  return hasEllipses(first) ? ellipsesPool(first, setDriveCount) : plainPool(args, setDriveCount);
 }
 
 /** Whether an argument uses, or tries to use, the `{a...b}` syntax. */

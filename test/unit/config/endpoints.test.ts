@@ -30,6 +30,16 @@ describe("pools from arguments", () => {
     ]);
   });
 
+  test("consecutive arguments without an ellipsis are one pool beside the others", () => {
+    const pools = layoutPools(["/data", "/a{1...4}", "/b1", "/b2", "/c{1...2}"]);
+    expect(pools.map(({ argument, setSize }) => [argument, setSize])).toEqual([
+      ["/data", 1],
+      ["/a{1...4}", 4],
+      ["/b1 /b2", 2],
+      ["/c{1...2}", 2],
+    ]);
+  });
+
   test("each argument with an ellipsis is a pool", () => {
     const pools = layoutPools(["http://a{1...2}/d{1...4}", "http://b{1...4}/d{1...4}"]);
     expect(pools.map(({ setSize, setCount }) => [setSize, setCount])).toEqual([
@@ -39,9 +49,8 @@ describe("pools from arguments", () => {
     expect(pools[1]?.argument).toBe("http://b{1...4}/d{1...4}");
   });
 
-  test("mixed arguments, duplicates, no argument and primes over 16 are refused", () => {
+  test("duplicates, no argument and primes over 16 are refused", () => {
     expect(() => layoutPools([])).toThrow(EndpointsError);
-    expect(() => layoutPools(["/a{1...4}", "/b"])).toThrow(/every argument/);
     expect(() => layoutPools(["/a", "/a"])).toThrow(/twice/);
     expect(() => layoutPools(["/a", "/a/"])).toThrow(/twice/);
     expect(() => layoutPools(["/a{1...4}", "/a{4...7}"])).toThrow(/twice/);
