@@ -9,6 +9,7 @@ import { taggingOf } from "../bucket/tagging.ts";
 import { formatRfc3339, GO_ZERO_TIME } from "../core/formats/go-time.ts";
 import { bucketNames, totalUsage, usageOfEach } from "../erasure/list/bucket-usage.ts";
 import { type Spaces, StoreSpace } from "../erasure/pools/set-space.ts";
+import { storeParity } from "../erasure/pools/store-parity.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { isOnline } from "../erasure/set/health.ts";
 import type { StoredUsage } from "../erasure/store.ts";
@@ -70,7 +71,7 @@ async function shownHealStatus(call: AdminCall): Promise<HealStatus> {
 /** The status that `mc admin heal ALIAS` shows. Source: docs/admin.md §3.6. */
 export async function backgroundHealStatus(call: AdminCall): Promise<AdminReply> {
   const { pools, clock } = call.node;
-  const { server } = call.context;
+  const { standardParity, reducedParity } = storeParity(pools);
   const [plain, status] = await Promise.all([drivesOf(call.context), shownHealStatus(call)]);
   const drives = plain.map((drive) => withHealInfo(drive, status, clock.nowMs()));
   const healing = drives.filter((drive) => drive["healing"] === true);
@@ -95,7 +96,7 @@ export async function backgroundHealStatus(call: AdminCall): Promise<AdminReply>
     HealDisks: healing.length === 0 ? null : healing.map(({ endpoint }) => endpoint),
     sets,
     mrf: {},
-    sc_parity: { REDUCED_REDUNDANCY: server.reducedParity, STANDARD: server.standardParity },
+    sc_parity: { REDUCED_REDUNDANCY: reducedParity, STANDARD: standardParity },
     objects_below_full_redundancy: status.belowFull,
     seconds_left: status.secondsLeft,
   };
@@ -163,6 +164,7 @@ export async function serverInfo(call: AdminCall): Promise<AdminReply> {
   const usage = await usageOfAll(context.node);
   const online = drives.filter(({ state }) => state === "ok").length;
   const { totalSets, drivesPerSet } = shapeOf(context.node);
+  const { standardParity, reducedParity } = storeParity(context.node.pools);
   const poolNumbers = totalSets.map((_, i) => i + 1);
 
   const targets = await context.notifier.status();
@@ -186,8 +188,8 @@ export async function serverInfo(call: AdminCall): Promise<AdminReply> {
       backendType: "Erasure",
       onlineDisks: online,
       offlineDisks: drives.length - online,
-      standardSCParity: server.standardParity,
-      rrSCParity: server.reducedParity,
+      standardSCParity: standardParity,
+      rrSCParity: reducedParity,
       totalSets,
       totalDrivesPerSet: drivesPerSet,
     },
@@ -220,19 +222,25 @@ function setsOf({ pools }: Node, drives: readonly JsonObject[], total: Usage["to
   return found;
 }
 
-function backendInfo(context: AdminContext): JsonObject {
-  const { server } = context;
-  const { totalSets, drivesPerSet } = shapeOf(context.node);
+function backendInfo({ node }: AdminContext): JsonObject {
+  const { totalSets, drivesPerSet } = shapeOf(node);
+  const { standardParity, reducedParity } = storeParity(node.pools);
+  const sets = firstSetsOf(node);
   return {
-    StandardSCData: drivesPerSet.map((size) => size - server.standardParity),
+    StandardSCData: sets.map((set) => set.dataShards),
     StandardSCParities: null,
-    RRSCData: drivesPerSet.map((size) => size - server.reducedParity),
+    RRSCData: sets.map((set) => set.size - set.reducedParity),
     RRSCParities: null,
     TotalSets: totalSets,
     DrivesPerSet: drivesPerSet,
-    StandardSCParity: server.standardParity,
-    RRSCParity: server.reducedParity,
+    StandardSCParity: standardParity,
+    RRSCParity: reducedParity,
   };
+}
+
+/** One set of each pool. The others have the same size and parity. */
+function firstSetsOf({ pools }: Node): readonly ErasureSet[] {
+  return pools.options.pools.map(({ sets }) => sets[0] as ErasureSet);
 }
 
 export async function storageInfo(call: AdminCall): Promise<AdminReply> {
@@ -248,7 +256,7 @@ export async function storageInfo(call: AdminCall): Promise<AdminReply> {
     return found;
   };
 
-  const sets = shapeOf(context.node).totalSets.length;
+  const sets = firstSetsOf(context.node);
   return jsonReply({
     Disks: drives,
     Backend: {
@@ -257,8 +265,8 @@ export async function storageInfo(call: AdminCall): Promise<AdminReply> {
       OnlineDisks: count("ok"),
       OfflineDisks: count("offline"),
       ...backendInfo(context),
-      StandardSCParities: Array<number>(sets).fill(context.server.standardParity),
-      RRSCParities: Array<number>(sets).fill(context.server.reducedParity),
+      StandardSCParities: sets.map((set) => set.standardParity),
+      RRSCParities: sets.map((set) => set.reducedParity),
     },
   });
 }

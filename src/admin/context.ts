@@ -64,6 +64,4 @@ export interface ServerFacts {
   readonly version: string;
   readonly startedMs: number;
   readonly cores: number;
-  readonly standardParity: number;
-  readonly reducedParity: number;
 }

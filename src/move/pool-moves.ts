@@ -11,6 +11,7 @@ import { storedOn } from "../erasure/list/bucket-usage.ts";
 import {
   cancelDrain,
   type LayoutChange,
+  LayoutChangeError,
   leaveQuarantine,
   type PoolSize,
   startDrain,
@@ -82,6 +83,7 @@ export class PoolMoves {
     const ids = some.map(({ id }) => id);
     const { after } = await this.change(operator, (layout) => {
       const started = startDrain(layout, ids, order);
+      if (started !== layout) this.requireParity(started);
       return leavesQuarantine ? ids.reduce(leaveQuarantine, started) : started;
     });
 
@@ -89,6 +91,17 @@ export class PoolMoves {
       if (entryOf(after, pool)?.drain?.id !== order.id) continue;
       this.deps.log.info("drain started", { ...this.fieldsOf(pool), user: operator.user });
     }
+  }
+
+  /** The objects would end with less parity than configured, and no node would start without the drained pools. */
+  private requireParity(layout: Layout): void {
+    const open = this.deps.pools.options.pools.filter((pool) => entryOf(layout, pool)?.state === "open");
+    if (open.some(({ isParityLowered }) => isParityLowered !== true)) return;
+
+    throw new LayoutChangeError(
+      "DrainRefused",
+      "The configured storage class is more than half of a set in every pool that would stay open. Lower it first.",
+    );
   }
 
   async cancel(pool: Pool, operator: Operator): Promise<void> {

@@ -35,7 +35,7 @@ export interface ConfigStoreOptions {
   readonly rng: Rng;
   /** `MINIO_…` variables that can override keys. */
   readonly environment: ReadonlyMap<string, string>;
-  /** The highest parity that is possible in every set. */
+  /** The highest parity that is possible in any set. */
   readonly parityMax: number;
   /** Connects the nodes. */
   readonly register?: {

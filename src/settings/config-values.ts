@@ -191,7 +191,7 @@ function kindOf(subSystem: string, key: string, parityMax: number): Kind {
 
 /**
  * Checks a value and returns it as it is stored. An empty value means the default. `parityMax` is the highest
- * parity that is possible in every set.
+ * parity that is possible in any set.
  */
 export function checkedValue(subSystem: string, key: string, value: string, parityMax: number): string {
   if (value === "") return value;

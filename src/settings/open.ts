@@ -16,7 +16,7 @@ export function openSettings({ documents, register, pools, rng }: Node, variable
     rng,
     register,
     environment: new Map([...variables.identityEnvironment, ...variables.targetEnvironment]),
-    parityMax: Math.min(...pools.activeSets.map((set) => set.drives.length >> 1)),
+    parityMax: Math.max(...pools.activeSets.map((set) => set.drives.length >> 1)),
   });
 }
 

@@ -129,6 +129,11 @@ export function mayHoldKeys(state: PoolState): boolean {
   return state !== "drained" && state !== "unlisted";
 }
 
+/** True if clients' writes go to a pool in this state. */
+export function takesData(state: PoolState): boolean {
+  return state === "open" || state === "giving";
+}
+
 /** True if the mover takes keys out of a pool in this state. */
 export function isMoving(state: PoolState): boolean {
   return state === "giving" || state === "draining" || state === "sealed";

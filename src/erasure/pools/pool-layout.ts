@@ -11,6 +11,8 @@ import type { KnownLayout, PoolName } from "./layout.ts";
 export interface Pool extends PoolName {
   readonly sets: readonly ErasureSet[];
   readonly placement: PlacementAlgorithm;
+  /** Its sets are too small for a storage class that the operator has configured. */
+  readonly isParityLowered?: boolean;
 }
 
 export interface PoolsOptions {

@@ -44,8 +44,7 @@ export async function servedStoreOf(store: OpenedStore, peers: PeerNodes | null,
     pools: new Set(sets.map(({ poolIndex }) => poolIndex)).size,
     drives: drives.length,
     offlineDrives: drives.filter((drive) => !isOnline(drive)).length,
-    setSizes: sets.map(({ size }) => size),
-    parity: sets[0]?.standardParity ?? 0,
+    sets: sets.map((set) => ({ size: set.size, parity: set.standardParity })),
     usableBytes: space.totalBytes,
     freeBytes: space.freeBytes,
     rootDrives: local
@@ -105,10 +104,15 @@ function servingText({ nodes, pools, drives, offlineDrives }: ServedStore): stri
   return `${machines} with ${counted(drives, "drive")}${inPools}${offline}`;
 }
 
-function parityText({ parity, setSizes }: ServedStore): string {
+function parityText({ sets }: ServedStore): string {
+  const parity = sets[0]?.parity ?? 0;
+  if (sets.some((set) => set.parity !== parity)) {
+    const each = sets.map((set) => `EC:${set.parity} in sets of ${counted(set.size, "drive")}`);
+    return [...new Set(each)].join(", ");
+  }
   if (parity === 0) return "none: what a drive loses cannot be rebuilt";
 
-  const data = [...new Set(setSizes)].map((size) => size - parity).join(" or ");
+  const data = [...new Set(sets.map(({ size }) => size - parity))].join(" or ");
   return `EC:${parity}, each object has ${data} data and ${counted(parity, "parity shard")}`;
 }
 

@@ -8,8 +8,7 @@ export const SERVED_STORE = z.object({
   drives: z.int(),
   offlineDrives: z.int(),
   /** Of each erasure set. */
-  setSizes: z.array(z.int()),
-  parity: z.int(),
+  sets: z.array(z.object({ size: z.int(), parity: z.int() })),
   usableBytes: z.number(),
   freeBytes: z.number(),
   /** The local drives that are directories of the root file system. */

@@ -6,7 +6,8 @@ import { VERSION } from "../../config/version.ts";
 import { bucketNames, totalUsage, usageOfBuckets } from "../../erasure/list/bucket-usage.ts";
 import { addUsageMetrics } from "../../erasure/list/metrics.ts";
 import { StoreSpace } from "../../erasure/pools/set-space.ts";
-import { type ErasureSet, isOnThisNode } from "../../erasure/set/erasure-set.ts";
+import { storeParity } from "../../erasure/pools/store-parity.ts";
+import { isOnThisNode } from "../../erasure/set/erasure-set.ts";
 import { clusterHealth, rebuildingIn } from "../../erasure/set/health.ts";
 import { addSetMetrics } from "../../erasure/set/metrics.ts";
 import { healStatus } from "../../heal/heal-status.ts";
@@ -98,7 +99,7 @@ function addStoreMetrics(metrics: Metrics, store: OpenedStore): void {
       );
     },
     health: () => clusterHealth(pools.activeSets, { isHealing: rebuildingIn(pools.activeSets) }),
-    parity: () => pools.activeSets[0] as ErasureSet,
+    parity: () => storeParity(pools),
     blocks: { writes: resources.blocks, reads: resources.readBlocks },
   });
 

@@ -4,7 +4,6 @@ import type { AdminContext } from "../../admin/context.ts";
 import { type AdminOptions, adminApiOf, isAdminPath, serveAdmin } from "../../admin/serve.ts";
 import { handleServiceRequests } from "../../admin/service-operations.ts";
 import { usableSpaceOf } from "../../erasure/pools/set-space.ts";
-import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import type { HttpHandler, HttpRequest } from "../../http/server.ts";
 import type { IamStore } from "../../iam/iam-store.ts";
 import { LoginLimiter } from "../../iam/login-limiter.ts";
@@ -131,7 +130,6 @@ function adminRoute(node: BuiltNode, context: AdminContext, { auth, serving }: I
 }
 
 function adminContextOf(node: BuiltNode, features: Features, extras: AdminExtras): AdminContext {
-  const { standardParity, reducedParity } = node.pools.activeSets[0] as ErasureSet;
   return {
     node,
     server: {
@@ -142,8 +140,6 @@ function adminContextOf(node: BuiltNode, features: Features, extras: AdminExtras
       version: node.version,
       startedMs: node.clock.nowMs(),
       cores: node.facilities.runtime.cores,
-      standardParity,
-      reducedParity,
     },
     nodes: node.peerNodes,
     control: extras.control,

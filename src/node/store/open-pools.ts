@@ -318,6 +318,7 @@ class PoolOpener {
       startsEmpty: seen.verdict.kind === "fresh",
       sets: managed.map(({ set }) => set),
       placement: format.distribution,
+      isParityLowered: isParityLowered(layout.setSize, this.opening.settings.classes),
     };
 
     const own = managed.flatMap(({ slots }) => slots).filter(({ remote }) => remote === null);

@@ -82,7 +82,8 @@ function stateOf(facts: StatusFacts): [StoreState, string] {
   if (drives.some(({ state }) => state !== "full")) return ["degraded", `All data is readable. ${troubleText(facts)}`];
   if (belowFullRedundancy !== 0) return ["degraded", "All data is readable, but some objects may still need healing."];
 
-  if (sets.some(({ parity }) => parity === 0)) return ["safe", "All drives are online, but the data has no parity."];
+  if (sets.every(({ parity }) => parity === 0)) return ["safe", "All drives are online, but the data has no parity."];
+  if (sets.some(({ parity }) => parity === 0)) return ["safe", "All drives are online, but some data has no parity."];
   if (sharedDisks.some(({ loses }) => loses !== "redundancy")) return ["safe", "All drives are healthy."];
   return ["safe", "All data is safe."];
 }

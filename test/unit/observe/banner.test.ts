@@ -11,8 +11,7 @@ const CLUSTER: ServedStore = {
   pools: 2,
   drives: 24,
   offlineDrives: 1,
-  setSizes: [16, 8],
-  parity: 4,
+  sets: [16, 8].map((size) => ({ size, parity: 4 })),
   usableBytes: 200 * GIB,
   freeBytes: 150 * GIB,
   rootDrives: [],
@@ -39,4 +38,10 @@ test("an empty store gets first steps without its secret, and the root file syst
   expect(text).toContain("./d{1..2} are on the root file system, and fail together.");
   expect(text).toContain("First steps");
   expect(text).not.toContain("hunter2");
+});
+
+test("pools that differ in parity each show theirs", () => {
+  const sets = [1, 4, 4].map((size) => ({ size, parity: size >> 1 }));
+  const text = bannerText(ADDRESSES, { ...CLUSTER, sets }, OWN_KEYS);
+  expect(text).toContain("EC:0 in sets of 1 drive, EC:2 in sets of 4 drives\n");
 });
