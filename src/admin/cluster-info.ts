@@ -46,7 +46,7 @@ function shapeOf({ pools }: Node): Shape {
 async function drivesOf({ node, nodes }: AdminContext): Promise<JsonObject[]> {
   const { pools } = node;
   const sets = pools.activeSets;
-  const space = await StoreSpace.measure(sets);
+  const space = await StoreSpace.measure(pools);
   const drives = sets.flatMap((set) => drivesOfSet(set, space.sharesOf(set)));
   if (nodes === null) return drives;
 

@@ -3,6 +3,13 @@
  * get equal shares of it. The server and `sherd plan` both count with these functions. Pure. Sizes are in bytes.
  */
 
+/** The part of a file system that the mover leaves to clients. */
+export const LEFT_TO_CLIENTS = 0.02;
+/** A drain needs this much more space than it adds, because sets fill unevenly and clients keep writing. */
+const HEADROOM = 1.1;
+/** The space that a version takes on each drive besides its data: a directory and an xl.meta. */
+export const VERSION_BYTES = 8192;
+
 export interface Space {
   readonly totalBytes: number;
   readonly freeBytes: number;
@@ -68,6 +75,13 @@ export function usableSpace(shares: readonly Space[], dataShards: number): Space
     totalBytes: dataShards * Math.min(...shares.map(({ totalBytes }) => totalBytes)),
     freeBytes: dataShards * Math.min(...shares.map(({ freeBytes }) => freeBytes)),
   };
+}
+
+/** What a drain may write to a file system on which it frees `freedBytes`. */
+export function roomForDrain({ totalBytes, freeBytes }: Space, freedBytes: number): number {
+  // A version is written before its source is dropped.
+  if (freeBytes <= 0) return 0;
+  return freedBytes + Math.max(0, freeBytes - LEFT_TO_CLIENTS * totalBytes) / HEADROOM;
 }
 
 export function addSpace(spaces: readonly Space[]): Space {

@@ -183,7 +183,7 @@ export class MoveJob implements Job {
     const { pools } = this.deps;
     const level = pools.layout.current.rebalance?.level ?? 1;
     const usedOf = async (set: ErasureSet): Promise<number | null> => {
-      const { totalBytes, freeBytes } = await usableSpaceOf([set]);
+      const { totalBytes, freeBytes } = await usableSpaceOf(pools, [set]);
       return totalBytes === 0 ? null : 1 - freeBytes / totalBytes;
     };
 

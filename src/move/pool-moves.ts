@@ -7,6 +7,7 @@
  * mark-job.ts marks the keys that only one pool holds.
  */
 import { QuorumError } from "../core/quorum-error.ts";
+import { type Space, VERSION_BYTES } from "../core/shared-space.ts";
 import { storedOn } from "../erasure/list/bucket-usage.ts";
 import {
   cancelDrain,
@@ -34,8 +35,6 @@ import type { Rng } from "../sys/rng.ts";
 import { loadMoverStatus, type MoveRecord, recordIn } from "./move-record.ts";
 import type { MoveSettings } from "./mover.ts";
 
-/** The space that a version takes on each drive besides its data: a directory and an xl.meta. */
-const VERSION_BYTES = 8192;
 /** A rate that is older than this belongs to a mover that has stopped. */
 const RATE_FRESH_MS = 20_000;
 /** A drain counts as failed when it has had only failing keys for this long. A node's restart must not cause that. */
@@ -166,36 +165,42 @@ export class PoolMoves {
   private async sizes(drained: readonly Pool[]): Promise<ReadonlyMap<string, PoolSize>> {
     const { layout, options } = this.deps.pools;
     const pools = options.pools.filter((pool) => mayHoldKeys(layout.stateOf(pool)));
-    const space = await StoreSpace.measure(pools.flatMap(({ sets }) => sets));
+    const space = (await StoreSpace.measure(this.deps.pools)).closing(drained.flatMap(({ sets }) => sets));
 
     const isSource = (pool: Pool): boolean => drained.includes(pool) || isMoving(layout.stateOf(pool));
-    const stored = new Map<Pool, number>();
-    for (const pool of pools.filter(isSource)) stored.set(pool, await this.storedBytesOf(pool, space));
+    const held = new Map<Pool, Holding>();
+    for (const pool of pools.filter(isSource)) held.set(pool, await this.holdingOf(pool, space));
 
     const targets = pools.filter((pool) => !isSource(pool) && layout.stateOf(pool) === "open");
-    const sources = [...stored].flatMap(([{ sets }, bytes]) => sets.map((set) => [set, bytes / sets.length] as const));
-    const roomOf = space.roomIn(
-      targets.flatMap(({ sets }) => sets),
-      new Map(sources),
-    );
+    const targetSets = targets.flatMap(({ sets }) => sets);
+    const dataShards = Math.max(0, ...targetSets.map((set) => set.dataShards));
+    const roomOf = space.roomIn(targetSets, bytesOnEachDrive(held));
 
-    const sizeOf = (pool: Pool): PoolSize => ({
-      ...space.usable(pool.sets),
-      storedBytes: stored.get(pool) ?? 0,
-      roomBytes: pool.sets.reduce((sum, set) => sum + roomOf(set), 0),
-    });
+    const sizeOf = (pool: Pool): PoolSize => {
+      const { dataBytes = 0, overheadBytes = 0 } = held.get(pool) ?? {};
+      const storedBytes = dataBytes + dataShards * overheadBytes;
+      const ceded = { totalBytes: Math.round(dataBytes), freeBytes: 0 };
+      const { totalBytes, freeBytes } = space.isCededBy(pool.sets) ? ceded : space.usable(pool.sets);
+
+      // Keys are spread evenly over the sets of a pool. Only another pool can take those of a set that is full.
+      const rooms = pool.sets.map(roomOf);
+      const roomBytes = targets.length === 1 ? rooms.length * Math.min(...rooms) : rooms.reduce((a, b) => a + b);
+      return { totalBytes, freeBytes, storedBytes, roomBytes };
+    };
     return new Map(pools.map((pool) => [pool.id, sizeOf(pool)]));
   }
 
   /** Used space includes other programs' files, and the key index knows nothing of compression. The lesser counts. */
-  private async storedBytesOf(pool: Pool, space: StoreSpace): Promise<number> {
+  private async holdingOf(pool: Pool, space: StoreSpace): Promise<Holding> {
     // All that is used on its file systems may be this pool's, whoever else is on them.
     const { totalBytes, freeBytes } = space.of(pool.sets).usable();
+    const usedBytes = totalBytes - freeBytes;
     const stored = await this.storedIn(pool);
-    if (stored === null) return totalBytes - freeBytes;
+    if (stored === null) return { dataBytes: usedBytes, overheadBytes: 0 };
 
     const { dataShards } = pool.sets[0] as ErasureSet;
-    return Math.min(stored.bytes + stored.versions * dataShards * VERSION_BYTES, totalBytes - freeBytes);
+    const overheadBytes = Math.min(stored.versions * VERSION_BYTES, usedBytes / dataShards);
+    return { dataBytes: Math.min(stored.bytes, usedBytes - dataShards * overheadBytes), overheadBytes };
   }
 
   /** Null: the key indexes are incomplete, or too few drives respond. */
@@ -215,7 +220,8 @@ export class PoolMoves {
     // "Drained" tells the operator to unplug the pool. A node that missed the state change must then find it in
     // pool.bin.
     const isReported = (await orNull(layoutStore.publish())) !== null;
-    const space = await StoreSpace.measure(this.poolsInUse.flatMap(({ sets }) => sets));
+    const sets = this.poolsInUse.flatMap((pool) => pool.sets);
+    const space = await StoreSpace.measure(pools, sets);
 
     return await Promise.all(pools.options.pools.map((pool, index) => this.statusOf(pool, index, space, isReported)));
   }
@@ -225,9 +231,9 @@ export class PoolMoves {
     const entry = entryOf(layoutStore.current, pool);
     const known = pools.layout.stateOf(pool);
     const isUnseen = known === "drained" && !isReported && entry?.changedMs === lastChangeMs(layoutStore.current);
-    const size = known === "drained" ? emptySpace(entry?.drain?.totalBytes ?? 0) : space.usable(pool.sets);
 
     const [drain, rebalance] = await Promise.all([this.drainOf(pool, true), this.rebalanceOf(pool)]);
+    const size = known === "drained" ? emptySpace(entry?.drain?.totalBytes ?? 0) : this.spaceOf(pool, space, drain);
     const state: PoolState = isUnseen ? "sealed" : known;
     const shown = isUnseen && drain !== null ? { ...drain, outcome: "running" as const, endedMs: null } : drain;
     return {
@@ -239,6 +245,16 @@ export class PoolMoves {
       drain: shown,
       rebalance,
     };
+  }
+
+  /** The drives of a pool count for the pool that takes its objects if that is on them too. It shows what it holds. */
+  private spaceOf(pool: Pool, space: StoreSpace, drain: MoveFacts | null): Space {
+    if (!space.isCededBy(pool.sets)) return space.usable(pool.sets);
+    if (drain?.outcome !== "running") return space.of(pool.sets).usable();
+
+    const startBytes = entryOf(this.deps.layoutStore.current, pool)?.drain?.totalBytes ?? 0;
+    const leftBytes = drain.bytesLeft ?? Math.max(0, startBytes - drain.bytes);
+    return { totalBytes: Math.max(1, drain.bytes + leftBytes), freeBytes: drain.bytes };
   }
 
   private async drainOf(pool: Pool, countsLeft: boolean): Promise<MoveFacts | null> {
@@ -314,6 +330,22 @@ export class PoolMoves {
       obstacle: offline >= 0 ? `set ${offline + 1} has too few drives online` : (records[0]?.obstacle ?? ""),
     };
   }
+}
+
+/** What a pool holds. */
+interface Holding {
+  /** The data of its versions, without parity. */
+  readonly dataBytes: number;
+  /** What the versions take besides on one drive of their sets. More data shards do not lessen it. */
+  readonly overheadBytes: number;
+}
+
+function bytesOnEachDrive(held: ReadonlyMap<Pool, Holding>): ReadonlyMap<ErasureSet, number> {
+  const bytes = new Map<ErasureSet, number>();
+  for (const [{ sets }, { dataBytes, overheadBytes }] of held) {
+    for (const set of sets) bytes.set(set, (dataBytes / set.dataShards + overheadBytes) / sets.length);
+  }
+  return bytes;
 }
 
 type Progress = Omit<MoveFacts, "startedMs" | "endedMs" | "outcome">;

@@ -9,7 +9,7 @@ export async function driveTable({ context }: AdminCall): Promise<AdminReply> {
   const { samples } = context.status;
 
   const sets = pools.activeSets;
-  const [space, sampled] = await Promise.all([StoreSpace.measure(sets), samples.collect(server.endpoint, ["details"])]);
+  const [space, sampled] = await Promise.all([StoreSpace.measure(pools), samples.collect(server.endpoint, ["details"])]);
   const reported = [...sampled.values()].flatMap((sample) => sample?.details ?? []);
   const details = new Map(reported.map((one) => [one.driveId, one]));
 

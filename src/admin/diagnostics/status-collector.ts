@@ -74,7 +74,7 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
   const sets = pools.activeSets;
   const [heal, { space, sampled }, objectBytes, lost, poolFacts, replication] = await Promise.all([
     unlessNoQuorum(healStatus(pools, healReports)),
-    measureDrives(sources, sets),
+    measureDrives(sources),
     counter.get(),
     Promise.all(sets.map((set) => unlessNoQuorum(recordNames(set)))),
     pools.options.pools.length === 1 ? null : unlessNoQuorum(moves.status()),
@@ -83,7 +83,7 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
 
   const reported = [...sampled.values()].flatMap((sample) => sample?.faults ?? []);
   const faults = new Map(reported.map((fault) => [fault.driveId, fault]));
-  const drives = sets.map((set) => troubledDrives(sources, set, { spaces: space.sharesOf(set), heal, faults }));
+  const drives = sets.map((set) => troubledDrives(sources, set, { spaces: space.fileSystemsOf(set), heal, faults }));
 
   const others = nodes?.others() ?? [];
   const offline = others.filter(({ name, isConnected }) => !isConnected && heal?.silentNodes.includes(name) !== false);
@@ -113,8 +113,8 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
 }
 
 /** Measuring finds the drives that have just gone, so the nodes are asked for the causes after it. */
-async function measureDrives({ samples, endpoint }: StatusSources, sets: readonly ErasureSet[]) {
-  const space = await StoreSpace.measure(sets);
+async function measureDrives({ pools, samples, endpoint }: StatusSources) {
+  const space = await StoreSpace.measure(pools);
   return { space, sampled: await samples.collect(endpoint, ["faults", "stuckQueues", "stuckLoops"]) };
 }
 

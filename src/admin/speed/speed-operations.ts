@@ -80,7 +80,7 @@ export async function objectSpeed(call: AdminCall): Promise<AdminReply> {
   }
 
   const bytesAtOnce = sizeBytes * workers * peers.place.count;
-  const { freeBytes } = await usableSpaceOf(pools.activeSets);
+  const { freeBytes } = await usableSpaceOf(pools);
   const keysEach = Math.min(KEYS_EACH_MAX, Math.floor((FREE_SHARE_MAX * freeBytes) / bytesAtOnce));
   if (keysEach === 0) {
     throw new AdminError(

@@ -6,8 +6,6 @@ import { type Drain, entryOf, type Layout, type PoolEntry, type Rebalance, withE
 
 /** A pool is a rebalance source if its utilization is this far above that of all open pools together. */
 const IMBALANCE = 0.05;
-/** A drain needs this much more space than it moves, because sets fill unevenly and clients keep writing. */
-const HEADROOM = 1.1;
 
 export class LayoutChangeError extends OperatingError<"DrainRefused" | "RebalanceRefused" | "RebalanceRunning"> {}
 
@@ -17,7 +15,7 @@ export interface PoolSize {
   readonly freeBytes: number;
   /** The space that its objects would need in another pool. */
   readonly storedBytes: number;
-  /** What it can take in a drain. More than `freeBytes` if the drained pools are on the same file systems. */
+  /** What it can take in a drain, less a margin. It includes what the drained pools free on its file systems. */
   readonly roomBytes: number;
 }
 
@@ -66,13 +64,13 @@ export function startDrain(layout: Layout, poolIds: readonly string[], { id, now
   const open = pools.filter(({ state }) => state === "open");
   if (open.length === 0) throw new LayoutChangeError("DrainRefused", "No open pool would be left to take the objects.");
 
-  const needed = HEADROOM * sum(pools.filter(isDraining), sizes, "storedBytes");
+  const needed = sum(pools.filter(isDraining), sizes, "storedBytes");
   const free = sum(open, sizes, "roomBytes");
   if (needed > free) {
     throw new LayoutChangeError(
       "DrainRefused",
-      `The drain needs ${bytesText(needed)} including a margin of 10 %, and the other pools have ${bytesText(free)} ` +
-        "free. Add a pool or delete objects first.",
+      `The drain moves ${bytesText(needed)}, and the other pools have room for ${bytesText(free)}: the fullest drive ` +
+        "decides, and a margin of 10 % is kept. Add drives or delete objects first.",
     );
   }
   return { ...layout, pools };

@@ -6,6 +6,7 @@ import {
   addSpace,
   countSharers,
   positionsBy,
+  roomForDrain,
   type Sharers,
   type Space,
   shareOf,
@@ -17,6 +18,7 @@ import type { DriveSpace } from "../../storage/drive/drive-space.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { DriveFacts } from "../set/metrics.ts";
 import { pollDrives } from "../set/query-drives.ts";
+import { type PoolState, takesData } from "./layout.ts";
 
 /** By position; null = no drive, or it timed out. */
 export type Spaces = readonly (DriveSpace | null)[];
@@ -41,18 +43,34 @@ export function sharesOf(spaces: Spaces, sharers: Sharers): Spaces {
   });
 }
 
-/** One measurement of some sets. Their drives divide the file systems among themselves. */
+/** The part of Pools that says which sets there are, and which of them take data. */
+export interface SetsOfStore {
+  readonly activeSets: readonly ErasureSet[];
+  stateOf(set: ErasureSet): PoolState;
+}
+
+/**
+ * One measurement of some sets. Their drives divide the file systems among themselves. A set that takes no new data gets
+ * no part of a file system on which another set does, because all that is or becomes free there goes to the other.
+ */
 export class StoreSpace {
   private readonly sharers: Sharers;
+  private readonly closedSharers: Sharers;
 
-  private constructor(private readonly measured: ReadonlyMap<ErasureSet, Spaces>) {
-    this.sharers = countSharers(measured.values());
+  private constructor(
+    private readonly measured: ReadonlyMap<ErasureSet, Spaces>,
+    private readonly closed: ReadonlySet<ErasureSet> = new Set(),
+  ) {
+    const { sets } = this;
+    this.sharers = countSharers(sets.filter((set) => !closed.has(set)).map((set) => this.fileSystemsOf(set)));
+    this.closedSharers = countSharers([...closed].map((set) => this.fileSystemsOf(set)));
   }
 
-  /** Pass all sets of the store, also to learn about only some: the others may be on the same file systems. */
-  static async measure(sets: readonly ErasureSet[]): Promise<StoreSpace> {
+  /** `sets`: all that count, also to learn about only some: the others may be on the same file systems. */
+  static async measure(store: SetsOfStore, sets = store.activeSets): Promise<StoreSpace> {
     const measured = await Promise.all(sets.map(async (set) => [set, await spacesOf(set)] as const));
-    return new StoreSpace(new Map(measured));
+    const closed = sets.filter((set) => !takesData(store.stateOf(set)));
+    return new StoreSpace(new Map(measured), new Set(closed));
   }
 
   private get sets(): readonly ErasureSet[] {
@@ -71,7 +89,25 @@ export class StoreSpace {
 
   /** Each drive's part of its file system. These may be added up. */
   sharesOf(set: ErasureSet): Spaces {
-    return sharesOf(this.fileSystemsOf(set), this.sharers);
+    if (!this.closed.has(set)) return sharesOf(this.fileSystemsOf(set), this.sharers);
+
+    return sharesOf(this.fileSystemsOf(set), this.closedSharers).map((share) =>
+      share !== null && this.isTaken(share) ? { ...share, totalBytes: 0, freeBytes: 0, usedBytes: 0 } : share,
+    );
+  }
+
+  /** True if these sets take no new data, and other sets that do are on their file systems. */
+  isCededBy(sets: readonly ErasureSet[]): boolean {
+    return sets.some((set) => this.closed.has(set) && known(this.fileSystemsOf(set)).some((one) => this.isTaken(one)));
+  }
+
+  private isTaken({ fileSystem }: DriveSpace): boolean {
+    return fileSystem !== undefined && this.sharers.has(fileSystem);
+  }
+
+  /** The same measurement if these sets took no new data either. */
+  closing(sets: readonly ErasureSet[]): StoreSpace {
+    return new StoreSpace(this.measured, new Set([...this.closed, ...sets]));
   }
 
   /** What the sets can hold without parity. */
@@ -105,21 +141,20 @@ export class StoreSpace {
   }
 
   /**
-   * The usable bytes that `targets` can take from sets that are being emptied. `sources` has the usable bytes that each
-   * of those holds. What they free on a file system of the targets counts as room.
+   * The usable bytes that each of `targets` can take from sets that are being emptied. `sources` has the bytes that those
+   * hold on each of their drives. What they free on a file system of the targets counts as room.
    */
   roomIn(targets: readonly ErasureSet[], sources: ReadonlyMap<ErasureSet, number>): (set: ErasureSet) => number {
     const freed = new Map<string | undefined, number>();
-    for (const [set, storedBytes] of sources) {
+    for (const [set, driveBytes] of sources) {
       for (const { fileSystem } of known(this.fileSystemsOf(set))) {
-        if (fileSystem === undefined) continue;
-        freed.set(fileSystem, (freed.get(fileSystem) ?? 0) + storedBytes / set.dataShards);
+        if (fileSystem !== undefined) freed.set(fileSystem, (freed.get(fileSystem) ?? 0) + driveBytes);
       }
     }
 
     const sharers = countSharers(targets.map((set) => this.fileSystemsOf(set)));
     const shareAfter = (space: DriveSpace): Space =>
-      shareOf({ ...space, freeBytes: space.freeBytes + (freed.get(space.fileSystem) ?? 0) }, sharers);
+      shareOf({ ...space, freeBytes: roomForDrain(space, freed.get(space.fileSystem) ?? 0) }, sharers);
     return (set) => usableSpace(known(this.fileSystemsOf(set)).map(shareAfter), set.dataShards).freeBytes;
   }
 
@@ -141,9 +176,9 @@ export class StoreSpace {
   }
 }
 
-/** Bytes that the sets can hold without parity. */
-export async function usableSpaceOf(sets: readonly ErasureSet[]): Promise<Space> {
-  return (await StoreSpace.measure(sets)).usable();
+/** Bytes that the sets can hold without parity. Default: those of the whole store. */
+export async function usableSpaceOf(store: SetsOfStore, sets = store.activeSets): Promise<Space> {
+  return (await StoreSpace.measure(store, sets)).usable();
 }
 
 function known(spaces: Spaces): DriveSpace[] {

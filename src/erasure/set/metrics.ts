@@ -135,7 +135,7 @@ function capacityFamilies({ gauge }: Families, drives: readonly DriveFacts[], he
   const online = drives.filter((d) => d.online).length;
   const share = (d: DriveFacts): number => {
     const set = health.sets.find((s) => s.poolIndex === d.poolIndex && s.setIndex === d.setIndex);
-    return set === undefined ? 1 : set.readQuorum / set.drives; // k of n shards are data
+    return set === undefined ? 0 : set.readQuorum / set.drives; // k of n shards are data, and none in a drained pool
   };
   const sum = (of: (d: DriveFacts) => number): MetricRow[] => [
     [{}, Math.floor(drives.reduce((total, d) => total + of(d), 0))],

@@ -34,7 +34,7 @@ export async function servedStoreOf(store: OpenedStore, peers: PeerNodes | null,
   const local = store.sets.flatMap(({ slots }) => slots).filter(({ drive }) => drive !== null);
 
   const [space, onRoot, isEmpty] = await Promise.all([
-    usableSpaceOf(sets),
+    usableSpaceOf(store.pools),
     Promise.all(local.map((slot) => isOnRoot(slot, clock))),
     hasNoBucket(store),
   ]);

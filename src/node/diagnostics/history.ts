@@ -51,7 +51,7 @@ function startMetricHistory(node: BuiltNode, keyUse: KeyUse): MetricHistory {
     }),
     recorders: [(nowMs) => keyUse.save(nowMs), bucketSizeRecorder(pools, () => usageOfBuckets(pools))],
     async space() {
-      const { totalBytes, freeBytes } = await usableSpaceOf(pools.activeSets);
+      const { totalBytes, freeBytes } = await usableSpaceOf(pools);
       return { usedBytes: totalBytes - freeBytes, usableBytes: totalBytes };
     },
   });

@@ -93,7 +93,7 @@ function addStoreMetrics(metrics: Metrics, store: OpenedStore): void {
   addSetMetrics(metrics, {
     async drives() {
       const sets = store.sets.map(({ set }) => set);
-      const space = await StoreSpace.measure(sets);
+      const space = await StoreSpace.measure(pools, sets);
       return sets.flatMap((set) =>
         space.driveFactsOf(set).map((facts, i) => ({ ...facts, isRemote: !isOnThisNode(set.drives[i]) })),
       );

@@ -82,7 +82,7 @@ function s3Handler(node: BuiltNode, features: Features, { auth, serving }: Intak
     notifier: features.notifier,
     replication: new BucketReplicationApi(features.replicator, node.endpoint),
     access: features.access.facts,
-    usableSpace: () => usableSpaceOf(node.pools.activeSets),
+    usableSpace: () => usableSpaceOf(node.pools),
     dropsLeadingSlashes: options.leadingSlashes === "drop",
     domains: options.domains,
     websiteDomains: options.websiteDomains,

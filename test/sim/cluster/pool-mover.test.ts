@@ -256,7 +256,7 @@ test("a drain is refused with the figures if the other pools lack space", async 
   lab.measure(0, 10);
   lab.measure(1, 3);
   expect(String(await rejectionOf(lab.do(lab.moves().drain([lab.pool(0)], ALLOWED))))).toMatch(
-    /needs 8.8 GiB.* have 6.0 GiB free/,
+    /moves 8.0 GiB.* room for 5.3 GiB/,
   );
   expect(await lab.states()).toBe("open,open");
 });
@@ -275,7 +275,7 @@ test("the room for a drain counts a file system once, and includes what the drai
   place(lab, 0, 40, () => "old");
   place(lab, 1, 40, () => "new");
   const refused = lab.do(lab.moves().drain([lab.pool(0)], ALLOWED));
-  expect(String(await rejectionOf(refused))).toMatch(/needs 33.0 GiB.* have 20.0 GiB free/);
+  expect(String(await rejectionOf(refused))).toMatch(/moves 30.0 GiB.* room for 17.3 GiB/);
 
   place(lab, 1, 40, () => "old");
   expect((await lab.do(lab.moves().status())).map(({ totalBytes }) => totalBytes / 1024 / MIB)).toEqual([25, 25]);
