@@ -4,6 +4,7 @@ import type { JobTable } from "../jobs/job-table.ts";
 import { MARKING, MarkJob } from "./mark-job.ts";
 import type { MarkingFacts } from "./metrics.ts";
 import { KeyTurns, type TurnsDeps } from "./move-pacer.ts";
+import { MoveRoom } from "./move-room.ts";
 import { MOVE, type MoveDeps, MoveJob, STREAMS_MAX } from "./mover.ts";
 
 export type MoveJobsDeps = MoveDeps & Omit<TurnsDeps, "clock">;
@@ -20,7 +21,8 @@ export function addMoveJobs(jobs: JobTable, deps: MoveJobsDeps): MoveJobs {
 
   const streams = new Semaphore(STREAMS_MAX);
   const turns = new KeyTurns({ clock: deps.clockOf(MOVE.name), load, eventLoopLag, threadCpuMs });
-  const moveJobs = pools.configuredSets.map((set) => new MoveJob(set, deps, { streams, turns }));
+  const room = new MoveRoom(pools);
+  const moveJobs = pools.configuredSets.map((set) => new MoveJob(set, deps, { streams, turns, room }));
   const markJobs = pools.configuredSets.map((set) => new MarkJob(set, deps));
 
   const mover = jobs.add(MOVE, moveJobs);

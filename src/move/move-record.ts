@@ -27,6 +27,8 @@ const MOVE_RECORD = z.object({
   uploadKeys: z.array(z.string()).default(() => []),
   /** Why a pool without keys is not drained yet; "" = no reason is known. */
   obstacle: z.string().default(""),
+  /** Why the mover waits for room, and since when; null = it does not. */
+  pause: z.object({ reason: z.string(), sinceMs: z.number() }).nullable().default(null),
   /** The obstacle does not go away by itself. */
   needsOperator: z.boolean().default(false),
 });

@@ -17,12 +17,13 @@ import type { JobKind, RunnerDeps } from "../jobs/runner.ts";
 import { type FailedKey, hasPassed, type JobStatus, noteOf, saveStatus } from "../jobs/status.ts";
 import { walkKeys } from "../jobs/walk-keys.ts";
 import type { TraceSpan } from "../observe/live/trace.ts";
-import { nameOf } from "../storage/drive/drive.ts";
+import { nameOf, type ObjectPath } from "../storage/drive/drive.ts";
 import { isPoolLocal, isUploadKey, SYSTEM_BUCKET } from "../storage/drive/paths.ts";
 import { type ConcludeDeps, concludeMove } from "./conclude-move.ts";
 import { indexedKeys } from "./indexed-keys.ts";
 import { type KeyTurns, MovePacer } from "./move-pacer.ts";
 import { MOVER, type MoveRecord, moveIdOf, recordIn } from "./move-record.ts";
+import { type MoveRoom, NoRoom, type RoomClaim, type WantedRoom } from "./move-room.ts";
 
 export const MOVE: JobKind = { name: MOVER, scope: "leased", pollMs: 1_000, speed: null };
 
@@ -42,6 +43,8 @@ const BACKOFF_MS_MAX = 60_000;
 const RATE_MS = 5_000;
 /** A rebalance measures the free space again after this many bytes, or after RATE_MS. */
 const MEASURE_BYTES = 16 * MIB;
+/** How often a mover that lacks room looks again. */
+const ROOM_POLL_MS = { busy: 100, full: 2_000 } as const;
 const UPLOAD_KEYS_MAX = 20;
 
 export interface MoveSettings {
@@ -58,6 +61,7 @@ export interface SharedByMovers {
   /** Slots for large objects. */
   readonly streams: Semaphore;
   readonly turns: KeyTurns;
+  readonly room: MoveRoom;
 }
 
 /** The drain was canceled or the rebalance stopped while a key was being moved. */
@@ -69,6 +73,8 @@ export class MoveJob implements Job {
   private readonly pool: Pool;
   private readonly pacer: MovePacer;
   private readonly files = new Semaphore(FILES_MAX);
+  /** One key at a time looks for room, and the others that lack it queue. */
+  private readonly roomTurn = new Semaphore(1);
   /** For the current pass. */
   private commits = 0;
   private uploads: string[] = [];
@@ -135,6 +141,7 @@ export class MoveJob implements Job {
   begin({ status }: Pass): void {
     const record = this.recordOf(status);
     this.sample = { atMs: this.set.clock.elapsedMs(), versions: record.versions, bytes: 0 };
+    record.pause = null;
 
     this.commits = 0;
     this.uploads = [];
@@ -223,15 +230,60 @@ export class MoveJob implements Job {
 
     try {
       await this.shared.turns.next(pass.signal);
-      const commits = await moveKey(pools, key, this.set, this.controlOf(pass));
-      this.commits += commits;
+      await this.moveWhenRoom(key, pass);
     } catch (error) {
       if (this.moveId === pass.status.id) throw error;
     }
   }
 
-  private controlOf(pass: Pass): MoveControl {
+  private async moveWhenRoom(key: ObjectPath, pass: Pass): Promise<void> {
+    while (this.moveId === pass.status.id) {
+      try {
+        using control = this.controlOf(pass);
+        const commits = await moveKey(this.deps.pools, key, this.set, control);
+        this.commits += commits;
+        return;
+      } catch (error) {
+        if (!(error instanceof NoRoom)) throw error;
+        await this.awaitRoom(error.wanted, pass);
+      }
+    }
+  }
+
+  /** A new layout also ends the wait: the move may be canceled, or another pool may be open. */
+  private async awaitRoom(wanted: WantedRoom, pass: Pass): Promise<void> {
+    const { layout } = this.deps.pools;
+    const { clock } = this.set;
+    const { revision } = layout.current;
     const record = this.recordOf(pass.status);
+
+    await this.roomTurn.acquire(1);
+    try {
+      while (layout.current.revision === revision) {
+        const shortage = await this.shared.room.shortageOf(wanted);
+        if (shortage === null || shortage.kind === "large") return;
+
+        if (shortage.kind === "full") {
+          record.pause = { reason: shortage.reason, sinceMs: record.pause?.sinceMs ?? clock.nowMs() };
+          await pass.report();
+        }
+        await clock.sleep(ROOM_POLL_MS[shortage.kind], pass.signal);
+      }
+    } finally {
+      record.pause = null;
+      this.roomTurn.release(1);
+    }
+  }
+
+  /** Disposing of it releases the room of the last version. */
+  private controlOf(pass: Pass): MoveControl & Disposable {
+    const record = this.recordOf(pass.status);
+    let claim: RoomClaim | null = null;
+    const releaseRoom = (): void => {
+      claim?.[Symbol.dispose]();
+      claim = null;
+    };
+
     let prepaid = 0;
     const pace = async (bytes: number): Promise<void> => {
       const due = Math.max(0, bytes - prepaid);
@@ -263,6 +315,12 @@ export class MoveJob implements Job {
         record.bytes += sizeBytes;
       },
       avoids: (set) => this.filled.has(set),
+      claimRoom: async (targets, sizeBytes) => {
+        releaseRoom();
+        claim = await this.shared.room.claim({ source: this.set, targets, sizeBytes });
+        return claim.sets;
+      },
+      [Symbol.dispose]: releaseRoom,
     };
   }
 

@@ -311,6 +311,9 @@ export class PoolMoves {
       idlePasses >= 2 && hasPassed(STUCK_MS, idleSinceMs, nowMs);
     const waitsForOperator = records[0]?.needsOperator === true && !leavesQuarantine;
     const hasOnlyFailures = failures.length > 0 && records.length === sets.length && records.every(isIdle);
+    const [pause] = records.flatMap((record) => record.pause ?? []).sort((a, b) => a.sinceMs - b.sinceMs);
+    const staysPaused = pause !== undefined && hasPassed(STUCK_MS, pause.sinceMs, nowMs);
+    const obstacle = pause?.reason ?? records[0]?.obstacle ?? "";
 
     return {
       ...NO_PROGRESS,
@@ -326,8 +329,8 @@ export class PoolMoves {
       failures: failures
         .slice(0, NAMED_MAX)
         .map(({ bucket, path, message }) => ({ bucket, key: decodeKey(path), message })),
-      isStuck: waitsForOperator || hasOnlyFailures,
-      obstacle: offline >= 0 ? `set ${offline + 1} has too few drives online` : (records[0]?.obstacle ?? ""),
+      isStuck: waitsForOperator || hasOnlyFailures || staysPaused,
+      obstacle: offline >= 0 ? `set ${offline + 1} has too few drives online` : obstacle,
     };
   }
 }

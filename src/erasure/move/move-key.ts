@@ -46,6 +46,8 @@ export interface MoveControl {
   copied?(sizeBytes: number): void;
   /** Open sets that are not to receive the key. */
   avoids?(set: ErasureSet): boolean;
+  /** Returns those of `targets` that have room for a version. It may throw, and must not wait: the key may be locked. */
+  claimRoom?(targets: readonly ErasureSet[], sizeBytes: number): Promise<readonly ErasureSet[]>;
 }
 
 /**
@@ -219,13 +221,15 @@ class KeyMove implements AsyncDisposable {
   }
 
   /** The versions of a key stay together where they can. */
-  private targetFor(located: LocatedKey, sizeBytes: number): Promise<ErasureSet> {
+  private async targetFor(located: LocatedKey, sizeBytes: number): Promise<ErasureSet> {
     const { pools, key, source, control } = this;
-    const excludes = (set: ErasureSet): boolean =>
-      set === source || pools.stateOf(set) !== "open" || control.avoids?.(set) === true;
-    const home = located.pools.find(({ set, reading }) => reading.merged.versions.length > 0 && !excludes(set))?.set;
     const sets = located.pools.map(({ set }) => set);
-    return pools.chooser.choose(sets, key, { sizeBytes, home, excludes });
+    const open = sets.filter((set) => set !== source && pools.stateOf(set) === "open" && control.avoids?.(set) !== true);
+    const targets = (await control.claimRoom?.(open, sizeBytes)) ?? open;
+
+    const excludes = (set: ErasureSet): boolean => !targets.includes(set);
+    const home = located.pools.find(({ set, reading }) => reading.merged.versions.length > 0 && !excludes(set))?.set;
+    return await pools.chooser.choose(sets, key, { sizeBytes, home, excludes, hasRoom: control.claimRoom !== undefined });
   }
 
   private async discardCopy(): Promise<void> {

@@ -32,6 +32,8 @@ export interface NewData {
   readonly home: ErasureSet | undefined;
   /** Sets that must not be chosen, although their pools are open. */
   readonly excludes?: (set: ErasureSet) => boolean;
+  /** The caller has made sure that the other sets can take the data. */
+  readonly hasRoom?: boolean;
 }
 
 export class PoolChooser {
@@ -76,7 +78,7 @@ export class PoolChooser {
       sets[drawPool(poolWeights(spaces, sizeBytes, ignoresRoom), chance)];
 
     // If no pool has space to spare, the drives still decide on overwrites, documents and delete markers.
-    const mayTry = sizeBytes === 0 || key.bucket === SYSTEM_BUCKET;
+    const mayTry = wanted.hasRoom === true || sizeBytes === 0 || key.bucket === SYSTEM_BUCKET;
     const set = drawn(false) ?? openHome ?? (mayTry ? (drawn(true) ?? sets.find(isOpen)) : undefined);
     if (set !== undefined) return set;
 

@@ -212,14 +212,12 @@ export function hasRoomFor(pool: PoolSpace, sizeBytes: number): boolean {
 
   const perDrive = neededBytes / drives.length;
   for (const drive of drives) {
-    if (drive.freeBytes <= perDrive) return false;
+    // The margin is of each drive: a drain into a pool on the same drives needs it to free any of them.
+    if (drive.freeBytes - perDrive <= drive.totalBytes * LEFT_FRACTION_MIN) return false;
     // File systems without a fixed number of inodes report 0 of 0.
     if (drive.totalInodes > 0 && drive.freeInodes < FREE_INODES_MIN) return false;
   }
-
-  const total = drives.reduce((sum, drive) => sum + drive.totalBytes, 0);
-  const left = drives.reduce((sum, drive) => sum + drive.totalBytes - drive.usedBytes, 0) - neededBytes;
-  return left > total * LEFT_FRACTION_MIN;
+  return true;
 }
 
 function isNearlyFull(pool: PoolSpace | undefined): boolean {

@@ -22,7 +22,7 @@ export interface MoveFacts {
   /** Keys that could not be moved and are retried, and some of them with the reason. */
   readonly failedKeys: number;
   readonly failures: readonly { readonly bucket: string; readonly key: string; readonly message: string }[];
-  /** Nothing but failing keys has been left for minutes. */
+  /** Nothing but failing keys has been left for minutes, or the mover has lacked room for as long. */
   readonly isStuck: boolean;
   /** Any other reason for a delay; "" = none. A key in it is a JSON string of `bucket/key`, so it can be hidden. */
   readonly obstacle: string;
