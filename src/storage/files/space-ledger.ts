@@ -16,6 +16,10 @@ export interface SpaceAmount {
 export interface LedgerDrive {
   /** What applying its log can take at most. */
   readonly backlog: SpaceAmount;
+  /** Has its log applied soon, because its removals free their space only then. */
+  applySoon(): void;
+  /** Applies its log. Null: no record can be applied. */
+  applyNow(): Promise<unknown> | null;
 }
 
 export class SpaceLedger {

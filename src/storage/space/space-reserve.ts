@@ -229,13 +229,15 @@ export class SpaceReserve implements LedgerDrive {
     return this.roomFor(purpose) >= bytes ? this.ledger.claim(bytes) : null;
   }
 
-  /** The ledger assumes the worst. So before a refusal the drive is measured, and then the log is applied. */
+  /** The ledger assumes the worst. So before a refusal the drive is measured, and then the logs are applied. */
   private async claim(purpose: Purpose, bytes: number): Promise<Disposable | null> {
     await this.measure();
     let claim = this.tryClaim(purpose, bytes);
 
-    if (claim === null && this.deps.overlay.settledSize > 0) {
-      await this.drain();
+    // The space may be held by the log of another drive on the file system, such as that of a pool being drained.
+    const applying = claim === null ? [...this.ledger.drives].flatMap((drive) => drive.applyNow() ?? []) : [];
+    if (applying.length > 0) {
+      await Promise.all(applying);
       await this.measure();
       claim = this.tryClaim(purpose, bytes);
     }
@@ -286,6 +288,14 @@ export class SpaceReserve implements LedgerDrive {
     await this.drain();
     this.isWaitingForImages = false;
     await this.measure();
+  }
+
+  applySoon(): void {
+    if (this.deps.overlay.settledSize > 0) this.deps.onTight();
+  }
+
+  applyNow(): Promise<unknown> | null {
+    return this.deps.overlay.settledSize > 0 ? this.drain() : null;
   }
 
   private drain(): Promise<unknown> {
@@ -370,6 +380,9 @@ export class SpaceReserve implements LedgerDrive {
 
     // New segments are made without a claim.
     segments.isCapped = this.isTight;
-    if (this.isTight) onTight();
+    if (!this.isTight) return;
+
+    onTight();
+    for (const drive of this.ledger.drives) if (drive !== this) drive.applySoon();
   }
 }
