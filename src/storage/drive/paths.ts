@@ -114,3 +114,19 @@ export function stagePath(op: string, dataDir: string): string {
 export function indexPath(root: string): string {
   return `${root}/${SYSTEM_BUCKET}/sherd/index.db`;
 }
+
+// ---- resizes
+
+/** In the root of a drive. It begins with a dot, so that neither sherd nor MinIO takes it for a bucket. */
+export const RESIZE_FOLDER = ".sherd-resize";
+const INNER_SLOT = `/${RESIZE_FOLDER}/new`;
+
+/** The endpoint or path of the second slot that a drive has during a resize. */
+export function innerSlotOf(drive: string): string {
+  return `${drive}${INNER_SLOT}`;
+}
+
+/** The endpoint or path of the drive that a slot is on. The two slots of a drive in a resize give the same. */
+export function driveOf(slot: string): string {
+  return slot.endsWith(INNER_SLOT) ? slot.slice(0, -INNER_SLOT.length) : slot;
+}
