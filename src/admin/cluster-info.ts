@@ -27,6 +27,7 @@ import { type LogTargetFacts, targetName } from "../observe/targets/metrics.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 import type { AdminContext } from "./context.ts";
 import { withHealInfo } from "./heal-info.ts";
+import { physicalDrives, secondPlaceOf } from "./physical-drives.ts";
 import { serverList } from "./server-list.ts";
 
 interface Shape {
@@ -53,6 +54,21 @@ async function drivesOf({ node, nodes }: AdminContext): Promise<JsonObject[]> {
   return drives.map((drive) => ({ ...drive, path: nodes.placeOf(String(drive["endpoint"])).path }));
 }
 
+/** Joins the entries of the two slots that a drive has during a resize. It is online only if both are. */
+function onePerDrive({ node, nodes }: AdminContext, entries: readonly JsonObject[]): JsonObject[] {
+  const bySlot = new Map(entries.map((one) => [[one["pool_index"], one["set_index"], one["disk_index"]].join(), one]));
+
+  return physicalDrives(node.pools, nodes).flatMap((drive): JsonObject[] => {
+    const { endpoint, path, slots } = drive;
+    const own = slots.flatMap(({ set, position }) => bySlot.get([set.poolIndex, set.setIndex, position].join()) ?? []);
+    if (own.length === 0) return []; // its pool has joined since the entries were made
+
+    const state = own.every((one) => one["state"] === "ok") ? "ok" : "offline";
+    const { healing, heal_info } = own.find((one) => one["healing"] === true) ?? {};
+    return [{ ...own[0], endpoint, path, state, healing, heal_info, also_at: secondPlaceOf(drive) }];
+  });
+}
+
 /** Like `drivesOf`, but while a drive is being rebuilt it also queries the peers for the progress. */
 async function drivesWithProgress(call: AdminCall): Promise<JsonObject[]> {
   const { context } = call;
@@ -74,11 +90,11 @@ export async function backgroundHealStatus(call: AdminCall): Promise<AdminReply>
   const { standardParity, reducedParity } = storeParity(pools);
   const [plain, status] = await Promise.all([drivesOf(call.context), shownHealStatus(call)]);
   const drives = plain.map((drive) => withHealInfo(drive, status, clock.nowMs()));
-  const healing = drives.filter((drive) => drive["healing"] === true);
+  const healing = onePerDrive(call.context, drives).filter((drive) => drive["healing"] === true);
 
   const sets = pools.activeSets.map(({ poolIndex, setIndex }) => {
     const disks = drives.filter((drive) => drive["pool_index"] === poolIndex && drive["set_index"] === setIndex);
-    const isHealing = disks.some((drive) => healing.includes(drive));
+    const isHealing = disks.some((drive) => drive["healing"] === true);
     return {
       id: `${poolIndex}-${setIndex}`,
       pool_index: poolIndex,
@@ -160,7 +176,7 @@ function logTargetsOf({ observers }: Node): JsonObject {
 export async function serverInfo(call: AdminCall): Promise<AdminReply> {
   const { context } = call;
   const { server } = context;
-  const drives = await drivesWithProgress(call);
+  const drives = onePerDrive(context, await drivesWithProgress(call));
   const usage = await usageOfAll(context.node);
   const online = drives.filter(({ state }) => state === "ok").length;
   const { totalSets, drivesPerSet } = shapeOf(context.node);
@@ -245,7 +261,7 @@ function firstSetsOf({ pools }: Node): readonly ErasureSet[] {
 
 export async function storageInfo(call: AdminCall): Promise<AdminReply> {
   const { context } = call;
-  const drives = await drivesOf(context);
+  const drives = onePerDrive(context, await drivesOf(context));
 
   const count = (state: string): JsonObject => {
     const found: Record<string, number> = { [context.server.endpoint]: 0 };

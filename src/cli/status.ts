@@ -87,9 +87,10 @@ export function exitCodeOf({ state, problems }: StatusSummary): number {
 export function statusText(summary: StatusSummary): string {
   const { headline, notes, nodes, sets, problems } = summary;
   const sum = (field: "online" | "drives"): number => sets.reduce((total, set) => total + set[field], 0);
+  const { online, all } = summary.driveCounts ?? { online: sum("online"), all: sum("drives") };
   const rows: [label: string, lines: string[]][] = [
     ["Nodes", nodes.all > 1 ? [`${nodes.online} of ${nodes.all} online`] : []],
-    ["Drives", [`${sum("online")} of ${sum("drives")} online, in ${counted(sets.length, "set")}`]],
+    ["Drives", [`${online} of ${all} online, in ${counted(sets.length, "set")}`]],
     ["May fail", [...toleranceLines(sets), ...diskToleranceLines(sets)]],
     ["Space", spaceLines(summary)],
     ["Healing", healingLines(summary)],

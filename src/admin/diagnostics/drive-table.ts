@@ -2,44 +2,44 @@
 import { StoreSpace } from "../../erasure/pools/set-space.ts";
 import type { DriveDetails } from "../../observe/status/status-summary.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
+import { physicalDrives, secondPlaceOf } from "../physical-drives.ts";
 
 export async function driveTable({ context }: AdminCall): Promise<AdminReply> {
   const { pools } = context.node;
   const { nodes, server } = context;
   const { samples } = context.status;
 
-  const sets = pools.activeSets;
   const [space, sampled] = await Promise.all([StoreSpace.measure(pools), samples.collect(server.endpoint, ["details"])]);
   const reported = [...sampled.values()].flatMap((sample) => sample?.details ?? []);
   const details = new Map(reported.map((one) => [one.driveId, one]));
 
-  const rows = sets.flatMap((set) =>
-    set.drives.map((drive, position): DriveDetails => {
-      const endpoint = drive?.endpoint ?? "";
-      const { node, path } = nodes?.placeOf(endpoint) ?? { node: server.endpoint, path: endpoint };
-      const { disk = null, errors = null, latencyMs = null } = details.get(drive?.id ?? "") ?? {};
+  const rows = physicalDrives(pools, nodes).map((drive): DriveDetails => {
+    const { endpoint, node, path, slots } = drive;
+    const [{ set, position }] = slots;
+    const ofSlots = slots.flatMap((slot) => details.get(slot.set.drives[slot.position]?.id ?? "") ?? []);
+    const errors = ofSlots.flatMap((one) => one.errors ?? []);
 
-      const found = space.fileSystemsOf(set)[position] ?? null;
-      const sizes = found && {
-        totalBytes: found.totalBytes,
-        usedBytes: found.usedBytes,
-        totalInodes: found.totalInodes,
-        freeInodes: found.freeInodes,
-      };
+    const found = space.fileSystemsOf(set)[position] ?? null;
+    const sizes = found && {
+      totalBytes: found.totalBytes,
+      usedBytes: found.usedBytes,
+      totalInodes: found.totalInodes,
+      freeInodes: found.freeInodes,
+    };
 
-      return {
-        endpoint,
-        node,
-        path,
-        pool: set.poolIndex,
-        set: set.setIndex,
-        position,
-        disk,
-        space: sizes,
-        errors,
-        latencyMs,
-      };
-    }),
-  );
+    return {
+      endpoint,
+      node: node ?? server.endpoint,
+      path,
+      pool: set.poolIndex,
+      set: set.setIndex,
+      position,
+      alsoAt: secondPlaceOf(drive),
+      disk: ofSlots[0]?.disk ?? null,
+      space: sizes,
+      errors: errors.length === 0 ? null : errors.reduce((sum, count) => sum + count),
+      latencyMs: ofSlots[0]?.latencyMs ?? null,
+    };
+  });
   return jsonReply(rows);
 }

@@ -2,6 +2,7 @@
 import type { StoreSpace } from "../../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import type { StatusFacts } from "../../observe/status/status-summary.ts";
+import { driveOf } from "../../storage/drive/paths.ts";
 
 type SharedDisk = NonNullable<StatusFacts["sharedDisks"]>[number];
 
@@ -23,7 +24,8 @@ export function sharedDisksOf(sets: readonly ErasureSet[], space: StoreSpace): S
   const uses = sets.flatMap((set) => space.sharedDisksOf(set).map((shared) => ({ ...shared, set })));
 
   const disks = [...Map.groupBy(uses, ({ disk }) => disk).values()].map((ofDisk): SharedDisk => {
-    const drives = ofDisk.flatMap(({ set, positions }) => positions.map((at) => set.drives[at]?.endpoint ?? ""));
+    const slots = ofDisk.flatMap(({ set, positions }) => positions.map((at) => set.drives[at]?.endpoint ?? ""));
+    const drives = [...new Set(slots.map(driveOf))];
     const lostSets = ofDisk.filter(({ set, positions }) => positions.length > set.standardParity).length;
     if (lostSets === 0) return { drives, loses: "redundancy" };
     return { drives, loses: lostSets === sets.length ? "all data" : "some data" };

@@ -23,14 +23,18 @@ import type { StatusFacts, StatusSummary } from "../../observe/status/status-sum
 import { evaluateStatus } from "../../observe/status/status-verdict.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import { outboxFacts, targetRows } from "../../replication/status-rows.ts";
+import { driveOf } from "../../storage/drive/paths.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { NodesSeen } from "../nodes-seen.ts";
+import { type PhysicalDrive, physicalDrives, secondPlaceOf } from "../physical-drives.ts";
 import type { NodeSample, NodeSamples } from "./node-samples.ts";
 import { ObjectBytes } from "./object-bytes.ts";
 import { contentsOf, diskToleranceOf, sharedDisksOf } from "./space-facts.ts";
 
 type Fault = NonNullable<NodeSample["faults"]>[number];
 type DriveRow = StatusFacts["drives"][number];
+
+const WORST_FIRST: readonly DriveRow["state"][] = ["unreachable", "offline", "rebuilding", "failing", "full", "catching-up"];
 
 export interface StatusSources {
   readonly pools: Pools;
@@ -84,6 +88,8 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
   const reported = [...sampled.values()].flatMap((sample) => sample?.faults ?? []);
   const faults = new Map(reported.map((fault) => [fault.driveId, fault]));
   const drives = sets.map((set) => troubledDrives(sources, set, { spaces: space.fileSystemsOf(set), heal, faults }));
+  const physical = physicalDrives(pools, nodes);
+  const troubled = onePerDrive(physical, new Map(sets.map((set, i) => [set, drives[i] ?? []])));
 
   const others = nodes?.others() ?? [];
   const offline = others.filter(({ name, isConnected }) => !isConnected && heal?.silentNodes.includes(name) !== false);
@@ -95,7 +101,8 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
 
   const facts: StatusFacts = {
     sets: sets.map((set, i) => setRow(set, drives[i] ?? [], space)),
-    drives: drives.flat(),
+    drives: troubled,
+    driveCounts: driveCountsOf(physical, troubled),
     nodes: { online, all: online + offline.length, offline: offline.map(({ name }) => name) },
     belowFullRedundancy: heal?.belowFull ?? null,
     secondsLeft: heal?.secondsLeft ?? null,
@@ -160,6 +167,28 @@ function troubledDrives(
       { endpoint, ...place, pool: set.poolIndex, set: set.setIndex, position, state, reason, advice, disk, progress },
     ];
   });
+}
+
+/** `rows`: the troubled slots of each set. */
+function onePerDrive(drives: readonly PhysicalDrive[], rows: ReadonlyMap<ErasureSet, readonly DriveRow[]>): DriveRow[] {
+  return drives.flatMap((drive): DriveRow[] => {
+    const { endpoint, path, slots } = drive;
+    const troubles = slots.flatMap(({ set, position }) => rows.get(set)?.find((row) => row.position === position) ?? []);
+    const [worst] = troubles.sort((a, b) => WORST_FIRST.indexOf(a.state) - WORST_FIRST.indexOf(b.state));
+    if (worst === undefined) return [];
+
+    // The slot at the root knows best what is wrong with the drive: the other only misses its folder.
+    const cause = troubles.find((row) => row.state === worst.state && row.path === driveOf(row.path)) ?? worst;
+    const [{ set, position }] = slots;
+    return [{ ...cause, endpoint, path, pool: set.poolIndex, set: set.setIndex, position, alsoAt: secondPlaceOf(drive) }];
+  });
+}
+
+function driveCountsOf(drives: readonly PhysicalDrive[], troubled: readonly DriveRow[]): StatusFacts["driveCounts"] {
+  if (drives.every(({ slots }) => slots.length === 1)) return undefined;
+
+  const offline = troubled.filter(({ state }) => state === "unreachable" || state === "offline");
+  return { online: drives.length - offline.length, all: drives.length };
 }
 
 function progressOf({ done, total, failed, bytes, ms, secondsLeft }: HealingDrive): DriveRow["progress"] {

@@ -1,5 +1,6 @@
 /** The banner that a server prints once it serves: what is served, where to go, and what a newcomer must know. */
 
+import { physicalDrives } from "../../admin/physical-drives.ts";
 import type { ServerOptions } from "../../config/options.ts";
 import { VERSION } from "../../config/version.ts";
 import { bytesText } from "../../core/formats/bytes-text.ts";
@@ -7,6 +8,7 @@ import { counted } from "../../core/formats/counted.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { usableSpaceOf } from "../../erasure/pools/set-space.ts";
 import { isOnline } from "../../erasure/set/health.ts";
+import { driveOf } from "../../storage/drive/paths.ts";
 import { whileResponsive } from "../../storage/files/while-responsive.ts";
 import { mountKindOf } from "../../storage/slot/drive-root.ts";
 import type { DriveSlot } from "../../storage/slot/drive-slot.ts";
@@ -30,7 +32,7 @@ export function hasBanner({ json, quiet }: ServerOptions): boolean {
 /** Asks the drives. Those that do not respond are left out. */
 export async function servedStoreOf(store: OpenedStore, peers: PeerNodes | null, clock: Clock): Promise<ServedStore> {
   const sets = store.pools.activeSets;
-  const drives = sets.flatMap((set) => set.drives);
+  const drives = physicalDrives(store.pools, peers).map(({ slots }) => slots);
   const local = store.sets.flatMap(({ slots }) => slots).filter(({ drive }) => drive !== null);
 
   const [space, onRoot, isEmpty] = await Promise.all([
@@ -39,17 +41,18 @@ export async function servedStoreOf(store: OpenedStore, peers: PeerNodes | null,
     hasNoBucket(store),
   ]);
 
+  const rootSlots = local.filter((_, i) => onRoot[i]);
+  const rootDrives = rootSlots.map(({ endpoint, path }) => driveOf(URL.canParse(endpoint) ? path : endpoint));
+
   return {
     nodes: 1 + (peers?.others().length ?? 0),
     pools: new Set(sets.map(({ poolIndex }) => poolIndex)).size,
     drives: drives.length,
-    offlineDrives: drives.filter((drive) => !isOnline(drive)).length,
+    offlineDrives: drives.filter((slots) => slots.some(({ set, position }) => !isOnline(set.drives[position] ?? null))).length,
     sets: sets.map((set) => ({ size: set.size, parity: set.standardParity })),
     usableBytes: space.totalBytes,
     freeBytes: space.freeBytes,
-    rootDrives: local
-      .filter((_, i) => onRoot[i])
-      .map(({ endpoint, path }) => (URL.canParse(endpoint) ? path : endpoint)),
+    rootDrives: [...new Set(rootDrives)],
     isEmpty,
   };
 }

@@ -6,10 +6,12 @@ import { VERSION } from "../../config/version.ts";
 import { bucketNames, totalUsage, usageOfBuckets } from "../../erasure/list/bucket-usage.ts";
 import { addUsageMetrics } from "../../erasure/list/metrics.ts";
 import { StoreSpace } from "../../erasure/pools/set-space.ts";
+import type { NodesSeen } from "../../admin/nodes-seen.ts";
+import { physicalDrives } from "../../admin/physical-drives.ts";
 import { storeParity } from "../../erasure/pools/store-parity.ts";
 import { isOnThisNode } from "../../erasure/set/erasure-set.ts";
 import { clusterHealth, rebuildingIn } from "../../erasure/set/health.ts";
-import { addSetMetrics } from "../../erasure/set/metrics.ts";
+import { addSetMetrics, type DriveFacts } from "../../erasure/set/metrics.ts";
 import { healStatus } from "../../heal/heal-status.ts";
 import { addHealMetrics } from "../../heal/metrics.ts";
 import { addJobMetrics } from "../../jobs/metrics.ts";
@@ -55,7 +57,7 @@ export function openMetrics(options: ServerOptions, facilities: Facilities, meas
     traffic: peerNodes?.traffic ?? null,
   });
   addLocalDriveMetrics(metrics, store, threads);
-  addStoreMetrics(metrics, store);
+  addStoreMetrics(metrics, store, peerNodes);
   addMaintenanceMetrics(metrics, store, maintenance);
   return metrics;
 }
@@ -87,16 +89,21 @@ function addLocalDriveMetrics(metrics: Metrics, store: OpenedStore, threads: Run
   }));
 }
 
-function addStoreMetrics(metrics: Metrics, store: OpenedStore): void {
+function addStoreMetrics(metrics: Metrics, store: OpenedStore, nodes: NodesSeen | null): void {
   const { pools, resources } = store;
 
   addSetMetrics(metrics, {
     async drives() {
       const sets = store.sets.map(({ set }) => set);
       const space = await StoreSpace.measure(pools, sets);
-      return sets.flatMap((set) =>
-        space.driveFactsOf(set).map((facts, i) => ({ ...facts, isRemote: !isOnThisNode(set.drives[i]) })),
-      );
+      const factsOfSets = new Map(sets.map((set) => [set, space.driveFactsOf(set)]));
+
+      return physicalDrives(pools, nodes, sets).map(({ endpoint, slots }) => {
+        const [{ set, position }] = slots;
+        const facts = slots.map((slot) => factsOfSets.get(slot.set)?.[slot.position] as DriveFacts);
+        const online = facts.every((one) => one.online);
+        return { ...(facts[0] as DriveFacts), endpoint, online, isRemote: !isOnThisNode(set.drives[position]) };
+      });
     },
     health: () => clusterHealth(pools.activeSets, { isHealing: rebuildingIn(pools.activeSets) }),
     parity: () => storeParity(pools),

@@ -42,6 +42,9 @@ const SHARED_DISK = z.object({
 /** The bytes on the drives' file systems, each counted once. Objects and their parity are estimates. */
 const SPACE = z.object({ objectBytes: count, parityBytes: count, otherBytes: count, freeBytes: count });
 
+const SLOT_PLACE = z.object({ pool: count, set: count, position: count });
+export type SlotPlace = z.infer<typeof SLOT_PLACE>;
+
 /** A row of the admin call `sherd/drives`. What its node or the drive does not report is null. */
 export interface DriveDetails {
   readonly endpoint: string;
@@ -50,6 +53,8 @@ export interface DriveDetails {
   readonly pool: number;
   readonly set: number;
   readonly position: number;
+  /** Its second slot, during a resize. */
+  readonly alsoAt?: SlotPlace | undefined;
   readonly disk: DiskLabel | null;
   /** Of its whole file system. */
   readonly space: Readonly<Record<"totalBytes" | "usedBytes" | "totalInodes" | "freeInodes", number>> | null;
@@ -67,6 +72,8 @@ const DRIVE = z.object({
   pool: count,
   set: count,
   position: count,
+  /** Its second slot, during a resize. The state is the worse of the two. */
+  alsoAt: SLOT_PLACE.optional(),
   /** "unreachable": its node is offline. "failing": it is online, but returns errors. */
   state: z.enum(["unreachable", "offline", "failing", "full", "rebuilding", "catching-up"]),
   /** Why it is offline, according to its node, or "". */
@@ -150,6 +157,8 @@ export const STATUS_SUMMARY = z.object({
   problems: z.array(z.object({ text, action: text })),
   sets: z.array(SET),
   drives: z.array(DRIVE),
+  /** Only if these differ from the sums over the sets: during a resize a drive is in two sets. */
+  driveCounts: z.object({ online: count, all: count }).optional(),
   nodes: z.object({ online: count, all: count, offline: z.array(text) }),
   /** Objects with less than full redundancy, and the time until they have it again. */
   belowFullRedundancy: estimate,

@@ -120,12 +120,12 @@ function marginNotes({ sets }: StatusFacts): string[] {
 }
 
 /** Describes the disk whose failure would cost the most. */
-function diskNotes({ sets, sharedDisks = [] }: StatusFacts): string[] {
+function diskNotes({ sets, driveCounts, sharedDisks = [] }: StatusFacts): string[] {
   const [worst, ...others] = sharedDisks;
   if (worst === undefined) return [];
 
   const { drives, loses } = worst;
-  const isAll = drives.length === sets.reduce((sum, set) => sum + set.drives, 0);
+  const isAll = drives.length === (driveCounts?.all ?? sets.reduce((sum, set) => sum + set.drives, 0));
   const named = drives.length <= NAMED_MAX ? drives : [...drives.slice(0, NAMED_MAX - 1), "others"];
   const which = isAll ? `These ${counted(drives.length, "drive")}` : `The drives ${listed(named)}`;
   const outcome = loses === "redundancy" ? "they fail together" : `if it fails, ${loses} is lost`;
@@ -148,7 +148,8 @@ function driveProblems(drive: DriveRow, { nodes, sets }: StatusFacts): Problem[]
   const { path, state, reason, disk, progress } = drive;
   const serial = disk === undefined || disk.serial === "" ? "" : `, serial number ${disk.serial}`;
   const name = `Drive ${path}${nodes.all > 1 ? ` on ${drive.node}` : ""} (${setName(drive)}${serial})`;
-  const set = sets.find((one) => one.pool === drive.pool && one.set === drive.set) as SetRow;
+  const own = sets.filter((one) => [drive, drive.alsoAt].some((at) => at?.pool === one.pool && at.set === one.set));
+  const set = own.sort((a, b) => a.readTolerance - b.readTolerance)[0] as SetRow;
 
   if (state === "offline") {
     return [{ text: `${name} is offline${reason === "" ? "" : `: ${reason}`}.`, action: offlineAction(drive, set) }];

@@ -1,6 +1,7 @@
 /** Metrics of the calls to local drives, under MinIO's names. */
 import type { Families, MetricRow } from "../../observe/metrics/families.ts";
 import type { Metrics } from "../../observe/metrics/metrics.ts";
+import { driveOf } from "./paths.ts";
 
 export interface DriveCallFacts {
   readonly endpoint: string;
@@ -19,9 +20,11 @@ export function addDriveCallMetrics(metrics: Metrics, facts: () => readonly Driv
   metrics.add("node", (families) => driveCallFamilies(families, facts()));
 }
 
-function driveCallFamilies({ gauge, counter }: Families, drives: readonly DriveCallFacts[]): void {
-  const each = (of: (drive: DriveCallFacts) => number): MetricRow[] =>
-    drives.map((drive) => [{ drive: drive.endpoint }, of(drive)]);
+function driveCallFamilies({ gauge, counter }: Families, slots: readonly DriveCallFacts[]): void {
+  // During a resize a drive has two slots.
+  const drives = [...Map.groupBy(slots, ({ endpoint }) => driveOf(endpoint))];
+  const each = (of: (slot: DriveCallFacts) => number): MetricRow[] =>
+    drives.map(([drive, own]) => [{ drive }, own.reduce((sum, slot) => sum + of(slot), 0)]);
   const NAME = "minio_node_drive";
   counter(
     `${NAME}_errors_availability`,
@@ -46,8 +49,15 @@ function driveCallFamilies({ gauge, counter }: Families, drives: readonly DriveC
   gauge(
     `${NAME}_latency_us`,
     "Mean latency of drive operations over the last minute, in microseconds",
-    drives.flatMap(({ endpoint, meanMs }) =>
-      [...meanMs].map(([call, ms]): MetricRow => [{ drive: endpoint, api: `storage.${call}` }, Math.round(ms * 1000)]),
-    ),
+    drives.flatMap(([drive, own]) => latencyRows(drive, own)),
   );
+}
+
+/** The slower slot counts. */
+function latencyRows(drive: string, slots: readonly DriveCallFacts[]): MetricRow[] {
+  const calls = new Set(slots.flatMap(({ meanMs }) => [...meanMs.keys()]));
+  return [...calls].map((call) => {
+    const ms = Math.max(...slots.map(({ meanMs }) => meanMs.get(call) ?? 0));
+    return [{ drive, api: `storage.${call}` }, Math.round(ms * 1000)];
+  });
 }

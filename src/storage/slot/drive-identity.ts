@@ -5,6 +5,7 @@
 import { readProcFile } from "../../observe/metrics/kernel-counters.ts";
 import { type DriveDisk, step } from "../../sys/disk.ts";
 import type { DriveLocation } from "../drive/drive-space.ts";
+import { driveOf } from "../drive/paths.ts";
 import { mountKindOf, mountOf, namesIn } from "./drive-root.ts";
 
 /** The largest attribute of sysfs is one page. */
@@ -59,7 +60,9 @@ export async function identifyDrive(disk: DriveDisk, path: string): Promise<Driv
   const kernel = await readAttribute(disk, "/proc/sys/kernel/random/boot_id");
   if (mount === null || kernel === "") return { record, location: { isOnRoot } };
 
-  const fileSystem = mount.hasProjectQuotas ? undefined : `${kernel} ${mount.number}`;
+  // A directory with a quota has its space to itself, but for its second slot during a resize.
+  const quota = mount.hasProjectQuotas ? ` ${await mountOf(disk, path)} ${driveOf(path)}` : "";
+  const fileSystem = `${kernel} ${mount.number}${quota}`;
   return { record, location: { fileSystem, disk: `${kernel} ${hardware.device || mount.number}`, isOnRoot } };
 }
 

@@ -139,3 +139,15 @@ test("a thousand troubled drives fit on one screen", () => {
 test("loops that fail for lack of a quorum are not listed beside the cause", () => {
   expect(summaryOf({ ...without(4), stuckLoops: [LOOP] }).problems).toEqual(summaryOf(without(4)).problems);
 });
+
+test("a drive with two slots counts once, and the weaker of its sets decides the advice", () => {
+  const old = { ...SET, drives: 1, parity: 0, online: 0, writeTolerance: -1, readTolerance: -1 };
+  const summary = summaryOf({
+    sets: [old, { ...SET, pool: 1, online: 7 }],
+    drives: [{ ...DRIVE, pool: 1, set: 0, alsoAt: { pool: 0, set: 0, position: 0 } }],
+    driveCounts: { online: 7, all: 8 },
+  });
+
+  expect(statusText(summary)).toContain("7 of 8 online");
+  expect(summary.problems.map(({ action }) => action)).toEqual([expect.stringContaining("Do not format it")]);
+});

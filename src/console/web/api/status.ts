@@ -1,7 +1,7 @@
 /** Queries for the state of the store: its summary, its nodes and drives, and its metric history. */
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import type { BucketHistory, History } from "../../../observe/history/series.ts";
-import type { StatusSummary } from "../../../observe/status/status-summary.ts";
+import type { SlotPlace, StatusSummary } from "../../../observe/status/status-summary.ts";
 import { admin } from "./admin.ts";
 
 export interface DriveInfo {
@@ -11,6 +11,8 @@ export interface DriveInfo {
   readonly pool_index: number;
   readonly set_index: number;
   readonly disk_index: number;
+  /** Its second slot, during a resize. */
+  readonly also_at?: SlotPlace;
 }
 
 export interface NodeInfo {

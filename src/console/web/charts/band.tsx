@@ -1,5 +1,5 @@
 /** An erasure set as a band of shards, one for each drive. */
-import type { StatusSummary } from "../../../observe/status/status-summary.ts";
+import type { SlotPlace, StatusSummary } from "../../../observe/status/status-summary.ts";
 import { formatShare } from "../ui/card.tsx";
 import { classes } from "../ui/controls.tsx";
 import { useWidth } from "./geometry.ts";
@@ -32,10 +32,11 @@ const CHARACTER_PX = 6.4;
 
 /** Returns the drives of a set in their order, with what the summary says about them. */
 export function shardsOf({ drives }: StatusSummary, set: SetRow): Shard[] {
-  const troubled = drives.filter((drive) => drive.pool === set.pool && drive.set === set.set);
+  const isAt = (at: SlotPlace | undefined, position: number) =>
+    at?.pool === set.pool && at.set === set.set && at.position === position;
   return Array.from({ length: set.drives }, (_, position) => ({
     position,
-    trouble: troubled.find((drive) => drive.position === position),
+    trouble: drives.find((drive) => isAt(drive, position) || isAt(drive.alsoAt, position)),
   }));
 }
 

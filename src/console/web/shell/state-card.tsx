@@ -57,7 +57,7 @@ export function StateCard() {
   );
 }
 
-function Detail({ summary: { nodes, drives, problems, sets } }: { summary: StatusSummary }) {
+function Detail({ summary: { nodes, drives, driveCounts, problems, sets } }: { summary: StatusSummary }) {
   const [broken, healing] = ["gone", "mend"].map((kind) =>
     drives.filter(({ state }) => DRIVE_STATES[state][0] === kind),
   );
@@ -72,6 +72,6 @@ function Detail({ summary: { nodes, drives, problems, sets } }: { summary: Statu
     );
   }
   if (problems.length > 0) return <span className="mending">{plural(problems.length, "problem")}</span>;
-  const online = sets.reduce((sum, set) => sum + set.online, 0);
+  const online = driveCounts?.online ?? sets.reduce((sum, set) => sum + set.online, 0);
   return <span className="quiet">{plural(online, "drive")} online</span>;
 }

@@ -28,12 +28,14 @@ export function setTitle({ sets }: StatusSummary, { pool, set }: Pick<SetRow, "p
 /** Returns the drives by "pool-set-position". */
 function drivesOf(info: ServerInfo | undefined) {
   const all = (info?.servers ?? []).flatMap((node) => node.drives.map((drive) => ({ ...drive, node: node.endpoint })));
-  return new Map(all.map((drive) => [`${drive.pool_index}-${drive.set_index}-${drive.disk_index}`, drive]));
+  const drives = new Map(all.map((drive) => [`${drive.pool_index}-${drive.set_index}-${drive.disk_index}`, drive]));
+  for (const drive of all) if (drive.also_at) drives.set(driveIdOf(drive.also_at), drive);
+  return drives;
 }
 
 export function Sets({ summary, info }: Props) {
   const { sets } = summary;
-  const isTroubled = (set: SetRow) => summary.drives.some((drive) => drive.pool === set.pool && drive.set === set.set);
+  const isTroubled = (set: SetRow) => shardsOf(summary, set).some(({ trouble }) => trouble !== undefined);
   const ordered =
     sets.length <= SETS_SHOWN ? sets : weakestFirst(sets).sort((a, b) => Number(isTroubled(b)) - Number(isTroubled(a)));
   const shown = ordered
@@ -137,11 +139,11 @@ function Tolerance({ set }: { set: SetRow }) {
 
 function DriveDialog({ summary }: Pick<Props, "summary">) {
   const [id, setId] = useParam("drive");
-  const drive = useDrives(summary).data?.find((one) => driveIdOf(one) === id);
+  const drive = useDrives(summary).data?.find((one) => [one, one.alsoAt].some((at) => at && driveIdOf(at) === id));
   const events = (useEvents().data ?? []).filter(({ subject }) => subject === drive?.endpoint);
   if (drive === undefined) return null;
 
-  const trouble = summary.drives.find((one) => driveIdOf(one) === id);
+  const trouble = summary.drives.find((one) => driveIdOf(one) === driveIdOf(drive));
   const { disk, space, errors } = drive;
   return (
     <Dialog title={drive.path} onClose={() => setId("")}>
