@@ -6,6 +6,7 @@
 
 import type { Codec } from "../../src/codec/native.ts";
 import type { PoolLayout } from "../../src/config/endpoints.ts";
+import type { StorageClassTexts } from "../../src/config/storage-class.ts";
 import { bad } from "../../src/core/fan-out.ts";
 import { sourceOf } from "../../src/core/streams/byte-stream.ts";
 import { walkPage } from "../../src/erasure/list/walk-page.ts";
@@ -40,6 +41,8 @@ export interface StoreShape {
   readonly layouts?: readonly PoolLayout[];
   readonly parity?: number;
   readonly reducedParity?: number;
+  /** As an operator writes them, instead of `parity` and `reducedParity`. */
+  readonly classes?: StorageClassTexts;
   readonly inlineBytesMax?: number;
   readonly parityGrows?: boolean;
   /** Wraps each drive for its set, for example in a guard or a spy. */
@@ -53,6 +56,7 @@ export interface StoreShape {
   readonly drives?: Partial<Pick<StoreDeps, "allowRootDrive" | "identify">>;
 }
 export interface SimulatedStore extends Pick<AssembledStore, "pools" | "background" | "close"> {
+  readonly assembled: AssembledStore;
   /** The set of the first pool. */
   readonly kept: ManagedSet;
   readonly keptSets: readonly ManagedSet[];
@@ -113,7 +117,7 @@ export async function simulatedStore(
   };
   const layouts = shape.layouts ?? (shape.pools ?? [DRIVES]).map(oneSet);
   const store = await assembleStore(layouts, deps, {
-    classes: { standard: `EC:${shape.parity ?? 2}`, reduced: `EC:${shape.reducedParity ?? 1}` },
+    classes: shape.classes ?? { standard: `EC:${shape.parity ?? 2}`, reduced: `EC:${shape.reducedParity ?? 1}` },
     inlineBytesMax: shape.inlineBytesMax ?? 131_072,
     parityGrows: shape.parityGrows ?? false,
     writeBytesMax: BLOCKS_BYTES_MAX,
@@ -122,6 +126,7 @@ export async function simulatedStore(
   });
   const [first] = store.sets as [ManagedSet];
   return {
+    assembled: store,
     pools: store.pools,
     background: store.background,
     close: () => store.close(),

@@ -390,11 +390,11 @@ function beginningAlike(own: Rng): Rng {
   return { ...own, fill };
 }
 
-function maintenanceOf(
+export function maintenanceOf(
   store: AssembledStore,
   clock: NodeClock,
   log: StoreDeps["log"],
-  shape: ClusterShape,
+  shape: Pick<ClusterShape, "scanIntervalMs">,
 ): Maintenance {
   return new Maintenance({
     store,
