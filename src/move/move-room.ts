@@ -8,9 +8,12 @@ import { countSharers, LEFT_TO_CLIENTS, type Space, VERSION_BYTES } from "../cor
 import type { Pools } from "../erasure/pools/pools.ts";
 import { type Spaces, sharesOf, spacesOf } from "../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import { driveOf } from "../storage/drive/paths.ts";
 
 /** How long a measurement is used: while it shows room, while it does not, and to learn where drives are. */
 const FRESH_MS = { roomy: 2_000, short: 50, places: 60_000 } as const;
+/** The source of a version is freed in the background, within about this time. */
+const FREED_WITHIN_MS = 1_000;
 const ROUNDING = 1e-9;
 
 /** A version that is to leave `source` for one of `targets`. */
@@ -56,6 +59,7 @@ interface Measurement {
 interface Account {
   claimedBytes: number;
   releasedBytes: number;
+  releasedMs: number;
   measurement: Measurement | null;
 }
 
@@ -94,7 +98,11 @@ export class MoveRoom {
     for (const set of sets) this.accountOf(set).claimedBytes += bytesOnDrive(set, sizeBytes);
 
     const release = (): void => {
-      for (const set of sets) this.accountOf(set).releasedBytes += bytesOnDrive(set, sizeBytes);
+      for (const set of sets) {
+        const account = this.accountOf(set);
+        account.releasedBytes += bytesOnDrive(set, sizeBytes);
+        account.releasedMs = set.clock.elapsedMs();
+      }
     };
     return { sets, [Symbol.dispose]: release };
   }
@@ -112,16 +120,23 @@ export class MoveRoom {
 
   private shortageIn({ set, drives, seenBytes }: Target, sizeBytes: number): Shortage | null {
     const neededBytes = bytesOnDrive(set, sizeBytes);
-    const pendingBytes = this.accountOf(set).claimedBytes - seenBytes;
-    const short = drives.find((drive) => pendingBytes + neededBytes > roomOn(drive, pendingBytes === 0));
+    const { claimedBytes, releasedMs } = this.accountOf(set);
+    const pendingBytes = claimedBytes - seenBytes;
+    const isAlone = pendingBytes === 0 && set.clock.elapsedMs() - releasedMs >= FREED_WITHIN_MS;
+
+    const short = drives.find((drive) => pendingBytes + neededBytes > roomOn(drive, isAlone));
     if (short === undefined) return null;
 
     const { endpoint, freeBytes, totalBytes, mayFill } = short;
     const has = `${endpoint} has ${bytesText(freeBytes)} free`;
-    if (pendingBytes > 0) return { kind: "busy", reason: has };
+    if (!isAlone) return { kind: "busy", reason: has };
 
     const isLarge = mayFill ? freeBytes > 0 : neededBytes > LEFT_TO_CLIENTS * totalBytes;
-    if (isLarge) return { kind: "large", reason: `it needs ${bytesText(neededBytes)} on each drive, and ${has}` };
+    if (isLarge) {
+      const spare = bytesText(Math.max(0, roomOn(short, true)));
+      const reason = `it needs ${bytesText(neededBytes)} on each drive, and ${endpoint} can spare ${spare}`;
+      return { kind: "large", reason };
+    }
     return { kind: "full", reason: `${has}, and the last room is left to clients. Delete objects to make room` };
   }
 
@@ -153,7 +168,7 @@ export class MoveRoom {
       if (space === null || space.totalBytes === 0) return [];
       const { totalBytes, freeBytes, fileSystem } = space;
       const mayFill = fileSystem !== undefined && isFreed(fileSystem);
-      return [{ endpoint: set.drives[position]?.endpoint ?? "", totalBytes, freeBytes, mayFill }];
+      return [{ endpoint: driveOf(set.drives[position]?.endpoint ?? ""), totalBytes, freeBytes, mayFill }];
     });
     return { set, drives, seenBytes };
   }
@@ -190,7 +205,12 @@ export class MoveRoom {
   }
 
   private accountOf(set: ErasureSet): Account {
-    const account = this.accounts.get(set) ?? { claimedBytes: 0, releasedBytes: 0, measurement: null };
+    const account = this.accounts.get(set) ?? {
+      claimedBytes: 0,
+      releasedBytes: 0,
+      releasedMs: Number.NEGATIVE_INFINITY,
+      measurement: null,
+    };
     this.accounts.set(set, account);
     return account;
   }

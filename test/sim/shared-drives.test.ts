@@ -17,7 +17,7 @@ import { SimulatedDisk } from "./simulated-disk.ts";
 import { getBytes, mounts, NO_SIGNAL, putBytes, type SimulatedStore, simulatedStore } from "./simulated-store.ts";
 
 const DRIVE_BYTES = 8 * 1024 * 1024;
-const SHARD_BYTES = 140_000;
+const OBJECTS = 48;
 const ALLOWED = { user: "operator", confirm: (): void => undefined };
 const MARKER = "11111111-1111-4111-8111-111111111111";
 
@@ -68,8 +68,9 @@ class Lab {
     const marker = { kind: "delete-marker", versionId: MARKER } as const;
     await pools.commit({ bucket: "bucket", key: "marker", reads: "latest", signal: NO_SIGNAL, decide: () => marker });
 
+    const shardBytes = Math.round((share * DRIVE_BYTES) / OBJECTS);
     for (let i = 0; this.freeShare > 1 - share; i++) {
-      const bytes = Buffer.alloc(i < 2 ? 1000 * i : SHARD_BYTES * set.dataShards, `${i} `);
+      const bytes = Buffer.alloc(i < 2 ? 1000 * i : shardBytes * set.dataShards, `${i} `);
       await putBytes(pools, `k${i}`, bytes);
       this.objects.set(`k${i}`, bytes);
     }
@@ -91,16 +92,22 @@ class Lab {
     return this.do(this.moves.drain([this.pools.options.pools[0] as Pool], ALLOWED));
   }
 
-  /** Another program leaves this share of the first drive. */
-  leave(share: number): void {
+  /** Another program takes all but this share of the first drive when the drain has just begun. */
+  async drainWith(share: number): Promise<void> {
+    await this.do(this.moves.limit(1, ALLOWED));
+    await this.drain();
+
     this.disk.fileSystem("/d1").occupy(Math.floor((this.freeShare - share) * DRIVE_BYTES));
+    await this.time.pass(3_000);
+    await this.do(this.moves.limit(0, ALLOWED));
   }
 
   async expectMoved(parity: number): Promise<void> {
     const isDrained = (): boolean => this.pools.activeSets.length === 1;
     expect(await this.time.run(isDrained, 100_000)).toBe(true);
 
-    for (const [key, bytes] of this.objects) expect((await this.do(getBytes(this.pools, key)))?.equals(bytes)).toBe(true);
+    for (const [key, bytes] of this.objects)
+      expect((await this.do(getBytes(this.pools, key)))?.equals(bytes)).toBe(true);
     expect((await this.do(this.pools.readVersion("bucket", "k2")))?.parityShards).toBe(parity);
     expect((await this.do(this.pools.readVersion("bucket", "marker")))?.isDeleteMarker).toBe(true);
     expect(mounts(8).map((drive) => this.disk.fileSystem(drive).refusals)).toEqual(new Array(8).fill(0));
@@ -135,8 +142,7 @@ test("a drain is refused if the configured parity fits no pool that stays", asyn
 
 test("a mover that would take the last room pauses, says why, and lets clients write", async () => {
   const lab = await Lab.start(4, 3, 0.2, "EC:1");
-  await lab.drain();
-  lab.leave(0.05);
+  await lab.drainWith(0.05);
 
   await lab.time.pass(130_000);
   const [source] = await lab.do(lab.moves.status());
@@ -149,7 +155,6 @@ test("a mover that would take the last room pauses, says why, and lets clients w
 
 test("a mover that frees space goes on in the last room", async () => {
   const lab = await Lab.start(4, 5, 0.2);
-  await lab.drain();
-  lab.leave(0.019);
+  await lab.drainWith(0.018);
   await lab.expectMoved(2);
 });

@@ -392,7 +392,7 @@ function beginningAlike(own: Rng): Rng {
 
 export function maintenanceOf(
   store: AssembledStore,
-  clock: NodeClock,
+  clock: StoreDeps["clock"],
   log: StoreDeps["log"],
   shape: Pick<ClusterShape, "scanIntervalMs">,
 ): Maintenance {

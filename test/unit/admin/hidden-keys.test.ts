@@ -74,7 +74,11 @@ const CONTEXT = {
       store: { readDocument: async () => Buffer.from(JSON.stringify({ last: PASS })) },
     },
     clock: realClock(),
-    pools: { activeSets: [SET], layout: { current: { rebalance: { id: "", stoppedMs: null } } } },
+    pools: {
+      activeSets: [SET],
+      stateOf: () => "open",
+      layout: { current: { rebalance: { id: "", stoppedMs: null } } },
+    },
   },
   status: {
     summary: async () => ({ ...FACTS, ...evaluateStatus(FACTS) }),
