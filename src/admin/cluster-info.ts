@@ -60,7 +60,9 @@ function onePerDrive({ node, nodes }: AdminContext, entries: readonly JsonObject
 
   return physicalDrives(node.pools, nodes).flatMap((drive): JsonObject[] => {
     const { endpoint, path, slots } = drive;
-    const own = slots.flatMap(({ set, position }) => bySlot.get([set.poolIndex, set.setIndex, position].join()) ?? []);
+    const own = slots.flatMap<JsonObject>(
+      ({ set, position }) => bySlot.get([set.poolIndex, set.setIndex, position].join()) ?? [],
+    );
     if (own.length === 0) return []; // its pool has joined since the entries were made
 
     const state = own.every((one) => one["state"] === "ok") ? "ok" : "offline";

@@ -9,7 +9,10 @@ export async function driveTable({ context }: AdminCall): Promise<AdminReply> {
   const { nodes, server } = context;
   const { samples } = context.status;
 
-  const [space, sampled] = await Promise.all([StoreSpace.measure(pools), samples.collect(server.endpoint, ["details"])]);
+  const [space, sampled] = await Promise.all([
+    StoreSpace.measure(pools),
+    samples.collect(server.endpoint, ["details"]),
+  ]);
   const reported = [...sampled.values()].flatMap((sample) => sample?.details ?? []);
   const details = new Map(reported.map((one) => [one.driveId, one]));
 

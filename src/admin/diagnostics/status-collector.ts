@@ -34,7 +34,14 @@ import { contentsOf, diskToleranceOf, sharedDisksOf } from "./space-facts.ts";
 type Fault = NonNullable<NodeSample["faults"]>[number];
 type DriveRow = StatusFacts["drives"][number];
 
-const WORST_FIRST: readonly DriveRow["state"][] = ["unreachable", "offline", "rebuilding", "failing", "full", "catching-up"];
+const WORST_FIRST: readonly DriveRow["state"][] = [
+  "unreachable",
+  "offline",
+  "rebuilding",
+  "failing",
+  "full",
+  "catching-up",
+];
 
 export interface StatusSources {
   readonly pools: Pools;
@@ -173,14 +180,18 @@ function troubledDrives(
 function onePerDrive(drives: readonly PhysicalDrive[], rows: ReadonlyMap<ErasureSet, readonly DriveRow[]>): DriveRow[] {
   return drives.flatMap((drive): DriveRow[] => {
     const { endpoint, path, slots } = drive;
-    const troubles = slots.flatMap(({ set, position }) => rows.get(set)?.find((row) => row.position === position) ?? []);
+    const troubles = slots.flatMap(
+      ({ set, position }) => rows.get(set)?.find((row) => row.position === position) ?? [],
+    );
     const [worst] = troubles.sort((a, b) => WORST_FIRST.indexOf(a.state) - WORST_FIRST.indexOf(b.state));
     if (worst === undefined) return [];
 
     // The slot at the root knows best what is wrong with the drive: the other only misses its folder.
     const cause = troubles.find((row) => row.state === worst.state && row.path === driveOf(row.path)) ?? worst;
     const [{ set, position }] = slots;
-    return [{ ...cause, endpoint, path, pool: set.poolIndex, set: set.setIndex, position, alsoAt: secondPlaceOf(drive) }];
+    return [
+      { ...cause, endpoint, path, pool: set.poolIndex, set: set.setIndex, position, alsoAt: secondPlaceOf(drive) },
+    ];
   });
 }
 

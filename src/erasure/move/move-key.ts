@@ -224,12 +224,19 @@ class KeyMove implements AsyncDisposable {
   private async targetFor(located: LocatedKey, sizeBytes: number): Promise<ErasureSet> {
     const { pools, key, source, control } = this;
     const sets = located.pools.map(({ set }) => set);
-    const open = sets.filter((set) => set !== source && pools.stateOf(set) === "open" && control.avoids?.(set) !== true);
+    const open = sets.filter(
+      (set) => set !== source && pools.stateOf(set) === "open" && control.avoids?.(set) !== true,
+    );
     const targets = (await control.claimRoom?.(open, sizeBytes)) ?? open;
 
     const excludes = (set: ErasureSet): boolean => !targets.includes(set);
     const home = located.pools.find(({ set, reading }) => reading.merged.versions.length > 0 && !excludes(set))?.set;
-    return await pools.chooser.choose(sets, key, { sizeBytes, home, excludes, hasRoom: control.claimRoom !== undefined });
+    return await pools.chooser.choose(sets, key, {
+      sizeBytes,
+      home,
+      excludes,
+      hasRoom: control.claimRoom !== undefined,
+    });
   }
 
   private async discardCopy(): Promise<void> {

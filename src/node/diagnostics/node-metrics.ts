@@ -1,4 +1,7 @@
 /** Opens the metrics with those of the process, the store and its maintenance. Each feature adds its own. */
+
+import type { NodesSeen } from "../../admin/nodes-seen.ts";
+import { physicalDrives } from "../../admin/physical-drives.ts";
 import { addPeerMetrics } from "../../cluster/metrics.ts";
 import { reachableHost } from "../../config/option-values.ts";
 import type { ServerOptions } from "../../config/options.ts";
@@ -6,8 +9,6 @@ import { VERSION } from "../../config/version.ts";
 import { bucketNames, totalUsage, usageOfBuckets } from "../../erasure/list/bucket-usage.ts";
 import { addUsageMetrics } from "../../erasure/list/metrics.ts";
 import { StoreSpace } from "../../erasure/pools/set-space.ts";
-import type { NodesSeen } from "../../admin/nodes-seen.ts";
-import { physicalDrives } from "../../admin/physical-drives.ts";
 import { storeParity } from "../../erasure/pools/store-parity.ts";
 import { isOnThisNode } from "../../erasure/set/erasure-set.ts";
 import { clusterHealth, rebuildingIn } from "../../erasure/set/health.ts";
