@@ -1,7 +1,7 @@
 /** Drives that are full to the last block: the store starts, its users delete, and it accepts data again. */
 import { afterAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
-import { mkdirSync, mkdtempSync, rmdirSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmdirSync, rmSync, statfsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { IS_LONG } from "../long-form.ts";
@@ -30,8 +30,10 @@ class Drives implements Disposable {
   readonly cwd = mkdtempSync(join(root, "store-"));
   private readonly mounted: MountedDrive[] = [];
 
+  constructor(private readonly driveBytes = DRIVE_BYTES) {}
+
   mount(...names: readonly string[]): void {
-    for (const name of names) this.mounted.push(new MountedDrive(join(this.cwd, name), DRIVE_BYTES));
+    for (const name of names) this.mounted.push(new MountedDrive(join(this.cwd, name), this.driveBytes));
   }
   fill(): void {
     for (const drive of this.mounted) drive.fill();
@@ -248,4 +250,89 @@ shortTest("a key of a full pool is overwritten into another pool, and frees its 
   for (const path of paths) expect((await both.client.get(path)).bytes.equals(INLINE)).toBe(true);
   await both.stop();
   expect(new Bun.Glob("a*/plain/**/part.1").scanSync(drives.cwd).next().done).toBe(true);
+});
+
+// ---- drains into a pool on the same drives. `make test` has these cases in test/sim/shared-drives.test.ts.
+
+/** The admin API requires the hash of the body, here an empty one. */
+const SIGNED = { "x-amz-content-sha256": new Bun.CryptoHasher("sha256").digest("hex") };
+
+class GrowingStore implements Disposable {
+  private readonly drives = new Drives(200 * MIB);
+  private readonly objects = new Map<string, Buffer>();
+
+  constructor(private readonly env: Record<string, string> = {}) {
+    this.drives.mount(...Array.from({ length: 8 }, (_, i) => `d${i + 1}`));
+  }
+
+  /** The pool of n drives lies in their folder n. */
+  private start(...pools: readonly number[]): Promise<ServerProcess> {
+    const { cwd } = this.drives;
+    for (const count of pools) for (let i = 1; i <= count; i++) mkdirSync(`${cwd}/d${i}/${count}`, { recursive: true });
+
+    const endpoints = pools.map((count) => (count === 1 ? "d1/1" : `d{1...${count}}/${count}`));
+    return ServerProcess.start({ cwd, endpoints, flags: FLAGS, env: this.env });
+  }
+
+  private async put({ client }: ServerProcess, body: Buffer): Promise<void> {
+    const path = `/bucket/${this.objects.size}`;
+    expect((await client.put(path, body)).text).toBe("");
+    this.objects.set(path, body);
+  }
+
+  /** A third of the bytes are inline. */
+  async fill(pool: number, share: number): Promise<void> {
+    await using server = await this.start(pool);
+    await server.client.put("/bucket", "");
+
+    const usedShare = (): number => {
+      const { bavail, blocks } = statfsSync(join(this.drives.cwd, "d1"));
+      return 1 - bavail / blocks;
+    };
+    while (usedShare() < share) await this.put(server, this.objects.size % 6 === 0 ? LARGE : INLINE);
+    await server.stop();
+  }
+
+  /** Returns the refusal, or "" when all has moved. A client writes meanwhile. */
+  async move(from: number, to: number): Promise<string> {
+    await using server = await this.start(from, to);
+    const order = { query: "by-id=true&pool=0", headers: SIGNED };
+    const { text } = await server.client.call("POST", "/minio/admin/v3/pools/decommission", order);
+    if (text !== "") return text;
+
+    await waitFor("the drain", async () => {
+      await this.put(server, SMALL);
+      return server.log().some(({ event }) => event === "a pool is drained");
+    });
+    for (const [path, body] of this.objects) expect((await server.client.get(path)).bytes.equals(body)).toBe(true);
+    expect(await server.stopForWarnings()).toEqual([]);
+
+    for (let i = 1; i <= from; i++) rmSync(`${this.drives.cwd}/d${i}/${from}`, { recursive: true });
+    return "";
+  }
+
+  [Symbol.dispose](): void {
+    this.drives[Symbol.dispose]();
+  }
+}
+
+longTest("a store that is 90 % full grows from one drive to four, five and eight (needs mounts)", async () => {
+  using store = new GrowingStore();
+  for (const [from, to] of [
+    [1, 4],
+    [4, 5],
+    [5, 8],
+  ] as const) {
+    await store.fill(from, 0.9);
+    expect(await store.move(from, to)).toBe("");
+  }
+});
+
+longTest("six drives become five if the data fit (needs mounts)", async () => {
+  using fitting = new GrowingStore({ SHERD_STORAGE_CLASS_STANDARD: "EC:2" });
+  await fitting.fill(6, 0.6);
+  expect(await fitting.move(6, 5)).toBe("");
+
+  await fitting.fill(5, 0.85);
+  expect(await fitting.move(5, 4)).toMatch(/The drain moves .* have room for /);
 });
