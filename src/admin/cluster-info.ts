@@ -8,12 +8,12 @@ import { quotaOf } from "../bucket/quota.ts";
 import { taggingOf } from "../bucket/tagging.ts";
 import { formatRfc3339, GO_ZERO_TIME } from "../core/formats/go-time.ts";
 import { bucketNames, totalUsage, usageOfEach } from "../erasure/list/bucket-usage.ts";
-import { type Spaces, StoreSpace } from "../erasure/pools/set-space.ts";
-import { storeParity } from "../erasure/pools/store-parity.ts";
+import { type Spaces, StoreSpace, storeParity } from "../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { isOnline } from "../erasure/set/health.ts";
 import type { StoredUsage } from "../erasure/store.ts";
 import type { Node } from "../feature/node.ts";
+import { physicalDrives, secondPlaceOf } from "../heal/drives/physical-drives.ts";
 import { type HealStatus, healStatus } from "../heal/heal-status.ts";
 import { CANNED_POLICIES, CONSOLE_ADMIN } from "../iam/canned-policies.ts";
 import { claimsOf, type JsonObject } from "../iam/documents.ts";
@@ -27,7 +27,6 @@ import { type LogTargetFacts, targetName } from "../observe/targets/metrics.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 import type { AdminContext } from "./context.ts";
 import { withHealInfo } from "./heal-info.ts";
-import { physicalDrives, secondPlaceOf } from "./physical-drives.ts";
 import { serverList } from "./server-list.ts";
 
 interface Shape {

@@ -1,9 +1,8 @@
-/** A drain into a pool of another shape on the same small drives: its parity, its room, and what it leaves to clients. */
+/** A drain into a pool of another shape on the same small drives: parity, room, and what it leaves to clients. */
 import { expect, test } from "bun:test";
 import { present } from "../../src/core/assert.ts";
 import type { Pool } from "../../src/erasure/pools/pool-layout.ts";
-import { StoreSpace } from "../../src/erasure/pools/set-space.ts";
-import { storeParity } from "../../src/erasure/pools/store-parity.ts";
+import { StoreSpace, storeParity } from "../../src/erasure/pools/set-space.ts";
 import type { Maintenance } from "../../src/node/maintenance.ts";
 import { RowCache } from "../../src/storage/index/row-cache.ts";
 import type { DriveDeps } from "../../src/storage/slot/use-drive.ts";

@@ -1,8 +1,8 @@
 /** Admin API: every drive with its disk, space, errors and latency. Source: docs/admin.md §3.11. */
 import { StoreSpace } from "../../erasure/pools/set-space.ts";
+import { physicalDrives, secondPlaceOf } from "../../heal/drives/physical-drives.ts";
 import type { DriveDetails } from "../../observe/status/status-summary.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
-import { physicalDrives, secondPlaceOf } from "../physical-drives.ts";
 
 export async function driveTable({ context }: AdminCall): Promise<AdminReply> {
   const { pools } = context.node;

@@ -1,8 +1,8 @@
 /** The parts of the status that follow from the drives' file systems and disks (ADR 0034). Sizes are in bytes. */
 import type { StoreSpace } from "../../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
+import { driveEndpointOf } from "../../heal/drives/physical-drives.ts";
 import type { StatusFacts } from "../../observe/status/status-summary.ts";
-import { driveOf } from "../../storage/drive/paths.ts";
 
 type SharedDisk = NonNullable<StatusFacts["sharedDisks"]>[number];
 
@@ -24,8 +24,8 @@ export function sharedDisksOf(sets: readonly ErasureSet[], space: StoreSpace): S
   const uses = sets.flatMap((set) => space.sharedDisksOf(set).map((shared) => ({ ...shared, set })));
 
   const disks = [...Map.groupBy(uses, ({ disk }) => disk).values()].map((ofDisk): SharedDisk => {
-    const slots = ofDisk.flatMap(({ set, positions }) => positions.map((at) => set.drives[at]?.endpoint ?? ""));
-    const drives = [...new Set(slots.map(driveOf))];
+    const slots = ofDisk.flatMap(({ set, positions }) => positions.map((position) => ({ set, position })));
+    const drives = [...new Set(slots.map(driveEndpointOf))];
     const lostSets = ofDisk.filter(({ set, positions }) => positions.length > set.standardParity).length;
     if (lostSets === 0) return { drives, loses: "redundancy" };
     return { drives, loses: lostSets === sets.length ? "all data" : "some data" };

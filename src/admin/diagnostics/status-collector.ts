@@ -13,6 +13,7 @@ import type { Pools } from "../../erasure/pools/pools.ts";
 import { type Spaces, StoreSpace } from "../../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import { isOnline, setHealth } from "../../erasure/set/health.ts";
+import { type PhysicalDrive, physicalDrives, secondPlaceOf } from "../../heal/drives/physical-drives.ts";
 import type { HealReports } from "../../heal/heal-report.ts";
 import { type HealingDrive, type HealStatus, healStatus } from "../../heal/heal-status.ts";
 import { recordNames } from "../../heal/lost-records.ts";
@@ -23,10 +24,8 @@ import type { StatusFacts, StatusSummary } from "../../observe/status/status-sum
 import { evaluateStatus } from "../../observe/status/status-verdict.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import { outboxFacts, targetRows } from "../../replication/status-rows.ts";
-import { driveOf } from "../../storage/drive/paths.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { NodesSeen } from "../nodes-seen.ts";
-import { type PhysicalDrive, physicalDrives, secondPlaceOf } from "../physical-drives.ts";
 import type { NodeSample, NodeSamples } from "./node-samples.ts";
 import { ObjectBytes } from "./object-bytes.ts";
 import { contentsOf, diskToleranceOf, sharedDisksOf } from "./space-facts.ts";
@@ -187,7 +186,7 @@ function onePerDrive(drives: readonly PhysicalDrive[], rows: ReadonlyMap<Erasure
     if (worst === undefined) return [];
 
     // The slot at the root knows best what is wrong with the drive: the other only misses its folder.
-    const cause = troubles.find((row) => row.state === worst.state && row.path === driveOf(row.path)) ?? worst;
+    const cause = troubles.find((row) => row.state === worst.state && row.path === path) ?? worst;
     const [{ set, position }] = slots;
     return [
       { ...cause, endpoint, path, pool: set.poolIndex, set: set.setIndex, position, alsoAt: secondPlaceOf(drive) },

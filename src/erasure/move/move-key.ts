@@ -46,7 +46,7 @@ export interface MoveControl {
   copied?(sizeBytes: number): void;
   /** Open sets that are not to receive the key. */
   avoids?(set: ErasureSet): boolean;
-  /** Returns those of `targets` that have room for a version. It may throw, and must not wait: the key may be locked. */
+  /** Returns those of `targets` that have room. It may throw, and must not wait: the key may be locked. */
   claimRoom?(targets: readonly ErasureSet[], sizeBytes: number): Promise<readonly ErasureSet[]>;
 }
 

@@ -50,8 +50,8 @@ export interface SetsOfStore {
 }
 
 /**
- * One measurement of some sets. Their drives divide the file systems among themselves. A set that takes no new data gets
- * no part of a file system on which another set does, because all that is or becomes free there goes to the other.
+ * One measurement of some sets. Their drives divide the file systems among themselves. A set that takes no new data
+ * gets no part of a file system on which another set does, because all that becomes free there goes to the other.
  */
 export class StoreSpace {
   private readonly sharers: Sharers;
@@ -141,8 +141,8 @@ export class StoreSpace {
   }
 
   /**
-   * The usable bytes that each of `targets` can take from sets that are being emptied. `sources` has the bytes that those
-   * hold on each of their drives. What they free on a file system of the targets counts as room.
+   * The usable bytes that each of `targets` can take from sets that are being emptied. `sources` has the bytes that
+   * those hold on each of their drives. What they free on a file system of the targets counts as room.
    */
   roomIn(targets: readonly ErasureSet[], sources: ReadonlyMap<ErasureSet, number>): (set: ErasureSet) => number {
     const freed = new Map<string | undefined, number>();
@@ -179,6 +179,16 @@ export class StoreSpace {
 /** Bytes that the sets can hold without parity. Default: those of the whole store. */
 export async function usableSpaceOf(store: SetsOfStore, sets = store.activeSets): Promise<Space> {
   return (await StoreSpace.measure(store, sets)).usable();
+}
+
+/** The least parity that a new object gets, for reports that have one number although each pool has its own. */
+export function storeParity(pools: SetsOfStore): Pick<ErasureSet, "standardParity" | "reducedParity"> {
+  const taking = pools.activeSets.filter((set) => takesData(pools.stateOf(set)));
+  const sets = taking.length > 0 ? taking : pools.activeSets;
+  return {
+    standardParity: Math.min(...sets.map((set) => set.standardParity)),
+    reducedParity: Math.min(...sets.map((set) => set.reducedParity)),
+  };
 }
 
 function known(spaces: Spaces): DriveSpace[] {

@@ -1,6 +1,5 @@
 /** The banner that a server prints once it serves: what is served, where to go, and what a newcomer must know. */
 
-import { physicalDrives } from "../../admin/physical-drives.ts";
 import type { ServerOptions } from "../../config/options.ts";
 import { VERSION } from "../../config/version.ts";
 import { bytesText } from "../../core/formats/bytes-text.ts";
@@ -8,6 +7,7 @@ import { counted } from "../../core/formats/counted.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { usableSpaceOf } from "../../erasure/pools/set-space.ts";
 import { isOnline } from "../../erasure/set/health.ts";
+import { physicalDrives } from "../../heal/drives/physical-drives.ts";
 import { driveOf } from "../../storage/drive/paths.ts";
 import { whileResponsive } from "../../storage/files/while-responsive.ts";
 import { mountKindOf } from "../../storage/slot/drive-root.ts";

@@ -1,18 +1,17 @@
 /** Opens the metrics with those of the process, the store and its maintenance. Each feature adds its own. */
 
 import type { NodesSeen } from "../../admin/nodes-seen.ts";
-import { physicalDrives } from "../../admin/physical-drives.ts";
 import { addPeerMetrics } from "../../cluster/metrics.ts";
 import { reachableHost } from "../../config/option-values.ts";
 import type { ServerOptions } from "../../config/options.ts";
 import { VERSION } from "../../config/version.ts";
 import { bucketNames, totalUsage, usageOfBuckets } from "../../erasure/list/bucket-usage.ts";
 import { addUsageMetrics } from "../../erasure/list/metrics.ts";
-import { StoreSpace } from "../../erasure/pools/set-space.ts";
-import { storeParity } from "../../erasure/pools/store-parity.ts";
+import { StoreSpace, storeParity } from "../../erasure/pools/set-space.ts";
 import { isOnThisNode } from "../../erasure/set/erasure-set.ts";
 import { clusterHealth, rebuildingIn } from "../../erasure/set/health.ts";
 import { addSetMetrics, type DriveFacts } from "../../erasure/set/metrics.ts";
+import { physicalDrives } from "../../heal/drives/physical-drives.ts";
 import { healStatus } from "../../heal/heal-status.ts";
 import { addHealMetrics } from "../../heal/metrics.ts";
 import { addJobMetrics } from "../../jobs/metrics.ts";

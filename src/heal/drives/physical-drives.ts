@@ -1,11 +1,15 @@
-/** The drives of a store as an operator counts them: during a resize a drive has a slot in two sets, and is one drive. */
+/** The drives of a store as an operator counts them. During a resize a drive has a slot in each of two sets. */
 import { resolve } from "node:path";
-import { takesData } from "../erasure/pools/layout.ts";
-import type { SetsOfStore } from "../erasure/pools/set-space.ts";
-import type { ErasureSet } from "../erasure/set/erasure-set.ts";
-import type { SlotPlace } from "../observe/status/status-summary.ts";
-import { driveOf } from "../storage/drive/paths.ts";
-import type { NodesSeen } from "./nodes-seen.ts";
+import { takesData } from "../../erasure/pools/layout.ts";
+import type { SetsOfStore } from "../../erasure/pools/set-space.ts";
+import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
+import type { SlotPlace } from "../../observe/status/status-summary.ts";
+import { driveOf } from "../../storage/drive/paths.ts";
+
+/** The nodes of a cluster. */
+export interface DrivePlaces {
+  placeOf(endpoint: string): { readonly node: string; readonly path: string };
+}
 
 export interface Slot {
   readonly set: ErasureSet;
@@ -22,7 +26,11 @@ export interface PhysicalDrive {
   readonly slots: readonly [Slot, ...Slot[]];
 }
 
-export function physicalDrives(store: SetsOfStore, nodes: NodesSeen | null, sets = store.activeSets): PhysicalDrive[] {
+export function physicalDrives(
+  store: SetsOfStore,
+  nodes: DrivePlaces | null,
+  sets = store.activeSets,
+): PhysicalDrive[] {
   const each = sets.flatMap((set) =>
     set.drives.map((drive, position): PhysicalDrive => {
       const slots = [{ set, position }] as const;
@@ -44,4 +52,9 @@ export function physicalDrives(store: SetsOfStore, nodes: NodesSeen | null, sets
 /** Where the drive's second slot is; undefined = it has none. */
 export function secondPlaceOf({ slots: [, second] }: PhysicalDrive): SlotPlace | undefined {
   return second && { pool: second.set.poolIndex, set: second.set.setIndex, position: second.position };
+}
+
+/** The endpoint of the drive that a slot is on. */
+export function driveEndpointOf({ set, position }: Slot): string {
+  return driveOf(set.drives[position]?.endpoint ?? "");
 }

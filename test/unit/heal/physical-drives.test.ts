@@ -1,7 +1,7 @@
 /** The two slots that a drive has during a resize are one drive. */
 import { expect, test } from "bun:test";
-import { physicalDrives, secondPlaceOf } from "../../../src/admin/physical-drives.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
+import { physicalDrives, secondPlaceOf } from "../../../src/heal/drives/physical-drives.ts";
 import { innerSlotOf } from "../../../src/storage/drive/paths.ts";
 
 function storeOf(...pools: (readonly string[])[]) {
@@ -26,6 +26,6 @@ test("equal paths on two nodes are two drives", () => {
   const placeOf = (endpoint: string) => ({ node: new URL(endpoint).host, path: new URL(endpoint).pathname });
   const store = storeOf(["http://a/d"], [innerSlotOf("http://a/d"), "http://b/d"]);
 
-  const drives = physicalDrives(store, { others: () => [], placeOf });
+  const drives = physicalDrives(store, { placeOf });
   expect(drives.map(({ node, path, slots }) => `${node} ${path} ${slots.length}`)).toEqual(["a /d 2", "b /d 1"]);
 });
