@@ -235,7 +235,8 @@ export class SpaceReserve implements LedgerDrive {
     let claim = this.tryClaim(purpose, bytes);
 
     // The space may be held by the log of another drive on the file system, such as that of a pool being drained.
-    const applying = claim === null ? [...this.ledger.drives].flatMap((drive) => drive.applyNow() ?? []) : [];
+    const drives = claim === null ? [...new Set([this, ...this.ledger.drives])] : [];
+    const applying = drives.flatMap((drive) => drive.applyNow() ?? []);
     if (applying.length > 0) {
       await Promise.all(applying);
       await this.measure();
