@@ -129,8 +129,9 @@ function toleranceLines(sets: StatusSummary["sets"]): string[] {
   if (others.length === 0) return lines;
   const least = (field: "writeTolerance" | "readTolerance"): number => Math.min(...others.map((set) => set[field]));
   const each = short.length === 0 ? "each set: " : "each other set: ";
+  const differ = others.some(({ parity }) => parity !== others[0]?.parity);
   const where = sets.length === 1 ? "" : each;
-  return [...lines, `${where}${text(least("writeTolerance"), least("readTolerance"))}`];
+  return [...lines, `${where}${differ ? "at least " : ""}${text(least("writeTolerance"), least("readTolerance"))}`];
 }
 
 function diskToleranceLines(sets: StatusSummary["sets"]): string[] {

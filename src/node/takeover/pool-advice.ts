@@ -1,5 +1,6 @@
 /** What the states of the pools mean for a takeover from MinIO and for a return to it. */
 
+import { hasEllipses } from "../../config/endpoints.ts";
 import { LAYOUT_DOCUMENT } from "../../erasure/pools/layout.ts";
 import { withRebalanceStopped } from "../../erasure/pools/minio-rebalance.ts";
 import { decodePoolMeta, layoutInPoolMeta } from "../../erasure/pools/pool-meta.ts";
@@ -34,6 +35,12 @@ export function returnAdvice(pools: readonly { readonly argument: string; readon
   const moving = named("draining", "sealed", "giving");
   if (moving !== "") {
     return `a return to MinIO is not safe while objects move out of ${moving}: let that finish, or cancel it`;
+  }
+
+  const needed = pools.filter(({ state }) => state !== "drained");
+  const plain = needed.length > 1 ? needed.find(({ argument }) => !hasEllipses(argument)) : undefined;
+  if (plain !== undefined) {
+    return `MinIO takes several pools only if each is written with {a...b}, which ${plain.argument} is not`;
   }
 
   const drained = named("drained");

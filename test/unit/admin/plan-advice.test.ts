@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { parseCommandLine } from "../../../src/config/command-line.ts";
 import { planAdvice } from "../../../src/node/takeover/plan-advice.ts";
+import { returnAdvice } from "../../../src/node/takeover/pool-advice.ts";
 import { driveFiles, inspectDrive } from "../../../src/sys/drive-facts.ts";
 import { TrustStore } from "../../../src/sys/net/trust-store.ts";
 import { realRng } from "../../../src/sys/rng.ts";
@@ -120,4 +121,15 @@ test("a drive in file system mode, a file and new drives are distinguished", asy
 test("drives that are not mounted would be created on the root file system", async () => {
   const { text } = await plan(["/sherd-unmounted/disk1", "/sherd-unmounted/disk2"]);
   expect(text).toContain("/sherd-unmounted/disk{1..2} would be created on the root file system");
+});
+
+test("a pool without an ellipsis allows a return to MinIO only if it is the only one", () => {
+  const adviceFor = (state: string): string =>
+    returnAdvice([
+      { argument: "/data", state },
+      { argument: "/d{1...4}", state: "open" },
+    ]);
+
+  expect(adviceFor("open")).toContain("which /data is not");
+  expect(adviceFor("drained")).toContain("allow a return");
 });
