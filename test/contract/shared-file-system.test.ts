@@ -1,5 +1,6 @@
 /** Two drives on one file system, as the two slots of a resize are, share its free space. */
 import { expect, test } from "bun:test";
+import { DriveFiles } from "../../src/storage/files/drive-files.ts";
 import { GroupSync } from "../../src/storage/files/group-sync.ts";
 import { SpaceLedger } from "../../src/storage/files/space-ledger.ts";
 import { LocalDrive } from "../../src/storage/local/local-drive.ts";
@@ -28,11 +29,11 @@ test("space that one drive's log has yet to free is taken by the other before it
 
   must(await source.makeBucket("bucket"));
   for (let i = 0; i < 10; i++) await time.finish(write(source, `k${i}`, BigInt(i + 1), "tag", 100_000));
-  await time.finish(source.log.drain());
+  await time.finish(source.flush());
   for (let i = 0; i < 10; i++) await time.finish(erase(source, `k${i}`, BigInt(i + 100)));
   files.occupy(must(await target.space()).freeBytes - MIB);
 
-  await time.finish(target.log.reserve?.hasRoomFor("data") ?? Promise.resolve(true));
+  await shared.ledger.measure(() => new DriveFiles(disk, `${ROOT}/new`, "new", seededRng(1)).space());
   must(await time.finish(target.stageWhole("op", DATA_DIR, 1, new Uint8Array(1.5 * MIB))));
   expect(files.refusals).toBe(0);
 });
