@@ -8,6 +8,7 @@ import { RowCache } from "../../src/storage/index/row-cache.ts";
 import type { DriveDeps } from "../../src/storage/slot/use-drive.ts";
 import { maintenanceOf } from "./cluster/simulated-cluster.ts";
 import { NodeClock, SimulatedTime } from "./cluster/simulated-time.ts";
+import { IS_DEEP } from "./depth.ts";
 import { codec, quietLog } from "./managed-store.ts";
 import { MemoryTables } from "./memory-tables.ts";
 import { rejectionOf } from "./rejection-of.ts";
@@ -113,12 +114,11 @@ class Lab {
   }
 }
 
-test.each([
-  [1, 4, 2],
-  [4, 5, 2],
-  [5, 8, 4],
-  [6, 5, 2],
-])("%d drives that are 90 %% full become %d, with EC:%d", async (from, to, parity) => {
+/** Drives before, drives after, and parity after. */
+const SHAPES: [number, number, number][] = [[1, 4, 2]];
+if (IS_DEEP) SHAPES.push([4, 5, 2], [5, 8, 4], [6, 5, 2]);
+
+test.each(SHAPES)("%d drives that are 90 %% full become %d, with EC:%d", async (from, to, parity) => {
   const lab = await Lab.start(from, to, 0.9);
   await lab.drain();
 
@@ -135,7 +135,7 @@ test("a shrink is refused with the figures if the data do not fit", async () => 
 });
 
 test("a drain is refused if the configured parity fits no pool that stays", async () => {
-  const lab = await Lab.start(8, 3, 0.05, "EC:4");
+  const lab = await Lab.start(8, 3, 0, "EC:4");
   expect(String(await rejectionOf(lab.drain()))).toContain("storage class");
 });
 
