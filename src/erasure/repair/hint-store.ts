@@ -24,6 +24,8 @@ export const HINT_BYTES_MAX = 16 * 1024 * 1024;
 const INCOMPLETE = "incomplete";
 const UNSURE = "unsure";
 
+type Names = readonly string[];
+
 export interface HintFacts {
   readonly position: number;
   readonly bytes: number;
@@ -209,22 +211,27 @@ export class HintStore implements HintSink {
 
   /** Loads the hints and marks the run as open. Called at startup, before any request is served. */
   async open(): Promise<void> {
-    const marks = await this.set.each((drive) => drive.maintenance.readNote(this.runMark));
+    const [marks, foreignNotes, seenNotes, listings] = await Promise.all([
+      this.set.each((drive) => drive.maintenance.readNote(this.runMark)),
+      this.set.each((drive) => drive.maintenance.readNote(FOREIGN_NOTE)),
+      this.set.each((drive) => drive.maintenance.readNote(`${this.folder}/seen`)),
+      this.set.each((drive) => drive.maintenance.noteNames(this.folder)),
+    ]);
+
     const read = marks.map(textOfNote);
     const runs = read.map(runOf);
     const last = Math.max(0, ...runs);
     this.comparesAll = last > 0 && !read.some((text) => text === `${last} clean\n`);
 
-    const foreignNotes = await this.set.each((drive) => drive.maintenance.readNote(FOREIGN_NOTE));
     for (const [position, note] of foreignNotes.entries()) {
       if (note.ok && note.value !== null) this.foreign.add(position);
     }
     this.comparesAll ||= this.foreign.size > 0;
 
     this.run = last + 1;
-    for (const [position, queue] of this.queues.entries()) await this.load(position, queue);
+    for (const [position, queue] of this.queues.entries()) await this.load(position, queue, listings);
 
-    for (const note of await this.set.each((drive) => drive.maintenance.readNote(`${this.folder}/seen`))) {
+    for (const note of seenNotes) {
       for (const [i, run] of textOfNote(note).split(" ").map(Number).entries()) {
         if (i < this.seen.length && run > (this.seen[i] as number)) this.seen[i] = run;
       }
@@ -348,8 +355,12 @@ export class HintStore implements HintSink {
     return isAll;
   }
 
-  private async load(position: number, queue: HintQueue): Promise<void> {
+  /** `listings`: by drive, the names in this node's folder. They spare a call for each pair of drives. */
+  private async load(position: number, queue: HintQueue, listings: readonly DriveOutcome<Names>[]): Promise<void> {
     for (const [holder, drive] of this.set.drives.entries()) {
+      const listing = listings[holder];
+      if (listing?.ok === true && !listing.value.includes(String(position))) continue;
+
       const names = await drive?.maintenance.noteNames(`${this.folder}/${position}`);
       if (drive === null || names?.ok !== true) continue;
       for (const name of names.value) {

@@ -340,7 +340,8 @@ class PoolOpener {
 
   /** Loads the hinted-handoff records, and resolves the writes that a crash left in doubt. */
   private async recover({ managed }: Opened): Promise<void> {
-    for (const { hintStore } of managed) await hintStore.open();
+    // All sets at once, so that the calls to the drives of one node share their packets.
+    await Promise.all(managed.map(({ hintStore }) => hintStore.open()));
 
     for (const { set } of managed) {
       const { decided, waiting } = await resolveAll(set);
