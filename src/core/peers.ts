@@ -117,6 +117,11 @@ export function nodeNumbers({ place, others }: Peers): number[] {
   return [place.number, ...others.map(({ number }) => number)].sort((a, b) => a - b);
 }
 
+/** How many connected peers have a lower number. Work that all would do at once is left to the node with rank 0. */
+export function rankOf({ place, others }: Peers): number {
+  return others.filter(({ number, isConnected }) => isConnected && number < place.number).length;
+}
+
 /** The processes of the other nodes, without those of this one. */
 export function onOtherNodes({ place, others }: Peers): readonly Peer[] {
   return others.filter(({ number }) => nodeOfPeer(number) !== nodeOfPeer(place.number));

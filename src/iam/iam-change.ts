@@ -4,6 +4,7 @@
  * QuorumError and WriteConflict.
  */
 
+import type { Peers } from "../core/peers.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type { ChangeRegister } from "../erasure/pools/change-register.ts";
 import type { Log } from "../observe/log.ts";
@@ -220,4 +221,6 @@ export interface IamOptions {
   readonly loops: Loops;
   /** Role ARN of an OpenID provider → policy names. */
   readonly roles: ReadonlyMap<string, readonly string[]>;
+  /** Default: none. */
+  readonly peers?: Peers;
 }

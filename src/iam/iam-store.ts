@@ -14,6 +14,7 @@ import { FormatError } from "../core/format-error.ts";
 import { GO_ZERO_TIME } from "../core/formats/go-time.ts";
 import { messageOf } from "../core/message-of.ts";
 import { Pace } from "../core/pace.ts";
+import { NO_PEERS, rankOf } from "../core/peers.ts";
 import { processLocks } from "../core/process-locks.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type { Loop } from "../observe/loops.ts";
@@ -294,6 +295,9 @@ export class IamStore implements Identities, IamWriter {
 
   /** Writes the format file, which MinIO expects. If the drives cannot be written, identities can still be read. */
   private async markFormat(): Promise<void> {
+    // All nodes of a new store miss it at the same time, and their writes would conflict.
+    if (rankOf(this.options.peers ?? NO_PEERS) > 0) return;
+
     try {
       await this.options.documents.write(FORMAT_PATH, new TextEncoder().encode('{"version":1}'));
     } catch (error) {

@@ -3,6 +3,7 @@
  * read, only root can sign in.
  */
 import { messageOf } from "../core/message-of.ts";
+import type { Peers } from "../core/peers.ts";
 import type { Stops } from "../core/stops.ts";
 import type { ChangeRegister } from "../erasure/pools/change-register.ts";
 import type { JobTable } from "../jobs/job-table.ts";
@@ -32,6 +33,7 @@ interface IamNode {
   readonly rng: Rng;
   readonly log: Log;
   readonly trust: TrustStore;
+  readonly peers: Peers;
   readonly register: ChangeRegister;
   readonly documents: ConfigDocuments;
   readonly jobs: JobTable;
@@ -65,11 +67,12 @@ export async function openIdentities(
   { rootUser, rootPassword }: { readonly rootUser: string; readonly rootPassword: string },
   readSettings: () => Promise<ProviderSettings>,
 ): Promise<OpenedIdentities> {
-  const { documents, register, clock, rng, log, loops, trust } = node;
+  const { documents, register, peers, clock, rng, log, loops, trust } = node;
   const providers = await openProviders(node, readSettings);
 
   const root = { accessKey: rootUser, secretKey: rootPassword };
-  const iam = new IamStore({ documents, register, root, clock, rng, log, loops, roles: providers.openId.roles });
+  const { roles } = providers.openId;
+  const iam = new IamStore({ documents, register, peers, root, clock, rng, log, loops, roles });
   addIdentityMetrics(node.metrics, iam.reloads, clock);
   addLdapReview(node.jobs, iam, providers.ldap, log);
   node.stops.add("services", () => iam.stop());

@@ -30,6 +30,8 @@ const DELAY_MS = { least: 100, perDocument: 5 } as const;
 const RETRY_MS = 10_000;
 /** A node can die between a change and its entry in the register. Only reading all documents finds such a change. */
 const RESCAN_MS = 3_600_000;
+/** Nodes that start together check the snapshot one after the other, so that their writes do not conflict. */
+const TURN_MS = 5_000;
 /** How long a snapshot stays in memory after it was read for a request. */
 const CACHED_MS = 60_000;
 
@@ -71,6 +73,8 @@ export interface StandbyDeps {
   readonly loops: Loops;
   /** Another server has used the drives, and did not record its changes in the register. */
   readonly isForeign: boolean;
+  /** How many nodes come before this one. */
+  readonly rank: number;
 }
 
 export class Standby implements DocumentFallback {
@@ -111,9 +115,12 @@ export class Standby implements DocumentFallback {
   }
 
   start(): void {
-    this.saving.start(UNTIL_WOKEN);
-    this.saveIn(0);
-    this.rescanning.start(RESCAN_MS);
+    const turnMs = this.deps.rank * TURN_MS;
+    const isUrgent = turnMs === 0 || !this.isTrusted;
+
+    this.saving.start(isUrgent ? UNTIL_WOKEN : turnMs);
+    if (isUrgent) this.saveIn(0);
+    this.rescanning.start(RESCAN_MS + turnMs);
   }
 
   /** Saves what has changed, so that the next start finds the snapshot complete. */
@@ -220,7 +227,7 @@ export class Standby implements DocumentFallback {
       this.documentCount = documents.size;
       const bytes = encodeMessage({ pools: this.poolIds(), positions, documents: [...documents] });
 
-      await onAll(places, ({ pool, path }) => pool.writeDocument(path, bytes));
+      await onAll(places, (place) => writeIfChanged(place, bytes));
       this.isTrusted = true;
       this.failures.reset();
     } finally {
@@ -287,6 +294,12 @@ export class Standby implements DocumentFallback {
 interface Place {
   readonly pool: Pools;
   readonly path: string;
+}
+
+async function writeIfChanged({ pool, path }: Place, bytes: Uint8Array): Promise<void> {
+  // Not `changeDocument`, which could not replace a copy that is damaged.
+  const stored = await pool.readDocument(path).catch(nullIfUnavailable);
+  if (stored === null || Buffer.compare(stored, bytes) !== 0) await pool.writeDocument(path, bytes);
 }
 
 /** Tries all locations, and then throws the first failure. */

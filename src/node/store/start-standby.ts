@@ -1,6 +1,7 @@
 /** Connects the standby snapshot (erasure/pools/standby.ts) to the documents of identities and buckets. */
 import { documentPath } from "../../bucket/catalog.ts";
 import { ownDocumentsPath } from "../../bucket/own-documents.ts";
+import { rankOf } from "../../core/peers.ts";
 import type { Pools } from "../../erasure/pools/pools.ts";
 import { Standby, type StandbyDeps, type StandbyScope } from "../../erasure/pools/standby.ts";
 import { documentName, FORMAT_PATH, IAM_FOLDER, isLeafPath } from "../../iam/iam-state.ts";
@@ -8,11 +9,13 @@ import type { AssembledStore } from "./assemble-store.ts";
 
 /** Call it before the first read of an identity or a bucket. */
 export function startStandby(
-  { pools, register, sets, loops }: Pick<AssembledStore, "pools" | "register" | "sets" | "loops">,
+  { pools, register, sets, loops, peers }: Pick<AssembledStore, "pools" | "register" | "sets" | "loops" | "peers">,
   { clock, log }: Pick<StandbyDeps, "clock" | "log">,
 ): Standby {
   const isForeign = sets.some(({ hintStore }) => hintStore.hasForeignWrites);
-  const standby = new Standby({ clock, log, pools, register, loops, scope: scopeOf(pools), isForeign });
+  const rank = rankOf(peers);
+
+  const standby = new Standby({ clock, log, pools, register, loops, scope: scopeOf(pools), isForeign, rank });
   pools.useFallback(standby);
   standby.start();
   return standby;

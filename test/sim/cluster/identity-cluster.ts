@@ -48,12 +48,13 @@ export function iamOf(all: SimulatedCluster, number: number, rootName = ROOT.acc
   const rng = seededRng(number);
   const envelope = new PasswordEnvelope(codec, rng);
   const seal = new ConfigSeal({ codec, rng, kms: null, envelope, rootUser: "root", rootPassword: ROOT.secretKey });
-  const { pools, register, loops } = all.store(number);
+  const { pools, register, peers, loops } = all.store(number);
   const log = createLog({ json: true, quiet: true, clock, write: () => undefined });
   const documents = new ConfigDocuments(pools, seal);
   return new IamStore({
     documents,
     register,
+    peers,
     root: { ...ROOT, accessKey: rootName },
     clock,
     rng,
