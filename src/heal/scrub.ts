@@ -4,6 +4,7 @@
  */
 import { countSharers } from "../core/shared-space.ts";
 import { sharesOf } from "../erasure/pools/set-space.ts";
+import type { KeyCondition } from "../erasure/repair/inspect-key.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Deadline, Entry, Job, Pass } from "../jobs/job.ts";
 import type { JobKind } from "../jobs/runner.ts";
@@ -68,19 +69,22 @@ export class ScrubJob implements Job {
       this.totals.bytes += bytes;
       return pass.pace(0, bytes);
     };
-    const inspect = async (): Promise<readonly number[]> =>
-      (await inspectOrRepair(this.set, key, this.deps, { deep: true, pace }))?.lacking ?? [];
+    const inspect = async (): Promise<Pick<KeyCondition, "lacking" | "late">> =>
+      (await inspectOrRepair(this.set, key, this.deps, { deep: true, pace })) ?? { lacking: [], late: [] };
 
-    const suspects = await inspect();
+    const suspects = (await inspect()).lacking;
     this.totals.objects++;
     if (suspects.length === 0) return;
 
     // A commit that has reached only some drives looks like damage, and would raise a false alarm about the others.
-    const lacking = (await inspect()).filter((position) => suspects.includes(position));
+    const again = await inspect();
+    const lacking = again.lacking.filter((position) => suspects.includes(position));
     if (lacking.length === 0) return;
     this.set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "shard" });
 
-    const damaged = lacking.filter((position) => !this.hasMissed(position, key));
+    // Another node's write may still be under way, and only that node has the hints for the drives that missed it.
+    const late = this.set.isShared ? again.late : [];
+    const damaged = lacking.filter((position) => !late.includes(position) && !this.hasMissed(position, key));
     if (damaged.length === 0) return;
 
     this.totals.damaged++;

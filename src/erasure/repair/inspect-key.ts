@@ -6,11 +6,15 @@
 
 import type { ObjectPath } from "../../storage/drive/drive.ts";
 import { decodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
+import type { MergedVersion } from "../protocol/merge-versions.ts";
 import { readKeyWaitingForAll } from "../protocol/read-version.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { ReadPin } from "../set/read-pin.ts";
 import { type HealOptions, lackingVersions } from "./heal-version.ts";
+
+/** Long enough for a write to end, and for its hints to be replayed after the restart of a node. */
+const RECENT_MS = 10 * 60_000;
 
 export interface Dangling {
   readonly position: number;
@@ -22,6 +26,8 @@ export interface Dangling {
 export interface KeyCondition {
   /** Positions of the drives that respond and lack something. */
   readonly lacking: readonly number[];
+  /** Those of `lacking` whose data are intact, and that only lack versions written in the last RECENT_MS. */
+  readonly late: readonly number[];
   readonly dangling: readonly Dangling[];
   readonly versions: number;
 }
@@ -32,11 +38,21 @@ export async function inspectKey(set: ErasureSet, key: ObjectPath, how: HealOpti
   const reading = await readKeyWaitingForAll(set, key);
 
   const lacking: number[] = [];
+  const late: number[] = [];
   for (const [position, drive] of set.drives.entries()) {
     if (drive === null || reading.states[position] === undefined) continue;
-    if ((await lackingVersions(set, reading, position, how)).length > 0) lacking.push(position);
+    const versions = await lackingVersions(set, reading, position, how);
+    if (versions.length === 0) continue;
+
+    lacking.push(position);
+    const isMissed = (version: MergedVersion): boolean => !version.holders.includes(position) && isRecent(set, version);
+    if (!isUnreadable(reading, position) && versions.every(isMissed)) late.push(position);
   }
-  return { lacking, dangling: danglingVersions(set, reading), versions: reading.merged.versions.length };
+  return { lacking, late, dangling: danglingVersions(set, reading), versions: reading.merged.versions.length };
+}
+
+function isRecent({ clock }: ErasureSet, { header }: MergedVersion): boolean {
+  return Math.abs(clock.nowMs() - Number(header.writeStamp / 1_000_000n)) < RECENT_MS;
 }
 
 /**
