@@ -27,7 +27,7 @@ export interface DoubtSweepOptions {
 export class DoubtSweep {
   private readonly loop: Loop;
   /** The operations that were in doubt at the last poll. Only those still in doubt are resolved. */
-  private seen: ReadonlyMap<string, Stamp> = new Map();
+  private seen: ReadonlyMap<string, Doubtful> = new Map();
   private pauseMs = EVERY_MS;
   private hasReturned = false;
 
@@ -60,21 +60,32 @@ export class DoubtSweep {
     this.hasReturned = false;
 
     const { set, locks, background } = this.options;
-    const now = new Map<string, Stamp>();
-    for (const [name, { key, stamp }] of await doubtsOf(set)) {
-      now.set(name, stamp);
-      if (this.seen.get(name) !== stamp || end.aborted) continue;
+    const now = await doubtsOf(set);
+    for (const [name, doubtful] of now) {
+      if (end.aborted || !this.isDue(doubtful, this.seen.get(name))) continue;
 
       using _ = await locks.acquire(name);
-      await new Contention(set, key).clear(background);
+      await new Contention(set, doubtful.key).clear(background);
     }
     this.seen = now;
+  }
+
+  private isDue(now: Doubtful, before: Doubtful | undefined): boolean {
+    if (before?.stamp !== now.stamp) return false;
+    if (before.promised === now.promised) return true;
+
+    // A resolver is at work. If every node joined it, each fence would abort the last resolver's decision, and on slow
+    // nodes none would ever end. About one does join, because that resolver may reach too few drives.
+    const { resources, size } = this.options.set;
+    return resources.rng.next() * size < 1;
   }
 }
 
 interface Doubtful {
   readonly key: ObjectPath;
   readonly stamp: Stamp;
+  /** Each resolver raises it with its fence. */
+  readonly promised: Stamp;
 }
 
 /** The operations that the drives of this node have in doubt, by the name of their key. */
@@ -87,7 +98,10 @@ async function doubtsOf(set: ErasureSet): Promise<ReadonlyMap<string, Doubtful>>
 
     for (const key of doubts.value) {
       const state = await drive.read(key);
-      if (state.ok && state.value.prev !== null) found.set(nameOf(key), { key, stamp: state.value.stamp });
+      if (!state.ok || state.value.prev === null) continue;
+
+      const { stamp, promised } = state.value;
+      found.set(nameOf(key), { key, stamp, promised });
     }
   }
   return found;
