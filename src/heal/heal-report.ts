@@ -7,6 +7,7 @@ import { z } from "zod";
 import { nodeOfPeer, PEER_TOPIC, type Peer, type Peers } from "../core/peers.ts";
 import { RpcTopic } from "../core/rpc-topic.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
+import type { HintFacts } from "../erasure/repair/hint-store.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { isOnline } from "../erasure/set/health.ts";
 import type { Clock } from "../sys/clock.ts";
@@ -191,20 +192,29 @@ export class HealReports {
       .flatMap((managed) => this.drivesOf(managed));
     return {
       ...readiness(),
-      drives: drives.filter((drive) => drive.isOffline || isBehind(drive)),
+      drives,
       damaged: queue.length + queue.givenUp.size,
       scanned: jobs.scanned.objects,
     };
   }
 
+  /** The drives that are offline or behind. Mostly there are none, and every node asks every other. */
   private drivesOf({ set, hintStore, slots }: ManagedSet): DriveReport[] {
     const { jobs, clock } = this.options;
+    const awaitsRebuild = (position: number): boolean =>
+      slots[position]?.remote === null && slots[position].isIncomplete;
+    const isListed = ({ position, keys, isIncomplete }: HintFacts): boolean =>
+      keys > 0 || isIncomplete || awaitsRebuild(position) || !isOnline(set.drives[position] ?? null);
+
+    const listed = hintStore.facts().filter(isListed);
+    if (listed.length === 0) return [];
+
     const rebuild = jobs.rebuild.on(set);
     const isRebuilding = rebuild?.isRunning === true && rebuild.job.repeats === 0;
 
-    return hintStore.facts().map(({ position, keys, oldestMs, offlineMs, isIncomplete }) => {
+    return listed.map(({ position, keys, oldestMs, offlineMs, isIncomplete }) => {
       const drive = set.drives[position] ?? null;
-      const needsRebuild = slots[position]?.remote === null && slots[position].isIncomplete;
+      const needsRebuild = awaitsRebuild(position);
       return {
         set: set.id,
         position,
