@@ -59,6 +59,10 @@ export class RemotePosition implements RemoteSlot {
     private readonly shardReader?: Drive["shardReader"],
   ) {}
 
+  get host(): string {
+    return this.node.name;
+  }
+
   drive(id: string): Drive {
     const drive = this.node.remote.drive(id, this.at.endpoint);
     drive.shardReader = this.shardReader;

@@ -33,6 +33,8 @@ export interface SlotPlace {
 
 /** A remote drive. Its own node opens, formats and monitors it. */
 export interface RemoteSlot {
+  /** The name of its node. */
+  readonly host?: string;
   /** Returns the drive, given the id that the pool's format assigns to this position. */
   drive(id: string): Drive;
   /** Reads the drive's current format from its node. */

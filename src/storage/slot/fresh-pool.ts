@@ -98,13 +98,30 @@ export async function prepareFormats(options: NewPool, roots: readonly Root[]): 
     return { root, format, tmp: tmpFormat(rng, root.path) };
   });
 
-  for (const [i, one] of fresh.entries()) {
+  const own = fresh.filter(({ root }) => root.remote == null);
+  const ownFailure = await prepareInTurn(options, own);
+  if (ownFailure !== null) return ownFailure;
+
+  // A node checks all its drives before it prepares one, so it gets one request at a time.
+  const remote = fresh.filter(({ root }) => root.remote != null);
+  const byNode = [...Map.groupBy(remote, ({ root }) => root.remote?.host).values()];
+  const failures = await Promise.all(byNode.map((some) => prepareInTurn(options, some)));
+  const failure = failures.find((why) => why !== null);
+  if (failure === undefined) return fresh;
+
+  for (const one of own) await undoPrepare(one);
+  return failure;
+}
+
+/** Returns the reason for a failure, after which these drives are as before, or null. */
+async function prepareInTurn(options: NewPool, some: readonly Fresh[]): Promise<string | null> {
+  for (const [i, one] of some.entries()) {
     const why = await prepare(options, one);
     if (why === null) continue;
-    for (const before of fresh.slice(0, i + 1)) await undoPrepare(before);
+    for (const before of some.slice(0, i + 1)) await undoPrepare(before);
     return `${one.root.endpoint} cannot be formatted: ${why}`;
   }
-  return fresh;
+  return null;
 }
 
 /** Creates the directory and writes the temporary format file. Returns the reason for a failure, or null. */

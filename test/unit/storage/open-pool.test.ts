@@ -380,3 +380,22 @@ test("a drive with a staged format commits it when another drive of the pool is 
   const opening = await open(disk, { others: elsewhere });
   expect([used(opening), opening.pool?.replaced]).toEqual([[false, false, false, true], []]);
 });
+
+test("the other nodes prepare their formats at the same time, each one drive after the other", async () => {
+  const steps: string[] = [];
+  const slotOn = (host: string): RemoteSlot => ({
+    ...(distantDrives([host], () => ({ kind: "unformatted" })).remote(host) as RemoteSlot),
+    host,
+    async prepareFormat() {
+      steps.push(`${host} begins`);
+      await Promise.resolve();
+      steps.push(`${host} ends`);
+      return null;
+    },
+  });
+  const slots = new Map(Object.entries({ "/d2": slotOn("b"), "/d3": slotOn("b"), "/d4": slotOn("c") }));
+  const others = { remote: (endpoint: string) => slots.get(endpoint) ?? null, wait: () => Promise.resolve() };
+
+  expect((await open(SimulatedDisk.create(codec, 1, DRIVES), { others })).refused).toBe("");
+  expect(steps).toEqual(["b begins", "c begins", "b ends", "c ends", "b begins", "b ends"]);
+});
