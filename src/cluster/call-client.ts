@@ -33,6 +33,10 @@ const FIELDS_REUSED_MAX = 1024 * 1024;
 const HEARTBEAT_MS = { busy: 100, idle: 1_000 } as const;
 /** Missed heartbeats after which the peer's drives count as hung, a relay is tried, and the peer is offline. */
 const MISSED = { hanging: 2, stalled: 5, offline: 20 } as const;
+/** The heartbeat interval with calls in flight, while this node is starting. */
+const STARTING_MS = 1_000;
+/** The interval between pings while a pong is overdue. */
+const OVERDUE_PING_MS = 1_000;
 
 export interface CallRequest<T> {
   /** Default: a call to a drive. */
@@ -62,6 +66,8 @@ export interface ClientOptions extends FrameLinkOptions {
   readonly onHeartbeat?: (heartbeat: Heartbeat, sentMs: number) => void;
   /** Called when the peer has missed so many heartbeats that another route is worth trying. */
   readonly stalled?: () => void;
+  /** Whether this node serves no clients yet. Default: it does. */
+  readonly isStarting?: () => boolean;
   readonly ended?: (reason: string) => void;
 }
 
@@ -90,6 +96,8 @@ export class CallClient implements LinkUser {
   private states: readonly DriveState[] = [];
   private progress: readonly WriteProgress[] = [];
   private reason = "";
+  /** The shortest time from a ping to its pong. */
+  private roundTripMs = Number.POSITIVE_INFINITY;
 
   constructor(
     connection: Connection,
@@ -251,7 +259,10 @@ export class CallClient implements LinkUser {
     this.progress = message.progress;
 
     const sentMs = this.pings.shift();
-    if (sentMs !== undefined) this.options.onHeartbeat?.(message, sentMs);
+    if (sentMs === undefined) return;
+
+    this.roundTripMs = Math.min(this.roundTripMs, Math.abs(this.options.clock.nowMs() - sentMs));
+    this.options.onHeartbeat?.(message, sentMs);
   }
 
   private onHello(message: Hello): void {
@@ -279,6 +290,12 @@ export class CallClient implements LinkUser {
 
   /** Counts missed heartbeats, not time, so that a pause of this process marks no peer as down. */
   private beat(): void {
+    const { patienceMs } = this;
+    if (patienceMs > 0) {
+      this.stopHeartbeat = this.options.clock.after(patienceMs, () => this.beat());
+      return;
+    }
+
     const isAlive = this.link.takeTraffic() || this.isDrained;
     this.missedHeartbeats = isAlive ? 0 : this.missedHeartbeats + 1;
     if (this.missedHeartbeats >= MISSED.offline) {
@@ -295,8 +312,23 @@ export class CallClient implements LinkUser {
     this.scheduleHeartbeat();
   }
 
+  /**
+   * How long to put off a heartbeat. No client waits for a node that is starting, and its peers are often busy starting
+   * too. To ping, relay and drop them as quickly as later would only slow them further.
+   */
+  private get patienceMs(): number {
+    const { clock, isStarting } = this.options;
+    if (this.isIdle || isStarting?.() !== true) return 0;
+    return Math.ceil(this.pingedMs + STARTING_MS - clock.elapsedMs());
+  }
+
   private ping(): void {
     const { clock } = this.options;
+
+    // On a long path, several pings under way keep the pongs coming. A peer that is just slow only gets more work.
+    const isOverdue = clock.nowMs() - (this.pings[0] ?? Number.POSITIVE_INFINITY) > 2 * this.roundTripMs;
+    if (isOverdue && clock.elapsedMs() - this.pingedMs < OVERDUE_PING_MS) return;
+
     this.pingedMs = clock.elapsedMs();
     this.pings.push(clock.nowMs());
     this.link.writer.send({ ...NO_HEAD, kind: FRAME.ping }, null);

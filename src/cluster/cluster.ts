@@ -31,6 +31,8 @@ import { RemoteHost } from "./remote-node.ts";
 const NAMES_MS = 1_000;
 /** How many nodes are asked for a relay at a time. Each host that is down causes these requests every second. */
 const RELAY_CANDIDATES = 3;
+/** If more hosts than this are missing heartbeats at once, the cause is taken to be load. */
+const CUT_LINKS_MAX = 2;
 
 export class ClusterError extends OperatingError<"NoSuchNode" | "WrongHost"> {}
 
@@ -66,6 +68,8 @@ export interface ClusterOptions extends Omit<PeerOptions, "refused"> {
   readonly log: Log;
   /** Called when a peer has connected, or has drives that it did not have before. */
   readonly connected: () => void;
+  /** See `ClientOptions`. */
+  readonly isStarting?: () => boolean;
 }
 
 export class Cluster implements Peers {
@@ -116,7 +120,7 @@ export class Cluster implements Peers {
       process: this.process,
       processes: group.processes,
       refused: this.refused,
-      isHost: (id: string) => this.dialBack.isHost(id),
+      isHost: (id: string) => this.dialBack.isHost(id, options.isStarting?.()),
     };
     const openHost: OpenHost = (name) => this.openHost(name);
     this.listener = new NodeListener(this.self, { ...listening, openHost, requiresTls: options.trust !== null });
@@ -164,6 +168,7 @@ export class Cluster implements Peers {
       isStopping: () => this.self.facts.isStopping,
       isInDoubt: () => !this.isConfirmed(name),
       findRelay: () => this.findRelay(name),
+      isLoad: () => this.isLoad,
       dialled: () => this.reconsider(),
     };
   }
@@ -359,6 +364,11 @@ export class Cluster implements Peers {
 
   private directLinkTo(name: string): PeerNode | undefined {
     return this.nodes.find((node) => node.name === name && node.isDirect);
+  }
+
+  private get isLoad(): boolean {
+    const slow = this.nodes.filter(({ isConnected, remote }) => isConnected && remote.calls?.isUnresponsive === true);
+    return slow.length > CUT_LINKS_MAX;
   }
 
   private async openHost(name: string): Promise<Connection | null> {

@@ -7,6 +7,8 @@ import type { Clock } from "../sys/clock.ts";
 
 /** Longer than an attempt to dial that hangs, and the attempt after it. */
 const WAIT_MS = 8_000;
+/** Nodes that start together may be too busy to accept several attempts in a row. */
+const STARTING_WAIT_MS = 20_000;
 
 export class DialBack {
   /** By host: the key that last responded there. It outlasts the connection, since a link may fail in one direction. */
@@ -25,15 +27,15 @@ export class DialBack {
     for (const check of this.waiting) check();
   }
 
-  /** Resolves to false if no host responds with this key within a few seconds. */
-  isHost(id: string): Promise<boolean> {
+  /** Resolves to false if no host responds with this key in time. */
+  isHost(id: string, isStarting = false): Promise<boolean> {
     if (this.knows(id)) return Promise.resolve(true);
 
     const { promise, resolve } = Promise.withResolvers<boolean>();
     const check = (): void => {
       if (this.knows(id)) resolve(true);
     };
-    const cancel = this.clock.after(WAIT_MS, () => resolve(false));
+    const cancel = this.clock.after(isStarting ? STARTING_WAIT_MS : WAIT_MS, () => resolve(false));
     this.waiting.add(check);
     this.dialNow();
 

@@ -26,6 +26,8 @@ const REDIAL: Backoff = { firstMs: 200, maxMs: 1_000 };
 const RECHECK_MS = 2_000;
 /** The head start of a direct dial before a relay is tried too, for each process that shares the port. */
 const HEAD_START_MS = 200;
+/** Nodes that start together are slow to accept, and a relay would triple their handshakes. */
+const STARTING_HEAD_START_MS = 2_000;
 /**
  * Interval between retries of the direct link while a relay is in use. Changing the route fails the calls in flight.
  */
@@ -59,10 +61,14 @@ export interface PeerNodeOptions extends DialOptions {
   readonly evaluate: (hello: Hello, name: string) => HostVerdict;
   /** Whether this node is shutting down. */
   readonly isStopping: () => boolean;
+  /** See `ClientOptions`. */
+  readonly isStarting?: () => boolean;
   /** Whether a host that led to this node has to be dialled again. */
   readonly isInDoubt: () => boolean;
   /** Finds a node that has a working direct link to this host; null = there is none. */
   readonly findRelay: () => Promise<Pick<PeerNode, "name" | "target"> | null>;
+  /** Whether so many hosts are missing heartbeats that load is a likelier cause than a cut link. */
+  readonly isLoad: () => boolean;
   /** Called after each attempt to dial. */
   readonly dialled: () => void;
   /** Called when the node has connected, or has drives that it did not have before. */
@@ -209,7 +215,9 @@ export class PeerNode implements Peer {
   /** Dials directly, and through a relay too if that fails or is slow. The first to succeed is taken. */
   private async dial(): Promise<Outcome<Path>> {
     const direct = this.dialDirectly();
-    const headStartMs = HEAD_START_MS * Math.max(this.options.processes ?? 1, this.remote.facts.processes);
+    const processes = Math.max(this.options.processes ?? 1, this.remote.facts.processes);
+    const leastMs = this.options.isStarting?.() === true ? STARTING_HEAD_START_MS : 0;
+    const headStartMs = Math.max(leastMs, HEAD_START_MS * processes);
     const early = await withTimeout(this.options.clock, headStartMs, direct);
     if (early?.ok === true) return early;
 
@@ -286,6 +294,8 @@ export class PeerNode implements Peer {
     while (!isLost() && !this.isStopped) {
       await (isRelayed ? this.pause(DIRECT_RETRY_MS) : this.nextStall());
       if (isLost() || this.isStopped) break;
+      // Relays would add their handshakes to the load. If the link is cut after all, it is lost soon, and relayed then.
+      if (!isRelayed && this.options.isLoad()) continue;
 
       const path = await (isRelayed ? this.dialDirectly() : this.dialRelayed());
       // A host that merely paused responds on the direct link again before a new handshake completes.

@@ -64,6 +64,7 @@ export function buildNode(options: ServerOptions, facilities: Facilities, joined
 
   const serving = new Emitter();
   const maintenance = maintenanceOf(options, facilities, store);
+  serving.listen(() => peerNodes?.started());
   serving.listen(() => maintenance.start());
   stops.add("jobs", () => maintenance.stop());
 

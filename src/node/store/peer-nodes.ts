@@ -18,9 +18,10 @@ import { inspectRoot, type RemoteSlot, type Root } from "../../storage/slot/driv
 import { formatRefusal, prepare } from "../../storage/slot/fresh-pool.ts";
 import { type DriveDeps, type OtherNodes, tmpFormat } from "../../storage/slot/use-drive.ts";
 import type { SharedDisk } from "../../sys/disk.ts";
+import { type PeerCounts, StartPace } from "./start-pace.ts";
 
-/** Poll intervals for the formats of remote drives, and for the number of drives online. */
-const POLL_MS = { format: 250, drives: 50 } as const;
+/** Poll intervals for the state of the peers, and for the number of drives online. Neither takes a call. */
+const POLL_MS = { peers: 250, drives: 50 } as const;
 /** A wait at startup is logged only after this many ms. */
 const LOG_AFTER_MS = 2_000;
 /** While nodes are missing, what else the start waits for is logged only after this many ms. */
@@ -50,6 +51,8 @@ export class PeerNodes implements OtherNodes, NodesSeen {
   /** For the drives of this node's other processes. */
   private readonly shardReaders = new Map<string, SiblingShards>();
 
+  private readonly pace = new StartPace();
+  private isStarting = true;
   private logged = "";
   private waitsFor = "";
   private sinceMs = 0;
@@ -58,7 +61,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
   private identityMismatch: string | null = null;
 
   constructor(private readonly options: PeerNodesOptions) {
-    this.cluster = new Cluster(options);
+    this.cluster = new Cluster({ ...options, isStarting: () => this.isStarting });
     this.identityMismatched = this.cluster.identityMismatched.then((message) => {
       options.log.warn("restarting after node address mismatch", { message });
       this.identityMismatch = message;
@@ -86,12 +89,17 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     });
     while (!isFound) {
       this.logWait(why);
-      await this.unlessStopped(withTimeout(this.options.clock, POLL_MS.format, finding));
+      await this.unlessStopped(withTimeout(this.options.clock, POLL_MS.peers, finding));
     }
 
     // In turn, so that a process that crashes takes as few drives as possible from each set.
     const here = [...this.places.keys()].filter((endpoint) => this.isOnThisNode(endpoint));
     this.owners = new Map(here.map((endpoint, i) => [endpoint, i % this.cluster.place.processes]));
+  }
+
+  /** Called when clients are served. From now on a peer that does not respond is given up quickly. */
+  started(): void {
+    this.isStarting = false;
   }
 
   /** Returns a path that more than one of these hosts uses, or null. */
@@ -155,8 +163,17 @@ export class PeerNodes implements OtherNodes, NodesSeen {
   }
 
   async wait(why: string): Promise<void> {
-    this.logWait(why);
-    await this.unlessStopped(this.options.clock.sleep(POLL_MS.format));
+    do {
+      this.logWait(why);
+      await this.unlessStopped(this.options.clock.sleep(POLL_MS.peers));
+    } while (!this.pace.takeTurn(this.peerCounts()));
+  }
+
+  private peerCounts(): PeerCounts {
+    const others = this.cluster.others.filter(({ isSelf }) => !isSelf);
+    const connected = others.filter(({ isConnected }) => isConnected);
+    const serving = connected.filter(({ remote }) => remote.drives.length > 0);
+    return { all: others.length, connected: connected.length, serving: serving.length };
   }
 
   /** Lets this process read shard files from the drives of the node's other processes. Call before they are opened. */

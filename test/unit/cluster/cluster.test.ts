@@ -220,3 +220,26 @@ test("a node behind a cut link is reached through a third one, until the link is
   expect((await echo()).ok).toBe(true);
   await leave(nodes);
 });
+
+test("if many nodes stall at once, relays are dialled only when their connections are lost", async () => {
+  const nodes = await Promise.all(Array.from({ length: 5 }, listening));
+  const [own, bridge, ...far] = nodes as [Node, Node, ...Node[]];
+  const hosts = nodes.map(({ host }) => host);
+  using open = new DisposableStack();
+  const links = (await Promise.all(far.map(({ host }) => linkTo(host.port)))).map((link) => open.use(link));
+  const cuttable = far.map(({ host }, i) => ({ ...host, port: links[i]?.port as number }));
+
+  const first = join(own, [own.host, bridge.host, ...cuttable]);
+  const clusters = [first, ...[bridge, ...far].map((node) => join(node, hosts))];
+  await Promise.all(clusters.map((cluster) => cluster.start()));
+  await waitFor("direct connections", () => clusters.every(({ others }) => others.every(({ isDirect }) => isDirect)));
+
+  const peers = far.map(({ host }) => first.node(host.name));
+  for (const link of links) link.isCut = true;
+  const answers = await Promise.all(peers.map((peer) => peer.request(PEER_TOPIC.changes, new Uint8Array(0))));
+  const timeout = expect.stringContaining("heartbeat timeout");
+  expect(answers.map((answer) => !answer.ok && answer.error.message)).toContainEqual(timeout);
+
+  await waitFor("relayed connections", () => peers.every(({ isConnected }) => isConnected));
+  await leave(nodes);
+});

@@ -250,6 +250,39 @@ test("calls that are answered cause no more than a ping a second", async () => {
   expect(calls.writes - before - 20).toBeWithin(5, 12);
 });
 
+test("a peer that is slow to respond is not pinged again and again", async () => {
+  const { drive, clock, calls } = await connected({ settle: never });
+  const asked = drive.settle(KEY, 1n);
+  await clock.pass(1_000);
+
+  const before = calls.writes;
+  calls.pause();
+  await clock.pass(1_500);
+  expect([drive.state, calls.writes - before]).toEqual(["suspect", 2]);
+
+  calls.resume();
+  await clock.pass(200);
+  expect([drive.state, Bun.peek.status(asked)]).toEqual(["ok", "pending"]);
+});
+
+test("a node that is starting waits for a slow peer, and pings it once a second", async () => {
+  const clock = new TestClock();
+  let isStarting = true;
+  const node = new RemoteNode({ clock, spareBuffers: new SpareBuffers(), isStarting: () => isStarting });
+  const { calls } = await attached(node, clock, { settle: never });
+  const asked = (node.drives[0] as Drive).settle(KEY, 1n);
+  await clock.pass(1_000);
+
+  const before = calls.writes;
+  calls.freeze();
+  await clock.pass(5_000);
+  expect([node.calls?.isOpen, calls.writes - before]).toEqual([true, 5]);
+
+  isStarting = false;
+  await clock.pass(3_000);
+  expect([node.calls?.isOpen, codeOf(await asked)]).toEqual([false, "Timeout"]);
+});
+
 test("a service closes the connection of a node that is gone, and removes the files that it was writing", async () => {
   let aborted = 0;
   const abort = (): Promise<void> => {
