@@ -8,6 +8,8 @@ import type { Connection } from "../../sys/connection.ts";
 import { checkOf, type FrameHead, HEAD_BYTES } from "./frame.ts";
 
 const BATCH_BYTES = 256 * 1024;
+/** A node has four connections for each peer, and most of them carry little. So a batch grows on demand. */
+const FIRST_BATCH_BYTES = 4 * 1024;
 /** Smaller bulk is copied: a write of its own costs more. */
 const COPIED_MAX = 16 * 1024;
 /** Pieces are passed to the connection together until they have this size. */
@@ -20,7 +22,7 @@ interface Piece {
 }
 
 export class FrameWriter {
-  private batch = new Uint8Array(new ArrayBuffer(BATCH_BYTES));
+  private batch = new Uint8Array(new ArrayBuffer(FIRST_BATCH_BYTES));
   private view = new DataView(this.batch.buffer);
   private used = 0;
   private cutAt = 0;
@@ -172,8 +174,20 @@ export class FrameWriter {
   private makeRoom(bytes: number): void {
     if (this.used + bytes <= this.batch.length) return;
 
-    this.cut(this.frames);
-    this.renew(Math.max(BATCH_BYTES, bytes));
+    if (this.used + bytes <= BATCH_BYTES) {
+      this.grow(Math.min(2 * (this.used + bytes), BATCH_BYTES));
+    } else {
+      this.cut(this.frames);
+      this.renew(Math.max(BATCH_BYTES, bytes));
+    }
+  }
+
+  /** Keeps the content, so that the frames of a tick stay in one piece. */
+  private grow(bytes: number): void {
+    const grown = new Uint8Array(new ArrayBuffer(bytes));
+    grown.set(this.batch.subarray(0, this.used));
+    this.batch = grown;
+    this.view = new DataView(grown.buffer);
   }
 
   /** The old buffer lives as long as a queued piece refers to it. */
