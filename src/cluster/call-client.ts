@@ -29,8 +29,14 @@ const FIELDS_BYTES = 4096;
 /** A field buffer larger than this is not reused. */
 const FIELDS_REUSED_MAX = 1024 * 1024;
 
-/** The heartbeat interval, with and without calls in flight. */
-const HEARTBEAT_MS = { busy: 100, idle: 1_000 } as const;
+/** The heartbeat interval while calls are in flight or a pong is overdue. */
+const BUSY_MS = 100;
+/** The interval between the pings of a link whose calls are answered. */
+const IN_USE_MS = 1_000;
+/** The same for a link without calls. A peer closes it after 16 s of silence (drive-service.ts). */
+export const IDLE_MS = { calls: 2_000, data: 8_000 } as const;
+/** The pong of an idle link is overdue after this time. */
+const PONG_MS = 500;
 /** Missed heartbeats after which the peer's drives count as hung, a relay is tried, and the peer is offline. */
 const MISSED = { hanging: 2, stalled: 5, offline: 20 } as const;
 /** The heartbeat interval with calls in flight, while this node is starting. */
@@ -60,6 +66,8 @@ export interface CallRequest<T> {
 
 export interface ClientOptions extends FrameLinkOptions {
   readonly deadlineMs?: number;
+  /** Default: `IDLE_MS.calls`. */
+  readonly idleMs?: number;
   /** Called for each hello from the peer. Returns why the peer is refused, or null. */
   readonly evaluate?: (message: Hello) => string | null;
   /** Called for each heartbeat response. `sentMs`: when its ping was sent, by the wall clock. */
@@ -85,12 +93,10 @@ export class CallClient implements LinkUser {
   private recentCalls = 0;
   private isIdle = false;
   private missedHeartbeats = 0;
-  private pingedMs = 0;
+  private pingedMs = Number.NEGATIVE_INFINITY;
   /** When each unanswered ping was sent, by the wall clock. Pongs come in order; a slow link has several due. */
   private readonly pings: number[] = [];
-  /**
-   * No call was pending at the last heartbeat. Responses then replace a pong, so an idle link is pinged once a second.
-   */
+  /** No call was pending at the last heartbeat, and no ping was sent. So silence until the next one means nothing. */
   private isDrained = false;
   private stopHeartbeat: () => void = () => undefined;
   private states: readonly DriveState[] = [];
@@ -156,7 +162,7 @@ export class CallClient implements LinkUser {
     request.write(this.fields);
 
     this.recentCalls++;
-    if (this.recentCalls === 1 && this.isIdle) this.scheduleHeartbeat();
+    if (this.recentCalls === 1 && this.isIdle) this.leaveIdle();
 
     const { promise, resolve } = Promise.withResolvers<DriveOutcome<T>>();
     const frame = this.link.writer.send({ kind, id, number, drive, place }, this.fields, bulk);
@@ -278,13 +284,25 @@ export class CallClient implements LinkUser {
     this.greeting.resolve(good(message));
   }
 
+  /** A ping that leaves with a call needs no packet of its own. */
+  private leaveIdle(): void {
+    if (this.isPingDue) this.ping();
+    this.scheduleHeartbeat();
+  }
+
+  /** Timers and ticks are not exact, so a ping may be a little early. */
+  private get isPingDue(): boolean {
+    return this.options.clock.elapsedMs() - this.pingedMs >= IN_USE_MS - BUSY_MS / 2;
+  }
+
   private scheduleHeartbeat(): void {
     this.stopHeartbeat();
-    this.isIdle = this.recentCalls === 0;
+    this.isIdle = this.recentCalls === 0 && this.missedHeartbeats === 0;
     this.recentCalls = this.calls.size;
 
-    const { clock } = this.options;
-    const delayMs = this.isIdle ? untilNextTick(clock, HEARTBEAT_MS.idle) : HEARTBEAT_MS.busy;
+    const { clock, idleMs = IDLE_MS.calls } = this.options;
+    const periodMs = this.isDrained ? idleMs : PONG_MS;
+    const delayMs = this.isIdle ? untilNextTick(clock, periodMs) : BUSY_MS;
     this.stopHeartbeat = clock.after(delayMs, () => this.beat());
   }
 
@@ -304,8 +322,7 @@ export class CallClient implements LinkUser {
     }
     if (this.missedHeartbeats === MISSED.stalled) this.options.stalled?.();
 
-    const isRecent = !this.isIdle && this.options.clock.elapsedMs() - this.pingedMs < HEARTBEAT_MS.idle;
-    this.isDrained = isAlive && isRecent && this.calls.size === 0;
+    this.isDrained = isAlive && this.calls.size === 0 && !this.isPingDue;
     if (this.isDrained) this.recentCalls = 0;
     else this.ping();
 

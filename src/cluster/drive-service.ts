@@ -368,7 +368,7 @@ export class DriveService implements LinkUser, Responder {
     this.send(FRAME.pong, 0, 0);
   }
 
-  /** Closes the link if the peer, which pings every second, misses too many heartbeats. */
+  /** Closes the link if the peer, which pings every few seconds, misses too many heartbeats. */
   private checkHeartbeats(): void {
     const { clock } = this.options;
     this.stopHeartbeatCheck = clock.after(untilNextTick(clock, HEARTBEAT_CHECK_MS), () => {

@@ -2,7 +2,7 @@
 import { bad, good } from "../core/fan-out.ts";
 import { DriveError, type DriveOutcome } from "../storage/drive/drive.ts";
 import type { Connection } from "../sys/connection.ts";
-import { CallClient, type ClientOptions } from "./call-client.ts";
+import { CallClient, type ClientOptions, IDLE_MS } from "./call-client.ts";
 import type { ShardLinks } from "./flows/shard-links.ts";
 import { type Hello, type LinkOffer, NO_FACTS, type NodeFacts } from "./hello.ts";
 import { NodeCalls, type PeerLanes } from "./node-calls.ts";
@@ -91,7 +91,7 @@ export class RemoteNode implements PeerLanes {
 
     const lanes = [
       new CallClient(calls, { ...this.options, evaluate, ended }),
-      new CallClient(data, { ...this.options, evaluate: noteStop, ended }),
+      new CallClient(data, { ...this.options, evaluate: noteStop, ended, idleMs: IDLE_MS.data }),
     ] as const;
     const [own, other] = await Promise.all(lanes.map((lane) => lane.hello));
     const isSame = own?.ok === true && other?.ok === true && own.value.facts.start === other.value.facts.start;

@@ -15,6 +15,7 @@ import { SpareBuffers } from "../../../src/core/memory/spare-buffers.ts";
 import { PEER_TOPIC } from "../../../src/core/peers.ts";
 import { type Drive, DriveError, type DriveOutcome, whenBuffersFreed } from "../../../src/storage/drive/drive.ts";
 import { DRIVE_CALLS } from "../../../src/storage/drive/drive-calls.ts";
+import { untilNextTick } from "../../../src/sys/clock.ts";
 import { must } from "../../contract/drive-makers.ts";
 import { SimulatedClock } from "../../sim/seeded.ts";
 import { EVERY_CALL } from "./every-call.ts";
@@ -84,7 +85,7 @@ test("a late heartbeat is matched with its own ping, and not with the latest", a
   const { calls } = await attached(new RemoteNode({ clock, spareBuffers: new SpareBuffers(), onHeartbeat }), clock, {});
 
   calls.pause();
-  await clock.pass(3_100);
+  await clock.pass(6_100);
   calls.resume();
   await turnsOver();
 
@@ -240,14 +241,40 @@ test("the drives of an unresponsive node count as hung after a moment, and as of
   expect([drive.state, codeOf(await asked)]).toEqual(["faulty", "Timeout"]);
 });
 
+test.each([100, 900, 1_700])("a node that freezes %d ms after an idle ping is noticed without a call", async (ms) => {
+  const { drive, clock, calls } = await connected({});
+  await clock.pass(untilNextTick(clock, 2_000) + 2_000 + ms);
+  calls.freeze();
+
+  await clock.pass(2_700 - ms);
+  expect(drive.state).toBe("suspect");
+  await clock.pass(1_800);
+  expect(drive.state).toBe("faulty");
+});
+
+test("an idle node is pinged every two seconds, and its data connection just often enough to stay open", async () => {
+  const { drive, clock, calls, data } = await connected({});
+  await clock.pass(8_000);
+  const before = { calls: calls.writes, data: data.writes };
+
+  await clock.pass(24_000);
+  expect([calls.writes - before.calls, data.writes - before.data, drive.state]).toEqual([12, 3, "ok"]);
+});
+
 test("calls that are answered cause no more than a ping a second", async () => {
-  const { drive, clock, calls } = await connected({ settle: () => Promise.resolve(good(undefined)) });
+  const clock = new TestClock();
+  let pongs = 0;
+  const node = new RemoteNode({ clock, spareBuffers: new SpareBuffers(), onHeartbeat: () => void pongs++ });
+  const { calls } = await attached(node, clock, { settle: () => Promise.resolve(good(undefined)) });
+  const drive = node.drives[0] as Drive;
+
   const before = calls.writes;
   for (let call = 0; call < 20; call++) {
     await drive.settle(KEY, 1n);
     await clock.pass(500);
   }
-  expect(calls.writes - before - 20).toBeWithin(5, 12);
+  expect(pongs).toBeWithin(7, 14); // with those of the data connection
+  expect(calls.writes - before).toBeWithin(20, 31);
 });
 
 test("a peer that is slow to respond is not pinged again and again", async () => {
