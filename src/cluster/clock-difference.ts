@@ -6,6 +6,8 @@ const SAMPLES = 8;
 const WARNED_MS = 500;
 /** Objects written this far in the future would hide other nodes' writes for as long. */
 const REFUSED_MS = 30_000;
+/** Smaller changes of a node's offset are delays of the network. */
+const JITTER_MS = 100;
 
 /** Three readings of wall clocks in ms. The peer has read its own between this node's two. */
 export interface RoundTrip {
@@ -55,6 +57,8 @@ export class ClockDifference {
 export class CommonTime {
   /** By node: its wall-clock time minus this node's monotonic time, in recent samples. */
   private readonly offsets = new Map<string, readonly number[]>();
+  /** By node: its offset when the majority was last determined. Empty if that has to be done again. */
+  private counted: ReadonlyMap<string, number> = new Map();
   /** More than half of the nodes have at most this offset. It is retained while no node responds. */
   private offsetMs = Number.POSITIVE_INFINITY;
 
@@ -67,14 +71,21 @@ export class CommonTime {
   /** Adds a sample of a node's wall-clock time. A delayed response understates it, so the largest sample counts. */
   sample(node: string, nowMs: number): void {
     const earlier = this.offsets.get(node) ?? [];
-    this.offsets.set(node, [...earlier, nowMs - this.clock.elapsedMs()].slice(-SAMPLES));
+    const recent = [...earlier, nowMs - this.clock.elapsedMs()].slice(-SAMPLES);
+    this.offsets.set(node, recent);
 
-    const sorted = Array.from(this.offsets.values(), (samples) => Math.max(...samples)).sort((a, b) => a - b);
+    // To sort all nodes for the heartbeat of each would grow with the square of their number.
+    const counted = this.counted.get(node);
+    if (counted !== undefined && Math.abs(Math.max(...recent) - counted) < JITTER_MS) return;
+
+    this.counted = new Map(Array.from(this.offsets, ([name, samples]) => [name, Math.max(...samples)]));
+    const sorted = [...this.counted.values()].sort((a, b) => a - b);
     this.offsetMs = sorted[Math.floor(sorted.length / 2)] as number;
   }
 
   forget(node: string): void {
     this.offsets.delete(node);
+    this.counted = new Map();
   }
 
   /** Why this node must not write; null = it may. */

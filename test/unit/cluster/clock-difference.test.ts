@@ -56,3 +56,15 @@ test("a jump of the local clock is detected before the next measurement, and yie
   nowMs += 600_000;
   expect([time.refusal(), time.nowNs()]).toEqual([expect.stringContaining("600 s ahead"), 10n ** 15n]);
 });
+
+test("the majority follows a node whose clock is set, and forgets one that is lost", () => {
+  const time = new CommonTime({ nowMs: () => 1e9, nowNs: () => 10n ** 15n, elapsedMs: () => 5 });
+  time.sample("a", 1e9 - 60_000);
+  time.sample("b", 1e9 - 60_000);
+  time.sample("b", 1e9);
+  expect(time.refusal()).toBeNull();
+
+  time.forget("b");
+  time.sample("a", 1e9 - 60_000);
+  expect(time.refusal()).not.toBeNull();
+});
