@@ -3,7 +3,7 @@
  * grants the lock to one of them. A grant ends when its claim is released, is not renewed within the lease, or is
  * requested again by a node that does not hold the lock.
  */
-import { type GrantedLock, LEASE_MS } from "../core/locks.ts";
+import { type GrantedLock, LEASE_MS, STANDING_LEASE_MS } from "../core/locks.ts";
 import type { Clock } from "../sys/clock.ts";
 
 /** Further claims are not granted. */
@@ -19,6 +19,8 @@ export interface LockRequest extends Omit<GrantedLock, "ageMs" | "grantedBy"> {
   readonly round: number;
   /** True: the node holds the lock, and renews it. False: it releases what it was granted in earlier rounds. */
   readonly isHeld: boolean;
+  /** See `LockSpec`. */
+  readonly isStanding: boolean;
 }
 
 interface Entry {
@@ -45,7 +47,7 @@ export class LockTable {
   ) {}
 
   /** Queues or renews a claim. Returns whether it is granted. */
-  request({ name, purpose, id, node, quorum, ticket, round, isHeld }: LockRequest): boolean {
+  request({ name, purpose, id, node, quorum, ticket, round, isHeld, isStanding }: LockRequest): boolean {
     const queue: Queue = this.queues.get(name) ?? { entries: new Map(), granted: null, grantedMs: 0 };
     const known = queue.entries.get(id);
     if (known === undefined && this.size >= CLAIMS_MAX) return false;
@@ -55,8 +57,8 @@ export class LockTable {
     if (known === undefined) this.size++;
     else known.stopTimer();
     const entry: Entry = Object.assign(known ?? {}, {
-      request: { name, purpose, id, node, quorum, ticket, round, isHeld },
-      stopTimer: this.clock.after(LEASE_MS, () => this.release(name, id)),
+      request: { name, purpose, id, node, quorum, ticket, round, isHeld, isStanding },
+      stopTimer: this.clock.after(isStanding ? STANDING_LEASE_MS : LEASE_MS, () => this.release(name, id)),
     });
     queue.entries.set(id, entry);
     this.queues.set(name, queue);

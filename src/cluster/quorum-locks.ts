@@ -6,7 +6,14 @@
 
 import { z } from "zod";
 import { crash } from "../core/assert.ts";
-import { type GrantedLock, LEASE_MS, type LockClaim, type LockSpec, type NodeLocks } from "../core/locks.ts";
+import {
+  type GrantedLock,
+  LEASE_MS,
+  type LockClaim,
+  type LockSpec,
+  type NodeLocks,
+  STANDING_LEASE_MS,
+} from "../core/locks.ts";
 import { nodeNumbers, nodeOfPeer, PEER_TOPIC, type Peers, peerAt, processOfPeer } from "../core/peers.ts";
 import { RpcTopic } from "../core/rpc-topic.ts";
 import { type Clock, untilNextTick } from "../sys/clock.ts";
@@ -14,6 +21,8 @@ import type { Rng } from "../sys/rng.ts";
 import { type LockRequest, LockTable } from "./lock-table.ts";
 
 const RENEW_MS = 500;
+/** The interval of an idle link's pings (call-client.ts), so that both leave together. */
+const STANDING_RENEW_MS = 2_000;
 /** The holder releases a lease this long before its voters expire it. */
 const EARLY_MS = 300;
 /** Grants that one node lists. */
@@ -22,7 +31,12 @@ const LISTED_MAX = 500;
 const NONE = z.object({});
 const CLAIM = z.object({ name: z.string(), purpose: z.string(), id: z.string(), node: z.int(), quorum: z.int() });
 const ACQUIRE = new RpcTopic(PEER_TOPIC.requestLock, {
-  request: CLAIM.extend({ ticket: z.int(), round: z.int(), isHeld: z.boolean() }),
+  request: CLAIM.extend({
+    ticket: z.int(),
+    round: z.int(),
+    isHeld: z.boolean(),
+    isStanding: z.boolean().default(false),
+  }),
   response: z.object({ isGranted: z.boolean(), ticket: z.int() }),
 });
 const NOTIFY = new RpcTopic(PEER_TOPIC.lockTurn, {
@@ -66,17 +80,19 @@ export class QuorumLocks implements NodeLocks {
     return this.claims.size + this.table.size;
   }
 
-  claim({ name, purpose, voters, isAnnounced }: LockSpec): LockClaim {
+  claim({ name, purpose, voters, isAnnounced, isStanding = false }: LockSpec): LockClaim {
     const id = this.rng.uuid();
     const quorum = Math.floor(voters.length / 2) + 1;
     this.ticket++;
-    const fixed = { name, purpose, id, node: this.peers.place.number, quorum, ticket: this.ticket };
+    const fixed = { name, purpose, id, node: this.peers.place.number, quorum, ticket: this.ticket, isStanding };
     const informed = isAnnounced === true ? this.withFurtherProcesses(voters) : voters;
 
     const claim = new Claim(this.clock, {
       voters,
       informed,
       quorum,
+      leaseMs: isStanding ? STANDING_LEASE_MS : LEASE_MS,
+      renewMs: isStanding ? STANDING_RENEW_MS : RENEW_MS,
       send: (voter, round, isHeld) => this.send(voter, { ...fixed, round, isHeld }),
       release: () => {
         this.claims.delete(id);
@@ -153,6 +169,9 @@ interface Voting {
   /** The voters, and the peers that only learn of the claim. */
   readonly informed: readonly number[];
   readonly quorum: number;
+  readonly leaseMs: number;
+  /** Once the lock is held. */
+  readonly renewMs: number;
   send(voter: number, round: number, isHeld: boolean): Promise<boolean>;
   release(): void;
 }
@@ -182,7 +201,7 @@ class Claim implements LockClaim {
     this.grants.clear();
 
     this.stopRenewal?.();
-    const renewalMs = this.stopLease === null ? RENEW_MS : untilNextTick(this.clock, RENEW_MS);
+    const renewalMs = this.stopLease === null ? RENEW_MS : untilNextTick(this.clock, this.voting.renewMs);
     this.stopRenewal = this.clock.after(renewalMs, () => this.send());
 
     for (const voter of new Set(this.voting.informed)) {
@@ -200,10 +219,10 @@ class Claim implements LockClaim {
   }
 
   private count(voter: number): void {
-    const { voters, quorum } = this.voting;
+    const { voters, quorum, leaseMs } = this.voting;
     this.grants.add(voter);
 
-    const leftMs = this.sentMs + LEASE_MS - EARLY_MS - this.clock.elapsedMs();
+    const leftMs = this.sentMs + leaseMs - EARLY_MS - this.clock.elapsedMs();
     if (leftMs <= 0 || voters.filter((one) => this.grants.has(one)).length < quorum) return;
 
     this.stopLease?.();

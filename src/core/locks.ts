@@ -19,6 +19,8 @@ export interface Lease extends Disposable {
 
 /** A distributed lock expires this many ms after its holder last renewed it. */
 export const LEASE_MS = 2_000;
+/** The same for a lock that `isStanding`. */
+export const STANDING_LEASE_MS = 5_000;
 
 export interface LockSpec {
   readonly name: string;
@@ -28,6 +30,8 @@ export interface LockSpec {
   readonly voters: readonly number[];
   /** Whether every process of these nodes finds the claim among its `claimants`. Default: only the first does. */
   readonly isAnnounced?: boolean;
+  /** Some node holds it at all times, also while the cluster is idle. It is renewed less often. Default: no. */
+  readonly isStanding?: boolean;
 }
 
 /** A position in a lock's queue and, once granted, the lock itself. Disposing it releases either. */

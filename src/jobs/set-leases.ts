@@ -23,7 +23,7 @@ export class SetLeases extends SpreadLeases<ErasureSet> {
       const nodes = nodesOf(set);
       const voters = nodes.map((_, i) => nodes[(set.setIndex + i) % nodes.length] as number);
       const name = `${SYSTEM_BUCKET}/lease/set-${set.id}`;
-      specs.set(set, { name, purpose: "scanner and scrub", voters });
+      specs.set(set, { name, purpose: "scanner and scrub", voters, isStanding: true });
     }
 
     super(specs, options);

@@ -1,7 +1,7 @@
 /** Locks between nodes: who gets them, when they end, and what takes them (ADR 0044). */
 import { expect, spyOn, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
-import { LEASE_MS, type LockClaim } from "../../../src/core/locks.ts";
+import { LEASE_MS, type LockClaim, STANDING_LEASE_MS } from "../../../src/core/locks.ts";
 import { PEER_TOPIC, type Peer } from "../../../src/core/peers.ts";
 import { encodeMessage } from "../../../src/core/rpc-topic.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
@@ -83,7 +83,23 @@ test("a partitioned holder is notified before the lock passes on", async () => {
   expect(await all.time.run(() => first.lost.aborted, LEASE_MS - 300)).toBe(true);
 });
 
-test.each(ENDS)("one node maintains a set, and another takes over within 3 s when it is %s", async (_, end) => {
+test("a standing lock is renewed every two seconds, and its partitioned holder is notified first", async () => {
+  const all = await SimulatedCluster.start(codec, 1, FOUR);
+  const spec = { name: "standing", purpose: "", voters: [0, 1, 2, 3], isStanding: true };
+  const first = all.store(1).nodeLocks.claim(spec);
+  await all.time.pass(2_100);
+
+  const requests = spyOn(all.store(1).peers.others[0] as Peer, "request");
+  await all.time.pass(20_000);
+  expect([first.lost.aborted, requests.mock.calls.length]).toEqual([false, 10]);
+
+  const next = all.store(2).nodeLocks.claim(spec);
+  cutOff(all);
+  await all.time.finish(next.granted, STANDING_LEASE_MS + WAYS_MS);
+  expect(first.lost.aborted).toBe(true);
+});
+
+test.each(ENDS)("one node maintains a set, and another takes over within 6 s when it is %s", async (_, end) => {
   const all = await SimulatedCluster.start(codec, 1, { ...FOUR, hasMaintenance: true, logsDebug: true });
   const caring = (nodes: readonly number[]): number[] =>
     nodes.filter(
@@ -94,7 +110,7 @@ test.each(ENDS)("one node maintains a set, and another takes over within 3 s whe
   await all.time.pass(2_000);
   expect([caring(NODES), scanners()]).toEqual([[1], new Set(["node 1"])]);
   end(all);
-  await all.time.pass(3_000);
+  await all.time.pass(6_000);
   expect(caring([2, 3, 4])).toEqual([2]);
   await all.time.pass(12_000);
   expect(scanners()).toEqual(new Set(["node 2"]));
@@ -102,7 +118,7 @@ test.each(ENDS)("one node maintains a set, and another takes over within 3 s whe
   all.node(1).thaw();
   for (const other of [2, 3, 4]) all.network.mend(1, other);
   if (all.node(1).process === null) await all.time.finish(all.node(1).start());
-  await all.time.pass(3_000);
+  await all.time.pass(6_000); // a renewal that was held up may arrive now
   expect(caring(NODES)).toEqual([1]);
 });
 
