@@ -14,7 +14,7 @@ import { messageOf } from "../core/message-of.ts";
 import { PEER_TOPIC, type Peers } from "../core/peers.ts";
 import { RpcTopic } from "../core/rpc-topic.ts";
 import { Semaphore } from "../core/semaphore.ts";
-import { listQueues } from "../erasure/list/outbox-queues.ts";
+import { listQueues, mayHaveQueuesHere, type QueueListing } from "../erasure/list/outbox-queues.ts";
 import type { ChangeRegister } from "../erasure/pools/change-register.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import type { JobTable } from "../jobs/job-table.ts";
@@ -244,8 +244,8 @@ export class Replicator {
   }
 
   private async poll(): Promise<void> {
-    const { objects, pools } = this.deps;
-    const { queues, isComplete } = await listQueues(pools.activeSets, "");
+    const { objects } = this.deps;
+    const { queues, isComplete } = await this.findQueues();
     this.lastPoll = { queues: queues.length, isComplete };
     this.status.sample(queues);
 
@@ -257,6 +257,19 @@ export class Replicator {
       const isOrphan = id.state === "failed" && !this.hasTargetAndRule(id);
       if (isDue || isOrphan) this.startWorker(name);
     }
+  }
+
+  /**
+   * While nothing is replicated, each node watches only its own drives. An entry whose wake-up was lost is on most
+   * drives of its set, so their nodes find it, and take the lanes that the others leave free.
+   */
+  private async findQueues(): Promise<QueueListing> {
+    const { activeSets } = this.deps.pools;
+    const { queues, isComplete } = this.lastPoll;
+    const isUnused = isComplete && queues === 0 && this.links.known(null).length === 0;
+
+    if (isUnused && !(await mayHaveQueuesHere(activeSets))) return { queues: [], isComplete };
+    return await listQueues(activeSets, "");
   }
 
   /** False also if this node's caches do not know. The worker then reads the bucket. */

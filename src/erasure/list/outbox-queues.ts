@@ -5,6 +5,7 @@
  * entries that are already sent, but it never lacks one that is not. A set with too few indexed drives does not hold up
  * the others: it contributes what it has, and the result is flagged as incomplete.
  */
+import { good } from "../../core/fan-out.ts";
 import { compareKeys } from "../../core/key-order.ts";
 import type { Drive, DriveOutcome } from "../../storage/drive/drive.ts";
 import {
@@ -14,11 +15,12 @@ import {
   type QueueSummary,
 } from "../../storage/xl-meta/outbox-queue.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { queryDrives } from "../set/query-drives.ts";
+import { pollDrives, queryDrives } from "../set/query-drives.ts";
 import { readQuorum } from "../set/quorum.ts";
 
 /** Rows in one call to a drive, which reads them on its JavaScript thread. */
 const PAGE_ROWS = 250;
+const NO_QUEUES = Promise.resolve(good([]));
 
 export interface QueueListing {
   /** Sorted by name. Empty queues are absent. */
@@ -43,6 +45,20 @@ export async function listQueues(sets: readonly ErasureSet[], prefix: string): P
     queues: combine(ofSets, (a, b) => a + b).sort((a, b) => compareKeys(a.name, b.name)),
     isComplete: responses.every(({ isComplete }) => isComplete),
   };
+}
+
+/** False if no drive of this process has an entry in any queue. Calls no other process. */
+export async function mayHaveQueuesHere(sets: readonly ErasureSet[]): Promise<boolean> {
+  let mayHave = false;
+  const call = (drive: Drive): ReturnType<Drive["maintenance"]["queues"]> =>
+    drive.node === undefined ? drive.maintenance.queues({ name: "", after: "", limit: 1 }) : NO_QUEUES;
+  const take = (_: number, page: DriveOutcome<readonly QueueSummary[] | null>): void => {
+    mayHave ||= page.ok && page.value?.length !== 0;
+  };
+
+  const own = sets.filter(({ drives }) => drives.some((drive) => drive !== null && drive.node === undefined));
+  await Promise.all(own.map((set) => pollDrives(set, call, take)));
+  return mayHave;
 }
 
 /** Reads one page of a queue, starting after the position `after`. */

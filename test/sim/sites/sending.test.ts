@@ -37,6 +37,17 @@ async function resync(site: Site, id: string): Promise<void> {
   await site.do(startResync(site.server.replicator, await site.bucket(), { arn: "", id, minAgeMs: 0 }));
 }
 
+test("the first version of an idle cluster is found on the drives if every wake-up is lost", async () => {
+  const { sites, a, b } = await oneWay({}, { shapes: [FOUR_NODES] });
+  await sites.time.pass(70_000); // the lanes are released
+  for (const { replicator } of a.running) spyOn(replicator, "queued").mockReturnValue();
+
+  const id = await a.put("key", "content");
+  for (const { replicator } of a.running) replicator.links.forget(BUCKET);
+  await sites.time.pass(13_000);
+  expect(await b.status("key", id)).toBe("REPLICA");
+});
+
 test("a version is on an idle target within a second, from any node, and is sent once", async () => {
   const { sites, a, b } = await oneWay({}, { shapes: [FOUR_NODES] });
   await sites.time.pass(70_000); // the lanes are released
