@@ -57,7 +57,7 @@ export class Maintenance {
   readonly moveJobs: MoveJobs;
   private readonly drives: DriveWatch;
   private readonly removals: RemovalReplay;
-  /** Empty if no other node writes to the drives. */
+  /** For the sets that have drives of this process. Empty if no other node writes to them. */
   private readonly doubts: readonly DoubtSweep[];
 
   constructor({ store, settings, clock, clockOf, log, threadCpuMs = () => 0 }: MaintenanceOptions) {
@@ -81,8 +81,8 @@ export class Maintenance {
     this.removals = new RemovalReplay(pools, peers, clock);
     pools.useRemovalReplay(this.removals);
 
-    const shared = pools.isShared ? pools.configuredSets : [];
-    this.doubts = shared.map((set) => new DoubtSweep({ set, locks, background, clock: clockOf("doubts"), loops }));
+    const shared = pools.isShared ? sets.filter(({ slots }) => slots.some(({ remote }) => remote === null)) : [];
+    this.doubts = shared.map(({ set }) => new DoubtSweep({ set, locks, background, clock: clockOf("doubts"), loops }));
 
     this.moveJobs = addMoveJobs(jobs, { pools, layoutStore, settings, clockOf, log, load, eventLoopLag, threadCpuMs });
     this.moves = new PoolMoves({ pools, layoutStore, settings, clock, rng, log });
