@@ -148,6 +148,9 @@ bench: build ## micro benchmarks, then load against a running server
 bench-minio: build ## the table and the chart of bench/README.md, against `minio` on the PATH or MINIO=FILE: ARGS="--help"
 	@MINIO='$(MINIO)' bun bench/minio/main.ts $(ARGS)
 
+bench-growth: setup ## the table of docs/cluster.md, from simulated clusters: ARGS="4 16" picks the numbers of nodes
+	@scripts/codec.sh && bun bench/macro/growth.ts $(ARGS)
+
 memory-limit: build ## the peak memory of dist/sherd under a limit: ARGS="--limit 256 --drives 4 --where DIR"
 	@bun bench/macro/memory.ts $(ARGS)
 

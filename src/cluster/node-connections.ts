@@ -53,6 +53,8 @@ export interface PeerOptions extends FrameLinkOptions, NodeCredentials {
   readonly isLocal?: boolean;
   /** Absent: shard files travel by RPC. */
   readonly links?: LinkSetup | undefined;
+  /** The simulator passes its network. Default: sockets, with a handshake. */
+  readonly dial?: typeof dialPair;
 }
 
 export interface NodeListenerOptions extends PeerOptions {
@@ -94,7 +96,8 @@ export class NodeListener implements Upgrade {
     }, crash);
   }
 
-  private serveCalls(connection: Connection, address: string): void {
+  /** Serves a peer that has proved itself. */
+  serveCalls(connection: Connection, address: string): void {
     const { self, options } = this;
     const ended = (): unknown => this.services.delete(service);
     const badFrame = (why: string): void => options.refused(address, `invalid call: ${why}`);

@@ -237,7 +237,7 @@ export class PeerNode implements Peer {
   }
 
   private async dialDirectly(): Promise<Outcome<Path>> {
-    const pair = await dialPair(this.target, this.options);
+    const pair = await (this.options.dial ?? dialPair)(this.target, this.options);
     return pair.ok ? good({ pair: pair.value, via: null }) : pair;
   }
 
@@ -245,7 +245,7 @@ export class PeerNode implements Peer {
     const relay = this.isStopped ? null : await this.options.findRelay();
     if (relay === null) return bad(new DriveError("Faulty", `no other node reaches ${this.name}`));
 
-    const pair = await dialPair(relay.target, this.options, this.name);
+    const pair = await (this.options.dial ?? dialPair)(relay.target, this.options, this.name);
     return pair.ok ? good({ pair: pair.value, via: relay.name }) : pair;
   }
 

@@ -86,7 +86,7 @@ async function keysOf({ clusterSecret, rootUser, rootPassword }: ServerOptions):
   return old === undefined ? [first] : [first, await clusterKey(old, old === ofRoot)];
 }
 
-function factsOf(
+export function factsOf(
   options: ServerOptions,
   layouts: readonly PoolLayout[],
   { hosts, hostOf }: NodeEndpoints,

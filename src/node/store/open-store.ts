@@ -223,7 +223,9 @@ function depsOf(
   };
 }
 
-function clusterDeps(peerNodes: PeerNodes): Pick<StoreDeps, "others" | "hosts" | "peers" | "node" | "nodesWith"> {
+export function clusterDeps(
+  peerNodes: PeerNodes,
+): Pick<StoreDeps, "others" | "hosts" | "peers" | "node" | "nodesWith"> {
   const { cluster } = peerNodes;
   return {
     others: peerNodes,

@@ -2,33 +2,23 @@
  * A simulated site whose nodes are built by the server's own `buildNode`, `openFeatures` and `frontOf`: with
  * lifecycle, tiers, identities, site replication and all background jobs. Its operator uses the admin API.
  */
-import { createHash } from "node:crypto";
 import { readOptions } from "../../../src/config/options.ts";
 import { CautiousTime } from "../../../src/core/cautious-time.ts";
 import { allChildren, textOf } from "../../../src/core/formats/xml.ts";
-import { Stops } from "../../../src/core/stops.ts";
-import { PasswordEnvelope } from "../../../src/iam/password-envelope.ts";
 import { buildNode } from "../../../src/node/build-node.ts";
 import type { Facilities } from "../../../src/node/facilities.ts";
 import { type Features, openFeatures } from "../../../src/node/features.ts";
-import { memoryBudget } from "../../../src/node/limits/memory-budget.ts";
 import { type AdminExtras, frontOf } from "../../../src/node/ports/front.ts";
-import type { Runtime } from "../../../src/node/runtime.ts";
-import type { OpenedStore, RunningCodec } from "../../../src/node/store/open-store.ts";
-import { Observers } from "../../../src/observe/live/observers.ts";
+import type { OpenedStore } from "../../../src/node/store/open-store.ts";
 import { createLog } from "../../../src/observe/log.ts";
-import { LongTurns } from "../../../src/observe/long-turns.ts";
-import type { RetryLog } from "../../../src/observe/retry-log.ts";
 import { RemoteClient, type RemoteRequest, type WholeResponse } from "../../../src/remote/client.ts";
 import { isRefusal } from "../../../src/remote/errors.ts";
-import type { Clock } from "../../../src/sys/clock.ts";
-import { TrustStore } from "../../../src/sys/net/trust-store.ts";
 import type { NodeProcess, SimulatedNode } from "../cluster/simulated-cluster.ts";
+import { InstantEnvelope, simulatedFacilities } from "../simulated-facilities.ts";
 import { BUCKET, CREDENTIALS, type Server, Site } from "./site.ts";
 
 export const TIER = "COLD";
 const PORT = 443;
-const SALT_BYTES = 32;
 const OPTIONS = readOptions(
   { flags: new Map(), ignored: [] },
   { SHERD_ROOT_USER: CREDENTIALS.accessKey, SHERD_ROOT_PASSWORD: CREDENTIALS.secretKey },
@@ -47,14 +37,6 @@ export interface ListedVersion {
   readonly key: string;
   readonly versionId: string;
   readonly isMarker: boolean;
-}
-
-/** Derives its keys at once. Argon2 and PBKDF2 would finish at times that no seed decides. */
-class InstantEnvelope extends PasswordEnvelope {
-  protected override derive(head: Uint8Array, password: string) {
-    const key = createHash("sha256").update(head.subarray(0, SALT_BYTES)).update(password).digest();
-    return Promise.resolve({ key, cipher: "AES-256-GCM" as const });
-  }
 }
 
 export class Deployment extends Site {
@@ -231,40 +213,11 @@ export class Deployment extends Site {
     const { cluster } = this;
     const { codec } = cluster;
     const { rng } = process.store.resources;
-    const clock = plainClock(process.clock);
+    const { clock } = process;
     const write = (line: string): void => void cluster.log.push(`${this.name} node ${node.number} ${line}`);
     const log = createLog({ json: true, quiet: false, clock, write });
 
-    return {
-      runtime: { cores: 1 } as Runtime,
-      clock,
-      rng,
-      log: log as RetryLog,
-      observers: new Observers(clock),
-      // Work takes no simulated time, so there are no long turns to watch for.
-      turns: new LongTurns({ ...clock, after: () => () => undefined }, log, () => 0),
-      threadCpuMs: () => 0,
-      budget: memoryBudget(),
-      threads: { codec, native: node.disk } as unknown as RunningCodec,
-      certificates: null,
-      trust: new TrustStore(clock, {}, []),
-      transport: this.network.from(this, () => node.process === process),
-      kms: null,
-      envelope: new InstantEnvelope(codec, rng),
-      gatewayToken: "",
-      stops: new Stops(),
-    };
+    const transport = this.network.from(this, () => node.process === process);
+    return simulatedFacilities({ codec, disk: node.disk, clock, rng, log, transport });
   }
-}
-
-/** The server makes views of its clock by spreading it, which drops the methods of a class. */
-function plainClock(clock: Clock): Clock {
-  return {
-    nowMs: () => clock.nowMs(),
-    nowNs: () => clock.nowNs(),
-    elapsedMs: () => clock.elapsedMs(),
-    sleep: (ms, signal) => clock.sleep(ms, signal),
-    yieldNow: () => clock.yieldNow(),
-    after: (ms, run) => clock.after(ms, run),
-  };
 }

@@ -107,6 +107,6 @@ export class SiteNetwork {
   }
 }
 
-function streamed({ status, headers, body }: WireResponse): TransportResponse {
+export function streamed({ status, headers, body }: WireResponse): TransportResponse {
   return { status, headers, body: sourceOf(body) };
 }
