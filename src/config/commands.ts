@@ -17,7 +17,17 @@ export const COMMANDS = {
   server: {
     purpose: "serve S3 on these drives",
     operands: "ENDPOINT…",
-    flags: ["address", "console-address", "certs-dir", "processes", "memlimit", "allow-root-drive", "json", "quiet"],
+    flags: [
+      "address",
+      "console-address",
+      "certs-dir",
+      "processes",
+      "memlimit",
+      "resize-from",
+      "allow-root-drive",
+      "json",
+      "quiet",
+    ],
     examples: [
       "sherd server ./data{1...4}",
       "sherd server --address :9100 --certs-dir /etc/sherd/certs /mnt/disk{1...4}",

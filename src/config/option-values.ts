@@ -76,6 +76,9 @@ export const anyText = z.string();
 /** Any text, or null if it is empty. */
 export const optionalText = z.string().transform((text): string | null => (text === "" ? null : text));
 
+/** The words between spaces. */
+export const spacedWords = z.string().transform((text): readonly string[] => text.match(/\S+/g) ?? []);
+
 /** The trimmed items between commas, without empty ones. */
 function itemsOf(text: string): string[] {
   return text

@@ -37,6 +37,7 @@ import {
   optionalText,
   originList,
   sizeBetween,
+  spacedWords,
   storageClassText,
 } from "./option-values.ts";
 import { PROTECTION_OPTIONS } from "./protection-options.ts";
@@ -243,6 +244,15 @@ const OPTIONS = {
     fallback: "0",
     value: "N",
     help: "drives in an erasure set; 0 chooses the largest possible size",
+  }),
+  resizeFrom: row({
+    flag: "resize-from",
+    env: "RESIZE_FROM",
+    isOurs: true,
+    schema: spacedWords,
+    fallback: "",
+    value: "OLD",
+    help: "the previous arguments, separated by spaces: move all objects from those drives to the ones named now",
   }),
   codecThreads: row({
     flag: "codec-threads",
