@@ -206,6 +206,7 @@ describe("values", () => {
       storageClassOptimize: "availability",
       inlineBlockBytes: null,
       setDriveCount: 0,
+      resizeFrom: [],
       codecThreads: 0,
       codecIsa: "auto",
       metricsAuth: "jwt",
