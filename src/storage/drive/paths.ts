@@ -126,6 +126,11 @@ export function innerSlotOf(drive: string): string {
   return `${drive}${INNER_SLOT}`;
 }
 
+/** Where the inner slot is while its entries move to the root of the drive. */
+export function risingSlotOf(drive: string): string {
+  return `${drive}/${RESIZE_FOLDER}/rising`;
+}
+
 /** The endpoint or path of the drive that a slot is on. The two slots of a drive in a resize give the same. */
 export function driveOf(slot: string): string {
   return slot.endsWith(INNER_SLOT) ? slot.slice(0, -INNER_SLOT.length) : slot;

@@ -10,9 +10,9 @@ import { FormatError } from "../../core/format-error.ts";
 import { type DriveDisk, Errno, step } from "../../sys/disk.ts";
 import type { Drive } from "../drive/drive.ts";
 import { errnoRemedy, errnoText } from "../drive/errno-text.ts";
-import { SYSTEM_BUCKET } from "../drive/paths.ts";
+import { driveOf, SYSTEM_BUCKET } from "../drive/paths.ts";
 import { isUuidText } from "../xl-meta/uuid.ts";
-import { type DriveFormat, type FormatReading, OldModeError, parseFormat } from "./format.ts";
+import { type DriveFormat, type FormatReading, OldModeError, parseFormat, poolIdOf } from "./format.ts";
 
 /** Enough for the format.json of a few hundred drives. A larger one is read again. */
 const FORMAT_BYTES = 32 * 1024;
@@ -69,6 +69,8 @@ export interface Root extends SlotPlace {
   /** Why the drive cannot be read, and what to do. */
   readonly problem: string | null;
   readonly reading: FormatReading;
+  /** For an unformatted inner slot: the format at the root of its drive, if that has one. */
+  readonly outer?: DriveFormat;
 }
 
 interface Stat {
@@ -91,13 +93,34 @@ export function unreadable(place: SlotPlace, { isUnresponsive = false, problem =
 
 /** Reads what is at a drive's path. Failures are reported in `problem` and `reading`, not thrown. */
 export async function inspectRoot(place: SlotPlace): Promise<Root> {
-  const { path, disk, remote = null } = place;
+  const { path, remote = null } = place;
   if (remote !== null) {
     const reading = await remote.readFormat();
     const problem = reading.kind === "offline" ? "its node is not responding" : null;
     return { ...unreadable(place, { problem }), reading };
   }
 
+  const root = await inspectFolder(place);
+  const drive = driveOf(path);
+  if (drive === path || root.reading.kind !== "unformatted") return root;
+
+  // Whether an empty inner slot may be used depends on its drive.
+  const { reading, device, mount, problem } = await inspectFolder({ ...place, path: drive });
+  if (reading.kind === "format") return { ...root, mount: "mounted", outer: reading.format };
+  if (reading.kind === "unformatted") return device < 0 ? root : { ...root, mount };
+  return unreadable(place, { problem: reading.kind === "corrupt" ? reading.reason : problem });
+}
+
+/** Why an inner slot must not get this format; null = it may, or is no inner slot. */
+export function outerRefusal({ outer }: Root, format: DriveFormat): string | null {
+  if (outer === undefined) return null;
+  if (outer.deploymentId !== format.deploymentId)
+    return `its drive belongs to another deployment, ${outer.deploymentId}`;
+  return poolIdOf(outer) === poolIdOf(format) ? "the root of its drive has this pool: restart the node" : null;
+}
+
+async function inspectFolder(place: SlotPlace): Promise<Root> {
+  const { path, disk } = place;
   const folder = await statOf(disk, path);
   if (folder.error === Errno.ENOENT) return await absent(place);
   // Stat through the directory, not just the directory itself, to trigger an automounter.
@@ -207,7 +230,8 @@ export async function mountKindOf(disk: DriveDisk, path: string): Promise<"mount
   return (await mountOf(disk, path)) === (await mountOf(disk, "/")) ? "root" : "mounted";
 }
 
-async function isTopOfMount(disk: DriveDisk, path: string): Promise<boolean> {
+/** Whether a file system is mounted at this existing directory. */
+export async function isTopOfMount(disk: DriveDisk, path: string): Promise<boolean> {
   const own = await statOf(disk, path);
   const above = await statOf(disk, parentOf(path));
   return own.device !== above.device || (await mountOf(disk, path)) !== (await mountOf(disk, parentOf(path)));

@@ -248,6 +248,12 @@ export class DriveSlot implements OpenedDrive {
       return;
     }
 
+    const unfinished = claim === "ours" ? await deps.makePlain?.(place) : null;
+    if (unfinished != null) {
+      this.refuse({ reason: `it still has the folders of a resize: ${unfinished}`, advice: "" });
+      return;
+    }
+
     const root = await inspectRoot(place);
     const verdict = classifyDrive(root.reading, format, position);
     const wasEmpty = this.wasEmpty;

@@ -2,6 +2,7 @@
  * Decides whether an empty or missing directory may become a drive again, and gives one piece of advice if not. It may
  * be a replacement, the wrong disk, or a mount point without its drive (ADR 0034).
  */
+import { shellWord } from "../../core/formats/shell-word.ts";
 import { type DriveRecord, mountAt } from "./drive-identity.ts";
 import { mountKindOf, type Root } from "./drive-root.ts";
 
@@ -82,8 +83,4 @@ async function adviceForMissing({ disk, path, above }: Root, slot: SlotFacts, ma
 export function mountAgain({ last }: SlotFacts): string | null {
   if (last == null || last.isOnRoot || last.mountPoint === "" || last.mountPoint === "/") return null;
   return `Mount its disk at ${last.mountPoint} again. If that is broken, mount an empty one there, which is rebuilt without a restart.`;
-}
-
-function shellWord(text: string): string {
-  return /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

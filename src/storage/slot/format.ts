@@ -160,6 +160,11 @@ export function formatAt(reference: DriveFormat, position: number): DriveFormat 
   return { ...reference, driveId };
 }
 
+/** The id by which the layout names the pool: that of its first drive. */
+export function poolIdOf({ sets }: DriveFormat): string {
+  return sets[0]?.[0] ?? "";
+}
+
 /** The position of a drive in its pool; -1 = it is not of this pool. */
 export function positionOf(reference: DriveFormat, driveId: string): number {
   return reference.sets.flat().indexOf(driveId);
@@ -204,15 +209,19 @@ export function classifyFormats(readings: readonly FormatReading[], setSize: num
   const unformatted = readings.filter(({ kind }) => kind === "unformatted").length;
   if (unformatted === total) return { kind: "fresh" };
 
-  for (const reading of readings) {
-    const reason = reading.kind === "format" ? layoutMismatch(reading.format, total, setSize) : null;
-    if (reason !== null) return { kind: "fatal", reason };
+  // A drive that has missed the end of a resize still has the old shape. It must not stop those that have the new one.
+  const formats = readings.flatMap((reading) => (reading.kind === "format" ? [reading.format] : []));
+  const fitting = formats.filter((format) => layoutMismatch(format, total, setSize) === null);
+  for (const format of formats) {
+    const reason = layoutMismatch(format, total, setSize);
+    const isStray = fitting.some(({ deploymentId }) => deploymentId === format.deploymentId);
+    if (reason !== null && !isStray) return { kind: "fatal", reason };
   }
 
   const formatQuorum = Math.floor(total / 2) + 1;
   if (unformatted >= formatQuorum) return { kind: "wait", reason: `${unformatted} of ${total} drives are unformatted` };
 
-  const reference = mostCommon(readings);
+  const reference = mostCommon(fitting);
   const needed = Math.max(1, Math.floor(total / 2));
   if (reference === null || reference.count < needed) {
     const reason = `${reference?.count ?? 0} of ${total} drives agree on a format, ${needed} are needed`;
@@ -236,12 +245,11 @@ function layoutKey(format: DriveFormat): string {
   return JSON.stringify([format.deploymentId, format.distribution, format.sets]);
 }
 
-function mostCommon(readings: readonly FormatReading[]): { format: DriveFormat; count: number } | null {
+function mostCommon(formats: readonly DriveFormat[]): { format: DriveFormat; count: number } | null {
   const counts = new Map<string, { format: DriveFormat; count: number }>();
-  for (const reading of readings) {
-    if (reading.kind !== "format") continue;
-    const key = layoutKey(reading.format);
-    const entry = counts.get(key) ?? { format: reading.format, count: 0 };
+  for (const format of formats) {
+    const key = layoutKey(format);
+    const entry = counts.get(key) ?? { format, count: 0 };
     entry.count++;
     counts.set(key, entry);
   }

@@ -7,7 +7,7 @@ import { present } from "../../core/assert.ts";
 import { Ignore, step } from "../../sys/disk.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import { whileResponsive } from "../files/while-responsive.ts";
-import { preparedFormats, type Root, whyNot } from "./drive-root.ts";
+import { outerRefusal, preparedFormats, type Root, whyNot } from "./drive-root.ts";
 import { classifyDrive, type DriveFormat, freshFormats } from "./format.ts";
 import { nestingOf } from "./nested-drives.ts";
 import { type DriveDeps, prepareFormat, takeFormat, tmpFormat } from "./use-drive.ts";
@@ -130,6 +130,9 @@ export async function prepare(
   { root, format, tmp }: Fresh,
 ): Promise<string | null> {
   if (root.remote != null) return await root.remote.prepareFormat(format);
+
+  const refusal = outerRefusal(root, format);
+  if (refusal !== null) return refusal;
 
   const make = root.device < 0 ? [step.mkdirPath(root.path, root.above)] : [];
   const writing = root.disk.run([...make, ...prepareFormat(root.path, tmp, format), step.syncfs(root.path)]);

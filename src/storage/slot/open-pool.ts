@@ -14,7 +14,13 @@ import { isMarkedForRebuild } from "../repair/rebuild-mark.ts";
 import type { DriveRecord } from "./drive-identity.ts";
 import { inspectRoot, type Root, type SlotPlace, unreadable, whyNot } from "./drive-root.ts";
 import { type Fault, faultText } from "./empty-slot.ts";
-import { classifyFormats, type DriveFormat, type DriveVerdict, type PoolVerdict } from "./format.ts";
+import {
+  classifyFormats,
+  type DriveFormat,
+  type DriveVerdict,
+  type FormatReading,
+  type PoolVerdict,
+} from "./format.ts";
 import { type Fresh, finishFormats, formatRefusal, prepareFormats } from "./fresh-pool.ts";
 import {
   canRebuild,
@@ -37,6 +43,10 @@ export interface OpenPoolOptions extends DriveDeps {
   readonly endpoints: readonly string[];
   readonly paths: readonly string[];
   readonly setSize: number;
+  /** Its drives say how large its sets are, and `setSize` counts only if none does. Default: false. */
+  readonly hasAnySetSize?: boolean;
+  /** It is never formatted. If all its drives are empty, it counts as offline. Default: false. */
+  readonly mustExist?: boolean;
   /** The deployment id of the first pool; null = this is the first. */
   readonly deploymentId: string | null;
   readonly disk: SharedDisk;
@@ -99,7 +109,7 @@ export async function inspectOnce(options: Omit<OpenPoolOptions, "deploymentId">
   if (await finishFormats(roots)) return await inspectOnce(options);
 
   const readings = roots.map((root) => root.reading);
-  const verdict = classifyFormats(readings, options.setSize);
+  const verdict = classifyFormats(readings, setSizeOf(options, readings));
   if (verdict.kind === "fatal") {
     throw new StartError(
       "BadFormat",
@@ -107,8 +117,19 @@ export async function inspectOnce(options: Omit<OpenPoolOptions, "deploymentId">
     );
   }
 
+  if (verdict.kind === "fresh" && options.mustExist === true) {
+    return { roots, why: `none of the drives ${options.endpoints[0]}… is formatted${problemsOf(roots)}` };
+  }
+
   if (verdict.kind === "fresh") await refuseFresh(options, roots);
   return verdict.kind === "wait" ? { roots, why: `${verdict.reason}${problemsOf(roots)}` } : { roots, verdict };
+}
+
+function setSizeOf(options: Omit<OpenPoolOptions, "deploymentId">, readings: readonly FormatReading[]): number {
+  if (options.hasAnySetSize !== true) return options.setSize;
+
+  const formats = readings.flatMap((reading) => (reading.kind === "format" ? [reading.format] : []));
+  return formats.find(({ sets }) => sets.flat().length === readings.length)?.sets[0]?.length ?? options.setSize;
 }
 
 async function inspectRoots(options: Omit<OpenPoolOptions, "deploymentId">): Promise<readonly Root[]> {
@@ -145,10 +166,11 @@ export async function openPool(options: OpenPoolOptions, seen?: SeenPool): Promi
     );
   }
 
-  const rebuildable = await rebuildableSets(roots, verdict.drives, options.setSize);
+  const setSize = roots.length / reference.sets.length;
+  const rebuildable = await rebuildableSets(roots, verdict.drives, setSize);
   const used: Opening[] = [];
   for (const [i, verdictOfOne] of verdict.drives.entries()) {
-    const isRebuildable = rebuildable[Math.floor(i / options.setSize)] as boolean;
+    const isRebuildable = rebuildable[Math.floor(i / setSize)] as boolean;
     used.push(await use(options, roots[i] as Root, verdictOfOne, isRebuildable));
   }
   return opened(options, reference, roots, used);

@@ -19,7 +19,7 @@ import { releaseStartSpace } from "../space/ballast.ts";
 import type { DriveIdentity, DriveRecord } from "./drive-identity.ts";
 import { closeSystemFolder, hasOpenBuckets } from "./drive-modes.ts";
 import { type DriveOwners, inUse } from "./drive-owners.ts";
-import { inspectRoot, type RemoteSlot, type Root, whyNot } from "./drive-root.ts";
+import { inspectRoot, outerRefusal, type RemoteSlot, type Root, type SlotPlace, whyNot } from "./drive-root.ts";
 import { emptyFault, type Fault, mountAgain, type Permissions, type SlotFacts } from "./empty-slot.ts";
 import { type DriveFormat, type DriveVerdict, serializeFormat } from "./format.ts";
 
@@ -41,6 +41,8 @@ export interface DriveDeps extends Permissions {
   readonly others?: OtherNodes | undefined;
   /** Receives traces of this work. Default: none are made. */
   readonly spans?: SpanSink | undefined;
+  /** Does the last renames of a resize, if a returning drive has missed them. Returns why they fail, or null. */
+  readonly makePlain?: ((place: SlotPlace) => Promise<string | null>) | undefined;
 }
 
 /** The peers that hold the cluster's other drives. */
@@ -144,7 +146,7 @@ export function refusalText(
  * Adopts an empty drive. The rebuild mark is written first, because a formatted drive without it would count as intact.
  */
 async function takeReplacement(deps: DriveDeps, found: Root, format: DriveFormat, pool: PoolOfSlot): Promise<Used> {
-  const refusal = await emptyFault(deps, found, pool);
+  const refusal = outerRefusal(found, format) ?? (await emptyFault(deps, found, pool));
   if (refusal !== null) return unused(refusal);
 
   const isAbsent = found.device < 0;
