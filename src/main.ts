@@ -4,7 +4,7 @@
  */
 
 import { resolve } from "node:path";
-import type { CommandRuntime, OnDrives } from "./cli/command.ts";
+import { type CommandRuntime, type OnDrives, STAT_THREADS_MAX } from "./cli/command.ts";
 import { flush } from "./cli/flush.ts";
 import { heal } from "./cli/heal.ts";
 import { importOrVerify } from "./cli/import.ts";
@@ -14,6 +14,7 @@ import { repair } from "./cli/repair.ts";
 import { runClient } from "./cli/run-client.ts";
 import { ClusterError } from "./cluster/cluster.ts";
 import { ISA_NAMES, loadCodec, setParentDeathSignal } from "./codec/native.ts";
+import { NativePool } from "./codec/pool.ts";
 import { measureCodec } from "./codec/speed.ts";
 import { type Command, parseCommandLine } from "./config/command-line.ts";
 import { EndpointsError } from "./config/endpoints.ts";
@@ -31,7 +32,7 @@ import { SupervisorLink } from "./node/processes/supervisor-link.ts";
 import { WorkerGroup, WorkerStartError } from "./node/processes/worker-group.ts";
 import type { Runtime } from "./node/runtime.ts";
 import { type RunningSherd, startServer } from "./node/server.ts";
-import { codecOf } from "./node/store/open-store.ts";
+import { codecOf, shapeOfNode } from "./node/store/open-store.ts";
 import { createLog, type Log, type LogFields } from "./observe/log.ts";
 import { Progress } from "./observe/progress.ts";
 import { IdentitySettingError } from "./settings/identity-environment.ts";
@@ -248,6 +249,10 @@ function startNode(
     address: options.address,
     isSingleNode: !endpoints.some(isUrl),
     command: { argv: process.argv.slice(2), files },
+    findResizeNote: async () => {
+      const disk = new NativePool(codecOf(options), { threads: 1, threadsMax: STAT_THREADS_MAX });
+      return (await shapeOfNode(options, endpoints, runtime, disk)).note;
+    },
     calls: codecOf(options),
     clock: runtime.clock,
     rng: runtime.rng,

@@ -5,6 +5,8 @@ import { EndpointsError } from "../config/endpoints.ts";
 import { isUrl } from "../config/node-endpoints.ts";
 import type { Runtime } from "../node/runtime.ts";
 import type { Progress } from "../observe/progress.ts";
+import { innerSlotOf, SYSTEM_BUCKET } from "../storage/drive/paths.ts";
+import { type Disk, step } from "../sys/disk.ts";
 
 export type OnDrives = Extract<
   Command,
@@ -37,6 +39,13 @@ export function refuseNodes(name: keyof typeof ON_A_NODE, endpoints: readonly st
     "BadEndpoints",
     `sherd ${name} works on local directories, not on ${url}: ${ON_A_NODE[name]}`,
   );
+}
+
+/** The endpoint of a drive, and during a resize that of its inner slot too. */
+export async function slotsOf(disk: Disk, drive: string, absolute: Runtime["absolute"]): Promise<string[]> {
+  const inner = innerSlotOf(drive);
+  const { error } = await disk.run([step.stat(`${absolute(inner)}/${SYSTEM_BUCKET}`)]);
+  return error === 0 ? [drive, inner] : [drive];
 }
 
 /** Thread limit of commands that only read drives. */

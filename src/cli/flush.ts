@@ -1,6 +1,6 @@
 /**
  * `sherd drive flush`: applies the commit logs, so that MinIO finds every acknowledged write on the drives. Exits with
- * 1 if a log could not be applied.
+ * 1 if a log could not be applied, or a resize has not ended.
  */
 import { openStore } from "../node/store/open-store.ts";
 import { type RunCommand, refuseNodes } from "./command.ts";
@@ -10,7 +10,10 @@ export const flush: RunCommand = async ({ options, endpoints }, runtime) => {
   refuseNodes("drive flush", endpoints);
 
   const store = await openStore(options, endpoints, runtime);
-  const left = await store.flush();
+  const left = [...(await store.flush())];
+  if (store.resize?.sources.some((id) => store.pools.layout.stateOf({ id }) !== "drained") === true) {
+    left.push("the logs are applied, but MinIO would miss objects until the resize has ended: start the server again");
+  }
   for (const message of left) log.error("not flushed", { message });
 
   const drives = store.drives().length;

@@ -11,7 +11,7 @@ import type { Runtime } from "../node/runtime.ts";
 import { openStore } from "../node/store/open-store.ts";
 import { DriveFiles } from "../storage/files/drive-files.ts";
 import { readQuarantine } from "../storage/local/quarantine.ts";
-import { type OnDrives, type RunCommand, refuseNodes, STAT_THREADS_MAX } from "./command.ts";
+import { type OnDrives, type RunCommand, refuseNodes, STAT_THREADS_MAX, slotsOf } from "./command.ts";
 
 export const quarantine: RunCommand = async (command, runtime, print) => {
   const { options, endpoints } = command;
@@ -34,7 +34,8 @@ export const quarantine: RunCommand = async (command, runtime, print) => {
 async function listed({ options, endpoints }: OnDrives, { cores, rng, absolute }: Runtime): Promise<DriveQuarantine[]> {
   const disk = new NativePool(loadCodec(), { threads: cores, threadsMax: STAT_THREADS_MAX });
   const drives = layoutPools(endpoints, options.setDriveCount).flatMap((layout) => layout.endpoints);
-  const each = drives.map(async (endpoint) => {
+  const slots = await Promise.all(drives.map((drive) => slotsOf(disk, drive, absolute)));
+  const each = slots.flat().map(async (endpoint) => {
     const files = new DriveFiles(disk, absolute(endpoint), endpoint, rng);
     return { endpoint, found: await readQuarantine(files) };
   });

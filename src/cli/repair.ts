@@ -11,7 +11,7 @@ import { RebuildMarkError } from "../storage/repair/rebuild-mark.ts";
 import { RepairError, repairLog } from "../storage/repair/repair-log.ts";
 import { repairText } from "../storage/repair/repair-text.ts";
 import { DriveOwners, OwnerError } from "../storage/slot/drive-owners.ts";
-import { type RunCommand, refuseNodes, STAT_THREADS_MAX } from "./command.ts";
+import { type RunCommand, refuseNodes, STAT_THREADS_MAX, slotsOf } from "./command.ts";
 
 export const repair: RunCommand = async ({ options, endpoints }, runtime, print) => {
   refuseNodes("drive repair", endpoints);
@@ -39,7 +39,9 @@ export const repair: RunCommand = async ({ options, endpoints }, runtime, print)
 
   let code = 0;
   for (const argument of endpoints) {
-    for (const endpoint of hasEllipses(argument) ? expandArgument(argument).endpoints : [argument]) {
+    const drives = hasEllipses(argument) ? expandArgument(argument).endpoints : [argument];
+    const slots = await Promise.all(drives.map((drive) => slotsOf(disk, drive, absolute)));
+    for (const endpoint of slots.flat()) {
       try {
         if (!(await repairDrive(absolute(endpoint)))) code = 1;
       } catch (error) {

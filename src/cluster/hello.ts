@@ -17,6 +17,7 @@ export interface DriveStatus {
 
 export interface PoolFacts {
   readonly drives: number;
+  /** 0 = as its drives say: the pool is the source of a resize. */
   readonly setSize: number;
   /** The command-line argument, verbatim. */
   readonly argument: string;

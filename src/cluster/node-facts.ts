@@ -55,12 +55,13 @@ export function hostIndexAt(own: NodeFacts, other: NodeFacts, host: number): num
 }
 
 function isSameShape(one: PoolFacts, other: PoolFacts | undefined): boolean {
-  return one.drives === other?.drives && one.setSize === other.setSize;
+  if (one.drives !== other?.drives) return false;
+  return one.setSize === other.setSize || one.setSize === 0 || other.setSize === 0;
 }
 
 function describe(pools: readonly PoolFacts[]): string {
   const each = pools.map(({ drives, setSize, argument }) => {
-    const shape = `${drives} drives in sets of ${setSize}`;
+    const shape = setSize === 0 ? `${drives} drives` : `${drives} drives in sets of ${setSize}`;
     return argument === "" ? shape : `${shape} (${argument})`;
   });
   return each.length === 0 ? "no drives" : each.join(" and ");

@@ -17,6 +17,15 @@ export interface PoolLayout {
   readonly endpoints: readonly string[];
   readonly setSize: number;
   readonly setCount: number;
+  /** Set if only one of the two shapes of a running resize has the pool. */
+  readonly resize?: ResizeRole;
+}
+
+export interface ResizeRole {
+  /** Its objects move out. Its set size is then a guess, which its drives correct. */
+  readonly isSource: boolean;
+  /** The resize has added it. The other pools are never formatted. */
+  readonly isAdded: boolean;
 }
 
 const SET_SIZE_MIN = 2;

@@ -6,6 +6,8 @@
  * mover.ts takes the keys of each set through `erasure/move/move-key.ts`, and conclude-move.ts ends the move.
  * mark-job.ts marks the keys that only one pool holds.
  */
+
+import { present } from "../core/assert.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import { type Space, VERSION_BYTES } from "../core/shared-space.ts";
 import { storedOn } from "../erasure/list/bucket-usage.ts";
@@ -19,7 +21,15 @@ import {
   startRebalance,
   stopRebalance,
 } from "../erasure/move/layout-changes.ts";
-import { entryOf, isMoving, type Layout, mayHoldKeys, type PoolState } from "../erasure/pools/layout.ts";
+import { resizeCommand, startResize } from "../erasure/move/resize-changes.ts";
+import {
+  entryOf,
+  isMoving,
+  type Layout,
+  mayHoldKeys,
+  type PoolState,
+  type WantedResize,
+} from "../erasure/pools/layout.ts";
 import type { LayoutStore } from "../erasure/pools/layout-store.ts";
 import type { Pool } from "../erasure/pools/pool-layout.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
@@ -49,6 +59,8 @@ export interface PoolMovesDeps {
   readonly pools: Pools;
   readonly layoutStore: LayoutStore;
   readonly settings: MoveSettings;
+  /** The resize that this node was started for. */
+  readonly resize: WantedResize | null;
   readonly clock: Clock;
   readonly rng: Rng;
   readonly log: Log;
@@ -61,6 +73,8 @@ export interface Operator {
   /** Called inside of a change of the layout. It may throw, and then nothing changes. */
   confirm(): void;
 }
+
+const THE_RESIZE: Operator = { user: "--resize-from", confirm: () => undefined };
 
 export class PoolMoves {
   constructor(private readonly deps: PoolMovesDeps) {}
@@ -78,6 +92,9 @@ export class PoolMoves {
   // ---- operator commands. They throw LayoutChangeError and QuorumError.
 
   async drain(some: readonly Pool[], operator: Operator, leavesQuarantine = false): Promise<void> {
+    // Repeating the order for a pool that is being drained only follows it, or leaves its quarantine.
+    if (!some.every((pool) => isMoving(this.deps.pools.layout.stateOf(pool)))) this.refuseDuringResize();
+
     const order = await this.order(some);
     const ids = some.map(({ id }) => id);
     const { after } = await this.change(operator, (layout) => {
@@ -104,6 +121,12 @@ export class PoolMoves {
   }
 
   async cancel(pool: Pool, operator: Operator): Promise<void> {
+    const { sources = [], targets = [] } = this.deps.resize ?? {};
+    if (sources.includes(pool.id) || targets.includes(pool.id)) this.refuseDuringResize();
+    await this.reopen(pool, operator);
+  }
+
+  private async reopen(pool: Pool, operator: Operator): Promise<void> {
     const { layoutStore, clock, log } = this.deps;
     await layoutStore.refresh();
     const { versions = 0, bytes = 0 } = (await this.drainOf(pool, false)) ?? {};
@@ -116,6 +139,8 @@ export class PoolMoves {
   /** Returns the id of the rebalance. */
   async rebalance(operator: Operator): Promise<string> {
     const { pools, log } = this.deps;
+    this.refuseDuringResize();
+
     const order = await this.order([]);
     const { after } = await this.change(operator, (layout) => startRebalance(layout, order));
 
@@ -134,6 +159,27 @@ export class PoolMoves {
   /** `bandwidth`: bytes per second for each set; 0 = no limit; null = as each node is configured. */
   async limit(bandwidth: number | null, operator: Operator): Promise<void> {
     await this.change(operator, (layout) => ({ ...layout, bandwidth }));
+  }
+
+  /** Starts the drain of this node's resize. If that turns one back, it first ends the drain of the targets. */
+  async resize(sources: readonly Pool[], targets: readonly Pool[]): Promise<void> {
+    const { pools, log } = this.deps;
+    const wanted = present(this.deps.resize, "a resize to start");
+    for (const pool of targets) if (pools.layout.stateOf(pool) !== "open") await this.reopen(pool, THE_RESIZE);
+
+    const order = await this.order(sources);
+    const { isChanged } = await this.change(THE_RESIZE, (layout) => startResize(layout, wanted, order));
+    if (isChanged) log.info("resize started", { from: wanted.from.join(" "), to: wanted.to.join(" ") });
+  }
+
+  /** The arguments decide where the objects of a resize go. The nodes would undo any other order at once. */
+  private refuseDuringResize(): void {
+    const { resize, pools } = this.deps;
+    if (resize === null || resize.sources.every((id) => pools.layout.stateOf({ id }) === "drained")) return;
+
+    const back = resizeCommand(resize.to, resize.from);
+    const explanation = `A resize is running: wait for it to end. To turn it back, restart every node with: ${back}`;
+    throw new LayoutChangeError("DrainRefused", explanation);
   }
 
   private async change(

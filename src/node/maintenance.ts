@@ -20,6 +20,7 @@ import { SetLeases } from "../jobs/set-leases.ts";
 import { addMoveJobs, type MoveJobs } from "../move/move-jobs.ts";
 import type { MoveSettings } from "../move/mover.ts";
 import { PoolMoves } from "../move/pool-moves.ts";
+import { Resizer } from "../move/resizer.ts";
 import { EventLoopLag } from "../observe/event-loop-lag.ts";
 import type { Log } from "../observe/log.ts";
 import type { Clock } from "../sys/clock.ts";
@@ -55,13 +56,15 @@ export class Maintenance {
   readonly heals: HealSequences;
   readonly moves: PoolMoves;
   readonly moveJobs: MoveJobs;
+  /** Null unless this node was started for a resize that had not ended. */
+  readonly resizer: Resizer | null;
   private readonly drives: DriveWatch;
   private readonly removals: RemovalReplay;
   /** For the sets that have drives of this process. Empty if no other node writes to them. */
   private readonly doubts: readonly DoubtSweep[];
 
   constructor({ store, settings, clock, clockOf, log, threadCpuMs = () => 0 }: MaintenanceOptions) {
-    const { pools, sets, background, peers, layoutStore, nodesOf, loops } = store;
+    const { pools, sets, background, peers, layoutStore, membership, resize, nodesOf, loops } = store;
     const { locks } = pools;
     const { rng } = store.resources;
 
@@ -76,7 +79,9 @@ export class Maintenance {
     this.jobs = jobs;
 
     this.healJobs = new HealJobs(jobs, { sets, locks, log, settings, left: new OrphanedHints(peers, clock) });
-    this.drives = new DriveWatch({ sets, locks, background, log, loops, rebuild: () => this.healJobs.rebuild.wake() });
+    const rebuild = (): void => this.healJobs.rebuild.wake();
+    const isDrained = (set: ErasureSet): boolean => pools.stateOf(set) === "drained";
+    this.drives = new DriveWatch({ sets, locks, background, log, loops, rebuild, isDrained });
     this.heals = new HealSequences({ store: pools, peers, clock, rng, log });
     this.removals = new RemovalReplay(pools, peers, clock);
     pools.useRemovalReplay(this.removals);
@@ -85,7 +90,9 @@ export class Maintenance {
     this.doubts = shared.map(({ set }) => new DoubtSweep({ set, locks, background, clock: clockOf("doubts"), loops }));
 
     this.moveJobs = addMoveJobs(jobs, { pools, layoutStore, settings, clockOf, log, load, eventLoopLag, threadCpuMs });
-    this.moves = new PoolMoves({ pools, layoutStore, settings, clock, rng, log });
+    this.moves = new PoolMoves({ pools, layoutStore, settings, resize, clock, rng, log });
+    const { moves } = this;
+    this.resizer = resize && new Resizer({ wanted: resize, pools, layoutStore, membership, moves, clock, log, loops });
 
     this.reports = new HealReports({
       pools,
@@ -139,11 +146,13 @@ export class Maintenance {
     this.drives.start();
     for (const sweep of this.doubts) sweep.start();
     this.readiness.start();
+    this.resizer?.start();
   }
 
   async stop(): Promise<void> {
     this.drives.stop();
     this.removals.stop();
+    await this.resizer?.stop();
     await this.readiness.stop();
     await this.heals.stop();
     await Promise.all(this.doubts.map((sweep) => sweep.stop()));

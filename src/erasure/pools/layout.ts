@@ -114,6 +114,18 @@ export interface PoolName extends Pick<PoolEntry, "id" | "argument">, Partial<Pi
   readonly startsEmpty?: boolean;
 }
 
+/** The resize that a node was started for. */
+export interface WantedResize {
+  /** The arguments of the old shape and of the wanted one, as on a command line. */
+  readonly from: readonly string[];
+  readonly to: readonly string[];
+  /** It undoes a resize that this node was started for earlier. */
+  readonly isTurnedBack: boolean;
+  /** Ids of the pools that only `from` has, and of those that only `to` has. */
+  readonly sources: readonly string[];
+  readonly targets: readonly string[];
+}
+
 export const LAYOUT_PATH = "config/.sherd-pools";
 export const NO_LAYOUT: Layout = { revision: 0, era: 0, pools: [], rebalance: null, bandwidth: null, imported: "" };
 

@@ -8,6 +8,7 @@
  *
  * A drained pool that is in no node's arguments is marked as removed, after which its argument can name a new pool.
  */
+
 import { z } from "zod";
 import { assert } from "../../core/assert.ts";
 import { nodeOfPeer, PEER_TOPIC, type Peers } from "../../core/peers.ts";
@@ -18,7 +19,7 @@ import { type Loop, type Loops, UNTIL_WOKEN } from "../../observe/loops.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { setHealth } from "../set/health.ts";
-import { entryOf, type Layout, type PoolState, withEntry, withNewPool } from "./layout.ts";
+import { entryOf, type Layout, type PoolState, type WantedResize, withEntry, withNewPool } from "./layout.ts";
 import { type LayoutStore, singlePoolStore } from "./layout-store.ts";
 import type { Pool } from "./pool-layout.ts";
 import { POOL_META_PATH } from "./pool-meta.ts";
@@ -30,12 +31,15 @@ const STALLED_MS = 5_000;
 
 /** Ids of pools. */
 const IDS = z.array(z.string());
-const NODE_STATUS = z.object({ named: IDS, writable: IDS, read: IDS });
+const WORDS = z.array(z.string());
+/** See WantedResize, and `resizeRefusal`. */
+const RESIZE = z.object({ from: WORDS, to: WORDS, sources: IDS, targets: IDS, refusal: z.string() });
+const NODE_STATUS = z.object({ named: IDS, writable: IDS, read: IDS, resize: RESIZE.optional() });
 const STATUS = new RpcTopic(PEER_TOPIC.poolMembership, { request: z.object({}), response: NODE_STATUS });
 
 type NodeStatus = z.infer<typeof NODE_STATUS>;
 
-interface Surveyed {
+export interface Surveyed {
   readonly name: string;
   readonly number: number;
   /** Null: the node did not respond. */
@@ -45,6 +49,8 @@ interface Surveyed {
 export interface MembershipDeps {
   readonly pools: Pools;
   readonly layoutStore: LayoutStore;
+  /** The resize that this node was started for. */
+  readonly resize: WantedResize | null;
   readonly peers: Peers;
   /** The numbers of the nodes that have drives of the set. */
   readonly nodesOf: (set: ErasureSet) => readonly number[];
@@ -56,6 +62,8 @@ export interface MembershipDeps {
 export class PoolMembership {
   /** Why each pool is not open yet, keyed by its command-line argument. */
   readonly waitsFor = new Map<string, string>();
+  /** Why this node could not start the drain of its resize, for the other nodes to show; "" = it was not refused. */
+  resizeRefusal = "";
   /** Ids of the joining pools that every request of this node reads. */
   private readonly read = new Set<string>();
   private readonly logged = new Map<string, { readonly reason: string; sinceMs: number }>();
@@ -103,7 +111,24 @@ export class PoolMembership {
   private status(): NodeStatus {
     const named = this.deps.pools.options.pools;
     const writable = named.filter(({ sets }) => sets.every((set) => setHealth(set).writable));
-    return { named: named.map(({ id }) => id), writable: writable.map(({ id }) => id), read: [...this.read] };
+    const status = { named: named.map(({ id }) => id), writable: writable.map(({ id }) => id), read: [...this.read] };
+    if (this.deps.resize === null) return status;
+
+    const { from, to, sources, targets } = this.deps.resize;
+    const refusal = this.resizeRefusal;
+    return {
+      ...status,
+      resize: { from: [...from], to: [...to], sources: [...sources], targets: [...targets], refusal },
+    };
+  }
+
+  /** The status of every node that may serve requests. This one comes last. */
+  async surveyAll(): Promise<readonly Surveyed[]> {
+    return [...(await this.survey()), this.own];
+  }
+
+  private get own(): Surveyed {
+    return { name: "this node", number: this.deps.peers.place.number, status: this.status() };
   }
 
   private get hasWork(): boolean {
@@ -142,7 +167,7 @@ export class PoolMembership {
       for (const { id } of joining) this.read.add(id);
     }
 
-    const nodes = [...others, { name: "this node", number: peers.place.number, status: this.status() }];
+    const nodes = [...others, this.own];
     // Any node could change the layout. Only one does, to avoid conflicts.
     const acts = nodes.every(({ number }) => number >= peers.place.number);
     for (const pool of this.newPools) {

@@ -23,6 +23,8 @@ export interface WatchOptions {
   readonly loops: Loops;
   /** Called when a drive has to be rebuilt. */
   readonly rebuild: () => void;
+  /** The empty slots of such a set stay empty. Default: no set is drained. */
+  readonly isDrained?: (set: ErasureSet) => boolean;
 }
 
 export class DriveWatch {
@@ -52,8 +54,9 @@ export class DriveWatch {
 
   /** Checks all slots at once, so that a hung drive delays no other. */
   poll(): void {
-    for (const { slots } of this.options.sets) {
+    for (const { set, slots } of this.options.sets) {
       for (const slot of slots) {
+        if (slot.drive === null && slot.remote === null && this.options.isDrained?.(set) === true) continue;
         slot.poll().then(undefined, (error: unknown) => {
           this.options.log.warn("drive", { message: `${slot.endpoint} cannot be checked: ${messageOf(error)}` });
         });

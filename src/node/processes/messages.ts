@@ -1,5 +1,7 @@
 /** The messages between the supervisor of a node and its workers (ADR 0113). */
+
 import { z } from "zod";
+import { RESIZE_NOTE } from "../../storage/slot/resize-note.ts";
 import { SERVED_STORE } from "../banner/served-store.ts";
 
 /** The first argument of a worker. It is no command for users. */
@@ -28,6 +30,8 @@ const ASSIGNMENT = z.object({
       /** 32 random bytes in hexadecimal, with which the workers authenticate each other. */
       secret: z.string(),
       s3Port: z.int(),
+      /** As the supervisor has found it at the start of the node. */
+      resizeNote: RESIZE_NOTE.nullable(),
       /** Null until the first worker has opened the console. */
       consolePort: z.int().nullable(),
     })

@@ -43,6 +43,8 @@ export interface WorkerGroupOptions {
   /** Whether all drives are on this node. */
   readonly isSingleNode: boolean;
   readonly command: Pick<Assignment, "argv" | "files">;
+  /** Reads the drives. Throws EndpointsError. */
+  readonly findResizeNote: () => Promise<WorkerPlace["resizeNote"]>;
   readonly calls: SocketCalls;
   readonly clock: Clock;
   readonly rng: Rng;
@@ -123,6 +125,8 @@ export class WorkerGroup implements RunningSherd {
 
   private async startWorkers(): Promise<void> {
     const { processes, address, calls, clock, rng, stop } = this.options;
+    const resizeNote = await this.options.findResizeNote();
+
     // A shared port would admit the workers of another server, so it is first bound exclusively.
     const s3Port = await freePort(address, calls, clock);
     if (stop.aborted) throw stoppedError();
@@ -131,7 +135,7 @@ export class WorkerGroup implements RunningSherd {
     // These stay open here, so that no other program can take the place of a worker while it restarts.
     const local = Array.from({ length: processes }, () => listeningSocket({ host: "127.0.0.1", port: 0 }, calls));
     const secret = rng.fill(new Uint8Array(32)).toHex();
-    const common = { ports: local.map(({ port }) => port), group: rng.uuid(), secret, s3Port };
+    const common = { ports: local.map(({ port }) => port), group: rng.uuid(), secret, s3Port, resizeNote };
     this.supervising = Promise.all(local.map((socket, index) => this.supervise({ ...common, index }, socket)));
 
     const failure = await this.started.promise;

@@ -13,7 +13,7 @@ import { SpareBuffers } from "../../core/memory/spare-buffers.ts";
 import { messageOf } from "../../core/message-of.ts";
 import { NO_PEERS, nodeNumbers, type Peers } from "../../core/peers.ts";
 import { ChangeRegister, registerPools } from "../../erasure/pools/change-register.ts";
-import { entryOf, isRequired } from "../../erasure/pools/layout.ts";
+import { entryOf, isRequired, type WantedResize } from "../../erasure/pools/layout.ts";
 import { LayoutStore } from "../../erasure/pools/layout-store.ts";
 import { PoolMembership } from "../../erasure/pools/membership.ts";
 import type { Reports } from "../../erasure/pools/pool-report.ts";
@@ -28,15 +28,18 @@ import { HealQueue } from "../../heal/heal-queue.ts";
 import { repairKey } from "../../heal/repair-key.ts";
 import type { Log } from "../../observe/log.ts";
 import type { Loops } from "../../observe/loops.ts";
+import { driveOf } from "../../storage/drive/paths.ts";
 import { GroupSyncs } from "../../storage/files/group-syncs.ts";
 import type { LocalDrive } from "../../storage/local/local-drive.ts";
 import { MetaCopier } from "../../storage/local/meta-copier.ts";
 import { closeSlots, type DriveSlot, stopSlots } from "../../storage/slot/drive-slot.ts";
 import { flushDrives } from "../../storage/slot/flush-drives.ts";
+import { PlainDrive } from "../../storage/slot/plain-drive.ts";
 import type { DriveDeps, OtherNodes } from "../../storage/slot/use-drive.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { memoryBudget, type QueueBudget } from "../limits/memory-budget.ts";
 import { type OpenedPools, openPools, whenPossible } from "./open-pools.ts";
+import { ResizeKeeper, saveNotes, wantedResizeOf } from "./resize-keeper.ts";
 import type { StoreDeps, StoreSettings } from "./store-deps.ts";
 
 /** The store over the drives, without a network in front. */
@@ -59,6 +62,8 @@ export interface AssembledStore {
   readonly register: ChangeRegister;
   readonly layoutStore: LayoutStore;
   readonly membership: PoolMembership;
+  /** The resize that this node was started for; null = there is none, or it had ended before. */
+  readonly resize: WantedResize | null;
   readonly nodeLocks: QuorumLocks;
   /** The numbers of the nodes that have drives of the set. */
   readonly nodesOf: (set: ErasureSet) => readonly number[];
@@ -68,6 +73,8 @@ export interface AssembledStore {
   flush(): Promise<readonly string[]>;
   /** `beforeDrives` is awaited after the last write to any drive, and before the local ones are closed. */
   close(beforeDrives?: () => Promise<void>): Promise<void>;
+  /** Does the last renames if a resize has ended. Call it after `close`, while the drives are still locked. */
+  makeDrivesPlain(): Promise<void>;
 }
 
 /** Opens every pool and starts the heal queue. Throws StartError. */
@@ -94,17 +101,15 @@ export async function assembleStore(
 
   const opening = { deps, settings, resources, driveDeps, background, reconnects, contendedOf };
   const opened = await openPools(layouts, opening);
-  const { pools, sets, reports } = opened;
+  const { pools, sets } = opened;
   healQueue.start(healerOf(pools, log));
 
   const slots = sets.flatMap((one) => one.slots);
   const drives = (): LocalDrive[] => slots.flatMap(({ drive }) => (drive === null ? [] : [drive]));
   for (const drive of drives()) background.track(drive.sweep().then(() => undefined));
 
-  const { register, layoutStore } = await startDocuments(pools, reports, deps);
-  const membership = new PoolMembership({ pools, layoutStore, peers, nodesOf, clock, log, loops });
-  await membership.start();
-  await awaitOwnPools(opened, membership, deps.others);
+  const { register, layoutStore, membership, resize, keeper } = await startMembership(layouts, opened, deps, nodesOf);
+  let unclosed: readonly string[] = [];
 
   return {
     pools,
@@ -122,6 +127,7 @@ export async function assembleStore(
     register,
     layoutStore,
     membership,
+    resize,
     nodeLocks,
     nodesOf,
     drives,
@@ -131,6 +137,7 @@ export async function assembleStore(
     },
     close: async (beforeDrives) => {
       await membership.stop();
+      await keeper?.stop();
       await layoutStore.stop();
       await register.stop();
       nodeLocks.stop();
@@ -142,17 +149,47 @@ export async function assembleStore(
 
       if (beforeDrives !== undefined) await beforeDrives();
       const open = drives();
-      for (const endpoint of await closeSlots(slots, silent, syncs, clock)) {
-        const message = `${endpoint} is unresponsive and was not closed: its commit log will be replayed at the next startup`;
-        log.warn("drive", { message });
-      }
+      unclosed = await closeSlots(slots, silent, syncs, clock);
+      warnAboutUnclosed(unclosed, log);
       await warnAboutDoubts(open, log);
     },
+    makeDrivesPlain: async () => await keeper?.makePlain(unclosed),
   };
+}
+
+/** Starts what follows the layout, and waits until this node may serve. */
+async function startMembership(
+  layouts: readonly PoolLayout[],
+  opened: OpenedPools,
+  deps: StoreDeps,
+  nodesOf: AssembledStore["nodesOf"],
+): Promise<
+  Pick<AssembledStore, "register" | "layoutStore" | "membership" | "resize"> & { readonly keeper: ResizeKeeper | null }
+> {
+  const { peers = NO_PEERS, resizeNote: note = null, clock, log, loops } = deps;
+  const { pools, sets, reports } = opened;
+
+  // Before the layout lists the new pool, since a start without it is refused from then on.
+  if (note !== null)
+    await saveNotes(
+      sets.flatMap(({ slots }) => slots),
+      note,
+    );
+  const { register, layoutStore } = await startDocuments(layouts, pools, reports, deps);
+
+  const resize = wantedResizeOf({ layouts, note }, pools);
+  const membership = new PoolMembership({ pools, layoutStore, resize, peers, nodesOf, clock, log, loops });
+  await membership.start();
+  await awaitOwnPools(opened, membership, deps.others);
+
+  const keeper = note && new ResizeKeeper({ note, wanted: resize, pools, sets, layoutStore, store: deps });
+  keeper?.start();
+  return { register, layoutStore, membership, resize, keeper };
 }
 
 /** Opens the layout, and starts to follow what other nodes change. */
 async function startDocuments(
+  layouts: readonly PoolLayout[],
   pools: Pools,
   reports: Reports,
   deps: StoreDeps,
@@ -166,7 +203,8 @@ async function startDocuments(
   layoutStore.start();
 
   const requirePools = (): void => {
-    const entries = pools.options.pools.map((pool) => entryOf(pools.layout.current, pool));
+    const named = layouts.flatMap((layout) => pools.options.pools.filter((one) => one.argument === layout.argument));
+    const entries = named.map((pool) => entryOf(pools.layout.current, pool));
     deps.hosts?.requirePools(
       entries.map((entry) => (entry === undefined ? layoutStore.current.pools.length === 0 : isRequired(entry))),
     );
@@ -194,6 +232,13 @@ async function awaitOwnPools(
   }
 }
 
+function warnAboutUnclosed(endpoints: readonly string[], log: Log): void {
+  for (const endpoint of endpoints) {
+    const message = `${endpoint} is unresponsive and was not closed: its commit log will be replayed at the next startup`;
+    log.warn("drive", { message });
+  }
+}
+
 /** Warns about in-doubt writes. They stay in the commit log, where MinIO would not see them. */
 async function warnAboutDoubts(closed: readonly LocalDrive[], log: Log): Promise<void> {
   for (const drive of closed) {
@@ -205,7 +250,14 @@ async function warnAboutDoubts(closed: readonly LocalDrive[], log: Log): Promise
 }
 
 function driveDepsOf(deps: StoreDeps, syncs: GroupSyncs): DriveDeps {
+  const { resizeNote: note } = deps;
+  const makePlain: DriveDeps["makePlain"] = async ({ disk, path }) => {
+    if (note == null || note.drained.length === 0 || driveOf(path) !== path) return null;
+    return await new PlainDrive(disk, path, deps.rng).restore(note);
+  };
+
   return {
+    makePlain,
     rng: deps.rng,
     clock: deps.clock,
     syncs,

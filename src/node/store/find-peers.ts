@@ -4,7 +4,7 @@ import type { OwnProcesses } from "../../cluster/cluster.ts";
 import type { NodeFacts } from "../../cluster/hello.ts";
 import { type ClusterKeys, clusterKey, ProcessKey } from "../../cluster/proof.ts";
 import { NativeRecordCiphers } from "../../codec/record-cipher.ts";
-import { EndpointsError, layoutPools, type PoolLayout } from "../../config/endpoints.ts";
+import { EndpointsError, type PoolLayout } from "../../config/endpoints.ts";
 import { type NodeEndpoints, nodeEndpoints } from "../../config/node-endpoints.ts";
 import { reachableHost } from "../../config/option-values.ts";
 import type { ServerOptions } from "../../config/options.ts";
@@ -15,6 +15,7 @@ import type { Facilities } from "../facilities.ts";
 import type { WorkerPlace } from "../processes/messages.ts";
 import { groupSecret } from "../processes/supervisor-link.ts";
 import { PeerNodes } from "./peer-nodes.ts";
+import { wantedPools } from "./store-shape.ts";
 
 /**
  * Returns null if this process owns all drives. `connected` is called when a peer connects or starts serving more
@@ -22,11 +23,10 @@ import { PeerNodes } from "./peer-nodes.ts";
  */
 export async function peerNodesOf(
   options: ServerOptions,
-  endpoints: readonly string[],
+  layouts: readonly PoolLayout[],
   facilities: Facilities,
   connected: () => void,
 ): Promise<PeerNodes | null> {
-  const layouts = layoutPools(endpoints, options.setDriveCount);
   const cluster = nodeEndpoints(
     layouts.flatMap((layout) => layout.endpoints),
     options.address.port,
@@ -91,14 +91,14 @@ export function factsOf(
   layouts: readonly PoolLayout[],
   { hosts, hostOf }: NodeEndpoints,
 ): Pick<NodeFacts, "pools" | "settings" | "version"> {
-  checkStorageClasses(layouts, { standard: options.standardClass, reduced: options.reducedClass });
+  checkStorageClasses(wantedPools(layouts), { standard: options.standardClass, reduced: options.reducedClass });
 
   const masterKey = options.kesKeyName ?? options.vaultKeyName ?? options.kmsSecretKey?.split(":")[0] ?? "none";
   return {
     version: VERSION,
-    pools: layouts.map(({ argument, endpoints, setSize }) => ({
+    pools: layouts.map(({ argument, endpoints, setSize, resize }) => ({
       drives: endpoints.length,
-      setSize,
+      setSize: resize?.isSource === true ? 0 : setSize,
       argument,
       hosts: [...new Set(endpoints.map((endpoint) => hosts.indexOf(hostOf(endpoint))))],
       need: "unknown",

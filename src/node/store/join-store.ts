@@ -10,7 +10,7 @@ import { freePort } from "../processes/free-port.ts";
 import { adoptRetiredHints } from "../processes/retired-hints.ts";
 import type { Runtime } from "../runtime.ts";
 import { peerNodesOf } from "./find-peers.ts";
-import { lockDrives, type OpenedStore, openLocked } from "./open-store.ts";
+import { isOfCluster, lockDrives, type OpenedStore, openLocked, shapeOfNode } from "./open-store.ts";
 import type { PeerNodes } from "./peer-nodes.ts";
 
 /** Throws an OperatingError for locked or unusable drives, or an address that cannot be bound. */
@@ -22,8 +22,9 @@ export async function joinStore(
 ): Promise<{ readonly joined: JoinedStore; readonly listener: ServerListener }> {
   const { runtime, threads, stops } = facilities;
 
+  const shape = await shapeOfNode(options, endpoints, runtime, threads.native);
   const reconnects = new Emitter();
-  const peerNodes = await peerNodesOf(options, endpoints, facilities, () => reconnects.emit());
+  const peerNodes = await peerNodesOf(options, shape.layouts, facilities, () => reconnects.emit());
   if (peerNodes !== null) addClusterStops(peerNodes, stops);
 
   // Nodes find each other, and themselves, on the S3 port.
@@ -31,7 +32,7 @@ export async function joinStore(
   await peerNodes?.find();
   facilities.log.quietWhile(() => peerNodes?.cluster.isSettling === true);
 
-  const drives = await lockDrives(options, endpoints, runtime, { threads, peerNodes });
+  const drives = await lockDrives(shape, runtime, { threads, peerNodes });
   stops.add("process", () => drives.owners.releaseAll());
   const port = listener.bind();
 
@@ -68,7 +69,10 @@ export async function checkStore(
   const stops = new Stops();
   try {
     const { threads } = await openFacilities(options, runtime, stops);
-    const drives = await lockDrives(options, endpoints, runtime, { threads, peerNodes: null });
+    const shape = await shapeOfNode(options, endpoints, runtime, threads.native);
+    if (isOfCluster(shape)) return;
+
+    const drives = await lockDrives(shape, runtime, { threads, peerNodes: null });
     stops.add("process", () => drives.owners.releaseAll());
     await freePort(options.address, threads.codec, runtime.clock);
 

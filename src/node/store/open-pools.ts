@@ -8,7 +8,7 @@ import type { PoolLayout } from "../../config/endpoints.ts";
 import { isParityLowered, storageClassesOf } from "../../config/storage-class.ts";
 import type { Emitter } from "../../core/emitter.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
-import { entryOf, KnownLayout, mayHoldKeys, NO_LAYOUT, withPools } from "../../erasure/pools/layout.ts";
+import { entryOf, KnownLayout, mayHoldKeys, NO_LAYOUT, type PoolEntry, withPools } from "../../erasure/pools/layout.ts";
 import { singlePoolStore } from "../../erasure/pools/layout-store.ts";
 import { numberHosts, numberLimit } from "../../erasure/pools/node-numbers.ts";
 import type { Pool } from "../../erasure/pools/pool-layout.ts";
@@ -18,7 +18,8 @@ import { resolveAll } from "../../erasure/protocol/resolve-doubt.ts";
 import type { BackgroundWork } from "../../erasure/set/background-work.ts";
 import type { SetLinks, SetResources } from "../../erasure/set/erasure-set.ts";
 import { ManagedSet } from "../../heal/drives/managed-set.ts";
-import type { DriveFormat } from "../../storage/slot/format.ts";
+import { type Root, unreadable } from "../../storage/slot/drive-root.ts";
+import { type DriveFormat, poolIdOf } from "../../storage/slot/format.ts";
 import {
   classifiedBy,
   derivedFormat,
@@ -39,6 +40,7 @@ import {
   inspectPools,
   missingPools,
   newBeforeFormatted,
+  noSuchPool,
   placesOf,
   refuseNested,
   refuseWithout,
@@ -130,7 +132,9 @@ class PoolOpener {
   /** Opens formatted pools before new ones: a formatted pool names the pools that the deployment has. */
   async onSingleNode(): Promise<OpenedPools> {
     const { deps, background } = this.opening;
-    const seen = await inspectPools(this.layouts, { ...this.inspectDeps, refusesNew: deps.refusesNew === true });
+    const absent = await this.absentPools();
+    const others = this.layouts.filter((layout) => !absent.some((one) => one.layout === layout));
+    const seen = await inspectPools(others, { ...this.inspectDeps, refusesNew: deps.refusesNew === true });
     const open = async (some: readonly SeenLayout[]): Promise<void> => {
       const opened: Opened[] = [];
       for (const one of some) opened.push(await this.open(one, one.pool));
@@ -145,9 +149,31 @@ class PoolOpener {
     await open(formatted);
 
     const reports = await this.readReports();
+    if (absent.length > 0) await open(absent.map((one) => this.givenUp(one, reports)));
     if (deps.acceptLoss !== true) refuseWithout(missingPools(reports, this.pools), reports, this.layouts);
     await open(seen.slice(formatted.length));
     return this.result(this.pools, new KnownLayout(reports.layout ?? undefined), reports);
+  }
+
+  /** The old pools of a resize that their drives do not show. They may have been drained long ago. */
+  private async absentPools(): Promise<(Pending & { readonly seen: UnseenPool })[]> {
+    const absent: (Pending & { readonly seen: UnseenPool })[] = [];
+    for (const layout of this.layouts.filter(({ resize }) => resize?.isAdded === false)) {
+      const places = placesOf(layout, this.inspectDeps);
+      const seen = await inspectOnce(places);
+      if ("why" in seen) absent.push({ layout, places, seen });
+    }
+    return absent;
+  }
+
+  /** Throws StartError unless the absent pool is drained, or its loss is accepted. */
+  private givenUp(one: Pending & { readonly seen: UnseenPool }, reports: Reports): SeenLayout {
+    const { layout, places, seen } = one;
+    const format = this.recordedFormat(one, reports);
+    const isDrained = this.entryFor(one, reports)?.state === "drained";
+    if (format === null || !(isDrained || this.deps.acceptLoss === true)) throw noSuchPool(layout, seen.why);
+
+    return { layout, places, pool: classifiedBy(withoutDrained(one, format, reports), format) };
   }
 
   async inCluster(others: OtherNodes): Promise<OpenedPools> {
@@ -157,7 +183,7 @@ class PoolOpener {
       reports = await this.tryToOpenAll();
     }
 
-    const pools = this.numbered(this.withNewOnes(reports), reports);
+    const pools = this.byAge(this.numbered(this.withNewOnes(reports), reports), reports);
     // Without a layout every pool would count as open.
     const seed = pools.some(({ isNew }) => isNew) ? withPools(NO_LAYOUT, pools, this.deps.clock.nowMs()) : NO_LAYOUT;
     const layout = new KnownLayout(reports.layout ?? seed);
@@ -166,6 +192,14 @@ class PoolOpener {
     const result = this.result(pools, layout, reports);
     for (const opened of this.opened) await this.recover(opened);
     return result;
+  }
+
+  /** A node with empty drives cannot know that a resize is turned back, and which pool has had all buckets. */
+  private byAge(pools: readonly Pool[], { layout }: Reports): readonly Pool[] {
+    if (layout === null || this.layouts.every(({ resize }) => resize === undefined)) return pools;
+
+    const listed = layout.pools.flatMap((entry) => pools.filter(({ id }) => id === entry.id));
+    return [...listed, ...pools.filter((pool) => !listed.includes(pool))];
   }
 
   /**
@@ -207,7 +241,10 @@ class PoolOpener {
 
       // Only the layout determines whether an empty drive belongs to a new pool, or replaces one and needs a rebuild.
       const mayBeNew = format !== null && isDerived(format) && ownEmptyDrives(seen.roots).length > 0;
-      if (format === null || (mayBeNew && this.opened.length > 0)) pending.push({ layout, places, seen });
+      // The other nodes may show an earlier pool with the same argument.
+      const mayBeOther = format !== null && layout.resize?.isAdded === true && ownPoolIds(seen).length === 0;
+      const needsLayout = (mayBeNew || mayBeOther) && this.opened.length > 0;
+      if (format === null || needsLayout) pending.push({ layout, places, seen });
       else await this.open({ layout, places }, seen as SeenPool);
     }
     return pending;
@@ -221,14 +258,19 @@ class PoolOpener {
     for (const one of pending) {
       const { layout, seen } = one;
       const recorded = this.recordedFormat(one, reports);
-      const isListed = reports.pools.some(({ argument }) => argument === layout.argument);
+      const isListed =
+        layout.resize?.isAdded === true && reports.layout !== null
+          ? this.entryFor(one, reports) !== undefined
+          : reports.pools.some(({ argument }) => argument === layout.argument);
       const format = this.newFormat(layout, reports);
-      const hasOtherFormat = seen.roots.some(
-        ({ reading }) => reading.kind === "format" && idOf(reading.format) !== idOf(format),
+      const hasOtherFormat = withoutDrained(one, format, reports).some(
+        ({ reading }) => reading.kind === "format" && poolIdOf(reading.format) !== poolIdOf(format),
       );
+      const mustExist = one.places.mustExist === true;
 
-      if (recorded !== null) await this.open(one, classifiedBy(seen.roots, recorded));
-      else if (!hasOtherFormat && (!isListed || isEmpty(seen))) fresh.push({ one, format });
+      if (recorded !== null) await this.open(one, classifiedBy(withoutDrained(one, recorded, reports), recorded));
+      else if (!mustExist && !hasOtherFormat && (!isListed || isEmpty(seen))) fresh.push({ one, format });
+      else if (mustExist && !isListed && reports.layout !== null) throw noSuchPool(layout, "this store has none");
       else if ("why" in seen) return seen.why;
       else await this.open(one, seen);
     }
@@ -246,21 +288,33 @@ class PoolOpener {
     if (fresh.length > 0) refuseNested(this.layouts.map((layout) => ({ places: placesOf(layout, this.inspectDeps) })));
     for (const { one, format } of fresh) {
       await formatOwnDrives(one.places, one.seen.roots, format);
-      await this.open(one, classifiedBy((await inspectOnce(one.places)).roots, format));
+      const formatted = { ...one, seen: await inspectOnce(one.places) };
+      await this.open(one, classifiedBy(withoutDrained(formatted, format, reports), format));
     }
     return null;
   }
 
   /** The format that the layout has for the pool. Null: it has none, or all drives are empty and must not be. */
-  private recordedFormat({ layout, seen }: Pending, reports: Reports): DriveFormat | null {
-    const entry = reports.layout?.pools.find(({ argument, isRemoved }) => argument === layout.argument && !isRemoved);
+  private recordedFormat(one: Pending, reports: Reports): DriveFormat | null {
+    const { layout, seen } = one;
+    const entry = this.entryFor(one, reports);
     if (entry?.format == null || entry.format.sets.flat().length !== layout.endpoints.length) return null;
     if (isEmpty(seen) && entry.state !== "drained" && this.deps.acceptLoss !== true) return null;
     return { ...entry.format, deploymentId: this.deploymentId ?? "", driveId: entry.id };
   }
 
+  /** Several pools may have had the argument. All but the last one are drained. */
+  private entryFor({ layout, seen }: Pending, reports: Reports): PoolEntry | undefined {
+    const entries = reports.layout?.pools.filter(({ argument }) => argument === layout.argument) ?? [];
+    if (layout.resize === undefined) return entries.find(({ isRemoved }) => !isRemoved);
+
+    const own = entries.findLast(({ id }) => ownPoolIds(seen).includes(id));
+    return own ?? entries.findLast(({ state }) => state !== "drained" || layout.resize?.isAdded === false);
+  }
+
   private newFormat({ argument, setCount, setSize }: PoolLayout, reports: Reports): DriveFormat {
-    const earlier = reports.layout?.pools.filter((entry) => entry.argument === argument && entry.isRemoved) ?? [];
+    const drained = reports.layout?.pools.filter(({ state }) => state === "drained") ?? [];
+    const earlier = drained.filter((entry) => entry.argument === argument);
     return derivedFormat(
       { deploymentId: this.deploymentId ?? "", argument, generation: earlier.length },
       setCount,
@@ -312,7 +366,7 @@ class PoolOpener {
     });
 
     const pool: Pool = {
-      id: idOf(format),
+      id: poolIdOf(format),
       argument: layout.argument,
       format: { sets: format.sets.map((ids) => [...ids]), distribution: format.distribution },
       startsEmpty: seen.verdict.kind === "fresh",
@@ -383,7 +437,10 @@ class PoolOpener {
         "every pool of the command line is drained: name the pools that took their objects",
       );
     }
-    for (const { argument } of drained) deps.log.info("drained pool is still in the arguments", { pool: argument });
+    for (const { argument } of drained) {
+      const isNamed = this.layouts.some((one) => one.argument === argument && one.resize === undefined);
+      if (isNamed) deps.log.info("drained pool is still in the arguments", { pool: argument });
+    }
 
     const store = new Pools({ deploymentId: this.deploymentId ?? "", background, pools, layout });
     this.store = store;
@@ -398,8 +455,24 @@ class PoolOpener {
   }
 }
 
-function idOf({ sets }: DriveFormat): string {
-  return sets[0]?.[0] ?? "";
+/** The ids of the pools whose formats this node's drives have. */
+function ownPoolIds({ roots }: SeenPool | UnseenPool): string[] {
+  const own = roots.filter(({ remote }) => remote == null);
+  return own.flatMap(({ reading }) => (reading.kind === "format" ? [poolIdOf(reading.format)] : []));
+}
+
+/**
+ * In a resize, no drive of a drained pool is rebuilt. Nor is one taken for a drive of the new pool: after A to B to A,
+ * nodes that have not been restarted yet still show the first A under that argument.
+ */
+function withoutDrained({ layout, seen }: Pending, format: DriveFormat, reports: Reports): readonly Root[] {
+  if (layout.resize === undefined) return seen.roots;
+
+  const isDrained = (one: DriveFormat): boolean =>
+    entryOf(reports.layout ?? NO_LAYOUT, { id: poolIdOf(one) })?.state === "drained";
+  const isLeftOut = ({ remote, reading }: Root): boolean =>
+    reading.kind === "format" ? remote != null && isDrained(reading.format) : isDrained(format);
+  return seen.roots.map((root) => (isLeftOut(root) ? unreadable(root, { problem: "its pool is drained" }) : root));
 }
 
 function formatOf(seen: SeenPool | UnseenPool): DriveFormat | null {
@@ -416,7 +489,9 @@ function setsOf(
   layout: PoolLayout,
   opening: PoolOpening & Pick<SetLinks, "otherPoolsOf">,
 ): ManagedSet[] {
-  const { endpoints, setSize, setCount } = layout;
+  const { endpoints } = layout;
+  const setCount = pool.format.sets.length;
+  const setSize = endpoints.length / setCount;
   const { driveDeps, resources, background, reconnects, settings, deps, contendedOf, otherPoolsOf } = opening;
 
   const { format, replaced } = pool;

@@ -6,18 +6,21 @@
 import { CachedReads } from "../../codec/cached-reads.ts";
 import { type Codec, loadCodec } from "../../codec/native.ts";
 import { NativePool } from "../../codec/pool.ts";
-import { layoutPools, type PoolLayout } from "../../config/endpoints.ts";
+import { EndpointsError, type PoolLayout } from "../../config/endpoints.ts";
+import { isUrl } from "../../config/node-endpoints.ts";
 import type { ServerOptions } from "../../config/options.ts";
 import { checkStorageClasses } from "../../config/storage-class.ts";
 import type { CautiousTime } from "../../core/cautious-time.ts";
 import { namedWaits } from "../../observe/long-turns.ts";
 import { Loops } from "../../observe/loops.ts";
 import { LOG_DEFAULTS } from "../../storage/commit/drive-log.ts";
+import { driveOf } from "../../storage/drive/paths.ts";
 import { NativeFlows } from "../../storage/files/native-flows.ts";
 import { NativeLinks } from "../../storage/files/native-link.ts";
 import { RowCache } from "../../storage/index/row-cache.ts";
 import { identifyDrive } from "../../storage/slot/drive-identity.ts";
 import { DriveOwners } from "../../storage/slot/drive-owners.ts";
+import type { SharedDisk } from "../../sys/disk.ts";
 import { FlowThreads } from "../../sys/flow-threads.ts";
 import { SqliteTables } from "../../sys/sqlite-tables.ts";
 import { keptFilesMaxOf } from "../limits/descriptors.ts";
@@ -31,7 +34,9 @@ import {
 import { isFirstProcess, type Runtime } from "../runtime.ts";
 import { type AssembledStore, assembleStore } from "./assemble-store.ts";
 import type { PeerNodes } from "./peer-nodes.ts";
+import { makeDrivesPlain } from "./resize-keeper.ts";
 import type { StoreDeps, StoreSettings } from "./store-deps.ts";
+import { findShape, type StoreShape, shapeOf, wantedPools } from "./store-shape.ts";
 import { TimeKeeper } from "./time-keeper.ts";
 
 const INLINE_BYTES_DEFAULT = 128 * 1024;
@@ -94,7 +99,12 @@ export async function openStore(
   runtime: Runtime,
 ): Promise<OpenedStore> {
   const threads = startCodec(options, runtime);
-  const drives = await lockDrives(options, endpoints, runtime, { threads, peerNodes: null });
+  const shape = await shapeOfNode(options, endpoints, runtime, threads.native);
+  if (isOfCluster(shape)) {
+    throw new EndpointsError("BadEndpoints", "these drives are in a resize with other nodes, which must end first");
+  }
+
+  const drives = await lockDrives(shape, runtime, { threads, peerNodes: null });
   try {
     return await openLocked(options, drives, runtime);
   } catch (error) {
@@ -103,9 +113,30 @@ export async function openStore(
   }
 }
 
+/**
+ * Throws EndpointsError. A worker takes the note that its supervisor has found: its siblings may have changed the one
+ * on the drives, and all must have the same pools.
+ */
+export async function shapeOfNode(
+  options: ServerOptions,
+  endpoints: readonly string[],
+  { worker, absolute, clock }: Runtime,
+  disk: SharedDisk,
+): Promise<StoreShape> {
+  if (worker !== undefined) return shapeOf(endpoints, worker.place.resizeNote, { options, absolute });
+  return await findShape(endpoints, { options, absolute, disk, clock });
+}
+
+/** The arguments may be those of a single node, while the source of its resize is a cluster. */
+export function isOfCluster({ layouts }: StoreShape): boolean {
+  return layouts.some(({ endpoints }) => endpoints.some(isUrl));
+}
+
 /** The drives of the command line, of which this process has locked its own. */
-export interface LockedDrives {
-  readonly layouts: readonly PoolLayout[];
+export interface LockedDrives extends StoreShape {
+  /** The absolute paths of the locked drives. */
+  readonly roots: readonly string[];
+  /** The slots on them. */
   readonly ownCount: number;
   readonly owners: DriveOwners;
   readonly threads: RunningCodec;
@@ -114,24 +145,25 @@ export interface LockedDrives {
 
 /** Throws OwnerError if another process keeps a drive locked. */
 export async function lockDrives(
-  options: ServerOptions,
-  endpoints: readonly string[],
+  { layouts, note }: StoreShape,
   runtime: Runtime,
   { threads, peerNodes }: Pick<LockedDrives, "threads" | "peerNodes">,
 ): Promise<LockedDrives> {
   const { clock, rng, log, owner, driveWaitMs } = runtime;
-  const layouts = layoutPools(endpoints, options.setDriveCount);
   const own = layouts.flatMap((layout) => layout.endpoints).filter((one) => peerNodes?.isOwn(one) ?? true);
   const paths = own.map((endpoint) => peerNodes?.pathOf(endpoint) ?? runtime.absolute(endpoint));
+  const roots = paths.filter((path) => driveOf(path) === path);
 
   const owners = new DriveOwners({ disk: threads.native, clock, rng, identity: owner });
-  await owners.takeAll(paths, driveWaitMs, (message) => log.warn("drives in use", { message }), runtime.stop);
-  return { layouts, ownCount: own.length, owners, threads, peerNodes };
+  await owners.takeAll(roots, driveWaitMs, (message) => log.warn("drives in use", { message }), runtime.stop);
+
+  // A process of a node that a resize removes may have no drive.
+  return { layouts, note, roots, ownCount: Math.max(1, own.length), owners, threads, peerNodes };
 }
 
 /** Closing the store releases the locks. Throws StartError, and they are then still held. */
 export async function openLocked(options: ServerOptions, locked: LockedDrives, runtime: Runtime): Promise<OpenedStore> {
-  const { layouts, ownCount, owners, threads, peerNodes } = locked;
+  const { layouts, note, roots, ownCount, owners, threads, peerNodes } = locked;
   const { clock, log, memoryLimitBytes = Number.POSITIVE_INFINITY } = runtime;
 
   const budget = memoryBudget(memoryLimitBytes);
@@ -144,6 +176,9 @@ export async function openLocked(options: ServerOptions, locked: LockedDrives, r
   const loops = new Loops(clock, log);
   const keeper = new TimeKeeper({ clock, log, loops, acceptClock: options.acceptClock });
   const deps = depsOf(options, locked, runtime, { budget, tables, loops, keeper });
+
+  // Before the peers can read the formats.
+  if (note !== null) await makeDrivesPlain(roots, note, deps);
   peerNodes?.registerHandlers(threads.native, deps);
   peerNodes?.readSiblingsWith(threads.native);
 
@@ -154,6 +189,9 @@ export async function openLocked(options: ServerOptions, locked: LockedDrives, r
     await keeper.stop();
     await store.close(beforeDrives);
     await tables.close();
+
+    // A worker that stops alone is restarted with the same slots.
+    if (runtime.worker === undefined || beforeDrives !== undefined) await store.makeDrivesPlain();
     await owners.releaseAll();
   };
   return { ...store, owners, time: keeper.time, close };
@@ -162,7 +200,7 @@ export async function openLocked(options: ServerOptions, locked: LockedDrives, r
 /** Throws StorageClassError. */
 function settingsOf(options: ServerOptions, layouts: readonly PoolLayout[], budget: MemoryBudget): StoreSettings {
   const classes = { standard: options.standardClass, reduced: options.reducedClass };
-  checkStorageClasses(layouts, classes);
+  checkStorageClasses(wantedPools(layouts), classes);
 
   return {
     classes,
@@ -179,7 +217,7 @@ function settingsOf(options: ServerOptions, layouts: readonly PoolLayout[], budg
 
 function depsOf(
   options: ServerOptions,
-  { ownCount, owners, threads, peerNodes }: LockedDrives,
+  { note, ownCount, owners, threads, peerNodes }: LockedDrives,
   runtime: Runtime,
   { budget, tables, loops, keeper }: { budget: MemoryBudget; tables: SqliteTables; loops: Loops; keeper: TimeKeeper },
 ): StoreDeps {
@@ -200,6 +238,7 @@ function depsOf(
     spans: runtime.spans,
 
     absolute: (endpoint) => peerNodes?.pathOf(endpoint) ?? runtime.absolute(endpoint),
+    resizeNote: note,
     owners,
     identify: identifyDrive,
     ...(peerNodes === null ? {} : clusterDeps(peerNodes)),

@@ -12,6 +12,7 @@ import { withTimeout } from "../../core/timeout.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import { isOnline, setHealth } from "../../erasure/set/health.ts";
 import type { Drive } from "../../storage/drive/drive.ts";
+import { driveOf } from "../../storage/drive/paths.ts";
 import { SiblingShards } from "../../storage/files/sibling-shards.ts";
 import { OwnerError } from "../../storage/slot/drive-owners.ts";
 import { inspectRoot, type RemoteSlot, type Root } from "../../storage/slot/drive-root.ts";
@@ -92,9 +93,12 @@ export class PeerNodes implements OtherNodes, NodesSeen {
       await this.unlessStopped(withTimeout(this.options.clock, POLL_MS.peers, finding));
     }
 
-    // In turn, so that a process that crashes takes as few drives as possible from each set.
+    // In turn, so that a process that crashes takes as few drives as possible from each set. Both slots of a drive go
+    // to one process, which counts its space and does the last renames of the resize.
     const here = [...this.places.keys()].filter((endpoint) => this.isOnThisNode(endpoint));
-    this.owners = new Map(here.map((endpoint, i) => [endpoint, i % this.cluster.place.processes]));
+    const drives = [...new Set(here.map(driveOf))];
+    const { processes } = this.cluster.place;
+    this.owners = new Map(here.map((endpoint) => [endpoint, drives.indexOf(driveOf(endpoint)) % processes]));
   }
 
   /** Called when clients are served. From now on a peer that does not respond is given up quickly. */

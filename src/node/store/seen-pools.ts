@@ -2,10 +2,12 @@
  * Inspects all pools on the command line before writing to any. The empty mount points of an unmounted pool look like a
  * new pool. Formatting them, or starting without the pool, would hide the pool's objects.
  */
+
 import type { PoolLayout } from "../../config/endpoints.ts";
 import { isRequired, type PoolName } from "../../erasure/pools/layout.ts";
 import { omittedPools } from "../../erasure/pools/pool-meta.ts";
 import type { Reports } from "../../erasure/pools/pool-report.ts";
+import { driveOf } from "../../storage/drive/paths.ts";
 import { nestedPaths } from "../../storage/slot/nested-drives.ts";
 import { inspectPool, type OpenPoolOptions, type SeenPool, StartError } from "../../storage/slot/open-pool.ts";
 import type { DriveDeps } from "../../storage/slot/use-drive.ts";
@@ -23,8 +25,11 @@ export interface InspectDeps {
   readonly absolute: (path: string) => string;
 }
 
-export function placesOf({ endpoints, setSize }: PoolLayout, by: InspectDeps): SeenLayout["places"] {
-  return { ...by.deps, endpoints, paths: endpoints.map(by.absolute), setSize, disk: by.native };
+export function placesOf({ endpoints, setSize, resize }: PoolLayout, by: InspectDeps): SeenLayout["places"] {
+  const paths = endpoints.map(by.absolute);
+  const hasAnySetSize = resize?.isSource === true;
+  const mustExist = resize?.isAdded === false;
+  return { ...by.deps, endpoints, paths, setSize, hasAnySetSize, mustExist, disk: by.native };
 }
 
 /**
@@ -63,7 +68,7 @@ export function refuseNested(pools: readonly Pick<SeenLayout, "places">[]): void
   const own = pools.flatMap(({ places: { paths, endpoints, others } }) =>
     paths.filter((_, i) => (others?.remote(endpoints[i] as string) ?? null) === null),
   );
-  const nested = nestedPaths(own);
+  const nested = nestedPaths(own.map(driveOf));
   if (nested === null) return;
   throw new StartError("SameDriveTwice", `${nested[1]} is inside ${nested[0]}: a drive must not contain another`);
 }
@@ -74,6 +79,14 @@ export function newBeforeFormatted(empty: PoolLayout, later: PoolLayout): StartE
     `${empty.argument} is not formatted, but ${later.argument}, which follows it, is. Nothing was written. ` +
       `If the drives of ${empty.argument} are not mounted, mount them and start again. ` +
       "If it is a new pool, name it after the existing ones. If it was drained and deleted, remove its argument",
+  );
+}
+
+/** For a pool that a resize needs and does not add. `why`: what its drives show. */
+export function noSuchPool({ argument }: PoolLayout, why: string): StartError {
+  return new StartError(
+    "PoolAway",
+    `the resize needs the pool ${argument}, but ${why}. Nothing was written. Check --resize-from, and mount the drives`,
   );
 }
 

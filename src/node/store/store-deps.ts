@@ -1,4 +1,5 @@
 /** What a store is built from: its dependencies and its settings. */
+
 import type { Codec } from "../../codec/native.ts";
 import type { StorageClassTexts } from "../../config/storage-class.ts";
 import type { CautiousTime } from "../../core/cautious-time.ts";
@@ -10,13 +11,14 @@ import type { Log } from "../../observe/log.ts";
 import type { Loops } from "../../observe/loops.ts";
 import type { Drive } from "../../storage/drive/drive.ts";
 import type { Flows } from "../../storage/drive/flows.ts";
+import type { ResizeNote } from "../../storage/slot/resize-note.ts";
 import type { DriveDeps } from "../../storage/slot/use-drive.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { SharedDisk } from "../../sys/disk.ts";
 import type { QueueBudget } from "../limits/memory-budget.ts";
 
 /** The store's dependencies. */
-export interface StoreDeps extends Omit<DriveDeps, "syncs" | "warn"> {
+export interface StoreDeps extends Omit<DriveDeps, "syncs" | "warn" | "makePlain"> {
   readonly codec: Codec;
   /** Reads and writes the drives' files, and runs the codec's jobs. */
   readonly disk: SharedDisk;
@@ -43,6 +45,8 @@ export interface StoreDeps extends Omit<DriveDeps, "syncs" | "warn"> {
   readonly refusesNew?: boolean;
   /** Makes the path of an endpoint absolute. */
   readonly absolute: (endpoint: string) => string;
+  /** The note of the StoreShape that the pools are from. Default: the drives were never resized. */
+  readonly resizeNote?: ResizeNote | null;
   /** Receives damage reports. Default: the heal queue. */
   readonly damage?: DamageSink;
   /** Wraps the drive at a position of its set. Simulations inject faults here. */
