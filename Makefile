@@ -82,8 +82,8 @@ sim-sites: setup ## sites with replication, lifecycle, tiers and users, under pa
 sim-planted: setup ## bugs planted in the code, one by one: each must be caught within ten minutes; PLANT=name tries one, PLANT=nodes those of a cluster, PLANT=sites those of replication, PLANT=space those of full drives
 	@scripts/codec.sh && PLANT="$(PLANT)" bun test/sim/planted/main.ts
 
-crash-points: setup ## a recorded run of the storage layer, with a power cut at every step, unsynced writes lost in sampled subsets: SEED=n, SEEDS=n (2), FROM=n
-	@scripts/codec.sh && LONG=1 CRASH_STRIDE=1 $(call seeds,CRASH) scripts/test-summary.sh test/sim/crash-points.test.ts
+crash-points: setup ## a recorded run of the storage layer, and the last renames of a resize, with a power cut at every step, unsynced writes lost in sampled subsets: SEED=n, SEEDS=n (2), FROM=n
+	@scripts/codec.sh && LONG=1 CRASH_STRIDE=1 $(call seeds,CRASH) scripts/test-summary.sh test/sim/crash-points.test.ts test/sim/resize-crash-points.test.ts
 
 fuzz: setup ## SECONDS_EACH=n bounds each target, SEED=n selects another sequence, TESTS=file picks targets
 	@scripts/codec.sh && SHERD_FUZZ_SEED=$(SEED) SHERD_FUZZ_SECONDS=$(SECONDS_EACH) scripts/test-summary.sh $(or $(TESTS),test/fuzz)
@@ -104,6 +104,9 @@ test-busy: setup ## `make test` while four busy loops load the CPU
 
 cluster: build ## four real nodes are killed, frozen, partitioned and replaced: SHORT=1 runs a short form, TRIALS="kill outage" picks some
 	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/cluster.sh $(TRIALS)
+
+resize: build ## real servers and nodes get more drives or fewer, under load, kills and turning back; with `minio` on the PATH, MinIO before and after
+	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/test-summary.sh $(wildcard test/resize/*.trial.ts)
 
 linearizability: build ## clients and faults against real nodes, with a check of every key's history; needs root, Go and nft: ARGS="-help"
 	@test/linearizability/run.sh $(ARGS)

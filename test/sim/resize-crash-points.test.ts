@@ -1,0 +1,100 @@
+/**
+ * Power cuts before every step of the last renames of a resize, and of the deletion of what the old pool has left.
+ * Unsynced names are lost in sampled subsets. A node starts on each image, without the flag. Every drive is then whole
+ * and at its root, and nothing of the operator's is gone.
+ *
+ * CRASH_STRIDE=1 tries every step (`make crash-points`), the default every 29th.
+ */
+import { expect, test } from "bun:test";
+import { loadCodec } from "../../src/codec/native.ts";
+import { step } from "../../src/sys/disk.ts";
+import { type Machine, newMachine, startNode, untilDrained } from "./resizing-node.ts";
+import { seedsToRun } from "./seeded.ts";
+import type { SimulatedDisk } from "./simulated-disk.ts";
+import { getBytes, mounts, putBytes } from "./simulated-store.ts";
+
+const codec = loadCodec();
+const STRIDE = process.env["CRASH_STRIDE"] === "1" ? 1 : 29;
+const ORDERS = ["any", "any", "ordered"] as const;
+const OBJECTS = new Map([50, 9_000].map((size) => [`folder/${size}`, Buffer.alloc(size, `${size} `)]));
+/** The first two stay where they are. The others are in the way, and must survive elsewhere. */
+const OWN_FILES = ["lost+found/17", "backup/notes", "bucket/readme", ".minio.sys/sherd/quarantine/1/xl.meta"];
+
+const RESIZES = [
+  { from: "/d1", to: "/d{1...2}", drives: 2, isTurnedBack: false },
+  { from: "/d{1...4}", to: "/d{1...3}", drives: 3, isTurnedBack: false },
+  { from: "/d{1...3}", to: "/d{1...2}", drives: 2, isTurnedBack: true },
+];
+type Resize = (typeof RESIZES)[number];
+
+async function fill(machine: Machine, argument: string): Promise<void> {
+  const { store, close } = await startNode(machine, argument);
+  await store.pools.makeBucket("bucket");
+  for (const [key, bytes] of OBJECTS) await putBytes(store.pools, key, bytes);
+  await close();
+}
+
+async function addOwnFiles({ disk }: Machine): Promise<void> {
+  for (const name of OWN_FILES) {
+    const path = `/d1/${name}`;
+    const folder = step.mkdirPath(path.slice(0, path.lastIndexOf("/")), "/d1");
+    const { error } = await disk.run([folder, step.writeFile(path, Buffer.from("mine")), step.syncfs("/d1")]);
+    expect(error).toBe(0);
+  }
+}
+
+/** Runs the resize to its end. Returns the disk as a power cut before some steps of the renames would leave it. */
+async function recorded(machine: Machine, { from, to, isTurnedBack }: Resize, seed: number): Promise<SimulatedDisk[]> {
+  const { disk, time } = machine;
+  await time.finish(fill(machine, isTurnedBack ? to : from));
+  if (isTurnedBack) await time.finish(startNode(machine, from, to).then(({ close }) => close()));
+
+  const node = await time.finish(startNode(machine, to, from));
+  await untilDrained(machine, node);
+  await time.finish(node.close());
+  await time.finish(addOwnFiles(machine));
+
+  const images: SimulatedDisk[] = [];
+  let steps = 0;
+  disk.beforeMutation = () => {
+    steps++;
+    if (steps % STRIDE !== seed % STRIDE) return;
+    images.push(...ORDERS.map((order, i) => disk.afterCrash(seed * 1000 + steps * 7 + i, order)));
+  };
+  await time.finish(node.store.makeDrivesPlain());
+  disk.beforeMutation = null;
+  return [...images, disk];
+}
+
+async function check(machine: Machine, { to, drives }: Resize, where: string): Promise<void> {
+  const { store, log, close } = await startNode(machine, to);
+  const whole = store.localSlots.filter((slot) => slot.drive !== null && !slot.isIncomplete);
+  expect([where, whole.map(({ path }) => path)]).toEqual([where, mounts(drives)]);
+  for (const [key, bytes] of OBJECTS) expect([where, await getBytes(store.pools, key)]).toEqual([where, bytes]);
+  await close();
+
+  for (const root of mounts(drives)) {
+    const tree = machine.disk.tree(root);
+    const missing = [...OBJECTS.keys()].filter((key) => !tree.includes(`bucket/${key}/xl.meta`));
+    const inner = tree.filter((path) => /^\.sherd-resize\/(?:new|rising)\//.test(path));
+    expect([where, root, missing, inner]).toEqual([where, root, [], []]);
+  }
+
+  const first = machine.disk.tree("/d1");
+  const lost = OWN_FILES.filter((name, i) => !first.some((path) => (i < 2 ? path === name : path.endsWith(name))));
+  expect([where, lost, log.includes("warn a drive keeps the folders of a resize")]).toEqual([where, [], false]);
+}
+
+test.each(seedsToRun("CRASH", 1).flatMap((seed) => RESIZES.map((resize) => [resize.from, seed, resize] as const)))(
+  "the last renames of a resize from %s survive a cut before every step, seed %p",
+  async (_, seed, resize) => {
+    const machine = newMachine(codec, seed, mounts(4));
+    const images = await recorded(machine, resize, seed);
+    expect(images.length).toBeGreaterThan(Math.floor(58 / STRIDE));
+
+    for (const [i, disk] of images.entries()) {
+      await machine.time.finish(check({ ...machine, disk }, resize, `seed ${seed}, image ${i}`));
+    }
+  },
+  600_000,
+);
