@@ -6,12 +6,10 @@ import { clusterPlanText } from "../config/cluster-plan-text.ts";
 import type { PoolLayout } from "../config/endpoints.ts";
 import type { NodeEndpoints } from "../config/node-endpoints.ts";
 import type { PlanClassesOf } from "../config/plan-text.ts";
-import { FormatError } from "../core/format-error.ts";
+import { readingAt } from "../erasure/read/peek-formats.ts";
 import { onRootOf } from "../node/takeover/plan-advice.ts";
-import { classifyFormats, type FormatReading, parseFormat } from "../storage/slot/format.ts";
+import { classifyFormats, type FormatReading } from "../storage/slot/format.ts";
 import { driveFiles, inspectDrive } from "../sys/drive-facts.ts";
-
-const FORMAT = ".minio.sys/format.json";
 
 export function planOfNode(
   layouts: readonly PoolLayout[],
@@ -49,7 +47,7 @@ function obstaclesIn(
   const readings = endpoints.map((endpoint): FormatReading => {
     if (!isOwn(endpoint)) return { kind: "offline" };
     const { problem } = inspectDrive(pathOf(endpoint));
-    return problem === null ? readFormat(pathOf(endpoint)) : { kind: "corrupt", reason: problem };
+    return problem === null ? readingAt(driveFiles, pathOf(endpoint)) : { kind: "corrupt", reason: problem };
   });
 
   const reference = readings.find((reading) => reading.kind === "format");
@@ -70,16 +68,4 @@ function obstaclesIn(
     const belongs = verdict.belongsAt === null ? "" : `, ${endpoints[verdict.belongsAt]}`;
     return [`${endpoint}: ${verdict.reason}${belongs}`];
   });
-}
-
-function readFormat(path: string): FormatReading {
-  const bytes = driveFiles.read(`${path}/${FORMAT}`);
-  if (bytes === null) return { kind: "unformatted" };
-
-  try {
-    return { kind: "format", format: parseFormat(bytes).format };
-  } catch (error) {
-    if (!(error instanceof FormatError)) throw error;
-    return { kind: "corrupt", reason: error.message };
-  }
 }

@@ -15,17 +15,7 @@ export interface PoolAssessment {
 
 /** `drives`: absolute paths in the order of the endpoints. */
 export function peekFormats(files: ReadOnlyFiles, drives: readonly string[], setSize: number): PoolAssessment {
-  const readings = drives.map((drive): FormatReading => {
-    const bytes = files.read(`${drive}/.minio.sys/format.json`);
-    if (bytes === null) return { kind: "unformatted" };
-    try {
-      return { kind: "format", format: parseFormat(bytes).format };
-    } catch (error) {
-      if (!(error instanceof FormatError)) throw error;
-      return { kind: "corrupt", reason: error.message };
-    }
-  });
-
+  const readings = drives.map((drive) => readingAt(files, drive));
   const verdict = classifyFormats(readings, setSize);
   if (verdict.kind === "fresh") return { isNew: true, deploymentId: null, obstacle: null, notes: [] };
   if (verdict.kind !== "ready") return { isNew: false, deploymentId: null, obstacle: verdict.reason, notes: [] };
@@ -36,4 +26,17 @@ export function peekFormats(files: ReadOnlyFiles, drives: readonly string[], set
     return [`${drives[i]} has no format: it is rebuilt from the others if it is mounted and empty`];
   });
   return { isNew: false, deploymentId: verdict.reference.deploymentId, obstacle: null, notes };
+}
+
+/** Reads the format of the drive at an absolute path. */
+export function readingAt(files: ReadOnlyFiles, drive: string): FormatReading {
+  const bytes = files.read(`${drive}/.minio.sys/format.json`);
+  if (bytes === null) return { kind: "unformatted" };
+
+  try {
+    return { kind: "format", format: parseFormat(bytes).format };
+  } catch (error) {
+    if (!(error instanceof FormatError)) throw error;
+    return { kind: "corrupt", reason: error.message };
+  }
 }
