@@ -28,8 +28,7 @@ function poolLines(
 
   const parity = classes.standardParity;
   const spare = spareForWrites(setSize, parity);
-  /** The most nodes that may be offline, in the worst case, without any set losing more than `drives` drives. */
-  const offlineMax = (drives: number): number => Math.min(...sets.map((set) => nodesWithin(drives, set, hostOf)));
+  const offlineMax = (drives: number): number => nodesOffline(layout, drives, hostOf);
 
   const largest = Math.max(...sets.flatMap((set) => drivesByNode(set, hostOf)));
   const isRaised = classes.reducedCoversNode === true && largest <= parity;
@@ -49,11 +48,19 @@ function poolLines(
   ];
 }
 
-function drivesByNode(set: readonly string[], hostOf: NodeEndpoints["hostOf"]): number[] {
+type HostOf = (endpoint: string) => { readonly name: string };
+
+/** The most nodes that may be offline, in the worst case, without any set losing more than `drives` drives. */
+export function nodesOffline({ endpoints, setSize, setCount }: PoolLayout, drives: number, hostOf: HostOf): number {
+  const sets = Array.from({ length: setCount }, (_, s) => endpoints.slice(s * setSize, (s + 1) * setSize));
+  return Math.min(...sets.map((set) => nodesWithin(drives, set, hostOf)));
+}
+
+function drivesByNode(set: readonly string[], hostOf: HostOf): number[] {
   return [...Map.groupBy(set, (endpoint) => hostOf(endpoint).name).values()].map((own) => own.length);
 }
 
-function nodesWithin(drives: number, set: readonly string[], hostOf: NodeEndpoints["hostOf"]): number {
+function nodesWithin(drives: number, set: readonly string[], hostOf: HostOf): number {
   let left = drives;
   let count = 0;
   for (const own of drivesByNode(set, hostOf).sort((a, b) => b - a)) {

@@ -419,6 +419,8 @@ export type ServerOptions = {
   readonly ignoredEnvironment: readonly string[];
   /** Flags of MinIO that were given and have no effect. */
   readonly ignoredFlags: readonly string[];
+  /** The flags as they were given, for command lines that messages suggest. */
+  readonly givenFlags: GivenFlags["flags"];
   /** `MINIO_IDENTITY_…` variables, which take precedence over the stored configuration. */
   readonly identityEnvironment: ReadonlyMap<string, string>;
   /** `MINIO_NOTIFY_…`, `MINIO_AUDIT_…` and `MINIO_LOGGER_…` variables, and those of alerts and of `browser`. */
@@ -492,6 +494,7 @@ export function readOptions(given: GivenFlags, environment: Environment): Server
     values["rootUser"] === rootUser.fallback && values["rootPassword"] === rootPassword.fallback;
   values["ignoredEnvironment"] = ignoredEnvironment(environment, names);
   values["ignoredFlags"] = given.ignored;
+  values["givenFlags"] = given.flags;
 
   const matching = (pattern: RegExp) =>
     new Map(Object.entries(env).filter(([name, value]) => pattern.test(name) && (value ?? "") !== ""));

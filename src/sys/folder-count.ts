@@ -1,6 +1,7 @@
-/** Counts directories for `sherd plan`, with bounded work. Changes nothing. */
-import { readdirSync } from "node:fs";
+/** Counts directories and files for `sherd plan`, with bounded work. Changes nothing. */
+import { lstatSync, readdirSync, type Stats } from "node:fs";
 import { join } from "node:path";
+import { driveFiles } from "./drive-facts.ts";
 
 export interface FolderKind {
   /** Path below each subdirectory of the given directory, where counting starts. */
@@ -22,6 +23,34 @@ export function countFolders(folder: string, { below, ending, most }: FolderKind
     }
   }
   return Math.min(count, most);
+}
+
+/** Name and size in bytes of each file below these folders. Null: there are more than `most` files and folders. */
+export function filesBelow(folders: readonly string[], most: number): { name: string; bytes: number }[] | null {
+  const files: { name: string; bytes: number }[] = [];
+  const left = [...folders];
+  let seen = 0;
+
+  for (let next = left.pop(); next !== undefined; next = left.pop()) {
+    const names = driveFiles.names(next);
+    seen += names.length;
+    if (seen > most) return null;
+
+    for (const name of names) {
+      const entry = statOf(join(next, name));
+      if (entry?.isDirectory() === true) left.push(join(next, name));
+      else files.push({ name, bytes: entry?.size ?? 0 });
+    }
+  }
+  return files;
+}
+
+function statOf(path: string): Stats | null {
+  try {
+    return lstatSync(path);
+  } catch {
+    return null; // a running server may have removed it
+  }
 }
 
 function foldersIn(path: string): string[] {

@@ -4,10 +4,12 @@
  */
 import { z } from "zod";
 import { documentType } from "../../core/formats/document-type.ts";
+import type { ReadOnlyFiles } from "../../erasure/read/peek-document.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import { isOnline } from "../../erasure/set/health.ts";
 import { pollDrives } from "../../erasure/set/query-drives.ts";
 import type { Drive } from "../../storage/drive/drive.ts";
+import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import type { DriveRecord } from "../../storage/slot/drive-identity.ts";
 import type { DriveSlot } from "../../storage/slot/drive-slot.ts";
 import { canRebuild } from "../../storage/slot/use-drive.ts";
@@ -97,6 +99,12 @@ export class DriveRecords {
       saved.add(record);
     }
   }
+}
+
+/** What the drive at `root` has noted about the one at a position of its set, read without a server; null = nothing. */
+export function peekRecord(files: ReadOnlyFiles, root: string, position: number): DriveRecord | null {
+  const bytes = files.read(`${root}/${SYSTEM_BUCKET}/sherd/${noteOf(position)}`);
+  return DOCUMENT.isNewer(bytes) ? null : DOCUMENT.decode(bytes);
 }
 
 function noteOf(position: number): string {

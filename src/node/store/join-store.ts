@@ -6,6 +6,7 @@ import type { JoinedStore } from "../build-node.ts";
 import { type Facilities, openFacilities } from "../facilities.ts";
 import type { HttpServers } from "../ports/http-servers.ts";
 import { type ServerListener, serverListenerOf } from "../ports/server-listener.ts";
+import { checkArguments } from "../preflight/check-arguments.ts";
 import { freePort } from "../processes/free-port.ts";
 import { adoptRetiredHints } from "../processes/retired-hints.ts";
 import type { Runtime } from "../runtime.ts";
@@ -34,6 +35,7 @@ export async function joinStore(
 
   const drives = await lockDrives(shape, runtime, { threads, peerNodes });
   stops.add("process", () => drives.owners.releaseAll());
+  await checkArguments(options, endpoints, drives, runtime);
   const port = listener.bind();
 
   const store = await openLocked(options, drives, runtime);
@@ -74,6 +76,7 @@ export async function checkStore(
 
     const drives = await lockDrives(shape, runtime, { threads, peerNodes: null });
     stops.add("process", () => drives.owners.releaseAll());
+    await checkArguments(options, endpoints, drives, runtime);
     await freePort(options.address, threads.codec, runtime.clock);
 
     const store = await openLocked(options, drives, runtime);

@@ -27,7 +27,7 @@ const RETRY_MS = 30_000;
 /** To give clients priority, the build pauses for this fraction of each step's duration, and at least PAUSE_MS_MIN. */
 const PAUSE_SHARE = 0.25;
 const PAUSE_MS_MIN = 1;
-const COMPLETE = "complete";
+export const COMPLETE = "complete";
 const BUILT_TO = "built-to";
 const IDENTITY = "identity";
 /**

@@ -19,7 +19,7 @@ const FORMAT_BYTES = 32 * 1024;
 const FORMAT_BYTES_MAX = 1024 * 1024;
 const NAMES_BYTES_MAX = 64 * 1024;
 /** Names that file systems create in their own top folder. */
-const OF_FILE_SYSTEMS: ReadonlySet<string> = new Set(["lost+found"]);
+export const OF_FILE_SYSTEMS: ReadonlySet<string> = new Set(["lost+found"]);
 
 export interface SlotPlace {
   /** The endpoint as the operator wrote it. */

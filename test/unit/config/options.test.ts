@@ -254,6 +254,7 @@ describe("values", () => {
       rootIsDefault: true,
       ignoredEnvironment: [],
       ignoredFlags: [],
+      givenFlags: new Map(),
       identityEnvironment: new Map(),
       targetEnvironment: new Map(),
     });
