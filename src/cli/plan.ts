@@ -1,6 +1,6 @@
 /**
  * `sherd plan`: shows what startup with these arguments would do, and writes nothing. Exits with 1 if the drives cannot
- * be served as they are.
+ * be served as they are, or a resize would be refused.
  */
 
 import { loadCodec } from "../codec/native.ts";
@@ -21,9 +21,14 @@ import { countFolders } from "../sys/folder-count.ts";
 import { countSecondaryRows } from "../sys/sqlite-peek.ts";
 import { type RunCommand, STAT_THREADS_MAX } from "./command.ts";
 import { planOfNode } from "./plan-of-node.ts";
+import { planResize } from "./plan-resize.ts";
 
 export const plan: RunCommand = async ({ options, endpoints }, runtime, print) => {
   const { absolute, cores, rng, progress } = runtime;
+  const { lines, verdict } = await planResize(options, endpoints, runtime);
+  for (const line of lines) print(`${line}\n`);
+  if (verdict !== "plain") return verdict === "possible" ? 0 : 1;
+
   const layouts = layoutPools(endpoints, options.setDriveCount);
   const nodes = nodeEndpoints(
     layouts.flatMap((layout) => layout.endpoints),

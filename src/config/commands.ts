@@ -36,11 +36,16 @@ export const COMMANDS = {
     failure: "the server could not start, or lost its drives to another process",
   },
   plan: {
-    purpose: "check whether these drives can be served or taken over from MinIO; writes nothing",
+    purpose: "check whether drives can be served, resized or taken over from MinIO; writes nothing",
     operands: "ENDPOINT…",
-    flags: ["allow-root-drive", "node"],
-    examples: ["sherd plan /mnt/disk{1...4}", "sherd plan --node node1:9000 http://node{1...4}:9000/mnt/disk{1...4}"],
-    failure: "the drives cannot be served in their current state; the last lines give the reason",
+    flags: ["resize-from", "allow-root-drive", "node"],
+    examples: [
+      "sherd plan /mnt/disk{1...4}",
+      "sherd plan /mnt/disk{1...5} --resize-from /mnt/disk{1...4}",
+      "sherd plan --node node1:9000 http://node{1...4}:9000/mnt/disk{1...4}",
+    ],
+    failure:
+      "the drives cannot be served in their current state, or the resize would be refused; the last lines give the reason",
   },
   heal: {
     purpose: "rebuild missing or corrupt data on these drives while the server is stopped",

@@ -1,7 +1,7 @@
 /** What the states of the pools mean for a takeover from MinIO and for a return to it. */
 
 import { hasEllipses } from "../../config/endpoints.ts";
-import { LAYOUT_DOCUMENT } from "../../erasure/pools/layout.ts";
+import { LAYOUT_DOCUMENT, type PoolEntry } from "../../erasure/pools/layout.ts";
 import { withRebalanceStopped } from "../../erasure/pools/minio-rebalance.ts";
 import { decodePoolMeta, layoutInPoolMeta } from "../../erasure/pools/pool-meta.ts";
 
@@ -10,8 +10,13 @@ export function advisePools(reports: readonly Uint8Array[]): string[] {
   const layouts = reports.flatMap((report) => LAYOUT_DOCUMENT.decode(layoutInPoolMeta(report)) ?? []);
   const [newest] = layouts.sort((a, b) => b.revision - a.revision);
   if (newest !== undefined) {
-    const leaving = newest.pools.filter(({ state }) => state !== "open");
-    return [...leaving.map(({ argument, state }) => `pool ${argument} is ${state}`), returnAdvice(newest.pools)];
+    // What a resize has drained is in no argument, and its drives may be those of the new pool.
+    const isGone = ({ id, state, isRemoved }: PoolEntry): boolean =>
+      state === "drained" && newest.resize !== undefined && (isRemoved || newest.resize.from.includes(id));
+    const pools = newest.pools.filter((pool) => !isGone(pool));
+
+    const leaving = pools.filter(({ state }) => state !== "open");
+    return [...leaving.map(({ argument, state }) => `pool ${argument} is ${state}`), returnAdvice(pools)];
   }
 
   return (reports[0] === undefined ? [] : decodePoolMeta(reports[0])).flatMap(({ argument, decommission }) => {
