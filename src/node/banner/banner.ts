@@ -7,7 +7,7 @@ import { counted } from "../../core/formats/counted.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { usableSpaceOf } from "../../erasure/pools/set-space.ts";
 import { isOnline } from "../../erasure/set/health.ts";
-import { physicalDrives } from "../../heal/drives/physical-drives.ts";
+import { physicalDrives, type Slot } from "../../heal/drives/physical-drives.ts";
 import { driveOf } from "../../storage/drive/paths.ts";
 import { whileResponsive } from "../../storage/files/while-responsive.ts";
 import { mountKindOf } from "../../storage/slot/drive-root.ts";
@@ -41,6 +41,7 @@ export async function servedStoreOf(store: OpenedStore, peers: PeerNodes | null,
     hasNoBucket(store),
   ]);
 
+  const isOffline = ({ set, position }: Slot): boolean => !isOnline(set.drives[position] ?? null);
   const rootSlots = local.filter((_, i) => onRoot[i]);
   const rootDrives = rootSlots.map(({ endpoint, path }) => driveOf(URL.canParse(endpoint) ? path : endpoint));
 
@@ -48,8 +49,7 @@ export async function servedStoreOf(store: OpenedStore, peers: PeerNodes | null,
     nodes: 1 + (peers?.others().length ?? 0),
     pools: new Set(sets.map(({ poolIndex }) => poolIndex)).size,
     drives: drives.length,
-    offlineDrives: drives.filter((slots) => slots.some(({ set, position }) => !isOnline(set.drives[position] ?? null)))
-      .length,
+    offlineDrives: drives.filter((slots) => slots.some(isOffline)).length,
     sets: sets.map((set) => ({ size: set.size, parity: set.standardParity })),
     usableBytes: space.totalBytes,
     freeBytes: space.freeBytes,

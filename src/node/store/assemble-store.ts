@@ -170,11 +170,8 @@ async function startMembership(
   const { pools, sets, reports } = opened;
 
   // Before the layout lists the new pool, since a start without it is refused from then on.
-  if (note !== null)
-    await saveNotes(
-      sets.flatMap(({ slots }) => slots),
-      note,
-    );
+  const slots = sets.flatMap((set) => set.slots);
+  if (note !== null) await saveNotes(slots, note);
   const { register, layoutStore } = await startDocuments(layouts, pools, reports, deps);
 
   const resize = wantedResizeOf({ layouts, note }, pools);

@@ -206,8 +206,9 @@ export class PeerNodes implements OtherNodes, NodesSeen {
       readFormat: async (place) => (await this.remote(at(place))?.readFormat()) ?? (await inspect(at(place))).reading,
       prepareFormat: async (place, format) => {
         // New nodes that lack --resize-from may see only empty slots in the new pool, and would make it another store.
-        if (this.options.layouts[place.pool]?.resize !== undefined)
+        if (this.options.layouts[place.pool]?.resize !== undefined) {
           return "its node has --resize-from: add it here too";
+        }
 
         const endpoint = at(place);
         const sibling = this.remote(endpoint);

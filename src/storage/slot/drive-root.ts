@@ -114,8 +114,9 @@ export async function inspectRoot(place: SlotPlace): Promise<Root> {
 /** Why an inner slot must not get this format; null = it may, or is no inner slot. */
 export function outerRefusal({ outer }: Root, format: DriveFormat): string | null {
   if (outer === undefined) return null;
-  if (outer.deploymentId !== format.deploymentId)
+  if (outer.deploymentId !== format.deploymentId) {
     return `its drive belongs to another deployment, ${outer.deploymentId}`;
+  }
   return poolIdOf(outer) === poolIdOf(format) ? "the root of its drive has this pool: restart the node" : null;
 }
 
