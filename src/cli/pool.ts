@@ -6,7 +6,7 @@ import { OperatingError } from "../core/errors.ts";
 import { bytesText } from "../core/formats/bytes-text.ts";
 import { counted } from "../core/formats/counted.ts";
 import { returnAdvice } from "../node/takeover/pool-advice.ts";
-import { durationText } from "../observe/progress.ts";
+import { numberText, progressLine, shareOf, sumOf } from "../observe/status/move-progress.ts";
 import type { MoveFacts, PoolMoveFacts } from "../observe/status/pool-facts.ts";
 import type { RemoteClient } from "../remote/client.ts";
 import { RemoteError } from "../remote/errors.ts";
@@ -214,46 +214,4 @@ function obstacleLines({ uploads, uploadKeys, failedKeys, failures, obstacle }: 
   if (failedKeys > failures.length) lines.push("more keys cannot be moved than are listed");
   if (obstacle !== "") lines.push(`waits: ${obstacle}`);
   return lines;
-}
-
-const SUMMED = ["versions", "bytes", "versionsPerSecond", "bytesPerSecond"] as const;
-type Counts = Pick<MoveFacts, (typeof SUMMED)[number] | "versionsLeft" | "bytesLeft" | "secondsLeft">;
-
-function sumOf(moves: readonly MoveFacts[]): Counts {
-  const running = moves.filter(({ outcome }) => outcome === "running");
-  const sum = (field: (typeof SUMMED)[number]): number => moves.reduce((all, move) => all + move[field], 0);
-  const left = (field: "versionsLeft" | "bytesLeft" | "secondsLeft", join: (a: number, b: number) => number) =>
-    running.reduce<number | null>((all, { [field]: one }) => (all === null || one === null ? null : join(all, one)), 0);
-
-  return {
-    versions: sum("versions"),
-    bytes: sum("bytes"),
-    versionsPerSecond: sum("versionsPerSecond"),
-    bytesPerSecond: sum("bytesPerSecond"),
-    versionsLeft: left("versionsLeft", (a, b) => a + b),
-    bytesLeft: left("bytesLeft", (a, b) => a + b),
-    secondsLeft: left("secondsLeft", Math.max),
-  };
-}
-
-/** From 0 to 1: the mean of the shares by versions and by bytes, as far as they are known. */
-function shareOf({ versions, versionsLeft, bytes, bytesLeft }: Counts): number {
-  const share = (done: number, left: number | null): number[] =>
-    left === null || done + left === 0 ? [] : [done / (done + left)];
-  const shares = [...share(versions, versionsLeft), ...share(bytes, bytesLeft)];
-  return shares.reduce((sum, one) => sum + one / shares.length, 0);
-}
-
-/** Returns, for example, "1,200 of 3,400 versions, 1.2 GiB of 4.0 GiB, 98.0 MiB/s, 29 s left". */
-function progressLine({ versions, versionsLeft, bytes, bytesLeft, bytesPerSecond, secondsLeft }: Counts): string {
-  return [
-    `${numberText(versions)}${versionsLeft === null ? "" : ` of ${numberText(versions + versionsLeft)}`} versions`,
-    `${bytesText(bytes)}${bytesLeft === null ? "" : ` of ${bytesText(bytes + bytesLeft)}`}`,
-    `${bytesText(bytesPerSecond)}/s`,
-    ...(secondsLeft === null || secondsLeft === 0 ? [] : [`${durationText(secondsLeft)} left`]),
-  ].join(", ");
-}
-
-function numberText(value: number): string {
-  return value.toLocaleString("en-US");
 }
