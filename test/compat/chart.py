@@ -95,6 +95,7 @@ SECRETS = """
      users: [{accessKey: alice, secretKey: HIDDEN-user}], svcaccts: [{accessKey: service, secretKey: HIDDEN-key, user: alice}],
      customCommands: [{command: admin user add myminio bob HIDDEN-command}]}"""
 VALUES["secrets in the values"] = SECRETS
+RESIZE = "{replicas: 4, drivesPerNode: 2, resizeFrom: {mode: standalone}}"
 
 
 def weaknesses(chart):
@@ -143,6 +144,52 @@ def pool_steps(chart):
         pass
 
 
+def resize_steps(chart):
+    """The steps of docs/run/kubernetes.md: the pods, their volumes, their argument and the old one."""
+    def url(pods, drives=""):
+        return f"http://release-minio-{pods}.release-minio-svc.default.svc/export{drives}"
+
+    four, five, single = url("{0...3}"), url("{0...4}"), url("single")
+    two, three = url("{0...3}", "-{0...1}"), url("{0...3}", "-{0...2}")
+    steps = {
+        "replicas: 5, resizeFrom: {replicas: 4, state: pending}": [(4, "export", five, four)],
+        "replicas: 5, resizeFrom: {replicas: 4}": [(5, "export", five, four)],
+        "replicas: 5, resizeFrom: {replicas: 4, state: done}": [(5, "export", five, None)],
+        "replicas: 4, resizeFrom: {replicas: 5}": [(5, "export", four, five)],
+        "replicas: 4, resizeFrom: {replicas: 5, state: done}": [(4, "export", four, None)],
+        "replicas: 4, resizeFrom: {replicas: 1, state: pending}": [(1, "export", four, url("0"))],
+        "replicas: 4, drivesPerNode: 2, resizeFrom: {drivesPerNode: 1}": [(4, "export export-0 export-1", two, four)],
+        "replicas: 4, drivesPerNode: 2, resizeFrom: {drivesPerNode: 3}": [(4, "export-0 export-1 export-2", two, three)],
+        "replicas: 4, drivesPerNode: 2, resizeFrom: {drivesPerNode: 3, state: done}": [(4, "export-0 export-1", two, None)],
+        "replicas: 4, drivesPerNode: 2, resizeFrom: {mode: standalone}": [(4, "export-0 export-1", two, single), (1, "export", two, single)],
+    }
+    pods = []
+    for values, wanted in steps.items():
+        objects = render(chart, "{rootPassword: the-same, %s}" % values)
+        specs = [one["spec"] for (kind, _), one in objects.items() if kind in ("StatefulSet", "Deployment")]
+        found = sorted(map(shape_of, specs), reverse=True)
+        pods.append(specs[0]["template"])
+        if found != wanted:
+            yield f"{values}: {found}"
+    if pods[0] != pods[1]:
+        yield "starting the new pods restarts the old ones again"
+
+    for values in ("{replicas: 5, pools: 2, resizeFrom: {replicas: 4}}", "{resizeFrom: {replicas: 4, state: finished}}",
+                   "{pools: 2, pendingPools: 1, resizeFrom: {drivesPerNode: 2}}"):
+        try:
+            render(chart, values)
+            yield f"{values} is accepted"
+        except ValueError:
+            pass
+
+
+def shape_of(spec):
+    container = spec["template"]["spec"]["containers"][0]
+    volumes = " ".join(one["name"] for one in container["volumeMounts"] if one["name"].startswith("export"))
+    old = next((one["value"] for one in container["env"] if one["name"] == "SHERD_RESIZE_FROM"), None)
+    return spec["replicas"], volumes, container["args"][-1], old
+
+
 def main(chart, other=None):
     passed = failed = skipped = 0
 
@@ -157,6 +204,8 @@ def main(chart, other=None):
         if other:
             check(f"{name}: it goes on with what MinIO's chart made", differences(chart, other, values))
     check("pools are added and removed by values", pool_steps(chart))
+    check("one pod that becomes four: Kubernetes takes each object", objections(chart, RESIZE))
+    check("the store is resized by values", resize_steps(chart))
     check("T27, T28: secrets are in Secrets only, and nothing is open by default", weaknesses(chart))
     if not other:
         skipped = 1

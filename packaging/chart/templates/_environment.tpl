@@ -1,12 +1,16 @@
 {{/* The variables of the server's container, and the names of its volumes. */}}
 
-{{/* "export" for one drive, "export-0 export-1 …" for several. */}}
+{{/* Of a pod of the StatefulSet: "export" for one drive, "export-0 export-1 …" for several. A resize has both shapes'. */}}
 {{- define "sherd.volumes" -}}
-{{- $drives := int .Values.drivesPerNode -}}
-{{- if and (eq .Values.mode "distributed") (gt $drives 1) -}}
-{{- range until $drives }}{{ if . }} {{ end }}export-{{ . }}{{ end }}
-{{- else }}export
-{{- end }}
+{{- $names := list -}}
+{{- $several := 0 -}}
+{{- range include "sherd.shapes" . | fromJsonArray -}}
+{{- if gt (int .drivesPerNode) 1 }}{{ $several = max $several (int .drivesPerNode) }}
+{{- else if eq .mode "distributed" }}{{ $names = list "export" }}
+{{- end -}}
+{{- end -}}
+{{- range until (int $several) }}{{ $names = append $names (printf "export-%d" .) }}{{ end -}}
+{{ join " " $names }}
 {{- end }}
 
 {{/* A variable from a secret. Takes a list: the variable, the secret, its key. */}}
@@ -49,6 +53,10 @@
 {{- end }}
 {{- range $name, $_ := $secrets }}
 {{ include "sherd.fromSecret" (list $name (printf "%s-settings" (include "sherd.fullname" $)) $name) }}
+{{- end }}
+{{- range rest (include "sherd.shapes" . | fromJsonArray) }}
+- name: SHERD_RESIZE_FROM
+  value: {{ include "sherd.drives" (list $ .) | quote }}
 {{- end }}
 {{- if .Values.extraSecret }}
 - name: MINIO_CONFIG_ENV_FILE

@@ -40,10 +40,11 @@ heritage: {{ .Release.Service }}
 {{- end }}
 
 {{- define "sherd.pods" -}}
-{{ if eq .Values.mode "distributed" }}{{ mul (int .Values.replicas) (int .Values.pools) }}{{ else }}1{{ end }}
+{{- $single := ternary 1 0 (contains "standalone" (include "sherd.modes" .)) -}}
+{{ add $single (mul (int (include "sherd.poolPods" .)) (int .Values.pools)) }}
 {{- end }}
 
-{{/* Pods are numbered through all pools. Those of removed and of pending pools do not exist. */}}
+{{/* Pods are numbered through all pools. Those of removed pools, and of a pending pool or resize, do not exist. */}}
 {{- define "sherd.firstPod" -}}
 {{ mul (int .Values.replicas) (int .Values.removedPools) }}
 {{- end }}
@@ -52,7 +53,11 @@ heritage: {{ .Release.Service }}
 {{- if and (gt $absent 0) (or (ne .Values.mode "distributed") (ge $absent (int .Values.pools))) -}}
 {{- fail "removedPools and pendingPools need mode=distributed, and must leave at least one of the pools" -}}
 {{- end -}}
-{{ sub (int (include "sherd.pods" .)) (mul (int .Values.replicas) $absent) }}
+{{- $pods := int (include "sherd.poolPods" .) -}}
+{{- if and (eq (include "sherd.resizeState" .) "pending") (eq (include "sherd.modes" .) "distributed") -}}
+{{- range include "sherd.shapes" . | fromJsonArray }}{{ $pods = min $pods (int .replicas) }}{{ end -}}
+{{- end -}}
+{{ mul $pods (sub (int .Values.pools) $absent) }}
 {{- end }}
 
 {{/*
@@ -68,25 +73,29 @@ not ready. So the old pods must be updated before the new ones exist. Takes the 
 {{- $isNamed := contains (printf "...%d}." (sub $end 1)) (toJson $live.spec.template.spec.containers) -}}
 {{- $isUpdated := eq (int (dig "status" "updatedReplicas" 0 $live)) (int $live.spec.replicas) -}}
 {{- if not (and $isNamed $isUpdated) -}}
-{{- fail "a pool is added in two upgrades: first with pendingPools set to the number of new pools, and when all pods are updated with pendingPools=0" -}}
+{{- fail "pods are added in two upgrades: first with pendingPools set to the number of new pools, or with resizeFrom.state=pending, and when all pods are updated with pendingPools=0, or with resizeFrom.state=running" -}}
 {{- end -}}
 {{- end -}}
 {{- end }}
 
-{{/* The drives as arguments of the server: a folder for one pod, else a URL for each pool. */}}
+{{/*
+The arguments of the server for one shape, separated by spaces: a folder for one pod, else a URL for each pool. Takes the
+root context and the shape.
+*/}}
 {{- define "sherd.drives" -}}
-{{- $folder := .Values.bucketRoot | default .Values.mountPath -}}
-{{- if and (eq .Values.mode "distributed") (gt (int .Values.drivesPerNode) 1) -}}
-{{- $folder = printf "%s-{0...%d}" $folder (sub (int .Values.drivesPerNode) 1) -}}
+{{- $root := index . 0 -}}
+{{- $shape := index . 1 -}}
+{{- $full := include "sherd.fullname" $root -}}
+{{- $folder := $root.Values.bucketRoot | default $root.Values.mountPath -}}
+{{- if gt (int $shape.drivesPerNode) 1 -}}
+{{- $folder = printf "%s-{0...%d}" $folder (sub (int $shape.drivesPerNode) 1) -}}
 {{- end -}}
-{{- if eq (include "sherd.pods" .) "1" }}
-- {{ $folder | quote }}
-{{- else }}
-{{- $full := include "sherd.fullname" . }}
-{{- $count := int .Values.replicas }}
-{{- range $pool := untilStep (int .Values.removedPools) (int .Values.pools) 1 }}
-{{- $pods := printf "%s-{%d...%d}" $full (mul $pool $count) (sub (mul (add $pool 1) $count) 1) }}
-- {{ printf "%s://%s.%s-svc.%s.svc%s" (include "sherd.scheme" $) $pods $full $.Release.Namespace $folder | quote }}
-{{- end }}
-{{- end }}
+{{- $count := int $shape.replicas -}}
+{{- $urls := list -}}
+{{- range $pool := untilStep (int $root.Values.removedPools) (int $root.Values.pools) 1 -}}
+{{- $pods := printf "{%d...%d}" (mul $pool $count) (sub (mul (add $pool 1) $count) 1) -}}
+{{- if eq $shape.mode "standalone" }}{{ $pods = "single" }}{{ else if eq (mul $count (int $root.Values.pools)) 1 }}{{ $pods = "0" }}{{ end -}}
+{{- $urls = append $urls (printf "%s://%s-%s.%s-svc.%s.svc%s" (include "sherd.scheme" $root) $full $pods $full $root.Release.Namespace $folder) -}}
+{{- end -}}
+{{ ternary $folder (join " " $urls) (eq (include "sherd.pods" $root) "1") }}
 {{- end }}

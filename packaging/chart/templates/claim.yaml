@@ -1,5 +1,5 @@
 {{- /* The volume of one pod. Those of several pods are claimed by the StatefulSet. */}}
-{{- if and (eq .Values.mode "standalone") .Values.persistence.enabled (not .Values.persistence.existingClaim) }}
+{{- if and (contains "standalone" (include "sherd.modes" .)) .Values.persistence.enabled (not .Values.persistence.existingClaim) }}
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

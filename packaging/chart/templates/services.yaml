@@ -82,7 +82,7 @@ spec:
     {{- end }}
 {{- end }}
 {{- end }}
-{{- if eq .Values.mode "distributed" }}
+{{- if contains "distributed" (include "sherd.modes" .) }}
 ---
 apiVersion: v1
 kind: Service

@@ -1,14 +1,18 @@
-{{- /* The pods: a StatefulSet for several (mode distributed), a Deployment for one. */}}
+{{- /* The pods: a StatefulSet for several (mode distributed), a Deployment for one. A resize between them has both. */}}
 {{- if .Values.etcd.endpoints }}
 {{- fail "etcd.endpoints: sherd has no federation" }}
 {{- end }}
 {{- if contains "minio/minio" .Values.image.repository }}
 {{- fail "the values name MinIO's image: add --set image.repository=… --set image.tag=… with those of sherd" }}
 {{- end }}
+{{- include "sherd.checkResize" . }}
 {{- $full := include "sherd.fullname" . }}
-{{- $isSet := eq .Values.mode "distributed" }}
-{{- $drives := int .Values.drivesPerNode }}
 {{- $health := dict "port" (int .Values.minioAPIPort) "scheme" (include "sherd.scheme" . | upper) }}
+{{- range $mode := splitList " " (include "sherd.modes" .) }}
+{{- with $ }}
+{{- $isSet := eq $mode "distributed" }}
+{{- $volumes := splitList " " (ternary (include "sherd.volumes" .) "export" $isSet) }}
+---
 apiVersion: apps/v1
 kind: {{ ternary "StatefulSet" "Deployment" $isSet }}
 metadata:
@@ -21,7 +25,7 @@ metadata:
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
-  replicas: {{ include "sherd.replicas" . }}
+  replicas: {{ ternary (include "sherd.replicas" .) 1 $isSet }}
   selector:
     matchLabels: {{- include "sherd.selector" . | nindent 6 }}
   {{- if $isSet }}
@@ -57,6 +61,10 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
+      {{- if and (not $isSet) (ne (include "sherd.pods" .) "1") }}
+      hostname: {{ $full }}-single
+      subdomain: {{ $full }}-svc
+      {{- end }}
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ . }}
       {{- end }}
@@ -87,7 +95,9 @@ spec:
             {{- range .Values.extraArgs }}
             - {{ . | quote }}
             {{- end }}
-            {{- include "sherd.drives" . | trim | nindent 12 }}
+            {{- range splitList " " (include "sherd.drives" (list . (include "sherd.shape" .Values | fromJson))) }}
+            - {{ . | quote }}
+            {{- end }}
           env: {{- include "sherd.environment" . | trim | nindent 12 }}
           ports:
             - name: {{ include "sherd.scheme" . }}
@@ -114,7 +124,7 @@ spec:
           volumeMounts:
             - name: tmp
               mountPath: /tmp
-            {{- range $name := splitList " " (include "sherd.volumes" .) }}
+            {{- range $name := $volumes }}
             - name: {{ $name }}
               mountPath: {{ $.Values.mountPath }}{{ trimPrefix "export" $name }}
               {{- with $.Values.persistence.subPath }}
@@ -148,7 +158,7 @@ spec:
         - name: tmp
           emptyDir: {}
         {{- if not (and $isSet .Values.persistence.enabled) }}
-        {{- range $name := splitList " " (include "sherd.volumes" .) }}
+        {{- range $name := $volumes }}
         - name: {{ $name }}
           {{- if $.Values.persistence.enabled }}
           persistentVolumeClaim:
@@ -184,7 +194,7 @@ spec:
         {{- end }}
   {{- if and $isSet .Values.persistence.enabled }}
   volumeClaimTemplates:
-    {{- range $name := splitList " " (include "sherd.volumes" .) }}
+    {{- range $name := $volumes }}
     - apiVersion: v1
       kind: PersistentVolumeClaim
       metadata:
@@ -202,3 +212,5 @@ spec:
             storage: {{ $.Values.persistence.size }}
     {{- end }}
   {{- end }}
+{{- end }}
+{{- end }}
