@@ -38,6 +38,7 @@ find_drives() {
     case $before in -S | -certs-dir | --certs-dir) certificates=$argument before=''; continue ;; esac
     case $argument in -S=* | -certs-dir=* | --certs-dir=*) certificates=${argument#*=} ;; esac
     before=$argument
+    argument=${argument#*-resize-from=}
     # Only braces, and letters that mean nothing to the shell, reach eval: {1...4} is {1..4} there.
     [[ $argument =~ ^(https?://[^/]+)?(/[A-Za-z0-9/._{}-]*)$ ]] || continue
     for folder in $(eval "echo ${BASH_REMATCH[2]//.../..}"); do
@@ -145,7 +146,7 @@ run_as_owner_above() {
 if [ "$(id -u)" = 0 ]; then
   # The variables are split into words, one per drive.
   # shellcheck disable=SC2086
-  find_drives "$@" ${MINIO_VOLUMES:-} ${SHERD_VOLUMES:-}
+  find_drives "$@" ${MINIO_VOLUMES:-} ${SHERD_VOLUMES:-} ${SHERD_RESIZE_FROM:-}
   if [ ${#drives[@]} = 0 ]; then run_as_owner_above "$@"; else run_as_owner "$@"; fi
 fi
 exec /usr/bin/sherd "$@"

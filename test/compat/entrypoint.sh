@@ -43,6 +43,15 @@ check "... and if it has moved the drives away" served_by 1234
 as_user "ln -s $top/roots d1; ln -s $top/roots d2"
 check "... or put links to a folder of root's in their place" served_by 1234
 
+drives 1234
+mkdir "$at/new1" "$at/new2"
+resize="bash $top/entrypoint server $at/new{1...2}"
+# shellcheck disable=SC2086
+check "a resize to empty drives is run by the owner of the old ones" says "served by 1234." env "SHERD_RESIZE_FROM=$at/d{1...2}" $resize
+chown 0:0 "$at/new1" "$at/new2"
+# shellcheck disable=SC2086
+check "... also if a flag names them" says "served by 1234." $resize "--resize-from=$at/d{1...2}"
+
 drives 0
 chown 1234:1234 "$at/d1" "$at/d2"
 check "root's data in folders of a user are served by root" served_by 0
