@@ -11,6 +11,7 @@ import type { Principal, RequestOrigin } from "../iam/principal.ts";
 import type { TestProvider } from "../iam/provider-test.ts";
 import type { StsProviders } from "../iam/sts.ts";
 import type { PoolMoves } from "../move/pool-moves.ts";
+import type { Resizer } from "../move/resizer.ts";
 import type { UserRights } from "../object/context/user-rights.ts";
 import type { Activity } from "../observe/history/activity.ts";
 import type { MetricHistory } from "../observe/history/metric-history.ts";
@@ -47,6 +48,7 @@ export interface AdminContext {
   readonly heals: HealSequences;
   readonly healReports: HealReports;
   readonly moves: PoolMoves;
+  readonly resizer: Resizer | null;
 
   readonly status: StatusCollector;
   readonly history: { readonly metrics: MetricHistory; readonly activity: Activity };

@@ -35,7 +35,10 @@ export async function poolStatus(call: AdminCall): Promise<AdminReply> {
 /** sherd's own status, with everything that `sherd pool` shows. */
 export async function poolMoves(call: AdminCall): Promise<AdminReply> {
   requireRightToSee(call, "Decommission", "Rebalance");
-  return jsonReply({ pools: await shownMoves(call), bandwidth: call.context.moves.bandwidth });
+
+  const { moves, resizer } = call.context;
+  const pools = await shownMoves(call);
+  return jsonReply({ pools, bandwidth: moves.bandwidth, resize: resizer?.facts(pools) });
 }
 
 async function shownMoves(call: AdminCall): Promise<PoolMoveFacts[]> {

@@ -8,6 +8,7 @@ import { counted } from "../core/formats/counted.ts";
 import { returnAdvice } from "../node/takeover/pool-advice.ts";
 import { numberText, progressLine, shareOf, sumOf } from "../observe/status/move-progress.ts";
 import type { MoveFacts, PoolMoveFacts } from "../observe/status/pool-facts.ts";
+import { RESIZE_FACTS, resizeLines } from "../observe/status/resize-facts.ts";
 import type { RemoteClient } from "../remote/client.ts";
 import { RemoteError } from "../remote/errors.ts";
 import type { CommandRuntime } from "./command.ts";
@@ -50,7 +51,7 @@ const POOL = z.object({
   drain: MOVE.nullable(),
   rebalance: MOVE.nullable(),
 });
-const STATUS = z.object({ pools: z.array(POOL), bandwidth: count });
+const STATUS = z.object({ pools: z.array(POOL), bandwidth: count, resize: RESIZE_FACTS.optional() });
 
 type Status = z.infer<typeof STATUS>;
 type Kind = "drain" | "rebalance";
@@ -149,7 +150,9 @@ class Session {
   private show(status: Status): number {
     const lines = this.command.options.json ? [JSON.stringify(status)] : statusLines(status);
     this.print(`${lines.join("\n")}\n`);
-    return status.pools.some(({ drain, rebalance }) => drain?.isStuck === true || rebalance?.isStuck === true) ? 1 : 0;
+
+    const isMoveStuck = status.pools.some(({ drain, rebalance }) => drain?.isStuck || rebalance?.isStuck);
+    return isMoveStuck || status.resize?.state === "stuck" ? 1 : 0;
   }
 
   /** Indices of the pools that the operands name. */
@@ -173,9 +176,27 @@ class Session {
   }
 }
 
-function statusLines({ pools, bandwidth }: Status): string[] {
+function statusLines({ pools, bandwidth, resize }: Status): string[] {
   const limit = bandwidth === 0 ? "no bandwidth limit" : `bandwidth limit: ${bytesText(bandwidth)}/s for each set`;
-  return [...pools.flatMap(poolLines), ...(pools.length > 1 ? [limit, returnAdvice(pools)] : [])];
+  if (resize === undefined)
+    return [...pools.flatMap(poolLines), ...(pools.length > 1 ? [limit, returnAdvice(pools)] : [])];
+
+  return [
+    ...resizeLines(resize).map((line, i) => (i === 0 ? "resize" : "").padEnd(8) + line),
+    ...pools.flatMap(resizedPoolLines),
+    limit,
+    "a return to MinIO is not safe until the resize is done, and every node has been stopped",
+  ];
+}
+
+/** The lines of the resize have the progress. These name the keys that hold it up. */
+function resizedPoolLines(facts: PoolMoveFacts): string[] {
+  const { index, argument, state, drain } = facts;
+  const head = `pool ${index + 1}  ${argument}  ${state}`;
+  if (state === "open") return [`${head}, ${spaceText(facts)}`];
+
+  const obstacles = drain === null ? [] : obstacleLines(drain);
+  return [head, ...obstacles.map((line) => `  ${line}`)];
 }
 
 function poolLines(facts: PoolMoveFacts): string[] {

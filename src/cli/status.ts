@@ -4,6 +4,7 @@ import type { StatusCommand } from "../config/operands/diagnostic-commands.ts";
 import { bytesText } from "../core/formats/bytes-text.ts";
 import { counted } from "../core/formats/counted.ts";
 import { durationText } from "../observe/progress.ts";
+import { resizeLines } from "../observe/status/resize-facts.ts";
 import { STATUS_SUMMARY, type StatusSummary, type StoreState } from "../observe/status/status-summary.ts";
 import { setName } from "../observe/status/status-verdict.ts";
 import type { RemoteClient } from "../remote/client.ts";
@@ -94,6 +95,7 @@ export function statusText(summary: StatusSummary): string {
     ["May fail", [...toleranceLines(sets), ...diskToleranceLines(sets)]],
     ["Space", spaceLines(summary)],
     ["Healing", healingLines(summary)],
+    ["Resize", summary.resize === undefined ? [] : resizeLines(summary.resize)],
     ["Pools", summary.moves.map(moveLine)],
     ["Replication", summary.replication.map(targetLine)],
   ];

@@ -2,6 +2,7 @@
 import type { Families, MetricRow } from "../observe/metrics/families.ts";
 import type { Metrics } from "../observe/metrics/metrics.ts";
 import type { PoolMoveFacts } from "../observe/status/pool-facts.ts";
+import type { ResizeFacts } from "../observe/status/resize-facts.ts";
 
 /** The current or last pass of the marking job over a set. */
 export interface MarkingFacts {
@@ -18,6 +19,7 @@ export interface MoveSources {
   marking(): readonly MarkingFacts[];
   /** Empty if there is a single pool. */
   pools(): Promise<readonly PoolMoveFacts[]>;
+  resize(pools: readonly PoolMoveFacts[]): ResizeFacts | undefined;
 }
 
 const GAUGES = [
@@ -33,7 +35,11 @@ const GAUGES = [
 
 export function addMoveMetrics(metrics: Metrics, sources: MoveSources): void {
   metrics.add("node", (families) => markingFamilies(families, sources.marking()));
-  metrics.add("cluster", async (families) => poolFamilies(families, await sources.pools()));
+  metrics.add("cluster", async (families) => {
+    const pools = await sources.pools();
+    poolFamilies(families, pools);
+    resizeFamilies(families, sources.resize(pools));
+  });
 }
 
 function markingFamilies({ gauge }: Families, sets: readonly MarkingFacts[]): void {
@@ -62,4 +68,9 @@ function poolFamilies({ gauge }: Families, pools: readonly PoolMoveFacts[]): voi
     );
     gauge(`sherd_pool_move_${name}`, help, rows);
   }
+}
+
+function resizeFamilies({ gauge }: Families, resize: ResizeFacts | undefined): void {
+  const rows: MetricRow[] = resize === undefined ? [] : [[{ state: resize.state }, 1]];
+  gauge("sherd_resize_state", "1 = a resize is in this state: waiting, moving, stuck or done", rows);
 }

@@ -13,6 +13,8 @@ import type { Pools } from "../erasure/pools/pools.ts";
 import type { Log } from "../observe/log.ts";
 import { LogLimiter, ONCE } from "../observe/log-limiter.ts";
 import { type Loop, type Loops, UNTIL_WOKEN } from "../observe/loops.ts";
+import type { PoolMoveFacts } from "../observe/status/pool-facts.ts";
+import { type ResizeFacts, type ResizeWait, resizeFacts } from "../observe/status/resize-facts.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { PoolMoves } from "./pool-moves.ts";
 
@@ -37,13 +39,6 @@ export interface ResizerDeps {
   readonly loops: Loops;
 }
 
-/** Why the drain has not begun. */
-export interface ResizeWait {
-  readonly reason: string;
-  /** It will not begin unless an operator acts. */
-  readonly needsOperator: boolean;
-}
-
 export class Resizer {
   /** Null while the objects move, and afterwards. */
   waitsFor: ResizeWait | null = null;
@@ -57,9 +52,11 @@ export class Resizer {
     deps.pools.layout.changes.listen(() => this.loop.wake());
   }
 
-  /** The resize that this node was started for. The layout has it only once its drain has begun. */
-  get wanted(): WantedResize {
-    return this.deps.wanted;
+  /** `all`: what `PoolMoves.status` has returned. */
+  facts(all: readonly PoolMoveFacts[]): ResizeFacts {
+    const { wanted, pools } = this.deps;
+    const sources = pools.options.pools.flatMap(({ id }, i) => (wanted.sources.includes(id) ? (all[i] ?? []) : []));
+    return resizeFacts(wanted, sources, this.waitsFor);
   }
 
   start(): void {

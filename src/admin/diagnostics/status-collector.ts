@@ -18,6 +18,7 @@ import type { HealReports } from "../../heal/heal-report.ts";
 import { type HealingDrive, type HealStatus, healStatus } from "../../heal/heal-status.ts";
 import { recordNames } from "../../heal/lost-records.ts";
 import type { PoolMoves } from "../../move/pool-moves.ts";
+import type { Resizer } from "../../move/resizer.ts";
 import { runningMoves } from "../../move/status-rows.ts";
 import { partsOfQueues, type QueueFacts } from "../../observe/status/queues.ts";
 import type { StatusFacts, StatusSummary } from "../../observe/status/status-summary.ts";
@@ -46,6 +47,7 @@ export interface StatusSources {
   readonly pools: Pools;
   readonly healReports: HealReports;
   readonly moves: PoolMoves;
+  readonly resizer: Resizer | null;
   readonly replicator: Replicator;
   /** Null on a single node. */
   readonly nodes: NodesSeen | null;
@@ -104,6 +106,7 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
   const ofNodes = [...sampled.values()].flatMap((sample) => sample?.stuckQueues ?? []);
   const outboxes = (replication?.targets ?? []).map(outboxFacts).filter(isStuck);
   const usable = space.usable();
+  const resize = poolFacts === null ? undefined : sources.resizer?.facts(poolFacts);
 
   const facts: StatusFacts = {
     sets: sets.map((set, i) => setRow(set, drives[i] ?? [], space)),
@@ -117,7 +120,8 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
     usableBytes: usable.totalBytes,
     space: objectBytes === null ? undefined : contentsOf(space, objectBytes),
     sharedDisks: sharedDisksOf(sets, space),
-    moves: (poolFacts ?? []).flatMap(runningMoves),
+    moves: resize === undefined ? (poolFacts ?? []).flatMap(runningMoves) : [],
+    resize,
     replication: replication === null ? [] : targetRows(replication),
     stuckQueues: partsOfQueues([...ofNodes, ...outboxes]).map(queueRow),
     stuckLoops: loopRows(sampled),

@@ -124,7 +124,7 @@ function addStoreMetrics(metrics: Metrics, store: OpenedStore, nodes: NodesSeen 
 
 function addMaintenanceMetrics(metrics: Metrics, store: OpenedStore, maintenance: Maintenance): void {
   const { pools } = store;
-  const { jobs, healJobs, moveJobs, moves, reports } = maintenance;
+  const { jobs, healJobs, moveJobs, moves, resizer, reports } = maintenance;
 
   addJobMetrics(metrics, () => jobs.facts());
   addHealMetrics(metrics, {
@@ -136,5 +136,6 @@ function addMaintenanceMetrics(metrics: Metrics, store: OpenedStore, maintenance
   addMoveMetrics(metrics, {
     marking: () => moveJobs.markingFacts(),
     pools: async () => (pools.options.pools.length === 1 ? [] : await moves.status()),
+    resize: (facts) => resizer?.facts(facts),
   });
 }

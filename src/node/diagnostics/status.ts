@@ -17,6 +17,7 @@ export function openStatus(node: BuiltNode, replicator: Replicator): StatusColle
     pools: node.pools,
     healReports: maintenance.reports,
     moves: maintenance.moves,
+    resizer: maintenance.resizer,
     replicator,
     nodes: node.peerNodes,
     endpoint: node.endpoint,

@@ -160,6 +160,7 @@ function adminContextOf(node: BuiltNode, features: Features, extras: AdminExtras
     heals: node.maintenance.heals,
     healReports: node.maintenance.reports,
     moves: node.maintenance.moves,
+    resizer: node.maintenance.resizer,
 
     status: features.status,
     history: extras.history,

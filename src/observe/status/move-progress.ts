@@ -4,7 +4,7 @@ import { durationText } from "../progress.ts";
 import type { MoveFacts } from "./pool-facts.ts";
 
 const SUMMED = ["versions", "bytes", "versionsPerSecond", "bytesPerSecond"] as const;
-export type Counts = Pick<MoveFacts, (typeof SUMMED)[number] | "versionsLeft" | "bytesLeft" | "secondsLeft">;
+type Counts = Pick<MoveFacts, (typeof SUMMED)[number] | "versionsLeft" | "bytesLeft" | "secondsLeft">;
 
 export function sumOf(moves: readonly MoveFacts[]): Counts {
   const running = moves.filter(({ outcome }) => outcome === "running");
@@ -32,7 +32,8 @@ export function shareOf({ versions, versionsLeft, bytes, bytesLeft }: Counts): n
 }
 
 /** Returns, for example, "1,200 of 3,400 versions, 1.2 GiB of 4.0 GiB, 98.0 MiB/s, 29 s left". */
-export function progressLine({ versions, versionsLeft, bytes, bytesLeft, bytesPerSecond, secondsLeft }: Counts): string {
+export function progressLine(counts: Omit<Counts, "versionsPerSecond">): string {
+  const { versions, versionsLeft, bytes, bytesLeft, bytesPerSecond, secondsLeft } = counts;
   return [
     `${numberText(versions)}${versionsLeft === null ? "" : ` of ${numberText(versions + versionsLeft)}`} versions`,
     `${bytesText(bytes)}${bytesLeft === null ? "" : ` of ${bytesText(bytes + bytesLeft)}`}`,

@@ -3,6 +3,7 @@
  * from 0, times are in seconds, and null stands for "not known". Source: docs/admin.md §3.11.
  */
 import { z } from "zod";
+import { RESIZE_FACTS } from "./resize-facts.ts";
 
 /** From best to worst. */
 export const STORE_STATES = ["safe", "degraded", "at-risk", "data-lost", "no-write", "no-read"] as const;
@@ -171,8 +172,10 @@ export const STATUS_SUMMARY = z.object({
   space: SPACE.optional(),
   /** The worst first. */
   sharedDisks: z.array(SHARED_DISK).optional(),
-  /** Running drains and rebalances. */
+  /** Running drains and rebalances. Empty during a resize, which has their sum. */
   moves: z.array(MOVE),
+  /** Absent if there is none. */
+  resize: RESIZE_FACTS.optional(),
   replication: z.array(TARGET),
   /** Oldest first. */
   stuckQueues: z.array(STUCK_QUEUE).default([]),

@@ -48,6 +48,7 @@ export function evaluateStatus(facts: StatusFacts): Pick<StatusSummary, "state" 
     ...facts.drives.flatMap((drive) => driveProblems(drive, facts)),
     ...lostProblems(facts),
     ...spaceProblems(facts),
+    ...resizeProblems(facts),
     ...backgroundProblems(facts),
     ...facts.stuckQueues.map(queueProblem),
     ...loopProblems(facts, state),
@@ -160,7 +161,7 @@ function driveProblems(drive: DriveRow, { nodes, sets }: StatusFacts): Problem[]
     return [{ text: `${name} returns I/O errors.`, action: `Check dmesg and smartctl. ${ifSafe}` }];
   }
   if (state === "full") {
-    return [{ text: `${name} is full.`, action: "Delete versions (mc rm --versions), or add a pool." }];
+    return [{ text: `${name} is full.`, action: "Delete versions (mc rm --versions), or add drives." }];
   }
 
   if (progress === null || progress.failed === 0) return [];
@@ -188,7 +189,13 @@ function lostProblems({ lostVersions }: StatusFacts): Problem[] {
 function spaceProblems({ usedBytes, usableBytes }: StatusFacts): Problem[] {
   if (usedBytes <= USED_SHARE_MAX * usableBytes) return [];
   const text = `Only ${bytesText(usableBytes - usedBytes)} of ${bytesText(usableBytes)} are free.`;
-  return [{ text, action: "Delete versions, add lifecycle rules, or add a pool." }];
+  return [{ text, action: "Delete versions, add lifecycle rules, or add drives." }];
+}
+
+function resizeProblems({ resize }: StatusFacts): Problem[] {
+  if (resize?.state !== "stuck") return [];
+  const action = "sherd pool status says what it waits for. It goes on by itself when that is mended.";
+  return [{ text: "The resize is stuck.", action }];
 }
 
 function backgroundProblems({ moves, replication }: StatusFacts): Problem[] {

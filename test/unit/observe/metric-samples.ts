@@ -21,6 +21,7 @@ import { Metrics } from "../../../src/observe/metrics/metrics.ts";
 import { addProcessMetrics } from "../../../src/observe/metrics/process-metrics.ts";
 import type { ProcessUsage } from "../../../src/observe/metrics/process-usage.ts";
 import { addQueueMetrics, Queues } from "../../../src/observe/status/queues.ts";
+import { resizeFacts } from "../../../src/observe/status/resize-facts.ts";
 import { addLogTargetMetrics } from "../../../src/observe/targets/metrics.ts";
 import { addReplicationMetrics, type ReplicationFacts } from "../../../src/replication/metrics.ts";
 import { addSiteMetrics } from "../../../src/sites/metrics.ts";
@@ -178,6 +179,7 @@ function addStoreSamples(metrics: Metrics, clock: Clock): void {
   addMoveMetrics(metrics, {
     marking: () => [{ pool: 0, set: 0, keys: 20, spreadKeys: 1, isDone: true }],
     pools: () => Promise.resolve([{ ...POOL, state: "draining", drain: DRAIN }]),
+    resize: (pools) => resizeFacts({ from: ["/a"], to: ["/b"], isTurnedBack: false }, pools, null),
   });
 }
 

@@ -33,6 +33,7 @@ const NODE_OFFLINE: Partial<StatusFacts> = {
   ],
 };
 
+const RESIZE = { from: ["/a"], to: ["/b"], isTurnedBack: false, progress: null, delays: ["no room"] };
 const LOOP = { name: "layout", nodes: ["a:9000", "b:9000"], seconds: 300, failure: "broken" };
 
 function onOneDisk(count: number, loses: "all data" | "redundancy"): Partial<StatusFacts> {
@@ -75,6 +76,8 @@ test.each([
   ],
   [{ stuckLoops: [LOOP] }, "safe", 1, "loop layout on a:9000 and b:9000 has failed for 5 min. Last error: broken"],
   [{ stuckLoops: [{ ...LOOP, nodes: ["a:9000"], failure: null }] }, "safe", 1, "layout on a:9000 has hung for 5 min."],
+  [{ resize: { ...RESIZE, state: "waiting" } }, "safe", 0, "Resize       from /a to /b"],
+  [{ resize: { ...RESIZE, state: "stuck" } }, "safe", 1, "waits: no room\n\n* The resize is stuck."],
   [{ usedBytes: 0.95 * 2 ** 32 }, "safe", 1, "of 4.0 GiB are free"],
   [{ belowFullRedundancy: 1 }, "degraded", 1, "1 object below full redundancy"],
   [{ belowFullRedundancy: null }, "degraded", 1, "may still need healing"],
