@@ -8,6 +8,7 @@ import { QuorumError } from "../../core/quorum-error.ts";
 import { usableSpaceOf } from "../../erasure/pools/set-space.ts";
 import { isOnline } from "../../erasure/set/health.ts";
 import { physicalDrives, type Slot } from "../../heal/drives/physical-drives.ts";
+import { changeText } from "../../observe/status/resize-facts.ts";
 import { driveOf } from "../../storage/drive/paths.ts";
 import { whileResponsive } from "../../storage/files/while-responsive.ts";
 import { mountKindOf } from "../../storage/slot/drive-root.ts";
@@ -54,6 +55,7 @@ export async function servedStoreOf(store: OpenedStore, peers: PeerNodes | null,
     usableBytes: space.totalBytes,
     freeBytes: space.freeBytes,
     rootDrives: [...new Set(rootDrives)],
+    resize: store.resize && changeText(store.resize),
     isEmpty,
   };
 }
@@ -80,6 +82,7 @@ export function bannerText(addresses: Addresses, store: ServedStore, options: Ba
     ["Serving", servingText(store)],
     ["Parity", parityText(store)],
     ["Space", `${bytesText(store.usableBytes)} usable, ${bytesText(store.freeBytes)} of it free`],
+    ["Resize", store.resize && `${store.resize}; sherd status shows the progress`],
     ["Console", consoleUrl],
     ["S3", url],
     ["Access key", options.rootUser],

@@ -13,6 +13,8 @@ export const SERVED_STORE = z.object({
   freeBytes: z.number(),
   /** The local drives that are directories of the root file system. */
   rootDrives: z.array(z.string()),
+  /** From what to what the store is being resized; null = it is not. */
+  resize: z.string().nullable(),
   /** Known to have no bucket. */
   isEmpty: z.boolean(),
 });

@@ -15,6 +15,7 @@ const CLUSTER: ServedStore = {
   usableBytes: 200 * GIB,
   freeBytes: 150 * GIB,
   rootDrives: [],
+  resize: null,
   isEmpty: false,
 };
 
@@ -44,4 +45,10 @@ test("pools that differ in parity each show theirs", () => {
   const sets = [1, 4, 4].map((size) => ({ size, parity: size >> 1 }));
   const text = bannerText(ADDRESSES, { ...CLUSTER, sets }, OWN_KEYS);
   expect(text).toContain("EC:0 in sets of 1 drive, EC:2 in sets of 4 drives\n");
+});
+
+test("a resize is named", () => {
+  const text = bannerText(ADDRESSES, { ...CLUSTER, resize: "from /a to /b" }, OWN_KEYS);
+
+  expect(text).toContain("\nResize:      from /a to /b; sherd status shows the progress\n");
 });
