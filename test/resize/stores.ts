@@ -54,9 +54,11 @@ export async function release(client: S3Client): Promise<void> {
   expect((await served(() => admin(client, "POST", "pools/bandwidth", "bytes=0"))).status).toBe(200);
 }
 
-export async function abortUploads(client: S3Client): Promise<void> {
+export async function abortUploads(client: S3Client, begunBeforeMs = Number.POSITIVE_INFINITY): Promise<void> {
   const { text } = await served(() => client.get("/traffic", "uploads"));
-  for (const [, key, id = ""] of text.matchAll(/<Upload>.*?<Key>([^<]*).*?<UploadId>([^<]*)/gs)) {
+  const uploads = text.matchAll(/<Upload>.*?<Key>([^<]*).*?<UploadId>([^<]*).*?<Initiated>([^<]*)/gs);
+  for (const [, key, id = "", begun = ""] of uploads) {
+    if (Date.parse(begun) > begunBeforeMs) continue;
     await served(() => client.delete(`/traffic/${key}`, `uploadId=${encodeURIComponent(id)}`));
   }
 }
