@@ -7,7 +7,7 @@ import { messageOf } from "../core/message-of.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import { finishDrain, finishRebalanceSource, sealPool } from "../erasure/move/layout-changes.ts";
 import { sealAndProve } from "../erasure/move/prove-empty.ts";
-import { entryOf } from "../erasure/pools/layout.ts";
+import { entryOf, type Layout } from "../erasure/pools/layout.ts";
 import type { LayoutStore } from "../erasure/pools/layout-store.ts";
 import type { Pool } from "../erasure/pools/pool-layout.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
@@ -85,9 +85,15 @@ async function conclude(pool: Pool, first: JobStatus, { pools, layoutStore, log 
   const quarantinedSince = await quarantineOf(pool, pools, recordIn(first, id).obstacle);
   if (quarantinedSince !== null) return quarantinedSince;
 
-  await layoutStore.change((layout) => finishDrain(layout, pool.id, moved, clock.nowMs()));
+  const after = await layoutStore.change((layout) => finishDrain(layout, pool.id, moved, clock.nowMs()));
   log.info("a pool is drained", { pool: poolIndex + 1, argument: pool.argument, ...moved });
+  if (endsResize(after, pool)) log.info("resize finished");
   return NO_OBSTACLE;
+}
+
+function endsResize(layout: Layout, pool: Pool): boolean {
+  const sources = layout.resize?.from ?? [];
+  return sources.includes(pool.id) && sources.every((id) => entryOf(layout, { id })?.state === "drained");
 }
 
 /**

@@ -60,6 +60,8 @@ export const EVENT_TEXTS: ReadonlyMap<string, (fields: LogFields) => string> = n
     "rebalance started": ({ user }) => `${user} started a rebalance`,
     "rebalance stopped": ({ user }) => `${user} stopped the rebalance`,
     "rebalance finished": () => "The rebalance has finished",
+    "resize started": ({ from, to }) => `The resize from ${from} to ${to} has started`,
+    "resize finished": () => "The resize has finished",
     "a pool is drained": ({ argument }) => `Pool ${argument} is drained`,
     "replication target offline": ({ bucket }) => `A replication target of ${bucket} is offline`,
     "replication target online": ({ bucket }) => `A replication target of ${bucket} is online`,
