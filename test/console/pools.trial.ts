@@ -1,4 +1,4 @@
-/** Pools: a rebalance and a drain, each to its end. */
+/** Pools: a rebalance, a drain and a resize, each to its end. */
 import { afterAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
@@ -67,5 +67,38 @@ test.skipIf(mountRefusal() !== null)("a rebalance runs to its end (needs mounts)
   await sees(page, /The rebalance has finished: [1-9]\d* versions?/);
   await both.until(({ event }) => event === "rebalance finished");
   expect((await both.client.get("/videos/7")).bytes.equals(body)).toBe(true);
+  await page.close();
+});
+
+test("a resize shows its progress and its end, and no order that would contradict it", async () => {
+  const cwd = join(folder, "resize");
+  for (const drive of [1, 2, 3, 4]) mkdirSync(`${cwd}/d${drive}`, { recursive: true });
+  const flags = ["--allow-root-drive"];
+  const body = randomBytes(200_000);
+  {
+    await using alone = await ServerProcess.start({ cwd, flags, endpoints: ["./d1"] });
+    await alone.client.put("/videos", "");
+    for (let i = 0; i < 40; i++) expect((await alone.client.put(`/videos/${i}`, body)).status).toBe(200);
+    expect(await alone.stop()).toBe(0);
+  }
+
+  const env = { ...WITH_CONSOLE, SHERD_RESIZE_FROM: "./d1", SHERD_MOVE_BANDWIDTH: "1KiB" };
+  await using grown = await ServerProcess.start({ cwd, flags, env });
+  const page = await web.open("/health", { url: consoleUrlOf(grown) });
+  const card = page.getByRole("region", { name: "Resize" });
+  await card.getByRole("progressbar", { name: "Progress of the resize" }).waitFor();
+  await inspect(page, "resize-health");
+
+  await link(card, "Pools").click();
+  await page.getByRole("region", { name: "Pool 2" }).waitFor();
+  await sees(card, "From ./d1 to ./d{1...4}");
+  expect(await page.getByRole("button", { name: /drain|rebalanc/i }).count()).toBe(0);
+  await inspect(page, "resize-pools");
+
+  await page.getByLabel(LIMIT).selectOption("None");
+  await sees(card, "The drives become plain at the next stop or start");
+  expect(await page.getByText("Remove it from the command line").count()).toBe(0);
+  await link(page, "Health").click();
+  await sees(page.getByRole("region", { name: "Recent events" }), "The resize has finished");
   await page.close();
 });

@@ -18,6 +18,7 @@ import { formatBytes, formatCount, formatDuration, formatMoment, plural } from "
 import { useTitle } from "../../ui/page.tsx";
 import { href } from "../../ui/route.ts";
 import { Empty, Failure, Loaded } from "../../ui/states.tsx";
+import { ResizeCard } from "../pools/resize-card.tsx";
 import { Capacity } from "./capacity.tsx";
 import { Drives } from "./drives.tsx";
 import { offlineSinceMs, RecentEvents, useEvents } from "./events.tsx";
@@ -115,6 +116,7 @@ function Health({ summary, staleSinceMs }: { summary: StatusSummary; staleSinceM
         healing.map((drive) => <Healing key={drive.endpoint} drive={drive} summary={summary} />)
       )}
       {summary.state === "safe" && <Rebuilt />}
+      {summary.resize && <ResizeCard resize={summary.resize} aside={<a href="#/pools">Pools</a>} />}
       {summary.moves.map(({ pool, kind, bytes, bytesLeft, secondsLeft }) => (
         <Card key={pool} title={`The ${kind} of pool ${pool + 1}`} aside={<a href="#/pools">Pools</a>}>
           <Progress label="Moved" share={movedShare(bytes, bytesLeft)} note={timeLeft(secondsLeft)} />

@@ -2,6 +2,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { Scale } from "lucide-react";
 import type { MoveFacts, PoolMoveFacts } from "../../../../observe/status/pool-facts.ts";
+import type { ResizeFacts } from "../../../../observe/status/resize-facts.ts";
 import { useRights } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
 import { formatRate } from "../../charts/charts.ts";
@@ -14,6 +15,7 @@ import { formatBytes, formatCount, plural } from "../../ui/format.ts";
 import { PageHead } from "../../ui/page.tsx";
 import { runChange } from "../../ui/queries.ts";
 import { Loaded } from "../../ui/states.tsx";
+import { ResizeCard } from "./resize-card.tsx";
 
 const SPEEDS = [1, 10, 50, 100, 200, 500, 1024].map((mebibytes) => mebibytes * 2 ** 20);
 
@@ -36,7 +38,7 @@ async function startRebalance(): Promise<void> {
 }
 
 function readPools() {
-  return admin<{ pools: PoolMoveFacts[]; bandwidth: number }>("GET", "pools/moves");
+  return admin<{ pools: PoolMoveFacts[]; bandwidth: number; resize?: ResizeFacts }>("GET", "pools/moves");
 }
 
 export function PoolsPage() {
@@ -47,7 +49,8 @@ export function PoolsPage() {
     queryFn: readPools,
     refetchInterval: 2_000,
   });
-  const { pools = [], bandwidth = 0 } = query.data ?? {};
+  const { pools = [], bandwidth = 0, resize } = query.data ?? {};
+  const isResizing = resize !== undefined;
   const isRebalancing = pools.some(({ rebalance }) => rebalance?.outcome === "running");
   const rebalance = () =>
     open((close) => (
@@ -58,7 +61,7 @@ export function PoolsPage() {
   return (
     <>
       <PageHead title="Pools">
-        {pools.length > 1 && (
+        {pools.length > 1 && !isResizing && (
           <Button
             icon={Scale}
             denied={rights.denied("admin:Rebalance")}
@@ -81,11 +84,13 @@ export function PoolsPage() {
       <Loaded query={query} needs="admin:ServerInfo">
         {() => (
           <div className="page">
+            {resize && <ResizeCard resize={resize} />}
             {pools.map((pool) => (
-              <Pool key={pool.argument} pool={pool} isOnly={pools.length === 1} />
+              <Pool key={pool.index} pool={pool} isOnly={pools.length === 1} isResizing={isResizing} />
             ))}
             <p className="quiet">
-              To add a pool, append its drives to the command line of every node, and restart them.
+              To add drives or nodes, restart every node with the new arguments, and the old ones in{" "}
+              <code>--resize-from</code>. To add a pool, append its drives to the arguments instead.
             </p>
           </div>
         )}
@@ -95,7 +100,8 @@ export function PoolsPage() {
   );
 }
 
-function Pool({ pool, isOnly }: { pool: PoolMoveFacts; isOnly: boolean }) {
+/** A resize gives its own orders, and has its own card. */
+function Pool({ pool, isOnly, isResizing }: { pool: PoolMoveFacts; isOnly: boolean; isResizing: boolean }) {
   const { index, argument, state, totalBytes, freeBytes, drain, rebalance } = pool;
   const denied = useRights().denied("admin:Decommission");
   const [dialog, open] = useDialog();
@@ -125,7 +131,7 @@ function Pool({ pool, isOnly }: { pool: PoolMoveFacts; isOnly: boolean }) {
       aside={
         <>
           <span className={isDraining ? "tag gold" : "tag"}>{state}</span>
-          {!isOnly && state !== "sealed" && drain?.outcome !== "complete" && (
+          {!isOnly && !isResizing && state !== "sealed" && drain?.outcome !== "complete" && (
             <Button small denied={denied} onClick={isDraining ? () => runChange(order("cancel")) : confirm}>
               {isDraining ? "Stop draining" : "Drain"}
             </Button>
@@ -134,7 +140,7 @@ function Pool({ pool, isOnly }: { pool: PoolMoveFacts; isOnly: boolean }) {
       }
     >
       <div className="stack">
-        {totalBytes > 0 && (
+        {totalBytes > 0 && !(isResizing && isDraining) && (
           <div className="mend-row">
             <b>{formatShare(share)}</b>
             <progress aria-label={`Used space of ${name}`} value={share} />
@@ -143,12 +149,12 @@ function Pool({ pool, isOnly }: { pool: PoolMoveFacts; isOnly: boolean }) {
             </span>
           </div>
         )}
-        {isDraining && <Move label={`Drain of ${name}`} move={drain} />}
+        {isDraining && (isResizing ? <Failures move={drain} /> : <Move label={`Drain of ${name}`} move={drain} />)}
         {rebalance?.outcome === "running" && <Move label={`Rebalance of ${name}`} move={rebalance} />}
         {rebalance?.outcome === "complete" && state === "open" && (
           <p>The rebalance has finished: {amountOf(rebalance.versions, rebalance.bytes)} moved to other pools.</p>
         )}
-        {drain?.outcome === "complete" && (
+        {drain?.outcome === "complete" && !isResizing && (
           <p>
             This pool is empty: {amountOf(drain.versions, drain.bytes)} moved. Remove it from the command line of every
             node, and restart them.
@@ -166,7 +172,7 @@ function amountOf(versions: number | null, bytes: number): string {
 }
 
 function Move({ label, move }: { label: string; move: MoveFacts }) {
-  const { bytes, bytesLeft, secondsLeft, uploads, failedKeys, failures, obstacle } = move;
+  const { bytes, bytesLeft, secondsLeft, uploads, failedKeys, obstacle } = move;
   return (
     <div>
       <p className="label">{label}</p>
@@ -186,11 +192,15 @@ function Move({ label, move }: { label: string; move: MoveFacts }) {
           Delay: obstacle || null,
         }}
       />
-      {failures.map(({ bucket, key, message }) => (
-        <p key={`${bucket}/${key}`} className="bad">
-          <Name>{`${bucket}/${key}: ${message}`}</Name>
-        </p>
-      ))}
+      <Failures move={move} />
     </div>
   );
+}
+
+function Failures({ move }: { move: MoveFacts }) {
+  return move.failures.map(({ bucket, key, message }) => (
+    <p key={`${bucket}/${key}`} className="bad">
+      <Name>{`${bucket}/${key}: ${message}`}</Name>
+    </p>
+  ));
 }
