@@ -64,3 +64,10 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "the queue {{ $labels.queue }} {{ $labels.target }} of {{ $labels.instance }} is stuck: see sherd status"
+
+      - alert: SherdResizeStuck
+        expr: sherd_resize_state{state=~"waiting|stuck"} == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "the resize of {{ $labels.instance }} has been {{ $labels.state }} for an hour: see sherd status"

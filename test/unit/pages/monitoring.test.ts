@@ -29,6 +29,7 @@ const CASES = [
   ["sherd_quarantine_versions", "0x5 1x200", "SherdObjectsLost"],
   ["minio_cluster_capacity_usable_free_bytes", "50x5 9x200", "SherdFull"],
   ["sherd_queue_stuck", "0x5 1x200", "SherdQueueStuck"],
+  ['sherd_resize_state{state="waiting"}', "0x5 1x200", "SherdResizeStuck"],
 ] as const;
 
 test.skipIf(Bun.which("promtool") === null)("each alert fires when it should, and not before (needs promtool)", () => {
