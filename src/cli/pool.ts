@@ -178,8 +178,9 @@ class Session {
 
 function statusLines({ pools, bandwidth, resize }: Status): string[] {
   const limit = bandwidth === 0 ? "no bandwidth limit" : `bandwidth limit: ${bytesText(bandwidth)}/s for each set`;
-  if (resize === undefined)
+  if (resize === undefined) {
     return [...pools.flatMap(poolLines), ...(pools.length > 1 ? [limit, returnAdvice(pools)] : [])];
+  }
 
   return [
     ...resizeLines(resize).map((line, i) => (i === 0 ? "resize" : "").padEnd(8) + line),
