@@ -97,6 +97,10 @@ export function setMoveBandwidth(call: AdminCall): Promise<AdminReply> {
     throw new AdminError("XMinioAdminInvalidArgument", 'bytes must be a whole number, or "default".');
   }
 
+  if (call.node.pools.options.pools.length === 1) {
+    const message = "Nothing can move in a single pool. To limit a resize from its start, set SHERD_MOVE_BANDWIDTH.";
+    throw new AdminError("NotImplemented", message);
+  }
   return order(call, (operator) => call.context.moves.limit(text === "default" ? null : Number(text), operator));
 }
 

@@ -19,6 +19,9 @@ export function refusalOf(own: NodeFacts, other: NodeFacts): string | null {
   if (matches.every((index) => index === -1) || own.pools.some(differs)) return both;
 
   const lacking = other.pools.find(({ need }, index) => need === "required" && !matches.includes(index));
+  if (lacking?.setSize === 0) {
+    return `it is being resized from ${lacking.argument}: start this node with the same --resize-from`;
+  }
   if (lacking !== undefined) return `the pool ${lacking.argument} is in use and is missing here: ${both}`;
 
   // A node that is the only host takes no precautions against other writers.

@@ -139,9 +139,9 @@ export class Resizer {
   private disagreementOf(nodes: readonly Surveyed[]): string | null {
     const { sources, targets } = this.deps.wanted;
     const complaintOf = ({ status }: Surveyed): string => {
-      if (status === null) return "offline, starting, or not restarted for the resize yet";
+      if (status === null) return "offline, starting, or started without --resize-from";
       const { resize } = status;
-      if (resize === undefined) return "not restarted for the resize yet";
+      if (resize === undefined) return "not restarted with --resize-from yet";
 
       const isSame = resize.sources.join() === sources.join() && resize.targets.join() === targets.join();
       return isSame ? "" : `started for a resize from ${resize.from.join(" ")} to ${resize.to.join(" ")}`;

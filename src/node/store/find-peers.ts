@@ -93,6 +93,7 @@ export function factsOf(
 ): Pick<NodeFacts, "pools" | "settings" | "version"> {
   checkStorageClasses(wantedPools(layouts), { standard: options.standardClass, reduced: options.reducedClass });
 
+  const named = wantedPools(layouts).map(({ argument }) => argument);
   const masterKey = options.kesKeyName ?? options.vaultKeyName ?? options.kmsSecretKey?.split(":")[0] ?? "none";
   return {
     version: VERSION,
@@ -104,7 +105,7 @@ export function factsOf(
       need: "unknown",
     })),
     settings: new Map([
-      ["drives", layouts.map(({ argument }) => argument).join(" ")],
+      ["drives", named.join(" ")],
       // As configured: the parities depend on the pools, and those differ during a rolling restart.
       ["storage classes", `${options.standardClass || "default"}, reduced ${options.reducedClass || "default"}`],
       ["region", options.region],

@@ -91,7 +91,7 @@ export function changeText({ from, to, isTurnedBack }: ResizeChange): string {
 }
 
 function progressText({ state, progress }: ResizeFacts): string {
-  if (state === "done") return "done; the drives become plain at the next stop or start";
+  if (state === "done") return "done; the old shape is cleared away at the next stop or start";
   if (progress === null) return "nothing moves yet";
 
   const percent = progress.share === null ? "" : `${Math.floor(100 * progress.share)} %, `;

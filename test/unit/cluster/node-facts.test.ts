@@ -42,3 +42,9 @@ test("pools and hosts are found at their places in the other node's arguments", 
   expect([0, 3].map((host) => hostIndexAt(before, after, host))).toEqual([null, 1]);
   expect(matchPools(node("a", "c unknown").pools, node("a", "b optional").pools)).toEqual([0, -1]);
 });
+
+test("a node that lacks the source of a resize is told of the flag", () => {
+  const { pools } = node("old", "new");
+  const resizing = { ...NO_FACTS, pools: pools.map((pool, i) => (i === 0 ? { ...pool, setSize: 0 } : pool)) };
+  expect(refusalOf(node("new"), resizing)).toEndWith("from old: start this node with the same --resize-from");
+});

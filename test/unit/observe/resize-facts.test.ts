@@ -71,6 +71,6 @@ test("it is done when its sources are drained, also one that was given up before
 
   expect(resizeLines(facts)).toEqual([
     "turned back, from /a /b to /d{1...4}",
-    "done; the drives become plain at the next stop or start",
+    "done; the old shape is cleared away at the next stop or start",
   ]);
 });
