@@ -7,6 +7,7 @@
  * Uploads that sherd creates also carry their bucket and key in MetaSys, so that they can be listed by prefix. Those
  * that MinIO created are found by their exact key only.
  */
+
 import { assert, present } from "../../core/assert.ts";
 import { Generations } from "../../core/generations.ts";
 import { compareKeys } from "../../core/key-order.ts";
@@ -34,6 +35,7 @@ import { UPLOAD_ENDED } from "../repair/heal-upload.ts";
 import { agreedParts, type DriveParts, layoutOf, type UploadPlace, verifyUnchanged } from "../repair/upload-parts.ts";
 import { namesInTime } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { isOnline } from "../set/health.ts";
 import { takeUntil } from "../set/overdue-calls.ts";
 import { pollDrives } from "../set/query-drives.ts";
 import { majorityOf, writeQuorum } from "../set/quorum.ts";
@@ -317,8 +319,10 @@ export class Uploads {
         throw new QuorumError("WriteQuorum", `part ${part.number}: ${holders.length} of ${left} needed drives`);
       }
 
-      const verify = (): Promise<void> => verifyUnchanged(place, [record], () => holders);
-      shards.movedTo({ layoutOf: () => layoutOf(place, record, holders), verify });
+      // A node may have died between the responses of two of its drives. Every source must respond again to `verify`.
+      const sources = holders.filter((position) => isOnline(place.set.drives[position] ?? null));
+      const verify = (): Promise<void> => verifyUnchanged(place, [record], () => sources);
+      shards.movedTo({ layoutOf: () => layoutOf(place, record, sources), verify });
     }
   }
 
