@@ -65,6 +65,7 @@ export class RemotePosition implements RemoteSlot {
 
   drive(id: string): Drive {
     const drive = this.node.remote.drive(id, this.at.endpoint);
+    drive.nameAs(this.at.endpoint);
     drive.shardReader = this.shardReader;
     return drive;
   }

@@ -78,7 +78,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   private lastWriter = 0;
 
   constructor(
-    private readonly place: RemotePlace,
+    private place: RemotePlace,
     private lanes: PeerLanes,
     public node: DriveNode,
     readonly host?: string,
@@ -90,6 +90,11 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   moveTo(lanes: PeerLanes, node: DriveNode): void {
     this.lanes = lanes;
     this.node = node;
+  }
+
+  /** Gives it the endpoint of this node's arguments. Its own node, which may have reported it first, may differ. */
+  nameAs(endpoint: string): void {
+    this.place = { id: this.place.id, endpoint };
   }
 
   get id(): string {

@@ -1,7 +1,9 @@
 /** Nodes that know each other by the hosts of their arguments, over real sockets of one process. */
+
 import { expect, test } from "bun:test";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { Cluster, type ClusterHost, type ClusterOptions } from "../../../src/cluster/cluster.ts";
+import { RemotePosition } from "../../../src/cluster/format-rpc.ts";
 import type { PeerNode } from "../../../src/cluster/peer-node.ts";
 import { clusterKey, FIRST_BYTE } from "../../../src/cluster/proof.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
@@ -120,6 +122,11 @@ test("a drive is used as soon as its node serves it, and again when its node is 
   expect(drive.state).toBe("faulty");
   const second = await serving();
   await waitFor("the drive to be online", () => drive.state === "ok");
+
+  // It keeps the endpoint of this node's arguments, also if its own node has reported it under another.
+  drive.nameAs("/d");
+  const position = new RemotePosition(peer(), { pool: 0, position: 0, endpoint: "http://two/d" });
+  expect(position.drive("id").endpoint).toBe("http://two/d");
   second.stop();
   await waitFor("the drive to be offline", () => drive.state === "faulty");
   const before = returns;
