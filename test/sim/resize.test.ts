@@ -107,3 +107,14 @@ test("a drive of another store gets no inner slot", async () => {
   await stop(machine, node);
   expect(machine.disk.tree("/d2")).toEqual(before);
 });
+
+test("the flag of a resize that has ended makes no new store on other drives", async () => {
+  const machine = await filled("/d1");
+  const moving = await start(machine, FOUR, "/d1");
+  await untilDrained(machine, moving);
+  await stop(machine, moving);
+
+  const refusal = await start(machine, "/e{1...3}", "/d1").catch(String);
+  expect(refusal).toEndWith("sherd server '/e{1...3}' --resize-from '/d{1...4}'");
+  expect(machine.disk.tree("/e1")).toEqual([]);
+});

@@ -50,7 +50,10 @@ export async function findShape(
 
   const { serial = 0, drained = [], filled = [] } = last ?? {};
   const inUse = drives.filter(({ format }) => format !== null && !drained.includes(poolIdOf(format)));
-  if (!isNeeded(layouts, last, inUse)) return { layouts: named, note: last };
+  if (!isNeeded(layouts, last, inUse)) {
+    if (last !== null && resizeFrom.length > 0) refuseOtherStore(named, last, inUse);
+    return { layouts: named, note: last };
+  }
 
   refuseOrder(layouts, named);
   return { layouts, note: { ...asked, serial: serial + 1, hasEnded: false, drained, filled } };
@@ -107,6 +110,20 @@ function isNeeded(layouts: readonly PoolLayout[], last: ResizeNote | null, drive
 function fits({ endpoints, format }: SeenDrive, layout: PoolLayout): boolean {
   if (format?.sets.flat().length !== layout.endpoints.length) return false;
   return endpoints.includes(driveOf(layout.endpoints[positionOf(format, format.driveId)] as string));
+}
+
+/** With the flag of a resize that has ended, new arguments would make an empty store beside the one with the objects. */
+function refuseOtherStore(named: readonly PoolLayout[], last: ResizeNote, drives: readonly SeenDrive[]): void {
+  const after = formerPools(last.to, 0);
+  const isKnown = (layout: PoolLayout): boolean => isAmong(layout, after) || drives.some((one) => fits(one, layout));
+  if (named.some(isKnown)) return;
+
+  const wanted = named.map(({ argument }) => argument);
+  throw new EndpointsError(
+    "BadEndpoints",
+    `the resize from ${last.from.join(" ")} has ended, and the objects are on ${last.to.join(" ")}. ` +
+      `Nothing was written.\nTo move them on: ${resizeCommand(last.to, wanted)}`,
+  );
 }
 
 function refuseOrder(layouts: readonly PoolLayout[], named: readonly PoolLayout[]): void {
