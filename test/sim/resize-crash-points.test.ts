@@ -18,7 +18,13 @@ const STRIDE = process.env["CRASH_STRIDE"] === "1" ? 1 : 29;
 const ORDERS = ["any", "any", "ordered"] as const;
 const OBJECTS = new Map([50, 9_000].map((size) => [`folder/${size}`, Buffer.alloc(size, `${size} `)]));
 /** The first two stay where they are. The others are in the way, and must survive elsewhere. */
-const OWN_FILES = ["lost+found/17", "backup/notes", "bucket/readme", ".minio.sys/sherd/quarantine/1/xl.meta"];
+const OWN_FILES = [
+  "lost+found/17",
+  "backup/notes",
+  "bucket/readme",
+  "bucket/legacy/xl.json",
+  ".minio.sys/sherd/quarantine/1/xl.meta",
+];
 
 const RESIZES = [
   { from: "/d1", to: "/d{1...2}", drives: 2, isTurnedBack: false },

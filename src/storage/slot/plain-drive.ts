@@ -203,6 +203,9 @@ export class PlainDrive {
       if (isDirectory) await this.deleteObjects(`${path}/${name}`, stop);
     }
 
+    // No listing shows an object of the form of 2020, so no drain has moved it.
+    if (entries.some(({ name }) => name === "xl.json")) return;
+
     const files = entries.filter(({ name, isDirectory }) => !isDirectory && OF_OBJECTS.test(name));
     const steps = [...files.map(({ name }) => step.unlink(`${path}/${name}`)), step.rmdir(path, Ignore.any)];
     for (let at = 0; at < steps.length; at += UNLINKS_AT_ONCE) {
