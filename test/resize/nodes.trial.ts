@@ -145,7 +145,7 @@ test("a fifth node, then a third drive in each, then back to the first shape, ea
 
   await machines.stop(FIVE);
   expectPlain(8, ...FOUR.flatMap((number) => machines.drives(number, 2)));
-  expect(machines.drives(5, 3).flatMap((drive) => readdirSync(drive))).toEqual([]);
+  expect(machines.drives(5, 3).flatMap((drive) => readdirSync(drive))).toEqual(Array(3).fill(".sherd-resize"));
 });
 
 test("there and back again while the neighbours still name the first pool, and a node loses all drives", async () => {

@@ -12,6 +12,7 @@ import { admin, expectFilled, expectPlain, fill, HELD, logged, makeDrives, noted
 const FOUR = "d{1...4}";
 const FIVE = "d{1...5}";
 const INNER = ".sherd-resize/new";
+const FREED = [".sherd-resize", ".sherd-resize/freed"];
 const MINIO = Bun.which("minio");
 
 const root = mkdtempSync(join(tmpdir(), "sherd-resize-"));
@@ -83,7 +84,7 @@ test("six drives become five, the operator's files stay, and the freed drive is 
   writeFileSync(`${cwd}/d1/backup/notes.txt`, "mine");
 
   await resize(cwd, FIVE, "d{1...6}");
-  expect(readdirSync(`${cwd}/d6`)).toEqual([]);
+  expect(readdirSync(`${cwd}/d6`, { recursive: true })).toEqual(FREED);
   expect(readFileSync(`${cwd}/d1/backup/notes.txt`, "utf8")).toBe("mine");
   for (const name of ["lost+found", "backup"]) rmSync(`${cwd}/d1/${name}`, { recursive: true });
   expectPlain(5, ...drivesOf(cwd, 5));
@@ -127,7 +128,7 @@ test("a resize is turned back, forth and back, and contrary orders and arguments
 
   await resize(cwd, FOUR, FIVE);
   expectPlain(4, ...drivesOf(cwd, 4));
-  expect(readdirSync(`${cwd}/d5`)).toEqual([]);
+  expect(readdirSync(`${cwd}/d5`, { recursive: true })).toEqual(FREED);
   await using plain = await start(cwd, FOUR);
   expect((await plain.client.get("/traffic/new")).text).toBe("in the new pool");
 });
@@ -192,6 +193,7 @@ test("a mistyped old pool is not created, and a flag whose drives are gone is ha
   expect(drivesOf(cwd, 8).flatMap((drive) => readdirSync(drive).slice(0, 1)).length).toBe(1);
 
   await resize(cwd, "d{5...8}", "d1");
+  expect(await run(cwd, "server", "d1")).toEqual({ code: 1, text: expect.stringContaining("to other drives") });
   rmSync(`${cwd}/d1`, { recursive: true });
   await expectServed(cwd, "d{5...8}", "d1");
 

@@ -7,7 +7,7 @@ import { OPTION_ROWS, type ServerOptions } from "../../config/options.ts";
 import { counted } from "../../core/formats/counted.ts";
 import { shellWord } from "../../core/formats/shell-word.ts";
 import { resizeCommand } from "../../erasure/move/resize-changes.ts";
-import { driveOf } from "../../storage/drive/paths.ts";
+import { driveOf, freedMarkOf } from "../../storage/drive/paths.ts";
 import { StartError } from "../../storage/slot/open-pool.ts";
 import { driveFiles } from "../../sys/drive-facts.ts";
 import type { Runtime } from "../runtime.ts";
@@ -50,7 +50,7 @@ export async function checkArguments(
 
 function whyChanged(endpoints: readonly string[], shape: StoreShape, view: NodeView): string[] | null {
   const changed = changedDrive(shape, view);
-  if (changed === null) return null;
+  if (changed === null) return whyFreed(view);
 
   const old = findOldArguments(shape, view);
   return [
@@ -59,6 +59,19 @@ function whyChanged(endpoints: readonly string[], shape: StoreShape, view: NodeV
     "To move all objects to the new drives, run this (`sherd plan` with the new arguments shows what it would do):",
     ...resizeLines(view.options.givenFlags, endpoints, old?.words ?? ["OLD-ARGUMENTS"]),
     ...(old?.isGuess === true ? [GUESS_NOTE] : []),
+  ];
+}
+
+/** For the old arguments of a resize that has ended, such as those of a unit file that was rolled back. */
+function whyFreed({ drives }: NodeView): string[] | null {
+  const all = [...drives.values()];
+  const freed = all.filter(({ isFreed }) => isFreed).map(({ root }) => root.path);
+  if (freed.length === 0 || all.some(({ format }) => format !== null)) return null;
+
+  const marks = freed.map((path) => shellWord(freedMarkOf(path)));
+  return [
+    `a resize has moved the objects of ${freed[0]} to other drives: start with its new arguments. Nothing was written.`,
+    `To use the drives for something else, run: rmdir ${marks.join(" ")}`,
   ];
 }
 

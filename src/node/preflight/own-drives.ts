@@ -4,14 +4,14 @@ import type { PoolLayout } from "../../config/endpoints.ts";
 import { nodeEndpoints } from "../../config/node-endpoints.ts";
 import type { ServerOptions } from "../../config/options.ts";
 import type { DrivePlaces } from "../../config/resize-plan-text.ts";
-import { driveOf, innerSlotOf, risingSlotOf } from "../../storage/drive/paths.ts";
+import { driveOf, freedMarkOf, innerSlotOf, risingSlotOf } from "../../storage/drive/paths.ts";
 import { whileResponsive } from "../../storage/files/while-responsive.ts";
 import type { DriveOwners } from "../../storage/slot/drive-owners.ts";
 import { inspectRoot, type Root, type SlotPlace, unreadable } from "../../storage/slot/drive-root.ts";
 import { type DriveFormat, poolIdOf } from "../../storage/slot/format.ts";
 import { type ResizeNote, readResizeNotes } from "../../storage/slot/resize-note.ts";
 import type { Clock } from "../../sys/clock.ts";
-import type { SharedDisk } from "../../sys/disk.ts";
+import { type SharedDisk, step } from "../../sys/disk.ts";
 
 export interface OwnDrive {
   readonly root: Root;
@@ -21,6 +21,8 @@ export interface OwnDrive {
   readonly slot: string;
   /** Its root still has a pool that a resize has drained. */
   readonly hasDrainedPool: boolean;
+  /** A resize has moved its objects away, and has left it empty. */
+  readonly isFreed: boolean;
   readonly notes: readonly ResizeNote[];
 }
 
@@ -74,7 +76,7 @@ export async function surveyDrives(
     const drive = isSkipped ? null : await whileResponsive(place.disk, clock, readDrive(place, note?.drained ?? []));
 
     const root = unreadable(place, { isUnresponsive: true });
-    return [path, drive ?? { root, format: null, slot: path, hasDrainedPool: false, notes: [] }];
+    return [path, drive ?? { root, format: null, slot: path, hasDrainedPool: false, isFreed: false, notes: [] }];
   };
   return new Map(await Promise.all([...new Set(paths)].map(survey)));
 }
@@ -93,5 +95,6 @@ async function readDrive(place: SlotPlace, drained: readonly string[]): Promise<
   );
   const { format = null, slot = path } = pools[0] ?? {};
   const hasDrainedPool = root.reading.kind === "format" && drained.includes(poolIdOf(root.reading.format));
-  return { root, format, slot, hasDrainedPool, notes: await readResizeNotes(disk, path) };
+  const { error } = await disk.run([step.stat(freedMarkOf(path))]);
+  return { root, format, slot, hasDrainedPool, isFreed: error === 0, notes: await readResizeNotes(disk, path) };
 }

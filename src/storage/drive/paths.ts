@@ -131,6 +131,11 @@ export function risingSlotOf(drive: string): string {
   return `${drive}/${RESIZE_FOLDER}/rising`;
 }
 
+/** An empty folder on a drive whose objects a resize has moved away, until the drive is used again. */
+export function freedMarkOf(drive: string): string {
+  return `${drive}/${RESIZE_FOLDER}/freed`;
+}
+
 /** The endpoint or path of the drive that a slot is on. The two slots of a drive in a resize give the same. */
 export function driveOf(slot: string): string {
   return slot.endsWith(INNER_SLOT) ? slot.slice(0, -INNER_SLOT.length) : slot;

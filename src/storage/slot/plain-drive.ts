@@ -11,7 +11,14 @@
 import { type DriveDisk, Errno, Ignore, type Step, step } from "../../sys/disk.ts";
 import type { Rng } from "../../sys/rng.ts";
 import { type DirectoryEntry, DriveError } from "../drive/drive.ts";
-import { innerSlotOf, isBucketDirectory, RESIZE_FOLDER, risingSlotOf, SYSTEM_BUCKET } from "../drive/paths.ts";
+import {
+  freedMarkOf,
+  innerSlotOf,
+  isBucketDirectory,
+  RESIZE_FOLDER,
+  risingSlotOf,
+  SYSTEM_BUCKET,
+} from "../drive/paths.ts";
 import { DriveFiles } from "../files/drive-files.ts";
 import { releaseStartSpace } from "../space/ballast.ts";
 import { inspectRoot, isTopOfMount } from "./drive-root.ts";
@@ -74,6 +81,7 @@ export class PlainDrive {
 
     const isOuterDrained = drained.includes(outer);
     const rises = filled.includes(inner) && !isInnerDrained && (isOuterDrained || outer === NO_POOL);
+    if (isOuterDrained && !rises) await this.markFreed();
     if (isOuterDrained || rises) await this.clearRoot();
     if (!rises) return;
 
@@ -85,6 +93,12 @@ export class PlainDrive {
     const { reading } = await inspectRoot({ endpoint: path, path, disk: this.disk });
     if (reading.kind === "format") return poolIdOf(reading.format);
     return reading.kind === "unformatted" ? NO_POOL : UNREADABLE;
+  }
+
+  /** Without the mark, a start with the old arguments would find empty drives, and serve a second, empty store. */
+  private async markFreed(): Promise<void> {
+    await releaseStartSpace(this.disk, this.root);
+    await this.durably([step.mkdirPath(freedMarkOf(this.root), this.root)]);
   }
 
   private async clearRoot(): Promise<void> {
@@ -181,6 +195,8 @@ export class PlainDrive {
       if (error === Errno.ENOTEMPTY && !stop.aborted) kept.push(old);
     }
 
+    const pool = await this.poolAt(this.root);
+    if (pool !== NO_POOL && pool !== UNREADABLE) await this.disk.run([step.rmdir(freedMarkOf(this.root), Ignore.any)]);
     await this.disk.run([step.rmdir(this.folder, Ignore.any)]);
     return kept;
   }

@@ -194,6 +194,12 @@ describe("a changed argument alone", () => {
     expect(await machine.refusal("d{1...3}")).toContain("--resize-from 'd{1...4} d{5...12}'");
   });
 
+  test("makes no empty store on drives that a resize has freed", async () => {
+    const machine = new Machine();
+    machine.mkdir("d1", "d1/.sherd-resize", "d1/.sherd-resize/freed");
+    expect(await machine.refusal("d1")).toContain("to other drives: start with its new arguments");
+  });
+
   test("is not suspected because of one stray drive", async () => {
     const machine = machineWith(FOUR);
     machine.format("d4");
