@@ -32,6 +32,8 @@ export const PEER_TOPIC = {
   service: 14,
   /** A read needs the removals that drives have missed of one key: replay them now. */
   replayRemovals: 15,
+  /** For how long are caches valid that have applied the change register up to these positions? */
+  cacheLease: 16,
   /** Replication queues have new entries. */
   wakeReplication: 30,
   /** Reports what the node has sent to replication targets, and received. */

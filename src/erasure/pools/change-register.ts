@@ -5,7 +5,8 @@
  * POLL_MS.
  *
  * A node's document caches are valid for LEASE_MS from the start of its last successful poll, so a partitioned node
- * detects that by itself. A node without peers does none of this.
+ * detects that by itself. A node without peers does none of this. While nothing changes, one node of a group polls for
+ * all: a node that has applied exactly the same changes borrows what is left of its lease.
  *
  * With several sets the register has up to COPIES_MAX copies, each on a different set and with its own count. A change
  * is written to a majority and a node reads at least half, so the two overlap and a lost set blocks neither (ADR 0046).
@@ -17,7 +18,9 @@ import { z } from "zod";
 import { Emitter } from "../../core/emitter.ts";
 import { documentType } from "../../core/formats/document-type.ts";
 import { messageOf } from "../../core/message-of.ts";
-import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
+import { PEER_TOPIC, type Peer, type Peers } from "../../core/peers.ts";
+import { RpcTopic } from "../../core/rpc-topic.ts";
+import { withTimeout } from "../../core/timeout.ts";
 import type { Log } from "../../observe/log.ts";
 import { LogLimiter, ONCE } from "../../observe/log-limiter.ts";
 import type { Loop, Loops } from "../../observe/loops.ts";
@@ -33,6 +36,15 @@ const COPIES_MAX = 3;
 const PATHS_MAX = 500;
 const POLL_MS = 2_000;
 const LEASE_MS = 5_000;
+/** A poll that began this recently serves as the periodic one. A borrowed lease is shorter by no more than this. */
+const FRESH_MS = 250;
+/** How long to wait for a lender. The rest of the lease must suffice for a poll. */
+const BORROW_MS = 500;
+/** Peers that share a poll. Their requests wait together, and must leave the lender room for others. */
+const GROUP_SIZE = 16;
+
+/** The request has the borrower's `positions`. The response is what is left of the lease in ms; 0 = none is lent. */
+const LEASE = new RpcTopic(PEER_TOPIC.cacheLease, { request: z.string(), response: z.number().max(LEASE_MS) });
 
 const CHANGES = z.object({
   /** The total number of changes so far. */
@@ -122,6 +134,7 @@ export class ChangeRegister {
   /** Until this time, a peer that has not confirmed a revocation by this node may still serve from its cache. */
   private revokedFromMs = 0;
   private readonly polls = new SharedRuns(() => this.pollNow());
+  private readonly refreshes = new SharedRuns(() => this.pollUnlessFresh());
   private readonly loop: Loop;
   private readonly failures: LogLimiter;
   private readonly isSingleNode: boolean;
@@ -137,7 +150,7 @@ export class ChangeRegister {
       name: "change-register",
       everyMs: POLL_MS,
       isAligned: true,
-      round: () => this.poll(),
+      round: () => this.renewLease(),
       onFailure: (error) => this.logFailure(error),
     });
   }
@@ -162,6 +175,7 @@ export class ChangeRegister {
       const names = request.length === 0 ? this.copies.map(nameOf) : Buffer.from(request).toString().split("\n", 256);
       return Uint8Array.from(names, (name) => Number(takenIn.some((copy) => nameOf(copy) === name)));
     });
+    LEASE.handle(this.options.peers, (positions) => this.lendLease(positions));
 
     await this.loop.runRound();
   }
@@ -225,6 +239,49 @@ export class ChangeRegister {
     const { clock } = this.options;
     const leftMs = this.revokedFromMs - clock.elapsedMs();
     if (leftMs > 0) await clock.sleep(Math.ceil(leftMs));
+  }
+
+  private async renewLease(): Promise<void> {
+    const isBorrowed = await this.borrowLease();
+    if (!isBorrowed) await this.refreshes.join();
+  }
+
+  /** False: this node has to poll. */
+  private async borrowLease(): Promise<boolean> {
+    const { peers, clock } = this.options;
+    const lender = lenderOf(peers);
+    if (lender === null || !this.isGood || this.hasUnnoted) return false;
+
+    // Counted from the request, the lease ends no later than the lender's, however long the response is delayed.
+    const askedMs = clock.elapsedMs();
+    const leftMs = await withTimeout(clock, BORROW_MS, LEASE.call(lender, this.positions));
+    if (leftMs === null || leftMs < LEASE_MS - BORROW_MS) return false;
+
+    this.goodUntilMs = Math.max(this.goodUntilMs, askedMs + leftMs);
+    return true;
+  }
+
+  private async lendLease(positions: string): Promise<number> {
+    const { clock } = this.options;
+    await withTimeout(clock, BORROW_MS, this.refreshes.join());
+    return positions === this.positions ? Math.floor(this.leaseLeftMs) : 0;
+  }
+
+  private async pollUnlessFresh(): Promise<void> {
+    if (this.leaseLeftMs < LEASE_MS - FRESH_MS || this.hasUnnoted) await this.poll();
+  }
+
+  private get leaseLeftMs(): number {
+    return Math.max(0, this.goodUntilMs - this.options.clock.elapsedMs());
+  }
+
+  private get hasUnnoted(): boolean {
+    return this.usedCopies.some(({ unnoted }) => unnoted.size > 0);
+  }
+
+  /** Equal on nodes that use the same copies, and have applied the same changes of each. */
+  private get positions(): string {
+    return this.usedCopies.map((copy) => `${nameOf(copy)} ${copy.taken}`).join("\n");
   }
 
   /**
@@ -307,6 +364,13 @@ export class ChangeRegister {
 
 function nameOf({ pool, path }: Copy): string {
   return `${pool.id} ${path}`;
+}
+
+/** The lowest connected peer of this node's group. Null if this node is lower. */
+function lenderOf({ place, others }: Peers): Peer | null {
+  const first = place.number - (place.number % GROUP_SIZE);
+  const lower = others.filter(({ number, isConnected }) => number >= first && number < place.number && isConnected);
+  return lower.sort((a, b) => a.number - b.number)[0] ?? null;
 }
 
 const isMajority = (count: number, of: number): boolean => 2 * count > of;

@@ -1,7 +1,7 @@
 /** The copies of the change register: a node trusts its caches only while it cannot miss an acknowledged change. */
 import { expect, test } from "bun:test";
 import { bad, good } from "../../../src/core/fan-out.ts";
-import type { Peers } from "../../../src/core/peers.ts";
+import { PEER_TOPIC, type Peers } from "../../../src/core/peers.ts";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
 import { ChangeRegister } from "../../../src/erasure/pools/change-register.ts";
 import type { DocumentChange } from "../../../src/erasure/store.ts";
@@ -30,7 +30,9 @@ async function twoNodes(...pathsByPool: readonly (readonly string[])[]) {
     const peers: Peers = {
       place: { number, count: 2 },
       others: [{ name: "peer", number: 1 - number, isConnected: true, request }],
-      handle: (_, handler) => answerers.push(handler),
+      handle(topic, handler) {
+        if (topic === PEER_TOPIC.changes) answerers.push(handler);
+      },
     };
     const pools = pathsByPool.map((paths, i) => ({
       id: `${i}`,
