@@ -34,7 +34,7 @@ const BUSY_MS = 100;
 /** The interval between the pings of a link whose calls are answered. */
 const IN_USE_MS = 1_000;
 /** The same for a link without calls. A peer closes it after 16 s of silence (drive-service.ts). */
-export const IDLE_MS = { calls: 2_000, data: 8_000 } as const;
+export const IDLE_MS = { min: 2_000, max: 8_000 } as const;
 /** The pong of an idle link is overdue after this time. */
 const PONG_MS = 500;
 /** Missed heartbeats after which the peer's drives count as hung, a relay is tried, and the peer is offline. */
@@ -66,8 +66,8 @@ export interface CallRequest<T> {
 
 export interface ClientOptions extends FrameLinkOptions {
   readonly deadlineMs?: number;
-  /** Default: `IDLE_MS.calls`. */
-  readonly idleMs?: number;
+  /** The interval between the pings of a link without calls. Default: `IDLE_MS.min`. */
+  readonly idleMs?: () => number;
   /** Called for each hello from the peer. Returns why the peer is refused, or null. */
   readonly evaluate?: (message: Hello) => string | null;
   /** Called for each heartbeat response. `sentMs`: when its ping was sent, by the wall clock. */
@@ -140,6 +140,11 @@ export class CallClient implements LinkUser {
     if (!this.link.isOpen) return "faulty";
     if (this.isUnresponsive) return "suspect";
     return this.states[drive] ?? "faulty";
+  }
+
+  /** As of the last heartbeat. */
+  get areDrivesOk(): boolean {
+    return this.states.every((state) => state === "ok");
   }
 
   /** As of the last heartbeat. */
@@ -300,8 +305,8 @@ export class CallClient implements LinkUser {
     this.isIdle = this.recentCalls === 0 && this.missedHeartbeats === 0;
     this.recentCalls = this.calls.size;
 
-    const { clock, idleMs = IDLE_MS.calls } = this.options;
-    const periodMs = this.isDrained ? idleMs : PONG_MS;
+    const { clock, idleMs } = this.options;
+    const periodMs = this.isDrained ? (idleMs?.() ?? IDLE_MS.min) : PONG_MS;
     const delayMs = this.isIdle ? untilNextTick(clock, periodMs) : BUSY_MS;
     this.stopHeartbeat = clock.after(delayMs, () => this.beat());
   }

@@ -14,6 +14,7 @@ import type { Log } from "../observe/log.ts";
 import type { Drive } from "../storage/drive/drive.ts";
 import type { Connection } from "../sys/connection.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
+import { IDLE_MS } from "./call-client.ts";
 import { CommonTime } from "./clock-difference.ts";
 import { DialBack } from "./dial-back.ts";
 import { type Hello, NO_FACTS, type NodeFacts, type PoolFacts } from "./hello.ts";
@@ -33,6 +34,10 @@ const NAMES_MS = 1_000;
 const RELAY_CANDIDATES = 3;
 /** If more hosts than this are missing heartbeats at once, the cause is taken to be load. */
 const CUT_LINKS_MAX = 2;
+/** Up to this many hosts, idle ones are pinged at the shortest interval. */
+const FEW_HOSTS = 8;
+/** How long `watch` lasts. Longer than the usual intervals of health probes. */
+const WATCH_MS = 60_000;
 
 export class ClusterError extends OperatingError<"NoSuchNode" | "WrongHost"> {}
 
@@ -100,6 +105,9 @@ export class Cluster implements Peers {
   private found: readonly PeerNode[] = [];
   /** This node's index among the hosts; -1 = it has not found itself yet. */
   private index = -1;
+  private watchedUntilMs = 0;
+  /** The result of `others`, which periodic work needs again and again. Null: the peers have changed. */
+  private knownOthers: readonly PeerNode[] | null = null;
 
   constructor(private readonly options: ClusterOptions) {
     const { hosts, ownName, facts, rng, clock, log, own: processes } = options;
@@ -169,6 +177,7 @@ export class Cluster implements Peers {
       isInDoubt: () => !this.isConfirmed(name),
       findRelay: () => this.findRelay(name),
       isLoad: () => this.isLoad,
+      idleMs: () => this.idleMs,
       dialled: () => this.reconsider(),
     };
   }
@@ -178,11 +187,13 @@ export class Cluster implements Peers {
     const further = this.further.get(name) ?? [];
     this.further.set(name, further);
     for (const gone of further.splice(Math.max(0, processes - 1))) gone.stop();
+    this.knownOthers = null;
 
     const host = this.options.hosts.find((one) => one.name === name) as ClusterHost;
     while (further.length + 1 < Math.min(processes, PROCESSES_MAX) && !this.isStopped) {
       const peer = new PeerNode({ ...this.peerOptions(host, this.node(name).number, further.length + 1), processes });
       further.push(peer);
+      this.knownOthers = null;
       peer.start();
     }
   }
@@ -207,6 +218,7 @@ export class Cluster implements Peers {
       });
 
       this.siblings.set(process, sibling);
+      this.knownOthers = null;
       sibling.start();
     }
   }
@@ -242,6 +254,7 @@ export class Cluster implements Peers {
 
     this.found = own();
     this.index = this.nodes.indexOf(this.found[0] as PeerNode);
+    this.knownOthers = null;
     this.self.facts = { ...this.self.facts, hosts: this.found.map((node) => this.nodes.indexOf(node)) };
     this.greet();
 
@@ -291,7 +304,8 @@ export class Cluster implements Peers {
 
   get place(): { readonly number: number; readonly count: number; readonly processes: number } {
     const number = this.index < 0 ? -1 : peerNumber(this.nodeNumber, this.process);
-    return { number, count: this.everyPeer.length, processes: this.self.facts.processes };
+    const count = this.others.length + (this.index < 0 ? 0 : 1);
+    return { number, count, processes: this.self.facts.processes };
   }
 
   /** Gives each host the number that the layout has for it. */
@@ -353,11 +367,23 @@ export class Cluster implements Peers {
 
   get others(): readonly (Peer & PeerNode)[] {
     // A further name of this node stays in the list, as a peer that never responds.
-    return this.everyPeer.filter((_, index) => index !== this.index);
+    this.knownOthers ??= this.everyPeer.filter((_, index) => index !== this.index);
+    return this.knownOthers;
   }
 
   handle(...[topic, handler]: Parameters<Peers["handle"]>): void {
     this.handlers.set(topic, handler);
+  }
+
+  watch(): void {
+    this.watchedUntilMs = this.options.clock.elapsedMs() + WATCH_MS;
+  }
+
+  /** The intervals divide each other, so that all pings leave at the same ticks. */
+  private get idleMs(): number {
+    const { hosts, clock } = this.options;
+    if (hosts.length <= FEW_HOSTS || clock.elapsedMs() < this.watchedUntilMs) return IDLE_MS.min;
+    return hosts.length <= 2 * FEW_HOSTS ? 2 * IDLE_MS.min : IDLE_MS.max;
   }
 
   // ---- relays

@@ -13,6 +13,7 @@ import type { UpgradeTarget } from "../http/upgrade.ts";
 import type { Log } from "../observe/log.ts";
 import { DriveError } from "../storage/drive/drive.ts";
 import type { NativeLink } from "../storage/files/native-link.ts";
+import { IDLE_MS } from "./call-client.ts";
 import { ClockDifference, type CommonTime } from "./clock-difference.ts";
 import type { LinkSetup } from "./flows/served-links.ts";
 import { ShardLinks } from "./flows/shard-links.ts";
@@ -63,6 +64,8 @@ export interface PeerNodeOptions extends DialOptions {
   readonly isStopping: () => boolean;
   /** See `ClientOptions`. */
   readonly isStarting?: () => boolean;
+  /** The interval between the pings of an idle host whose drives are all in order. */
+  readonly idleMs: () => number;
   /** Whether a host that led to this node has to be dialled again. */
   readonly isInDoubt: () => boolean;
   /** Finds a node that has a working direct link to this host; null = there is none. */
@@ -105,7 +108,9 @@ export class PeerNode implements Peer {
     };
 
     const onHeartbeat = (heartbeat: Heartbeat, sentMs: number): void => this.compareClocks(heartbeat, sentMs);
-    const client = { ...options, evaluate, onHeartbeat, stalled: () => this.onStall() };
+    // Only a pong tells that a drive is back, and writes leave it out until then.
+    const idleMs = (): number => (this.remote.calls?.areDrivesOk === true ? options.idleMs() : IDLE_MS.min);
+    const client = { ...options, evaluate, onHeartbeat, idleMs, stalled: () => this.onStall() };
     this.remote = new RemoteNode(client, options.host, options.links && this.shardLinks(options.links));
   }
 

@@ -91,7 +91,7 @@ export class RemoteNode implements PeerLanes {
 
     const lanes = [
       new CallClient(calls, { ...this.options, evaluate, ended }),
-      new CallClient(data, { ...this.options, evaluate: noteStop, ended, idleMs: IDLE_MS.data }),
+      new CallClient(data, { ...this.options, evaluate: noteStop, ended, idleMs: () => IDLE_MS.max }),
     ] as const;
     const [own, other] = await Promise.all(lanes.map((lane) => lane.hello));
     const isSame = own?.ok === true && other?.ok === true && own.value.facts.start === other.value.facts.start;

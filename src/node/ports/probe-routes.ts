@@ -85,6 +85,8 @@ async function metricsResponse(
 /** `isLeaving`: the probe checks whether this node can be stopped safely. */
 async function health(what: string, isLeaving: boolean, deps: HealthDeps): Promise<ProbeResult> {
   if (what === "live") return { status: 200, headers: [] };
+
+  deps.readiness.probed();
   if (what === "ready") return await readyProbe(deps);
   return await clusterProbe(what === "cluster" ? "write" : "read", isLeaving, deps);
 }

@@ -82,6 +82,11 @@ export class Readiness {
     if (this.options.isShared) this.recovery.resumed();
   }
 
+  /** Called for each probe that reports on the peers. It does not wait for them, so their states must be recent. */
+  probed(): void {
+    this.options.peers.watch?.();
+  }
+
   get state(): Pick<NodeReport, "isReady" | "recovery"> {
     return { isReady: this.isReady, recovery: this.recovery.state };
   }

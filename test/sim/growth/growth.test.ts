@@ -2,22 +2,35 @@
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { Traffic } from "./traffic.ts";
-import { WiredCluster } from "./wired-cluster.ts";
+import { WiredCluster, type WiredNode } from "./wired-cluster.ts";
 
-/** For each peer: a ping and a pong every two seconds, and every eight on the data connection. */
-const HEARTBEATS_PER_PEER = 1.4;
-
-// Three copies of the change register and four leases are the most that a node reads and votes on, at any size.
+// A node votes on four leases at any size, and one in 16 reads the change register.
 test.each([
-  [4, 4],
-  [16, 42],
-])("an idle node of %d sends heartbeats, and at most %d other messages in a second", async (nodes, othersMax) => {
-  const cluster = await WiredCluster.start(loadCodec(), nodes);
-  const traffic = await Traffic.of(cluster);
-  const { heartbeats, others } = await traffic.idle();
+  [4, 4.2, 3],
+  [16, 14, 11],
+])(
+  "an idle node of %d sends at most %d heartbeats and %d other messages a second",
+  async (nodes, beatsMax, othersMax) => {
+    const cluster = await WiredCluster.start(loadCodec(), nodes);
+    const traffic = await Traffic.of(cluster);
+    const { heartbeats, others } = await traffic.idle();
 
-  expect(cluster.warnings).toEqual([]);
-  expect(traffic.connections).toBe(4 * (nodes - 1));
-  expect(heartbeats.most).toBeLessThanOrEqual(HEARTBEATS_PER_PEER * (nodes - 1));
-  expect(others.mean).toBeLessThanOrEqual(othersMax);
+    expect(cluster.warnings).toEqual([]);
+    expect(traffic.connections).toBe(4 * (nodes - 1));
+    expect(heartbeats.mean).toBeLessThanOrEqual(beatsMax);
+    expect(others.mean).toBeLessThanOrEqual(othersMax);
+  },
+);
+
+test("a node whose health is probed notices a frozen peer as soon in a large cluster as in a small one", async () => {
+  const { time, nodes } = await WiredCluster.start(loadCodec(), 9);
+  const [probed, frozen] = nodes.slice(-2) as [WiredNode, WiredNode];
+  await time.pass(4_000);
+  await time.finish(probed.client.call({ method: "GET", path: "/minio/health/cluster" }));
+
+  // Just after a ping of the longer interval.
+  await time.pass(8_100 - (time.now % 4_000));
+  frozen.freeze();
+  await time.pass(4_500);
+  expect(probed.peerNodes.cluster.node(frozen.name).isConnected).toBe(false);
 });

@@ -148,6 +148,12 @@ export class WiredNode {
     for (const connection of this.port.connections) connection.close();
   }
 
+  /** As kill -STOP: the connections stay open. */
+  freeze(): void {
+    this.clock.freeze();
+    for (const connection of this.port.connections) connection.pause();
+  }
+
   private storeDeps(): StoreDeps {
     const { peerNodes, clock, rng, log, disk } = this;
     const { codec } = this.cluster;
