@@ -7,7 +7,14 @@ import { LentBytes, MsgpackReader, MsgpackWriter } from "../core/formats/msgpack
 import { PEER_TOPIC, type Peers } from "../core/peers.ts";
 import type { Drive } from "../storage/drive/drive.ts";
 import type { RemoteSlot } from "../storage/slot/drive-root.ts";
-import { type DriveFormat, type FormatReading, parseFormat, serializeFormat } from "../storage/slot/format.ts";
+import {
+  type DriveFormat,
+  type FormatReading,
+  layoutKey,
+  parseFormat,
+  serializeFormat,
+} from "../storage/slot/format.ts";
+import type { Clock } from "../sys/clock.ts";
 import type { PeerNode } from "./peer-node.ts";
 import { bytes, count, oneOf, record, type Shape, text } from "./wire/shape.ts";
 
@@ -17,12 +24,20 @@ export interface DrivePlace {
   readonly position: number;
 }
 
+interface ReadRequest extends DrivePlace {
+  /** The `layoutKey` of a format that the caller has; "" = none. */
+  readonly known: string;
+}
+
 interface ReadResponse {
-  readonly kind: FormatReading["kind"];
+  /** "known": the format is the caller's, but for `driveId`. A format lists all drives, so it grows with the pool. */
+  readonly kind: FormatReading["kind"] | "known";
   /** The format.json; empty unless the drive is formatted. */
   readonly format: Uint8Array;
   /** Why it cannot be used; "" unless it is damaged. */
   readonly reason: string;
+  /** "" unless the format is known. */
+  readonly driveId: string;
 }
 
 interface PrepareRequest {
@@ -30,14 +45,20 @@ interface PrepareRequest {
   readonly format: Uint8Array;
 }
 
+/** Reads of a drive that hangs never end. Beyond this many, drives are reported as offline. */
+const READS_MAX = 64;
+
 const NOTHING = new Uint8Array(0);
 const place: Shape<DrivePlace> = record<DrivePlace>({ pool: count, position: count });
 const prepareRequest: Shape<PrepareRequest> = record<PrepareRequest>({ place, format: bytes });
-const readResponse: Shape<ReadResponse> = record<ReadResponse>({
-  kind: oneOf(["format", "unformatted", "offline", "corrupt"]),
-  format: bytes,
-  reason: text,
-});
+const readRequest: Shape<ReadRequest> = record<ReadRequest>(
+  { pool: count, position: count, known: text },
+  { known: "" },
+);
+const readResponse: Shape<ReadResponse> = record<ReadResponse>(
+  { kind: oneOf(["format", "unformatted", "offline", "corrupt", "known"]), format: bytes, reason: text, driveId: text },
+  { driveId: "" },
+);
 
 function written<T>(shape: Shape<T>, value: T): Uint8Array {
   const to = new MsgpackWriter(1024);
@@ -53,7 +74,8 @@ function readFrom<T>(shape: Shape<T>, from: Uint8Array): T {
 export class RemotePosition implements RemoteSlot {
   constructor(
     private readonly node: PeerNode,
-    private readonly at: DrivePlace & { readonly endpoint: string },
+    /** `known`: the format of another drive of the pool. */
+    private readonly at: DrivePlace & { readonly endpoint: string; readonly known?: DriveFormat | undefined },
     /** The index of the pool in the other node's arguments; -1 = they do not name it. */
     private readonly poolThere: () => number = () => at.pool,
     private readonly shardReader?: Drive["shardReader"],
@@ -74,11 +96,14 @@ export class RemotePosition implements RemoteSlot {
     const pool = this.poolThere();
     if (pool < 0) return { kind: "offline" };
 
-    const response = await this.node.request(PEER_TOPIC.readFormat, written(place, { ...this.at, pool }));
+    const { position, known } = this.at;
+    const request = written(readRequest, { pool, position, known: known === undefined ? "" : layoutKey(known) });
+    const response = await this.node.request(PEER_TOPIC.readFormat, request);
     if (!response.ok) return { kind: "offline" };
 
     try {
-      const { kind, format, reason } = readFrom(readResponse, response.value);
+      const { kind, format, reason, driveId } = readFrom(readResponse, response.value);
+      if (kind === "known") return known ? { kind: "format", format: { ...known, driveId } } : { kind: "offline" };
       if (kind === "format") return { kind, format: parseFormat(format).format };
       return kind === "corrupt" ? { kind, reason } : { kind };
     } catch (error) {
@@ -107,14 +132,12 @@ export interface OwnPlaces {
 }
 
 /** Registers the handlers through which peers read and prepare the formats of this node's drives. */
-export function serveFormatRpcs(peers: Peers, own: OwnPlaces): void {
+export function serveFormatRpcs(peers: Peers, own: OwnPlaces, clock: Pick<Clock, "yieldNow">): void {
+  const reads = new FormatReads(own, clock);
   peers.handle(PEER_TOPIC.readFormat, async (request) => {
-    const reading = await own.readFormat(readFrom(place, request));
-    return written(readResponse, {
-      kind: reading.kind,
-      format: reading.kind === "format" ? serializeFormat(reading.format) : NOTHING,
-      reason: reading.kind === "corrupt" ? reading.reason : "",
-    });
+    const { pool, position, known } = readFrom(readRequest, request);
+    const reading = await reads.join({ pool, position });
+    return written(readResponse, responseOf(reading, known));
   });
 
   peers.handle(PEER_TOPIC.prepareFormat, async (request) => {
@@ -122,4 +145,45 @@ export function serveFormatRpcs(peers: Peers, own: OwnPlaces): void {
     const refusal = await own.prepareFormat(at, parseFormat(format).format);
     return new TextEncoder().encode(refusal ?? "");
   });
+}
+
+function responseOf(reading: FormatReading, known: string): ReadResponse {
+  const empty = { kind: reading.kind, format: NOTHING, reason: "", driveId: "" };
+  if (reading.kind === "corrupt") return { ...empty, reason: reading.reason };
+  if (reading.kind !== "format") return empty;
+
+  const { format } = reading;
+  if (layoutKey(format) === known) return { ...empty, kind: "known", driveId: format.driveId };
+  return { ...empty, format: serializeFormat(format) };
+}
+
+/** Nodes that start together all ask at once. The requests of a turn share a read, which begins after all of them. */
+class FormatReads {
+  private readonly planned = new Map<string, Promise<FormatReading>>();
+  private open = 0;
+
+  constructor(
+    private readonly own: OwnPlaces,
+    private readonly clock: Pick<Clock, "yieldNow">,
+  ) {}
+
+  join(at: DrivePlace): Promise<FormatReading> {
+    const name = `${at.pool} ${at.position}`;
+    const reading = this.planned.get(name) ?? this.read(at, name);
+    this.planned.set(name, reading);
+    return reading;
+  }
+
+  private async read(at: DrivePlace, name: string): Promise<FormatReading> {
+    await this.clock.yieldNow();
+    this.planned.delete(name);
+    if (this.open >= READS_MAX) return { kind: "offline" };
+
+    this.open++;
+    try {
+      return await this.own.readFormat(at);
+    } finally {
+      this.open--;
+    }
+  }
 }

@@ -1,7 +1,7 @@
 /** PeerHandlers: this node's RPC handlers, by topic. */
 import { bad, good, isFulfilled } from "../core/fan-out.ts";
 import { messageOf } from "../core/message-of.ts";
-import { type Peers, type PeerTopic, REQUEST_BYTES_MAX } from "../core/peers.ts";
+import { PEER_TOPIC, type Peers, type PeerTopic, REQUEST_BYTES_MAX } from "../core/peers.ts";
 import { DriveError, type DriveOutcome } from "../storage/drive/drive.ts";
 
 /** Maximum concurrent requests from all peers. */
@@ -21,9 +21,12 @@ export class PeerHandlers {
   async handle(topic: number, request: Uint8Array, from: string): Promise<DriveOutcome<Uint8Array>> {
     const handler = this.handlers.get(topic);
     if (handler === undefined) return refused(`no handler for topic ${topic} yet`);
-    if (this.open >= OPEN_MAX) return refused(`${OPEN_MAX} requests are already in flight`);
 
-    this.open++;
+    // Every starting node reads every format, and would have to start over. format-rpc.ts has a limit of its own.
+    const slots = topic === PEER_TOPIC.readFormat ? 0 : 1;
+    if (this.open + slots > OPEN_MAX) return refused(`${OPEN_MAX} requests are already in flight`);
+
+    this.open += slots;
     try {
       const pending = handler(request, from);
       // A synchronous response frees its slot at once, however many such requests arrive in one event-loop tick.
@@ -33,7 +36,7 @@ export class PeerHandlers {
     } catch (error) {
       return refused(messageOf(error));
     } finally {
-      this.open--;
+      this.open -= slots;
     }
   }
 }

@@ -5,7 +5,7 @@
 
 import type { NodesSeen } from "../../admin/nodes-seen.ts";
 import { Cluster, ClusterError, type ClusterOptions } from "../../cluster/cluster.ts";
-import { type DrivePlace, RemotePosition, serveFormatRpcs } from "../../cluster/format-rpc.ts";
+import { type DrivePlace, type OwnPlaces, RemotePosition, serveFormatRpcs } from "../../cluster/format-rpc.ts";
 import type { PoolLayout } from "../../config/endpoints.ts";
 import { isUrl, type NodeEndpoints } from "../../config/node-endpoints.ts";
 import { withTimeout } from "../../core/timeout.ts";
@@ -16,6 +16,7 @@ import { driveOf } from "../../storage/drive/paths.ts";
 import { SiblingShards } from "../../storage/files/sibling-shards.ts";
 import { OwnerError } from "../../storage/slot/drive-owners.ts";
 import { inspectRoot, type RemoteSlot, type Root } from "../../storage/slot/drive-root.ts";
+import type { DriveFormat } from "../../storage/slot/format.ts";
 import { formatRefusal, prepare } from "../../storage/slot/fresh-pool.ts";
 import { type DriveDeps, type OtherNodes, tmpFormat } from "../../storage/slot/use-drive.ts";
 import type { SharedDisk } from "../../sys/disk.ts";
@@ -154,7 +155,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
 
   // ---- OtherNodes
 
-  remote(endpoint: string): RemoteSlot | null {
+  remote(endpoint: string, known?: DriveFormat): RemoteSlot | null {
     if (this.isOwn(endpoint)) return null;
     const { cluster } = this;
     const owner = this.owners.get(endpoint);
@@ -163,7 +164,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
 
     const place = this.places.get(endpoint) as DrivePlace;
     const poolThere = (): number => cluster.poolIndexAt(node, place.pool);
-    return new RemotePosition(node, { ...place, endpoint }, poolThere, this.shardReaders.get(endpoint));
+    return new RemotePosition(node, { ...place, endpoint, known }, poolThere, this.shardReaders.get(endpoint));
   }
 
   async wait(why: string): Promise<void> {
@@ -202,7 +203,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
       return endpoint;
     };
 
-    serveFormatRpcs(this.cluster, {
+    const places: OwnPlaces = {
       readFormat: async (place) => (await this.remote(at(place))?.readFormat()) ?? (await inspect(at(place))).reading,
       prepareFormat: async (place, format) => {
         // New nodes that lack --resize-from may see only empty slots in the new pool, and would make it another store.
@@ -222,7 +223,8 @@ export class PeerNodes implements OtherNodes, NodesSeen {
         if (root.reading.kind !== "unformatted") return "it is not empty";
         return await prepare(deps, { root, format, tmp: tmpFormat(deps.rng, root.path) });
       },
-    });
+    };
+    serveFormatRpcs(this.cluster, places, deps.clock);
   }
 
   // ---- ClusterHosts

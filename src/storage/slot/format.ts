@@ -4,6 +4,7 @@
  * invalid for an erasure-coded pool; `classifyFormats` returns its verdict on a whole pool as a value. Source:
  * docs/internals/format.md §1.1, §1.2.
  */
+import { createHash } from "node:crypto";
 import { FormatError } from "../../core/format-error.ts";
 import { FILE_SYSTEM_MODE } from "../../sys/drive-facts.ts";
 import { isUuidText } from "../xl-meta/uuid.ts";
@@ -241,8 +242,18 @@ function layoutMismatch(format: DriveFormat, total: number, setSize: number): st
   return `format.json describes sets of ${found} drives, the command line sets of ${setSize}: set MINIO_ERASURE_SET_DRIVE_COUNT=${found}`;
 }
 
-function layoutKey(format: DriveFormat): string {
-  return JSON.stringify([format.deploymentId, format.distribution, format.sets]);
+/** By their sets. The formats of a pool mostly share them, and to hash them for each drive would be quadratic. */
+const DIGESTS = new WeakMap<DriveFormat["sets"], string>();
+
+function digestOf(sets: DriveFormat["sets"]): string {
+  const digest = DIGESTS.get(sets) ?? createHash("sha256").update(JSON.stringify(sets)).digest("base64");
+  DIGESTS.set(sets, digest);
+  return digest;
+}
+
+/** A short text that is equal for formats that differ only in `driveId`. Nodes exchange it, so it must not change. */
+export function layoutKey(format: DriveFormat): string {
+  return JSON.stringify([format.deploymentId, format.distribution, digestOf(format.sets)]);
 }
 
 function mostCommon(formats: readonly DriveFormat[]): { format: DriveFormat; count: number } | null {

@@ -133,18 +133,26 @@ function setSizeOf(options: Omit<OpenPoolOptions, "deploymentId">, readings: rea
 }
 
 async function inspectRoots(options: Omit<OpenPoolOptions, "deploymentId">): Promise<readonly Root[]> {
-  return await Promise.all(
+  const placeAt = (i: number, known?: DriveFormat): SlotPlace => {
+    const endpoint = options.endpoints[i] as string;
+    const remote = options.others?.remote(endpoint, known) ?? null;
+    return { endpoint, path: options.paths[i] as string, disk: options.disk.lane(), remote };
+  };
+
+  const own = await Promise.all(
     options.paths.map(async (path, i) => {
-      const endpoint = options.endpoints[i] as string;
-      const remote = options.others?.remote(endpoint) ?? null;
-      const place = { endpoint, path, disk: options.disk.lane(), remote };
-      if (remote !== null) return await inspectRoot(place);
+      const place = placeAt(i);
+      if (place.remote !== null) return null;
 
       const isUnresponsive = options.owners?.isUnresponsive(path) === true;
       const inspected = isUnresponsive ? null : whileResponsive(place.disk, options.clock, inspectRoot(place));
       return (await inspected) ?? unreadable(place, { isUnresponsive: true });
     }),
   );
+
+  // The own drives come first, so that other nodes need not send what their format says.
+  const [known] = own.flatMap((root) => (root?.reading.kind === "format" ? [root.reading.format] : []));
+  return await Promise.all(own.map((root, i) => root ?? inspectRoot(placeAt(i, known))));
 }
 
 /** `seen`: the result of `inspectPool`, if the caller has it. */

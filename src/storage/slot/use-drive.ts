@@ -47,8 +47,8 @@ export interface DriveDeps extends Permissions {
 
 /** The peers that hold the cluster's other drives. */
 export interface OtherNodes {
-  /** Finds the remote drive for an endpoint; null = the drive is local. */
-  remote(endpoint: string): RemoteSlot | null;
+  /** Finds the remote drive for an endpoint; null = the drive is local. `known`: another format of its pool. */
+  remote(endpoint: string, known?: DriveFormat): RemoteSlot | null;
   /** Resolves when it is time to check the peers again. `why`: what is missing. */
   wait(why: string): Promise<void>;
 }

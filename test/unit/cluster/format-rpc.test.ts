@@ -3,12 +3,13 @@ import { expect, test } from "bun:test";
 import { type DrivePlace, RemotePosition, serveFormatRpcs } from "../../../src/cluster/format-rpc.ts";
 import { PeerHandlers } from "../../../src/cluster/peer-handlers.ts";
 import type { PeerNode } from "../../../src/cluster/peer-node.ts";
-import { NO_PEERS } from "../../../src/core/peers.ts";
+import { NO_PEERS, type Peers } from "../../../src/core/peers.ts";
 import { type DriveFormat, type FormatReading, freshFormats } from "../../../src/storage/slot/format.ts";
 import { seededRng } from "../../sim/seeded.ts";
 
 const rng = seededRng(1);
 const [FORMAT] = freshFormats(rng.uuid(), 1, 4, () => rng.uuid()) as [DriveFormat];
+const CLOCK = { yieldNow: () => Promise.resolve() };
 
 test("each reading arrives as it was made, and so does a format that is to be written", async () => {
   const answers = new PeerHandlers();
@@ -28,6 +29,7 @@ test("each reading arrives as it was made, and so does a format that is to be wr
         return Promise.resolve(at.position === 0 ? "it is full" : null);
       },
     },
+    CLOCK,
   );
   const node = {
     request: (topic: number, request: Uint8Array) => answers.handle(topic, request, "n1:9000"),
@@ -37,6 +39,33 @@ test("each reading arrives as it was made, and so does a format that is to be wr
   expect(await places[0]?.prepareFormat(FORMAT)).toBe("it is full");
   expect(await places[1]?.prepareFormat(FORMAT)).toBeNull();
   expect(asked).toEqual([{ pool: 2, position: 0 }, FORMAT, { pool: 2, position: 1 }, FORMAT]);
+});
+
+test("hundreds of nodes share one read of a format, and get only what differs from their own", async () => {
+  const [own, asked] = freshFormats(rng.uuid(), 16, 16, () => rng.uuid()) as [DriveFormat, DriveFormat];
+  const handlers = new PeerHandlers();
+  let reads = 0;
+  const readFormat = (): Promise<FormatReading> => {
+    reads++;
+    return Promise.resolve({ kind: "format", format: structuredClone(asked) });
+  };
+  const peers: Peers = { ...NO_PEERS, handle: (topic, handler) => handlers.set(topic, handler) };
+  serveFormatRpcs(peers, { readFormat, prepareFormat: () => Promise.resolve(null) }, CLOCK);
+
+  const node = { request: (topic: number, request: Uint8Array) => handlers.handle(topic, request, "") } as PeerNode;
+  const read = (known: DriveFormat): Promise<FormatReading> =>
+    new RemotePosition(node, { pool: 0, position: 1, endpoint: "/d", known }).readFormat();
+  const readings = await Promise.all(Array.from({ length: 200 }, () => read(own)));
+  expect(reads).toBe(1);
+  expect(readings.every((one) => one.kind === "format" && one.format.sets === own.sets)).toBe(true);
+  expect(readings[0]).toEqual({ kind: "format", format: asked });
+
+  const others = [
+    { ...own, deploymentId: FORMAT.deploymentId },
+    { ...own, sets: own.sets.toReversed() },
+  ];
+  for (const other of others) expect(await read(other)).toEqual({ kind: "format", format: asked });
+  expect(reads).toBe(3);
 });
 
 test("a node that does not respond has no drives, and one that responds with garbage has damaged ones", async () => {
