@@ -3,6 +3,7 @@
  * commit protocol. Paths are absolute, errors are DriveErrors.
  */
 import { bad, good } from "../../core/fan-out.ts";
+import { Semaphore } from "../../core/semaphore.ts";
 import { type Disk, Errno, Ignore, step } from "../../sys/disk.ts";
 import type { Rng } from "../../sys/rng.ts";
 import {
@@ -23,6 +24,8 @@ const META_BUFFER_BYTES = 16 * 1024;
 const DIRECTORY_BUFFER_BYTES = 64 * 1024;
 const META_BYTES_MAX = 256 * 1024 * 1024;
 const POOLED_BUFFERS_MAX = 64;
+/** Listings at a time: as many as a drive gets threads. More would only hold buffers, one for each starting node. */
+const LISTINGS_MAX = 48;
 const MOVE_ATTEMPTS = 4;
 const NO_DIRECTORIES: readonly NewDirectory[] = [];
 const NOTHING_TO_COPY: readonly number[] = [Errno.ENOENT, Errno.ENOTDIR, Errno.EISDIR, Errno.E2BIG];
@@ -31,6 +34,7 @@ export class DriveFiles {
   private readonly buffers: Uint8Array[] = [];
   /** Pooled buffers for listings: allocating one costs more than the listing. */
   private readonly directoryBuffers: Uint8Array[] = [];
+  private readonly listings = new Semaphore(LISTINGS_MAX);
   /** The system folder. If it exists, the drive is there. */
   readonly system: string;
   /** The device and inode of the system folder; null = not remembered yet. */
@@ -224,6 +228,15 @@ export class DriveFiles {
   }
 
   async readDirectory(path: string): Promise<DriveOutcome<readonly DirectoryEntry[]>> {
+    if (!this.listings.tryAcquire(1)) await this.listings.acquire(1);
+    try {
+      return await this.list(path);
+    } finally {
+      this.listings.release(1);
+    }
+  }
+
+  private async list(path: string): Promise<DriveOutcome<readonly DirectoryEntry[]>> {
     for (let capacity = DIRECTORY_BUFFER_BYTES; ; ) {
       const isFirst = capacity === DIRECTORY_BUFFER_BYTES;
       const buffer = (isFirst ? this.directoryBuffers.pop() : undefined) ?? new Uint8Array(new ArrayBuffer(capacity));
@@ -232,7 +245,7 @@ export class DriveFiles {
 
       // The names are copies, so the buffer can be used again.
       const entries = error === 0 ? parseEntries(buffer.subarray(0, used)) : null;
-      if (isFirst && this.directoryBuffers.length < POOLED_BUFFERS_MAX) this.directoryBuffers.push(buffer);
+      if (isFirst) this.directoryBuffers.push(buffer);
       if (entries !== null) return good(entries);
 
       if (error !== Errno.E2BIG) {
