@@ -19,6 +19,9 @@ import type { JobFacts } from "./metrics.ts";
 import { emptyStatus, type JobStatus, loadStatus, nextPass, noteOf } from "./status.ts";
 import { Throttle } from "./throttle.ts";
 
+/** The pause of a leased job while another node has the lease. */
+const UNLEASED_MS = 60_000;
+
 /** The parts of a job that all sets share. */
 export interface JobKind {
   /** Names the job in logs and metrics, and the folder of its status. */
@@ -209,6 +212,8 @@ export class SetLoop<J extends Job> {
 
   private pauseMs(): number {
     const { pollMs } = this.kind;
+    // Most sets are leased by other nodes. A lease that this node gains wakes the loop.
+    if (this.lease === null) return Math.max(pollMs, UNLEASED_MS);
     // No round retries the failed keys of a drained pool, so they would be due for ever.
     if (this.deps.isInUse?.(this.job.set) === false) return pollMs;
 
