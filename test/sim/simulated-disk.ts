@@ -113,6 +113,7 @@ export class SimulatedDisk implements SharedDisk {
   private readonly descriptors = new Map<number, Descriptor>();
   private nextDescriptor = 3;
   private readonly ready: Task[] = [];
+  private stuckTasks = 0;
   private isPumping = false;
 
   private constructor(
@@ -302,7 +303,7 @@ export class SimulatedDisk implements SharedDisk {
    * Runs one step of one task, and the rest in a later microtask, so that code waiting for the result runs in between.
    */
   private pump(): void {
-    const runnable = this.ready.filter((task) => !task.isStuck);
+    const runnable = this.stuckTasks === 0 ? this.ready : this.ready.filter((task) => !task.isStuck);
     const task = runnable[Math.floor(this.rng.next() * runnable.length)];
     if (task === undefined || this.isDead) {
       this.isPumping = false;
@@ -366,9 +367,11 @@ export class SimulatedDisk implements SharedDisk {
 
   private stick(task: Task, until: Promise<void>): "stuck" {
     task.isStuck = true;
+    this.stuckTasks++;
     until.then(
       () => {
         task.isStuck = false;
+        this.stuckTasks--;
         if (this.isPumping) return;
         this.isPumping = true;
         queueMicrotask(() => this.pump());
