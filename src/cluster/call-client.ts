@@ -25,7 +25,8 @@ const DEADLINE_MS = 1.5 * WAIT_MS.call;
 /** The timeout of requests that a client may be waiting for. */
 const QUICK_MS = 5_000;
 const ID_END = 2 ** 32;
-const FIELDS_BYTES = 4096;
+/** At first. It grows on demand, and most connections carry little. */
+const FIELDS_BYTES = 1024;
 /** A field buffer larger than this is not reused. */
 const FIELDS_REUSED_MAX = 1024 * 1024;
 

@@ -57,7 +57,8 @@ const REFUSED_AT = 4;
 const SMALL_RESPONSE_BYTES = 64 * 1024;
 const NOT_READ = "the responses to earlier calls have not been read";
 
-const FIELDS_BYTES = 4096;
+/** At first. It grows on demand, and most connections carry little. */
+const FIELDS_BYTES = 1024;
 /** A field buffer larger than this is not reused. An xl.meta with the largest inline shard is smaller. */
 const FIELDS_REUSED_MAX = 256 * 1024;
 const HEARTBEAT_CHECK_MS = 4_000;
