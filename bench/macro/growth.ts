@@ -6,7 +6,7 @@ import { loadCodec } from "../../src/codec/native.ts";
 import { type Sent, Traffic } from "../../test/sim/growth/traffic.ts";
 import { WiredCluster } from "../../test/sim/growth/wired-cluster.ts";
 
-/** Time and memory grow with the square: 64 nodes take a minute and 2 GB. */
+/** Time and memory grow with the square: 64 nodes take 40 s and 1.5 GB. */
 const SIZES = ["4", "16", "64"];
 
 function text(count: number): string {
