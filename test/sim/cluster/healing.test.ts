@@ -106,7 +106,7 @@ test("every node counts a missed key once, whichever nodes wrote it, and reports
   at.all.network.delayMs = 20;
   const doneBy = (node: number): number =>
     at.maintenance(node).healJobs.replay.jobs[0]?.workOn(at.all.store(node).sets[0]?.set.drives[3] ?? null).done ?? 0;
-  await at.all.time.run(() => doneBy(1) >= 4 && doneBy(2) > 0, 20_000); // an estimate needs the rate of each
+  await at.all.time.run(() => doneBy(1) >= 4 && doneBy(2) >= 2, 20_000); // an estimate needs the rate of each
   at.all.network.delayMs = 0.5;
   const { secondsLeft, drives } = await at.status(3);
   expect(drives[0]?.done).toBeWithin(2, 24);
