@@ -14,7 +14,11 @@ export function ResizeCard({ resize, aside }: { resize: ResizeFacts; aside?: Rea
         <p>
           From <code>{from.join(" ")}</code> to <code>{to.join(" ")}</code>
         </p>
-        {state === "done" ? <p>Done. The old shape is cleared away at the next stop or start.</p> : <Moved resize={resize} />}
+        {state === "done" ? (
+          <p>Done. The old shape is cleared away at the next stop or start.</p>
+        ) : (
+          <Moved resize={resize} />
+        )}
         {delays.map((delay) => (
           <p key={delay} className={state === "stuck" ? "bad" : "soft"}>
             Waits: {delay}
