@@ -68,7 +68,7 @@ test("exit code 2 says that the arguments are wrong", () => {
     [["./data{1...4}"], "name a command before the drives: sherd server ./data{1...4}"],
     [["frobnicate"], "see sherd --help"],
     [["help", "frobnicate"], "unknown command"],
-    [["plan", "./d{1...4}", "./e"], "every argument is a pool"],
+    [["plan", "./d{1...4}", "./e"], "would be a pool of one drive"],
   ] as const) {
     const { code, error } = run(args);
     expect({ code, error }).toEqual({ code: 2, error: expect.stringContaining(words) });
