@@ -17,25 +17,28 @@ import { readQuorum } from "../set/quorum.ts";
 import type { ListedKey, ListPage, ListRequest } from "../store.ts";
 import type { WalkOptions } from "./walk-page.ts";
 
-const ATTEMPTS = 4;
+export const ATTEMPTS = 4;
 const READS_AT_ONCE = 32;
 
 type MakePage = (options: WalkOptions, request: ListRequest) => Promise<ListPage>;
 
 /** Returns the page that `make` makes, corrected if there are several pools. */
 export function pageOverPools(options: WalkOptions, request: ListRequest, make: MakePage): Promise<ListPage> {
-  const hasOnePool = options.activeSets[0]?.poolIndex === options.activeSets.at(-1)?.poolIndex;
-  return hasOnePool ? make(options, request) : correctedPage(options, request, make);
+  return hasOnePool(options) ? make(options, request) : correctedPage(options, request, make);
+}
+
+function hasOnePool({ activeSets }: WalkOptions): boolean {
+  return activeSets[0]?.poolIndex === activeSets.at(-1)?.poolIndex;
 }
 
 async function correctedPage(options: WalkOptions, request: ListRequest, make: MakePage): Promise<ListPage> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-    const watches = await Promise.all(options.activeSets.map((set) => watchRemovals(set, request.bucket)));
+    const watch = await watchPools(options);
     const page = await make(options, request);
-    const removed = await Promise.all(watches.map((watch) => watch()));
-    if (!removed.every((paths) => paths !== null)) continue;
+    const removed = await watch();
+    if (removed === null) continue;
 
-    const keys = [...new Set(removed.flat())].map(decodeKey).filter((key) => isInRange(key, request, page));
+    const keys = removed.filter((key) => isInRange(key, request, page));
     if (keys.length === 0) return page;
 
     const corrected = await withKeysReadAgain(options, request, page, keys);
@@ -43,7 +46,25 @@ async function correctedPage(options: WalkOptions, request: ListRequest, make: M
     return await correctedPage(options, { ...request, after: corrected.next, inclusive: false }, make);
   }
 
-  throw new QuorumError("ReadQuorum", `too few drives know what was deleted from ${request.bucket} during the listing`);
+  throw unknownRemovals(request.bucket);
+}
+
+export function unknownRemovals(bucket: string): QuorumError {
+  return new QuorumError("ReadQuorum", `too few drives know what was deleted from ${bucket} during the listing`);
+}
+
+/**
+ * Returns a function that lists the keys of the bucket that may have changed their pool since this call; null = too few
+ * drives know.
+ */
+export async function watchPools(options: WalkOptions): Promise<() => Promise<readonly string[] | null>> {
+  const sets = hasOnePool(options) ? [] : options.activeSets;
+  const watches = await Promise.all(sets.map((set) => watchRemovals(set, options.bucket)));
+
+  return async () => {
+    const removed = await Promise.all(watches.map((watch) => watch()));
+    return removed.every((paths) => paths !== null) ? [...new Set(removed.flat())].map(decodeKey) : null;
+  };
 }
 
 /**

@@ -1,6 +1,10 @@
 /** Races between pools, each as one order of calls (docs/internals/protocol.md §3.7). */
 import { expect, test } from "bun:test";
+import { moveKey } from "../../../src/erasure/move/move-key.ts";
 import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
+import { isLeafPath } from "../../../src/iam/iam-state.ts";
+import { ESCAPED } from "../../../src/storage/drive/key-path.ts";
+import { SYSTEM_BUCKET } from "../../../src/storage/drive/paths.ts";
 import { listRequest, putBytes } from "../simulated-store.ts";
 import { DELAYED, key, LOST, PATH, Race, REFUSED, UNANSWERED } from "./race.ts";
 import { ALL, TwoPools } from "./two-pools.ts";
@@ -242,6 +246,68 @@ test.each(["", "/"])(
     ]);
   },
 );
+
+const USERS = "config/iam/users/";
+const ANNA = `${USERS}anna/identity.json`;
+
+/** Lists USERS on node 2, which reads pool 1 at once, and pool 0 after ANNA has left it. */
+async function listDuringMove(
+  at: TwoPools,
+  isLeaf: ((path: string) => boolean) | undefined,
+): Promise<readonly string[]> {
+  const { pools } = at.all.store(1);
+  at.aim(1, 0);
+  await at.run(pools.writeDocument(ANNA, Buffer.from("{}")));
+
+  // Escaped keys are listed first, and waiting for those would delay the walk in pool 1 too.
+  const slow = at
+    .in(0)
+    .disturb(2, "readDirectory", ALL, (deliver, ended, given) =>
+      given?.[1] === ESCAPED ? deliver() : DELAYED(deliver, ended),
+    );
+  const listing = at.all.store(2).pools.listDocuments(USERS, isLeaf);
+  await at.run(listing);
+
+  at.aim(1, 1);
+  await at.run(moveKey(pools, { bucket: SYSTEM_BUCKET, path: ANNA }, at.set(1), { pace: () => Promise.resolve() }));
+  await at.run(pools.writeDocument("config/other", Buffer.from("{}")));
+  await at.run(pools.removeDocument("config/other"));
+  await slow();
+  return await at.all.time.finish(listing);
+}
+
+test.each([
+  ["in order", undefined, ANNA],
+  ["down to the identities", isLeafPath, ANNA],
+  ["of one level", () => true, `${USERS}anna`],
+])("a listing of documents %s shows one that is moved meanwhile", async (_, isLeaf, shown) => {
+  expect(await listDuringMove(await TwoPools.open(), isLeaf)).toEqual([shown]);
+});
+
+test("a listing of documents is made again if the drives do not know what was moved meanwhile", async () => {
+  const at = await TwoPools.open();
+  let calls = 0;
+  // Without a token from the first call, a drive cannot respond to the second.
+  at.in(0).disturb(2, "removals", ALL, (deliver, ended) =>
+    ++calls <= ALL.length ? REFUSED(deliver, ended) : deliver(),
+  );
+  expect(await listDuringMove(at, isLeafPath)).toContain(ANNA);
+});
+
+test("a long listing of documents collects the removals on its way, and keeps those of its beginning", async () => {
+  const at = await TwoPools.open();
+  const deep = `${USERS}${"a/".repeat(40)}identity.json`;
+  at.aim(1, 1);
+  await at.run(at.all.store(1).pools.writeDocument(deep, Buffer.from("{}")));
+
+  let calls = 0;
+  at.in(1).disturb(2, "removals", [1], (deliver) => {
+    calls++;
+    return deliver();
+  });
+  expect(await listDuringMove(at, isLeafPath)).toEqual(expect.arrayContaining([ANNA, deep]));
+  expect(calls).toBe(4);
+});
 
 test.each(["remove", "tag", "mark"] as const)(
   "three nodes: a node that dies in a %s leaves the key usable",

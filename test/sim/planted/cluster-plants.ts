@@ -531,6 +531,14 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     test: "a listing shows",
   },
   {
+    name: "nodes: pools: a walk that misses a moved document",
+    file: "src/erasure/list/walk-directories.ts",
+    find: "if (key.startsWith(prefix)) found.add(cutAtLeaf(key, prefix, isLeaf));",
+    replace: "",
+    by: POOLS,
+    test: "a listing of documents",
+  },
+  {
     name: "nodes: moves: a copy without its fences",
     file: "src/erasure/write/copy-version.ts",
     find: "await putVersion(at, put)",
