@@ -112,7 +112,7 @@ function fits({ endpoints, format }: SeenDrive, layout: PoolLayout): boolean {
   return endpoints.includes(driveOf(layout.endpoints[positionOf(format, format.driveId)] as string));
 }
 
-/** With the flag of a resize that has ended, new arguments would make an empty store beside the one with the objects. */
+/** With the flag of a resize that has ended, other arguments would make a second, empty store. */
 function refuseOtherStore(named: readonly PoolLayout[], last: ResizeNote, drives: readonly SeenDrive[]): void {
   const after = formerPools(last.to, 0);
   const isKnown = (layout: PoolLayout): boolean => isAmong(layout, after) || drives.some((one) => fits(one, layout));
