@@ -220,9 +220,6 @@ export class DriveLog {
     const moved = await groupSync.sync();
     if (moved !== 0) return files.error("sync", moved);
 
-    const renewed = await renewTmp(this.options, session);
-    if (renewed !== 0) return files.error("prepare the system directories", renewed);
-
     const isEmpty = end.segment === null;
     const next: CheckpointNote = {
       sequence: isEmpty ? end.sequence : note.sequence,
@@ -234,9 +231,17 @@ export class DriveLog {
       mark,
     };
 
+    // After a crash, a clean note beside this session's marker would pass for the work of two owners.
+    const wasClean = note.isClean && this.at.isKnown;
+    let noted = wasClean ? await noteFile.write(next) : 0;
+    if (noted !== 0) return files.error("write the initial checkpoint", noted);
+
+    const renewed = await renewTmp(this.options, session);
+    if (renewed !== 0) return files.error("prepare the system directories", renewed);
+
     // The second write allocates the note's other slot, so that no checkpoint needs a new block.
     const isNew = this.reserve !== null && !this.at.isKnown;
-    let noted = await noteFile.write(next);
+    if (!wasClean) noted = await noteFile.write(next);
     if (noted === 0 && isNew) noted = await noteFile.write(next);
     if (noted !== 0) return files.error("write the initial checkpoint", noted);
 

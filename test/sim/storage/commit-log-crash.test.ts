@@ -165,6 +165,22 @@ test.each(["ordered", "any"] as const)(
   },
 );
 
+test("a start after a clean stop may be cut at any step, and the drive still takes writes", async () => {
+  const stopped = simulatedDisk();
+  await (await openDrive(stopped)).close();
+
+  for (let steps = 0, isCut = true; isCut; steps++) {
+    const disk = stopped.fork(steps);
+    disk.crashAt(steps);
+    await Promise.race([openDrive(disk), disk.crashed]);
+    isCut = disk.hasCrashed;
+
+    for (const image of [disk.afterCrash(steps, "any"), disk.fork(steps)]) {
+      expect([steps, (await openDrive(image)).writeFailure]).toEqual([steps, null]);
+    }
+  }
+});
+
 /** Leaves out the steps that `drops` names. */
 function without(drops: (s: Step, steps: readonly Step[]) => boolean): (disk: SimulatedDisk) => Disk {
   return (disk) => {
