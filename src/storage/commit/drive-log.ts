@@ -301,7 +301,13 @@ export class DriveLog {
    * written.
    */
   async close(): Promise<void> {
-    const isEmpty = (await this.health.refusal()) === null && (await this.apply.drain());
+    const isDrained = (await this.health.refusal()) === null && (await this.apply.drain());
+
+    // Peers are still connected. A commit that was accepted from here on would lie behind a clean note, and be lost.
+    this.health.leave(new DriveError("Faulty", `${this.options.files.endpoint} is closed`));
+    await this.log.quiet();
+    const isEmpty = isDrained && this.overlay.size === 0;
+
     await this.apply.close();
     await this.health.close();
     await this.reserve?.close();

@@ -4,6 +4,7 @@
  * has to catch bugs planted in the order of writes and syncs.
  */
 import { expect, test } from "bun:test";
+import { isFulfilled } from "../../../src/core/fan-out.ts";
 import { FormatError } from "../../../src/core/format-error.ts";
 import { DriveError } from "../../../src/storage/drive/drive.ts";
 import { later } from "../../../src/storage/drive/key-memory.ts";
@@ -178,6 +179,25 @@ test("a start after a clean stop may be cut at any step, and the drive still tak
     for (const image of [disk.afterCrash(steps, "any"), disk.fork(steps)]) {
       expect([steps, (await openDrive(image)).writeFailure]).toEqual([steps, null]);
     }
+  }
+});
+
+test("a commit that arrives while the drive closes is refused, or is there afterwards", async () => {
+  for (let ticks = 0, isClosed = false; !isClosed; ticks++) {
+    const disk = simulatedDisk(ticks);
+    const drive = await openDrive(disk, { warn: () => undefined });
+    must(await drive.makeBucket("bucket"));
+    must(await drive.commit(keyOf("earlier"), put(1n, "earlier"), terms(1n)));
+    must(await drive.settle(keyOf("earlier"), 1n));
+
+    const closing = drive.close();
+    for (let tick = 0; tick < ticks; tick++) await Promise.resolve();
+    isClosed = isFulfilled(closing);
+    const response = await drive.commit(keyOf("late"), put(2n, "late"), terms(2n));
+    await closing;
+
+    const { meta } = must(await (await openDrive(disk.fork(ticks))).read(keyOf("late")));
+    expect([ticks, tagOf(meta)]).toEqual([ticks, response.ok ? "late" : null]);
   }
 });
 
