@@ -7,13 +7,14 @@ import { isUrl, nodeEndpoints } from "../../config/node-endpoints.ts";
 import type { ServerOptions } from "../../config/options.ts";
 import { withTimeout } from "../../core/timeout.ts";
 import { resizeCommand } from "../../erasure/move/resize-changes.ts";
-import { driveOf, innerSlotOf } from "../../storage/drive/paths.ts";
+import { driveOf, innerSlotOf, risingSlotOf } from "../../storage/drive/paths.ts";
 import { whileResponsive } from "../../storage/files/while-responsive.ts";
 import { inspectRoot } from "../../storage/slot/drive-root.ts";
 import { type DriveFormat, poolIdOf, positionOf } from "../../storage/slot/format.ts";
+import { isDerived } from "../../storage/slot/joining-pool.ts";
 import { type ResizeNote, readResizeNotes } from "../../storage/slot/resize-note.ts";
 import type { Clock } from "../../sys/clock.ts";
-import type { SharedDisk } from "../../sys/disk.ts";
+import type { DriveDisk, SharedDisk } from "../../sys/disk.ts";
 
 /** When one drive has responded, how long the others may take. All of them have the same note. */
 const OTHER_DRIVES_MS = 2_000;
@@ -49,14 +50,19 @@ export async function findShape(
   if (last !== null && !last.hasEnded) return shapeOf(endpoints, continued(last, asked), deps);
 
   const { serial = 0, drained = [], filled = [] } = last ?? {};
-  const inUse = drives.filter(({ format }) => format !== null && !drained.includes(poolIdOf(format)));
+  const slots = drives.flatMap((drive) => drive.slots);
+  const inUse = slots.filter(({ format }) => !drained.includes(poolIdOf(format)));
+  if (last !== null && inUse.length === 0) refuseLeft(named, last);
+
+  const note = { ...asked, serial: serial + 1, hasEnded: false, drained, filled };
+  if (undoesUnnoted(layouts, last, inUse)) return shapeOf(endpoints, { ...note, isTurnedBack: true }, deps);
   if (!isNeeded(layouts, last, inUse)) {
     if (last !== null && resizeFrom.length > 0) refuseOtherStore(named, last, inUse);
     return { layouts: named, note: last };
   }
 
   refuseOrder(layouts, named);
-  return { layouts, note: { ...asked, serial: serial + 1, hasEnded: false, drained, filled } };
+  return { layouts, note };
 }
 
 /** The shape for a note that `findShape` has returned. */
@@ -90,32 +96,70 @@ function continued(note: ResizeNote, { from, to }: Direction): ResizeNote {
   );
 }
 
+/**
+ * True if this start turns back a resize whose first start has formatted the new pool, and has ended before it wrote
+ * the note. The wanted pool is then the one at the roots, and must not be given the inner slots.
+ */
+function undoesUnnoted(layouts: readonly PoolLayout[], last: ResizeNote | null, slots: readonly SeenSlot[]): boolean {
+  const sources = layouts.filter(({ resize }) => resize?.isSource === true);
+  const withSource = slots.filter((slot) => sources.some((source) => fits(slot, source)));
+  const withTarget = olderTargets(layouts, last, slots);
+  return withTarget.length > 0 && withSource.length > 0 && !withTarget.some((slot) => withSource.includes(slot));
+}
+
 /** False if `--resize-from` names nothing to move, such as a flag that was left in place. */
-function isNeeded(layouts: readonly PoolLayout[], last: ResizeNote | null, drives: readonly SeenDrive[]): boolean {
+function isNeeded(layouts: readonly PoolLayout[], last: ResizeNote | null, slots: readonly SeenSlot[]): boolean {
   const sources = layouts.filter(({ resize }) => resize?.isSource === true);
   const before = last === null ? [] : formerPools(last.from, 0);
   const after = last === null ? [] : formerPools(last.to, 0);
   if (sources.every((source) => isAmong(source, before) && !isAmong(source, after))) return false;
 
   // Without a note the drives are new, or this node has missed a resize that is turned back before it began.
-  const isAtRoot = (layout: PoolLayout): boolean => drives.some((drive) => fits(drive, layout));
-  const targets = layouts.filter(({ resize }) => resize?.isSource === false);
-  const shared = new Set(sources.flatMap(({ endpoints }) => endpoints));
-  const hasTargetAtRoot = drives.some(
-    (drive) => drive.endpoints.some((one) => shared.has(one)) && targets.some((target) => fits(drive, target)),
-  );
-  return !hasTargetAtRoot || sources.some(isAtRoot);
+  const isAtRoot = (layout: PoolLayout): boolean => slots.some((slot) => slot.isRoot && fits(slot, layout));
+  return olderTargets(layouts, last, slots).length === 0 || sources.some(isAtRoot);
 }
 
-function fits({ endpoints, format }: SeenDrive, layout: PoolLayout): boolean {
-  if (format?.sets.flat().length !== layout.endpoints.length) return false;
-  return endpoints.includes(driveOf(layout.endpoints[positionOf(format, format.driveId)] as string));
+/** The slots that show that a wanted pool was there before this resize, which would have put it into inner slots. */
+function olderTargets(layouts: readonly PoolLayout[], last: ResizeNote | null, slots: readonly SeenSlot[]): SeenSlot[] {
+  const sources = layouts.filter(({ resize }) => resize?.isSource === true);
+  const targets = layouts.filter(({ resize }) => resize?.isSource === false);
+  const shared = new Set(sources.flatMap(({ endpoints }) => endpoints));
+
+  const isOlder = (slot: SeenSlot, target: PoolLayout): boolean => {
+    const { format, endpoints } = slot;
+    if (shared.has(driveIn(target, format))) return true;
+
+    // A new node has the paths that both shapes use on the other hosts, and formats them before it writes the note.
+    const mayBeNew = isDerived(format) && last?.filled.includes(poolIdOf(format)) !== true;
+    return !mayBeNew && endpoints.some((one) => shared.has(one));
+  };
+  return slots.filter((slot) => slot.isRoot && targets.some((target) => fits(slot, target) && isOlder(slot, target)));
+}
+
+function fits({ endpoints, format }: SeenSlot, layout: PoolLayout): boolean {
+  return format.sets.flat().length === layout.endpoints.length && endpoints.includes(driveIn(layout, format));
+}
+
+/** The drive of the pool at the position of this format. */
+function driveIn(layout: PoolLayout, format: DriveFormat): string {
+  return driveOf(layout.endpoints[positionOf(format, format.driveId)] as string);
+}
+
+/** When a cluster has become one node, the others have its arguments too. They would format a second, empty store. */
+function refuseLeft(named: readonly PoolLayout[], last: ResizeNote): void {
+  if (named.some(({ endpoints }) => endpoints.some(isUrl))) return;
+
+  throw new EndpointsError(
+    "BadEndpoints",
+    `a resize has moved all objects from these drives to ${last.to.join(" ")}, and no drive here has them. ` +
+      "Nothing was written. Mount those drives. If they are in another node, switch this one off",
+  );
 }
 
 /** With the flag of a resize that has ended, other arguments would make a second, empty store. */
-function refuseOtherStore(named: readonly PoolLayout[], last: ResizeNote, drives: readonly SeenDrive[]): void {
+function refuseOtherStore(named: readonly PoolLayout[], last: ResizeNote, slots: readonly SeenSlot[]): void {
   const after = formerPools(last.to, 0);
-  const isKnown = (layout: PoolLayout): boolean => isAmong(layout, after) || drives.some((one) => fits(one, layout));
+  const isKnown = (layout: PoolLayout): boolean => isAmong(layout, after) || slots.some((one) => fits(one, layout));
   if (named.some(isKnown)) return;
 
   const wanted = named.map(({ argument }) => argument);
@@ -208,11 +252,18 @@ function isAmong(pool: PoolLayout, pools: readonly PoolLayout[]): boolean {
 
 // ---- the drives
 
-interface SeenDrive {
-  /** Those with its path, which may be on several hosts. */
+interface SeenSlot {
+  /** Those with the path of its drive, which may be on several hosts. */
   readonly endpoints: readonly string[];
+  readonly format: DriveFormat;
+  readonly isRoot: boolean;
+}
+
+interface SeenDrive {
   /** At its root. */
   readonly format: DriveFormat | null;
+  /** Those that have a format. */
+  readonly slots: readonly SeenSlot[];
   readonly notes: readonly ResizeNote[];
 }
 
@@ -236,13 +287,14 @@ async function readDrives(
   const first = Promise.withResolvers<void>();
   const read = async ([path, endpoints]: readonly [string, readonly string[]]): Promise<void> => {
     const lane = disk.lane();
-    const reads = Promise.all([inspectRoot({ endpoint: path, path, disk: lane }), readResizeNotes(lane, path)]);
+    const reads = Promise.all([readSlots(lane, path, endpoints), readResizeNotes(lane, path)]);
     const found = await whileResponsive(lane, clock, reads);
     if (found === null) return;
 
-    const [{ reading }, notes] = found;
-    seen.push({ endpoints, format: reading.kind === "format" ? reading.format : null, notes });
-    if (reading.kind === "format") first.resolve();
+    const [slots, notes] = found;
+    const format = slots.find(({ isRoot }) => isRoot)?.format ?? null;
+    seen.push({ format, slots, notes });
+    if (format !== null) first.resolve();
   };
 
   const all = Promise.all([...paths].map(read));
@@ -253,4 +305,13 @@ async function readDrives(
     (a, b) => b.length - a.length,
   );
   return seen.filter(({ format }) => format === null || most.includes(format));
+}
+
+async function readSlots(disk: DriveDisk, root: string, endpoints: readonly string[]): Promise<SeenSlot[]> {
+  const slots: SeenSlot[] = [];
+  for (const path of [root, innerSlotOf(root), risingSlotOf(root)]) {
+    const { reading } = await inspectRoot({ endpoint: path, path, disk });
+    if (reading.kind === "format") slots.push({ endpoints, format: reading.format, isRoot: path === root });
+  }
+  return slots;
 }
