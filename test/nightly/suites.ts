@@ -135,6 +135,8 @@ const CLUSTERS = [
   { name: "four nodes", flags: "-layout 4x4" },
   { name: "versions", flags: "-layout 4x2 -versioned" },
   { name: "two pools", flags: "-layout 4x2,4x2" },
+  { name: "a fifth node", flags: "-layout 4x2 -resize 5x2 -versioned" },
+  { name: "a third drive", flags: "-layout 4x2 -resize 4x3" },
   { name: "two processes", flags: "-layout 4x2 -processes 2 -versioned -faults worker,kill,stop,freeze,isolate,crash" },
   { name: "power cuts", flags: "-layout 4x2 -processes 2 -loop -faults power,blackout" },
 ];
