@@ -72,9 +72,10 @@ model-pools: setup ## the model of several pools, with moves and marks: SEEDS=n 
 sim: setup ## the simulator's tests in their long form: SEED=n replays one run, SEEDS=n sets the number of runs, FROM=n the first seed, TESTS=file picks tests
 	@scripts/codec.sh && LONG=1 $(call seeds,SIM) scripts/test-summary.sh $(or $(TESTS),test/sim)
 
-sim-cluster: setup ## several nodes that all write, under every fault: SEED=n, SEEDS=n (300), FROM=n, FAULTS=cut,kill or none, TIMES=given, MOVING=movers or operator, LAYOUT=2x1 (pools x sets; docs/cluster.md)
+sim-cluster: setup ## several nodes that all write, under every fault, also during resizes: SEED=n, SEEDS=n (300), FROM=n, FAULTS=cut,kill or none, TIMES=given, MOVING=movers or operator, LAYOUT=2x1 (pools x sets; docs/cluster.md)
 	@scripts/codec.sh && LONG=1 SHERD_CLUSTER_SIM=all $(call seeds,CLUSTER) SHERD_CLUSTER_FAULTS=$(FAULTS) \
-		SHERD_CLUSTER_LAYOUT=$(LAYOUT) SHERD_CLUSTER_TIMES=$(TIMES) SHERD_CLUSTER_MOVING=$(MOVING) scripts/test-summary.sh $(or $(TESTS),test/sim/cluster/cluster.test.ts)
+		SHERD_CLUSTER_LAYOUT=$(LAYOUT) SHERD_CLUSTER_TIMES=$(TIMES) SHERD_CLUSTER_MOVING=$(MOVING) \
+		scripts/test-summary.sh $(or $(TESTS),test/sim/cluster/cluster.test.ts $(if $(FAULTS)$(LAYOUT)$(TIMES)$(MOVING),,test/sim/cluster/resizes.test.ts))
 
 sim-sites: setup ## sites with replication, lifecycle, tiers and users, under partitions, losses and wrong clocks: SEED=n, SEEDS=n (200), FROM=n
 	@scripts/codec.sh && LONG=1 $(call seeds,SITES,200) scripts/test-summary.sh $(or $(TESTS),test/sim/sites)

@@ -43,7 +43,7 @@ export interface Layout {
   readonly sets: number;
 }
 
-const KEYS = ["plain/a", "plain/b", "versioned"] as const;
+export const KEYS = ["plain/a", "plain/b", "versioned"] as const;
 const SIZES = [900, 20_000, 60_000] as const;
 /** The time within which all drives must be healed. */
 const WHOLE_MS = 180_000;
@@ -53,7 +53,7 @@ function rivalKey(seed: number): string {
   return KEYS[seed % 5 < 3 ? 0 : 2];
 }
 
-class Run {
+export class Run {
   readonly clients: KeyClients;
   /** The maximum pause between the operations of a client. */
   readonly gapMs: number;
@@ -75,10 +75,10 @@ class Run {
     return this.cluster.nodes.map(({ number }) => number);
   }
 
-  async client(): Promise<void> {
+  async client(gapMs = this.gapMs): Promise<void> {
     const { cluster, plan } = this;
     for (let i = 0; i < plan.operationsEach; i++) {
-      await new Promise<void>((resolve) => void cluster.time.after(cluster.rng.next() * this.gapMs, resolve));
+      await new Promise<void>((resolve) => void cluster.time.after(cluster.rng.next() * gapMs, resolve));
       if (plan.patchesTwo === true) await (cluster.rng.next() < 0.3 ? this.tagTwo() : this.operation("versioned"));
       else await this.operation(plan.areRivals === true ? rivalKey(cluster.seed) : this.pick(KEYS));
       if (cluster.rng.next() < 0.1) await this.flush(this.pick(this.nodes));

@@ -52,6 +52,8 @@ const FAULTS = {
 
 export type FaultName = keyof typeof FAULTS | "replace";
 export const FAULT_NAMES: readonly FaultName[] = [...(Object.keys(FAULTS) as (keyof typeof FAULTS)[]), "replace"];
+/** Those that need no second node. */
+export const LOCAL_FAULT_NAMES = FAULT_NAMES.filter((name) => !["reset", "cut", "deaf", "alone"].includes(name));
 
 const nothing = (): void => undefined;
 
@@ -180,8 +182,7 @@ export class Trouble {
    * drives or more: smaller ones have no room for a spare shard while a drive is offline.
    */
   private replace(node: SimulatedNode): Ending {
-    const { setSize = 0 } = this.cluster.layouts[0] ?? {};
-    if (this.hasReplaced || node.process === null || setSize < 4) return nothing;
+    if (this.hasReplaced || node.process === null || this.cluster.smallestSet < 4) return nothing;
     this.hasReplaced = true;
     return restart(this.cluster, node, () => {
       node.kill();

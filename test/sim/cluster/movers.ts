@@ -11,9 +11,9 @@ import type { KeyClients } from "./key-clients.ts";
 import type { NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
 
 /** Keys that are written before the run and never again. Every listing must show them as they were. */
-const STILL = ["still/a", "still/b"] as const;
+export const STILL = ["still/a", "still/b"] as const;
 const DRAINED_MS = 600_000;
-const ALLOWED = { user: "operator", confirm: (): void => undefined };
+export const ALLOWED = { user: "operator", confirm: (): void => undefined };
 
 export class Movers {
   /** Commits of `mover`. */

@@ -10,13 +10,19 @@ import type { Content } from "./key-history.ts";
 
 /** One erasure coding of a content. */
 interface Coding {
+  readonly versionId: string;
   readonly content: Content;
   readonly dataShards: number;
   readonly drives: number;
+  /** The ids of the drives. */
   readonly holders: Set<string>;
 }
 
 export class ShardLedger {
+  /** Keys of which no client removes a version. A drive may drop one only after it was copied with a spare shard. */
+  readonly kept = new Set<string>();
+  /** The violations of that rule. */
+  readonly problems: string[] = [];
   /** By key, and by the stamp of the put. */
   private readonly codings = new Map<string, Map<bigint, Coding>>();
   /** By key: the highest stamp of a client's change that any drive has accepted. */
@@ -49,24 +55,41 @@ export class ShardLedger {
     };
   }
 
-  private note({ endpoint }: Drive, { bucket, path }: ObjectPath, change: Change, stamp: bigint): void {
+  private note(drive: Drive, { bucket, path }: ObjectPath, change: Change, stamp: bigint): void {
     if (bucket !== "bucket") return;
+    if (change.kind === "delete-version") this.checkDrop(drive, path, [change.versionId]);
+    if (change.kind === "delete-versions") this.checkDrop(drive, path, change.versionIds);
     if (change.kind !== "replace" && stamp > (this.newest.get(path) ?? 0n)) this.newest.set(path, stamp);
     const healed = change.kind === "replace" ? XlMeta.decode(change.meta).versions : [];
     for (const { body } of change.kind === "put" ? [change] : healed) {
       const version = decodeVersion(body);
       if (version.type !== 1) continue;
       const { dataShards, parityShards, metaUsr } = version;
-      const { writeStamp } = headerOf(version);
+      const { writeStamp, versionId } = headerOf(version);
       const ofKey = this.codings.get(path) ?? new Map<bigint, Coding>();
       const coding = ofKey.get(writeStamp) ?? {
+        versionId,
         content: Number(metaUsr.get("content")),
         dataShards,
         drives: dataShards + parityShards,
         holders: new Set(),
       };
-      coding.holders.add(endpoint);
+      coding.holders.add(drive.id);
       this.codings.set(path, ofKey.set(writeStamp, coding));
+    }
+  }
+
+  private checkDrop({ id, endpoint }: Drive, key: string, versionIds: readonly string[]): void {
+    if (!this.kept.has(key)) return;
+
+    const byAge = [...(this.codings.get(key) ?? [])].sort(([a], [b]) => Number(a - b)).map(([, coding]) => coding);
+    for (const versionId of versionIds) {
+      const codings = byAge.filter((coding) => coding.versionId === versionId);
+      const own = codings.findLastIndex(({ holders }) => holders.has(id));
+      const isSafe = ({ holders, dataShards, drives }: Coding): boolean =>
+        holders.size >= dataShards + (drives < 4 ? 0 : 1);
+      if (own < 0 || codings.slice(own + 1).some(isSafe)) continue;
+      this.problems.push(`${endpoint} dropped ${key}?${versionId}, of which no later copy has a spare shard`);
     }
   }
 

@@ -13,7 +13,7 @@ import { QuorumError } from "../../../src/core/quorum-error.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import { Maintenance } from "../../../src/node/maintenance.ts";
 import { type AssembledStore, assembleStore } from "../../../src/node/store/assemble-store.ts";
-import type { StoreDeps } from "../../../src/node/store/store-deps.ts";
+import type { StoreDeps, StoreSettings } from "../../../src/node/store/store-deps.ts";
 import { createLog } from "../../../src/observe/log.ts";
 import { Loops } from "../../../src/observe/loops.ts";
 import { LOG_DEFAULTS } from "../../../src/storage/commit/drive-log.ts";
@@ -61,6 +61,8 @@ export interface ClusterShape {
   readonly hasMaintenance: boolean;
   /** Between two rounds of the scanner. Default: ten seconds. */
   readonly scanIntervalMs?: number;
+  /** The limit of each set's mover. Default: none. */
+  readonly moveBytesPerSecond?: number;
   /** The nodes use the same random numbers for their stamps. */
   readonly hasTwinStamps?: boolean;
   /** False: writes of a contended key take no lock, so that the rules of the drives meet every race. Default: true. */
@@ -183,14 +185,24 @@ export class SimulatedNode {
     this.process = { clock, store, catalog: new BucketCatalog(store.pools, clock, store.register), maintenance, ended };
   }
 
-  private async assemble(deps: StoreDeps): Promise<AssembledStore> {
+  /** `deps`: those of a process without peers. */
+  protected async assemble(deps: StoreDeps): Promise<AssembledStore> {
     const { layouts, shape } = this.cluster;
-    const { parity, reducedParity = parity, inlineBytesMax } = shape;
-    const classes = { standard: `EC:${parity}`, reduced: `EC:${reducedParity}` };
-    const settings = { classes, reducedCoversNode: true, inlineBytesMax };
-    const room = { writeBytesMax: BLOCKS_BYTES_MAX, readBytesMax: BLOCKS_BYTES_MAX };
+    const { parity, reducedParity = parity } = shape;
+    const settings = this.settings({ standard: `EC:${parity}`, reduced: `EC:${reducedParity}` });
     const named = layouts.filter(({ endpoints }) => this.names(endpoints[0] as string));
-    return await assembleStore(named, deps, { ...settings, ...room, parityGrows: false });
+    return await assembleStore(named, this.withPeers(deps), settings);
+  }
+
+  protected settings(classes: StoreSettings["classes"]): StoreSettings {
+    return {
+      classes,
+      reducedCoversNode: true,
+      inlineBytesMax: this.cluster.shape.inlineBytesMax,
+      parityGrows: false,
+      writeBytesMax: BLOCKS_BYTES_MAX,
+      readBytesMax: BLOCKS_BYTES_MAX,
+    };
   }
 
   private deps(rng: Rng, log: StoreDeps["log"]): StoreDeps {
@@ -203,7 +215,6 @@ export class SimulatedNode {
       rng,
       log,
       loops: new Loops(clock, log),
-      node: { number: this.number - 1, count: cluster.shape.nodes },
       absolute: (path) => path,
       owners: null,
       allowRootDrive: true,
@@ -217,6 +228,14 @@ export class SimulatedNode {
               warn: (message) => log.warn("drive", { message }),
             }
           : null,
+    };
+  }
+
+  private withPeers(deps: StoreDeps): StoreDeps {
+    const { cluster, clock } = this;
+    return {
+      ...deps,
+      node: { number: this.number - 1, count: cluster.shape.nodes },
       others: {
         remote: (endpoint) => cluster.distantDrive(this, endpoint),
         wait: () => clock.sleep(RETRY_MS),
@@ -285,14 +304,15 @@ export class SimulatedCluster {
   readonly ledger = new ShardLedger();
   readonly rng: Rng;
   readonly network: SimulatedNetwork;
-  readonly nodes: readonly SimulatedNode[];
+  /** A resize may remove the last ones. */
+  nodes: readonly SimulatedNode[];
   readonly layouts: readonly PoolLayout[];
   /** By endpoint. */
   private readonly formats = new Map<string, DriveFormat>();
   /** The log lines of the nodes. */
   readonly log: string[] = [];
 
-  private constructor(
+  protected constructor(
     readonly codec: Codec,
     readonly seed: number,
     readonly shape: ClusterShape,
@@ -300,10 +320,7 @@ export class SimulatedCluster {
     this.time = shape.time ?? new SimulatedTime();
     this.rng = seededRng(seed);
     this.network = new SimulatedNetwork(this.time, seededRng(seed + 1e6));
-    this.nodes = Array.from({ length: shape.nodes }, (_, i) => {
-      const names = Array.from({ length: shape.drivesEach }, (__, drive) => `/n${i + 1}d${drive + 1}`);
-      return new SimulatedNode(this, i + 1, names);
-    });
+    this.nodes = Array.from({ length: shape.nodes }, (_, i) => this.newNode(i + 1));
     // As an operator's `http://node{1...4}/drive{1...2}`: the drives of a node beside each other.
     const { pools = 1, sets = 1 } = shape;
     const deployment = this.rng.uuid();
@@ -319,18 +336,28 @@ export class SimulatedCluster {
     });
   }
 
+  protected newNode(number: number): SimulatedNode {
+    const names = Array.from({ length: this.shape.drivesEach }, (_, drive) => `/n${number}d${drive + 1}`);
+    return new SimulatedNode(this, number, names);
+  }
+
+  /** The size of the smallest set that the cluster has at any time. */
+  get smallestSet(): number {
+    return this.layouts[0]?.setSize ?? 0;
+  }
+
   /** Formatted, started, and with a bucket. */
   static async start(codec: Codec, seed: number, shape: ClusterShape): Promise<SimulatedCluster> {
     const cluster = new SimulatedCluster(codec, seed, shape);
-    for (const node of cluster.nodes) for (const endpoint of node.endpoints) await cluster.format(node, endpoint);
+    for (const node of cluster.nodes)
+      for (const endpoint of node.endpoints) await cluster.format(node, endpoint, cluster.formats.get(endpoint));
     await cluster.time.finish(Promise.all(cluster.nodes.map((node) => node.start())), START_LIMIT_MS);
     if (shape.isEmpty !== true) await cluster.time.finish(cluster.store(1).pools.makeBucket("bucket"));
     return cluster;
   }
 
-  private async format(node: SimulatedNode, endpoint: string): Promise<void> {
+  protected async format(node: SimulatedNode, endpoint: string, format: DriveFormat | undefined): Promise<void> {
     const tmp = tmpFormat(this.rng, endpoint);
-    const format = this.formats.get(endpoint);
     if (format === undefined) return;
     const { error } = await node.disk.run([...prepareFormat(endpoint, tmp, format), ...takeFormat(endpoint, tmp)]);
     if (error !== 0) throw new Error(`${endpoint} cannot be formatted: ${error}`);
@@ -394,7 +421,7 @@ export function maintenanceOf(
   store: AssembledStore,
   clock: StoreDeps["clock"],
   log: StoreDeps["log"],
-  shape: Pick<ClusterShape, "scanIntervalMs">,
+  shape: Pick<ClusterShape, "scanIntervalMs" | "moveBytesPerSecond">,
 ): Maintenance {
   return new Maintenance({
     store,
@@ -406,7 +433,7 @@ export function maintenanceOf(
       scanIntervalMs: shape.scanIntervalMs ?? 10_000,
       scanGraceMs: 5_000,
       scrubDays: 0,
-      moveBytesPerSecond: 0,
+      moveBytesPerSecond: shape.moveBytesPerSecond ?? 0,
       scrubBytesPerSecond: null,
       staleUploadMs: 86_400_000,
     },

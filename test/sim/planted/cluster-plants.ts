@@ -20,6 +20,7 @@ const MOVE_KEY = "src/erasure/move/move-key.ts";
 const PROOF = "src/erasure/move/prove-empty.ts";
 const MARKS = "test/sim/cluster/marks.test.ts";
 const JOINS = "test/sim/cluster/joins.test.ts";
+const RESIZES = { by: "test/sim/cluster/resizes.test.ts", test: "no client notices" };
 const LOCKS = "test/sim/cluster/locks.test.ts";
 const HEALING = "test/sim/cluster/healing.test.ts";
 
@@ -667,5 +668,26 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     replace: "acts",
     by: JOINS,
     test: "while a node lacks it",
+  },
+  {
+    name: "nodes: resizes: the renames do not wait for the end of the drain",
+    file: "src/node/store/resize-keeper.ts",
+    find: 'layout.stateOf({ id }) === "drained";',
+    replace: 'layout.stateOf({ id }) === "draining";',
+    ...RESIZES,
+  },
+  {
+    name: "nodes: resizes: a start without the flag forgets the resize",
+    file: "src/node/store/store-shape.ts",
+    find: "last !== null && !last.hasEnded",
+    replace: "last !== null && !last.hasEnded && resizeFrom.length > 0",
+    ...RESIZES,
+  },
+  {
+    name: "nodes: resizes: only the system folder rises to the root",
+    file: "src/storage/slot/plain-drive.ts",
+    find: "if (name !== SYSTEM_BUCKET) await this.run([up(name)]);",
+    replace: "if (name !== SYSTEM_BUCKET) await this.run([step.removeTree(rising.concat('/', name))]);",
+    ...RESIZES,
   },
 ];
