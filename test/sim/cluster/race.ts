@@ -108,10 +108,10 @@ export class Race {
     await this.all.time.pass(2_000);
   }
 
-  /** `outcomes`: of all operations in the order of their beginning, and for a read the content that it saw. */
-  expect(outcomes: string): void {
+  /** Each of `outcomes` is allowed. It has those of all operations as they began, and for a read what it saw. */
+  expect(...outcomes: readonly string[]): void {
     const history = this.clients.histories.get(key) ?? [];
     expect(canBe(history) ? "" : `not linearizable:\n${describe(history)}`).toBe("");
-    expect(history.map(({ outcome, seen }) => seen?.content ?? outcome).join(" ")).toBe(outcomes);
+    expect(history.map(({ outcome, seen }) => seen?.content ?? outcome).join(" ")).toBeOneOf([...outcomes]);
   }
 }
