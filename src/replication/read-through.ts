@@ -2,7 +2,9 @@
  * ReadThrough queries the targets of a bucket for a version that has not arrived here yet. It must not bring back what
  * was deleted here, and a target that is down must not slow down the reads of missing keys.
  */
+
 import type { Bucket } from "../bucket/catalog.ts";
+import { UnreadableBucket } from "../bucket/catalog.ts";
 import { applies, dueAfter, expiryOf } from "../bucket/lifecycle.ts";
 import { generationOf } from "../bucket/metadata-format.ts";
 import type { ReplicationRule } from "../bucket/replication-rules.ts";
@@ -58,15 +60,16 @@ export class ReadThrough {
     private readonly counts: Map<string, ProxiedReads>,
   ) {}
 
-  /** Whether a rule matches the key. It is called for every missing key, so it must be cheap. */
+  /** Whether a rule may match the key. It is called for every missing key, so it must be cheap. */
   mayHave(name: string, key: string): boolean {
     const bucket = knownBucket(this.objects, name);
-    return bucket !== null && this.ruleCache.match(bucket, key, null).length > 0;
+    return bucket === null || this.ruleCache.match(bucket, key, null).length > 0;
   }
 
   /** Returns null if no target has the version or responds in time. */
   async read(wanted: ProxiedRead, by: Cancellation): Promise<ProxiedResponse | null> {
-    const bucket = knownBucket(this.objects, wanted.bucket);
+    // Its settings may have left the cache since the local read. That must not turn the response into a 404.
+    const bucket = await this.objects.buckets.get(wanted.bucket).catch(nullIfUnreadable);
     if (bucket === null || !this.lookups.tryAcquire(1, by.client)) return null;
 
     try {
@@ -224,4 +227,10 @@ function mayHaveExpired(
 
 function isCustomerKey(header: string): boolean {
   return header.startsWith("x-amz-server-side-encryption-customer-");
+}
+
+/** A bucket whose settings cannot be read is served from local data. */
+function nullIfUnreadable(error: unknown): null {
+  if (error instanceof UnreadableBucket) return null;
+  throw error;
 }

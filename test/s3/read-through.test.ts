@@ -43,7 +43,7 @@ test("content, headers, ranges, conditions and tags come from the target", async
     "text/x",
   ]);
   const head = await a.call("HEAD", "/one-way/k", { query: `versionId=${got.headers.get("x-amz-version-id")}` });
-  expect(head.headers.get("content-length")).toBe(String(LARGE.length));
+  expect([head.status, head.headers.get("content-length")]).toEqual([200, String(LARGE.length)]);
   expect(await a.call("GET", "/one-way/k", { headers: { range: "bytes=3-5" } })).toMatchObject({
     status: 206,
     text: "345",

@@ -1,10 +1,13 @@
 /** The sender: what is sent, how failures are handled, and what it reports. Several tests name a fault of MinIO. */
+
 import { expect, spyOn, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { listBacklog } from "../../../src/replication/backlog.ts";
+import { BucketReplicationApi } from "../../../src/replication/bucket-api.ts";
 import { resyncStatus, startResync } from "../../../src/replication/resync.ts";
 import { PURGE_STATUS_KEY, STATUS_KEY } from "../../../src/storage/xl-meta/replication-status.ts";
 import { rejectionOf } from "../rejection-of.ts";
+import { NO_SIGNAL } from "../simulated-store.ts";
 import { errorResponse } from "./exchange.ts";
 import { BUCKET, CREDENTIALS, type RuleOptions, type Site } from "./site.ts";
 import { asMinio } from "./site-network.ts";
@@ -46,6 +49,18 @@ test("the first version of an idle cluster is found on the drives if every wake-
   for (const { replicator } of a.running) replicator.links.forget(BUCKET);
   await sites.time.pass(13_000);
   expect(await b.status("key", id)).toBe("REPLICA");
+});
+
+test("a read goes through to the target also if the bucket has just left the cache", async () => {
+  const { a, b } = await oneWay({});
+  await b.put("key", "content");
+  const { replicator, objects } = a.server;
+  const { readThrough } = new BucketReplicationApi(replicator, "a");
+  spyOn(objects.buckets, "known").mockReturnValue(null);
+
+  const place = { bucket: BUCKET, key: "key", versionId: undefined, partNumber: undefined };
+  using found = await a.do(readThrough.read({ ...place, kind: "HEAD", headers: {} }, NO_SIGNAL));
+  expect([readThrough.mayHave(BUCKET, "key"), found?.status]).toEqual([true, 200]);
 });
 
 test("a version is on an idle target within a second, from any node, and is sent once", async () => {

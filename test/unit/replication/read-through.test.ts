@@ -25,7 +25,7 @@ test("lookups have a share for each user, and an unread response holds only memo
   const objects = {
     clock: realClock(),
     time: realClock(),
-    buckets: { known: () => bucket },
+    buckets: { get: () => Promise.resolve(bucket) },
     store: { readAllVersions: () => Promise.resolve([]) },
   };
   const transport = () =>
