@@ -1,4 +1,5 @@
 /** What the admin API shows of the other nodes of a cluster. */
+import type { Build } from "../core/build.ts";
 
 /** The peers, as this node sees them. */
 export interface NodesSeen {
@@ -6,8 +7,10 @@ export interface NodesSeen {
     /** host:port */
     readonly name: string;
     readonly isConnected: boolean;
-    /** "" if the peer has not responded yet. */
-    readonly version: string;
+    /** As last reported. Its version is "" if the peer has not responded yet. */
+    readonly build: Build;
+    /** Names both builds if the peer has no wire version in common with this node. Otherwise null. */
+    readonly incompatibility: string | null;
     /** According to the peer's clock. 0 if it has not responded yet. */
     readonly startedMs: number;
   }[];

@@ -10,19 +10,19 @@ export function serverList(
   poolNumbers: readonly number[],
 ): JsonObject[] {
   const others = nodes?.others() ?? [];
-  const own = { name: server.endpoint, isConnected: true, version: server.version, startedMs: server.startedMs };
+  const own = { name: server.endpoint, isConnected: true, build: server, startedMs: server.startedMs };
   const all = [own, ...others];
   const network = Object.fromEntries(all.map(({ name, isConnected }) => [name, isConnected ? "online" : "offline"]));
 
   return all.map((node): JsonObject => {
-    const { name, isConnected, version, startedMs } = node;
+    const { name, isConnected, build, startedMs } = node;
     const has = ({ endpoint }: JsonObject): boolean => nodes === null || nodes.placeOf(String(endpoint)).node === name;
     return {
       state: isConnected ? "online" : "offline",
       endpoint: name,
       scheme: server.scheme,
       uptime: isConnected ? Math.max(0, Math.floor((clock.nowMs() - startedMs) / 1000)) : 0,
-      version,
+      version: build.version,
       commitID: "",
       network,
       drives: drives.filter(has),

@@ -17,7 +17,7 @@ type Role = z.infer<typeof ROLE>;
 
 const EXCHANGE = new RpcTopic(PEER_TOPIC.alerts, {
   request: z.object({ entries: ENTRIES }),
-  response: z.object({ role: ROLE, entries: ENTRIES }),
+  response: z.object({ role: ROLE.catch("idle"), entries: ENTRIES }),
 });
 
 export class Election {

@@ -6,17 +6,17 @@
 import { DeadlineWatch, type Watched } from "../core/deadline-watch.ts";
 import { bad, good } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
-import { MsgpackWriter } from "../core/formats/msgpack.ts";
+import type { MsgpackWriter } from "../core/formats/msgpack.ts";
 import { DriveError, type DriveOutcome, type DriveState } from "../storage/drive/drive.ts";
 import type { WriteProgress } from "../storage/drive/stall-detector.ts";
 import { WAIT_MS } from "../storage/drive/wait-limits.ts";
 import { untilNextTick } from "../sys/clock.ts";
 import type { Connection } from "../sys/connection.ts";
-import { type Heartbeat, type Hello, heartbeat, hello, PROTOCOL_VERSION } from "./hello.ts";
-import { readError } from "./wire/drive-error-shape.ts";
+import { type Heartbeat, type Hello, heartbeat, hello } from "./hello.ts";
+import { readError, unknownOutcome } from "./wire/drive-error-shape.ts";
 import { FRAME, type Frame, type FrameHead } from "./wire/frame.ts";
 import { FrameLink, type FrameLinkOptions, type LinkUser } from "./wire/frame-link.ts";
-import { bytes, text } from "./wire/shape.ts";
+import { bytes, text, UnknownValueError } from "./wire/shape.ts";
 
 const CALLS_MAX = 4_096;
 /** An xl.meta has at most 256 MiB. */
@@ -25,8 +25,6 @@ const DEADLINE_MS = 1.5 * WAIT_MS.call;
 /** The timeout of requests that a client may be waiting for. */
 const QUICK_MS = 5_000;
 const ID_END = 2 ** 32;
-/** At first. It grows on demand, and most connections carry little. */
-const FIELDS_BYTES = 1024;
 /** A field buffer larger than this is not reused. */
 const FIELDS_REUSED_MAX = 1024 * 1024;
 
@@ -49,6 +47,8 @@ export interface CallRequest<T> {
   /** Default: a call to a drive. */
   readonly kind?: typeof FRAME.request;
   readonly number: number;
+  /** The first wire version that has the call. On an older link it fails with Unsupported, and is not sent. */
+  readonly since?: number | undefined;
   /** The call's name in errors. */
   readonly name: string;
   /** False: the call has no timeout. */
@@ -85,7 +85,7 @@ const NO_HEAD = { id: 0, number: 0, drive: 0, place: 0 } as const;
 export class CallClient implements LinkUser {
   private readonly link: FrameLink;
   private readonly calls = new Map<number, PendingCall>();
-  private fields = new MsgpackWriter(FIELDS_BYTES);
+  private fields: MsgpackWriter;
   private readonly watch: DeadlineWatch;
   private readonly quickWatch: DeadlineWatch;
   private readonly greeting = Promise.withResolvers<DriveOutcome<Hello>>();
@@ -111,6 +111,7 @@ export class CallClient implements LinkUser {
     private readonly options: ClientOptions,
   ) {
     this.link = new FrameLink(connection, this, options);
+    this.fields = this.link.newFields();
 
     const after = (ms: number, run: () => void): unknown => options.clock.after(ms, run);
     this.watch = new DeadlineWatch(after, options.deadlineMs ?? DEADLINE_MS);
@@ -160,10 +161,15 @@ export class CallClient implements LinkUser {
       return Promise.resolve(bad(new DriveError("Faulty", `${nameOfCall(request, endpoint)}: ${why}`)));
     }
 
+    if (request.since !== undefined && request.since > this.link.wireVersion) {
+      const why = `it needs wire version ${request.since}, and the connection has ${this.link.wireVersion}`;
+      return Promise.resolve(bad(new DriveError("Unsupported", `${nameOfCall(request, endpoint)}: ${why}`)));
+    }
+
     const { kind = FRAME.call, number, place = 0, bulk = null } = request;
     const id = this.nextId();
 
-    if (this.fields.length > FIELDS_REUSED_MAX) this.fields = new MsgpackWriter(FIELDS_BYTES);
+    if (this.fields.length > FIELDS_REUSED_MAX) this.fields = this.link.newFields();
     else this.fields.clear();
     request.write(this.fields);
 
@@ -212,9 +218,8 @@ export class CallClient implements LinkUser {
 
   // ---- LinkUser
 
-  boundOf({ kind }: FrameHead): number {
-    const isExpected = kind === FRAME.hello || kind === FRAME.response || kind === FRAME.refusal || kind === FRAME.pong;
-    return isExpected ? RESPONSE_BYTES_MAX : -1;
+  boundOf(): number {
+    return RESPONSE_BYTES_MAX;
   }
 
   /** A call that has timed out still owns its buffers: `buffersFreed` resolves only when the call ends. */
@@ -226,7 +231,7 @@ export class CallClient implements LinkUser {
   onFrame(frame: Frame): void {
     if (frame.kind === FRAME.pong) this.onPong(heartbeat.read(frame.fields));
     else if (frame.kind === FRAME.hello) this.onHello(hello.read(frame.fields));
-    else {
+    else if (frame.kind === FRAME.response || frame.kind === FRAME.refusal) {
       const call = this.calls.get(frame.id);
       if (call === undefined) throw new FormatError(`response to unknown call ${frame.id}`);
       const outcome = frame.kind === FRAME.refusal ? bad(readError(frame.number, frame.fields)) : call.read(frame);
@@ -234,7 +239,7 @@ export class CallClient implements LinkUser {
       this.calls.delete(frame.id);
       this.endWatch(call);
       call.end(outcome);
-      if (call.keepsRegion) return;
+      if (outcome.ok && call.keepsRegion) return;
     }
 
     if (frame.region !== null) this.options.spareBuffers.give(frame.region);
@@ -278,8 +283,6 @@ export class CallClient implements LinkUser {
   }
 
   private onHello(message: Hello): void {
-    if (message.version !== PROTOCOL_VERSION) throw new FormatError(`unsupported protocol version ${message.version}`);
-
     const refused = this.options.evaluate?.(message) ?? null;
     if (refused !== null) {
       this.link.close(refused);
@@ -402,7 +405,12 @@ class PendingCall implements Watched {
 
   /** Decodes nothing for a caller that has timed out. */
   read(frame: Frame): DriveOutcome<unknown> {
-    return good(this.free === null ? this.sent.request.read(frame) : undefined);
+    try {
+      return good(this.free === null ? this.sent.request.read(frame) : undefined);
+    } catch (error) {
+      if (!(error instanceof UnknownValueError)) throw error;
+      return bad(unknownOutcome(`${this.name}: ${error.message}`));
+    }
   }
 
   end(outcome: DriveOutcome<unknown>): void {

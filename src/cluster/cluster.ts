@@ -69,7 +69,7 @@ export interface ClusterOptions extends Omit<PeerOptions, "refused"> {
   readonly ownName: string | null;
   /** The name of the host that has the drive with this endpoint. */
   readonly hostOfDrive: (endpoint: string) => string;
-  readonly facts: Pick<NodeFacts, "pools" | "settings" | "version">;
+  readonly facts: Pick<NodeFacts, "pools" | "settings">;
   readonly log: Log;
   /** Called when a peer has connected, or has drives that it did not have before. */
   readonly connected: () => void;
@@ -110,12 +110,12 @@ export class Cluster implements Peers {
   private knownOthers: readonly PeerNode[] | null = null;
 
   constructor(private readonly options: ClusterOptions) {
-    const { hosts, ownName, facts, rng, clock, log, own: processes } = options;
+    const { hosts, ownName, facts, build, rng, clock, log, own: processes } = options;
     const group = { processes: processes?.ports.length ?? 1, group: processes?.group ?? "" };
     this.self = {
       drives: this.drives,
       handlers: this.handlers,
-      facts: { ...NO_FACTS, ...facts, ...group, start: rng.uuid(), startedMs: options.clock.nowMs() },
+      facts: { ...NO_FACTS, ...facts, ...group, build, start: rng.uuid(), startedMs: options.clock.nowMs() },
     };
 
     this.refusals = new RefusalLog(clock, log);
@@ -489,13 +489,15 @@ export class Cluster implements Peers {
     return this.time.refusal();
   }
 
-  otherNodes(): readonly (OtherNodeFacts & Pick<NodeFacts, "version" | "startedMs">)[] {
+  otherNodes(): readonly (OtherNodeFacts &
+    Pick<NodeFacts, "build" | "startedMs"> &
+    Pick<PeerNode, "incompatibility">)[] {
     const others = this.nodes.filter(({ isSelf }, index) => !isSelf && index !== this.index);
-    return others.map(({ name, clock, remote }) => {
+    return others.map(({ name, clock, remote, incompatibility }) => {
       const isConnected = [this.node(name), ...(this.further.get(name) ?? [])].some((peer) => peer.isConnected);
-      const { version, startedMs } = remote.facts;
+      const { build, startedMs } = remote.facts;
       const isUnlike = (this.reported.get(name) ?? "") !== "";
-      return { name, isConnected, clockAheadMs: clock.aheadMs, isUnlike, version, startedMs };
+      return { name, isConnected, clockAheadMs: clock.aheadMs, isUnlike, build, startedMs, incompatibility };
     });
   }
 }

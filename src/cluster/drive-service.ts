@@ -1,13 +1,14 @@
 /**
  * DriveService: the RPC server on one link, which serves a peer's calls to this node's drives. Calls that arrive
  * together reach the drives in one event-loop tick, so that their records share an fsync, and the responses of a tick
- * are sent together. A malformed frame closes the connection before it reaches a drive.
+ * are sent together. A malformed frame closes the connection before it reaches a drive. A call that only
+ * a later release knows is refused with Unsupported.
  */
 
 import { assert } from "../core/assert.ts";
 import { bad, good } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
-import { MsgpackWriter } from "../core/formats/msgpack.ts";
+import type { MsgpackWriter } from "../core/formats/msgpack.ts";
 import { messageOf } from "../core/message-of.ts";
 import { REQUEST_BYTES_MAX } from "../core/peers.ts";
 import { CallerHolds } from "../storage/drive/caller-holds.ts";
@@ -18,7 +19,7 @@ import { isInRange } from "../storage/drive/stamp-range.ts";
 import { MetaCopier } from "../storage/local/meta-copier.ts";
 import { untilNextTick } from "../sys/clock.ts";
 import type { Connection } from "../sys/connection.ts";
-import { heartbeat, hello, type LinkOffer, NO_FACTS, type NodeFacts, PROTOCOL_VERSION } from "./hello.ts";
+import { heartbeat, hello, type LinkOffer, NO_FACTS, type NodeFacts } from "./hello.ts";
 import { isNodeCall, NODE_CALL_BYTES, type NodeDeps, serveNodeCall } from "./node-calls.ts";
 import type { PeerHandlers } from "./peer-handlers.ts";
 import { type Responder, refuseStamp, ServedCall } from "./served-call.ts";
@@ -30,7 +31,7 @@ import { errorNumber, writeError } from "./wire/drive-error-shape.ts";
 import { FRAME, type Frame, type FrameHead } from "./wire/frame.ts";
 import { FrameLink, type FrameLinkOptions, type LinkUser } from "./wire/frame-link.ts";
 import { changedKey, objectPath } from "./wire/name-shapes.ts";
-import { bytes, nothing, type Shape, text } from "./wire/shape.ts";
+import { bytes, nothing, type Shape, text, UnknownValueError } from "./wire/shape.ts";
 
 /** Size limit for calls that carry a key's metadata or a small state file. */
 const LARGE_CALL_BYTES = 257 * 1024 * 1024;
@@ -57,8 +58,6 @@ const REFUSED_AT = 4;
 const SMALL_RESPONSE_BYTES = 64 * 1024;
 const NOT_READ = "the responses to earlier calls have not been read";
 
-/** At first. It grows on demand, and most connections carry little. */
-const FIELDS_BYTES = 1024;
 /** A field buffer larger than this is not reused. An xl.meta with the largest inline shard is smaller. */
 const FIELDS_REUSED_MAX = 256 * 1024;
 const HEARTBEAT_CHECK_MS = 4_000;
@@ -66,6 +65,7 @@ const MISSED_CHECKS_MAX = 5;
 
 interface Row {
   readonly name: PlainCallName;
+  readonly since: number;
   readonly isMaintenance: boolean;
   readonly args: readonly Shape<unknown>[];
   readonly response: Shape<unknown>;
@@ -78,13 +78,14 @@ const { read, commit } = PLAIN_CALLS;
 
 function rowsByNumber(): (Row | undefined)[] {
   const rows: (Row | undefined)[] = [];
-  for (const [key, { number, args, response }] of Object.entries(PLAIN_CALLS)) {
+  for (const [key, { number, since = 0, args, response }] of Object.entries(PLAIN_CALLS)) {
     // Otherwise one call would silently run in place of the other.
     assert(rows[number] === undefined, "every drive call has a unique number");
 
     const name = key as PlainCallName;
     rows[number] = {
       name,
+      since,
       isMaintenance: !(name in DRIVE_CALLS),
       args: args as readonly Shape<unknown>[],
       response: response as Shape<unknown>,
@@ -114,7 +115,7 @@ export class DriveService implements LinkUser, Responder {
   private readonly nodeDeps: NodeDeps;
   private readonly calls = new Map<number, ServedCall>();
   private readonly holds = new CallerHolds();
-  private fields = new MsgpackWriter(FIELDS_BYTES);
+  private fields: MsgpackWriter;
   private readonly puts = new ReceivedPuts();
   private heldBytes = 0;
   private isPaused = false;
@@ -128,6 +129,7 @@ export class DriveService implements LinkUser, Responder {
     private readonly options: ServiceOptions,
   ) {
     this.link = new FrameLink(connection, this, options);
+    this.fields = this.link.newFields();
     this.files = new ServedFiles(options.spareBuffers, this.failed);
 
     const { clock, spareBuffers } = options;
@@ -142,7 +144,7 @@ export class DriveService implements LinkUser, Responder {
   greet(): void {
     const { drives, facts = NO_FACTS } = this.options.self;
     const statuses = drives.map(({ id, endpoint, state }) => ({ id, endpoint, state }));
-    hello.write(this.fields, { version: PROTOCOL_VERSION, drives: statuses, facts, links: this.options.linkOffer });
+    hello.write(this.fields, { drives: statuses, facts, links: this.options.linkOffer });
     this.send(FRAME.hello, 0, 0);
   }
 
@@ -157,19 +159,17 @@ export class DriveService implements LinkUser, Responder {
   // ---- LinkUser
 
   boundOf({ kind, number }: FrameHead): number {
-    if (kind === FRAME.ping || kind === FRAME.cancel) return 0;
     if (kind === FRAME.request) return REQUEST_BYTES;
-    if (kind !== FRAME.call) return -1;
+    if (kind !== FRAME.call) return LARGE_CALL_BYTES;
     if (isNodeCall(number)) return NODE_CALL_BYTES;
 
-    return ROWS[number]?.bytesMax ?? (this.files.has(number) ? BULK_BYTES_MAX : -1);
+    return ROWS[number]?.bytesMax ?? (this.files.has(number) ? BULK_BYTES_MAX : LARGE_CALL_BYTES);
   }
 
   onFrame(frame: Frame): void {
-    if (frame.kind === FRAME.ping) this.sendPong();
-    else if (frame.kind === FRAME.cancel) this.calls.get(frame.id)?.cancel();
+    if (frame.kind === FRAME.call) this.serve(frame);
     else if (frame.kind === FRAME.request) this.serveRequest(frame);
-    else this.serve(frame);
+    else this.serveSignal(frame);
   }
 
   drained(): void {
@@ -186,11 +186,27 @@ export class DriveService implements LinkUser, Responder {
 
   // ---- calls
 
+  /** A frame that is no call. One of an unknown kind is dropped. */
+  private serveSignal({ kind, id, region }: Frame): void {
+    if (kind === FRAME.ping) this.sendPong();
+    else if (kind === FRAME.cancel) this.calls.get(id)?.cancel();
+
+    if (region !== null) this.options.spareBuffers.give(region);
+  }
+
   private serve(frame: Frame): void {
+    if (this.calls.has(frame.id)) throw new FormatError(`call ${frame.id} is already in flight`);
+
+    const row = ROWS[frame.number];
+    const isKnown =
+      row === undefined ? isNodeCall(frame.number) || this.files.has(frame.number) : row.since <= this.link.wireVersion;
+    if (!isKnown) {
+      this.refuseUnknown(frame, "unknown call");
+      return;
+    }
+
     const drive = this.options.self.drives[frame.drive];
     if (drive === undefined) throw new FormatError(`unknown drive ${frame.drive}`);
-    if (this.calls.has(frame.id)) throw new FormatError(`call ${frame.id} is already in flight`);
-    const row = ROWS[frame.number];
     if (row !== undefined && row.name !== "commit" && frame.region !== null) {
       throw new FormatError(`unexpected payload in ${row.name}`);
     }
@@ -200,9 +216,21 @@ export class DriveService implements LinkUser, Responder {
     try {
       this.dispatch(drive, frame, call, row);
     } catch (error) {
-      if (!this.calls.has(call.id)) throw error; // it could not be decoded, which closes the connection
-      call.failed(error);
+      if (this.calls.has(call.id)) call.failed(error);
+      else if (error instanceof UnknownValueError) this.refuseUnknown(frame, error.message);
+      else throw error; // it could not be decoded, which closes the connection
     }
+  }
+
+  /** No drive has seen the call, so it counts against none. */
+  private refuseUnknown({ id, number, region }: Frame, why: string): void {
+    if (region !== null) this.options.spareBuffers.give(region);
+
+    const call = new ServedCall(this, id, nothing, 0);
+    this.begin(call); // the peer may not be reading its responses
+    call.onResponded(
+      bad(new DriveError("Unsupported", `call ${number} on wire version ${this.link.wireVersion}: ${why}`)),
+    );
   }
 
   private dispatch(drive: Drive, frame: Frame, call: ServedCall, row: Row | undefined): void {
@@ -211,7 +239,7 @@ export class DriveService implements LinkUser, Responder {
     } else if (frame.number === commit.number) {
       this.commit(drive, frame, call);
     } else if (isNodeCall(frame.number)) {
-      serveNodeCall(this.options.self.drives, frame, call, this.nodeDeps, () => this.begin(call));
+      serveNodeCall(this.options.self.drives, frame, call, this.nodeDeps, () => this.beginDecoded(frame, call));
     } else if (row !== undefined) {
       this.servePlain(drive, frame, call, row);
     } else if (frame.number === DATA_CALL.readFrames && this.heldBytes > REFUSED_AT * this.heldMax) {
@@ -219,13 +247,13 @@ export class DriveService implements LinkUser, Responder {
       this.begin(call);
       call.onResponded(bad(new DriveError("Timeout", "the drives' flow-control windows are exceeded")));
     } else {
-      this.files.serve(drive, frame, call, () => this.begin(call));
+      this.files.serve(drive, frame, call, () => this.beginDecoded(frame, call));
     }
   }
 
   private servePlain(drive: Drive, frame: Frame, call: ServedCall, row: Row): void {
     const args = row.args.map((shape) => shape.read(frame.fields));
-    this.begin(call);
+    this.beginDecoded(frame, call);
 
     const hasBadStamp = args.some((arg) => typeof arg === "bigint" && !isInRange(arg, this.options.clock));
     if (hasBadStamp) refuseStamp(call);
@@ -257,7 +285,7 @@ export class DriveService implements LinkUser, Responder {
 
   private read(drive: Drive, frame: Frame, call: ServedCall): void {
     const key = objectPath.read(frame.fields);
-    this.begin(call);
+    this.beginDecoded(frame, call);
 
     const state = drive.local?.readNow(key) ?? null;
     if (state === null) call.follow(drive.read(key));
@@ -272,7 +300,7 @@ export class DriveService implements LinkUser, Responder {
     if (region !== null && (!isInline || frame.place !== 0)) throw new FormatError("unexpected payload in a commit");
 
     const at = terms.read(frame.fields);
-    this.begin(call);
+    this.beginDecoded(frame, call);
 
     checkVersions(changed);
     if (!isInRange(at.stamp, this.options.clock)) {
@@ -287,6 +315,12 @@ export class DriveService implements LinkUser, Responder {
 
   private get heldMax(): number {
     return HELD_BYTES + this.options.self.drives.length * WINDOW_BYTES;
+  }
+
+  /** A further argument could be a condition, so the call must not run without it. */
+  private beginDecoded({ fields }: Frame, call: ServedCall): void {
+    if (fields.remaining > 0) throw new UnknownValueError("unknown argument");
+    this.begin(call);
   }
 
   private begin(call: ServedCall): void {
@@ -327,7 +361,7 @@ export class DriveService implements LinkUser, Responder {
   respond<T>(call: ServedCall, shape: Shape<T>, value: T): void {
     shape.write(this.fields, value);
     if (this.fields.length > SMALL_RESPONSE_BYTES && this.isFarBehind()) {
-      this.fields = new MsgpackWriter(FIELDS_BYTES);
+      this.fields = this.link.newFields();
       this.refuse(call, new DriveError("Timeout", NOT_READ));
       return;
     }
@@ -356,7 +390,7 @@ export class DriveService implements LinkUser, Responder {
 
   private send(kind: number, id: number, number: number): void {
     this.link.writer.send({ kind, id, number, drive: 0, place: 0 }, this.fields);
-    if (this.fields.length > FIELDS_REUSED_MAX) this.fields = new MsgpackWriter(FIELDS_BYTES);
+    if (this.fields.length > FIELDS_REUSED_MAX) this.fields = this.link.newFields();
     else this.fields.clear();
   }
 

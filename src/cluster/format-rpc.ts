@@ -56,7 +56,12 @@ const readRequest: Shape<ReadRequest> = record<ReadRequest>(
   { known: "" },
 );
 const readResponse: Shape<ReadResponse> = record<ReadResponse>(
-  { kind: oneOf(["format", "unformatted", "offline", "corrupt", "known"]), format: bytes, reason: text, driveId: text },
+  {
+    kind: oneOf(["format", "unformatted", "offline", "corrupt", "known"], "offline"),
+    format: bytes,
+    reason: text,
+    driveId: text,
+  },
   { driveId: "" },
 );
 

@@ -2,12 +2,12 @@
  * The messages in which a node reports its state: a hello before its first response and after every change, and a
  * heartbeat in response to each ping.
  */
+import type { Build } from "../core/build.ts";
+import type { VersionRange } from "../core/versions.ts";
 import type { DriveState } from "../storage/drive/drive.ts";
 import { WRITE_PROGRESS, type WriteProgress } from "../storage/drive/stall-detector.ts";
 import { DRIVE_STATES } from "./wire/drive-error-shape.ts";
 import { bytes, count, flag, list, mapOf, oneOf, optional, record, type Shape, text } from "./wire/shape.ts";
-
-export const PROTOCOL_VERSION = 9;
 
 export interface DriveStatus {
   readonly id: string;
@@ -35,7 +35,8 @@ export interface NodeFacts {
   readonly pools: readonly PoolFacts[];
   /** Settings that should be the same on all nodes, by the names under which operators know them. */
   readonly settings: ReadonlyMap<string, string>;
-  readonly version: string;
+  /** Of this process. One that was restarted may run another executable than the rest of its node. */
+  readonly build: Build;
   /** By the node's own clock. */
   readonly startedMs: number;
   /** The indices, in its own arguments, of the hosts that the node believes itself to be. Empty until it knows. */
@@ -51,12 +52,14 @@ export interface NodeFacts {
 /** For the facts that older releases do not send. */
 const DEFAULT_FACTS = { processes: 1, group: "", isStopping: false };
 
+const NO_VERSIONS: VersionRange = { lowest: 0, highest: 0 };
+
 export const NO_FACTS: NodeFacts = {
   start: "",
   deployment: "",
   pools: [],
   settings: new Map(),
-  version: "",
+  build: { version: "", commit: "", wire: NO_VERSIONS, levels: NO_VERSIONS, driveFormat: 0 },
   startedMs: 0,
   hosts: [],
   ...DEFAULT_FACTS,
@@ -70,7 +73,6 @@ export interface LinkOffer {
 }
 
 export interface Hello {
-  readonly version: number;
   /** A drive's index here is its number in frames. */
   readonly drives: readonly DriveStatus[];
   readonly facts: NodeFacts;
@@ -81,13 +83,15 @@ export interface Hello {
 export interface Heartbeat {
   /** In the order of the hello. */
   readonly states: readonly DriveState[];
-  /** The node's clock: ms since 1970. */
+  /** The node's clock: ms since 1970; 0 = not sent. */
   readonly nowMs: number;
   /** In the order of the hello. */
   readonly progress: readonly WriteProgress[];
 }
 
-const driveState: Shape<DriveState> = oneOf(DRIVE_STATES);
+/** A drive in an unknown state is still called, and its responses tell whether it works. */
+const driveState: Shape<DriveState> = oneOf(DRIVE_STATES, "suspect");
+const range = record<VersionRange>({ lowest: count, highest: count });
 
 const poolFacts = record<PoolFacts>(
   {
@@ -95,16 +99,19 @@ const poolFacts = record<PoolFacts>(
     setSize: count,
     argument: text,
     hosts: list(count),
-    need: oneOf(["unknown", "required", "optional"]),
+    need: oneOf(["unknown", "required", "optional"], "required"),
   },
   { argument: "", hosts: [], need: "unknown" },
 );
 
-export const heartbeat: Shape<Heartbeat> = record<Heartbeat>({
-  states: list(driveState),
-  nowMs: count,
-  progress: list(oneOf(WRITE_PROGRESS)),
-});
+export const heartbeat: Shape<Heartbeat> = record<Heartbeat>(
+  {
+    states: list(driveState),
+    nowMs: count,
+    progress: list(oneOf(WRITE_PROGRESS, "slow")),
+  },
+  { nowMs: 0, progress: [] },
+);
 
 const nodeFacts = record<NodeFacts>(
   {
@@ -112,7 +119,7 @@ const nodeFacts = record<NodeFacts>(
     deployment: text,
     pools: list(poolFacts),
     settings: mapOf(text, text),
-    version: text,
+    build: record<Build>({ version: text, commit: text, wire: range, levels: range, driveFormat: count }),
     startedMs: count,
     hosts: list(count),
     processes: count,
@@ -124,7 +131,6 @@ const nodeFacts = record<NodeFacts>(
 
 export const hello: Shape<Hello> = record<Hello>(
   {
-    version: count,
     drives: list(record<DriveStatus>({ id: text, endpoint: text, state: driveState })),
     facts: nodeFacts,
     links: optional(record<LinkOffer>({ key: bytes, allowsClear: flag })),

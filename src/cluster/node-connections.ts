@@ -19,6 +19,7 @@ import type { LinkOffer } from "./hello.ts";
 import {
   type ConnectionRoute,
   FIRST_BYTE,
+  NO_COMMON_VERSION,
   NO_RESPONSE,
   type NodeCredentials,
   OTHER_PROCESS,
@@ -89,20 +90,21 @@ export class NodeListener implements Upgrade {
       }
       exempt();
 
-      const { route, connection, linkKeys } = peer.value;
+      const { route, connection, linkKeys, wireVersion } = peer.value;
       if (linkKeys !== null) this.serveLink(socket, linkKeys);
       else if (route === "tunnel") this.relay(connection);
-      else this.serveCalls(connection, socket.remoteAddress);
+      else this.serveCalls(connection, socket.remoteAddress, wireVersion);
     }, crash);
   }
 
   /** Serves a peer that has proved itself. */
-  serveCalls(connection: Connection, address: string): void {
+  serveCalls(connection: Connection, address: string, wireVersion?: number): void {
     const { self, options } = this;
     const ended = (): unknown => this.services.delete(service);
     const badFrame = (why: string): void => options.refused(address, `invalid call: ${why}`);
 
-    const service = new DriveService(connection, { ...options, self, linkOffer: this.links?.offer, ended, badFrame });
+    const linkOffer = this.links?.offer;
+    const service = new DriveService(connection, { ...options, self, wireVersion, linkOffer, ended, badFrame });
     this.services.add(service);
   }
 
@@ -160,8 +162,13 @@ export function isSilence(error: Error): boolean {
   return error.message === NO_RESPONSE || error.message === OTHER_PROCESS;
 }
 
-/** The two connections to a node, after their handshakes. */
-export type ConnectionPair = readonly [calls: Connection, data: Connection];
+/** Whether a connection has failed because its ends have no wire version in common. */
+export function isIncompatible(error: Error): boolean {
+  return error.message.startsWith(NO_COMMON_VERSION);
+}
+
+/** The two connections to a node, after their handshakes, and the version that those have agreed. */
+export type ConnectionPair = readonly [calls: Connection, data: Connection, wireVersion?: number];
 
 /** Connects a node that has no connection now. */
 export async function dialNode(node: RemoteNode, target: UpgradeTarget, options: DialOptions): Promise<Outcome<void>> {
@@ -177,17 +184,20 @@ export async function dialPair(
 ): Promise<Outcome<ConnectionPair>> {
   const dial = (): Promise<Outcome<ProvedPeer>> =>
     beyond === null ? dialProved(target, "direct", options) : dialThrough(target, beyond, options);
-  const dialOne = async (): Promise<Outcome<Connection>> => {
+  const dialOne = async (): Promise<Outcome<ProvedPeer>> => {
     const peer = await dialProcess(dial, options);
     if (peer.ok) options.reached?.(peer.value.id);
-    return peer.ok ? good(peer.value.connection) : peer;
+    return peer;
   };
 
   const [calls, data] = await Promise.all([dialOne(), dialOne()]);
-  if (calls.ok && data.ok) return good([calls.value, data.value]);
+  if (calls.ok && data.ok && calls.value.wireVersion === data.value.wireVersion) {
+    return good([calls.value.connection, data.value.connection, calls.value.wireVersion]);
+  }
 
-  for (const dialled of [calls, data]) if (dialled.ok) dialled.value.close();
-  return (calls.ok ? data : calls) as Outcome<never>;
+  for (const dialled of [calls, data]) if (dialled.ok) dialled.value.connection.close();
+  if (!calls.ok) return calls;
+  return data.ok ? bad(new DriveError("Faulty", "two builds respond at the same address")) : data;
 }
 
 /** Dials again while another process of the node responds. */

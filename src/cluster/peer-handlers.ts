@@ -6,6 +6,7 @@ import { DriveError, type DriveOutcome } from "../storage/drive/drive.ts";
 
 /** Maximum concurrent requests from all peers. */
 const OPEN_MAX = 64;
+const TOPICS: ReadonlySet<number> = new Set(Object.values(PEER_TOPIC));
 
 type Handler = Parameters<Peers["handle"]>[1];
 
@@ -20,6 +21,8 @@ export class PeerHandlers {
   /** Handles a request. `from`: the name of the requesting node. */
   async handle(topic: number, request: Uint8Array, from: string): Promise<DriveOutcome<Uint8Array>> {
     const handler = this.handlers.get(topic);
+    if (handler === undefined && !TOPICS.has(topic))
+      return bad(new DriveError("Unsupported", `unknown topic ${topic}`));
     if (handler === undefined) return refused(`no handler for topic ${topic} yet`);
 
     // Every starting node reads every format, and would have to start over. format-rpc.ts has a limit of its own.

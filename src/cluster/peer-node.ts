@@ -19,7 +19,7 @@ import type { LinkSetup } from "./flows/served-links.ts";
 import { ShardLinks } from "./flows/shard-links.ts";
 import type { Heartbeat, Hello } from "./hello.ts";
 import { LinkLog } from "./link-log.ts";
-import { type ConnectionPair, type DialOptions, dialLink, dialPair } from "./node-connections.ts";
+import { type ConnectionPair, type DialOptions, dialLink, dialPair, isIncompatible } from "./node-connections.ts";
 import { type RemoteHost, RemoteNode } from "./remote-node.ts";
 
 /** Exponential backoff between failed dial attempts. */
@@ -84,6 +84,8 @@ export class PeerNode implements Peer {
   number: number;
   /** The last attempt to dial led to this node. */
   isSelf = false;
+  /** Names both builds if the last attempt to dial found no common wire version. Otherwise null. */
+  incompatibility: string | null = null;
   private metSelf = false;
   readonly clock = new ClockDifference();
   private readonly first = Promise.withResolvers<void>();
@@ -187,6 +189,7 @@ export class PeerNode implements Peer {
       const dialled = path.ok ? await this.use(path.value) : path;
 
       this.isSelf = this.metSelf;
+      this.incompatibility = !dialled.ok && isIncompatible(dialled.error) ? dialled.error.message : null;
       this.first.resolve();
       if (this.isStopped) return;
       this.options.dialled();
@@ -230,7 +233,7 @@ export class PeerNode implements Peer {
     let chosen = await Promise.race([direct, relayed]);
     if (!chosen.ok) {
       const both = await Promise.all([direct, relayed]);
-      chosen = both.find(({ ok }) => ok) ?? (await direct);
+      chosen = both.find(({ ok }) => ok) ?? both.find((path) => !path.ok && isIncompatible(path.error)) ?? both[0];
     }
 
     for (const dialling of [direct, relayed]) {
@@ -333,6 +336,7 @@ export class PeerNode implements Peer {
   /** The peer's clock was read between `sentMs` and now. */
   private compareClocks({ nowMs }: Heartbeat, sentMs: number): void {
     const { clock, log, time, process = 0 } = this.options;
+    if (nowMs === 0) return;
     if (this.isConnected) time.sample(this.name, nowMs);
 
     // All processes of a node have one clock.
@@ -345,5 +349,9 @@ export class PeerNode implements Peer {
 }
 
 function discard(path: Outcome<Path>): void {
-  if (path.ok) for (const connection of path.value.pair) connection.close();
+  if (!path.ok) return;
+
+  const [calls, data] = path.value.pair;
+  calls.close();
+  data.close();
 }

@@ -4,15 +4,20 @@
  * secret. The proofs cover the whole transcript and, under TLS, the session's exported secret. Without TLS the
  * connection is then encrypted with keys that only these two processes can derive.
  *
- * 1. dialler: greeting, nonce
- * 2. acceptor: greeting, nonce, public key, has AES
+ * 1. dialler: greeting, wire versions, nonce
+ * 2. acceptor: greeting, wire versions, nonce, public key, has AES
  * 3. dialler: public key, has AES, a proof for each of two secrets, a proof of its private key
  * 4. acceptor: one proof of the common secret and of its private key
  *
  * The dialler's greeting names one process of the node. Any other process ends the handshake with its own greeting.
+ *
+ * These messages never change, so that any two releases get through them. What follows has the highest wire version
+ * that both speak. If there is none, they tell each other their builds, the dialler first, and close the connection.
  */
 import { createECDH, createHmac, type ECDH, scrypt, timingSafeEqual } from "node:crypto";
+import { type Build, buildName, highestCommon, rangeText } from "../core/build.ts";
 import { bad, good, type Outcome } from "../core/fan-out.ts";
+import type { VersionRange } from "../core/versions.ts";
 import type { LinkKeys } from "../storage/files/native-link.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Connection, ConnectionEnd } from "../sys/connection.ts";
@@ -28,7 +33,8 @@ export const FIRST_BYTE = 0xf5;
  */
 export type ConnectionRoute = (typeof ROUTES)[number];
 const ROUTES = ["direct", "tunnel", "relayed", "link"] as const;
-const HANDSHAKE_VERSION = 2;
+/** Frozen. Builds from before the first release have lower ones. */
+const HANDSHAKE_VERSION = 3;
 const GREETING = greetingOf(0);
 /** The byte of a dialler's greeting that has the route in its lowest bits, and the index of the process above them. */
 const PURPOSE_AT = 6;
@@ -37,6 +43,10 @@ const ROUTE_BITS = 2;
 const DIAL_AGAIN = greetingOf(0xff);
 const DO_NOT_DIAL_AGAIN = greetingOf(0xfe);
 const BYTES = 32;
+/** The lowest and the highest wire version: u16, big-endian. */
+const RANGE_BYTES = 4;
+/** The release and commit of a build, padded with zeros. */
+const BUILD_BYTES = 96;
 /** A compressed point of P-256, and one byte that says whether AES is fast there. */
 const OFFER_BYTES = 33 + 1;
 const SECRETS_MAX = 2;
@@ -44,7 +54,9 @@ const PROOF_MS = 5_000;
 /** scrypt parameters: each offline guess from a recorded handshake costs 64 MiB and a tenth of a second. */
 const HARD = { N: 65_536, r: 8, p: 1, maxmem: 128 * 1024 * 1024 } as const;
 
-const OTHER_PROTOCOL = "it does not speak this protocol: it is a proxy, a single server or another version of sherd";
+const OTHER_PROTOCOL = "it does not speak this protocol: it is a proxy, a single server or another program";
+/** The beginning of a message that names both ranges. */
+export const NO_COMMON_VERSION = "no common wire version";
 const NO_TLS = "it does not use TLS, and this node does";
 const OTHER_SECRET = "cluster secret mismatch";
 /** The peer is busy, or has stopped. That says nothing about its secret. */
@@ -99,6 +111,7 @@ export interface NodeCredentials {
   readonly keys: ClusterKeys;
   readonly processKey: ProcessKey;
   readonly ciphers: RecordCiphers;
+  readonly build: Build;
 }
 
 export interface ProofOptions extends NodeCredentials {
@@ -129,6 +142,8 @@ export interface ProvedPeer {
   /** The secret that both know. */
   readonly key: ClusterKey;
   readonly route: ConnectionRoute;
+  /** The highest that both speak. */
+  readonly wireVersion: number;
   /** For a link, whose records the codec seals. `connection` is then not encrypted. Otherwise null. */
   readonly linkKeys: LinkKeys | null;
 }
@@ -152,12 +167,50 @@ export async function proved(connection: Connection, options: ProofOptions): Pro
     return bad(new Error(wire.isAborted ? NO_RESPONSE : agreed));
   }
 
+  const wireVersion = highestCommon(options.build.wire, agreed.versions);
+  if (wireVersion === null) return bad(await incompatibility(sealed(wire, agreed, options), agreed.versions, options));
+
   const id = Buffer.from(publicKeyIn(agreed.offer)).toString("hex");
   const { key, route } = agreed;
-  if (route === "link") return good({ connection: wire, id, key, route, linkKeys: recordKeys(agreed, options) });
+  if (route === "link")
+    return good({ connection: wire, id, key, route, wireVersion, linkKeys: recordKeys(agreed, options) });
 
   const hasTls = bindingOf(route, options).length > 0;
-  return good({ connection: hasTls ? wire : sealed(wire, agreed, options), id, key, route, linkKeys: null });
+  return good({
+    connection: hasTls ? wire : sealed(wire, agreed, options),
+    id,
+    key,
+    route,
+    wireVersion,
+    linkKeys: null,
+  });
+}
+
+/** Exchanges the names of the builds with a peer that has proved itself, and closes the connection. */
+async function incompatibility(connection: Connection, versions: VersionRange, options: ProofOptions): Promise<Error> {
+  const { role, build, clock } = options;
+  const own = Buffer.alloc(BUILD_BYTES);
+  own.write(buildName(build));
+
+  const wire = new HandshakeWire(connection);
+  const cancel = clock.after(PROOF_MS, () => wire.abort());
+  if (role === "dialler") wire.write(own);
+  const other = await wire.read(BUILD_BYTES);
+  if (role === "acceptor") {
+    wire.write(own);
+    await wire.read(1); // closing first could discard it
+  }
+  cancel();
+  wire.close();
+
+  const name =
+    other === null
+      ? "unknown build"
+      : Buffer.from(other)
+          .toString()
+          .replace(/[^ -~]/g, "");
+  const there = `it speaks ${rangeText(versions)} (${name})`;
+  return new Error(`${NO_COMMON_VERSION}: ${there}, this node ${rangeText(build.wire)} (${buildName(build)})`);
 }
 
 interface Agreement {
@@ -165,7 +218,9 @@ interface Agreement {
   readonly key: ClusterKey;
   /** The keys and nonce that the peer offered. */
   readonly offer: Uint8Array;
-  /** Both nonces, both offers and the binding. */
+  /** The wire versions of the peer. */
+  readonly versions: VersionRange;
+  /** Both ranges of versions, so that nobody in between can lower them, both nonces, both offers and the binding. */
   readonly transcript: Uint8Array;
   /** The shared secret of the two process keys. */
   readonly shared: Uint8Array;
@@ -175,7 +230,7 @@ interface Agreement {
 async function dial(wire: HandshakeWire, options: ProofOptions): Promise<Agreement | string> {
   const { route = "direct", process = 0 } = options;
   const purpose = ROUTES.indexOf(route) | (process << ROUTE_BITS);
-  const opening = Buffer.concat([greetingOf(purpose), options.rng.fill(new Uint8Array(BYTES))]);
+  const opening = Buffer.concat([greetingOf(purpose), rangeOf(options), options.rng.fill(new Uint8Array(BYTES))]);
   wire.write(opening);
 
   const greeting = await wire.read(GREETING.length);
@@ -183,9 +238,9 @@ async function dial(wire: HandshakeWire, options: ProofOptions): Promise<Agreeme
   if (isSame(greeting, DIAL_AGAIN)) return OTHER_PROCESS;
   if (isSame(greeting, DO_NOT_DIAL_AGAIN)) return NO_SUCH_PROCESS;
 
-  const response = isSame(greeting, GREETING) ? await wire.read(BYTES + OFFER_BYTES) : null;
+  const response = isSame(greeting, GREETING) ? await wire.read(RANGE_BYTES + BYTES + OFFER_BYTES) : null;
   if (response === null) return OTHER_PROTOCOL;
-  const offer = response.subarray(BYTES);
+  const offer = response.subarray(RANGE_BYTES + BYTES);
   const shared = options.processKey.secretWith(publicKeyIn(offer));
   if (shared === null) return OTHER_PROTOCOL;
 
@@ -197,12 +252,12 @@ async function dial(wire: HandshakeWire, options: ProofOptions): Promise<Agreeme
 
   const proof = await wire.read(BYTES);
   const key = [first, second].find(({ bytes }) => isSame(proof, mac(bytes, "acceptor", transcript, shared)));
-  return key === undefined ? OTHER_SECRET : { route, key, offer, transcript, shared };
+  return key === undefined ? OTHER_SECRET : { route, key, offer, versions: rangeAt(response, 0), transcript, shared };
 }
 
 /** Returns the reason as a string on failure. */
 async function accept(wire: HandshakeWire, options: ProofOptions): Promise<Agreement | string> {
-  const opening = await wire.read(GREETING.length + BYTES);
+  const opening = await wire.read(GREETING.length + RANGE_BYTES + BYTES);
   const purpose = opening?.[PURPOSE_AT] ?? 0;
   const route = ROUTES[purpose % 2 ** ROUTE_BITS];
   if (opening === null && !wire.hasMore) return NO_RESPONSE;
@@ -220,7 +275,7 @@ async function accept(wire: HandshakeWire, options: ProofOptions): Promise<Agree
   if (route === "link" && options.linkKey === undefined) return NO_RESPONSE;
   const secrets = route === "link" ? [options.linkKey] : options.keys;
 
-  const response = Buffer.concat([options.rng.fill(new Uint8Array(BYTES)), offerOf(options)]);
+  const response = Buffer.concat([rangeOf(options), options.rng.fill(new Uint8Array(BYTES)), offerOf(options)]);
   wire.write(Buffer.concat([GREETING, response]));
   const message = await wire.read(OFFER_BYTES + (SECRETS_MAX + 1) * BYTES);
   if (message === null && !wire.hasMore) return NO_RESPONSE;
@@ -243,7 +298,7 @@ async function accept(wire: HandshakeWire, options: ProofOptions): Promise<Agree
   }
 
   wire.write(mac(key.bytes, "acceptor", transcript, shared));
-  return { route, key, offer, transcript, shared };
+  return { route, key, offer, versions: rangeAt(opening, GREETING.length), transcript, shared };
 }
 
 function sealed(wire: Connection, agreed: Agreement, options: ProofOptions): Connection {
@@ -258,6 +313,18 @@ function recordKeys({ key, offer, transcript, shared }: Agreement, { role, ciphe
     sendKey: keyFrom(role),
     receiveKey: keyFrom(role === "dialler" ? "acceptor" : "dialler"),
   };
+}
+
+function rangeOf({ build }: NodeCredentials): Uint8Array {
+  const range = Buffer.alloc(RANGE_BYTES);
+  range.writeUInt16BE(build.wire.lowest, 0);
+  range.writeUInt16BE(build.wire.highest, 2);
+  return range;
+}
+
+function rangeAt(message: Uint8Array, at: number): VersionRange {
+  const bytes = Buffer.from(message);
+  return { lowest: bytes.readUInt16BE(at), highest: bytes.readUInt16BE(at + 2) };
 }
 
 function offerOf({ processKey, ciphers }: NodeCredentials): Uint8Array {

@@ -65,6 +65,7 @@ export interface RemotePlace {
 /** A row of PLAIN_CALLS with its types erased, for generic forwarding. */
 interface AnyRow {
   readonly number: number;
+  readonly since?: number;
   readonly args: readonly Shape<unknown>[];
   readonly response: Shape<unknown>;
 }
@@ -132,11 +133,12 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   }
 
   override forward(name: CallName, policy: CallPolicy, a: unknown, b: unknown, c: unknown, d: unknown): Result {
-    const { number, args, response } = PLAIN_CALLS[name as PlainCallName] as unknown as AnyRow;
+    const { number, since, args, response } = PLAIN_CALLS[name as PlainCallName] as unknown as AnyRow;
     const given = [a, b, c, d];
 
     return this.send(this.lanes.calls, {
       number,
+      since,
       name,
       isTimed: policy === "timed",
       write: (to) => {

@@ -74,8 +74,8 @@ export class RemoteNode implements PeerLanes {
     return this.lost.promise;
   }
 
-  /** Replaces the lost connections with two new ones. */
-  async attach(calls: Connection, data: Connection): Promise<DriveOutcome<void>> {
+  /** Replaces the lost connections with two new ones. See `FrameLinkOptions.wireVersion`. */
+  async attach(calls: Connection, data: Connection, wireVersion?: number): Promise<DriveOutcome<void>> {
     const lost = Promise.withResolvers<string>();
     const ended = (reason: string): void => lost.resolve(reason);
     const noteStop = (hello: Hello): null => {
@@ -90,8 +90,8 @@ export class RemoteNode implements PeerLanes {
     };
 
     const lanes = [
-      new CallClient(calls, { ...this.options, evaluate, ended }),
-      new CallClient(data, { ...this.options, evaluate: noteStop, ended, idleMs: () => IDLE_MS.max }),
+      new CallClient(calls, { ...this.options, wireVersion, evaluate, ended }),
+      new CallClient(data, { ...this.options, wireVersion, evaluate: noteStop, ended, idleMs: () => IDLE_MS.max }),
     ] as const;
     const [own, other] = await Promise.all(lanes.map((lane) => lane.hello));
     const isSame = own?.ok === true && other?.ok === true && own.value.facts.start === other.value.facts.start;

@@ -49,7 +49,7 @@ export class ServedFiles {
     return NUMBERS.has(number);
   }
 
-  /** Serves a data call. `begin` is called once the call is fully decoded, before the drive sees it. */
+  /** Serves a data call. `begin` is called once the call is fully decoded, before anything changes. */
   serve(drive: Drive, frame: Frame, call: ServedCall, begin: () => void): void {
     const { number } = frame;
     const isAsCalled = number === DATA_CALL.stageWhole || (number === DATA_CALL.write) === (frame.region !== null);
@@ -104,8 +104,8 @@ export class ServedFiles {
       return;
     }
 
-    this.writers.delete(id);
     begin();
+    this.writers.delete(id);
     call.follow(frame.number === DATA_CALL.close ? file.close() : file.abort().then(() => good(undefined)));
   }
 

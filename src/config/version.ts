@@ -1,2 +1,16 @@
-/** The version of the program. */
+/** Which build of the program this is. */
+import type { Build } from "../core/build.ts";
+import { LEVELS, WIRE_VERSIONS } from "../core/versions.ts";
+
+/** scripts/compile.ts defines it. */
+declare const BUILD_COMMIT: string | undefined;
+
 export const VERSION = "0.1.0";
+
+export const BUILD: Build = {
+  version: VERSION,
+  commit: typeof BUILD_COMMIT === "string" ? BUILD_COMMIT : "source",
+  wire: WIRE_VERSIONS,
+  levels: LEVELS,
+  driveFormat: 3,
+};

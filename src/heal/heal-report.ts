@@ -92,7 +92,7 @@ const REPORT = new RpcTopic<object, NodeReport>(PEER_TOPIC.healReport, {
   request: z.object({}),
   response: z.object({
     isReady: z.boolean(),
-    recovery: z.enum(["none", "catching-up", "done"]).default("none"),
+    recovery: z.enum(["none", "catching-up", "done"]).catch("catching-up").default("none"),
     drives: z.array(DRIVE),
     damaged: COUNT,
     scanned: COUNT,

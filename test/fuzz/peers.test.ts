@@ -6,7 +6,7 @@
 import { expect } from "bun:test";
 import { CallClient } from "../../src/cluster/call-client.ts";
 import { DriveService } from "../../src/cluster/drive-service.ts";
-import { heartbeat, hello, NO_FACTS, PROTOCOL_VERSION } from "../../src/cluster/hello.ts";
+import { heartbeat, hello, NO_FACTS } from "../../src/cluster/hello.ts";
 import { NODE_CALL } from "../../src/cluster/node-calls.ts";
 import { PLAIN_CALLS, type PlainCallName } from "../../src/cluster/wire/call-shapes.ts";
 import { DATA_CALL } from "../../src/cluster/wire/data-calls.ts";
@@ -194,7 +194,6 @@ fuzz("answers of another node", {
     ...ANSWERS,
     frameOf({ kind: FRAME.hello, number: 0 }, (to) =>
       hello.write(to, {
-        version: PROTOCOL_VERSION,
         drives: [{ id: D1, endpoint: "http://n1:9000/d", state: "ok" }],
         facts: {
           ...NO_FACTS,

@@ -52,6 +52,8 @@ type Shapes<A> = Required<{ readonly [I in keyof A]: Shape<A[I]> }>;
 
 export interface PlainCall<F> {
   readonly number: number;
+  /** The first wire version that has the call. Absent: all have it. */
+  readonly since?: number;
   readonly args: Shapes<ArgumentsOf<F>>;
   readonly response: Shape<ValueOf<F>>;
 }

@@ -18,7 +18,20 @@ import { ReceivedPuts } from "../../storage/drive/put-template.ts";
 import { XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import { decodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import * as names from "./name-shapes.ts";
-import { bytes, count, flag, list, mapOf, nanoseconds, nullable, optional, type Shape, shape, text } from "./shape.ts";
+import {
+  bytes,
+  count,
+  flag,
+  list,
+  mapOf,
+  nanoseconds,
+  nullable,
+  optional,
+  type Shape,
+  shape,
+  text,
+  UnknownValueError,
+} from "./shape.ts";
 
 // ---- changes
 
@@ -69,7 +82,7 @@ function readData(from: MsgpackReader, bulk: Uint8Array | null): DataSource {
     const sent = attempts.read(from);
     return { kind: "upload", path, keepParts, ...(sent === undefined ? {} : { attempts: sent }) };
   }
-  throw new FormatError(`unknown data kind ${kind}`);
+  throw new UnknownValueError(`unknown data kind ${kind}`);
 }
 
 /** The version is decoded here, so that an invalid one never reaches a drive. */
@@ -138,7 +151,7 @@ export function readChange(from: MsgpackReader, puts: ReceivedPuts, bulk: Uint8A
   if (kind === CHANGE.patch) return patch.read(from);
   if (kind === CHANGE["patch-versions"]) return { kind: "patch-versions", patches: patches.read(from) };
 
-  if (kind !== CHANGE.replace) throw new FormatError(`unknown change kind ${kind}`);
+  if (kind !== CHANGE.replace) throw new UnknownValueError(`unknown change kind ${kind}`);
   // A change that stages no data has no operation.
   return { kind: "replace", meta: from.bin(), op: names.nameOrNone.read(from), dataDirs: directories.read(from) };
 }
@@ -210,7 +223,7 @@ export const commitResponse: Shape<CommitResponse> = shape(
     if (from.takeNil()) return ACCEPTED;
 
     const reason = REASONS[from.uint()];
-    if (reason === undefined) throw new FormatError("a commit was refused for an unknown reason");
+    if (reason === undefined) throw new UnknownValueError("a commit was refused for an unknown reason");
     return { accepted: false, reason, stamp: from.int64() };
   },
 );

@@ -1,10 +1,9 @@
 /** A DriveError in a refusal frame: its code is the frame's number, and its message and details are fields. */
-import { FormatError } from "../../core/format-error.ts";
 import type { MsgpackReader, MsgpackWriter } from "../../core/formats/msgpack.ts";
 import { DriveError, type DriveErrorCode, type DriveState } from "../../storage/drive/drive.ts";
 
 /** Never reused. */
-const NUMBERS: Readonly<Record<DriveErrorCode, number>> = {
+export const ERROR_NUMBERS: Readonly<Record<DriveErrorCode, number>> = {
   Io: 1,
   NoSpace: 2,
   ReadOnly: 3,
@@ -15,12 +14,13 @@ const NUMBERS: Readonly<Record<DriveErrorCode, number>> = {
   Exists: 8,
   NotEmpty: 9,
   Denied: 10,
+  Unsupported: 11,
 };
-const CODES = new Map(Object.entries(NUMBERS).map(([code, number]) => [number, code as DriveErrorCode]));
+const CODES = new Map(Object.entries(ERROR_NUMBERS).map(([code, number]) => [number, code as DriveErrorCode]));
 const WORDS_MAX = 2_000;
 
 export function errorNumber(error: DriveError): number {
-  return NUMBERS[error.code];
+  return ERROR_NUMBERS[error.code];
 }
 
 /** Details other than strings, numbers and booleans are not sent. */
@@ -40,12 +40,17 @@ export function writeError(to: MsgpackWriter, { message, detail }: DriveError): 
 /** Decodes a refusal. `number`: the frame's number, which is the error code. Throws FormatError. */
 export function readError(number: number, from: MsgpackReader): DriveError {
   const code = CODES.get(number);
-  if (code === undefined) throw new FormatError(`unknown error code ${number}`);
-
   const message = from.str();
+  if (code === undefined) return unknownOutcome(`error ${number}: ${message}`);
+
   const detail: [string, unknown][] = [];
   for (let left = from.mapHeader(); left > 0; left--) detail.push([from.str(), readDetail(from)]);
   return new DriveError(code, message, Object.fromEntries(detail));
+}
+
+/** A response of a later release. "Io" claims nothing: neither that something is absent, nor that nothing changed. */
+export function unknownOutcome(message: string): DriveError {
+  return new DriveError("Io", message);
 }
 
 function readDetail(from: MsgpackReader): string | number | boolean {

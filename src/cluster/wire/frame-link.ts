@@ -1,12 +1,17 @@
-/** FrameLink: frames over a connection, until one side closes it. An invalid or unexpected frame closes it too. */
+/** FrameLink: frames over a connection, until one side closes it. An invalid frame closes it too. */
 
 import { crash } from "../../core/assert.ts";
+import { MsgpackWriter } from "../../core/formats/msgpack.ts";
 import type { SpareBuffers } from "../../core/memory/spare-buffers.ts";
 import { messageOf } from "../../core/message-of.ts";
+import { WIRE_VERSIONS } from "../../core/versions.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { Connection, ConnectionEnd } from "../../sys/connection.ts";
 import { FrameReader, type FrameReceiver } from "./frame-reader.ts";
 import { FrameWriter } from "./frame-writer.ts";
+
+/** At first. It grows on demand, and most connections carry little. */
+const FIELDS_BYTES = 1024;
 
 export interface LinkUser extends FrameReceiver {
   /** Called when everything queued has been sent. */
@@ -20,11 +25,14 @@ export interface FrameLinkOptions {
   readonly traffic?: { sentBytes: number; receivedBytes: number };
   readonly clock: Clock;
   readonly spareBuffers: SpareBuffers;
+  /** As the handshake has agreed. Default: the highest of this build. */
+  readonly wireVersion?: number | undefined;
   /** Called for a frame that closes the connection, and for a failure that no response can report. */
   readonly badFrame?: (why: string) => void;
 }
 
 export class FrameLink implements ConnectionEnd {
+  readonly wireVersion: number;
   readonly writer: FrameWriter;
   private readonly reader: FrameReader;
   private isOver = false;
@@ -40,12 +48,18 @@ export class FrameLink implements ConnectionEnd {
     const later = (run: () => void): void => {
       clock.yieldNow().then(run, crash);
     };
+    this.wireVersion = options.wireVersion ?? WIRE_VERSIONS.highest;
     this.writer = new FrameWriter(connection, later, options.traffic);
-    this.reader = new FrameReader(user, spareBuffers);
+    this.reader = new FrameReader(user, spareBuffers, this.wireVersion);
   }
 
   start(): void {
     this.connection.start(this);
+  }
+
+  /** An empty buffer for the fields of this link's frames. */
+  newFields(): MsgpackWriter {
+    return new MsgpackWriter(FIELDS_BYTES, this.wireVersion);
   }
 
   get isOpen(): boolean {

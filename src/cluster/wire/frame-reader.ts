@@ -6,11 +6,12 @@
 import { FormatError } from "../../core/format-error.ts";
 import { LentBytes, MsgpackReader } from "../../core/formats/msgpack.ts";
 import type { SpareBuffers } from "../../core/memory/spare-buffers.ts";
+import { WIRE_VERSIONS } from "../../core/versions.ts";
 import { BULK_BYTES_MAX } from "./data-calls.ts";
 import { checkOf, type Frame, type FrameHead, HEAD_BYTES } from "./frame.ts";
 
 export interface FrameReceiver {
-  /** The frame's size limit, for fields and bulk together; negative = no such frame is expected. */
+  /** The frame's size limit, for fields and bulk together. */
   boundOf(head: FrameHead): number;
   /** The buffers that the frame's bulk fills in turn. Their sizes add up to `bulkBytes`. Null: it gets a region. */
   buffersFor?(head: FrameHead, bulkBytes: number): readonly Uint8Array[] | null;
@@ -44,6 +45,7 @@ export class FrameReader {
   constructor(
     private readonly receiver: FrameReceiver,
     private readonly spareBuffers: SpareBuffers,
+    private readonly wireVersion: number = WIRE_VERSIONS.highest,
   ) {}
 
   /** Stops delivering frames to the receiver. */
@@ -133,15 +135,15 @@ export class FrameReader {
     }
 
     if (bulkBytes === 0) {
-      this.deliver(head, new MsgpackReader(lent, at + HEAD_BYTES, end), null, false);
+      this.deliver(head, new MsgpackReader(lent, at + HEAD_BYTES, end, this.wireVersion), null, false);
       return end;
     }
 
     // Unless it has all of the bulk, the chunk will be gone by the time the frame is delivered.
     const fields =
       end + bulkBytes <= lent.bytes.length
-        ? new MsgpackReader(lent, at + HEAD_BYTES, end)
-        : new MsgpackReader(lent.bytes.slice(at + HEAD_BYTES, end));
+        ? new MsgpackReader(lent, at + HEAD_BYTES, end, this.wireVersion)
+        : new MsgpackReader(lent.bytes.slice(at + HEAD_BYTES, end), 0, bytes - HEAD_BYTES, this.wireVersion);
 
     const buffers = this.receiver.buffersFor?.(head, bulkBytes) ?? null;
     if (buffers !== null) {

@@ -12,9 +12,9 @@ import type { MsgpackReader } from "../../core/formats/msgpack.ts";
 
 export const HEAD_BYTES = 24;
 
-/** Numbers are never reused: two versions run side by side during an update. */
+/** Numbers are never reused: two versions run side by side during an update. A frame of an unknown kind is dropped. */
 export const FRAME = {
-  /** The first frame from each side. */
+  /** The first frame from the acceptor. */
   hello: 0,
   call: 1,
   response: 2,

@@ -1,14 +1,21 @@
 /**
  * Shape: the codec of one kind of value in a frame. Reading validates everything: the result has its declared type, or
- * a FormatError is thrown. Shapes compose into structures, which the compiler checks.
+ * a FormatError is thrown. Shapes compose into structures, which the compiler checks. `to.version` and `from.version`
+ * are the wire version of the connection (docs/internals/wire.md).
  */
+import { assert } from "../../core/assert.ts";
 import { FormatError } from "../../core/format-error.ts";
 import type { MsgpackReader, MsgpackWriter } from "../../core/formats/msgpack.ts";
 
 export interface Shape<T> {
   write(to: MsgpackWriter, value: T): void;
   read(from: MsgpackReader): T;
+  /** Set by `since`. */
+  readonly added?: { readonly version: number; readonly absent: T };
 }
+
+/** A well-formed value that only a later release knows. It fails its call, and leaves the connection open. */
+export class UnknownValueError extends FormatError {}
 
 export function shape<T>(write: Shape<T>["write"], read: Shape<T>["read"]): Shape<T> {
   return { write, read };
@@ -101,41 +108,63 @@ export function mapOf<K, V>(key: Shape<K>, value: Shape<V>): Shape<ReadonlyMap<K
 }
 
 /**
+ * A last member or argument that the wire has had since `version`. On an older connection it is not sent, and is read
+ * as `absent`. So the call must be safe without it.
+ */
+export function since<T>(version: number, inner: Shape<T>, absent: T): Shape<T> {
+  return {
+    write: (to, value) => (to.version < version ? undefined : inner.write(to, value)),
+    read: (from) => (from.version < version ? absent : inner.read(from)),
+    added: { version, absent },
+  };
+}
+
+/**
  * A record with its members in the order of `members`. Extra members that a newer node appended are skipped.
- * `defaults`: for the last members, which an older node does not send.
+ * `defaults`: for the last members before those with `since`, if a node does not send them.
  */
 export function record<T extends object>(
   members: { readonly [K in keyof T]-?: Shape<T[K]> },
   defaults: Partial<T> = {},
 ): Shape<T> {
-  const missingMax = Object.keys(defaults).length;
   const each = Object.entries(members) as [keyof T, Shape<T[keyof T]>][];
+  const versions = each.map(([, { added }]) => added?.version ?? 0);
+  assert(
+    versions.every((version, i) => version >= (versions[i - 1] ?? 0)),
+    "members are appended to a record",
+  );
+
+  const newest = Math.max(...versions);
+  const countAt = (version: number): number =>
+    version >= newest ? each.length : versions.findIndex((added) => added > version);
+
+  const absent = { ...defaults };
+  for (const [name, { added }] of each) if (added !== undefined) absent[name] = added.absent;
+  const required = each.length - Object.keys(absent).length;
 
   return shape(
     (to, value) => {
-      to.arrayHeader(each.length);
+      to.arrayHeader(countAt(to.version));
       for (const [name, member] of each) member.write(to, value[name]);
     },
     (from) => {
-      const more = from.arrayHeader() - each.length;
-      if (more < -missingMax) throw new FormatError(`${-more} members are missing`);
+      const sent = from.arrayHeader();
+      if (sent < required) throw new FormatError(`${required - sent} members are missing`);
 
-      const value = (more < 0 ? { ...defaults } : {}) as T;
-      for (const [name, member] of more < 0 ? each.slice(0, more) : each) value[name] = member.read(from);
-      for (let left = more; left > 0; left--) from.skip();
+      const known = Math.min(sent, countAt(from.version));
+      const isWhole = known === each.length;
+      const value = (isWhole ? {} : { ...absent }) as T;
+      for (const [name, member] of isWhole ? each : each.slice(0, known)) value[name] = member.read(from);
+      for (let left = sent - known; left > 0; left--) from.skip();
       return value;
     },
   );
 }
 
-/** An enumeration, encoded by index. */
-export function oneOf<T extends string>(words: readonly T[]): Shape<T> {
+/** An enumeration, encoded by index. A word of a later release is read as `unknown`, which must be safe for any. */
+export function oneOf<T extends string>(words: readonly T[], unknown: NoInfer<T>): Shape<T> {
   return shape(
     (to, word) => to.uint(words.indexOf(word)),
-    (from) => {
-      const word = words[from.uint()];
-      if (word === undefined) throw new FormatError("unknown enumeration value");
-      return word;
-    },
+    (from) => words[from.uint()] ?? unknown,
   );
 }

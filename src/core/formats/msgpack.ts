@@ -9,6 +9,9 @@
 import { FormatError } from "../format-error.ts";
 import { readTime, TIME_BYTES, writeTime } from "./msgpack-time.ts";
 
+/** Above every version of a format. */
+const NEWEST = 0xffff;
+
 const TWO_32 = 0x1_0000_0000;
 
 /**
@@ -23,7 +26,11 @@ export class MsgpackWriter {
   #view: DataView | null = null;
   #length = 0;
 
-  constructor(capacityBytes = 768) {
+  /** `version`: of the format that is written, for codecs that have several. */
+  constructor(
+    capacityBytes = 768,
+    readonly version: number = NEWEST,
+  ) {
     this.#bytes = new Uint8Array(capacityBytes);
   }
 
@@ -254,6 +261,8 @@ export class MsgpackReader {
     bytes: Uint8Array | LentBytes,
     offset = 0,
     readonly end = bytes instanceof LentBytes ? bytes.bytes.length : bytes.length,
+    /** Of the format that is read, for codecs that have several. */
+    readonly version: number = NEWEST,
   ) {
     this.offset = offset;
     if (bytes instanceof LentBytes) {

@@ -131,6 +131,7 @@ export function voteOfError(error: DriveError): CommitVote {
     case "Exists":
     case "NotEmpty":
     case "Corrupt":
+    case "Unsupported":
       return "untouched";
     case "Io":
     case "Timeout":

@@ -15,6 +15,7 @@ const DESCRIPTIONS: Readonly<Record<DriveErrorCode, string>> = {
   Exists: "conflicting",
   NotEmpty: "not empty",
   Denied: "not accessible",
+  Unsupported: "on a node of another release",
 };
 
 export interface DriveReasons {

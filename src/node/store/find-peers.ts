@@ -9,7 +9,7 @@ import { type NodeEndpoints, nodeEndpoints } from "../../config/node-endpoints.t
 import { reachableHost } from "../../config/option-values.ts";
 import type { ServerOptions } from "../../config/options.ts";
 import { checkStorageClasses } from "../../config/storage-class.ts";
-import { VERSION } from "../../config/version.ts";
+import { BUILD } from "../../config/version.ts";
 import { SpareBuffers } from "../../core/memory/spare-buffers.ts";
 import type { Facilities } from "../facilities.ts";
 import type { WorkerPlace } from "../processes/messages.ts";
@@ -57,6 +57,7 @@ export async function peerNodesOf(
     own,
     ownName: cluster === null ? (nodes.hosts[0]?.name ?? null) : options.node,
     keys: cluster === null && own !== undefined ? own.keys : await keysOf(options),
+    build: BUILD,
     processKey: new ProcessKey(rng),
     ciphers: new NativeRecordCiphers(threads.codec),
     links: { native: threads.links, allowsClear: options.trustedNetwork, rootOf: nodes.pathOf },
@@ -90,13 +91,12 @@ export function factsOf(
   options: ServerOptions,
   layouts: readonly PoolLayout[],
   { hosts, hostOf }: NodeEndpoints,
-): Pick<NodeFacts, "pools" | "settings" | "version"> {
+): Pick<NodeFacts, "pools" | "settings"> {
   checkStorageClasses(wantedPools(layouts), { standard: options.standardClass, reduced: options.reducedClass });
 
   const named = wantedPools(layouts).map(({ argument }) => argument);
   const masterKey = options.kesKeyName ?? options.vaultKeyName ?? options.kmsSecretKey?.split(":")[0] ?? "none";
   return {
-    version: VERSION,
     pools: layouts.map(({ argument, endpoints, setSize, resize }) => ({
       drives: endpoints.length,
       setSize: resize?.isSource === true ? 0 : setSize,

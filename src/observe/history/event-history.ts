@@ -22,7 +22,7 @@ const text = z.string();
 const EVENTS = z.array(
   z.object({
     timeMs: z.number(),
-    level: z.enum(["info", "warn", "error"]),
+    level: z.enum(["info", "warn", "error"]).catch("warn"),
     kind: text,
     node: text,
     subject: text,

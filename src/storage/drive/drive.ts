@@ -27,7 +27,8 @@ export type DriveErrorCode =
   | "Corrupt" // the bytes read differ from those written
   | "Exists"
   | "NotEmpty"
-  | "Denied"; // EACCES, a file where a directory should be
+  | "Denied" // EACCES, a file where a directory should be
+  | "Unsupported"; // its node is of a release that does not know the call; the drive has not seen it
 
 export class DriveError extends OperatingError<DriveErrorCode> {
   /** Set if the call timed out while the drive still uses the caller's buffers. Resolves when they are released. */

@@ -10,6 +10,7 @@ import { NativeRecordCiphers } from "../../../src/codec/record-cipher.ts";
 import { layoutPools, type PoolLayout } from "../../../src/config/endpoints.ts";
 import { type NodeEndpoints, nodeEndpoints } from "../../../src/config/node-endpoints.ts";
 import { readOptions } from "../../../src/config/options.ts";
+import { BUILD } from "../../../src/config/version.ts";
 import { CautiousTime } from "../../../src/core/cautious-time.ts";
 import { Emitter } from "../../../src/core/emitter.ts";
 import { bad, good, type Outcome } from "../../../src/core/fan-out.ts";
@@ -94,6 +95,7 @@ export class WiredNode {
       hosts: endpoints.hosts,
       ownName: name,
       keys: [{ bytes: new Uint8Array(32), isOfRoot: false }],
+      build: BUILD,
       processKey: new ProcessKey(this.rng),
       ciphers: new NativeRecordCiphers(codec),
       hostOfDrive: (endpoint) => endpoints.hostOf(endpoint).name,

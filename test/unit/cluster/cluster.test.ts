@@ -70,7 +70,7 @@ function join(node: Node, hosts: readonly ClusterHost[], options: Partial<Cluste
     hosts,
     trust: null,
     ownName: null,
-    facts: { pools: POOLS, settings: new Map([["region", "us-east-1"]]), version: "1" },
+    facts: { pools: POOLS, settings: new Map([["region", "us-east-1"]]) },
     log: { info: say, warn: say, error: say } as unknown as Log,
     connected: () => undefined,
     ...options,
@@ -141,9 +141,9 @@ test("a node with another shape or another deployment is refused, one with other
   const hosts = nodes.map(({ host }) => host);
   const first = join(nodes[0], hosts);
   first.belongsTo("d1");
-  join(nodes[1], hosts, { facts: { pools: [{ ...POOL, drives: 8, setSize: 8 }], settings: new Map(), version: "1" } });
+  join(nodes[1], hosts, { facts: { pools: [{ ...POOL, drives: 8, setSize: 8 }], settings: new Map() } });
   join(nodes[2], hosts).belongsTo("d2");
-  join(nodes[3], hosts, { facts: { pools: POOLS, settings: new Map([["region", "eu-1"]]), version: "1" } });
+  join(nodes[3], hosts, { facts: { pools: POOLS, settings: new Map([["region", "eu-1"]]) } });
   await Promise.all(nodes.map(({ cluster }) => cluster?.start()));
   await waitFor(
     "the last node to connect",

@@ -134,11 +134,11 @@ async function knock(port: number, pieces: Uint8Array[]): Promise<Buffer> {
   return received;
 }
 
-const GREETING = Buffer.concat([Buffer.from("\xf5sherd\0\x02", "latin1"), Buffer.alloc(32, 5)]);
+const GREETING = Buffer.concat([Buffer.from("\xf5sherd\0\x03\0\x0a\0\x0a", "latin1"), Buffer.alloc(32, 5)]);
 
 test("a peer that floods the port or sends a wrong greeting is disconnected silently", async () => {
   const { server, listener } = await served(false, peerOptions(KEYS));
-  const wrong = [Buffer.alloc(8 * 1024 * 1024, FIRST_BYTE), Buffer.alloc(40, FIRST_BYTE)];
+  const wrong = [Buffer.alloc(8 * 1024 * 1024, FIRST_BYTE), Buffer.alloc(44, FIRST_BYTE)];
   for (const bytes of [...wrong, Buffer.concat([GREETING, GREETING])])
     expect((await knock(server.port, [bytes])).length).toBe(0);
   expect(listener.connections).toBe(0);
@@ -152,9 +152,9 @@ test("a captured proof cannot be replayed on another connection", async () => {
   const node = new RemoteNode(options);
   expect((await dialNode(node, { ...target, port: proxy.port }, options)).ok).toBe(true);
   node.close();
-  const [greeting, proof] = [40, 130].map((length) => proxy.seen.find((bytes) => bytes.length === length));
+  const [greeting, proof] = [44, 130].map((length) => proxy.seen.find((bytes) => bytes.length === length));
   const heard = await knock(server.port, [greeting, proof] as Buffer[]);
-  expect(heard.length).toBe(74); // greeting, nonce and public key, and no proof
+  expect(heard.length).toBe(78); // greeting, versions, nonce and public key, and no proof
   await waitFor("all connections to close", () => listener.connections === 0);
   await server.stop(1_000);
 });

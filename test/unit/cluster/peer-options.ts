@@ -3,6 +3,7 @@ import type { NodeListenerOptions } from "../../../src/cluster/node-connections.
 import { type ClusterKeys, ProcessKey } from "../../../src/cluster/proof.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { NativeRecordCiphers } from "../../../src/codec/record-cipher.ts";
+import { BUILD } from "../../../src/config/version.ts";
 import { SpareBuffers } from "../../../src/core/memory/spare-buffers.ts";
 import { type Clock, realClock } from "../../../src/sys/clock.ts";
 import { realRng } from "../../../src/sys/rng.ts";
@@ -14,6 +15,7 @@ export function peerOptions(keys: ClusterKeys, clock: Clock = realClock()): Node
   const rng = realRng();
   return {
     keys,
+    build: BUILD,
     clock,
     rng,
     spareBuffers: new SpareBuffers(),

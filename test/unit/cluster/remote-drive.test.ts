@@ -427,7 +427,6 @@ const text =
 
 test.each<[string, (peer: Stranger) => void]>([
   ["no frames", (peer) => peer.connection.write(new TextEncoder().encode("GET / HTTP/1.1\r\nHost: x\r\n\r\n"))],
-  ["a call that there is not", (peer) => peer.call(99, text("x"))],
   ["a bucket above the drive", (peer) => peer.call(PLAIN_CALLS.makeBucket.number, text(".."))],
   ["a path out of its bucket", (peer) => peer.call(PLAIN_CALLS.read.number, text("bucket", "a/../../b"))],
   ["an argument too few", (peer) => peer.call(PLAIN_CALLS.settle.number, text("bucket", "a"))],

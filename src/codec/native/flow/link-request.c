@@ -23,6 +23,7 @@ static bool is_valid_write(const struct link_request *request) {
 }
 
 bool request_is_valid(const struct link_request *request) {
+    if (request->flags & ~(uint32_t)(LINK_CLEAR | LINK_CREATE)) return false;
     if (request->file_count == 0 || request->file_count > SHERD_SHARDS_MAX) return false;
     if (request->names_bytes == 0 || request->names_bytes > LINK_NAMES_BYTES_MAX) return false;
     if (request->bytes == 0 || request->bytes >= FILE_BYTES_END || request->offset >= FILE_BYTES_END) return false;

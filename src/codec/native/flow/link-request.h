@@ -26,6 +26,8 @@ struct link_request {
     uint64_t frame_bytes;   /* of a read; its last frame may be shorter */
 };
 
+_Static_assert(sizeof(struct link_request) == 40, "nodes of other releases send it: see docs/internals/wire.md");
+
 /* The root directories of the drives, in the order of their numbers. Each ends with a zero. */
 struct roots {
     const char *text;
@@ -36,7 +38,8 @@ struct named_file {
     const char *root, *path;
 };
 
-/* True if the sizes are within a server's memory, and the request is complete. */
+/* True if the sizes are within a server's memory, and the request is complete. A verb or a flag of a later release is
+   not valid: that ends the link, and the caller repeats the request as an RPC. */
 bool request_is_valid(const struct link_request *request);
 
 /* Finds the files of a valid request. Returns false unless each is a shard file below a root, and a staged one for a
