@@ -9,6 +9,12 @@ cd "$(dirname "$0")/.."
 
 compiler=$PWD/scripts/compile.ts
 
+# Sources without a repository of their own may lie in another. Their packager can set the variable.
+if [ -z "${BUILD_COMMIT:-}" ] && [ -e .git ]; then
+  BUILD_COMMIT=$(git describe --always --dirty --abbrev=12 --exclude='*') || true
+  export BUILD_COMMIT
+fi
+
 scripts/console.sh
 mkdir -p dist
 if [ $# = 0 ]; then

@@ -1,5 +1,6 @@
 /**
- * Compiles a program and its worker into one executable. Paths are relative to the current directory.
+ * Compiles a program and its worker into one executable. Paths are relative to the current directory. The variable
+ * BUILD_COMMIT is the commit that it names as its own.
  *   bun scripts/compile.ts OUTFILE [--entry FILE] [--bytecode] [--target bun-linux-… --runtime FILE]
  */
 import { dirname } from "node:path";
@@ -39,6 +40,7 @@ if (import.meta.main) {
       autoloadBunfig: false,
       ...(target === undefined ? {} : { target: target as Bun.Build.CompileTarget, executablePath: runtime }),
     },
+    define: { BUILD_COMMIT: JSON.stringify(process.env["BUILD_COMMIT"] || "unknown") },
     format: "esm",
     // A library behind `import()` is then parsed on first use, and not at every start.
     splitting: true,

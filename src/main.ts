@@ -21,7 +21,8 @@ import { EndpointsError } from "./config/endpoints.ts";
 import { isUrl } from "./config/node-endpoints.ts";
 import type { ServerOptions } from "./config/options.ts";
 import { StorageClassError } from "./config/storage-class.ts";
-import { VERSION } from "./config/version.ts";
+import { BUILD } from "./config/version.ts";
+import { versionsText } from "./core/build.ts";
 import { OperatingError } from "./core/errors.ts";
 import { KmsError } from "./kms/kms.ts";
 import { bannerText, hasBanner } from "./node/banner/banner.ts";
@@ -67,7 +68,7 @@ async function main(): Promise<void> {
       print(command.text);
       return;
     case "version":
-      print(`sherd version ${VERSION}\n`);
+      print(`sherd version ${BUILD.version}\ncommit ${BUILD.commit}\n${versionsText(BUILD)}\n`);
       return;
     case "error":
       refuse(command.message);

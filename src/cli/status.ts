@@ -1,6 +1,7 @@
 /** `sherd status`: one screen that says whether the data is safe, what is being repaired, and what to do. */
 import { z } from "zod";
 import type { StatusCommand } from "../config/operands/diagnostic-commands.ts";
+import { buildName, versionsText } from "../core/build.ts";
 import { bytesText } from "../core/formats/bytes-text.ts";
 import { counted } from "../core/formats/counted.ts";
 import { durationText } from "../observe/progress.ts";
@@ -91,6 +92,7 @@ export function statusText(summary: StatusSummary): string {
   const { online, all } = summary.driveCounts ?? { online: sum("online"), all: sum("drives") };
   const rows: [label: string, lines: string[]][] = [
     ["Nodes", nodes.all > 1 ? [`${nodes.online} of ${nodes.all} online`] : []],
+    ["Build", buildLines(summary)],
     ["Drives", [`${online} of ${all} online, in ${counted(sets.length, "set")}`]],
     ["May fail", [...toleranceLines(sets), ...diskToleranceLines(sets)]],
     ["Space", spaceLines(summary)],
@@ -112,6 +114,13 @@ function labelled(label: string, lines: readonly string[]): string[] {
 function cut(lines: readonly string[]): readonly string[] {
   if (lines.length <= LIST_MAX) return lines;
   return [...lines.slice(0, LIST_MAX - 1), `and ${lines.length - LIST_MAX + 1} more`];
+}
+
+function buildLines({ builds = [] }: StatusSummary): string[] {
+  return builds.flatMap((build) => {
+    const line = `${buildName(build)}, ${versionsText(build)}`;
+    return builds.length === 1 ? [line] : [line, `  on ${cut(build.nodes).join(", ")}`];
+  });
 }
 
 /** One line for each set that lacks a drive, worst first, and one for the weakest of the others. */

@@ -16,7 +16,7 @@ const PARTS = {
   details: z.array(z.object({ driveId: text, disk: DISK.optional(), errors: count, latencyMs: count.nullable() })),
   stuckQueues: z.array(
     z.object({
-      kind: QUEUE_KIND,
+      kind: QUEUE_KIND.catch("unknown"),
       target: text,
       length: count,
       ageMs: count,

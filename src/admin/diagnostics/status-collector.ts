@@ -6,6 +6,7 @@
  */
 
 import type { HealthVerdict } from "../../alerts/alert.ts";
+import { type Build, buildName, versionsText } from "../../core/build.ts";
 import { isStuck } from "../../core/queue-state.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { SharedResult } from "../../core/shared-result.ts";
@@ -53,6 +54,7 @@ export interface StatusSources {
   readonly nodes: NodesSeen | null;
   /** host:port of this node. */
   readonly endpoint: string;
+  readonly build: Build;
   readonly samples: NodeSamples;
   readonly clock: Clock;
 }
@@ -113,6 +115,13 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
     drives: troubled,
     driveCounts: driveCountsOf(physical, troubled),
     nodes: { online, all: online + offline.length, offline: offline.map(({ name }) => name) },
+    builds: buildRows([
+      { name: sources.endpoint, build: sources.build },
+      ...others.filter(({ isConnected }) => isConnected),
+    ]),
+    incompatible: others.flatMap(({ name, incompatibility: reason }) =>
+      reason === null ? [] : [{ node: name, reason }],
+    ),
     belowFullRedundancy: heal?.belowFull ?? null,
     secondsLeft: heal?.secondsLeft ?? null,
     lostVersions: sum(lost, (records) => records?.names.length ?? 0),
@@ -233,6 +242,17 @@ function setRow(set: ErasureSet, troubled: readonly DriveRow[], space: StoreSpac
     readTolerance,
     diskTolerance: diskToleranceOf(space.sharedDisksOf(set), readTolerance),
   };
+}
+
+function buildRows(nodes: readonly { readonly name: string; readonly build: Build }[]): StatusFacts["builds"] {
+  const rows = new Map<string, Build & { nodes: string[] }>();
+  for (const { name, build } of nodes) {
+    const key = `${buildName(build)} ${versionsText(build)}`;
+    const row = rows.get(key) ?? { ...build, nodes: [] };
+    row.nodes.push(name);
+    rows.set(key, row);
+  }
+  return [...rows.values()];
 }
 
 function queueRow(parts: readonly [QueueFacts, ...QueueFacts[]]): StatusFacts["stuckQueues"][number] {

@@ -4,7 +4,7 @@ import type { NodesSeen } from "../../admin/nodes-seen.ts";
 import { addPeerMetrics } from "../../cluster/metrics.ts";
 import { reachableHost } from "../../config/option-values.ts";
 import type { ServerOptions } from "../../config/options.ts";
-import { VERSION } from "../../config/version.ts";
+import { BUILD } from "../../config/version.ts";
 import { bucketNames, totalUsage, usageOfBuckets } from "../../erasure/list/bucket-usage.ts";
 import { addUsageMetrics } from "../../erasure/list/metrics.ts";
 import { StoreSpace, storeParity } from "../../erasure/pools/set-space.ts";
@@ -45,7 +45,7 @@ export function openMetrics(options: ServerOptions, facilities: Facilities, meas
   const metrics = newMetrics(options, facilities, maintenance);
 
   const usage = () => readProcessUsage(threads.native);
-  addProcessMetrics(metrics, { usage, clock, lag: maintenance.lag, turns, version: VERSION });
+  addProcessMetrics(metrics, { usage, clock, lag: maintenance.lag, turns, build: BUILD });
   addFeedMetrics(metrics, () => observers.feeds.stats());
   addLoopMetrics(metrics, () => store.loops.facts());
   addQueueMetrics(metrics, queues);

@@ -1,6 +1,8 @@
 /** Connects `sherd status` to what only this node knows: its drives, network interface, scanner and queues. */
+
 import { type NodeSample, NodeSamples, type Samplers } from "../../admin/diagnostics/node-samples.ts";
 import { StatusCollector } from "../../admin/diagnostics/status-collector.ts";
+import { BUILD } from "../../config/version.ts";
 import { isStuck } from "../../core/queue-state.ts";
 import type { HealJobs } from "../../heal/heal-jobs.ts";
 import { busiestInterface, deviceCounters, readProcFile } from "../../observe/metrics/kernel-counters.ts";
@@ -21,6 +23,7 @@ export function openStatus(node: BuiltNode, replicator: Replicator): StatusColle
     replicator,
     nodes: node.peerNodes,
     endpoint: node.endpoint,
+    build: BUILD,
     samples: new NodeSamples(node.peers, clock, samplersOf(node)),
     clock,
   });

@@ -1,5 +1,6 @@
 /** Metrics of this process, its event loop, and the machine. */
 
+import { type Build, rangeText } from "../../core/build.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { EventLoopLag } from "../event-loop-lag.ts";
 import type { LongTurns } from "../long-turns.ts";
@@ -12,17 +13,28 @@ export interface ProcessSources {
   readonly clock: Clock;
   readonly lag: EventLoopLag;
   readonly turns: LongTurns;
-  readonly version: string;
+  readonly build: Build;
 }
 
 /** The process counts as started now. */
 export function addProcessMetrics(metrics: Metrics, sources: ProcessSources): void {
-  const { clock, lag, turns, version } = sources;
+  const { clock, lag, turns, build } = sources;
   const startedMs = clock.nowMs();
+  const { version, commit, wire, levels, driveFormat } = build;
+  const buildLabels = {
+    version,
+    commit,
+    wire: rangeText(wire),
+    levels: rangeText(levels),
+    drive_format: `${driveFormat}`,
+  };
 
   metrics.add("node", (families) => {
     const { gauge } = families;
     gauge("minio_software_version_info", "Version of the server", [[{ version }, 1]]);
+    gauge("sherd_build_info", "The release and commit of the server, and the versions that it knows", [
+      [buildLabels, 1],
+    ]);
     gauge("minio_node_process_starttime_seconds", "Process start time, as a Unix timestamp", [[{}, startedMs / 1000]]);
     gauge("minio_node_process_uptime_seconds", "Process uptime in seconds", [[{}, (clock.nowMs() - startedMs) / 1000]]);
 

@@ -125,6 +125,7 @@ export const QUEUE_KIND = z.enum([
   "restores",
   "transitions",
   "heal",
+  "unknown", // reported by a node of a later release
 ]);
 export type QueueKind = z.infer<typeof QUEUE_KIND>;
 
@@ -148,6 +149,18 @@ const STUCK_LOOP = z.object({
   failure: text.nullable(),
 });
 
+const RANGE = z.object({ lowest: count, highest: count });
+
+/** A build (core/build.ts), and the online nodes that run it. */
+const BUILD = z.object({
+  version: text,
+  commit: text,
+  wire: RANGE,
+  levels: RANGE,
+  driveFormat: count,
+  nodes: z.array(text),
+});
+
 export const STATUS_SUMMARY = z.object({
   state: z.enum(STORE_STATES),
   /** The state in one or two sentences. */
@@ -161,6 +174,10 @@ export const STATUS_SUMMARY = z.object({
   /** Only if these differ from the sums over the sets: during a resize a drive is in two sets. */
   driveCounts: z.object({ online: count, all: count }).optional(),
   nodes: z.object({ online: count, all: count, offline: z.array(text) }),
+  /** That of the responding node first. */
+  builds: z.array(BUILD).optional(),
+  /** The offline nodes that run, but have no wire version in common with the responding one. */
+  incompatible: z.array(z.object({ node: text, reason: text })).optional(),
   /** Objects with less than full redundancy, and the time until they have it again. */
   belowFullRedundancy: estimate,
   secondsLeft: estimate,

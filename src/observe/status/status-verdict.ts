@@ -26,6 +26,7 @@ const QUEUES: Readonly<Record<QueueKind, { readonly name: string; readonly item:
   restores: { name: "The queue of restores", item: "version", action: CHECK_TIER },
   transitions: { name: "The queue of transitions", item: "key", action: CHECK_TIER },
   heal: { name: "The heal queue", item: "key", action: "Check the drives. mc admin logs names the keys." },
+  unknown: { name: "A queue of a later release", item: "item", action: "Run sherd status on a node of that release." },
 };
 
 const TROUBLES = [
@@ -53,7 +54,7 @@ export function evaluateStatus(facts: StatusFacts): Pick<StatusSummary, "state" 
     ...facts.stuckQueues.map(queueProblem),
     ...loopProblems(facts, state),
   ];
-  return { state, headline, notes: [...marginNotes(facts), ...diskNotes(facts)], problems };
+  return { state, headline, notes: [...marginNotes(facts), ...diskNotes(facts), ...buildNotes(facts)], problems };
 }
 
 /** Names a set as `sherd pool status` and `mc admin info` count: from 1. */
@@ -137,7 +138,17 @@ function diskNotes({ sets, driveCounts, sharedDisks = [] }: StatusFacts): string
   return notes;
 }
 
-function nodeProblem(node: string, { drives }: StatusFacts): Problem {
+function buildNotes({ builds = [] }: StatusFacts): string[] {
+  return builds.length < 2 ? [] : [`The nodes run ${builds.length} different builds, as they do during an upgrade.`];
+}
+
+function nodeProblem(node: string, { drives, incompatible = [] }: StatusFacts): Problem {
+  const reason = incompatible.find((one) => one.node === node)?.reason;
+  if (reason !== undefined) {
+    const action = "Run the same release on both nodes, or two consecutive ones. Do not replace its drives.";
+    return { text: `Node ${node} is refused: ${reason}.`, action };
+  }
+
   const count = drives.filter((drive) => drive.node === node).length;
   return {
     text: `Node ${node} is offline, with ${counted(count, "drive")}.`,

@@ -2,6 +2,7 @@
 
 import { addAlertMetrics } from "../../../src/alerts/metrics.ts";
 import { addPeerMetrics } from "../../../src/cluster/metrics.ts";
+import { BUILD } from "../../../src/config/version.ts";
 import { addUsageMetrics } from "../../../src/erasure/list/metrics.ts";
 import { addSetMetrics } from "../../../src/erasure/set/metrics.ts";
 import { addEventMetrics } from "../../../src/events/metrics.ts";
@@ -260,7 +261,7 @@ export function setUp(usage = USAGE) {
   const turns = new LongTurns(clock, log, () => clock.elapsedMs());
 
   const metrics = new Metrics({ server: "127.0.0.1:9000" });
-  addProcessMetrics(metrics, { usage: () => Promise.resolve(usage), clock, lag, turns, version: "0.1.0" });
+  addProcessMetrics(metrics, { usage: () => Promise.resolve(usage), clock, lag, turns, build: BUILD });
   addStoreSamples(metrics, clock);
   addFeatureSamples(metrics, clock);
   return { clock, lag, metrics };
