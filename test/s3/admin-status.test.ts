@@ -2,6 +2,8 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, renameSync, rmSync, statfsSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { VERSION } from "../../src/config/version.ts";
+import { LEVELS, WIRE_VERSIONS } from "../../src/core/versions.ts";
 import type { KeyReport } from "../../src/observe/status/key-report-shape.ts";
 import type { DriveDetails, StatusSummary } from "../../src/observe/status/status-summary.ts";
 import { PROGRAM } from "../process/program.ts";
@@ -47,6 +49,7 @@ test("a healthy store is safe, and a user without permissions sees only that", a
   const summary = await summaryWhen(({ state }) => state === "safe");
   expect(summary).toMatchObject({
     drives: [],
+    builds: [{ version: VERSION, wire: WIRE_VERSIONS, levels: LEVELS }],
     sets: [{ online: 4, writeTolerance: 1, readTolerance: 2 }],
   });
   await root.call("PUT", "add-user", {
@@ -56,6 +59,12 @@ test("a healthy store is safe, and a user without permissions sees only that", a
   const ann = new AdminClient(s3, "ann", "ann-secret");
   expect(Object.keys((await ann.call("GET", "sherd/summary")).json)).toEqual(["state"]);
   expect((await ann.call("GET", "sherd/inspect", { query: "bucket=bucket&key=large" })).status).toBe(403);
+});
+
+test("--version names the release on its first line, then the commit and the versions", async () => {
+  const [first, ...rest] = (await sherd("--version")).text.split("\n");
+  expect(first).toBe(`sherd version ${VERSION}`);
+  expect(rest.join("\n")).toMatch(/^commit \S+\nwire [\d-]+, level [\d-]+, drive format 3\n$/);
 });
 
 test("drives on one file system count it once, and are said to fail together", async () => {

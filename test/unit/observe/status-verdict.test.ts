@@ -154,3 +154,29 @@ test("a drive with two slots counts once, and the weaker of its sets decides the
   expect(statusText(summary)).toContain("7 of 8 online");
   expect(summary.problems.map(({ action }) => action)).toEqual([expect.stringContaining("Do not format it")]);
 });
+
+test("nodes that run different builds are listed by build, and one without a common wire version is no dead node", () => {
+  const build = {
+    version: "1.0.0",
+    commit: "abc",
+    wire: { lowest: 10, highest: 10 },
+    levels: { lowest: 1, highest: 1 },
+    driveFormat: 3,
+  };
+  const next = { ...build, version: "1.1.0", wire: { lowest: 10, highest: 11 } };
+  const summary = summaryOf({
+    nodes: { online: 3, all: 4, offline: ["b:9000"] },
+    builds: [
+      { ...build, nodes: ["a:9000", "c:9000"] },
+      { ...next, nodes: ["d:9000"] },
+    ],
+    incompatible: [{ node: "b:9000", reason: "no common wire version" }],
+  });
+
+  const text = statusText(summary);
+  expect(text).toContain("The nodes run 2 different builds");
+  expect(text).toMatch(
+    /1.0.0, commit abc, wire 10, level 1, drive format 3\n +on a:9000, c:9000\n +1.1.0, commit abc, wire 10-11/,
+  );
+  expect(text).toContain("Node b:9000 is refused: no common wire version.");
+});
