@@ -64,6 +64,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes) {
     request.frame_bytes = take_number(&input, 8);
     request.names_bytes = (uint32_t)input.bytes;
 
+    const uint32_t known_flags = request.flags & (LINK_CLEAR | LINK_CREATE);
+    DEMAND(request.flags == known_flags || !request_is_valid(&request));
+    request.flags = known_flags;
+
     if (!request_is_valid(&request)) return 0;
     demand_sizes(&request);
 

@@ -6,7 +6,10 @@ import { Cluster, type ClusterHost, type ClusterOptions } from "../../../src/clu
 import { RemotePosition } from "../../../src/cluster/format-rpc.ts";
 import type { PeerNode } from "../../../src/cluster/peer-node.ts";
 import { clusterKey, FIRST_BYTE } from "../../../src/cluster/proof.ts";
+import { PLAIN_CALLS } from "../../../src/cluster/wire/call-shapes.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
+import { BUILD } from "../../../src/config/version.ts";
+import type { Build } from "../../../src/core/build.ts";
 import { PEER_TOPIC } from "../../../src/core/peers.ts";
 import { type RunningServer, startHttpServer } from "../../../src/http/server.ts";
 import type { Log } from "../../../src/observe/log.ts";
@@ -155,6 +158,38 @@ test("a node with another shape or another deployment is refused, one with other
   expect(said).toContain("its drives belong to deployment d2, the local drives to d1");
   expect(said).toContain("region: us-east-1 here, eu-1 there");
   expect(first.otherNodes().map(({ isUnlike }) => isUnlike)).toEqual([false, false, true]);
+  await leave(nodes);
+});
+
+test("nodes use the highest common wire version, and without one each names both builds", async () => {
+  const nodes = [await listening(), await listening(), await listening()] as const;
+  const hosts = nodes.map(({ host }) => host);
+  const buildOf = (i: number): Build => ({
+    ...BUILD,
+    version: `${i}.0`,
+    commit: "c",
+    wire: { lowest: 10 + i, highest: 11 + i },
+  });
+  const clusters = nodes.map((node, i) => join(node, hosts, { build: buildOf(i) }));
+  const [oldest, middle, newest] = clusters as [Cluster, Cluster, Cluster];
+  await Promise.all(clusters.map((cluster) => cluster.start()));
+
+  await waitFor("the middle node to connect", () => middle.others.every(({ isConnected }) => isConnected));
+  const call = { number: PLAIN_CALLS.space.number, since: 13, name: "call", isTimed: false, write() {}, read() {} };
+  const outcomes = await Promise.all(middle.others.map(({ remote }) => remote.calls?.call(call)));
+  expect(outcomes.map((outcome) => outcome?.ok === false && outcome.error.message.slice(-6))).toEqual([
+    "has 11",
+    "has 12",
+  ]);
+  expect(middle.otherNodes().map(({ build }) => build)).toEqual([buildOf(0), buildOf(2)]);
+
+  const hasLogged = ({ lines }: Node): boolean =>
+    lines.some((line) => /^node not connected.*no common wire version/.test(line));
+  await waitFor("both ends to log the cause", () => hasLogged(nodes[0]) && hasLogged(nodes[2]));
+  expect([oldest.otherNodes()[1]?.incompatibility, newest.otherNodes()[0]?.incompatibility]).toEqual([
+    "no common wire version: it speaks 12-13 (2.0, commit c), this node 10-11 (0.0, commit c)",
+    "no common wire version: it speaks 10-11 (0.0, commit c), this node 12-13 (2.0, commit c)",
+  ]);
   await leave(nodes);
 });
 
