@@ -3,6 +3,7 @@
  * 1 if a log could not be applied, or a resize has not ended.
  */
 import { openStore } from "../node/store/open-store.ts";
+import { faultText } from "../storage/slot/empty-slot.ts";
 import { type RunCommand, refuseNodes } from "./command.ts";
 
 export const flush: RunCommand = async ({ options, endpoints }, runtime) => {
@@ -11,6 +12,11 @@ export const flush: RunCommand = async ({ options, endpoints }, runtime) => {
 
   const store = await openStore(options, endpoints, runtime);
   const left = [...(await store.flush())];
+  for (const slot of store.localSlots) {
+    const fault = await slot.fault();
+    if (fault?.isNewer === true) left.push(faultText(slot.endpoint, fault));
+  }
+
   if (store.resize?.sources.some((id) => store.pools.layout.stateOf({ id }) !== "drained") === true) {
     left.push("the logs are applied, but MinIO would miss objects until the resize has ended: start the server again");
   }

@@ -365,6 +365,7 @@ async function openFiles(options: DriveLogOptions): Promise<DriveOutcome<Opened>
   const noteFile = new NoteFile(disk, `${directory}/checkpoint`, options.guard);
   const found = await noteFile.read();
   if (found.kind === "unreadable") return bad(files.error("read the checkpoint of the commit log", found.errno));
+  if (found.kind === "newer") return bad(new DriveError("Faulty", `${files.endpoint}: ${found.what}`));
 
   const segments = await LogSegments.open(disk, directory, size, () => groupSync.sync());
   if (typeof segments === "number") return bad(files.error("open the commit log", segments));

@@ -12,12 +12,14 @@ import type { CheckpointNote } from "../log/checkpoint-note.ts";
 import {
   type CommitRecord,
   claimedMark,
-  decodeRecord,
+  decodeBody,
   guessKey,
   HEADER_BYTES,
   type LogRecord,
   paddedLength,
+  type RecordHeader,
   readHeader,
+  unknownRecordText,
 } from "../log/log-record.ts";
 import { type LostRecords, readSegment, type Salvage, type SalvagedRecord } from "../log/log-salvage.ts";
 import type { LogSegment, LogSegments } from "../log/log-segments.ts";
@@ -69,6 +71,7 @@ export class MixedLog {
   private readonly holes: LostRecords[] = [];
   private readonly meta = new Uint8Array(new ArrayBuffer(META_BYTES_MAX));
   private unreadableBytes = 0;
+  private unknown: string | null = null;
   /**
    * True if the log had two writers. The evidence is any of: two marks in one use of a segment, a sequence that occurs
    * twice or follows an empty gap, or records after a clean checkpoint.
@@ -132,16 +135,19 @@ export class MixedLog {
     for (let at = 0; at + HEADER_BYTES <= bytes.length; ) {
       const length = view.getUint32(at, true);
       const mark = length < HEADER_BYTES ? undefined : intactMark(bytes, at, marks);
-      const decoded = mark === undefined ? null : decodeRecord(bytes, at, mark);
-      if (mark === undefined || decoded === null) {
+      if (mark === undefined) {
         if (hole < 0 && length > 0) hole = at;
         at += 8;
         continue;
       }
 
-      const { sequence } = readHeader(bytes, at, mark) as { readonly sequence: number };
+      const header = readHeader(bytes, at, mark) as RecordHeader;
+      const { sequence } = header;
+      const decoded = decodeBody(bytes, at, header);
+      if (sequence >= from && decoded === null) this.unknown ??= unknownRecordText(bytes, at, header);
+
       const end = at + paddedLength(length);
-      if (sequence >= from) {
+      if (sequence >= from && decoded !== null) {
         if (hole >= 0) this.holes.push(holeAt(bytes, segment, hole, sequence));
         // A single writer uses one mark, and puts each record directly after the one before.
         const isNext = sequence > highest && (sequence > highest + 1 || behind === at);
@@ -175,8 +181,8 @@ export class MixedLog {
 
     records.sort(byStamp);
     const highest = Math.max(...this.slots.map((slot) => slot.sequence), ...this.found.map((r) => r.sequence));
-    const { holes: lost, unreadableBytes } = this;
-    return { records, lost, highest, kept: records.length, unreadableBytes, mark: note.mark, isMixed: true };
+    const { holes: lost, unreadableBytes, unknown } = this;
+    return { records, lost, highest, kept: records.length, unreadableBytes, mark: note.mark, isMixed: true, unknown };
   }
 
   /** True if the directory tree lacks the change, and never had it. */

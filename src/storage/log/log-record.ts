@@ -6,6 +6,8 @@
  * Sequence, position and checksum are filled in when the batch is written: by `sealRecords`, or on real disks by native
  * code.
  *
+ * The header is frozen, so that every release can tell an intact record of a later one from the end of the log.
+ *
  * The mark is a secret per-log salt. Without it a client could store bytes that recovery would take for a record.
  */
 import type { NewDirectory, ObjectPath, SingleVersion, Stamp } from "../drive/drive.ts";
@@ -13,8 +15,7 @@ import { fromStored, storedAs } from "../drive/key-path.ts";
 
 export const HEADER_BYTES = 24;
 const ALIGN = 8;
-const TYPE = { commit: 1, settle: 2, fence: 3, rollBack: 4, promise: 5, dropBucket: 6, remove: 7 } as const;
-const TYPE_MAX = 7;
+export const TYPE = { commit: 1, settle: 2, fence: 3, rollBack: 4, promise: 5, dropBucket: 6, remove: 7 } as const;
 
 const HAS_IMAGE = 1;
 const IMAGE_IN_FILE = 2;
@@ -25,6 +26,8 @@ const PREV_IN_LOG = 32;
 const HAS_BASIS = 64;
 /** The second byte of the flags is the fast quorum. */
 const FAST_QUORUM_SHIFT = 8;
+export const KNOWN_FLAGS =
+  HAS_IMAGE | IMAGE_IN_FILE | HAS_PREV | PREV_IN_FILE | HEALS | PREV_IN_LOG | HAS_BASIS | (255 << FAST_QUORUM_SHIFT);
 /** The most bytes that an escaped key needs besides its bucket and path. */
 const ESCAPED_BYTES_MAX = 32;
 
@@ -291,8 +294,8 @@ export function sealRecords(bytes: Uint8Array, first: number): void {
 }
 
 /**
- * The header of the record at `at`; null = no intact record of this log is there. `verifiedTo`: the checksums of
- * records that begin before this offset are already verified.
+ * The header of the record at `at`, of whatever type; null = no intact record of this log is there. `verifiedTo`: the
+ * checksums of records that begin before this offset are already verified.
  */
 export function readHeader(bytes: Uint8Array, at: number, mark: number, verifiedTo = 0): RecordHeader | null {
   if (at + HEADER_BYTES > bytes.length) return null;
@@ -302,7 +305,7 @@ export function readHeader(bytes: Uint8Array, at: number, mark: number, verified
 
   const high = view.getUint32(at + 12, true);
   const type = view.getUint8(at + 20);
-  if (high >= 2 ** 21 || type === 0 || type > TYPE_MAX || markAt(view, at) !== mark) return null;
+  if (high >= 2 ** 21 || type === 0 || markAt(view, at) !== mark) return null;
 
   const sequence = high * 2 ** 32 + view.getUint32(at + 8, true);
   const position = view.getUint32(at + 16, true) & 0x00ff_ffff;
@@ -340,9 +343,14 @@ export function decodeRecord(bytes: Uint8Array, at: number, mark: number): Decod
   return header === null ? null : decodeBody(bytes, at, header);
 }
 
-/** Decodes the body of a record whose header was read. */
+/** Decodes the body of a record whose header was read. Null: this release writes no such type, flag or body. */
 export function decodeBody(bytes: Uint8Array, at: number, { length }: RecordHeader): DecodedRecord | null {
   return new RecordReader(bytes.subarray(at, at + length)).read();
+}
+
+/** Describes the intact record at `at`, which `decodeBody` has refused. */
+export function unknownRecordText(bytes: Uint8Array, at: number, { sequence }: RecordHeader): string {
+  return `record ${sequence} of its commit log has the type ${bytes[at + 20]}, in a form that this release does not know`;
 }
 
 /** The key that a corrupt record may belong to, for messages only. Null = unknown. */
@@ -404,6 +412,8 @@ class RecordReader {
     const stamp = this.stamp();
     const prevStamp = this.stamp();
     const flags = this.u32();
+    if ((flags & ~KNOWN_FLAGS) !== 0) return null;
+
     const basis = (flags & HAS_BASIS) === 0 ? 0 : this.u32();
     const newCount = this.u16();
     const oldCount = this.u16();

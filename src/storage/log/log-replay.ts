@@ -5,7 +5,14 @@
  */
 import { type Disk, step } from "../../sys/disk.ts";
 import type { CheckpointNote } from "./checkpoint-note.ts";
-import { type DecodedRecord, decodeBody, HEADER_BYTES, paddedLength, readHeader } from "./log-record.ts";
+import {
+  type DecodedRecord,
+  decodeBody,
+  HEADER_BYTES,
+  paddedLength,
+  readHeader,
+  unknownRecordText,
+} from "./log-record.ts";
 import type { LogSegment, LogSegments } from "./log-segments.ts";
 
 /** No sequence can be further ahead than this. It keeps old bytes from passing for later records. */
@@ -36,7 +43,23 @@ export async function readLog(
   each: (found: FoundRecord) => Promise<void> | void,
 ): Promise<LogEnd | number> {
   if (note.isClean) return { sequence: note.sequence, segment: null, torn: [], damage: null };
-  return await new LogReader(disk, segments, each).read(note);
+  return await new LogReader(disk, segments, note, each).read();
+}
+
+/**
+ * Describes the first record after the checkpoint that is intact and that this release does not know. Null: there is
+ * none before the log ends, is damaged or cannot be read.
+ */
+export async function findUnknownRecord(
+  disk: Disk,
+  segments: LogSegments,
+  note: CheckpointNote,
+): Promise<string | null> {
+  if (note.isClean) return null;
+
+  const reader = new LogReader(disk, segments, note, () => undefined);
+  await reader.readRecords();
+  return reader.unknown;
 }
 
 /** The bytes of a segment from `from` on. */
@@ -55,25 +78,41 @@ interface Unreadable {
 }
 
 class LogReader {
-  private expected = 0;
-  private mark = 0;
+  /** Describes the intact record at which reading had to stop; null = there is none. */
+  unknown: string | null = null;
+
+  private expected: number;
+  private readonly mark: number;
   private readonly visited = new Set<LogSegment>();
   private damage: string | null = null;
 
   constructor(
     private readonly disk: Disk,
     private readonly segments: LogSegments,
+    private readonly note: CheckpointNote,
     private readonly each: (found: FoundRecord) => Promise<void> | void,
-  ) {}
-
-  async read(note: CheckpointNote): Promise<LogEnd | number> {
+  ) {
     this.expected = note.sequence + 1;
     this.mark = note.mark;
+  }
 
+  async read(): Promise<LogEnd | number> {
+    const last = await this.readRecords();
+    if (typeof last === "number") return last;
+
+    // A log that is not understood or not whole is never written to, so nothing of it is wiped.
+    const torn = this.damage === null ? await this.scanRest() : [];
+    if (typeof torn === "number") return torn;
+    return { sequence: this.expected - 1, segment: last, torn, damage: this.damage };
+  }
+
+  /** Returns the segment of the last record, null if there is no record, or an errno. */
+  async readRecords(): Promise<LogSegment | null | number> {
+    const { note } = this;
     const noted = this.segments.all.find((s) => s.index === note.segment);
     if (noted !== undefined && noted.sizeBytes < note.offset) {
-      const damage = `segment-${noted.index} ends before the checkpoint`;
-      return { sequence: note.sequence, segment: null, torn: [], damage };
+      this.damage = `segment-${noted.index} ends before the checkpoint`;
+      return null;
     }
 
     let last: LogSegment | null = null;
@@ -92,10 +131,7 @@ class LogReader {
       }
       piece = await this.startingWith(this.expected);
     }
-
-    const torn = await this.scanRest();
-    if (typeof torn === "number") return torn;
-    return { sequence: this.expected - 1, segment: last, torn, damage: this.damage };
+    return last;
   }
 
   /** Reads records while their sequences are consecutive. Returns where they end in the segment. */
@@ -106,7 +142,8 @@ class LogReader {
 
       const decoded = decodeBody(bytes, at, header);
       if (decoded === null) {
-        this.damage = `record ${header.sequence} in segment-${segment.index} has a type that this version does not know`;
+        this.unknown = unknownRecordText(bytes, at, header);
+        this.damage = this.unknown;
         return from + at;
       }
 

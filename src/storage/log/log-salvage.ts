@@ -13,6 +13,7 @@ import {
   paddedLength,
   type RecordHeader,
   readHeader,
+  unknownRecordText,
 } from "./log-record.ts";
 import type { LogSegment, LogSegments } from "./log-segments.ts";
 
@@ -50,6 +51,8 @@ interface SalvagedPart {
   readonly ends: number[];
   /** Offset of a corrupt range -> the key that its record may have had. */
   readonly probableKeys: Map<number, string | null>;
+  /** As in Salvage. */
+  unknown: string | null;
 }
 
 export interface Salvage {
@@ -65,6 +68,8 @@ export interface Salvage {
   readonly mark: number;
   /** Two processes wrote the log at the same time. */
   readonly isMixed: boolean;
+  /** Describes an intact record after the checkpoint that this release does not know; null = there is none. */
+  readonly unknown: string | null;
 }
 
 /** `note`: null = the checkpoint file is lost. */
@@ -72,12 +77,14 @@ export async function salvage(disk: Disk, segments: LogSegments, note: Checkpoin
   const parts: SalvagedPart[] = [];
   let highest = note?.sequence ?? 0;
   let unreadableBytes = 0;
+  let unknown: string | null = null;
   const mark = note?.mark ?? (await currentMark(disk, segments));
 
   for (const segment of segments.all) {
     const { bytes, unreadable } = await readSegment(disk, segment);
     unreadableBytes += unreadable;
     const part = intactRecords(segment, bytes, note?.sequence ?? 0, mark);
+    unknown ??= part.unknown;
     if (part.sequences.length === 0) continue;
     highest = Math.max(highest, part.sequences.at(-1) as number);
     parts.push(part);
@@ -87,7 +94,7 @@ export async function salvage(disk: Disk, segments: LogSegments, note: Checkpoin
   const present = note === null ? latestEra(parts) : parts;
   const lost = missing(present, note);
   const records = present.flatMap((part) => recordsOf(part, mark));
-  return { records, lost, highest, kept: records.length, unreadableBytes, mark, isMixed: false };
+  return { records, lost, highest, kept: records.length, unreadableBytes, mark, isMixed: false, unknown };
 }
 
 function recordsOf({ segment, sequences, offsets, ends }: SalvagedPart, mark: number): SalvagedRecord[] {
@@ -147,13 +154,14 @@ export async function readSegment(
  * use of the segment.
  */
 function intactRecords(segment: LogSegment, bytes: Uint8Array, after: number, mark: number): SalvagedPart {
-  const part: SalvagedPart = { segment, sequences: [], offsets: [], ends: [], probableKeys: new Map() };
+  const part: SalvagedPart = { segment, sequences: [], offsets: [], ends: [], probableKeys: new Map(), unknown: null };
   let last = after;
   let isHole = false;
 
   for (let at = 0; at + HEADER_BYTES <= bytes.length; ) {
     const header = readHeader(bytes, at, mark);
     if (header === null || decodeRecord(bytes, at, mark) === null) {
+      if (header !== null && header.sequence > last) part.unknown ??= unknownRecordText(bytes, at, header);
       if (!isHole) part.probableKeys.set(at, guessKey(bytes, at));
       isHole = true;
       at = afterHole(bytes, at, last, mark);

@@ -21,6 +21,7 @@ import { decodeRecord, type LogRecord, paddedLength, RecordWriter, sealRecords, 
 import { readLog } from "../log/log-replay.ts";
 import { type LostRecords, readSegment, type Salvage, type SalvagedRecord, salvage } from "../log/log-salvage.ts";
 import { type LogSegment, LogSegments, type LogSize } from "../log/log-segments.ts";
+import { NEWER_LOG_ADVICE } from "../log/newer-log.ts";
 import { markRebuild } from "./rebuild-mark.ts";
 
 export class RepairError extends OperatingError<"CannotRepair"> {}
@@ -81,6 +82,7 @@ export async function repairLog(options: RepairOptions): Promise<RepairReport> {
   try {
     const noteFile = new NoteFile(disk, `${directory}/checkpoint`);
     const found = await noteFile.read();
+    if (found.kind === "newer") refuseNewer(root, found.what);
     const note = found.kind === "intact" ? found.note : null;
 
     const mixed = await MixedLog.read(disk, root, segments, noteFile.slots);
@@ -89,13 +91,23 @@ export async function repairLog(options: RepairOptions): Promise<RepairReport> {
     if (damage === null) return intact;
 
     const salvaged = isMixed ? await mixed.salvage() : await salvage(disk, segments, note);
+    if (salvaged.unknown !== null) refuseNewer(root, salvaged.unknown);
     return await new Repair(options, { segments, note, noteFile, damage }).run(salvaged);
   } finally {
     await segments.close();
   }
 }
 
-async function damageOf(disk: Disk, segments: LogSegments, found: FoundNote): Promise<string | null> {
+/** A repair would drop what it cannot decode. */
+function refuseNewer(root: string, what: string): never {
+  fail(root, `${what}. ${NEWER_LOG_ADVICE}`, 0);
+}
+
+async function damageOf(
+  disk: Disk,
+  segments: LogSegments,
+  found: Exclude<FoundNote, { kind: "newer" }>,
+): Promise<string | null> {
   if (found.kind === "absent") return segments.all.length > 0 ? "its checkpoint file is missing" : null;
   if (found.kind === "damaged") return "its checkpoint file cannot be read";
   if (found.kind === "unreadable") return `its checkpoint file cannot be read: ${errnoText(found.errno)}`;

@@ -12,6 +12,8 @@ export interface Fault {
   readonly reason: string;
   /** Whole sentences that say what to do. "" if the reason says it. */
   readonly advice: string;
+  /** A later release has written the drive. It may hold writes that this one cannot see. */
+  readonly isNewer?: true;
 }
 
 /** What is known about the slot besides its directory. */

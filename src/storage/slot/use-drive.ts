@@ -8,11 +8,12 @@ import type { SpanSink } from "../../observe/live/trace.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { type DriveDisk, Ignore, type Step, step } from "../../sys/disk.ts";
 import type { Rng } from "../../sys/rng.ts";
-import type { CommitLogSettings } from "../commit/drive-log.ts";
+import { type CommitLogSettings, LOG_DEFAULTS } from "../commit/drive-log.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { GroupSyncs } from "../files/group-syncs.ts";
 import type { IndexOptions } from "../index/drive-index.ts";
 import { LocalDrive } from "../local/local-drive.ts";
+import { NEWER_LOG_ADVICE, unknownInLog } from "../log/newer-log.ts";
 import { detachLog } from "../repair/detach-log.ts";
 import { isMarkedForRebuild, markRebuild, RebuildMarkError } from "../repair/rebuild-mark.ts";
 import { releaseStartSpace } from "../space/ballast.ts";
@@ -190,12 +191,16 @@ export function takeFormat(path: string, tmp: string): readonly Step[] {
 /** Opens a drive that has this format. */
 export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isReplaced: boolean): Promise<Used> {
   assert(root.device >= 0, "an opened drive was inspected");
-  await root.disk.run([step.unrelatedChildren(root.path)]); // makes the file system place buckets apart from each other
 
   const { rng, clock, syncs, owners, index, commitLog, warn } = deps;
   const claim = await owners?.take(root.path); // only a folder that was just created is not ours yet
   if (typeof claim === "object") return unused(inUse(["it"], claim.heldBy));
 
+  // Nothing above this check may write to the drive.
+  const unknown = await unknownInLog(root.disk, root.path, commitLog ?? LOG_DEFAULTS);
+  if (unknown !== null) return unused({ reason: unknown, advice: NEWER_LOG_ADVICE, isNewer: true });
+
+  await root.disk.run([step.unrelatedChildren(root.path)]); // makes the file system place buckets apart from each other
   if (commitLog?.reservesSpace === true) await releaseStartSpace(root.disk, root.path);
   const guard = (await owners?.mark(root.path)) ?? [];
   if (typeof guard === "number") return unused(`its owner file cannot be written: ${await whyNot(root, guard)}`);
