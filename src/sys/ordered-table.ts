@@ -91,6 +91,7 @@ export interface OrderedTable {
 }
 
 export interface Tables {
+  /** Throws TableError, also for a file of another version. */
   open(path: string): Promise<OrderedTable | "absent" | "damaged">;
   /** Makes an empty table and replaces an existing one. The directory must exist. */
   create(path: string): Promise<OrderedTable>;

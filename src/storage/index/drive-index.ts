@@ -291,6 +291,12 @@ export class DriveIndex implements CommitSink {
     const isMarkedOpen = mark === `${identity} open ${ROWS}`;
     if (isMarkedOpen && replayFrom !== null && opened.position() + 1n >= BigInt(replayFrom)) return opened;
 
+    const rows = mark.split(" ")[2] ?? ROWS;
+    if (rows !== ROWS) {
+      const versions = `has rows of version ${rows} and is rebuilt in this release's version ${ROWS}`;
+      this.options.warn(`${this.options.endpoint}: the key index ${versions}`);
+    }
+
     await opened.close();
     return null;
   }

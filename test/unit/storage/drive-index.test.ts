@@ -2,6 +2,7 @@
  * The life of a key index on real SQLite files, over a tree in memory: damage, crashes, and changes that are reported
  * again.
  */
+import { Database } from "bun:sqlite";
 import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -157,4 +158,33 @@ test("after a crash an index is used only if the changes that it missed are repo
   expect(place.inspections).toBeGreaterThan(inspections);
   expect((await keysOf(late))?.length).toBe(7);
   await late.close();
+});
+
+test.each([
+  ["layout", "has version 9 and is rebuilt in this release's version 2"],
+  ["rows", "has rows of version 9 and is rebuilt in this release's version 4"],
+])("an index with another version of its %s is rebuilt, and is not called damaged", async (part, words) => {
+  const place = await newPlace(`version-${part}`, ["a"]);
+  const start = async (): Promise<DriveIndex> => {
+    const index = indexAt(place);
+    await index.readMark();
+    await index.replayFrom(1);
+    await index.begin();
+    await index.settled();
+    return index;
+  };
+  await (await start()).close();
+
+  if (part === "layout") {
+    using db = new Database(`${place.root}/.minio.sys/sherd/index.db`);
+    db.run("pragma user_version = 9");
+  } else {
+    await place.disk.run([step.writeFile(`${place.root}/.minio.sys/tmp/sherd-index`, Buffer.from("id clean 9"))]);
+  }
+
+  place.keys.add("b");
+  const index = await start();
+  expect(place.warnings).toEqual([expect.stringContaining(words)]);
+  expect(await keysOf(index)).toEqual(["a", "b"]);
+  await index.close();
 });

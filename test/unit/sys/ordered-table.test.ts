@@ -93,7 +93,7 @@ test.each(KINDS)("%s: what was written is there when it is opened again; create 
   await third.close();
 });
 
-test("a foreign file, an older layout and torn pages count as damaged", async () => {
+test("a foreign file, an empty one and torn pages count as damaged", async () => {
   const path = join(folder, "damaged.db");
   writeFileSync(path, "this is not a database, and it is longer than a header would be: ".repeat(40));
   expect(await sqlite.open(path)).toBe("damaged");
