@@ -2,7 +2,8 @@
  * DocumentType is the one form of the JSON that sherd stores for itself, in system documents and in the notes of
  * drives. docs/internals/format.md §11 lists the types, and says when a change of a schema needs a new version.
  *
- * A stored document is an object with a `version`. One of a newer version is neither read nor changed.
+ * A stored document is an object with a `version`. One of a newer version is neither read nor changed. Nor is one with
+ * an unknown word where the schema has a choice of words: damage does not turn one word into another.
  *
  * A field that the schema does not know stays with the object in which it was read, at any depth, and is written back
  * with it. A copy by spreading has it too. An object that is built anew has none, but `change` always keeps those of
@@ -14,6 +15,12 @@ import { FormatError } from "../format-error.ts";
 
 /** A newer release has written the document. It is no FormatError, because callers replace what is damaged. */
 export class NewerDocumentError extends OperatingError<"NewerDocument"> {}
+
+/** For a `catch` that confines the refusal to one document. Throws every other error again. */
+export function newerOrThrow(error: unknown): NewerDocumentError {
+  if (error instanceof NewerDocumentError) return error;
+  throw error;
+}
 
 export interface DocumentSpec<T> {
   /** The path below `.minio.sys`, with placeholders such as `<bucket>`. */
@@ -60,6 +67,11 @@ export interface StoredDocument<T> {
 const UNKNOWN = Symbol("unknown fields");
 type Fields = Record<string, unknown> & { [UNKNOWN]?: object };
 
+type Reading<T> =
+  | { readonly kind: "read"; readonly value: T }
+  | { readonly kind: "damaged" }
+  | { readonly kind: "newer"; readonly what: string };
+
 const UTF8 = new TextDecoder("utf-8", { fatal: true });
 
 /** Declares a type. Add its row to docs/internals/format.md §11. */
@@ -68,7 +80,7 @@ export function documentType<T extends object>(spec: DocumentSpec<T>): DocumentT
 }
 
 export class DocumentType<T extends object> {
-  constructor(private readonly spec: DocumentSpec<T>) {}
+  constructor(readonly spec: DocumentSpec<T>) {}
 
   encode(value: T): Uint8Array {
     const document = { version: this.spec.version, ...value };
@@ -87,25 +99,35 @@ export class DocumentType<T extends object> {
 
   /** Throws FormatError and NewerDocumentError. They name `path` and quote no content, which may be secret. */
   parse(bytes: Uint8Array, path = this.spec.name): T {
-    const stored = unwrap(bytes);
-    if (stored === null) throw new FormatError(`${path} is damaged`);
-
-    const { version, schema } = this.spec;
-    if (stored.version > version) {
-      const message = `${path} has version ${stored.version}, and this release reads up to ${version}: upgrade sherd`;
-      throw new NewerDocumentError("NewerDocument", message);
-    }
-
-    const { data } = schema.safeParse(stored.fields);
-    if (data === undefined) throw new FormatError(`${path} is damaged`);
-    attachUnknownFields(data, stored.fields);
-    return data;
+    const reading = this.read(bytes);
+    if (reading.kind === "damaged") throw new FormatError(`${path} is damaged`);
+    if (reading.kind === "newer")
+      throw new NewerDocumentError("NewerDocument", `${path} ${reading.what}: upgrade sherd`);
+    return reading.value;
   }
 
   /** Whether `decode` would throw NewerDocumentError. */
   isNewer(bytes: Uint8Array | null): boolean {
-    const stored = bytes === null ? null : unwrap(bytes);
-    return stored !== null && stored.version > this.spec.version;
+    return bytes !== null && this.read(bytes).kind === "newer";
+  }
+
+  private read(bytes: Uint8Array): Reading<T> {
+    const stored = unwrap(bytes);
+    if (stored === null) return { kind: "damaged" };
+
+    const { version, schema } = this.spec;
+    if (stored.version > version) {
+      return { kind: "newer", what: `has version ${stored.version}, and this release reads up to ${version}` };
+    }
+
+    const parsed = schema.safeParse(stored.fields, { reportInput: true });
+    if (!parsed.success) {
+      const isNewer = parsed.error.issues.some(isUnknownWord);
+      return isNewer ? { kind: "newer", what: "has a word that this release does not know" } : { kind: "damaged" };
+    }
+
+    attachUnknownFields(parsed.data, stored.fields);
+    return { kind: "read", value: parsed.data };
   }
 
   at(store: DocumentStore | SealedDocuments, path: string): StoredDocument<T> {
@@ -152,6 +174,14 @@ function unwrap(bytes: Uint8Array): { readonly version: number; readonly fields:
 
   const { version = 1, ...fields } = json;
   return typeof version === "number" && Number.isInteger(version) && version >= 1 ? { version, fields } : null;
+}
+
+/** A word may be the value of an enum, the tag of a union, or a key of a record whose keys are an enum. */
+function isUnknownWord(issue: z.core.$ZodIssue): boolean {
+  if (issue.code === "invalid_value") return typeof issue.input === "string";
+  if (issue.code === "unrecognized_keys") return true;
+  if (issue.code !== "invalid_union" || issue.discriminator === undefined) return false;
+  return isObject(issue.input) && typeof issue.input[issue.discriminator] === "string";
 }
 
 /** Gives each object in `parsed` the fields that the schema has dropped from its counterpart in `stored`. */
