@@ -1,5 +1,5 @@
 /** Removes the journals of targets that are no longer configured. They are kept for a while, in case one returns. */
-import { parseEvent } from "./event.ts";
+import { DOCUMENT as EVENT, parseEvent } from "./event.ts";
 import { JOURNAL_FOLDER, type JournalStore } from "./journal.ts";
 
 const KEPT_MS = 30 * 86_400_000;
@@ -27,6 +27,7 @@ export async function removeAbandoned(
         if (bytes === null) continue;
 
         const lines = Buffer.from(bytes).toString().split("\n");
+        if (lines.some((line) => EVENT.isNewer(Buffer.from(line)))) continue;
         if (mustStay() || nowMs - (parseEvent(lines.at(-1) ?? "")?.timeMs ?? 0) < KEPT_MS) break;
 
         await store.changeDocument(path, (now) => (now !== null && Buffer.compare(now, bytes) === 0 ? null : now));

@@ -1,5 +1,7 @@
 /** BucketEvent: an event as the journal stores it, and its conversion to the record that MinIO's consumers expect. */
+
 import { z } from "zod";
+import { documentType } from "../core/formats/document-type.ts";
 import type { EventContent, Intent, ObjectEvent } from "../object/context/events.ts";
 import { replicationStatusOf } from "../object/context/replication-meta.ts";
 import { TAGGING_KEY } from "../object/context/version-info.ts";
@@ -32,6 +34,14 @@ const BUCKET_EVENT = z.object({
     .optional(),
 });
 export type BucketEvent = z.infer<typeof BUCKET_EVENT>;
+
+/** Each line of a segment is a document. */
+export const DOCUMENT = documentType({
+  name: "config/sherd-events/<target>/<node>/<segment>",
+  version: 1,
+  schema: BUCKET_EVENT,
+  ifDamaged: "empty",
+});
 
 /** What all records of a deployment share. */
 export interface Deployment {
@@ -86,13 +96,14 @@ function metadataOf({ metadata, internal }: EventContent): Record<string, string
   return shown;
 }
 
-/** Parses a line of the journal. Returns null if it is not an event. */
-export function parseEvent(line: string): BucketEvent | null {
-  try {
-    return BUCKET_EVENT.safeParse(JSON.parse(line)).data ?? null;
-  } catch {
-    return null;
-  }
+/** The event as a line of the journal. */
+export function lineOf(event: BucketEvent): string {
+  return new TextDecoder().decode(DOCUMENT.encode(event));
+}
+
+/** Parses a line of the segment at `path`. Returns null if it is not an event. Throws NewerDocumentError. */
+export function parseEvent(line: string, path?: string): BucketEvent | null {
+  return DOCUMENT.decode(Buffer.from(line), path);
 }
 
 /** Returns the record as JSON. Targets get the key form-encoded, listeners plain. */

@@ -15,7 +15,7 @@ import { QuorumError } from "../core/quorum-error.ts";
 import type { Store } from "../erasure/store.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Rng } from "../sys/rng.ts";
-import { type BucketEvent, parseEvent } from "./event.ts";
+import { type BucketEvent, lineOf, parseEvent } from "./event.ts";
 
 export const JOURNAL_FOLDER = "config/sherd-events/";
 /** A segment is closed at this many characters, which bounds what an append rewrites. */
@@ -67,7 +67,7 @@ interface Append {
   readonly done: PromiseWithResolvers<void>;
 }
 
-export function entryOf(event: BucketEvent, line = JSON.stringify(event)): JournalEntry {
+export function entryOf(event: BucketEvent, line = lineOf(event)): JournalEntry {
   return { event, line, dueMs: 0, state: "new", segment: null };
 }
 
@@ -262,7 +262,10 @@ export class Journal {
     if (entry.segment?.entries?.delete(entry) === true) entry.segment.delivered.push(entry.line);
   }
 
-  /** Reads the undelivered events of a segment. Lines that are not events count as delivered. Throws QuorumError. */
+  /**
+   * Reads the undelivered events of a segment. Damaged lines count as delivered. Throws QuorumError, and
+   * NewerDocumentError, so that the segment waits for a release that knows all of its events.
+   */
   async read(segment: Segment): Promise<Set<JournalEntry>> {
     const entries = new Set<JournalEntry>();
     const lines = linesOf(await this.deps.store.readDocument(segment.path));
@@ -270,7 +273,7 @@ export class Journal {
 
     for (const line of lines) {
       if (delivered.has(line)) continue;
-      const event = parseEvent(line);
+      const event = parseEvent(line, segment.path);
       if (event === null) segment.delivered.push(line);
       else entries.add({ ...entryOf(event, line), segment });
     }

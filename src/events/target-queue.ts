@@ -1,4 +1,5 @@
 /** TargetQueue puts together what one node has for one target: journal, adoption and delivery. */
+import { newerOrThrow } from "../core/formats/document-type.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { Peers } from "../core/peers.ts";
 import type { Log } from "../observe/log.ts";
@@ -101,7 +102,10 @@ export class TargetQueue {
 
   private async countBacklog(signal: AbortSignal): Promise<void> {
     const uncounted = this.journal.segments.filter((segment) => summaryOf(segment) === null);
-    for (const segment of uncounted.slice(0, COUNTED_PER_TICK)) if (!signal.aborted) await this.journal.read(segment);
+    for (const segment of uncounted.slice(0, COUNTED_PER_TICK)) {
+      if (signal.aborted) return;
+      await this.journal.read(segment).catch(newerOrThrow); // the delivery reports a newer one
+    }
   }
 
   /** Resolves when the event is durable. Throws QuorumError. */

@@ -263,3 +263,23 @@ test("the journal of a removed target is deleted after 30 days, and not before",
     [],
   ]);
 });
+
+test("a segment of a later release stays as it is, is reported, and holds up no other", async () => {
+  const world = await World.start(7);
+  world.target = refuse;
+  await world.run(world.put(1, "a"));
+
+  const { store, clock } = world.on(2).objects;
+  const [segment = ""] = await world.segments(2);
+  const later = segment.replace(/[^/]+$/, "0-later");
+  await world.run(store.writeDocument(later, Buffer.from('{"version":2}')));
+
+  world.cluster.node(1).kill();
+  world.target = () => undefined;
+  expect(await world.missing(["Put a"])).toEqual([]);
+  await world.cluster.time.pass(5_000);
+  await world.run(removeAbandoned(store, () => false, clock.nowMs() + 31 * 86_400_000, SIGNAL));
+
+  expect(await world.segments(2)).toEqual([later]);
+  expect(world.cluster.log.join()).toContain(`${later} has version 2`);
+});
