@@ -6,6 +6,7 @@
  * deployment's objects only through owner.ts.
  */
 
+import { NewerDocumentError, newerOrThrow } from "../core/formats/document-type.ts";
 import { mapLimit } from "../core/map-limit.ts";
 import { messageOf } from "../core/message-of.ts";
 import { Semaphore } from "../core/semaphore.ts";
@@ -14,6 +15,7 @@ import type { JobTable } from "../jobs/job-table.ts";
 import { type TaskId, type TaskKind, type TaskPass, type TaskShare, WHOLE_STORE } from "../jobs/task.ts";
 import type { TaskRunner } from "../jobs/task-runner.ts";
 import { newObjectKey } from "../object/context/object-key.ts";
+import { LogLimiter, ONCE } from "../observe/log-limiter.ts";
 import { BatchError, definitionOf, readYaml } from "./definition.ts";
 import { nextJob, RUNNING_MAX, requireRoom } from "./job-shares.ts";
 import { JOB_FOLDER, type JobRecord, JobStore, newRecord, pathOf } from "./job-store.ts";
@@ -60,10 +62,12 @@ export class BatchJobs {
   /** Finished jobs never change, so the holder of the lease reads each of them once. */
   private readonly finished = new Map<string, JobRecord>();
   private readonly creating = new Semaphore(1);
+  private readonly newerJobs: LogLimiter;
 
   constructor(deps: BatchDeps) {
     this.store = new JobStore(deps.documents);
     this.deps = { ...deps, store: this.store };
+    this.newerJobs = new LogLimiter(deps.objects.clock, ONCE);
     this.runner = deps.jobs.addTasks(BATCH, {
       due: (share) => this.due(share),
       run: ({ name }, pass) => this.run(name, pass),
@@ -130,7 +134,7 @@ export class BatchJobs {
     const ids = await this.store.ids();
     for (const id of new Set(this.finished.keys()).difference(new Set(ids))) this.finished.delete(id);
 
-    const records = await mapLimit(ids, READS_AT_ONCE, async (id) => this.finished.get(id) ?? this.store.read(id));
+    const records = await mapLimit(ids, READS_AT_ONCE, async (id) => this.finished.get(id) ?? this.readKnown(id));
     return records.filter((record) => record !== null).sort((a, b) => a.startedMs - b.startedMs);
   }
 
@@ -157,6 +161,15 @@ export class BatchJobs {
     } finally {
       this.creating.release(1, client);
     }
+  }
+
+  /** A job of a newer release is left to that release, and stops no other. */
+  private async readKnown(id: string): Promise<JobRecord | null> {
+    const record = await this.store.read(id).catch(newerOrThrow);
+    if (!(record instanceof NewerDocumentError)) return record;
+
+    if (this.newerJobs.shouldLog(id)) this.deps.log.warn("batch job delayed", { id, message: record.message });
+    return null;
   }
 
   private changed(): void {

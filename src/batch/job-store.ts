@@ -57,7 +57,7 @@ const RECORD = z.object({
 });
 export type JobRecord = z.infer<typeof RECORD>;
 
-const DOCUMENT = documentType({
+export const DOCUMENT = documentType({
   name: "config/sherd-batch/<job>.json",
   version: 1,
   schema: RECORD,

@@ -22,7 +22,7 @@ const ROOT_RIGHTS = { mayEverything: true, verdictOn: () => "allow" };
 const OWNER = { user: "root", accessKey: null, secretKey: "", origin: { address: "::1", isTls: false, userAgent: "" } };
 const { signal } = new AbortController();
 
-test("a job whose node dies in its first commit is finished by another", async () => {
+test("a job whose node dies in its first commit is finished by another, beside a job of a later release", async () => {
   const cluster = await SimulatedCluster.start(loadCodec({ isa: -1 }), 1, SHAPE);
   const run = <T>(work: Promise<T>): Promise<T> => cluster.time.finish(work, 600_000);
   const first = Promise.withResolvers<number>();
@@ -42,6 +42,8 @@ test("a job whose node dies in its first commit is finished by another", async (
   });
   const on = (number: number) => jobs[number - 1] as (typeof jobs)[number];
   for (let i = 0; i < 24; i++) await run(putBytes(on(1).pools, `k${i}`, Buffer.alloc(10)));
+  const later = `config/sherd-batch/later-${"a".repeat(22)}.json`;
+  await run(on(1).pools.writeDocument(later, Buffer.from('{"version":2}')));
   const yaml = "expire: {apiVersion: v1, bucket: bucket, rules: [{type: object}]}";
   await run(on(1).clock.sleep(1_000));
   const starting = on(1).batch.start({ yaml, ...OWNER, confirm: () => undefined });
@@ -55,4 +57,6 @@ test("a job whose node dies in its first commit is finished by another", async (
   const listing = { bucket: "bucket", prefix: "", delimiter: "", after: "", inclusive: false, limit: 99 };
   const { entries } = await run(pools.list({ ...listing, allVersions: true, signal }));
   expect([(await run(batch.list()))[0]?.state, entries.map(({ key }) => key)]).toEqual(["complete", ["k9"]]);
+  expect(await run(pools.readDocument(later))).not.toBeNull();
+  expect(cluster.log.join()).toContain(`${later} has version 2`);
 });
