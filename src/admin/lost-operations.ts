@@ -1,5 +1,6 @@
 /** Admin API: the lost versions of the whole store, page by page. Source: docs/admin.md §3.8. */
 
+import { NewerDocumentError, newerOrThrow } from "../core/formats/document-type.ts";
 import { formatRfc3339 } from "../core/formats/go-time.ts";
 import { mapLimit } from "../core/map-limit.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
@@ -40,7 +41,17 @@ export async function listLostVersions(call: AdminCall): Promise<AdminReply> {
 
 /** Null: the version has been deleted or overwritten since it was recorded. */
 async function describe(call: AdminCall, set: ErasureSet, name: string): Promise<Record<string, string> | null> {
-  const record = await readRecord(set, name);
+  const record = await readRecord(set, name).catch(newerOrThrow);
+  if (record instanceof NewerDocumentError) {
+    return {
+      bucket: "",
+      key: "",
+      versionId: "",
+      modTime: "",
+      found: new Date(0).toISOString(),
+      reason: record.message,
+    };
+  }
   if (record === null || (await versionOf(set, record)) === "gone") return null;
 
   const { bucket, versionId, modTimeNs, foundMs, reason } = record;

@@ -34,7 +34,12 @@ const RECORD = z.object({
 });
 export type LostRecord = z.infer<typeof RECORD>;
 
-const DOCUMENT = documentType({ name: "sherd/lost/<0-f>/<name>", version: 1, schema: RECORD, ifDamaged: "empty" });
+export const DOCUMENT = documentType({
+  name: "sherd/lost/<0-f>/<name>",
+  version: 1,
+  schema: RECORD,
+  ifDamaged: "empty",
+});
 
 /** Records and logs the versions that are not recorded yet, and copies known records to drives that lack them. */
 export async function recordLost(

@@ -2,6 +2,7 @@
  * LostReviewJob keeps the records of lost versions accurate. It removes those whose version was deleted or overwritten,
  * so that writes need not check for a record. It retries the heal when shards have come back, and once a day.
  */
+import { NewerDocumentError, newerOrThrow } from "../core/formats/document-type.ts";
 import { dataState } from "../erasure/repair/heal-version.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Entry, Job, Pass } from "../jobs/job.ts";
@@ -51,7 +52,8 @@ export class LostReviewJob implements Job {
   async *entries(pass: Pass): AsyncGenerator<RecordEntry> {
     for (const name of this.names) {
       await pass.pace(1);
-      const record = await readRecord(this.set, name);
+      const record = await readRecord(this.set, name).catch(newerOrThrow);
+      if (record instanceof NewerDocumentError) continue; // it stays, and is counted and listed
       if (record !== null) yield { key: { bucket: record.bucket, path: record.path }, name, record };
     }
   }

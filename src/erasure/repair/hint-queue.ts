@@ -291,11 +291,17 @@ function noteText(lines: Iterable<string>): string {
   return `${body}${hashOf(body)}\n`;
 }
 
-/** The lines of a note; null = the hash does not match. */
+/**
+ * The lines of a note. Null: the hash does not match, or a line has a later release's form. Passing over that line
+ * would leave its key unhealed, whereas null leads to a comparison.
+ */
 function linesOf(text: string): readonly string[] | null {
   const end = text.lastIndexOf("\n", text.length - 2) + 1;
   const body = text.slice(0, end);
-  return text.slice(end).trimEnd() === hashOf(body) ? body.split("\n").slice(0, -1) : null;
+  if (text.slice(end).trimEnd() !== hashOf(body)) return null;
+
+  const lines = body.split("\n").slice(0, -1);
+  return lines.every((line) => missedOf(line) !== null) ? lines : null;
 }
 
 function hashOf(body: string): string {
@@ -303,10 +309,10 @@ function hashOf(body: string): string {
 }
 
 function missedOf(line: string): MissedOperation | null {
-  const fields: unknown = JSON.parse(line); // the hash has proved that this process wrote the line
-  if (!Array.isArray(fields)) return null;
+  if (!line.startsWith("[")) return null;
 
-  const [bucket, path, stamp, sinceMs, removed] = fields as unknown[];
+  const fields: unknown[] = JSON.parse(line); // the hash has proved that sherd wrote the line
+  const [bucket, path, stamp, sinceMs, removed] = fields;
   if (typeof bucket !== "string" || typeof path !== "string" || typeof stamp !== "string") return null;
   if (typeof removed !== "string" || !/^\d{1,20}$/.test(stamp)) return null;
   return { key: { bucket, path }, stamp: BigInt(stamp), sinceMs: Number(sinceMs), removed };

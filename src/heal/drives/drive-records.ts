@@ -26,7 +26,12 @@ const RECORD = z.object({
   model: text,
   serial: text,
 });
-const DOCUMENT = documentType({ name: "sherd/drives/<position>", version: 1, schema: RECORD, ifDamaged: "empty" });
+export const DOCUMENT = documentType({
+  name: "sherd/drives/<position>",
+  version: 1,
+  schema: RECORD,
+  ifDamaged: "empty",
+});
 
 export class DriveRecords {
   /** For each drive, the records that it is known to have. */

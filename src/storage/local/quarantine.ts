@@ -37,7 +37,7 @@ const VERSION = z.object({
     .regex(/^\d{1,20}$/)
     .catch("0"),
 });
-const DOCUMENT = documentType({
+export const DOCUMENT = documentType({
   name: "sherd/quarantine/<id>/version.json",
   version: 1,
   schema: VERSION,
@@ -54,6 +54,10 @@ export class Quarantine {
   /** Quarantines a version. `version.json` is the commit point, and is written once everything else is durable. */
   async keep(version: QuarantinedVersion): Promise<DriveOutcome<void>> {
     const folder = `${FOLDER}/${version.id}`;
+    const stored = await this.notes.read(`${folder}/version.json`);
+    if (!stored.ok) return stored;
+    if (DOCUMENT.isNewer(stored.value)) return bad(this.newerError(version.id));
+
     const meta = await this.notes.write(`${folder}/xl.meta`, version.meta, false);
     if (!meta.ok) return meta;
 
@@ -83,9 +87,7 @@ export class Quarantine {
       ]);
       if (!text.ok) return text;
       if (!meta.ok) return meta;
-      if (DOCUMENT.isNewer(text.value)) {
-        return bad(new DriveError("Denied", `${this.notes.pathOf(`${FOLDER}/${id}`)} is of a newer release of sherd`));
-      }
+      if (DOCUMENT.isNewer(text.value)) return bad(this.newerError(id));
 
       const version = text.value === null || meta.value === null ? null : versionOf(id, text.value, meta.value);
       if (version !== null) found.push(version);
@@ -107,6 +109,10 @@ export class Quarantine {
       step.removeTree(trash, Ignore.any),
     ]);
     return error === 0 ? good(undefined) : bad(this.files.error("drop from quarantine", error));
+  }
+
+  private newerError(id: string): DriveError {
+    return new DriveError("Denied", `${this.notes.pathOf(`${FOLDER}/${id}`)} is of a newer release of sherd`);
   }
 
   /** Makes a directory with links to the files of another. If that does not exist, nothing is made. */

@@ -110,3 +110,16 @@ test("more records than fit on a page are all listed, also while their set has n
   await at.run(recordLost(at.store.set, { bucket: "bucket", path: "k" }, lost, quietLog));
   expect(await listed(at)).toHaveLength(260);
 });
+
+test("the record of a later release is listed and left, and the one behind it is still reviewed", async () => {
+  const at = await TimedStore.open(SHAPES["one set"]);
+  const lost = [{ versionId: "null", modTimeNs: 1n, reason: "gone since" }];
+  const later = `lost/0/${"0".repeat(16)}-${"0".repeat(16)}`;
+  for (const set of at.store.sets) {
+    await at.run(set.each((drive) => drive.maintenance.writeNote(later, Buffer.from('{"version":2}'), true)));
+    await at.run(recordLost(set, { bucket: "bucket", path: "k" }, lost, quietLog));
+  }
+
+  await runJobsForTwoMinutes(at);
+  expect([await listed(at), await metric(at)]).toEqual([[""], 1]);
+});
