@@ -5,10 +5,21 @@
  */
 
 import { FormatError } from "../core/format-error.ts";
+import { NewerDocumentError } from "../core/formats/document-type.ts";
 import { formatRfc3339, GO_ZERO_TIME, parseRfc3339 } from "../core/formats/go-time.ts";
 import { messageOf } from "../core/message-of.ts";
 
 export type JsonObject = Readonly<Record<string, unknown>>;
+
+/** The version of what sherd adds to MinIO's documents, in `sherdVersion`. It is left out while it is 1. */
+const OWN_VERSION = 1;
+const OWN_FIELDS: readonly string[] = [
+  "sherdUserId",
+  "sherdClientSignature",
+  "sherdRevocationId",
+  "sherdSecretTag",
+  "sherdMemberIds",
+];
 
 export interface Revocable {
   /**
@@ -68,7 +79,7 @@ export interface StoredMapping extends Revocable {
 
 /** Decodes an identity document (docs/internals/format.md §7.4). Throws FormatError. */
 export function decodeIdentity(bytes: Uint8Array): StoredIdentity {
-  const file = objectOf(parsed(bytes), "an identity");
+  const file = fileOf(bytes, "an identity");
   const credentials = objectOf(file["credentials"], "credentials");
   const text = (name: string): string => textOf(credentials[name]);
   const status = text("status");
@@ -122,7 +133,7 @@ export function encodeIdentity(identity: StoredIdentity): Uint8Array {
 
 /** Decodes a group's `members.json`. Throws if it is not a JSON object. */
 export function decodeGroup(bytes: Uint8Array): StoredGroup {
-  const file = objectOf(parsed(bytes), "a group");
+  const file = fileOf(bytes, "a group");
   return {
     isEnabled: file["status"] !== "disabled",
     members: textsOf(file["members"]),
@@ -146,7 +157,7 @@ export function encodeGroup(group: StoredGroup): Uint8Array {
 
 /** Decodes a `policy.json`, with or without MinIO's wrapper. Throws if it is not a JSON object. */
 export function decodePolicy(bytes: Uint8Array): StoredPolicy {
-  const file = objectOf(parsed(bytes), "a policy");
+  const file = fileOf(bytes, "a policy");
   // Up to 2021-08 the file is the bare policy document, whose "Version" is a date.
   const isBare = typeof file["Version"] === "string" || file["Policy"] === undefined;
   return {
@@ -170,7 +181,7 @@ export function encodePolicy(policy: StoredPolicy): Uint8Array {
 
 /** Decodes the list of policies attached to a user or group. Throws if it is not a JSON object. */
 export function decodeMapping(bytes: Uint8Array): StoredMapping {
-  const file = objectOf(parsed(bytes), "a policy mapping");
+  const file = fileOf(bytes, "a policy mapping");
   return {
     policies: policyNames(textOf(file["policy"])),
     userId: optionalTextOf(file["sherdUserId"]),
@@ -188,6 +199,19 @@ export function encodeMapping(mapping: StoredMapping): Uint8Array {
     sherdRevocationId: mapping.revocationId,
     sherdUserId: mapping.userId,
   });
+}
+
+/**
+ * The encoded document `next`, with the fields that a later release of sherd has added to the one that it replaces.
+ * Throws NewerDocumentError if that has a newer version.
+ */
+export function withLaterFields(next: Uint8Array, stored: Uint8Array, path: string): Uint8Array {
+  const before = objectIn(stored);
+  const newer = newerText(before);
+  if (newer !== null) throw new NewerDocumentError("NewerDocument", `${path} ${newer}`);
+
+  const later = Object.entries(before).filter(([name]) => name.startsWith("sherd") && !OWN_FIELDS.includes(name));
+  return later.length === 0 ? next : encoded({ ...objectIn(next), ...Object.fromEntries(later) });
 }
 
 /** Splits a list such as `a,b` into its names, without duplicates. */
@@ -228,6 +252,29 @@ function filled(fields: JsonObject): JsonObject {
   const isEmpty = (value: unknown): boolean =>
     value === "" || (typeof value === "object" && value !== null && Object.keys(value).length === 0);
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => !isEmpty(value)));
+}
+
+/** A newer version may restrict what this release would allow. As a FormatError it grants nothing. */
+function fileOf(bytes: Uint8Array, what: string): JsonObject {
+  const file = objectOf(parsed(bytes), what);
+  const newer = newerText(file);
+  if (newer !== null) throw new FormatError(`${what} ${newer}`);
+  return file;
+}
+
+function newerText({ sherdVersion }: JsonObject): string | null {
+  if (typeof sherdVersion !== "number" || sherdVersion <= OWN_VERSION) return null;
+  return `has version ${sherdVersion}, and this release reads up to ${OWN_VERSION}: upgrade sherd`;
+}
+
+/** A damaged document has no fields. */
+function objectIn(bytes: Uint8Array): JsonObject {
+  try {
+    return objectOf(parsed(bytes), "a document");
+  } catch (error) {
+    if (error instanceof FormatError) return {};
+    throw error;
+  }
 }
 
 function parsed(bytes: Uint8Array): unknown {

@@ -22,6 +22,7 @@ import {
   type StoredIdentity,
   type StoredMapping,
   type StoredPolicy,
+  withLaterFields,
 } from "./documents.ts";
 import { IamError } from "./iam-error.ts";
 import {
@@ -173,7 +174,7 @@ export class IamChange implements IamWriter {
     await this.options.documents.change(path, (stored) => {
       const isDone = stored === null && next === null;
       if (!isDone && !this.state.knows(documentName(path) as DocumentName, stored)) throw new WriteConflict([path]);
-      return Promise.resolve(next);
+      return Promise.resolve(next === null || stored === null ? next : withLaterFields(next, stored, path));
     });
     this.written.paths.add(path);
   }

@@ -166,3 +166,21 @@ test("a session ends with its time, its user or root's secret, and its document 
   await iam.reload();
   expect(drives.has(path)).toBe(false);
 });
+
+test("a later release's field of a user survives a change, and its version grants nothing and is not replaced", async () => {
+  const path = "config/iam/users/anna/identity.json";
+  const stored = (): object => JSON.parse(new TextDecoder().decode(drives.get(path)));
+  const extend = (fields: object): unknown => drives.set(path, Buffer.from(JSON.stringify({ ...stored(), ...fields })));
+  await withAnna(await loaded());
+
+  extend({ sherdLater: 1 });
+  await putUser(await loaded(), "anna", { secretKey: "next-secret", isEnabled: true });
+  expect(stored()).toMatchObject({ sherdLater: 1, credentials: { secretKey: "next-secret" } });
+
+  extend({ sherdVersion: 2 });
+  const newer = stored();
+  const iam = await loaded();
+  expect(verdict(iam, "anna")).toBe("unknown");
+  await expect(putUser(iam, "anna", { secretKey: "last-secret", isEnabled: true })).rejects.toThrow("has version 2");
+  expect(stored()).toEqual(newer);
+});
