@@ -489,7 +489,7 @@ export class BucketCatalog {
 
       const merged = new Map([...known, ...documents]);
       const changed = new Map([...merged].filter(([, document]) => document.length > 0));
-      return changed.size === 0 ? null : encodeOwnDocuments(changed, created);
+      return changed.size === 0 ? null : encodeOwnDocuments(changed, created, known.size > 0 ? current : null);
     });
   }
 

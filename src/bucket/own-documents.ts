@@ -17,7 +17,7 @@ import { GO_ZERO_TIME } from "../core/formats/go-time.ts";
 import type { OwnDocument, OwnDocuments } from "./metadata-format.ts";
 
 const STORED = z.object({ created: z.string().regex(/^-?\d{1,20}$/), documents: z.record(z.string(), z.string()) });
-const DOCUMENT = documentType({
+export const DOCUMENT = documentType({
   name: "buckets/<bucket>/.sherd-documents.json",
   version: 1,
   schema: STORED,
@@ -31,12 +31,12 @@ export function ownDocumentsPath(bucket: string): string {
 
 /**
  * Encodes the documents. `created` is the creation time in the bucket's metadata, in ns since 1970, or GO_ZERO_TIME if
- * it is not known.
+ * it is not known. `before`: the file that is being changed, whose unknown fields are kept.
  */
-export function encodeOwnDocuments(all: OwnDocuments, created: bigint): Uint8Array {
+export function encodeOwnDocuments(all: OwnDocuments, created: bigint, before: Uint8Array | null = null): Uint8Array {
   const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
   const documents = Object.fromEntries([...all].map(([name, document]) => [name, text.decode(document)]));
-  return DOCUMENT.encode({ created: String(created), documents });
+  return DOCUMENT.encode({ ...DOCUMENT.decode(before), created: String(created), documents });
 }
 
 /** Decodes the documents. Returns none if they belong to an earlier bucket of the same name. */

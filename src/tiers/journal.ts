@@ -22,18 +22,25 @@ const RECORD = z.discriminatedUnion("kind", [
 ]);
 export type JournalRecord = z.infer<typeof RECORD>;
 
-const DOCUMENT = documentType({
+export const DOCUMENT = documentType({
   name: "config/sherd-tier-journal/<0-f>/<hash>.json",
   version: 1,
   schema: RECORD,
   ifDamaged: "empty",
 });
 
-/** Returns the record's path. Records with the same `id` replace each other. Throws QuorumError. */
+/**
+ * Returns the record's path. Records with the same `id` replace each other. Throws QuorumError and
+ * NewerDocumentError.
+ */
 export async function writeRecord(store: Store, id: string, record: JournalRecord): Promise<string> {
   const hash = new Bun.CryptoHasher("sha256").update(id).digest("hex");
   const path = `${FOLDER}${hash[0]}/${hash.slice(1, 33)}.json`;
-  await DOCUMENT.at(store, path).write(record);
+  const document = DOCUMENT.at(store, path);
+
+  // Only the id of a restore comes again. The others are new, and their writers need not wait for a read.
+  if (record.kind === "restore") await document.change(() => record);
+  else await document.write(record);
   return path;
 }
 

@@ -35,7 +35,10 @@ const TURN_MS = 5_000;
 /** How long a snapshot stays in memory after it was read for a request. */
 const CACHED_MS = 60_000;
 
+const VERSION = 1;
 const SNAPSHOT = z.object({
+  /** A snapshot of another version is void, and the next save replaces it. */
+  version: z.literal(VERSION).optional(),
   /** The pools in use. A snapshot of other pools is void: with one set left, a single node records no changes. */
   pools: z.string(),
   positions: z.record(z.string(), z.number()),
@@ -225,7 +228,7 @@ export class Standby implements DocumentFallback {
 
       const { positions, documents } = await this.collect();
       this.documentCount = documents.size;
-      const bytes = encodeMessage({ pools: this.poolIds(), positions, documents: [...documents] });
+      const bytes = encodeMessage({ version: VERSION, pools: this.poolIds(), positions, documents: [...documents] });
 
       await onAll(places, (place) => writeIfChanged(place, bytes));
       this.isTrusted = true;
