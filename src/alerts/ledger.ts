@@ -27,7 +27,12 @@ export const ENTRIES = z.array(
 );
 export type LedgerEntry = z.infer<typeof ENTRIES>[number];
 
-const DOCUMENT = documentType({ name: PATH, version: 1, schema: z.object({ entries: ENTRIES }), ifDamaged: "empty" });
+export const DOCUMENT = documentType({
+  name: PATH,
+  version: 1,
+  schema: z.object({ entries: ENTRIES }),
+  ifDamaged: "empty",
+});
 
 export class AlertLedger {
   private readonly entries = new Map<string, LedgerEntry>();

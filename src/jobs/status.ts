@@ -53,7 +53,12 @@ const STATUS = z.object({
 export type FailedKey = z.infer<typeof FAILED_KEY>;
 export type JobStatus = z.infer<typeof STATUS>;
 
-const DOCUMENT = documentType({ name: "sherd/<job>/position.json", version: 1, schema: STATUS, ifDamaged: "empty" });
+export const DOCUMENT = documentType({
+  name: "sherd/<job>/position.json",
+  version: 1,
+  schema: STATUS,
+  ifDamaged: "empty",
+});
 
 /** The state file that holds the status of the job with this folder. */
 export function noteOf(folder: string): string {

@@ -43,7 +43,7 @@ const STATE = z.object({
 });
 export type BucketState = z.infer<typeof STATE>;
 
-const DOCUMENT = documentType({
+export const DOCUMENT = documentType({
   name: "config/sherd-lifecycle/<bucket>.json",
   version: 1,
   schema: STATE,

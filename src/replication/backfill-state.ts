@@ -30,7 +30,7 @@ export type Scan = z.infer<typeof Scan>;
 
 const STORED = z.object({ created: z.string(), scans: z.array(Scan) });
 /** Losing it only repeats the backfill. */
-const DOCUMENT = documentType({
+export const DOCUMENT = documentType({
   name: "buckets/<bucket>/.sherd-replication.json",
   version: 1,
   schema: STORED,

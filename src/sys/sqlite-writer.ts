@@ -168,7 +168,8 @@ function open(path: string, fresh: boolean): Writer | "absent" | "damaged" {
 
     const { user_version: found } = db.query("pragma user_version").get() as { user_version: number };
     if (found === LAYOUT_VERSION) return new Writer(db);
-    if (found !== 0) throw new Error(`it has version ${found} and is rebuilt in this release's version ${LAYOUT_VERSION}`);
+    if (found !== 0)
+      throw new Error(`it has version ${found} and is rebuilt in this release's version ${LAYOUT_VERSION}`);
 
     db.close();
     return "damaged";

@@ -1,15 +1,38 @@
 /** `sherd drive flush` after kill -9 brings acknowledged writes into MinIO's layout, which then needs no log. */
 
 import { afterAll, expect, test } from "bun:test";
-import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { crc32c } from "../../src/storage/log/log-record.ts";
 import { PROGRAM } from "./program.ts";
 import { ServerProcess } from "./server-process.ts";
 
 const cwd = mkdtempSync(join(tmpdir(), "sherd-flush-"));
 afterAll(() => rmSync(cwd, { recursive: true, force: true }));
 const DRIVES = ["d1", "d2", "d3", "d4"];
+
+/** Every file below a folder, with the hash of its content. */
+function treeOf(folder: string): string[] {
+  const names = [...new Bun.Glob("**").scanSync({ cwd: folder, dot: true })].sort();
+  return names.map((name) => `${name} ${Bun.hash(readFileSync(join(folder, name)))}`);
+}
+
+/** Gives the checkpoint of one drive the next version for the time of a flush. */
+async function expectLaterLogRefused(drive: string): Promise<void> {
+  const path = join(cwd, drive, ".minio.sys/sherd/log/checkpoint");
+  const known = readFileSync(path);
+  const later = Buffer.from(known);
+  later.writeUInt16LE(2, 34);
+  later.writeUInt32LE(crc32c(later.subarray(8, 64)), 4);
+  writeFileSync(path, later);
+  const before = treeOf(join(cwd, drive));
+
+  const flush = Bun.spawn([...PROGRAM, "drive", "flush", "./d{1...4}"], { cwd, stdout: "ignore", stderr: "ignore" });
+  expect(await flush.exited).toBe(1);
+  expect(treeOf(join(cwd, drive))).toEqual(before);
+  writeFileSync(path, known);
+}
 
 test("after kill -9, drive flush brings every acknowledged object into the tree, and no deleted one", async () => {
   const bodies = new Map<string, Buffer>();
@@ -27,6 +50,8 @@ test("after kill -9, drive flush brings every acknowledged object into the tree,
     }
     await server.kill();
   }
+  await expectLaterLogRefused("d4");
+
   const flush = Bun.spawn([...PROGRAM, "drive", "flush", "./d{1...4}"], {
     cwd,
     stdout: "pipe",
