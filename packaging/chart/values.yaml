@@ -131,7 +131,7 @@ postJob:                # runs with securityContext and containerSecurityContext
   tolerations: []
   affinity: {}
 
-# --- Pod settings.
+# --- Pod settings. The defaults meet the Pod Security Standard `restricted`.
 resources:
   requests:
     memory: 1Gi         # 16Gi in MinIO's chart
@@ -141,7 +141,9 @@ securityContext:
   runAsGroup: 1000
   fsGroup: 1000
   fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault } # not in MinIO's chart
 containerSecurityContext: # MinIO's chart leaves the root file system writable and all capabilities
+  runAsNonRoot: true    # left out if the user is root, or is not set
   readOnlyRootFilesystem: true
   allowPrivilegeEscalation: false
   capabilities: { drop: [ALL] }
@@ -161,7 +163,7 @@ priorityClassName: ""
 runtimeClassName: ""
 nodeSelector: {}
 tolerations: []
-affinity: {}
+affinity: {}            # unless it has a podAntiAffinity, the pods prefer different machines. Not so in MinIO's chart
 topologySpreadConstraints: []
 podAnnotations: {}
 podLabels: {}

@@ -96,9 +96,7 @@ spec:
           image: {{ .Values.mcImage.repository }}:{{ .Values.mcImage.tag }}
           imagePullPolicy: {{ .Values.mcImage.pullPolicy }}
           command: [/bin/sh, /config/run.sh]
-          {{- with .Values.containerSecurityContext }}
-          securityContext: {{- toYaml . | nindent 12 }}
-          {{- end }}
+          securityContext: {{- include "sherd.containerSecurityContext" . | nindent 12 }}
           env:
             {{- if .Values.tls.enabled }}
             - name: SSL_CERT_DIR # beside the bundle of the image

@@ -5,6 +5,7 @@
 {{- if contains "minio/minio" .Values.image.repository }}
 {{- fail "the values name MinIO's image: add --set image.repository=… --set image.tag=… with those of sherd" }}
 {{- end }}
+{{- include "sherd.checkTakeover" . }}
 {{- include "sherd.checkResize" . }}
 {{- $full := include "sherd.fullname" . }}
 {{- $health := dict "port" (int .Values.minioAPIPort) "scheme" (include "sherd.scheme" . | upper) }}
@@ -118,9 +119,7 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 5
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          {{- with .Values.containerSecurityContext }}
-          securityContext: {{- toYaml . | nindent 12 }}
-          {{- end }}
+          securityContext: {{- include "sherd.containerSecurityContext" . | nindent 12 }}
           volumeMounts:
             - name: tmp
               mountPath: /tmp
@@ -149,7 +148,8 @@ spec:
         {{- with .Values.extraContainers }}
         {{- ternary (tpl (toString .) $) (toYaml .) (kindIs "string" .) | nindent 8 }}
         {{- end }}
-      {{- range $key := list "nodeSelector" "affinity" "tolerations" "topologySpreadConstraints" }}
+      affinity: {{- include "sherd.affinity" . | nindent 8 }}
+      {{- range $key := list "nodeSelector" "tolerations" "topologySpreadConstraints" }}
       {{- with index $.Values $key }}
       {{ $key }}: {{- toYaml . | nindent 8 }}
       {{- end }}
