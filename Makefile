@@ -141,7 +141,7 @@ console-test: build ## the web console in Chromium (`chromium` on the PATH, or C
 s3-tests: build ## ceph's s3-tests against dist/sherd: S3TESTS_DIR names a checkout, ARGS="-k acl" picks some
 	@test/compat/s3-tests/run.sh $(ARGS)
 
-packages: setup ## entry point, image, Debian package and chart, each tested as a user would run it: SUITES="entrypoint image debian chart kubernetes" picks some
+packages: build ## entry point, image, Debian package and chart, each tested as a user would run it: SUITES="entrypoint image debian chart kubernetes" picks some
 	@test/compat/run.sh $(or $(SUITES),entrypoint image debian chart kubernetes)
 
 ##@ Measure

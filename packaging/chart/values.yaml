@@ -6,11 +6,6 @@ image:
   tag: ""               # the version of the chart when empty
   pullPolicy: IfNotPresent
 imagePullSecrets: []
-# An image with `mc`, for the job that creates buckets, policies, users and access keys. The job runs only if any are set.
-mcImage:
-  repository: quay.io/minio/mc
-  tag: RELEASE.2024-11-21T17-21-54Z
-  pullPolicy: IfNotPresent
 
 nameOverride: ""        # "minio" when empty, so that objects keep their names
 fullnameOverride: ""
@@ -116,13 +111,14 @@ networkPolicy:
     ports: []
     to: []
 
-# --- What is created after each installation and upgrade.
+# --- What a job creates after each installation and upgrade, with the `mc` of sherd's image. `mcImage` has no effect.
 buckets: []             # name, policy, versioning, objectlocking. `purge` has no effect: it emptied the bucket at every upgrade
 policies: []
 users: []               # unlike MinIO's chart, no `console` administrator with a well-known password is created
 svcaccts: []
 customCommands: []
 postJob:                # runs with securityContext and containerSecurityContext
+  image: ""             # not in MinIO's chart: REPOSITORY:TAG with another `mc`, if customCommands need it
   host: ""              # not in MinIO's chart: a name in the server's certificate; the name of the service when empty
   insecure: false       # true: the certificate is not verified, as in MinIO's chart
   podAnnotations: {}

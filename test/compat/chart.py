@@ -2,12 +2,20 @@
 
     chart.py CHART [MINIO_CHART]      HELM names the program; without it, the one of PATH
 
+The job's script runs against the empty server at ENDPOINT, whose root is SHERD_ROOT_USER and SHERD_ROOT_PASSWORD. MC
+names the executable that the script calls as `mc`.
+
 With a checkout of MinIO's chart, both charts must make the same of the same values where Kubernetes refuses a change, or where others
 rely on it: selectors, volume claims, services, names of secrets. Last line "N passed, N failed, N skipped".
 """
+import base64
+import json
 import os
+import pathlib
+import shutil
 import subprocess
 import sys
+import tempfile
 
 import kubernetes_validate
 import yaml
@@ -190,6 +198,94 @@ def shape_of(spec):
     return spec["replicas"], volumes, container["args"][-1], old
 
 
+JOB = """
+    mcImage: {repository: quay.io/minio/mc, tag: old}
+    buckets: [{name: public, policy: download, versioning: true}, {name: locked, policy: none, objectlocking: true}]
+    policies: [{name: reader, statements: [{resources: ["arn:aws:s3:::public/*"], actions: ["s3:GetObject"]}]}]
+    users: [{accessKey: alice, secretKey: "alice's $ecret", policy: reader}]
+    svcaccts: [{accessKey: service, secretKey: service-secret, user: alice,
+                policy: {statements: [{resources: ["arn:aws:s3:::public/limited/*"], actions: ["s3:GetObject"]}]}}]
+    customCommands: [{command: mb --ignore-existing myminio/custom}]
+"""
+# What mc must say after the job.
+MADE = {"ls myminio": "custom", "anonymous get myminio/public": "download", "version info myminio/public": "Enabled",
+        "version info myminio/locked": "Enabled", "admin user info myminio alice": "reader",
+        "admin accesskey info myminio service": "public/limited/"}
+
+
+def job_runs(chart):
+    """Runs the job's script twice as its pod would: with its variables, not as root, and with one folder to write to."""
+    root = {"rootUser": os.environ["SHERD_ROOT_USER"], "rootPassword": os.environ["SHERD_ROOT_PASSWORD"]}
+    objects = render(chart, json.dumps({**yaml.safe_load(JOB), **root}))
+    container = objects["Job", "release-minio-post-job"]["spec"]["template"]["spec"]["containers"][0]
+    if not container["image"].startswith("sherd:"):
+        yield f"its image is {container['image']}"
+
+    with tempfile.TemporaryDirectory() as name:
+        folder = pathlib.Path(name)
+        make_pod_files(folder, objects["Secret", "release-minio-provision"]["stringData"])
+        variables = {one["name"]: value_of(one, objects) for one in container["env"]}
+        variables.update(URL=os.environ["ENDPOINT"], HOME="/", PATH=f"{folder}/bin:/usr/bin:/bin")
+        user = 1000 if os.getuid() == 0 else None
+
+        def run(*command):
+            return subprocess.run(command, env=variables, cwd="/", user=user, text=True, timeout=300,
+                                  stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+
+        for which in ("first", "second"):
+            done = run("/bin/sh", f"{folder}/config/run.sh")
+            if done.returncode:
+                yield f"the {which} run failed: {done.stdout}"
+        for command, wanted in MADE.items():
+            done = run("mc", "--config-dir", f"{folder}/tmp/mc", "--json", *command.split())
+            if done.returncode or wanted not in done.stdout:
+                yield f"mc {command}: no {wanted} in {done.stdout}"
+
+
+def make_pod_files(folder, config):
+    """Makes the pod's /config, /tmp and mc below `folder`."""
+    folder.chmod(0o755)
+    for name, mode in {"config": 0o755, "bin": 0o755, "tmp": 0o777}.items():
+        (folder / name).mkdir()
+        (folder / name).chmod(mode)
+    for name, text in config.items():
+        (folder / "config" / name).write_text(text.replace("/tmp/", f"{folder}/tmp/").replace("/config/", f"{folder}/config/"))
+
+    # A copy, because the other user may not reach the checkout.
+    shutil.copy(os.environ["MC"], folder / "program")
+    (folder / "bin/mc").symlink_to(folder / "program")
+
+
+def value_of(variable, objects):
+    if "value" in variable:
+        return variable["value"]
+    source = variable["valueFrom"]["secretKeyRef"]
+    secret = objects["Secret", source["name"]]
+    if "stringData" in secret:
+        return secret["stringData"][source["key"]]
+    return base64.b64decode(secret["data"][source["key"]]).decode()
+
+
+def placement(chart):
+    """The pods prefer different machines, unless the values say otherwise. Root is not given runAsNonRoot."""
+    def pod(values):
+        return render(chart, values)["StatefulSet", "release-minio"]["spec"]["template"]
+
+    spread = pod("{affinity: {nodeAffinity: {}}}")
+    affinity = spread["spec"]["affinity"]
+    term = affinity["podAntiAffinity"]["preferredDuringSchedulingIgnoredDuringExecution"][0]["podAffinityTerm"]
+    if term != {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": spread["metadata"]["labels"]}}:
+        yield f"the pods avoid {term}"
+    if "nodeAffinity" not in affinity:
+        yield "the nodeAffinity of the values is lost"
+    if pod("{affinity: {podAntiAffinity: {}}}")["spec"]["affinity"] != {"podAntiAffinity": {}}:
+        yield "the values cannot replace the podAntiAffinity"
+
+    for values in ("{securityContext: {runAsUser: 0}}", "{securityContext: {enabled: false}}", "{containerSecurityContext: {runAsUser: 0}}"):
+        if "runAsNonRoot" in pod(values)["spec"]["containers"][0]["securityContext"]:
+            yield f"{values}: the pod would never start"
+
+
 def main(chart, other=None):
     passed = failed = skipped = 0
 
@@ -207,6 +303,8 @@ def main(chart, other=None):
     check("one pod that becomes four: Kubernetes takes each object", objections(chart, RESIZE))
     check("the store is resized by values", resize_steps(chart))
     check("T27, T28: secrets are in Secrets only, and nothing is open by default", weaknesses(chart))
+    check("pods are spread over machines, and may run as root if the values say so", placement(chart))
+    check("the job makes what the values name, also when it runs again", job_runs(chart))
     if not other:
         skipped = 1
         print("skip the comparison with MinIO's chart: MINIO_CHART names none")

@@ -10,6 +10,10 @@
 {{- .Values.fullnameOverride | default $full | trunc 63 | trimSuffix "-" }}
 {{- end }}
 
+{{- define "sherd.image" -}}
+{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- end }}
+
 {{- define "sherd.secret" -}}
 {{ .Values.existingSecret | default (include "sherd.fullname" .) }}
 {{- end }}

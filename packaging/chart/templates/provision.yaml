@@ -28,6 +28,7 @@ stringData:
     set -eu
     mc() { command mc {{ if .Values.postJob.insecure }}--insecure {{ end }}--config-dir /tmp/mc "$@"; }
     until mc alias set myminio "$URL" "$ROOT_USER" "$ROOT_PASSWORD" > /dev/null; do sleep 2; done
+    mc ready myminio
     {{- range .Values.buckets }}
     {{- $bucket := printf "myminio/%s" (tpl .name $) | squote }}
     mc mb --ignore-existing {{ if .objectlocking }}--with-lock {{ end }}{{ $bucket }}
@@ -48,8 +49,8 @@ stringData:
     {{- end }}
     {{- end }}
     {{- range $i, $key := .Values.svcaccts }}
-    mc admin user svcacct info myminio {{ $key.accessKey | squote }} > /dev/null 2>&1 ||
-      mc admin user svcacct add myminio {{ $key.user | squote }} --access-key {{ $key.accessKey | squote }} \
+    mc admin accesskey info myminio {{ $key.accessKey | squote }} > /dev/null 2>&1 ||
+      mc admin accesskey create myminio {{ $key.user | squote }} --access-key {{ $key.accessKey | squote }} \
         --secret-key "$KEY_{{ $i }}"{{ if $key.policy }} --policy /config/key-{{ $i }}.json{{ end }}
     {{- end }}
     {{- range .Values.customCommands }}
@@ -80,6 +81,7 @@ spec:
     spec:
       restartPolicy: OnFailure
       automountServiceAccountToken: false
+      enableServiceLinks: false # a service named sherd would give variables that look like settings
       {{- if .Values.securityContext.enabled }}
       securityContext: {{- omit .Values.securityContext "enabled" | toYaml | nindent 8 }}
       {{- end }}
@@ -93,8 +95,8 @@ spec:
       {{- end }}
       containers:
         - name: provision
-          image: {{ .Values.mcImage.repository }}:{{ .Values.mcImage.tag }}
-          imagePullPolicy: {{ .Values.mcImage.pullPolicy }}
+          image: {{ .Values.postJob.image | default (include "sherd.image" .) }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [/bin/sh, /config/run.sh]
           securityContext: {{- include "sherd.containerSecurityContext" . | nindent 12 }}
           env:

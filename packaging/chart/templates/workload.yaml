@@ -86,7 +86,7 @@ spec:
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 90 }}
       containers:
         - name: {{ include "sherd.name" . }}
-          image: {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+          image: {{ include "sherd.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
             - server
