@@ -174,7 +174,11 @@ function byTarget({ targets }: ReplicationFacts, of: Column[2]): MetricRow[] {
 }
 
 function replicationLagFamilies({ gauge }: Families, facts: ReplicationFacts): void {
-  for (const [name, help, of] of LAG) gauge(`sherd_replication_${name}`, help, byTarget(facts, of));
+  for (const [name, help, of] of LAG) {
+    // MinIO's label `targetArn` is against the conventions of Prometheus.
+    const rows = facts.targets.map((one): MetricRow => [{ bucket: one.bucket, target_arn: one.arn }, of(one)]);
+    gauge(`sherd_replication_${name}`, help, rows);
+  }
 
   gauge(
     "sherd_replication_lag_incomplete",

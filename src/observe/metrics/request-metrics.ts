@@ -52,7 +52,7 @@ export function requestFamilies({ gauge, counter }: Families, requests: RequestC
   counter("minio_s3_traffic_sent_bytes", "Bytes of response bodies", [[{}, bytesOut]]);
 }
 
-export function adminFamilies({ gauge, counter }: Families, requests: RequestCounters): void {
+export function adminFamilies({ counter }: Families, requests: RequestCounters): void {
   const { apis } = requests;
   const each = (of: (c: ApiCounter) => number): MetricRow[] =>
     [...apis].map(([api, c]) => [{ api: labelOf(api) }, of(c)] as const);
@@ -67,10 +67,11 @@ export function adminFamilies({ gauge, counter }: Families, requests: RequestCou
     "Requests to the admin API and STS that ended with 4xx or 5xx",
     each((c) => c.errors4xx + c.errors5xx),
   );
-  gauge(
-    "sherd_admin_requests_ttfb_seconds_distribution",
-    "Cumulative distribution of the time to first byte of admin API and STS requests",
-    distribution(apis, {}),
+  // Prometheus reserves the label `le` for histograms, which also have a sum.
+  counter(
+    "sherd_admin_requests_answered_total",
+    "Admin API and STS requests whose first byte was sent within the time of the label `within_seconds`",
+    distribution(apis, {}, "within_seconds"),
   );
 }
 
@@ -136,12 +137,13 @@ export function labelOf(api: string): string {
   return api.toLowerCase();
 }
 
-function distribution(apis: ReadonlyMap<string, ApiCounter>, labels: Labels): MetricRow[] {
+function distribution(apis: ReadonlyMap<string, ApiCounter>, labels: Labels, limitLabel = "le"): MetricRow[] {
   return [...apis].flatMap(([api, { slots }]) => {
     let sum = 0;
     return [...slots].map((count, i): MetricRow => {
       sum += count;
-      return [{ ...labels, api: labelOf(api), le: i < TTFB_SECONDS.length ? String(TTFB_SECONDS[i]) : "+Inf" }, sum];
+      const limit = i < TTFB_SECONDS.length ? String(TTFB_SECONDS[i]) : "+Inf";
+      return [{ ...labels, api: labelOf(api), [limitLabel]: limit }, sum];
     });
   });
 }

@@ -90,6 +90,7 @@ test("calls of the admin API and STS do not count as S3 requests", async () => {
   expect(text).not.toMatch(/^minio_s3_requests_total\{api="(?:admin|assume|sts)/m);
   expect(await figure('sherd_admin_requests_total{api="admin.info"}')).toBe(1);
   expect(await figure('sherd_admin_requests_total{api="assumerole"}')).toBe(1);
+  expect(await figure('sherd_admin_requests_answered_total{api="assumerole",within_seconds="+Inf"}')).toBe(1);
 });
 
 test("version 3 shows the same figures by groups, under its own names and labels", async () => {
