@@ -83,7 +83,7 @@ export class HealJobs {
 
   /** Collects the facts for the metrics. The argument has those that only all nodes together know. */
   async facts({ belowFull, secondsLeft }: Pick<HealFacts, "belowFull" | "secondsLeft">): Promise<HealFacts> {
-    const { sets } = this.options;
+    const { sets, settings } = this.options;
     const { replay, comparison, scanner, scrub } = this;
     const quarantined = await Promise.all(sets.map(({ set }) => countQuarantine(set)));
     const lost = await Promise.all(sets.map(({ set }) => recordNames(set)));
@@ -98,7 +98,11 @@ export class HealJobs {
       scrub:
         scrub === null
           ? null
-          : { ...sumOf({ objects: 0, bytes: 0, damaged: 0, rounds: 0 }, scrub), sets: progressOf(scrub) },
+          : {
+              ...sumOf({ objects: 0, bytes: 0, damaged: 0, rounds: 0 }, scrub),
+              sets: progressOf(scrub),
+              periodDays: settings.scrubDays,
+            },
       lost: lost.reduce((sum, { names }) => sum + names.length, 0),
       quarantined: quarantined.reduce((sum, count) => sum + count, 0),
     };

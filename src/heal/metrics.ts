@@ -50,6 +50,7 @@ export interface HealFacts {
     readonly sets: readonly RoundFacts[];
   };
   readonly scrub: {
+    readonly periodDays: number;
     readonly objects: number;
     readonly bytes: number;
     readonly damaged: number;
@@ -188,6 +189,9 @@ function scrubFamilies({ gauge, counter }: Families, scrub: NonNullable<HealFact
     [{}, scrub.damaged],
   ]);
   counter("sherd_scrub_rounds_total", "Completed scrub passes", [[{}, scrub.rounds]]);
+  gauge("sherd_scrub_period_seconds", "Time in which the scrub should verify every shard once", [
+    [{}, scrub.periodDays * 86_400],
+  ]);
   roundFamilies(gauge, "sherd_scrub", scrub.sets);
 }
 

@@ -92,6 +92,11 @@ export class CertificateFolder {
     return this.known.get(this.directory)?.pair as CertificatePair; // `open` requires it
   }
 
+  /** All pairs that are in use. */
+  get pairs(): CertificatePair[] {
+    return [...this.known.values()].flatMap(({ pair }) => pair ?? []);
+  }
+
   pairFor(serverName: string): CertificatePair {
     const { main } = this;
     if (hasName(main, serverName)) return main;

@@ -29,6 +29,7 @@ import { addFileMetrics } from "../../storage/files/metrics.ts";
 import { addCommitLogMetrics } from "../../storage/log/metrics.ts";
 import type { Facilities } from "../facilities.ts";
 import type { Maintenance } from "../maintenance.ts";
+import { addCertificateMetrics } from "../ports/certificate-metrics.ts";
 import type { OpenedStore, RunningCodec } from "../store/open-store.ts";
 import type { PeerNodes } from "../store/peer-nodes.ts";
 
@@ -41,7 +42,7 @@ interface Measured {
 
 export function openMetrics(options: ServerOptions, facilities: Facilities, measured: Measured): Metrics {
   const { store, peerNodes, maintenance, queues } = measured;
-  const { clock, turns, threads, kms, observers } = facilities;
+  const { clock, turns, threads, kms, certificates, observers } = facilities;
   const metrics = newMetrics(options, facilities, maintenance);
 
   const usage = () => readProcessUsage(threads.native);
@@ -49,7 +50,8 @@ export function openMetrics(options: ServerOptions, facilities: Facilities, meas
   addFeedMetrics(metrics, () => observers.feeds.stats());
   addLoopMetrics(metrics, () => store.loops.facts());
   addQueueMetrics(metrics, queues);
-  if (kms !== null) addKmsMetrics(metrics, kms);
+  if (kms !== null) addKmsMetrics(metrics, kms, clock);
+  if (certificates !== null) addCertificateMetrics(metrics, () => certificates.pairs);
 
   addPeerMetrics(metrics, {
     otherNodes: () => peerNodes?.cluster.otherNodes() ?? [],

@@ -12,7 +12,9 @@ import { addIdentityMetrics } from "../../../src/iam/metrics.ts";
 import { addJobMetrics } from "../../../src/jobs/metrics.ts";
 import type { KmsStatus } from "../../../src/kms/kms.ts";
 import { addKmsMetrics } from "../../../src/kms/metrics.ts";
+import { addLifecycleMetrics } from "../../../src/lifecycle/metrics.ts";
 import { addMoveMetrics } from "../../../src/move/metrics.ts";
+import { addCertificateMetrics } from "../../../src/node/ports/certificate-metrics.ts";
 import { EventLoopLag } from "../../../src/observe/event-loop-lag.ts";
 import { addFeedMetrics } from "../../../src/observe/live/metrics.ts";
 import { createLog } from "../../../src/observe/log.ts";
@@ -42,7 +44,7 @@ const UPKEEP: HealFacts = {
     ...{ objects: 20, directories: 4, versions: 25, damaged: 0, orphans: 1, uploads: 0, staged: 0, quarantined: 0 },
     ...{ indexRows: 0, rounds: 1, buckets: 7, sets: [ROUND] },
   },
-  scrub: { objects: 20, bytes: 1e6, damaged: 1, rounds: 1, sets: [ROUND] },
+  scrub: { periodDays: 30, objects: 20, bytes: 1e6, damaged: 1, rounds: 1, sets: [ROUND] },
   quarantined: 0,
 };
 export const USAGE: ProcessUsage = {
@@ -83,6 +85,8 @@ const DRAIN = {
 } as const;
 
 const QUEUE = { length: 2, ageMs: 90_000, failure: "status 500", stalledMs: 0 };
+
+const VALIDITY = { validFrom: "Jan  1 00:00:00 2030 GMT", validTo: "Apr  1 00:00:00 2030 GMT" };
 
 const FLOW_COUNTS = { downloadBytes: 3_000, uploadBytes: 2_000, linkWriteBytes: 1_000, faults: 1, refusals: 2 };
 
@@ -186,7 +190,8 @@ function addStoreSamples(metrics: Metrics, clock: Clock): void {
 
 function addFeatureSamples(metrics: Metrics, clock: Clock): void {
   const status = () => Promise.resolve({ endpoints: [{ online: true }] } as unknown as KmsStatus);
-  addKmsMetrics(metrics, { status, succeeded: 5, refused: 1, failed: 2 });
+  addKmsMetrics(metrics, { status, succeeded: 5, refused: 1, failed: 2 }, clock);
+  addCertificateMetrics(metrics, () => [{ folder: "/certs", leaf: VALIDITY }]);
   addIdentityMetrics(metrics, { successes: 1, failures: 0, last: { startedMs: -7, endedMs: -4 } }, clock);
 
   addFeedMetrics(metrics, () => [{ name: "trace", subscribers: 1, dropped: 0 }]);
@@ -220,6 +225,15 @@ function addFeatureSamples(metrics: Metrics, clock: Clock): void {
   ]);
   addAlertMetrics(metrics, () => [{ name: "alert_mail", pending: 1, sent: 2, failures: 3 }]);
 
+  addLifecycleMetrics(metrics, () => ({
+    actions: new Map(),
+    versionsScanned: 9,
+    bytes: 100,
+    uploads: 1,
+    failures: 0,
+    queued: 0,
+    buckets: [{ bucket: "b", endedMs: 998_000, isDryRun: false, held: 1, failed: 0 }],
+  }));
   addReplicationMetrics(metrics, { facts: () => Promise.resolve(replicationFacts()), hasOtherSites: () => true });
   addSiteMetrics(metrics, () => [{ name: "paris", isOnline: true, sinceEqualMs: 4000, failures: 0 }]);
 

@@ -1,6 +1,7 @@
 /** Metrics: counts in, Prometheus text out; names and labels as dashboards ask for them; bounded and cheap. */
 import { expect, test } from "bun:test";
-import { metricsKindOf } from "../../../src/observe/metrics/metrics.ts";
+import { addKmsMetrics } from "../../../src/kms/metrics.ts";
+import { Metrics, metricsKindOf } from "../../../src/observe/metrics/metrics.ts";
 import { parseProcess } from "../../../src/observe/metrics/process-usage.ts";
 import { BUCKETS_MAX } from "../../../src/observe/metrics/request-counters.ts";
 import { setUp, USAGE } from "./metric-samples.ts";
@@ -121,6 +122,29 @@ test("the drive, KMS, scanner and repair metrics of MinIO's dashboards exist", a
   expect(samples.get("minio_usage_last_activity_nano_seconds")).toBe(2e9);
   expect(samples.get("minio_heal_time_last_activity_nano_seconds")).toBe(1e9);
   expect(samples.get("minio_node_scanner_bucket_scans_finished")).toBe(7);
+});
+
+test("a KMS that does not respond counts as offline, and the scrape does not wait for it", async () => {
+  const { clock } = setUp();
+  const metrics = new Metrics({ server: "127.0.0.1:9000" });
+  const asked = Promise.withResolvers<void>();
+  const status = (): Promise<never> => {
+    asked.resolve();
+    return new Promise(() => undefined);
+  };
+  addKmsMetrics(metrics, { status, succeeded: 0, refused: 0, failed: 0 }, clock);
+
+  const scrape = metrics.render("node");
+  await asked.promise;
+  clock.advance(5_000, 0);
+  expect(samplesOf(await scrape).get("minio_cluster_kms_online")).toBe(0);
+});
+
+test("the scrub's period and the validity of certificates are in seconds", async () => {
+  const samples = samplesOf(await setUp().metrics.render("node"));
+  const certificate = (what: string) => samples.get(`sherd_certificate_${what}_timestamp_seconds{folder="/certs"}`);
+  expect(["start", "expiry"].map(certificate)).toEqual([1_893_456_000, 1_901_232_000]);
+  expect(samples.get("sherd_scrub_period_seconds")).toBe(2_592_000);
 });
 
 test("resource metrics cover the machine's memory and load", async () => {
