@@ -3,41 +3,16 @@
  * renewal.
  */
 import { afterAll, expect, test } from "bun:test";
-import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { sendAllThenRead } from "../s3/raw-http.ts";
+import { makePair } from "./certificate-pair.ts";
 import { ServerProcess } from "./server-process.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-tls-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
-
-/** A self-signed pair made now; `names` as openssl writes subjectAltName. */
-function makePair(folder: string, commonName: string, names: string): void {
-  mkdirSync(folder, { recursive: true });
-  const made = Bun.spawnSync([
-    "openssl",
-    "req",
-    "-x509",
-    "-newkey",
-    "ec",
-    "-pkeyopt",
-    "ec_paramgen_curve:prime256v1",
-    "-nodes",
-    "-days",
-    "2",
-    "-subj",
-    `/CN=${commonName}`,
-    "-addext",
-    `subjectAltName=${names}`,
-    "-keyout",
-    join(folder, "private.key"),
-    "-out",
-    join(folder, "public.crt"),
-  ]);
-  expect(made.exitCode).toBe(0);
-}
 
 /** The common name of the certificate that is presented for `serverName`. */
 async function nameServed(url: string, serverName?: string): Promise<string> {

@@ -3,6 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { ALERT_CASES, type AlertCase } from "./alert-cases.ts";
 import { ROOT } from "./reference.ts";
 
 const alerts = join(ROOT, "docs/operations/alerts.yaml");
@@ -19,34 +20,51 @@ test("alerts and dashboard name metrics that exist", () => {
   expect([...names].filter((name) => !reference.includes(`\`${name}\``))).toEqual([]);
 });
 
-/** Each metric as it is at first and after ten minutes, and the alert that is due then. */
-const CASES = [
-  ['up{job="sherd"}', "1x5 0x200", "SherdUnavailable"],
-  ["minio_cluster_health_status", "1x5 0x200", "SherdUnavailable"],
-  ["minio_cluster_drive_offline_total", "0x5 1x200", "SherdDriveOffline"],
-  ["sherd_objects_below_full_redundancy", "0x5 7x200", "SherdObjectsAtRisk"],
-  ["sherd_lost_versions", "0x5 1x200", "SherdObjectsLost"],
-  ["sherd_quarantine_versions", "0x5 1x200", "SherdObjectsLost"],
-  ["minio_cluster_capacity_usable_free_bytes", "50x5 9x200", "SherdFull"],
-  ["sherd_queue_stuck", "0x5 1x200", "SherdQueueStuck"],
-  ['sherd_resize_state{state="waiting"}', "0x5 1x200", "SherdResizeStuck"],
-] as const;
+test("each alert has a row on the page, a case in which it fires, and one in which it does not", () => {
+  const names = Array.from(readFileSync(alerts, "utf8").matchAll(/- alert: (\w+)/g), ([, name = ""]) => name);
+  const page = readFileSync(join(ROOT, "docs/operations/monitoring.md"), "utf8");
+  expect(Array.from(page.matchAll(/^\| `(Sherd\w+)`/gm), ([, name]) => name)).toEqual(names);
 
-test.skipIf(Bun.which("promtool") === null)("each alert fires when it should, and not before (needs promtool)", () => {
-  const tests = CASES.map(([series, values, alert]) => ({
-    interval: "1m",
-    input_series: [
-      { series, values: values.replaceAll(/(\d+)x/g, "$1+0x") },
-      { series: "minio_cluster_capacity_usable_total_bytes", values: "100+0x200" },
-    ],
-    promql_expr_test: [4, 100].map((minute) => ({
-      eval_time: `${minute}m`,
-      expr: `count(ALERTS{alertname="${alert}", alertstate="firing"})`,
-      exp_samples: minute < 5 ? [] : [{ labels: "{}", value: 1 }],
-    })),
-  }));
-  const file = join(folder, "tests.json"); // JSON is YAML, too
-  writeFileSync(file, JSON.stringify({ rule_files: [alerts], tests }));
-  const ran = Bun.spawnSync(["promtool", "test", "rules", file]);
-  expect({ code: ran.exitCode, error: ran.stderr.toString() }).toEqual({ code: 0, error: "" });
+  expect(Object.keys(ALERT_CASES)).toEqual(names);
+  const sizes = Object.values(ALERT_CASES).flatMap(({ fires, quiet }) => [fires, quiet].map(Object.keys));
+  expect(sizes).not.toContainEqual([]);
 });
+
+/** Labels the series as the store `store`, and as its node "a" unless they name another with `@`. */
+function inputOf(store: string, lines: AlertCase) {
+  return lines.map((line) => {
+    const [, name, labels = "", node = "a", values] = /^(\w+)(?:\{(.*)\})?(?:@(\w))? (.*)$/.exec(line) ?? [];
+    const target = `job="sherd",store="${store}",instance="${node}",server="${node}",pod="${node}"`;
+    return { series: `${name}{${target},${labels}}`, values };
+  });
+}
+
+test.skipIf(Bun.which("promtool") === null)(
+  "each alert fires once when it should, and else never (needs promtool)",
+  () => {
+    // Each case is a store of its own, so that one run evaluates them all.
+    const cases = Object.entries(ALERT_CASES).flatMap(([alert, { fires, quiet }]) =>
+      Object.entries({ ...fires, ...quiet }).map(([what, lines]) => ({
+        alert,
+        store: `${alert}: ${what}`,
+        lines,
+        isFiring: what in fires,
+      })),
+    );
+    const fired = cases
+      .filter(({ isFiring }) => isFiring)
+      .map(({ alert, store }) => ({ labels: `{alertname="${alert}",store="${store}"}`, value: 1 }));
+
+    const expr = 'count by (alertname, store) (max_over_time(ALERTS{alertstate="firing"}[1d]))';
+    const all = {
+      interval: "1m",
+      input_series: cases.flatMap(({ store, lines }) => inputOf(store, lines)),
+      promql_expr_test: [{ eval_time: "180m", expr, exp_samples: fired }],
+    };
+    const file = join(folder, "tests.json"); // JSON is YAML, too
+    writeFileSync(file, JSON.stringify({ rule_files: [alerts], tests: [all] }));
+
+    const ran = Bun.spawnSync(["promtool", "test", "rules", file]);
+    expect({ code: ran.exitCode, error: ran.stderr.toString() }).toEqual({ code: 0, error: "" });
+  },
+);
