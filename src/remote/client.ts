@@ -55,6 +55,7 @@ export interface RemoteEndpoint {
   readonly origin: string;
   /** Empty means us-east-1. */
   readonly region: string;
+  /** Requests without an access key are not signed. */
   readonly credentials: Credentials;
 }
 
@@ -220,6 +221,8 @@ export class RemoteClient {
         throw new RemoteError("Unsendable", `the header ${JSON.stringify(name)} has characters that HTTP cannot carry`);
       }
     }
+
+    if (accessKey === "") return Object.fromEntries(headers);
 
     const signedHeaders = [...headers.keys()].sort();
     const canonical = canonicalRequestAt(request.path, { ...request, headers, signedHeaders });

@@ -32,6 +32,7 @@ export interface ListEntry {
   /** As the server has sent it, usually in quotes. */
   readonly etag: string;
   readonly size: number;
+  readonly storageClass?: string | undefined;
   /** By the lower-case names of their headers, with the tags as `x-amz-tagging`. Null: the page does not show them. */
   readonly metadata: ReadonlyMap<string, string> | null;
 }
@@ -89,6 +90,7 @@ function entryOf(element: XmlElement, key: string): ListEntry {
     modTimeMs: Date.parse(textOf(element, "LastModified") ?? ""),
     etag: textOf(element, "ETag") ?? "",
     size: Number(textOf(element, "Size")),
+    storageClass: textOf(element, "StorageClass"),
     metadata: metadataOf(element),
   };
 }

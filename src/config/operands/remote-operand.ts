@@ -6,6 +6,7 @@
 import { z } from "zod";
 import type { Environment, ReadSettingFile } from "../environment-files.ts";
 import { UsageError } from "../usage-error.ts";
+import { aliasInEnvironment } from "./alias-variable.ts";
 
 export interface OperandKeys {
   readonly accessKey: string;
@@ -43,8 +44,6 @@ const MC_CONFIG = z.object({
   ),
 });
 const OPERAND = /^((?:https?:\/\/)?[^/]+)(?:\/([^/]*)(?:\/([\s\S]*))?)?$/;
-/** As `mc` reads it: the keys are not percent-encoded, and the secret may contain `/` and `@`. */
-const MC_HOST = /^(https?:\/\/)([^:]*):([^:]*)(?::([\s\S]*))?@([^@]+)$/;
 
 /** The root credentials, for the commands that send them to a URL. */
 export function rootKeys(options: { readonly rootUser: string; readonly rootPassword: string }): UrlKeys {
@@ -105,14 +104,10 @@ function aliasOf(
   read: ReadSettingFile,
 ): Pick<RemoteOperand, "origin" | "credentials" | "credentialsFrom"> {
   const variable = `MC_HOST_${alias}`;
-  if (env[variable]) {
-    const [, scheme, accessKey = "", secretKey = "", sessionToken = "", host] = MC_HOST.exec(env[variable]) ?? [];
-    if (host === undefined) {
-      throw new UsageError(`${variable} must have the form https://ACCESS_KEY:SECRET_KEY@HOST:PORT`);
-    }
-
-    const credentials = { accessKey, secretKey, sessionToken };
-    return { origin: originOf(`${scheme}${host}`, variable), credentials, credentialsFrom: variable };
+  const given = aliasInEnvironment(alias, env);
+  if (given !== null) {
+    const { url, ...credentials } = given;
+    return { origin: originOf(url, variable), credentials, credentialsFrom: variable };
   }
 
   for (const path of folders.map((folder) => `${folder}/config.json`)) {

@@ -77,7 +77,8 @@ export async function connect(
   }
 }
 
-function expectedRegion(error: RemoteError): string | undefined {
+/** Returns the region for which the server wants requests signed, if its refusal names one. */
+export function expectedRegion(error: RemoteError): string | undefined {
   return error.headers.get("x-amz-bucket-region") ?? /expecting '([\w-]+)'/.exec(error.message)?.[1];
 }
 

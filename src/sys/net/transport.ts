@@ -43,9 +43,11 @@ export type Transport = (request: TransportRequest) => Promise<TransportResponse
 /**
  * The transport over sockets. Connections are kept alive, and TLS trusts the CAs of `trust`. "own port" is only for an
  * address on which this server listens: such a connection stays on the machine, and the certificate has other names.
+ * "insecure" is for a user who asks for it.
  */
-export function fetchTransport(trust: TrustStore | "own port"): Transport {
-  const tls = async () => (trust === "own port" ? { rejectUnauthorized: false } : { ca: (await trust.current()).pem });
+export function fetchTransport(trust: TrustStore | "own port" | "insecure"): Transport {
+  const tls = async () =>
+    typeof trust === "string" ? { rejectUnauthorized: false } : { ca: (await trust.current()).pem };
 
   return async ({ method, origin, target, headers, body, signal }) => {
     const options = {
