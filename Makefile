@@ -126,6 +126,9 @@ compat: build ## real clients and MinIO's drives against dist/sherd; SUITES="aws
 differential: build ## the same requests to sherd and to MinIO (`minio` on the PATH, or MINIO=FILE): SEED=n, SEEDS=n (3), ONLY=regex, VERBOSE=1
 	@SHERD_BIN=$(CURDIR)/dist/sherd MINIO='$(MINIO)' SEED=$(SEED) SEEDS=$(SEEDS) ONLY='$(ONLY)' VERBOSE=$(VERBOSE) bun test/differential/main.ts
 
+client-test: build ## the same command lines with `sherd client` and with MinIO's mc, against sherd and MinIO (both on the PATH)
+	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/test-summary.sh test/compat/client.trial.ts
+
 interop: build ## site replication with mc, and import from a real MinIO (`minio` on the PATH, or MINIO=FILE)
 	@SHERD_BIN=$(CURDIR)/dist/sherd MINIO='$(MINIO)' IMPORT_FROM=minio scripts/test-summary.sh test/s3/import.test.ts
 	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/test-summary.sh test/targets/minio-client.trial.ts

@@ -26,7 +26,7 @@ interface Part {
 
 /** Returns the names of the npm packages whose code or fonts are in the executable, sorted. */
 async function bundledPackages(): Promise<string[]> {
-  const entrypoints = ["src/main.ts", "src/sys/sqlite-writer.ts"].map((path) => resolve(ROOT, path));
+  const entrypoints = ["src/start.ts", "src/sys/sqlite-writer.ts"].map((path) => resolve(ROOT, path));
   const { metafile } = await Bun.build({
     entrypoints,
     target: "bun",

@@ -28,7 +28,7 @@ if (import.meta.main) {
     allowPositionals: true,
     options: { entry: text, target: text, runtime: text, bytecode: { type: "boolean" } },
   });
-  const { entry = "src/main.ts", target, runtime = "", bytecode = false } = values;
+  const { entry = "src/start.ts", target, runtime = "", bytecode = false } = values;
   await Bun.build({
     // src/sys/sqlite-tables.ts names the worker by its path below src.
     entrypoints: [entry, "src/sys/sqlite-writer.ts"],

@@ -10,6 +10,6 @@ compile() { # ENTRY NAME
 
 folder=$1
 scripts/console.sh
-if [ -z "${SHERD_BIN:-}" ]; then compile src/main.ts sherd; fi
+if [ -z "${SHERD_BIN:-}" ]; then compile src/start.ts sherd; fi
 # The short form of the crash test starts too few servers to make up for compiling one.
 if [ -n "${LONG:-}${CRASH_STRIDE:-}" ]; then compile test/process/crashing-server.ts sherd-crashing; fi

@@ -1,6 +1,6 @@
 /**
- * Entry point: parses the arguments and environment, and runs the command. A signal triggers a graceful shutdown. An
- * unexpected exception ends the process with an error message.
+ * All commands but the client: parses the arguments and environment, and runs the command. A signal triggers a graceful
+ * shutdown. An unexpected exception ends the process with an error message.
  */
 
 import { resolve } from "node:path";

@@ -119,7 +119,7 @@ test("every file of src is used by another one", () => {
     ),
   );
   const unused = files.map(({ path }) => path).filter((path) => !named.has(path));
-  expect(unused).toEqual(["src/console/web/main.ts", "src/main.ts"]);
+  expect(unused).toEqual(["src/console/web/main.ts", "src/start.ts"]);
 });
 
 test("every folder of src has a row in the import table, and rows name folders that have rows", () => {

@@ -229,6 +229,9 @@ function readCommand(argv: readonly string[], ofProcess: Environment, read: Read
       if (shell === undefined) throw new UsageError(`sherd completion needs the name of a shell: ${SHELLS.join(", ")}`);
       return { name: "text", text: completionFor(shell, ROWS) };
     }
+    case "client":
+      // start.ts runs the client if this is the first argument.
+      throw new UsageError("the flags of sherd client follow the word client");
     case "version":
       return { name: "version" };
     default:

@@ -54,6 +54,13 @@ export const COMMANDS = {
     examples: ["sherd heal /mnt/disk{1...4}"],
     failure: "some objects could not be healed; the log names them",
   },
+  client: {
+    purpose: "work with buckets, objects and users; under the name mc, the executable is this command",
+    operands: "COMMAND …",
+    flags: [],
+    examples: ["sherd client --help", "sherd client mb one/photos", "sherd client cp -r ./photos/ one/photos"],
+    failure: "the command failed, or its arguments are wrong",
+  },
   status: {
     purpose: "show whether all data is safe, what is being repaired, and what needs attention",
     operands: "[SERVER]",

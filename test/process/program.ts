@@ -9,7 +9,7 @@ function programOf(variable: string, entry: string): readonly string[] {
   return executable === undefined ? [process.execPath, entry] : [executable];
 }
 
-const MAIN = join(import.meta.dir, "../../src/main.ts");
+const MAIN = join(import.meta.dir, "../../src/start.ts");
 
 /** The executable SHERD_BIN, or else the sources. */
 export const PROGRAM = programOf("SHERD_BIN", MAIN);

@@ -41,6 +41,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   kms: ["core", "sys", "observe", "codec"],
   remote: ["core", "sys", "codec"],
   migration: ["core", "remote"],
+  client: ["core", "sys", "codec", "config", "observe", "iam", "remote"],
   bucket: ["core", "sys", "observe", "erasure"],
   iam: ["core", "sys", "http", "observe", "codec", "kms", "erasure", "jobs"],
   object: ["core", "sys", "observe", "codec", "kms", "erasure", "bucket"],
@@ -115,8 +116,8 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   cli: ["any"],
 };
 
-/** Imports anything; nothing imports it. */
-const ROOT = "src/main.ts";
+/** They import anything, and nothing else imports them. */
+const ROOTS = ["src/start.ts", "src/main.ts"];
 /** Runs in a browser tab: there is one instance, and no simulator. */
 const WEB = "src/console/web/";
 
@@ -158,13 +159,13 @@ const BANNED_CALLS: readonly Ban[] = [
   {
     rule: "environment",
     pattern: /\bprocess\.(?:env|argv|execArgv)\b|\bBun\.(?:env|argv)\b|\bimport\.meta\.env\b/g,
-    allowed: ["src/main.ts"],
+    allowed: ROOTS,
     instead: "only src/main.ts reads argv and the environment; add a row to src/config/options.ts",
   },
   {
     rule: "process",
     pattern: /(?<![.\w])process\.(?!env\b|argv\b|execArgv\b)\w+/g,
-    allowed: ["src/main.ts", "src/sys/", "src/http/", "src/codec/native.ts"],
+    allowed: [...ROOTS, "src/sys/", "src/http/", "src/codec/native.ts"],
     instead: "the process is seen by src/main.ts and src/sys only",
   },
   {
@@ -399,8 +400,9 @@ function checkImport(file: SourceFile, site: ImportSite): Violation | null {
 
     return fail("import table", `${target} is outside src; a file of src imports src only`);
   }
-  if (target === ROOT) return fail("import table", `nothing imports ${target}; pass what is needed as an argument`);
-  if (file.path === ROOT) return null;
+  if (ROOTS.includes(file.path)) return null;
+  if (ROOTS.includes(target))
+    return fail("import table", `nothing imports ${target}; pass what is needed as an argument`);
 
   const needsVerdict = listed(ACTING_FOR_USERS, file.path) && !listed(WITH_VERDICT, file.path);
   if (needsVerdict && target.startsWith("src/object/") && !NO_OPERATION.test(target))

@@ -1,0 +1,151 @@
+/** Call is one run of a command: its operands and flags, and the way to report results and failures. */
+import { UsageError } from "../config/usage-error.ts";
+import { parseGoDuration } from "../core/formats/go-time.ts";
+import { withVisibleControls } from "../core/formats/visible-name.ts";
+import { messageOf } from "../core/message-of.ts";
+import { Progress } from "../observe/progress.ts";
+import { RemoteError } from "../remote/errors.ts";
+import { readSettingFile } from "../sys/setting-files.ts";
+import type { Shell } from "../sys/shell.ts";
+import type { FlagName } from "./flags.ts";
+
+const DAY_MS = 86_400_000;
+const INPUT_BYTES_MAX = 1024 * 1024;
+const SWITCH_VARIABLES: Partial<Record<FlagName, string>> = {
+  json: "MC_JSON",
+  quiet: "MC_QUIET",
+  insecure: "MC_INSECURE",
+};
+
+/** A command cannot do what was asked. The message contains no secret. */
+export class ClientError extends Error {}
+
+export type Fields = Readonly<Record<string, unknown>>;
+
+export class Call {
+  readonly progress: Progress;
+  private failures = 0;
+
+  constructor(
+    /** "mc", "mcli" or "sherd client". */
+    readonly program: string,
+    readonly shell: Shell,
+    readonly operands: readonly string[],
+    private readonly flags: ReadonlyMap<FlagName, readonly string[]>,
+  ) {
+    this.progress = new Progress({ clock: shell.clock, columns: shell.columns, write: shell.writeError });
+  }
+
+  get hasFailed(): boolean {
+    return this.failures > 0;
+  }
+
+  /** Empty if an optional operand is missing. */
+  operand(index: number): string {
+    return this.operands[index] ?? "";
+  }
+
+  has(flag: FlagName): boolean {
+    const given = this.text(flag) ?? this.shell.env[SWITCH_VARIABLES[flag] ?? ""] ?? "";
+    return /^(?:1|true|on)$/i.test(given);
+  }
+
+  /** The last value of the flag. */
+  text(flag: FlagName): string | undefined {
+    return this.texts(flag).at(-1);
+  }
+
+  texts(flag: FlagName): readonly string[] {
+    return this.flags.get(flag) ?? [];
+  }
+
+  /** Reads a value such as `7d12h`. Throws UsageError. */
+  durationMs(flag: FlagName): number | undefined {
+    const text = this.text(flag);
+    if (text === undefined) return undefined;
+
+    const [, days = "0", rest = ""] = /^(?:(\d+)d)?(.*)$/s.exec(text) ?? [];
+    const restMs = parseGoDuration(rest || "0");
+    if (restMs === null || text === "") throw new UsageError(`--${flag} needs a duration such as 7d or 1d12h30m`);
+    return Number(days) * DAY_MS + restMs;
+  }
+
+  /** Returns the test of --older-than and --newer-than. */
+  ageFilter(): (entry: { readonly modTimeMs: number }) => boolean {
+    const nowMs = this.shell.clock.nowMs();
+    const beforeMs = nowMs - (this.durationMs("older-than") ?? Number.NEGATIVE_INFINITY);
+    const afterMs = nowMs - (this.durationMs("newer-than") ?? Number.POSITIVE_INFINITY);
+    return ({ modTimeMs }) => modTimeMs <= beforeMs && modTimeMs > afterMs;
+  }
+
+  /** Reads a small document. `-` is standard input. */
+  async document(path: string): Promise<string> {
+    if (path !== "-" && path !== "/dev/stdin") {
+      const file = readSettingFile(path);
+      if (file.kind === "text") return file.text;
+      throw new ClientError(`${path} ${file.kind === "absent" ? "does not exist" : file.why}`);
+    }
+
+    let whole = Buffer.alloc(0);
+    for await (const piece of this.shell.input()) {
+      whole = Buffer.concat([whole, piece]);
+      if (whole.length > INPUT_BYTES_MAX) throw new ClientError("the input has more than 1 MiB");
+    }
+    return whole.toString();
+  }
+
+  /** Prints a result: the lines, or with --json the fields. */
+  async say(lines: string | readonly string[], fields: Fields): Promise<void> {
+    if (this.has("json")) await this.print([JSON.stringify({ status: "success", ...fields })]);
+    else await this.print([lines].flat().map(withVisibleControls));
+  }
+
+  async print(lines: readonly string[]): Promise<void> {
+    if (lines.length === 0) return;
+
+    this.progress.end();
+    await this.shell.write(`${lines.join("\n")}\n`);
+  }
+
+  warn(message: string): void {
+    this.progress.end();
+    this.shell.writeError(`${this.program}: ${withVisibleControls(message)}\n`);
+  }
+
+  /** Reports a failure, and makes the exit code 1. `subject` is what has failed, or empty. */
+  async fail(subject: string, error: unknown): Promise<void> {
+    this.failures++;
+    const message = subject === "" ? messageOf(error) : `${subject}: ${messageOf(error)}`;
+    if (!this.has("json")) return this.warn(`<ERROR> ${message}`);
+
+    const cause = { message: messageOf(error), error: error instanceof RemoteError ? { Code: error.s3Code } : {} };
+    await this.print([JSON.stringify({ status: "error", error: { message, cause, type: "error" } })]);
+  }
+
+  /** Does one of several things. If it fails, that is reported and the command goes on. */
+  async attempt(subject: string, work: () => Promise<void>): Promise<void> {
+    try {
+      await work();
+    } catch (error) {
+      this.shell.signal.throwIfAborted();
+      await this.fail(subject, error);
+    }
+  }
+
+  async forEachOperand(work: (operand: string) => Promise<void>): Promise<void> {
+    // A URL may contain a secret.
+    for (const operand of this.operands)
+      await this.attempt(operand.includes("://") ? "" : operand, () => work(operand));
+  }
+}
+
+/** Throws ClientError. The parser's own message could quote a secret. */
+export function jsonIn(text: string, what: string): Fields {
+  try {
+    const value: unknown = JSON.parse(text);
+    if (typeof value === "object" && value !== null) return value as Fields;
+  } catch {
+    throw new ClientError(`${what} is not JSON`);
+  }
+  throw new ClientError(`${what} is not a JSON object`);
+}

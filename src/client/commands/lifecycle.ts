@@ -1,0 +1,150 @@
+/** The commands `ilm rule …`. Rules are JSON for the user and XML for the server, with the same names. */
+import { UsageError } from "../../config/usage-error.ts";
+import { sizeOf } from "../../core/formats/sizes.ts";
+import { allChildren, contentOf, textOf, type XmlContent, type XmlElement } from "../../core/formats/xml.ts";
+import { type Call, ClientError, type Fields, jsonIn } from "../call.ts";
+import { unless } from "../connection.ts";
+import type { FlagName } from "../flags.ts";
+import { bucketOf, placeInBucket, type RemotePlace } from "../places.ts";
+
+const NUMBERS =
+  "Days NoncurrentDays DaysAfterInitiation NewerNoncurrentVersions ObjectSizeLessThan ObjectSizeGreaterThan";
+const SWITCHES = "ExpiredObjectDeleteMarker ExpiredObjectAllVersions";
+const TEXTS = "ID Status Prefix Key Value Date StorageClass";
+const GROUPS = "Filter And Tag Tags Expiration Transition DelMarkerExpiration AbortIncompleteMultipartUpload";
+const NONCURRENT = "NoncurrentVersionExpiration NoncurrentVersionTransition";
+const NAMES = [NUMBERS, SWITCHES, TEXTS, GROUPS, NONCURRENT].flatMap((names) => names.split(" "));
+const UNQUOTED = [NUMBERS, SWITCHES].flatMap((names) => names.split(" "));
+
+export async function addRule(call: Call): Promise<void> {
+  const target = call.operand(0);
+  const place = placeInBucket(call, target);
+  const actions = Object.entries(actionsOf(call)).filter(([, fields]) => elementsOf(fields).length > 0);
+  if (actions.length === 0) throw new UsageError("a rule needs an action, such as --expire-days");
+
+  const id = call.text("id") ?? call.shell.rng.uuid().replaceAll("-", "").slice(0, 20);
+  const rule = { ID: id, Status: "Enabled", Filter: filterOf(call, place), ...Object.fromEntries(actions) };
+  const others = (await rulesOf(place)).filter((other) => textOf(other, "ID") !== id);
+
+  await putRules(place, [...others.map(contentOf), ["Rule", elementsOf(rule)]]);
+  await call.say(`Lifecycle configuration rule added with ID \`${id}\` to ${target}.`, { target, id });
+}
+
+function actionsOf(call: Call): Record<string, Fields> {
+  const count = (flag: FlagName): string | undefined => {
+    const text = call.text(flag);
+    if (text === undefined || /^\d+$/.test(text)) return text;
+    throw new UsageError(`--${flag} needs a whole number`);
+  };
+
+  return {
+    Expiration: { Days: count("expire-days"), ExpiredObjectDeleteMarker: call.has("expire-delete-marker") },
+    Transition: { Days: count("transition-days"), StorageClass: call.text("transition-tier")?.toUpperCase() },
+    NoncurrentVersionExpiration: {
+      NoncurrentDays: count("noncurrent-expire-days"),
+      NewerNoncurrentVersions: count("noncurrent-expire-newer"),
+    },
+    NoncurrentVersionTransition: {
+      NoncurrentDays: count("noncurrent-transition-days"),
+      StorageClass: call.text("noncurrent-transition-tier")?.toUpperCase(),
+    },
+  };
+}
+
+function filterOf(call: Call, { key }: RemotePlace): Fields {
+  const size = (flag: FlagName): number | undefined => {
+    const text = call.text(flag);
+    const bytes = text === undefined ? undefined : sizeOf(text);
+    if (bytes === null) throw new UsageError(`--${flag} needs a size such as 10MiB`);
+    return bytes;
+  };
+
+  const conditions = {
+    Prefix: call.text("prefix") ?? key,
+    Tags: [...new URLSearchParams(call.text("tags"))].map(([Key, Value]) => ({ Key, Value })),
+    ObjectSizeLessThan: size("size-lt"),
+    ObjectSizeGreaterThan: size("size-gt"),
+  };
+  return elementsOf(conditions).length > 1 ? { And: conditions } : conditions;
+}
+
+export async function listRules(call: Call): Promise<void> {
+  const Rules = await existingRules(call);
+  const lines = Rules.map(({ ID, Status, ...rest }) => `${String(ID)}  ${String(Status)}  ${JSON.stringify(rest)}`);
+  await call.say(lines, { target: call.operand(0), config: { Rules } });
+}
+
+export async function exportRules(call: Call): Promise<void> {
+  const config = { Rules: await existingRules(call) };
+  await call.say(JSON.stringify(config), { target: call.operand(0), config });
+}
+
+/** Scripts take the failure to mean that they must add their rule. */
+async function existingRules(call: Call): Promise<Fields[]> {
+  const rules = await rulesOf(bucketOf(call, call.operand(0)));
+  if (rules.length === 0) throw new ClientError("the bucket has no lifecycle rules");
+  return rules.map(fieldsOf);
+}
+
+export async function importRules(call: Call): Promise<void> {
+  const target = call.operand(0);
+  const place = bucketOf(call, target);
+  const { Rules } = jsonIn(await call.document("-"), "the input");
+  if (!Array.isArray(Rules) || Rules.length === 0) throw new ClientError('the input has no "Rules"');
+
+  const rules = Rules.map((rule: Fields): XmlContent => ["Rule", elementsOf(rule)]);
+  await putRules(place, rules);
+  await call.say(`Lifecycle configuration imported successfully to \`${target}\`.`, { target });
+}
+
+export async function removeRules(call: Call): Promise<void> {
+  const id = call.text("id") ?? "";
+  const all = call.has("all");
+  if (all ? !call.has("force") || id !== "" : id === "") throw new UsageError("give either --id, or --all and --force");
+
+  const target = call.operand(0);
+  const place = bucketOf(call, target);
+  const rules = await rulesOf(place);
+  const kept = all ? [] : rules.filter((rule) => textOf(rule, "ID") !== id);
+  if (kept.length === rules.length) throw new ClientError(`the bucket has no lifecycle rule${all ? "s" : ` "${id}"`}`);
+
+  await putRules(place, kept.map(contentOf));
+  await call.say(`Removed ${all ? "all rules" : `the rule \`${id}\``} of \`${target}\`.`, { id, target, all });
+}
+
+async function rulesOf({ server, bucket }: RemotePlace): Promise<XmlElement[]> {
+  const request = server.xml({ method: "GET", bucket, query: { lifecycle: "" } }, "LifecycleConfiguration");
+  const xml = await unless("NoSuchLifecycleConfiguration", request);
+  return xml === null ? [] : allChildren(xml, "Rule");
+}
+
+async function putRules({ server, bucket }: RemotePlace, rules: readonly XmlContent[]): Promise<void> {
+  if (rules.length === 0) await server.call({ method: "DELETE", bucket, query: { lifecycle: "" } });
+  else await server.putSetting(bucket, "lifecycle", ["LifecycleConfiguration", rules]);
+}
+
+/** Refuses a name that it does not know: a server that skipped a mistyped filter would delete the whole bucket. */
+function elementsOf(fields: Fields): XmlContent[] {
+  return Object.entries(fields).flatMap(([typed, value]) => {
+    const name = NAMES.find((known) => known.toLowerCase() === typed.toLowerCase());
+    if (name === undefined) throw new ClientError(`a lifecycle rule has no field "${typed}"`);
+
+    const values = [value].flat().filter((one) => one !== undefined && one !== null && one !== "" && one !== false);
+    const tag = name === "Tags" ? "Tag" : name;
+    return values.map((one): XmlContent => [tag, typeof one === "object" ? elementsOf(one as Fields) : String(one)]);
+  });
+}
+
+/** Empty elements are left out. */
+function fieldsOf(parent: XmlElement): Fields {
+  const fields = new Map<string, unknown>();
+  for (const child of parent.children) {
+    const { name, text, children } = child;
+    const value = children.length > 0 ? fieldsOf(child) : text;
+    if (value === "" || Bun.deepEquals(value, {})) continue;
+
+    if (parent.name === "And" && name === "Tag") fields.set("Tags", allChildren(parent, "Tag").map(fieldsOf));
+    else fields.set(name, UNQUOTED.includes(name) ? JSON.parse(text) : value);
+  }
+  return Object.fromEntries(fields);
+}

@@ -1,0 +1,110 @@
+/** Connection sends the client's requests to the server of one alias. It retries them, and learns the region. */
+import { join } from "node:path";
+import { delayAfter } from "../core/backoff.ts";
+import { writeElement, type XmlContent, type XmlElement } from "../core/formats/xml.ts";
+import { RemoteClient, type RemoteRequest, type WholeResponse } from "../remote/client.ts";
+import { expectedRegion } from "../remote/copy/server.ts";
+import { RemoteError } from "../remote/errors.ts";
+import { RemoteBucket } from "../remote/remote-bucket.ts";
+import { connectionFailureOf } from "../sys/net/connection-failure.ts";
+import { fetchTransport } from "../sys/net/transport.ts";
+import { TrustStore } from "../sys/net/trust-store.ts";
+import type { Shell } from "../sys/shell.ts";
+import { type Alias, configFolder } from "./aliases.ts";
+import type { Call } from "./call.ts";
+
+const BACKOFF = { firstMs: 250, maxMs: 4_000 };
+/** A server that has not answered yet may be a typing error, which is reported after 2 s. Others get 30 s. */
+const ATTEMPTS = { unknown: 4, known: 12 };
+
+export class Connection {
+  readonly shell: Shell;
+  private client: RemoteClient;
+  private hasAnswered = false;
+
+  constructor(
+    call: Call,
+    readonly name: string,
+    readonly alias: Alias,
+  ) {
+    const { env, clock } = call.shell;
+    const system = { file: env["SSL_CERT_FILE"], folders: env["SSL_CERT_DIR"] };
+    const trust = new TrustStore(clock, system, [join(configFolder(call), "certs/CAs")]);
+    const transport = fetchTransport(call.has("insecure") ? "insecure" : trust);
+
+    const { url, accessKey = "", secretKey = "", sessionToken = "" } = alias;
+    const credentials = { accessKey, secretKey, sessionToken };
+    this.client = new RemoteClient({ origin: url, region: env["MC_REGION"] ?? "", credentials }, { transport, clock });
+    this.shell = call.shell;
+  }
+
+  /** For one attempt: the next may be signed for another region. */
+  bucket(name: string): RemoteBucket {
+    return new RemoteBucket(this.client, name);
+  }
+
+  /** Runs `attempt` until it succeeds, or fails in a way that waiting will not mend. */
+  async retry<T>(attempt: () => Promise<T>): Promise<T> {
+    for (let failures = 1; ; failures++) {
+      try {
+        const result = await attempt();
+        this.hasAnswered = true;
+        return result;
+      } catch (error) {
+        await this.recover(error, failures);
+      }
+    }
+  }
+
+  /** Returns when the next attempt is due. Throws the error if there is to be none. */
+  async recover(error: unknown, failures: number): Promise<void> {
+    if (!(error instanceof RemoteError)) throw error;
+    this.hasAnswered ||= error.status !== 0;
+    if (failures >= (this.hasAnswered ? ATTEMPTS.known : ATTEMPTS.unknown)) throw error;
+
+    const region = error.status === 400 && failures === 1 ? expectedRegion(error) : undefined;
+    if (region !== undefined) {
+      this.client = this.client.inRegion(region);
+      return;
+    }
+
+    if (!isTransient(error)) throw error;
+    await this.shell.clock.sleep(delayAfter(BACKOFF, failures), this.shell.signal);
+  }
+
+  call(request: RemoteRequest): Promise<WholeResponse> {
+    return this.retry(() => this.client.call({ ...request, signal: this.shell.signal }));
+  }
+
+  async xml(request: RemoteRequest, root: string): Promise<XmlElement> {
+    const { xml } = await this.retry(() => this.client.callXml({ ...request, signal: this.shell.signal }, root));
+    return xml;
+  }
+
+  /** Replaces a setting of a bucket, such as "versioning". */
+  async putSetting(bucket: string, setting: string, document: XmlContent | string): Promise<void> {
+    const body = Buffer.from(typeof document === "string" ? document : writeElement(document));
+    await this.call({ method: "PUT", bucket, query: { [setting]: "" }, headers: md5Header(body), body });
+  }
+}
+
+/** Unlike a server's background work, a command does not wait until someone corrects keys, quotas or certificates. */
+function isTransient(error: RemoteError): boolean {
+  if (error.code === "Unreachable") return !["untrusted", "tls"].includes(connectionFailureOf(error.cause).kind);
+  if (error.status === 400) return ["RequestTimeout", "IncompleteBody"].includes(error.s3Code);
+  return error.isRetryable && error.status !== 403 && error.status !== 507;
+}
+
+export function md5Header(body: Uint8Array): Record<string, string> {
+  return { "content-md5": new Bun.CryptoHasher("md5").update(body).digest("base64") };
+}
+
+/** Returns null if the server refuses with this code. */
+export async function unless<T>(s3Code: string, request: Promise<T>): Promise<T | null> {
+  try {
+    return await request;
+  } catch (error) {
+    if (error instanceof RemoteError && error.s3Code === s3Code) return null;
+    throw error;
+  }
+}

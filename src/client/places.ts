@@ -1,0 +1,88 @@
+/** A place is what an operand names: a path of this machine, or ALIAS[/BUCKET[/KEY]]. */
+import { join, resolve } from "node:path";
+import { findAlias } from "./aliases.ts";
+import { type Call, ClientError } from "./call.ts";
+import { Connection } from "./connection.ts";
+
+export interface LocalPlace {
+  readonly kind: "local";
+  /** Absolute. */
+  readonly path: string;
+}
+
+export interface RemotePlace {
+  readonly kind: "remote";
+  readonly server: Connection;
+  /** Empty for the whole server. */
+  readonly bucket: string;
+  readonly key: string;
+}
+
+export type Place = LocalPlace | RemotePlace;
+
+export const ALIAS_NAME = /^[A-Za-z][\w-]*$/;
+
+/** What does not begin with an alias is a path. */
+export function placeOf(call: Call, operand: string): Place {
+  if (/^https?:\/\//.test(operand)) throw new ClientError('a URL is no operand: give it a name with "alias set"');
+  if (operand === "") throw new ClientError("an operand is empty");
+
+  const [name = "", bucket = "", ...segments] = operand.split("/");
+  const alias = ALIAS_NAME.test(name) ? findAlias(call, name) : undefined;
+  if (alias === undefined) return { kind: "local", path: resolve(operand) };
+
+  // `rm -r s/$UNSET/logs` must not mean the whole server.
+  if (bucket === "" && segments.length > 0) throw new ClientError("the name of the bucket is empty");
+  return { kind: "remote", server: new Connection(call, name, alias), bucket, key: segments.join("/") };
+}
+
+export function remotePlaceOf(call: Call, operand: string): RemotePlace {
+  const place = placeOf(call, operand);
+  if (place.kind === "remote") return place;
+  throw new ClientError(`there is no alias "${operand.split("/")[0]}": run "${call.program} alias set"`);
+}
+
+/** A bucket, or a key in it. */
+export function placeInBucket(call: Call, operand: string): RemotePlace {
+  const place = remotePlaceOf(call, operand);
+  if (place.bucket === "") throw new ClientError(`name a bucket, as in ${place.server.name}/photos`);
+  return place;
+}
+
+/** A bucket as a whole. */
+export function bucketOf(call: Call, operand: string): RemotePlace {
+  const place = placeInBucket(call, operand);
+  if (place.key !== "") throw new ClientError("this command is for a whole bucket, not for a key in it");
+  return place;
+}
+
+export function nameOf(place: Place): string {
+  if (place.kind === "local") return place.path;
+  return [place.server.name, place.bucket, place.key].filter((part) => part !== "").join("/");
+}
+
+/** Whether `inner` is the folder `outer` or lies in it, also under another alias of the same URL. */
+export function isInside(inner: Place, outer: Place): boolean {
+  if (inner.kind === "local" || outer.kind === "local") return false;
+
+  const pathOf = ({ bucket, key }: RemotePlace): string => folderPrefix(bucket) + folderPrefix(key);
+  return inner.server.alias.url === outer.server.alias.url && pathOf(inner).startsWith(pathOf(outer));
+}
+
+/** The prefix of the keys in the folder that this key names. */
+export function folderPrefix(key: string): string {
+  return key === "" || key.endsWith("/") ? key : `${key}/`;
+}
+
+/** Returns the place of `key` below a folder. Throws if a file of that name would lie somewhere else. */
+export function below(folder: Place, key: string): Place {
+  if (folder.kind === "remote" && folder.bucket !== "") return { ...folder, key: folderPrefix(folder.key) + key };
+
+  const segments = key.split("/");
+  if (folder.kind === "remote") return { ...folder, bucket: segments[0] ?? "", key: segments.slice(1).join("/") };
+
+  if (segments.some((segment) => ["", ".", ".."].includes(segment) || segment.includes("\0"))) {
+    throw new ClientError("this key cannot be the name of a file in the target folder");
+  }
+  return { kind: "local", path: join(folder.path, key) };
+}

@@ -1,0 +1,101 @@
+/**
+ * `make client-test`: the lines of client-steps.txt with sherd's client and with MinIO's `mc`, each on an empty server.
+ * Later steps list what earlier ones have left, so the states are compared too.
+ */
+import { expect, test } from "bun:test";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { KEYS, startServer } from "../s3/server.ts";
+import { waitFor } from "../wait-for.ts";
+
+const MC = process.env["SHERD_COMPAT_MC"] ?? Bun.which("mc");
+const SHERD = process.env["SHERD_BIN"];
+const STEPS = readFileSync(join(import.meta.dir, "client-steps.txt"), "utf8").match(/^[ =~] .*/gm) ?? [];
+/** They differ from run to run, or this client does not print them. */
+const IGNORED =
+  /^(?:lastModified|timestamp|updatedAt|\w+Date|duration|speed|totalSize|totalCount|checksum|provider|event(?:Time|Type)|Sid|ID)$/;
+
+interface Outcome {
+  readonly step: string;
+  readonly code: number;
+  readonly output: unknown;
+}
+
+type Start = (hook: Record<string, string>) => Promise<{ readonly port: number; stop(): Promise<void> }>;
+
+const startMinio: Start = async (hook) => {
+  const folder = mkdtempSync(join(tmpdir(), "sherd-minio-"));
+  const free = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response() });
+  const port = free.port as number;
+  await free.stop();
+
+  const keys = { MINIO_ROOT_USER: KEYS.user, MINIO_ROOT_PASSWORD: KEYS.secret };
+  const env = { ...process.env, ...hook, ...keys, HOME: folder, MINIO_BROWSER: "off", MINIO_UPDATE: "off" };
+  const command = ["minio", "server", "--quiet", "--address", `127.0.0.1:${port}`, join(folder, "drive")];
+  const server = Bun.spawn(command, { env, stdout: "ignore", stderr: "ignore" });
+  const health = `http://127.0.0.1:${port}/minio/health/cluster`;
+  await waitFor("MinIO", async () => (await fetch(health).catch(() => null))?.ok === true);
+
+  const stop = async (): Promise<void> => {
+    server.kill("SIGKILL");
+    await server.exited;
+    rmSync(folder, { recursive: true });
+  };
+  return { port, stop };
+};
+
+async function outcomesOf(executable: string, start: Start): Promise<Outcome[]> {
+  await using hook = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response() });
+  const server = await start({
+    MINIO_NOTIFY_WEBHOOK_ENABLE_hook: "on",
+    MINIO_NOTIFY_WEBHOOK_ENDPOINT_hook: hook.url.href,
+  });
+
+  const cwd = mkdtempSync(join(tmpdir(), "sherd-client-"));
+  mkdirSync(join(cwd, "bin"));
+  symlinkSync(executable, join(cwd, "bin/mc"));
+  const url = `http://127.0.0.1:${server.port}`;
+  const env = { PATH: `${cwd}/bin:/usr/bin:/bin`, HOME: cwd, URL: url, USER: KEYS.user, SECRET: KEYS.secret };
+
+  try {
+    const outcomes: Outcome[] = [];
+    for (const step of STEPS) {
+      const shell = Bun.spawn(["bash", "-c", step.slice(2)], { cwd, env, stderr: "ignore" });
+      const text = (await shell.stdout.text()).replaceAll(url, "URL").replaceAll(cwd, "HOME");
+      outcomes.push({ step, code: await shell.exited, output: compared(step, text) });
+    }
+    return outcomes;
+  } finally {
+    await server.stop();
+    rmSync(cwd, { recursive: true });
+  }
+}
+
+function compared(step: string, output: string): unknown {
+  const text = output.replace(/[0-9a-f]{8}-[0-9a-f-]{27}/g, "UUID");
+  if (!step.startsWith("~")) return step.startsWith("=") ? text : "";
+
+  // MinIO keeps lists of names as sets.
+  const revive = (name: string, value: unknown): unknown => {
+    if (IGNORED.test(name)) return undefined;
+    return Array.isArray(value) ? value.toSorted() : value;
+  };
+  return (text.match(/^\{.*/gm) ?? []).map((line): unknown => JSON.parse(line, revive));
+}
+
+test.each<[string, Start]>([
+  ["sherd", (hook) => startServer(hook)],
+  ["MinIO", startMinio],
+])("against %s, the client does what mc does", async (_, start) => {
+  if (MC === null || SHERD === undefined) throw new Error("this needs MinIO's mc on the PATH, and SHERD_BIN");
+  const [theirs, ours] = await Promise.all([outcomesOf(MC, start), outcomesOf(SHERD, start)]);
+
+  const differences = theirs.flatMap((mc, i) => (isLike(ours[i], mc) ? [] : [JSON.stringify({ mc, ours: ours[i] })]));
+  expect(differences).toEqual([]);
+  expect(ours.filter(({ code }) => code === 0).length).toBeGreaterThan(STEPS.length / 2);
+});
+
+function isLike(ours: Outcome | undefined, theirs: Outcome): boolean {
+  return ours !== undefined && Bun.deepMatch(theirs, ours);
+}

@@ -1,0 +1,312 @@
+/** `sherd client` in the test's process: against a real server, and against one that misbehaves. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { COMMAND_TABLE } from "../../src/client/command-table.ts";
+import { runMc } from "../../src/client/run.ts";
+import { realClock } from "../../src/sys/clock.ts";
+import { realRng } from "../../src/sys/rng.ts";
+import { Interrupted, type Shell } from "../../src/sys/shell.ts";
+import { PROGRAM } from "../process/program.ts";
+import { KEYS, type S3Server, startServer } from "./server.ts";
+
+const home = mkdtempSync(join(tmpdir(), "sherd-client-"));
+let server: S3Server;
+let respond: (request: Request, url: URL) => Response | Promise<Response>;
+const fake = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: (request) => respond(request, new URL(request.url)) });
+
+beforeAll(async () => {
+  server = await startServer({ MINIO_REGION: "eu-west-1" });
+});
+afterAll(async () => {
+  await fake.stop(true);
+  await server.stop();
+  rmSync(home, { recursive: true });
+});
+
+function environment(): Record<string, string> {
+  return {
+    MC_HOST_s: `http://${KEYS.user}:${KEYS.secret}@127.0.0.1:${server.port}`,
+    MC_HOST_anyone: `http://127.0.0.1:${server.port}`,
+    MC_HOST_fake: `http://key:fake-secret@127.0.0.1:${fake.port}`,
+  };
+}
+
+/** `~` stands for the test's folder. Retries do not wait. */
+async function mc(line: string, changes: Partial<Shell> & { readonly stdin?: string } = {}) {
+  let out = "";
+  let error = "";
+  const code = await runMc("mc", line.replaceAll("~", home).split(" "), {
+    env: environment(),
+    homeFolder: () => home,
+    clock: { ...realClock(), sleep: () => Promise.resolve() },
+    rng: realRng(),
+    columns: null,
+    ask: null,
+    input: () => new Blob([changes.stdin ?? ""]).stream(),
+    write: async (data) => {
+      out += Buffer.from(data).toString();
+    },
+    writeError: (text) => {
+      error += text;
+    },
+    signal: new AbortController().signal,
+    ...changes,
+  });
+  return { code, out, error };
+}
+
+async function ok(line: string, stdin = ""): Promise<string> {
+  const { code, out, error } = await mc(line, { stdin });
+  expect({ line, code, error }).toEqual({ line, code: 0, error: "" });
+  return out;
+}
+
+async function refused(line: string, reason: string, stdin = ""): Promise<void> {
+  expect(await mc(line, { stdin })).toMatchObject({ code: 1, error: expect.stringContaining(reason) });
+}
+
+async function keysIn(target: string): Promise<string[]> {
+  const lines = (await ok(`ls -r --json ${target}`)).match(/.+/g) ?? [];
+  return lines.map((line) => (JSON.parse(line) as { key: string }).key);
+}
+
+function write(files: Readonly<Record<string, string | Uint8Array>>): void {
+  for (const [path, content] of Object.entries(files)) {
+    mkdirSync(dirname(join(home, path)), { recursive: true });
+    writeFileSync(join(home, path), content);
+  }
+}
+
+const read = (path: string): string => readFileSync(join(home, path), "utf8");
+
+function page(keys: readonly string[], rest = ""): Response {
+  const contents = keys.map(
+    (key) => `<Contents><Key>${key}</Key><Size>1</Size><LastModified>2020-01-01</LastModified></Contents>`,
+  );
+  return new Response(`<ListBucketResult>${contents.join("")}${rest}</ListBucketResult>`);
+}
+
+test("what the table does not name is refused by name, and no secret is repeated", async () => {
+  await refused("admin trace s", '"admin trace"');
+  await refused("mirror --watch a s/b", "--watch");
+  await refused("mb", "usage: mb");
+  await refused("mb typo/bucket", 'no alias "typo"');
+  await refused("cp ~ typo/bucket", "alias");
+  await refused("rm -r --force --dangerous s//logs", "bucket is empty");
+  await refused("rm -r s/bucket", "--force");
+  await refused("rb --force s", "--dangerous");
+
+  for (const line of ["alias set a http://h k -hidden", "alias set a http://k:hidden@h", "ls http://k:hidden@h/b"]) {
+    expect(await mc(line)).toMatchObject({ code: 1, error: expect.not.stringContaining("hidden") });
+  }
+  for (const name of COMMAND_TABLE.keys()) expect(await ok(`${name} --help`)).toContain(`Usage: mc ${name} `);
+});
+
+test("an alias is tried, and saved privately beside what mc has saved", async () => {
+  write({ ".mc/config.json": '{"version":"10","new":1,"aliases":{"a":{"url":"http://a","license":"x"}}}' });
+  const url = `http://127.0.0.1:${server.port}`;
+  await refused(`alias set a ${url} ${KEYS.user} wrong-secret`, "the secret key is wrong");
+  await ok(`config host add a ${url}`, `${KEYS.user}\n${KEYS.secret}\n`);
+
+  expect(JSON.parse(read(".mc/config.json"))).toMatchObject({ new: 1, aliases: { a: { url, license: "x" } } });
+  expect(statSync(join(home, ".mc/config.json")).mode & 0o777).toBe(0o600);
+  await ok("ls a");
+});
+
+test("`ready local` needs no alias, and finds the port of the server", async () => {
+  const { code, out } = await mc("ready local", { env: { MINIO_ADDRESS: `:${server.port}` } });
+  expect({ code, out }).toEqual({ code: 0, out: "The cluster 'local' is ready\n" });
+});
+
+test("files with odd names and large ones go there and back", async () => {
+  const large = realRng().fill(new Uint8Array(9 * 1024 * 1024));
+  write({ "up/a b+%2F ü.html": "odd", "up/sub/large": large, "up/sub.txt": "", "upper/other": "" });
+  await ok("mb s/trip");
+  await ok("cp -r ~/up s/trip");
+  await ok("cp -r s/trip/up/ s/trip/again");
+  await ok("cp -r s/trip/again/ ~/down");
+
+  expect(await keysIn("s/trip/again")).toEqual(["a b+%2F ü.html", "sub.txt", "sub/large"]);
+  expect(read("down/a b+%2F ü.html")).toBe("odd");
+  expect(readFileSync(join(home, "down/sub/large")).equals(large)).toBe(true);
+  expect(await ok("stat s/trip/up/sub.txt")).toContain("Content-Type: text/plain");
+  await refused("cp -r s/trip s/trip/inner", "inside");
+
+  let nowMs = 0;
+  const clock = { ...realClock(), elapsedMs: () => (nowMs += 1000) };
+  expect((await mc("cp s/trip/up/sub/large ~/bar", { columns: 80, clock })).error).toContain("#] 9.0 MiB of 9.0 MiB");
+});
+
+test("a key never leaves the target folder", async () => {
+  await ok("mb s/escape");
+  for (const key of ["in/../out", "in/fine"]) await ok(`pipe s/escape/${key}`, "x");
+
+  await refused("cp -r s/escape/in/ ~/jail/cell", "cannot be the name of a file");
+  await refused("mirror s/escape/in ~/jail/cell", "cannot be the name of a file");
+  expect(readdirSync(join(home, "jail"), { recursive: true }).sort()).toEqual(["cell", "cell/fine"]);
+});
+
+test("rm takes a name for an object or a folder, never for the beginning of others", async () => {
+  await ok("mb --with-versioning s/removal");
+  for (const key of ["logs/a", "logs-old/a", "logs.txt"]) await ok(`pipe s/removal/${key}`);
+
+  await ok("rm -r --force --older-than 1d s/removal");
+  await ok("rm -r --force --dry-run s/removal");
+  await ok("rm -r --force s/removal/logs");
+  await refused("rm -r --force s/removal/logs", "only begin with it");
+  expect(await keysIn("s/removal")).toEqual(["logs-old/a", "logs.txt"]);
+  expect(await keysIn("--versions s/removal/logs/")).toEqual(["a", "a"]);
+
+  await refused("rb s/removal", "BucketNotEmpty");
+  await ok("rb --force s/removal");
+});
+
+test("mirror replaces and removes only when it is told to", async () => {
+  write({ "site/a": "1", "site/b": "1", "site/keep.tmp": "1" });
+  await ok("mb s/site");
+  await ok("mirror ~/site s/site");
+
+  write({ "site/a": "22" });
+  for (const name of ["b", "keep.tmp"]) rmSync(join(home, "site", name));
+  expect(await mc("mirror ~/site s/site")).toMatchObject({ out: "", error: expect.stringContaining("--overwrite") });
+  await ok("mirror --overwrite --remove --dry-run ~/site s/site");
+  expect(await ok("cat s/site/a s/site/b")).toBe("11");
+
+  await ok("mirror --overwrite --remove --exclude *.tmp ~/site s/site");
+  await refused("mirror --remove s/site/typo ~/site", "not a folder");
+  expect(await keysIn("s/site")).toEqual(["a", "keep.tmp"]);
+  expect(await ok("cat s/site/a")).toBe("22");
+});
+
+test("anonymous changes one prefix, and keeps other statements", async () => {
+  const deny = { Effect: "Deny", Principal: "*", Action: "s3:GetObject", Resource: "arn:aws:s3:::open/pub/no" };
+  await ok("mb s/open");
+  for (const key of ["pub/yes", "pub/no", "other"]) await ok(`pipe s/open/${key}`, "x");
+  await ok("anonymous set-json - s/open", JSON.stringify({ Version: "2012-10-17", Statement: [deny] }));
+
+  await ok("policy download s/open/pub/");
+  expect(await ok("cat anyone/open/pub/yes")).toBe("x");
+  for (const key of ["pub/no", "other"]) await refused(`cat anyone/open/${key}`, "AccessDenied");
+
+  await ok("anonymous set none s/open/pub/");
+  expect(JSON.parse(await ok("anonymous get-json s/open")).Statement).toMatchObject([{ Effect: "Deny" }]);
+});
+
+test("lifecycle rules survive export and import, and a mistyped filter is refused", async () => {
+  await ok("mb s/rules");
+  await ok("ilm add --id a --expiry-days 7 --prefix tmp/ --tags k=v s/rules");
+  await ok("ilm rule import s/rules", await ok("ilm rule export s/rules"));
+  await refused(
+    "ilm import s/rules",
+    '"Filtre"',
+    '{"Rules":[{"Status":"Enabled","Filtre":{},"Expiration":{"Days":1}}]}',
+  );
+
+  const Filter = { And: { Prefix: "tmp/", Tags: [{ Key: "k", Value: "v" }] } };
+  const { Rules } = JSON.parse(await ok("ilm export s/rules"));
+  expect(Rules).toEqual([{ ID: "a", Status: "Enabled", Filter, Expiration: { Days: 7 } }]);
+});
+
+test("a user gets a policy and a key", async () => {
+  await ok("admin user add s anna anna-secret");
+  await ok("admin policy set s readonly user=anna");
+  await ok("admin policy attach s readonly --user anna");
+  await ok("admin user svcacct add s anna --access-key annas-key");
+
+  expect(await ok("admin user info s anna")).toContain("PolicyName: readonly");
+  expect(await ok("admin accesskey info s annas-key")).toContain("ParentUser: anna");
+});
+
+test("as mc, the program passes a proxy by on this machine, and ends quietly when its reader has gone", async () => {
+  await ok("mb s/long");
+  await ok("pipe s/long/key", "x".repeat(1024 * 1024));
+
+  const script = 'set -o pipefail; (exec -a mc "$@" cat s/long/key) | head -c 1';
+  const env = { ...environment(), HOME: home, PATH: "/usr/bin:/bin", HTTP_PROXY: "http://127.0.0.1:1" };
+  const shell = Bun.spawn(["bash", "-c", script, "-", ...PROGRAM], { env, stderr: "pipe" });
+  expect({ error: await shell.stderr.text(), code: await shell.exited }).toEqual({ error: "", code: 141 });
+});
+
+describe("with a server that misbehaves", () => {
+  const MORE = "<IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>";
+
+  test.each([
+    ["fails", () => new Response("", { status: 500 })],
+    ["breaks off", () => page(["y"], "<IsTruncated>true</IsTruncated>")],
+    ["is out of order", () => page(["a"])],
+  ])("mirror removes nothing if the listing %s", async (_, second) => {
+    write({ "kept/a": "1", "kept/m": "1", "kept/x": "1", "kept/y": "1" });
+    respond = (_request, url) => (url.searchParams.has("continuation-token") ? second() : page(["m", "x"], MORE));
+
+    expect((await mc("mirror --remove fake/bucket ~/kept")).code).toBe(1);
+    expect(readdirSync(join(home, "kept")).sort()).toEqual(["a", "m", "x", "y"]);
+  });
+
+  test("mirror does not remove through a link in the target", async () => {
+    write({ "outside/file": "1", "linked/extra": "1" });
+    symlinkSync(join(home, "outside"), join(home, "linked/link"));
+    respond = () => page([]);
+
+    await ok("mirror --remove fake/bucket ~/linked");
+    expect([existsSync(join(home, "outside/file")), existsSync(join(home, "linked/extra"))]).toEqual([true, false]);
+  });
+
+  test.each([
+    [206, "abcdef"],
+    [412, "old"],
+  ])("a download that breaks and then gets %d leaves %s", async (status, content) => {
+    const listener = Bun.listen({
+      hostname: "127.0.0.1",
+      port: 0,
+      socket: {
+        data(socket, request) {
+          const head =
+            "HTTP/1.1 200 OK\r\nConnection: close\r\nLast-Modified: 2020-01-01\r\nETag: e\r\nContent-Length: 6\r\n\r\n";
+          const from = /range: bytes=(\d)-/i.exec(request.toString())?.[1];
+          const rest = "abcdef".slice(Number(from));
+          const resumed = `HTTP/1.1 ${status} X\r\nContent-Range: bytes ${from}-5/6\r\nContent-Length: ${rest.length}\r\n\r\n${rest}`;
+
+          if (request.toString().startsWith("HEAD")) socket.end(head);
+          else socket.end(from === undefined ? `${head}abc` : resumed);
+        },
+      },
+    });
+    write({ "broken/file": "old" });
+
+    await mc("cp raw/bucket/key ~/broken/file", { env: { MC_HOST_raw: `http://127.0.0.1:${listener.port}` } });
+    listener.stop(true);
+    expect([readdirSync(join(home, "broken")), read("broken/file")]).toEqual([["file"], content]);
+  });
+
+  test.each([
+    ["fails", 1],
+    ["is interrupted", 130],
+  ])("an upload that %s is removed", async (how, exitCode) => {
+    const controller = new AbortController();
+    const methods = new Set<string>();
+    respond = async (request, url) => {
+      await request.arrayBuffer();
+      methods.add(url.searchParams.has("uploads") ? "begin" : request.method);
+      if (request.method === "PUT" && how !== "fails") controller.abort(new Interrupted("SIGINT"));
+
+      const body = "<InitiateMultipartUploadResult><UploadId>u</UploadId></InitiateMultipartUploadResult>";
+      return new Response(body, { status: request.method === "PUT" ? 403 : 200 });
+    };
+    write({ parts: new Uint8Array(9 * 1024 * 1024) });
+
+    const { code } = await mc("cp ~/parts fake/bucket/", { signal: controller.signal });
+    expect({ code, methods: [...methods] }).toEqual({ code: exitCode, methods: ["begin", "PUT", "DELETE"] });
+  });
+});
