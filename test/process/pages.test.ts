@@ -19,12 +19,15 @@ const CLIENTS = (process.env["PAGES_CLIENTS"] ?? "").split(" ");
 const LEFT_OUT = ["aws", "mc", "rclone"].filter((name) => !CLIENTS.includes(name));
 /** They need no client, but `make test` has no time for them. */
 const FURTHER_PAGES = [
+  "docs/client.md",
   "docs/durability.md",
   "docs/encryption.md",
   "docs/lifecycle.md",
   "docs/operations/monitoring.md",
   "docs/operations/status.md",
 ];
+/** Their `mc` is sherd's own client. */
+const OWN_CLIENT_PAGES = ["docs/first-steps.md", "docs/lifecycle.md", "docs/sftp.md"];
 /** What the pages assume. */
 const HAS_TOOLS = ["bash", "curl", "openssl"].every((name) => Bun.which(name) !== null);
 
@@ -56,7 +59,7 @@ sherd() {
 # Pages stop the server before they delete its drives. A running server would create files while rm empties them.
 rm() { case "$*" in *data*) stop ;; esac; command rm "$@"; }
 make() { if [ "$1" = run ]; then sherd server './data{1...4}'; fi; }
-mc() { "$SHERD_COMPAT_MC" --config-dir "$PWD/mc" "$@"; }
+mc() { "\${MC[@]}" --config-dir "$PWD/mc" "$@"; }
 `;
 
 /** Drives of MinIO for the page that needs them, under the names that it gives them. */
@@ -69,9 +72,11 @@ ${LEFT_OUT.includes("mc") ? "" : "mc alias set store $URL root-s4 root-secret-s4
 
 function scriptOf(page: string): string {
   const text = readFileSync(join(ROOT, page), "utf8");
+  const hasOwnClient = OWN_CLIENT_PAGES.includes(page);
+  const leftOut = LEFT_OUT.filter((client) => client !== "mc" || !hasOwnClient);
   const blocks = [...text.matchAll(/^```sh\n(.*?)^```/gms)]
     .map(([, block = ""]) => block)
-    .filter((block) => !LEFT_OUT.some((client) => new RegExp(`\\b${client} `).test(block)))
+    .filter((block) => !leftOut.some((client) => new RegExp(`\\b${client} `).test(block)))
     .map((block) => block.replaceAll(/https?:\/\/127\.0\.0\.1:9000/g, "$URL").replaceAll("/mnt/", "./mnt-"))
     .map((block) => block.replaceAll("127.0.0.1:8022", "127.0.0.1:0").replaceAll("8022", "$SFTP_PORT"))
     .map((block) => block.replaceAll("dist/sherd ", "sherd "))
@@ -79,9 +84,10 @@ function scriptOf(page: string): string {
     .map((block) => block.replaceAll(/^sherd status .*/gm, "$& || [ $? = 1 ]"));
   const isStarted = /^(?:sherd server|make run)/m.test(blocks.join(""));
   const sherd = PROGRAM.map((word) => `"${word}"`).join(" ");
-  const alias = LEFT_OUT.includes("mc") ? "" : "mc alias set sherd $URL minioadmin minioadmin";
+  const mc = hasOwnClient ? `${sherd} client` : '"${SHERD_COMPAT_MC:-}"';
+  const alias = leftOut.includes("mc") ? "" : "mc alias set sherd $URL minioadmin minioadmin";
   const first = page.includes("migrate") ? MINIO : isStarted ? "" : `make run; ${alias}`;
-  return [`SHERD=(${sherd})`, PREAMBLE, first, ...blocks].join("\n");
+  return [`SHERD=(${sherd})`, `MC=(${mc})`, PREAMBLE, first, ...blocks].join("\n");
 }
 
 test

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { readArguments } from "../../../src/client/arguments.ts";
 import { parseCommandLine } from "../../../src/config/command-line.ts";
 import { RETRIED_EVENTS } from "../../../src/observe/retry-log.ts";
 import type { SourceFile } from "../../tidy/source-text.ts";
@@ -80,6 +81,11 @@ test("commands and settings that the pages name exist", () => {
       const words = [...typed.replace(/;.*/, "").matchAll(/'([^']*)'|(\S+)/g)].map(
         ([, quoted, plain]) => quoted ?? plain ?? "",
       );
+      if (words[0] === "client") {
+        expect(readArguments(words.slice(1)).command).toBeDefined();
+        continue;
+      }
+
       const command = parseCommandLine(words, ALIASES);
       if (command.name === "error") wrong.push(`${path}: sherd ${typed}: ${command.message}`);
     }
