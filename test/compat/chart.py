@@ -2,8 +2,8 @@
 
     chart.py CHART [MINIO_CHART]      HELM names the program; without it, the one of PATH
 
-The job's script runs against the empty server at ENDPOINT, whose root is SHERD_ROOT_USER and SHERD_ROOT_PASSWORD. MC
-names the executable that the script calls as `mc`.
+The job's script runs against the empty server at ENDPOINT, whose root is SHERD_ROOT_USER and SHERD_ROOT_PASSWORD. Its
+`mc` is a link to the executable SHERD_BIN, as in the image.
 
 With a checkout of MinIO's chart, both charts must make the same of the same values where Kubernetes refuses a change, or where others
 rely on it: selectors, volume claims, services, names of secrets. Last line "N passed, N failed, N skipped".
@@ -252,8 +252,8 @@ def make_pod_files(folder, config):
         (folder / "config" / name).write_text(text.replace("/tmp/", f"{folder}/tmp/").replace("/config/", f"{folder}/config/"))
 
     # A copy, because the other user may not reach the checkout.
-    shutil.copy(os.environ["MC"], folder / "program")
-    (folder / "bin/mc").symlink_to(folder / "program")
+    shutil.copy(os.environ["SHERD_BIN"], folder / "sherd")
+    (folder / "bin/mc").symlink_to(folder / "sherd")
 
 
 def value_of(variable, objects):

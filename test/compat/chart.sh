@@ -6,7 +6,6 @@ cd "$(dirname "$0")/../.." || exit 1
 . test/compat/suite.sh
 needs "${HELM:-helm}"
 needs python3 python3 python3-venv
-needs mc
 python3 -m venv "$WORK/python" && "$WORK/python/bin/pip" install --quiet --disable-pip-version-check kubernetes-validate==1.34.1 PyYAML==6.0.3 || exit 1
 
 . test/compat/server.sh
@@ -14,4 +13,4 @@ export SHERD_ROOT_USER=chart-root SHERD_ROOT_PASSWORD=chart-root-secret
 trap stop_server EXIT
 start_server "$WORK" './d{1...4}' || exit 1
 # shellcheck disable=SC2086
-ENDPOINT=$ADDRESS MC=$(command -v mc) "$WORK/python/bin/python" test/compat/chart.py packaging/chart ${MINIO_CHART:-}
+ENDPOINT=$ADDRESS SHERD_BIN=$SHERD_BIN "$WORK/python/bin/python" test/compat/chart.py packaging/chart ${MINIO_CHART:-}
