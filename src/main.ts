@@ -83,6 +83,7 @@ async function main(): Promise<void> {
     case "status":
     case "inspect":
     case "pool":
+    case "upgrade":
     case "lifecycle":
     case "tier":
     case "lost":
@@ -233,7 +234,7 @@ async function serve(command: OnDrives, files: Assignment["files"]): Promise<voi
   if (!isDrained) log.warn("shutdown timeout: requests aborted");
 
   if (why === "restart") reexec(process);
-  exitFlushed(why === "drive lock lost" ? 1 : 0);
+  exitFlushed(why === "drive lock lost" || why === "wrong level" ? 1 : 0);
 }
 
 /** Starts the server in this process, or else its workers. */

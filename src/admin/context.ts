@@ -2,6 +2,7 @@
 
 import type { Alerts } from "../alerts/alerts.ts";
 import type { BatchJobs } from "../batch/batch-jobs.ts";
+import type { StoreLevel } from "../erasure/level/store-level.ts";
 import type { Notifier } from "../events/notifier.ts";
 import type { Node } from "../feature/node.ts";
 import type { HealReports } from "../heal/heal-report.ts";
@@ -49,6 +50,7 @@ export interface AdminContext {
   readonly healReports: HealReports;
   readonly moves: PoolMoves;
   readonly resizer: Resizer | null;
+  readonly level: StoreLevel;
 
   readonly status: StatusCollector;
   readonly history: { readonly metrics: MetricHistory; readonly activity: Activity };

@@ -3,6 +3,7 @@
  * the permission in their handler, because it depends on the parameters or on whose account is meant. Operations that
  * only MinIO has answer NotImplemented. Source: docs/admin.md §3.
  */
+
 import { trimEndOf } from "../core/formats/trim.ts";
 import {
   BATCH_METRICS,
@@ -120,6 +121,7 @@ import {
 import { siteReplicationStatus } from "./sites/status-operation.ts";
 import { discardUpload, driveSpeed, netSpeed, objectSpeed, uploadOverhead } from "./speed/speed-operations.ts";
 import { addTier, checkTier, editTier, listTiers, removeTier, surveyTier, tierStats } from "./tier-operations.ts";
+import { finishUpgrade, upgradeStatus } from "./upgrade-operations.ts";
 
 export interface AdminOperation {
   readonly method: string;
@@ -203,6 +205,8 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "sherd/alerts", "ConfigUpdate", listAlertReceivers),
   op("POST", "sherd/alerts/test", "ConfigUpdate", testAlertReceiver),
   op("GET", "sherd/quarantine", "Heal", listQuarantine),
+  op("GET", "sherd/upgrade", own, upgradeStatus),
+  op("POST", "sherd/upgrade/finish", "ServerUpdate", finishUpgrade),
 
   op("PUT", "site-replication/add", "SiteReplicationAdd", addSiteReplication),
   op("GET", "site-replication/info", "SiteReplicationInfo", siteReplicationInfo),

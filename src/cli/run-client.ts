@@ -1,4 +1,5 @@
 /** Runs the commands that are clients of one running server, so that all of them explain a failure in the same way. */
+
 import type { Command } from "../config/command-line.ts";
 import type { RemoteOperand } from "../config/operands/remote-operand.ts";
 import type { CommandRuntime } from "./command.ts";
@@ -11,6 +12,7 @@ import { failedOrRetry } from "./replicate.ts";
 import { replicateStatus } from "./replicate-status.ts";
 import { status } from "./status.ts";
 import { tier } from "./tier.ts";
+import { upgrade } from "./upgrade.ts";
 
 type ClientCommand = Extract<
   Command,
@@ -36,6 +38,8 @@ function run(command: ClientCommand, runtime: CommandRuntime, print: Print): Pro
       return inspect(command, runtime, print);
     case "pool":
       return pool(command, runtime, print);
+    case "upgrade":
+      return upgrade(command, runtime, print);
     case "lifecycle":
       return lifecycle(command, runtime, print);
     case "tier":

@@ -1,10 +1,12 @@
 /** `sherd status`: one screen that says whether the data is safe, what is being repaired, and what to do. */
+
 import { z } from "zod";
 import type { StatusCommand } from "../config/operands/diagnostic-commands.ts";
 import { buildName, versionsText } from "../core/build.ts";
 import { bytesText } from "../core/formats/bytes-text.ts";
 import { counted } from "../core/formats/counted.ts";
 import { durationText } from "../observe/progress.ts";
+import { levelLine } from "../observe/status/level-facts.ts";
 import { resizeLines } from "../observe/status/resize-facts.ts";
 import { STATUS_SUMMARY, type StatusSummary, type StoreState } from "../observe/status/status-summary.ts";
 import { setName } from "../observe/status/status-verdict.ts";
@@ -100,6 +102,7 @@ export function statusText(summary: StatusSummary): string {
     ["Resize", summary.resize === undefined ? [] : resizeLines(summary.resize)],
     ["Pools", summary.moves.map(moveLine)],
     ["Replication", summary.replication.map(targetLine)],
+    ["Level", levelLines(summary)],
   ];
 
   const table = rows.flatMap(([label, lines]) => labelled(label, cut(lines)));
@@ -163,6 +166,11 @@ function spaceLines({ usedBytes, usableBytes, space }: StatusSummary): string[] 
     `${bytesText(objectBytes)} stored, ${room} more`,
     `on the drives: objects ${bytesText(objectBytes)}, ${rest}`,
   ];
+}
+
+function levelLines({ level, upgrade }: StatusSummary): string[] {
+  if (upgrade !== undefined) return [levelLine(upgrade)];
+  return level === undefined ? [] : [String(level)];
 }
 
 function left(seconds: number | null): string {

@@ -7,7 +7,9 @@
  * Each connection begins with a handshake (proof.ts). The calls of a peer's drive (remote-drive.ts) become frames in
  * call-client.ts, and drive-service.ts serves them on the peer. flows/ has the links for large shards.
  */
+
 import { OperatingError } from "../core/errors.ts";
+import { levelRefusal } from "../core/level.ts";
 import { PEER_TOPIC, type Peer, type Peers, PROCESSES_MAX, peerNumber, processOfPeer } from "../core/peers.ts";
 import { withTimeout } from "../core/timeout.ts";
 import type { Log } from "../observe/log.ts";
@@ -86,6 +88,7 @@ export class Cluster implements Peers {
   /** By host: an alias of this node that was already logged. */
   private readonly furtherNames = new Set<string>();
   private readonly identityMismatch = Promise.withResolvers<string>();
+  private readonly tooOld = Promise.withResolvers<string>();
   /** By host: its first process. */
   private readonly nodes: readonly PeerNode[];
   /** By the name of the host: its other processes, as many as it last reported. */
@@ -213,7 +216,7 @@ export class Cluster implements Peers {
         log: furtherLog(log, process, () => null), // the supervisor logs why a process has ended
         time: new CommonTime(clock), // its clock is this one, and must not outvote other nodes
         reached: (id) => this.dialBack.reached(`${process}`, id),
-        evaluate: () => ({ isSelf: false, refusal: null }),
+        evaluate: ({ facts }) => ({ isSelf: false, refusal: this.compareLevels(facts) }),
         findRelay: () => Promise.resolve(null),
       });
 
@@ -292,6 +295,11 @@ export class Cluster implements Peers {
     return this.identityMismatch.promise;
   }
 
+  /** Resolves, with the reason, when a peer reports a level of the store that this build cannot run. */
+  get levelRefused(): Promise<string> {
+    return this.tooOld.promise;
+  }
+
   /** The operator's name for this node; "" = it has not found itself yet. */
   get name(): string {
     return this.nodes[this.index]?.name ?? "";
@@ -331,6 +339,19 @@ export class Cluster implements Peers {
 
     this.self.facts = { ...facts, pools };
     this.greet();
+  }
+
+  /** Announces that builds must run this level. A peer that cannot is disconnected, and stops when it hears of it. */
+  requireLevel(floor: number): void {
+    if (floor <= this.self.facts.floor) return;
+
+    this.self.facts = { ...this.self.facts, floor };
+    this.greet();
+
+    for (const { remote } of this.everyPeer.filter(({ isConnected }) => isConnected)) {
+      const refusal = this.compareLevels(remote.facts);
+      if (refusal !== null) remote.close(refusal);
+    }
   }
 
   isSelf(name: string): boolean {
@@ -424,12 +445,25 @@ export class Cluster implements Peers {
     const isSelf = facts.start === own.start || (own.group !== "" && facts.group === own.group);
     if (isSelf) return { isSelf, refusal: null };
 
-    const refusal = refusalOf(own, facts) ?? this.wrongHost(facts, name);
+    const refusal = refusalOf(own, facts) ?? this.compareLevels(facts) ?? this.wrongHost(facts, name);
     if (refusal === null) {
       this.compare(facts, name);
       this.followProcesses(name, facts.processes);
     }
     return { isSelf: false, refusal };
+  }
+
+  /** Why one of the two builds is too old for the store; null = neither is. For this one, `levelRefused` resolves. */
+  private compareLevels({ floor, build }: NodeFacts): string | null {
+    const own = this.self.facts;
+    if (floor > own.build.levels.highest) {
+      const refusal = `the store ${levelRefusal(floor, own.build.levels, build.version)}`;
+      this.tooOld.resolve(refusal);
+      return refusal;
+    }
+
+    if (own.floor <= build.levels.highest) return null;
+    return `it runs ${build.version}, which is too old for level ${own.floor}: install sherd ${own.build.version} there`;
   }
 
   /** A stale name or a relay can lead to a genuine node other than the one that was dialled. */

@@ -2,7 +2,9 @@
  * The messages in which a node reports its state: a hello before its first response and after every change, and a
  * heartbeat in response to each ping.
  */
+
 import type { Build } from "../core/build.ts";
+import { FIRST_LEVEL } from "../core/level.ts";
 import type { VersionRange } from "../core/versions.ts";
 import type { DriveState } from "../storage/drive/drive.ts";
 import { WRITE_PROGRESS, type WriteProgress } from "../storage/drive/stall-detector.ts";
@@ -47,10 +49,12 @@ export interface NodeFacts {
   readonly group: string;
   /** The node is shutting down in order, so the loss of its connections is no fault. */
   readonly isStopping: boolean;
+  /** The store is at this level, or on its way there. A build that cannot run it must stay out (ADR 0146). */
+  readonly floor: number;
 }
 
 /** For the facts that older releases do not send. */
-const DEFAULT_FACTS = { processes: 1, group: "", isStopping: false };
+const DEFAULT_FACTS = { processes: 1, group: "", isStopping: false, floor: FIRST_LEVEL };
 
 const NO_VERSIONS: VersionRange = { lowest: 0, highest: 0 };
 
@@ -125,6 +129,7 @@ const nodeFacts = record<NodeFacts>(
     processes: count,
     group: text,
     isStopping: flag,
+    floor: count,
   },
   DEFAULT_FACTS,
 );

@@ -12,6 +12,8 @@ import {
   inspectCommandOf,
   type StatusCommand,
   serverOperandOf,
+  type UpgradeCommand,
+  upgradeCommandOf,
 } from "./operands/diagnostic-commands.ts";
 import {
   type LifecycleOperands,
@@ -45,6 +47,7 @@ export type Command =
   | PoolCommand
   | StatusCommand
   | InspectCommand
+  | UpgradeCommand
   | {
       readonly name: "replicate failed" | "replicate retry";
       readonly options: ServerOptions;
@@ -213,6 +216,8 @@ function readCommand(argv: readonly string[], ofProcess: Environment, read: Read
       return inspectCommandOf(rest, readOptions(given, env), { env, read });
     case "pool":
       return poolCommandOf(rest, readOptions(given, env), { env, read });
+    case "upgrade":
+      return upgradeCommandOf(rest, readOptions(given, env), { env, read });
     case "lifecycle": {
       const options = readOptions(given, env);
       return { name, options, ...lifecycleOperandsOf(rest, options, { env, read }) };

@@ -158,6 +158,20 @@ export const COMMANDS = {
     examples: ["sherd pool limit prod 400MiB", "sherd pool limit prod default"],
     failure: "the server could not be queried",
   },
+  "upgrade status": {
+    purpose: "show the level of the store and the release of each node, and whether an upgrade can be finished",
+    operands: "[SERVER]",
+    flags: ["json", "certs-dir"],
+    examples: ["sherd upgrade status prod", "sherd upgrade status --json http://node1:9000"],
+    failure: "the server could not be queried",
+  },
+  "upgrade finish": {
+    purpose: "raise the level of the store once every node runs the new release; after it there is no way back",
+    operands: "[SERVER]",
+    flags: ["json", "certs-dir"],
+    examples: ["sherd upgrade finish prod"],
+    failure: "a node is offline or runs an older release, or the server could not be queried; it is safe to repeat",
+  },
   "lifecycle preview": {
     purpose: "show what a bucket's lifecycle rules would remove; changes nothing",
     operands: "SERVER/BUCKET",

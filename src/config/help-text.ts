@@ -50,6 +50,7 @@ export const GROUPS: Readonly<Record<string, string>> = {
   tier: "check or empty a remote tier",
   drive: "apply or repair the commit logs of drives",
   lifecycle: "see what lifecycle rules remove",
+  upgrade: "follow and finish a change of release",
 };
 
 /** Returns the overview of all commands. */

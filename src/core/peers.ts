@@ -42,6 +42,8 @@ export const PEER_TOPIC = {
   reaches: 40,
   /** Which pools does the node name, and which does it read? */
   poolMembership: 50,
+  /** Reports the levels of the process's build, and has it keep out builds below a level. */
+  level: 150,
   /** Lifecycle has removed versions: apply the commit logs, so that their files go. */
   applyLogs: 70,
   /** Reports the buckets whose transitions fail on the node. */

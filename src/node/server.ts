@@ -28,8 +28,8 @@ export interface RunningSherd {
   /** Null if the console is turned off or could not listen. */
   readonly consoleUrl: string | null;
   /**
-   * Resolves when an administrator requests a restart or stop, when the node mistook itself for another host, or when
-   * another process has taken a drive despite its lock.
+   * Resolves when an administrator requests a restart or stop, when the node mistook itself for another host, when
+   * another process has taken a drive despite its lock, or when the store is at a level that this build lacks.
    */
   readonly serviceRequested: Promise<StopReason>;
   /** Finishes the requests in flight and stops. Returns whether all of them finished before the drain timeout. */
@@ -103,11 +103,19 @@ async function start(
   };
 }
 
-/** Resolves when this process turns out to have no right to its drives, or to its name. */
+/** Resolves when this process turns out to have no right to its drives, to its name, or to the store. */
 function mustStop({ store, peerNodes, log }: BuiltNode): Promise<StopReason> {
   const driveTaken = store.owners.lost.then((message): StopReason => {
     log.error("drive lock lost", { message });
     return "drive lock lost";
   });
-  return peerNodes === null ? driveTaken : Promise.race([driveTaken, peerNodes.identityMismatched]);
+
+  const refusals = peerNodes === null ? [store.level.refusal] : [store.level.refusal, peerNodes.cluster.levelRefused];
+  const wrongLevel = Promise.race(refusals).then((message): StopReason => {
+    log.error("release too old for the store", { message });
+    return "wrong level";
+  });
+
+  const reasons = [driveTaken, wrongLevel];
+  return Promise.race(peerNodes === null ? reasons : [...reasons, peerNodes.identityMismatched]);
 }

@@ -118,6 +118,22 @@ test("events, the quarantine and the traffic by bucket need permissions, and ref
   expect((await root.call("GET", "sherd/bucket-traffic", { query: "seconds=700000" })).status).toBe(400);
 });
 
+test("sherd upgrade shows the level and the release, and only admin:ServerUpdate may finish", async () => {
+  const text = expect.stringMatching(/runs level 1\n\nThe store is at level 1; nothing to finish\n$/);
+  expect(await sherd("upgrade", "finish")).toEqual({ code: 0, text });
+
+  await root.call("PUT", "add-user", {
+    query: "accessKey=eve",
+    sealed: { secretKey: "eve-secret", status: "enabled" },
+  });
+  const eve = new AdminClient(s3, "eve", "eve-secret");
+  expect((await eve.call("GET", "sherd/upgrade")).status).toBe(403);
+
+  await root.call("PUT", "set-user-or-group-policy", { query: "policyName=diagnostics&userOrGroup=eve&isGroup=false" });
+  expect((await eve.call("GET", "sherd/upgrade")).json).toMatchObject({ level: 1, next: 1 });
+  expect((await eve.call("POST", "sherd/upgrade/finish")).status).toBe(403);
+});
+
 test("inspect finds missing and corrupt shards, and repairs nothing", async () => {
   await waitFor("the slowest drive", async () => (await copiesOf("key=large"))?.every((state) => state === "ok"));
   const intact = await sherd("inspect", "--json", "bucket/large");

@@ -35,6 +35,8 @@ export interface Machine {
   readonly codec: Codec;
   readonly disk: SimulatedDisk;
   readonly time: SimulatedTime;
+  /** Those that its release runs. Default: those of the build. */
+  readonly levels?: StoreDeps["levels"];
 }
 
 /** Its drives have a size, because a drain needs to know that there is room. */
@@ -61,7 +63,7 @@ export interface ResizingNode {
   close(): Promise<void>;
 }
 
-export async function startNode({ codec, disk, time }: Machine, to: string, from = ""): Promise<ResizingNode> {
+export async function startNode({ codec, disk, time, levels }: Machine, to: string, from = ""): Promise<ResizingNode> {
   const clock = new NodeClock(time);
   const lines: string[] = [];
   const write = (line: string): void => {
@@ -73,7 +75,7 @@ export async function startNode({ codec, disk, time }: Machine, to: string, from
   const absolute = (path: string): string => path;
   const resizeFrom = from === "" ? [] : [from];
   const options = { resizeFrom, setDriveCount: 0, address: { host: "", port: 9000 }, node: null };
-  const { layouts, note } = await findShape([to], { options, absolute, disk, clock });
+  const { layouts, note } = await findShape([to], { options, absolute, disk, clock, levels });
 
   const deps: StoreDeps = {
     codec,
@@ -85,6 +87,7 @@ export async function startNode({ codec, disk, time }: Machine, to: string, from
     loops: new Loops(clock, log),
     absolute,
     resizeNote: note,
+    levels,
     owners: null,
     allowRootDrive: true,
     commitLog: { segmentBytes: 65_536, totalBytes: 262_144, retryMs: 0 },

@@ -8,7 +8,7 @@ export const FOLDER_FILES_MAX = 25;
 
 export const LAYERS: Readonly<Record<string, readonly string[]>> = {
   "src/storage": ["xl-meta", "drive", "files", "log", "space", "commit", "index", "local", "repair", "slot"],
-  "src/erasure": [".", "set", "shards", "protocol", "read", "write", "repair", "list", "pools", "move"],
+  "src/erasure": [".", "set", "shards", "protocol", "read", "write", "repair", "list", "pools", "level", "move"],
   "src/object": ["context", "coding", "archive", ".", "replica"],
   "src/select": ["values", "syntax", "formats", "parquet", "."],
   "src/s3": ["wire", "auth", "call", "rights", "operations", "."],

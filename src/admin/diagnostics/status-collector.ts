@@ -10,6 +10,7 @@ import { type Build, buildName, versionsText } from "../../core/build.ts";
 import { isStuck } from "../../core/queue-state.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { SharedResult } from "../../core/shared-result.ts";
+import type { StoreLevel } from "../../erasure/level/store-level.ts";
 import type { Pools } from "../../erasure/pools/pools.ts";
 import { type Spaces, StoreSpace } from "../../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
@@ -49,6 +50,7 @@ export interface StatusSources {
   readonly healReports: HealReports;
   readonly moves: PoolMoves;
   readonly resizer: Resizer | null;
+  readonly level: StoreLevel;
   readonly replicator: Replicator;
   /** Null on a single node. */
   readonly nodes: NodesSeen | null;
@@ -84,15 +86,16 @@ export class StatusCollector {
 }
 
 async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<StatusSummary> {
-  const { pools, healReports, moves, replicator, nodes } = sources;
+  const { pools, healReports, moves, replicator, nodes, level } = sources;
   const sets = pools.activeSets;
-  const [heal, { space, sampled }, objectBytes, lost, poolFacts, replication] = await Promise.all([
+  const [heal, { space, sampled }, objectBytes, lost, poolFacts, replication, upgrade] = await Promise.all([
     unlessNoQuorum(healStatus(pools, healReports)),
     measureDrives(sources),
     counter.get(),
     Promise.all(sets.map((set) => unlessNoQuorum(recordNames(set)))),
     pools.options.pools.length === 1 ? null : unlessNoQuorum(moves.status()),
     unlessNoQuorum(replicator.status.facts(true)),
+    level.isBelowBuild ? level.facts(sources.endpoint) : undefined,
   ]);
 
   const reported = [...sampled.values()].flatMap((sample) => sample?.faults ?? []);
@@ -131,6 +134,8 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
     sharedDisks: sharedDisksOf(sets, space),
     moves: resize === undefined ? (poolFacts ?? []).flatMap(runningMoves) : [],
     resize,
+    level: level.current,
+    upgrade,
     replication: replication === null ? [] : targetRows(replication),
     stuckQueues: partsOfQueues([...ofNodes, ...outboxes]).map(queueRow),
     stuckLoops: loopRows(sampled),

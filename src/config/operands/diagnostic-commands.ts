@@ -1,4 +1,4 @@
-/** The operands of `sherd status`, `sherd lost` and `sherd inspect`. */
+/** The operands of `sherd status`, `sherd lost`, `sherd inspect` and `sherd upgrade`. */
 import type { Environment, ReadSettingFile } from "../environment-files.ts";
 import { reachableHost } from "../option-values.ts";
 import type { ServerOptions } from "../options.ts";
@@ -18,6 +18,13 @@ export interface InspectCommand {
   readonly object: RemoteOperand;
 }
 
+export interface UpgradeCommand {
+  readonly name: "upgrade";
+  readonly verb: "status" | "finish";
+  readonly options: ServerOptions;
+  readonly server: RemoteOperand;
+}
+
 interface Settings {
   readonly env: Environment;
   readonly read: ReadSettingFile;
@@ -25,7 +32,7 @@ interface Settings {
 
 /** Without an operand, the server on this machine is meant. Throws UsageError. */
 export function serverOperandOf(
-  command: "status" | "lost",
+  command: "status" | "lost" | `upgrade ${UpgradeCommand["verb"]}`,
   words: readonly string[],
   options: ServerOptions,
   settings: Settings,
@@ -53,6 +60,15 @@ export function inspectCommandOf(words: readonly string[], options: ServerOption
     throw new UsageError("sherd inspect needs one object: for example sherd inspect one/photos/2024/beach.jpg");
   }
   return { name: "inspect", options, object };
+}
+
+/** `words`: the arguments after "upgrade". Throws UsageError. */
+export function upgradeCommandOf(words: readonly string[], options: ServerOptions, settings: Settings): UpgradeCommand {
+  const [verb, ...rest] = words;
+  if (verb !== "status" && verb !== "finish") {
+    throw new UsageError("sherd upgrade has two commands: status and finish. It does not install a release");
+  }
+  return { name: "upgrade", verb, options, server: serverOperandOf(`upgrade ${verb}`, rest, options, settings) };
 }
 
 function localOrigin({ address }: ServerOptions): string {

@@ -54,14 +54,14 @@ export class LayoutStore {
 
   /**
    * Reconciles the layout with the command line and with MinIO's pool state. `reports`: as they were before any new
-   * pool was formatted. Throws QuorumError if the layout must change and cannot.
+   * pool was formatted. `isRaised`: a drive is above level 1. Throws QuorumError if the layout must change and cannot.
    */
-  async open(reports: Reports): Promise<void> {
+  async open(reports: Reports, isRaised = false): Promise<void> {
     const { pools, clock } = this.deps;
     const named = pools.options.pools;
 
-    // A deployment that has never had a second pool needs no layout.
-    if (named.length === 1 && reports.layout === null && reports.pools.length <= 1) return;
+    // A deployment that has never had a second pool needs a layout only for its level, which MinIO drops from pool.bin.
+    if (named.length === 1 && reports.layout === null && reports.pools.length <= 1 && !isRaised) return;
 
     const started = (layout: Layout): Layout => {
       const nowMs = clock.nowMs();

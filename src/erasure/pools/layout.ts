@@ -4,9 +4,11 @@
  * propagates: a node with a stale layout puts keys where the mover finds them again, and the drives of a sealed pool
  * refuse them.
  */
+
 import { z } from "zod";
 import { Emitter } from "../../core/emitter.ts";
 import { documentType } from "../../core/formats/document-type.ts";
+import { FIRST_LEVEL } from "../../core/level.ts";
 
 /**
  * - joining: not every node reads the pool yet, so nothing is written to it.
@@ -89,6 +91,8 @@ const LAYOUT = z.object({
    * versions.
    */
   era: z.number().int(),
+  /** The level of the store (store-level.ts). It never falls. Absent = 1. */
+  level: z.int().optional(),
   pools: z.array(POOL_ENTRY),
   rebalance: REBALANCE.nullable(),
   resize: RESIZE.optional(),
@@ -220,6 +224,11 @@ export class KnownLayout {
 
   get current(): Layout {
     return this.newest;
+  }
+
+  /** What needs this level may be used: every process runs it, and keeps older builds out. */
+  get level(): number {
+    return this.newest.level ?? FIRST_LEVEL;
   }
 
   /** Ignores a layout that is not newer, because read results may arrive out of order. */

@@ -11,7 +11,7 @@
 
 import { z } from "zod";
 import { assert } from "../../core/assert.ts";
-import { nodeOfPeer, PEER_TOPIC, type Peers } from "../../core/peers.ts";
+import { nodeOfPeer, PEER_TOPIC, type Peer, type Peers } from "../../core/peers.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { RpcTopic } from "../../core/rpc-topic.ts";
 import type { Log } from "../../observe/log.ts";
@@ -182,13 +182,16 @@ export class PoolMembership {
     for (const id of removed) await layoutStore.change((layout) => withEntry(layout, id, { isRemoved: true }));
   }
 
-  /** Queries the nodes that may serve requests. Those of a drained pool may be permanently gone. */
-  private async survey(): Promise<readonly Surveyed[]> {
-    const { pools, peers, nodesOf, clock } = this.deps;
+  /** The peers that may serve requests. Those of a drained pool may be permanently gone. */
+  members(): readonly Peer[] {
+    const { pools, peers, nodesOf } = this.deps;
     const needed = new Set(pools.configuredSets.filter((set) => pools.stateOf(set) !== "drained").flatMap(nodesOf));
-    const queried = peers.others.filter(({ number, isConnected }) => isConnected || needed.has(nodeOfPeer(number)));
+    return peers.others.filter(({ number, isConnected }) => isConnected || needed.has(nodeOfPeer(number)));
+  }
 
-    const responses = await STATUS.broadcast(queried, {}, clock);
+  private async survey(): Promise<readonly Surveyed[]> {
+    const queried = this.members();
+    const responses = await STATUS.broadcast(queried, {}, this.deps.clock);
     return queried.map(({ name, number }, i) => ({ name, number, status: responses[i] ?? null }));
   }
 

@@ -5,6 +5,7 @@ import { addPeerMetrics } from "../../cluster/metrics.ts";
 import { reachableHost } from "../../config/option-values.ts";
 import type { ServerOptions } from "../../config/options.ts";
 import { BUILD } from "../../config/version.ts";
+import { addLevelMetrics } from "../../erasure/level/metrics.ts";
 import { bucketNames, totalUsage, usageOfBuckets } from "../../erasure/list/bucket-usage.ts";
 import { addUsageMetrics } from "../../erasure/list/metrics.ts";
 import { StoreSpace, storeParity } from "../../erasure/pools/set-space.ts";
@@ -60,6 +61,7 @@ export function openMetrics(options: ServerOptions, facilities: Facilities, meas
   });
   addLocalDriveMetrics(metrics, store, threads);
   addStoreMetrics(metrics, store, peerNodes);
+  addLevelMetrics(metrics, () => store.level.current);
   addMaintenanceMetrics(metrics, store, maintenance);
   return metrics;
 }

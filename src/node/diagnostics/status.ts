@@ -20,6 +20,7 @@ export function openStatus(node: BuiltNode, replicator: Replicator): StatusColle
     healReports: maintenance.reports,
     moves: maintenance.moves,
     resizer: maintenance.resizer,
+    level: node.store.level,
     replicator,
     nodes: node.peerNodes,
     endpoint: node.endpoint,

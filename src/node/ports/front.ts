@@ -161,6 +161,7 @@ function adminContextOf(node: BuiltNode, features: Features, extras: AdminExtras
     healReports: node.maintenance.reports,
     moves: node.maintenance.moves,
     resizer: node.maintenance.resizer,
+    level: node.store.level,
 
     status: features.status,
     history: extras.history,

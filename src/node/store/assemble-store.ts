@@ -5,18 +5,21 @@
 
 import { QuorumLocks } from "../../cluster/quorum-locks.ts";
 import type { PoolLayout } from "../../config/endpoints.ts";
+import { BUILD } from "../../config/version.ts";
 import { ContendedKeys } from "../../core/contended-keys.ts";
 import { Emitter } from "../../core/emitter.ts";
+import { FIRST_LEVEL } from "../../core/level.ts";
 import { BlockPool } from "../../core/memory/block-pool.ts";
 import { SlowSenders } from "../../core/memory/slow-senders.ts";
 import { SpareBuffers } from "../../core/memory/spare-buffers.ts";
 import { messageOf } from "../../core/message-of.ts";
 import { NO_PEERS, nodeNumbers, type Peers } from "../../core/peers.ts";
+import { LEVELS } from "../../core/versions.ts";
+import { floorOf, StoreLevel } from "../../erasure/level/store-level.ts";
 import { ChangeRegister, registerPools } from "../../erasure/pools/change-register.ts";
 import { entryOf, isRequired, type WantedResize } from "../../erasure/pools/layout.ts";
 import { LayoutStore } from "../../erasure/pools/layout-store.ts";
 import { PoolMembership } from "../../erasure/pools/membership.ts";
-import type { Reports } from "../../erasure/pools/pool-report.ts";
 import type { Pools } from "../../erasure/pools/pools.ts";
 import { BackgroundWork } from "../../erasure/set/background-work.ts";
 import type { DamageReport, DamageSink } from "../../erasure/set/damage.ts";
@@ -62,6 +65,7 @@ export interface AssembledStore {
   readonly register: ChangeRegister;
   readonly layoutStore: LayoutStore;
   readonly membership: PoolMembership;
+  readonly level: StoreLevel;
   /** The resize that this node was started for; null = there is none, or it had ended before. */
   readonly resize: WantedResize | null;
   readonly nodeLocks: QuorumLocks;
@@ -109,6 +113,7 @@ export async function assembleStore(
   for (const drive of drives()) background.track(drive.sweep().then(() => undefined));
 
   const { register, layoutStore, membership, resize, keeper } = await startMembership(layouts, opened, deps, nodesOf);
+  const level = await startLevel(opened, { layoutStore, membership }, deps);
   let unclosed: readonly string[] = [];
 
   return {
@@ -127,6 +132,7 @@ export async function assembleStore(
     register,
     layoutStore,
     membership,
+    level,
     resize,
     nodeLocks,
     nodesOf,
@@ -136,6 +142,7 @@ export async function assembleStore(
       return await flushDrives(drives());
     },
     close: async (beforeDrives) => {
+      await level.stop();
       await membership.stop();
       await keeper?.stop();
       await layoutStore.stop();
@@ -167,12 +174,12 @@ async function startMembership(
   Pick<AssembledStore, "register" | "layoutStore" | "membership" | "resize"> & { readonly keeper: ResizeKeeper | null }
 > {
   const { peers = NO_PEERS, resizeNote: note = null, clock, log, loops } = deps;
-  const { pools, sets, reports } = opened;
+  const { pools, sets } = opened;
 
   // Before the layout lists the new pool, since a start without it is refused from then on.
   const slots = sets.flatMap((set) => set.slots);
   if (note !== null) await saveNotes(slots, note);
-  const { register, layoutStore } = await startDocuments(layouts, pools, reports, deps);
+  const { register, layoutStore } = await startDocuments(layouts, opened, deps);
 
   const resize = wantedResizeOf({ layouts, note }, pools);
   const membership = new PoolMembership({ pools, layoutStore, resize, peers, nodesOf, clock, log, loops });
@@ -184,18 +191,41 @@ async function startMembership(
   return { register, layoutStore, membership, resize, keeper };
 }
 
+async function startLevel(
+  { pools, sets }: OpenedPools,
+  { layoutStore, membership }: Pick<AssembledStore, "layoutStore" | "membership">,
+  { peers = NO_PEERS, levels = LEVELS, hosts, clock, log, loops }: StoreDeps,
+): Promise<StoreLevel> {
+  const level = new StoreLevel({
+    pools,
+    layoutStore,
+    build: { release: BUILD.version, commit: BUILD.commit, levels },
+    slots: sets.flatMap(({ slots }) => slots).filter(({ remote }) => remote === null),
+    peers,
+    members: () => membership.members(),
+    announce: (floor) => hosts?.requireLevel(floor),
+    clock,
+    log,
+    loops,
+  });
+
+  for (const { arrivals } of sets) arrivals.listen(() => level.wake());
+  await level.start(pools.options.pools[0]?.startsEmpty === true);
+  return level;
+}
+
 /** Opens the layout, and starts to follow what other nodes change. */
 async function startDocuments(
   layouts: readonly PoolLayout[],
-  pools: Pools,
-  reports: Reports,
+  { pools, sets, reports }: OpenedPools,
   deps: StoreDeps,
 ): Promise<Pick<AssembledStore, "register" | "layoutStore">> {
   const { peers = NO_PEERS, clock, log, loops } = deps;
   const register = new ChangeRegister({ pools: registerPools(pools), peers, clock, log, loops });
   const layoutStore = new LayoutStore({ pools, register, clock, log, loops });
 
-  await whenPossible(() => layoutStore.open(reports), deps.others);
+  const isRaised = floorOf(sets.flatMap(({ slots }) => slots)) > FIRST_LEVEL;
+  await whenPossible(() => layoutStore.open(reports, isRaised), deps.others);
   await register.start();
   layoutStore.start();
 
@@ -260,6 +290,7 @@ function driveDepsOf(deps: StoreDeps, syncs: GroupSyncs): DriveDeps {
     syncs,
     owners: deps.owners,
     identify: deps.identify,
+    levels: deps.levels,
     commitLog: deps.commitLog,
     deadlineMs: deps.deadlineMs,
     index: deps.index,

@@ -7,7 +7,10 @@
 import type { PoolLayout } from "../../config/endpoints.ts";
 import { isParityLowered, storageClassesOf } from "../../config/storage-class.ts";
 import type { Emitter } from "../../core/emitter.ts";
+import { FIRST_LEVEL, levelRefusal } from "../../core/level.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
+import { LEVELS } from "../../core/versions.ts";
+import { floorOf } from "../../erasure/level/store-level.ts";
 import { entryOf, KnownLayout, mayHoldKeys, NO_LAYOUT, type PoolEntry, withPools } from "../../erasure/pools/layout.ts";
 import { singlePoolStore } from "../../erasure/pools/layout-store.ts";
 import { numberHosts, numberLimit } from "../../erasure/pools/node-numbers.ts";
@@ -377,6 +380,7 @@ class PoolOpener {
 
     const own = managed.flatMap(({ slots }) => slots).filter(({ remote }) => remote === null);
     const guards = own.map(({ guard }) => guard);
+    this.deps.hosts?.requireLevel(floorOf(own)); // first, so that an older build never gets to use these drives
     this.deps.hosts?.serve(format.deploymentId, guards);
 
     const opened = { layout, format, pool, managed };
@@ -414,6 +418,7 @@ class PoolOpener {
       readReports(some.map(({ pool }) => singlePoolStore({ deploymentId: this.deploymentId ?? "", background }, pool)));
 
     const reports = await read(this.opened);
+    this.refuseLevel(reports);
     if (reports.failure === null || reports.pools.length > 0) return reports;
     if (this.layouts.length === 1) {
       // A single pool cannot be drained, so a lost set need not stop the start.
@@ -426,6 +431,12 @@ class PoolOpener {
     const again = older.length > 0 && older.length < this.opened.length ? await read(older) : reports;
     if (again.failure !== null) throw again.failure;
     return again;
+  }
+
+  /** For a node whose drives and peers have not shown the level, such as one with drives that were away. */
+  private refuseLevel({ layout }: Reports): void {
+    const refusal = layout === null ? null : levelRefusal(layout.level ?? FIRST_LEVEL, this.deps.levels ?? LEVELS);
+    if (refusal !== null) throw new StartError("WrongLevel", `the store ${refusal}`);
   }
 
   private result(pools: readonly Pool[], layout: KnownLayout, reports: Reports): OpenedPools {

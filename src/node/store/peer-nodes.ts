@@ -8,6 +8,7 @@ import { Cluster, ClusterError, type ClusterOptions } from "../../cluster/cluste
 import { type DrivePlace, type OwnPlaces, RemotePosition, serveFormatRpcs } from "../../cluster/format-rpc.ts";
 import type { PoolLayout } from "../../config/endpoints.ts";
 import { isUrl, type NodeEndpoints } from "../../config/node-endpoints.ts";
+import { isFulfilled } from "../../core/fan-out.ts";
 import { withTimeout } from "../../core/timeout.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import { isOnline, setHealth } from "../../erasure/set/health.ts";
@@ -18,6 +19,7 @@ import { OwnerError } from "../../storage/slot/drive-owners.ts";
 import { inspectRoot, type RemoteSlot, type Root } from "../../storage/slot/drive-root.ts";
 import type { DriveFormat } from "../../storage/slot/format.ts";
 import { formatRefusal, prepare } from "../../storage/slot/fresh-pool.ts";
+import { StartError } from "../../storage/slot/open-pool.ts";
 import { type DriveDeps, type OtherNodes, tmpFormat } from "../../storage/slot/use-drive.ts";
 import type { SharedDisk } from "../../sys/disk.ts";
 import { type PeerCounts, StartPace } from "./start-pace.ts";
@@ -238,6 +240,10 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     this.cluster.serve(own);
   }
 
+  requireLevel(floor: number): void {
+    this.cluster.requireLevel(floor);
+  }
+
   renumber(numbers: ReadonlyMap<string, number>): void {
     this.cluster.renumber((name) => numbers.get(name) as number);
   }
@@ -315,8 +321,15 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     return (this.options.own?.index ?? 0) === 0;
   }
 
+  private refuseLevel(): void {
+    const { levelRefused } = this.cluster;
+    if (isFulfilled(levelRefused)) throw new StartError("WrongLevel", Bun.peek(levelRefused) as string);
+  }
+
   private async unlessStopped(work: Promise<unknown>): Promise<void> {
     if (this.identityMismatch !== null) throw new ClusterError("WrongHost", this.identityMismatch);
+    this.refuseLevel();
+
     const { stop } = this.options;
     const stopped = Promise.withResolvers<never>();
     const end = (): void => stopped.reject(new OwnerError("Stopped", "stopped while waiting for other nodes"));

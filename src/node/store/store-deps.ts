@@ -78,6 +78,8 @@ export interface ClusterHosts {
   readonly isSingleNode?: boolean;
   /** Lets the other nodes use these drives. */
   serve(deploymentId: string, own: readonly Drive[]): void;
+  /** Keeps out the peers whose builds cannot run this level. */
+  requireLevel(floor: number): void;
   /** The names of the hosts of these drives, each once, in the order of the drives. */
   hostsOf(endpoints: readonly string[]): readonly string[];
   /** Gives every host its number. */

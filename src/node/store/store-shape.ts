@@ -2,16 +2,21 @@
  * From the arguments, `--resize-from` and the notes on the drives to the pools of this start (ADR 0145). That is
  * decided once for a node, before it knows which host it is, and nothing is written. Throws EndpointsError.
  */
+
 import { EndpointsError, layoutPools, type PoolLayout } from "../../config/endpoints.ts";
 import { isUrl, nodeEndpoints } from "../../config/node-endpoints.ts";
 import type { ServerOptions } from "../../config/options.ts";
+import { levelRefusal } from "../../core/level.ts";
 import { withTimeout } from "../../core/timeout.ts";
+import { LEVELS, type VersionRange } from "../../core/versions.ts";
 import { resizeCommand } from "../../erasure/move/resize-changes.ts";
 import { driveOf, innerSlotOf, risingSlotOf } from "../../storage/drive/paths.ts";
 import { whileResponsive } from "../../storage/files/while-responsive.ts";
+import { type LevelNote, readLevel } from "../../storage/local/drive-level.ts";
 import { inspectRoot } from "../../storage/slot/drive-root.ts";
 import { type DriveFormat, poolIdOf, positionOf } from "../../storage/slot/format.ts";
 import { isDerived } from "../../storage/slot/joining-pool.ts";
+import { StartError } from "../../storage/slot/open-pool.ts";
 import { type ResizeNote, readResizeNotes } from "../../storage/slot/resize-note.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { DriveDisk, SharedDisk } from "../../sys/disk.ts";
@@ -34,10 +39,10 @@ export interface ShapeDeps {
   readonly absolute: (path: string) => string;
 }
 
-/** Reads the drives that may be this node's. */
+/** Reads the drives that may be this node's. Throws StartError if their level is not one of `levels`. */
 export async function findShape(
   endpoints: readonly string[],
-  deps: ShapeDeps & { readonly disk: SharedDisk; readonly clock: Clock },
+  deps: ShapeDeps & { readonly disk: SharedDisk; readonly clock: Clock; readonly levels?: VersionRange | undefined },
 ): Promise<StoreShape> {
   const { resizeFrom, setDriveCount } = deps.options;
   const named = layoutPools(endpoints, setDriveCount);
@@ -45,6 +50,8 @@ export async function findShape(
   const layouts = resizeFrom.length === 0 ? named : poolsDuring(asked, deps);
 
   const drives = await readDrives(localDrives(layouts, deps), deps);
+  refuseLevel(drives, deps.levels ?? LEVELS);
+
   const notes = drives.flatMap((drive) => drive.notes);
   const [last = null] = notes.sort((a, b) => b.serial - a.serial);
   if (last !== null && !last.hasEnded) return shapeOf(endpoints, continued(last, asked), deps);
@@ -74,6 +81,13 @@ export function shapeOf(endpoints: readonly string[], note: ResizeNote | null, d
 /** The pools that the arguments name. */
 export function wantedPools(layouts: readonly PoolLayout[]): readonly PoolLayout[] {
   return layouts.filter(({ resize }) => resize?.isSource !== true);
+}
+
+/** One note speaks for the store: the other drives may have been away, or a crash came before theirs. */
+function refuseLevel(drives: readonly SeenDrive[], levels: VersionRange): void {
+  const [highest] = drives.flatMap((drive) => drive.levels).sort((a, b) => b.level - a.level);
+  const refusal = highest === undefined ? null : levelRefusal(highest.level, levels, highest.release);
+  if (refusal !== null) throw new StartError("WrongLevel", `the store ${refusal}. Nothing was written`);
 }
 
 type Direction = Pick<ResizeNote, "from" | "to" | "isTurnedBack">;
@@ -265,6 +279,7 @@ interface SeenDrive {
   /** Those that have a format. */
   readonly slots: readonly SeenSlot[];
   readonly notes: readonly ResizeNote[];
+  readonly levels: readonly LevelNote[];
 }
 
 /** By path, the endpoints of the drives of this node. Those of all hosts if the options do not say which it is. */
@@ -287,13 +302,13 @@ async function readDrives(
   const first = Promise.withResolvers<void>();
   const read = async ([path, endpoints]: readonly [string, readonly string[]]): Promise<void> => {
     const lane = disk.lane();
-    const reads = Promise.all([readSlots(lane, path, endpoints), readResizeNotes(lane, path)]);
+    const reads = Promise.all([readSlots(lane, path, endpoints), readResizeNotes(lane, path), readLevels(lane, path)]);
     const found = await whileResponsive(lane, clock, reads);
     if (found === null) return;
 
-    const [slots, notes] = found;
+    const [slots, notes, levels] = found;
     const format = slots.find(({ isRoot }) => isRoot)?.format ?? null;
-    seen.push({ format, slots, notes });
+    seen.push({ format, slots, notes, levels });
     if (format !== null) first.resolve();
   };
 
@@ -305,6 +320,12 @@ async function readDrives(
     (a, b) => b.length - a.length,
   );
   return seen.filter(({ format }) => format === null || most.includes(format));
+}
+
+/** A note that cannot be read stops only its own drive, when that is opened. */
+async function readLevels(disk: DriveDisk, root: string): Promise<LevelNote[]> {
+  const found = await Promise.all([root, innerSlotOf(root), risingSlotOf(root)].map((slot) => readLevel(disk, slot)));
+  return found.flatMap((one) => (one.kind === "noted" ? [one.note] : []));
 }
 
 async function readSlots(disk: DriveDisk, root: string, endpoints: readonly string[]): Promise<SeenSlot[]> {

@@ -2,7 +2,9 @@
  * The response of the admin call `sherd/summary`, which `sherd status` and the console show. Pools and sets are counted
  * from 0, times are in seconds, and null stands for "not known". Source: docs/admin.md §3.11.
  */
+
 import { z } from "zod";
+import { LEVEL_FACTS } from "./level-facts.ts";
 import { RESIZE_FACTS } from "./resize-facts.ts";
 
 /** From best to worst. */
@@ -193,6 +195,10 @@ export const STATUS_SUMMARY = z.object({
   moves: z.array(MOVE),
   /** Absent if there is none. */
   resize: RESIZE_FACTS.optional(),
+  /** The level of the store. */
+  level: count.optional(),
+  /** Absent unless the release of this node runs a higher level. */
+  upgrade: LEVEL_FACTS.optional(),
   replication: z.array(TARGET),
   /** Oldest first. */
   stuckQueues: z.array(STUCK_QUEUE).default([]),

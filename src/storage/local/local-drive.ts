@@ -5,6 +5,7 @@
  */
 
 import { bad, good } from "../../core/fan-out.ts";
+import { FIRST_LEVEL } from "../../core/level.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { type Disk, Errno, Ignore, type Step, step } from "../../sys/disk.ts";
 import type { Rng } from "../../sys/rng.ts";
@@ -45,6 +46,7 @@ import type { SpaceLedger } from "../files/space-ledger.ts";
 import { DriveIndex, type IndexOptions } from "../index/drive-index.ts";
 import type { Tree } from "../index/index-build.ts";
 import { BucketOrder } from "./bucket-order.ts";
+import { DriveLevel } from "./drive-level.ts";
 import { DriveNotes } from "./drive-notes.ts";
 import { DriveStaging } from "./drive-staging.ts";
 import { DriveUploads } from "./drive-uploads.ts";
@@ -64,6 +66,8 @@ export interface LocalDriveOptions {
   readonly ledger?: SpaceLedger;
   /** Reported with its space. Default: unknown. */
   readonly location?: DriveLocation | undefined;
+  /** What its note says; the caller has checked that this build runs it. Default: it has no note. */
+  readonly level?: number | undefined;
   readonly log?: CommitLogSettings;
   /** Steps around each write of the commit log. They fail with ESTALE if another process owns the drive. */
   readonly guard?: readonly Step[];
@@ -109,6 +113,7 @@ export class LocalDrive implements Drive {
     private readonly files: DriveFiles,
     private readonly log: DriveLog,
     private readonly index: DriveIndex | null,
+    readonly level: DriveLevel,
   ) {
     this.id = options.id;
     this.endpoint = options.endpoint;
@@ -143,6 +148,8 @@ export class LocalDrive implements Drive {
     const { root, endpoint, disk, rng, clock, groupSync, warn } = options;
     const files = new DriveFiles(disk, root, endpoint, rng);
     const size = options.log ?? LOG_DEFAULTS;
+    const notes = new DriveNotes(files, groupSync);
+    const level = new DriveLevel(notes, options.level ?? FIRST_LEVEL);
 
     // The index is made before the drive, and reads through it only once `begin` is called.
     const holder: { drive: LocalDrive | null } = { drive: null };
@@ -177,10 +184,10 @@ export class LocalDrive implements Drive {
     });
     if (!log.ok) return log;
 
-    const sealed = await restoreSeal(new DriveNotes(files, groupSync), options.id, log.value);
+    const sealed = await restoreSeal(notes, options.id, log.value);
     if (!sealed.ok) return sealed;
 
-    holder.drive = new LocalDrive(options, files, log.value, index);
+    holder.drive = new LocalDrive(options, files, log.value, index, level);
     await index?.begin();
     return good(holder.drive);
   }

@@ -7,7 +7,9 @@
  * names a session without a marker, so the next start compares each key with the directory tree. An interrupted repair
  * can be rerun, because the log counts as corrupt until the new note is durable. Throws RepairError.
  */
+
 import { OperatingError } from "../../core/errors.ts";
+import { LEVELS } from "../../core/versions.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { type Disk, Errno, Ignore, step } from "../../sys/disk.ts";
 import type { Rng } from "../../sys/rng.ts";
@@ -16,6 +18,7 @@ import type { Stamp } from "../drive/drive.ts";
 import { errnoText } from "../drive/errno-text.ts";
 import { later } from "../drive/key-memory.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
+import { driveLevelRefusal, readLevel } from "../local/drive-level.ts";
 import { type CheckpointNote, type FoundNote, NoteFile } from "../log/checkpoint-note.ts";
 import { decodeRecord, type LogRecord, paddedLength, RecordWriter, sealRecords, setMark } from "../log/log-record.ts";
 import { readLog } from "../log/log-replay.ts";
@@ -62,6 +65,9 @@ export async function repairLog(options: RepairOptions): Promise<RepairReport> {
   const { disk, root, size } = options;
   const format = await disk.run([step.stat(`${root}/${SYSTEM_BUCKET}/format.json`)]);
   if (format.error !== 0) fail(root, "there is no format.json: this is not a formatted drive", format.error);
+
+  const ofLevel = driveLevelRefusal(await readLevel(disk, root), LEVELS);
+  if (ofLevel !== null) fail(root, ofLevel, 0);
 
   const intact = {
     drive: root,

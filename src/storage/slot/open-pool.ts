@@ -35,7 +35,7 @@ import {
 } from "./use-drive.ts";
 
 export class StartError extends OperatingError<
-  "SameDriveTwice" | "WrongDrive" | "NoQuorum" | "BadFormat" | "NoAccess" | "NotMounted" | "PoolAway"
+  "SameDriveTwice" | "WrongDrive" | "NoQuorum" | "BadFormat" | "NoAccess" | "NotMounted" | "PoolAway" | "WrongLevel"
 > {}
 
 export interface OpenPoolOptions extends DriveDeps {

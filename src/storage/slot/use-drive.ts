@@ -4,6 +4,7 @@
  */
 
 import { assert } from "../../core/assert.ts";
+import { LEVELS, type VersionRange } from "../../core/versions.ts";
 import type { SpanSink } from "../../observe/live/trace.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { type DriveDisk, Ignore, type Step, step } from "../../sys/disk.ts";
@@ -12,6 +13,7 @@ import { type CommitLogSettings, LOG_DEFAULTS } from "../commit/drive-log.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { GroupSyncs } from "../files/group-syncs.ts";
 import type { IndexOptions } from "../index/drive-index.ts";
+import { driveLevelRefusal, type FoundLevel, readLevel } from "../local/drive-level.ts";
 import { LocalDrive } from "../local/local-drive.ts";
 import { NEWER_LOG_ADVICE, unknownInLog } from "../log/newer-log.ts";
 import { detachLog } from "../repair/detach-log.ts";
@@ -32,6 +34,8 @@ export interface DriveDeps extends Permissions {
   readonly owners: DriveOwners | null;
   /** Finds out what a drive is on. Default: that stays unknown, and each drive counts as a disk of its own. */
   readonly identify?: ((disk: DriveDisk, path: string) => Promise<DriveIdentity>) | undefined;
+  /** The levels that this process runs. Default: those of the build. */
+  readonly levels?: VersionRange | undefined;
   readonly commitLog?: CommitLogSettings | undefined;
   /** The deadline for one call of a drive, in milliseconds. */
   readonly deadlineMs?: number | undefined;
@@ -127,6 +131,11 @@ async function unmountedFault(deps: DriveDeps, { disk, path }: Root, pool: PoolO
   return record.isOnRoot ? { reason: "it is an older copy on the root file system", advice } : null;
 }
 
+function levelFault({ levels = LEVELS }: DriveDeps, found: FoundLevel): Fault | null {
+  const reason = driveLevelRefusal(found, levels);
+  return reason === null ? null : { reason, advice: "Nothing on it was changed. Do not replace it.", isNewer: true };
+}
+
 export const UNRESPONSIVE: Fault = {
   reason: "it is not responding",
   advice: "It will be used as soon as it does. Check its cables and dmesg.",
@@ -149,6 +158,10 @@ export function refusalText(
 async function takeReplacement(deps: DriveDeps, found: Root, format: DriveFormat, pool: PoolOfSlot): Promise<Used> {
   const refusal = outerRefusal(found, format) ?? (await emptyFault(deps, found, pool));
   if (refusal !== null) return unused(refusal);
+
+  // A drive that has lost only its format.json still has the commit log of its level.
+  const ofLevel = levelFault(deps, await readLevel(found.disk, found.path));
+  if (ofLevel !== null) return unused(ofLevel);
 
   const isAbsent = found.device < 0;
   if (isAbsent) await found.disk.run([step.mkdirPath(found.path, found.above)]);
@@ -196,7 +209,11 @@ export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isR
   const claim = await owners?.take(root.path); // only a folder that was just created is not ours yet
   if (typeof claim === "object") return unused(inUse(["it"], claim.heldBy));
 
-  // Nothing above this check may write to the drive.
+  // Nothing above these checks may write to the drive.
+  const level = await readLevel(root.disk, root.path);
+  const ofLevel = levelFault(deps, level);
+  if (ofLevel !== null) return unused(ofLevel);
+
   const unknown = await unknownInLog(root.disk, root.path, commitLog ?? LOG_DEFAULTS);
   if (unknown !== null) return unused({ reason: unknown, advice: NEWER_LOG_ADVICE, isNewer: true });
 
@@ -223,6 +240,7 @@ export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isR
     groupSync: syncs.of(root.device, root.path),
     ledger: syncs.ledgerOf(root.device),
     location: identity?.location,
+    level: level.kind === "noted" ? level.note.level : undefined,
     index: index ?? null,
     ...(commitLog === undefined ? {} : { log: commitLog }),
     warn,

@@ -104,6 +104,8 @@ export class SimulatedNode {
   peers: SimulatedPeers | null = null;
   /** The indices of the pools that its next process names. Null: all but the new ones. */
   namedPools: readonly number[] | null = null;
+  /** Those that its next process runs. Default: those of the build. */
+  levels: StoreDeps["levels"];
   /** Called when the node has acknowledged a change to a client. */
   onAnswer: (() => void) | null = null;
   /** The guards of the current process's local drives, once it has opened them. */
@@ -216,6 +218,7 @@ export class SimulatedNode {
       log,
       loops: new Loops(clock, log),
       absolute: (path) => path,
+      levels: this.levels,
       owners: null,
       allowRootDrive: true,
       commitLog: cluster.shape.driveBytes === undefined ? SMALL_LOG : LOG_DEFAULTS,

@@ -200,6 +200,10 @@ export class SimulatedHosts implements Peers, OtherNodes, ClusterHosts {
     for (const drive of own) this.drives.set(drive.id, drive);
   }
 
+  requireLevel(floor: number): void {
+    this.announce({ floor });
+  }
+
   hostsOf(drives: readonly string[]): readonly string[] {
     return [...new Set(drives.map((endpoint) => this.deps.endpoints.hostOf(endpoint).name))];
   }

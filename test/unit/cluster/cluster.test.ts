@@ -285,3 +285,22 @@ test("if many nodes stall at once, relays are dialled only when their connection
   await waitFor("relayed connections", () => peers.every(({ isConnected }) => isConnected));
   await leave(nodes);
 });
+
+test("a build that cannot run the level of a peer is cut off, and learns which release to install", async () => {
+  const nodes = [await listening(), await listening()] as const;
+  const hosts = nodes.map(({ host }) => host);
+  const old = join(nodes[0], hosts, { build: { ...BUILD, version: "1.0.0", levels: { lowest: 1, highest: 1 } } });
+  const next = join(nodes[1], hosts, { build: { ...BUILD, version: "1.1.0", levels: { lowest: 1, highest: 2 } } });
+  const links = (): boolean[] => [old, next].map(({ others }) => others.every(({ isConnected }) => isConnected));
+  await Promise.all([old.start(), next.start()]);
+  await waitFor("both links", () => !links().includes(false));
+
+  next.requireLevel(2);
+  expect(links()[1]).toBe(false);
+  expect(await old.levelRefused).toBe("the store is at level 2, and this release runs level 1: install sherd 1.1.0");
+
+  await waitFor("a refused dial", () => nodes[1].lines.some((line) => /not connected.*install sherd 1.1.0/.test(line)));
+  expect(links()).toEqual([false, false]);
+  expect(Bun.peek.status(next.levelRefused)).toBe("pending");
+  await leave(nodes);
+});

@@ -58,6 +58,7 @@ const FACTS: NodeFacts = {
   processes: 2,
   group: "group",
   isStopping: false,
+  floor: 1,
 };
 
 const PATCH = {

@@ -3,6 +3,7 @@
 import { addAlertMetrics } from "../../../src/alerts/metrics.ts";
 import { addPeerMetrics } from "../../../src/cluster/metrics.ts";
 import { BUILD } from "../../../src/config/version.ts";
+import { addLevelMetrics } from "../../../src/erasure/level/metrics.ts";
 import { addUsageMetrics } from "../../../src/erasure/list/metrics.ts";
 import { addSetMetrics } from "../../../src/erasure/set/metrics.ts";
 import { addEventMetrics } from "../../../src/events/metrics.ts";
@@ -181,6 +182,7 @@ function addStoreSamples(metrics: Metrics, clock: Clock): void {
     queue: { length: 2, healed: 10, failed: 1, dropped: 3, healedMs: 999_000 },
     clock,
   });
+  addLevelMetrics(metrics, () => 1);
   addMoveMetrics(metrics, {
     marking: () => [{ pool: 0, set: 0, keys: 20, spreadKeys: 1, isDone: true }],
     pools: () => Promise.resolve([{ ...POOL, state: "draining", drain: DRAIN }]),
