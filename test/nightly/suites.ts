@@ -17,7 +17,8 @@ export function allSuites(): Suite[] {
     { name: "fuzz", share: 1, tasks: filesWith("test/fuzz", /\bfuzz\(/).map(fuzzTask) },
     { name: "crash-points", share: 1, tasks: [wholeTarget("crash-points", 1)] },
     { name: "linearizability", share: 3, tasks: CLUSTERS.map(linearizabilityTask) },
-    { name: "resize", share: 1, tasks: [RESIZE_TASK] },
+    { name: "resize", share: 1, tasks: [onceTask("resize")] },
+    { name: "upgrade", share: 1, tasks: [onceTask("upgrade")] },
     { name: "sim-planted", share: 4, tasks: [...new Set(PLANTS.map(({ by }) => by))].map(plantedTask) },
     { name: "fuzz-native", share: 1, tasks: [NATIVE_FUZZ_TASK] },
   ];
@@ -106,11 +107,14 @@ const NATIVE_FUZZ_TASK: Task = {
   },
 };
 
-const RESIZE_TASK: Task = {
-  name: "all",
-  runsOnce: true,
-  job: () => ({ call: { target: "resize", variables: {} }, seeds: 0, replays: () => [] }),
-};
+/** A target without seeds. */
+function onceTask(target: string): Task {
+  return {
+    name: "all",
+    runsOnce: true,
+    job: () => ({ call: { target, variables: {} }, seeds: 0, replays: () => [] }),
+  };
+}
 
 /** The bugs that one test file must catch. They share its run without a bug. */
 function plantedTask(file: string): Task {
