@@ -75,6 +75,8 @@ export interface Node {
   readonly queues: Queues;
   readonly metrics: Metrics;
   readonly observers: Observers;
+  /** Emits the names of all buckets, soon after one has changed. What is kept in memory for any other can go. */
+  readonly existingBuckets: Emitter<ReadonlySet<string>>;
   /** Emits once, when the ports are open. Background work waits for it. */
   readonly serving: Emitter;
   readonly stops: Stops;

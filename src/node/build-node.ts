@@ -1,5 +1,6 @@
 /** Builds the Node (`feature/node.ts`) on an open store, for the server and for the simulator of sites. */
 import { BucketCatalog } from "../bucket/catalog.ts";
+import { ExistingBuckets } from "../bucket/existing-buckets.ts";
 import { reachableHost } from "../config/option-values.ts";
 import type { ServerOptions } from "../config/options.ts";
 import { VERSION } from "../config/version.ts";
@@ -68,6 +69,7 @@ export function buildNode(options: ServerOptions, facilities: Facilities, joined
   serving.listen(() => maintenance.start());
   stops.add("jobs", () => maintenance.stop());
 
+  const existingBuckets = existingBucketsOf(objects, { loops: store.loops, serving, stops });
   const queues = new Queues();
   queues.add(() => [{ kind: "heal", target: "", ...store.healQueue.state() }]);
 
@@ -101,8 +103,9 @@ export function buildNode(options: ServerOptions, facilities: Facilities, joined
     jobs: maintenance.jobs,
     loops: store.loops,
     queues,
-    metrics: openMetrics(options, facilities, { store, peerNodes, maintenance, queues }),
+    metrics: openMetrics(options, facilities, { store, peerNodes, maintenance, queues, existingBuckets }),
     observers,
+    existingBuckets,
     serving,
     stops,
 
@@ -145,6 +148,16 @@ function objectContextOf(options: ServerOptions, facilities: Facilities, store: 
     defaultChecksum: options.defaultChecksum ? "CRC64NVME" : null,
     transforms: newTransforms(coding, options, [resources.readBlocks], budget.transforms),
   };
+}
+
+function existingBucketsOf(
+  { store, buckets }: ObjectContext,
+  { loops, serving, stops }: Pick<Node, "loops" | "serving" | "stops">,
+): Node["existingBuckets"] {
+  const existing = new ExistingBuckets(store, buckets.changes, loops);
+  serving.listen(() => existing.start());
+  stops.add("services", () => existing.stop());
+  return existing.listed;
 }
 
 function maintenanceOf(settings: ServerOptions, facilities: Facilities, store: OpenedStore): Maintenance {

@@ -25,6 +25,7 @@ export function openReplication(node: Node): Replicator {
     facts: (ofAllNodes) => replicator.status.facts(ofAllNodes),
     hasOtherSites: () => objects.hooks.hasOtherSites(),
   });
+  node.existingBuckets.listen((names) => replicator.keepBuckets(names));
   node.serving.listen(() => replicator.start());
   node.stops.add("services", () => replicator.stop());
   return replicator;

@@ -165,6 +165,16 @@ export class Replicator {
     if (bucket === null || this.links.known(bucket).length > 0) this.polling.wake();
   }
 
+  /** Forgets the counters of all other buckets. */
+  keepBuckets(names: ReadonlySet<string>): void {
+    for (const counts of [this.received, this.proxied]) {
+      for (const name of counts.keys()) if (!names.has(name)) counts.delete(name);
+    }
+
+    // A worker that read its bucket before the deletion may have made the links again. The visit removes them.
+    for (const { bucket } of this.links.known(null)) if (!names.has(bucket)) this.backfill.changed(bucket);
+  }
+
   /** Notifies the workers of all nodes that a pending queue has new entries. */
   queued(queue: string): void {
     this.wake(queue);

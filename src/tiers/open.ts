@@ -27,6 +27,7 @@ export async function openTiers(
 
   addTierMetrics(node.metrics, () => tiers.facts());
   node.queues.add(() => tiers.queueFacts());
+  node.existingBuckets.listen((names) => tiers.work.failures.keepBuckets(names));
 
   await tiers.registry.detect();
   return tiers;

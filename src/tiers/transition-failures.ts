@@ -69,6 +69,11 @@ export class TransitionFailures {
     if (keys?.size === 0) this.buckets.delete(bucket);
   }
 
+  /** Forgets the failures of all other buckets. */
+  keepBuckets(names: ReadonlySet<string>): void {
+    for (const name of this.buckets.keys()) if (!names.has(name)) this.buckets.delete(name);
+  }
+
   /** By bucket, for one bucket or for all. Those without failures are absent. */
   async ofAllNodes(bucket: string | null): Promise<ReadonlyMap<string, FailingTransitions>> {
     const others = await REPORT.broadcast(this.peers.others, { bucket }, this.clock);

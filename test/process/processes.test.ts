@@ -101,6 +101,11 @@ test("two processes are one server, also in revocations, survive a crash of one,
   expect(await metric(server, "minio_node_drive_total{")).toBe(4);
   await expectRevocationEverywhere(server);
 
+  const showsBrief = async () => (await client.get("/minio/v2/metrics/bucket")).text.match(/^.*requests.*"brief"/m);
+  expect((await client.put("/brief", "")).status).toBe(200);
+  await Promise.all(KEYS.map(() => client.get("/brief")));
+  await waitFor("the counts of a bucket", showsBrief);
+
   const first = server.log().find((line) => line.event === "worker process serving" && line["process"] === 0);
   process.kill(Number(first?.["pid"]), "SIGKILL");
   const isRestarted = (line: Record<string, unknown>): boolean =>
@@ -110,6 +115,9 @@ test("two processes are one server, also in revocations, survive a crash of one,
   for (const key of KEYS) await waitFor(`a read of ${key}`, async () => (await client.get(key)).text === key);
   await waitFor("the count of restarts", async () => (await metric(server, "sherd_worker_restarts_total")) === 1);
   await waitFor("the count of PUTs after the restart", arePutsCounted);
+
+  expect((await client.call("DELETE", "/brief")).status).toBe(204);
+  await waitFor("both processes and the supervisor to forget the bucket", async () => (await showsBrief()) === null);
 
   const workers = server.children();
   expect(workers).toHaveLength(2);

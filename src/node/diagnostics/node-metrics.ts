@@ -5,6 +5,7 @@ import { addPeerMetrics } from "../../cluster/metrics.ts";
 import { reachableHost } from "../../config/option-values.ts";
 import type { ServerOptions } from "../../config/options.ts";
 import { BUILD } from "../../config/version.ts";
+import type { Emitter } from "../../core/emitter.ts";
 import { addLevelMetrics } from "../../erasure/level/metrics.ts";
 import { bucketNames, totalUsage, usageOfBuckets } from "../../erasure/list/bucket-usage.ts";
 import { addUsageMetrics } from "../../erasure/list/metrics.ts";
@@ -39,12 +40,17 @@ interface Measured {
   readonly peerNodes: PeerNodes | null;
   readonly maintenance: Maintenance;
   readonly queues: Queues;
+  readonly existingBuckets: Emitter<ReadonlySet<string>>;
 }
 
 export function openMetrics(options: ServerOptions, facilities: Facilities, measured: Measured): Metrics {
-  const { store, peerNodes, maintenance, queues } = measured;
+  const { store, peerNodes, maintenance, queues, existingBuckets } = measured;
   const { clock, turns, threads, kms, certificates, observers } = facilities;
   const metrics = newMetrics(options, facilities, maintenance);
+  existingBuckets.listen((names) => {
+    metrics.requests.keepBuckets(names);
+    facilities.runtime.worker?.link.send({ kind: "buckets", names: [...names] });
+  });
 
   const usage = () => readProcessUsage(threads.native);
   addProcessMetrics(metrics, { usage, clock, lag: maintenance.lag, turns, build: BUILD });

@@ -69,6 +69,8 @@ export const FROM_WORKER = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("failed"), message: z.string(), exitCode: z.int().nullable() }),
   z.object({ kind: z.literal("stopNode"), reason: STOP_REASON }),
   z.object({ kind: z.literal("stopped"), isFinished: z.boolean() }),
+  /** The buckets that exist. The metrics forget the others. */
+  z.object({ kind: z.literal("buckets"), names: z.array(z.string()) }),
   /** The response comes when every running worker has sent this as often as the sender. */
   z.object({ kind: z.literal("barrier"), id: z.int() }),
   z.object({ kind: z.literal("query"), id: z.int(), query: QUERY }),

@@ -196,6 +196,7 @@ export class WorkerGroup implements RunningSherd {
     if (message.kind === "serving") this.onServing(message, worker, index);
     else if (message.kind === "stopNode") this.requested.resolve(message.reason);
     else if (message.kind === "stopped") this.isFinished &&= message.isFinished;
+    else if (message.kind === "buckets") this.totals.keepBuckets(new Set(message.names));
     else if (message.kind === "barrier") this.onBarrier(message.id, worker);
     else if (message.kind === "query") this.onQuery(message.id, message.query, worker);
   }

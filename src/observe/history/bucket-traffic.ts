@@ -128,7 +128,9 @@ export class BucketTraffic {
   private sinceLast(counters: ReadonlyMap<string, HistorySample>): Row[] {
     const rows = [...counters].map(([bucket, now]): Row => {
       const before = this.last.counters.get(bucket);
-      return [this.last.timeMs, bucket, REQUEST_SERIES.map((name) => (now[name] ?? 0) - (before?.[name] ?? 0))];
+      // The counters of a bucket that was deleted and made again have started at 0.
+      const added = REQUEST_SERIES.map((name) => Math.max(0, (now[name] ?? 0) - (before?.[name] ?? 0)));
+      return [this.last.timeMs, bucket, added];
     });
     const active = rows.filter((row) => requestsOf(row) > 0);
     return busiest(active, BUSIEST);

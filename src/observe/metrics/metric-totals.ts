@@ -82,6 +82,14 @@ export class MetricTotals {
     }
   }
 
+  /** Forgets what ended processes have counted for all other buckets. */
+  keepBuckets(names: ReadonlySet<string>): void {
+    const isKept = ([{ bucket }]: RecordedFamily["rows"][number]): boolean => bucket === undefined || names.has(bucket);
+    for (const known of this.kinds.values()) {
+      known.past = known.past.map((family) => ({ ...family, rows: family.rows.filter(isKept) }));
+    }
+  }
+
   /** The metrics of the node, with `more` merged in. */
   of(kind: string, more: readonly RecordedFamily[]): RecordedFamily[] {
     const known = this.kinds.get(kind);

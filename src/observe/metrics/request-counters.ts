@@ -1,7 +1,8 @@
 /**
  * RequestCounters counts requests, errors, durations and bytes by operation and by bucket. Serving a request only adds
  * to numbers; names and labels are made during a scrape (`metrics.ts`). A bucket gets its own counters with its first
- * successful request, so that invented names take no memory, and at most BUCKETS_MAX buckets do.
+ * successful request, so that invented names take no memory, and at most BUCKETS_MAX buckets do. It loses them
+ * when it is deleted.
  */
 
 /** Status of a request whose client disconnected. It counts neither as a success nor as an error. */
@@ -9,6 +10,8 @@ const CANCELED = 499;
 /** Upper bounds of the time to the first byte, in seconds. One more slot counts all longer times. */
 export const TTFB_SECONDS = [0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10] as const;
 export const BUCKETS_MAX = 1000;
+/** A success of these operations does not show that the bucket exists. */
+const WITHOUT_BUCKET: ReadonlySet<string> = new Set(["DeleteBucket", "Preflight"]);
 
 export type Rejection = "auth" | "header" | "timestamp" | "invalid";
 
@@ -75,7 +78,8 @@ export class RequestCounters {
     this.bytesOut += bytesOut;
     if (bucket === "") return;
 
-    const known = this.buckets.get(bucket) ?? this.admit(bucket, status);
+    // A bucket that had counters when the request began, and has none now, was deleted meanwhile.
+    const known = this.buckets.get(bucket) ?? (begun === null ? this.admit(api, bucket, status) : null);
     if (known === null) return;
     count(apiOf(known.apis, api), status, seconds);
     known.bytesIn += bytesIn;
@@ -89,8 +93,13 @@ export class RequestCounters {
     if (own !== undefined) own.canceled++;
   }
 
-  private admit(bucket: string, status: number): BucketCounter | null {
-    if (status >= 400) return null;
+  /** Forgets the counters of all other buckets. */
+  keepBuckets(names: ReadonlySet<string>): void {
+    for (const name of this.buckets.keys()) if (!names.has(name)) this.buckets.delete(name);
+  }
+
+  private admit(api: string, bucket: string, status: number): BucketCounter | null {
+    if (status >= 400 || WITHOUT_BUCKET.has(api)) return null;
     if (this.buckets.size >= BUCKETS_MAX) {
       this.bucketsLeftOut++;
       return null;

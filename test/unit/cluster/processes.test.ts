@@ -141,3 +141,17 @@ test("metrics add up over the processes, and counters do not fall when one ends"
   totals.update("node", 102, families(1));
   expect(values()).toEqual([9, 9, 4, 3, 1]);
 });
+
+test("what an ended process has counted for a bucket goes with the bucket", () => {
+  const rows: RecordedFamily["rows"] = [
+    [{ bucket: "kept" }, 1],
+    [{ bucket: "deleted" }, 2],
+    [{}, 3],
+  ];
+  const totals = new MetricTotals();
+  totals.update("bucket", 100, [{ type: "counter", name: "requests_total", help: "", rows }]);
+  totals.ended(100);
+
+  totals.keepBuckets(new Set(["kept"]));
+  expect(totals.of("bucket", [])[0]?.rows.map(([, value]) => value)).toEqual([1, 3]);
+});

@@ -92,6 +92,18 @@ test("existing buckets have counters of their own, and their number is bounded",
   expect(samples.get("sherd_bucket_requests_uncounted_total")).toBe(5);
 });
 
+test("a deleted bucket loses its counters, and no request that ends later brings them back", () => {
+  const { requests } = setUp().metrics;
+  for (const bucket of ["deleted", "kept"]) requests.end("PutObject", bucket, 200, 0, 10, 0);
+  const inFlight = requests.begin("GetObject", "deleted");
+
+  requests.keepBuckets(new Set(["kept"]));
+  requests.end("GetObject", "deleted", 200, 0, 0, 10, inFlight);
+  requests.end("DeleteBucket", "deleted", 204, 0, 0, 0);
+  requests.end("Preflight", "made-up", 200, 0, 0, 0);
+  expect([...requests.buckets.keys()]).toEqual(["kept"]);
+});
+
 test("bucket metrics cover usage", async () => {
   const samples = samplesOf(await setUp().metrics.render("bucket"));
   expect(samples.get('minio_bucket_usage_object_total{bucket="b"}')).toBe(2);
