@@ -17,6 +17,7 @@ import { Pace } from "../core/pace.ts";
 import { NO_PEERS, rankOf } from "../core/peers.ts";
 import { processLocks } from "../core/process-locks.ts";
 import { QuorumError } from "../core/quorum-error.ts";
+import { LogLimiter, ONCE } from "../observe/log-limiter.ts";
 import type { Loop } from "../observe/loops.ts";
 import { isCanned } from "./canned-policies.ts";
 import {
@@ -87,12 +88,12 @@ export class IamStore implements Identities, IamWriter {
   /** The removal of expired keys that `start` does not wait for. */
   private firstCleanup: Promise<void> = Promise.resolve();
   private stopped = false;
-  /** Users whose excess of temporary keys was logged. */
-  private readonly trimmed = new Set<string>();
+  private readonly evictions: LogLimiter;
   readonly keyUse: KeyUse;
 
   constructor(readonly options: IamOptions) {
     this.keyUse = new KeyUse(options.documents, (key) => this.state.identities.service.has(key));
+    this.evictions = new LogLimiter(options.clock, ONCE);
     this.principals = this.principalsOf(this.current);
     options.register.listen((paths) => this.applyChanges(paths));
 
@@ -380,8 +381,7 @@ export class IamStore implements Identities, IamWriter {
 
   /** Logs, once for each user, that its temporary keys are evicted. */
   noteEviction(user: string): void {
-    if (this.trimmed.has(user)) return;
-    this.trimmed.add(user);
+    if (!this.evictions.shouldLog(user)) return;
     const message = "the user has too many temporary credentials: the oldest are revoked early";
     this.options.log.warn("temporary credentials evicted", { user, message });
   }
