@@ -19,8 +19,12 @@ export class BucketsWithRules {
 
   /** Records that a bucket's settings have changed. Null means all buckets. */
   invalidate(name: string | null): void {
-    if (name === null) this.listedMs = null;
-    else this.changed.add(name);
+    if (name === null) {
+      this.listedMs = null;
+      this.changed.clear();
+    } else {
+      this.changed.add(name);
+    }
   }
 
   /**

@@ -30,7 +30,11 @@ export class LifecycleJob implements TaskJob {
 
   /** Buckets whose rules have changed go first. The others take turns. */
   async due(share: TaskShare): Promise<TaskId[]> {
-    if (!share.ownsAny()) return [];
+    if (!share.ownsAny()) {
+      // Or a process that never gets a lease would collect the name of every bucket that changes.
+      this.deps.bucketsWithRules.invalidate(null);
+      return [];
+    }
 
     const buckets = await this.deps.bucketsWithRules.current();
     for (const name of [...this.states.keys()]) {
