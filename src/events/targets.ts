@@ -37,7 +37,7 @@ export interface TargetsDeps extends QueueDeps, ImportDeps, Pick<ConnectOptions,
 }
 
 export class Targets {
-  /** By `id:type`. A queue outlives its target's removal, so that it continues if the target is added again. */
+  /** By `id:type`. The queue of a removed target stays until the next cleanup. Its journal stays longer. */
   private readonly queues = new Map<string, TargetQueue>();
   /** The settings of the enabled targets. Null until the configuration has been read. */
   private enabled: ReadonlyMap<string, Values> | null = null;
@@ -213,12 +213,23 @@ export class Targets {
   }
 
   private async cleanUp(signal: AbortSignal): Promise<void> {
+    await this.closeRemoved();
+
     const { store, time, log } = this.deps;
     const isInUse = (folder: string): boolean =>
       this.enabled === null || this.configured.some((name) => folderOf(name) === folder);
 
     const count = await removeAbandoned(store, isInUse, time.nowMs(), signal);
     if (count > 0) log.info("events of removed targets deleted", { count });
+  }
+
+  /** If a target is added again, its new queue finds the journal as it does after a restart. */
+  private async closeRemoved(): Promise<void> {
+    if (this.enabled === null) return;
+
+    const removed = [...this.queues.values()].filter(({ name }) => !this.configured.includes(name));
+    for (const { name } of removed) this.queues.delete(name);
+    await Promise.all(removed.map((queue) => queue.stop()));
   }
 }
 
