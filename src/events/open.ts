@@ -3,7 +3,7 @@ import { HASH_BYTES } from "../codec/bitrot.ts";
 import type { Node } from "../feature/node.ts";
 import type { ConfigStore } from "../settings/config-store.ts";
 import { REAL_QUEUE_DIRS } from "../sys/targets/queue-dir.ts";
-import { TARGET_TYPES, type TargetType } from "../sys/targets/target-types.ts";
+import type { TargetType } from "../sys/targets/target-types.ts";
 import { messageOfEvent } from "./event.ts";
 import { hasHappened } from "./has-happened.ts";
 import { addEventMetrics } from "./metrics.ts";
@@ -15,7 +15,7 @@ export async function openEvents(
   node: Node,
   config: ConfigStore,
   budget: { readonly eventLaneBytes: number },
-  types: readonly TargetType[] = TARGET_TYPES,
+  types: readonly TargetType[],
 ): Promise<Notifier> {
   const { objects, codec } = node;
   const deployment = { id: node.deploymentId, region: objects.region, hostId: node.hostId };

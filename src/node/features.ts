@@ -16,6 +16,7 @@ import type { ConfigStore } from "../settings/config-store.ts";
 import { openSettings, providerSettingsOf } from "../settings/open.ts";
 import { openSites } from "../sites/open.ts";
 import type { SiteReplication } from "../sites/site-replication.ts";
+import { TARGET_TYPES } from "../sys/targets/target-types.ts";
 import { openTiers } from "../tiers/open.ts";
 import type { Tiers } from "../tiers/tiers.ts";
 import type { BuiltNode } from "./build-node.ts";
@@ -36,7 +37,7 @@ export interface Features {
 }
 
 /** The commit hooks run in this order too. Throws SettingsError if a variable has an invalid value. */
-export async function openFeatures(node: BuiltNode): Promise<Features> {
+export async function openFeatures(node: BuiltNode, targetTypes = TARGET_TYPES): Promise<Features> {
   const { options } = node;
   const budget = node.store.queueBudget;
 
@@ -46,7 +47,7 @@ export async function openFeatures(node: BuiltNode): Promise<Features> {
   const { iam } = identities;
 
   await openLogTargets(node, config, budget);
-  const notifier = await openEvents(node, config, budget);
+  const notifier = await openEvents(node, config, budget, targetTypes);
 
   const replicator = openReplication(node);
   const sites = await openSites(node, iam, replicator);
