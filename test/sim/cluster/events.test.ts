@@ -25,6 +25,7 @@ const codec = loadCodec({ isa: -1 });
 const SHAPE = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 128 * 1024, hasMaintenance: false };
 const BUCKET = "logs";
 const SIGNAL = new AbortController().signal;
+const ENABLED = new Map([["enable", "on"]]);
 const EXPIRE_ALL =
   "<LifecycleConfiguration><Rule><Status>Enabled</Status><Expiration><Date>2001-01-01T00:00:00Z</Date></Expiration></Rule></LifecycleConfiguration>";
 
@@ -34,6 +35,9 @@ class World {
   /** Decides on each message. It may throw, or never return. */
   target: (message: Message) => Promise<void> | void = () => undefined;
   readonly servers = new Map<number, { objects: ObjectContext; notifier: Notifier; process: NodeProcess }>();
+  /** The ids of the configured targets. Emit `configChanges` after a change. */
+  targetIds = ["t"];
+  readonly configChanges = new Emitter();
   private lives = 0;
 
   private constructor(readonly cluster: SimulatedCluster) {}
@@ -62,8 +66,8 @@ class World {
       await clock.sleep(2);
     };
     const types = [{ name: "list", subSystem: "", connect: () => Promise.resolve({ sendsSingly: true, send }) }];
-    const effectiveOfAll = () => Promise.resolve(() => new Map([["t", new Map([["enable", "on"]])]]));
-    const config = { changes: new Emitter(), validators: [], effectiveOfAll } as unknown as ConfigStore;
+    const effectiveOfAll = () => Promise.resolve(() => new Map(this.targetIds.map((id) => [id, ENABLED])));
+    const config = { changes: this.configChanges, validators: [], effectiveOfAll } as unknown as ConfigStore;
     const log = createLog({ json: true, quiet: false, clock, write: (line) => this.cluster.log.push(line) });
     const own = featureNodeOf(process, { objects, codec, rng, log, hostId: "", scheme: "http", endpoint: "node" });
     const notifier = await this.run(openEvents(own, config, store.queueBudget, types));
@@ -282,4 +286,30 @@ test("a segment of a later release stays as it is, is reported, and holds up no 
 
   expect(await world.segments(2)).toEqual([later]);
   expect(world.cluster.log.join()).toContain(`${later} has version 2`);
+});
+
+test("the queue of a removed target is closed, and its events arrive if the target is added again", async () => {
+  const world = await World.start(7);
+  const { time } = world.cluster;
+  const configure = async (targetIds: string[]): Promise<void> => {
+    world.targetIds = targetIds;
+    world.configChanges.emit();
+    await time.pass(2_000);
+  };
+  const { loops } = world.cluster.store(1);
+  const rounds = () => loops.facts().find(({ name }) => name === "event-journal")?.rounds;
+
+  world.target = refuse;
+  await world.run(world.put(1, "a"));
+  await configure([]);
+  time.jump(10 * 60_000); // to the first cleanup
+  await time.pass(3_000);
+
+  const before = rounds();
+  await time.pass(3_000);
+  expect(rounds()).toBe(before as number);
+
+  world.target = () => undefined;
+  await configure(["t"]);
+  expect(await world.missing(["Put a"])).toEqual([]);
 });

@@ -52,9 +52,19 @@ export class SimulatedTime {
       }
       this.events.shift();
       if (next.at > this.now) atOnce = 0;
-      this.now = next.at;
+      this.now = Math.max(this.now, next.at);
       next.run();
     }
+  }
+
+  /** The number of events that have not fired. */
+  get pending(): number {
+    return this.events.length;
+  }
+
+  /** As if all machines were suspended: the timers that expire meanwhile fire afterwards, in their order. */
+  jump(ms: number): void {
+    this.now += ms;
   }
 
   async pass(ms: number): Promise<void> {
