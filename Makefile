@@ -80,6 +80,9 @@ sim-cluster: setup ## several nodes that all write, under every fault, also duri
 sim-sites: setup ## sites with replication, lifecycle, tiers and users, under partitions, losses and wrong clocks: SEED=n, SEEDS=n (200), FROM=n
 	@scripts/codec.sh && LONG=1 $(call seeds,SITES,200) scripts/test-summary.sh $(or $(TESTS),test/sim/sites)
 
+sim-weeks: setup ## a cluster and its replica live for DAYS=n (90) simulated days with constant data, and nothing may grow: SEED=n
+	@scripts/codec.sh && SHERD_WEEKS_DAYS=$(DAYS) SHERD_WEEKS_SEED=$(SEED) scripts/test-summary.sh test/sim/weeks/weeks.trial.ts
+
 sim-planted: setup ## bugs planted in the code, one by one: each must be caught within ten minutes; PLANT=name tries one, PLANT=nodes those of a cluster, PLANT=sites those of replication, PLANT=space those of full drives
 	@scripts/codec.sh && PLANT="$(PLANT)" bun test/sim/planted/main.ts
 

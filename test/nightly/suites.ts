@@ -19,6 +19,7 @@ export function allSuites(): Suite[] {
     { name: "linearizability", share: 3, tasks: CLUSTERS.map(linearizabilityTask) },
     { name: "resize", share: 1, tasks: [onceTask("resize")] },
     { name: "upgrade", share: 1, tasks: [onceTask("upgrade")] },
+    { name: "sim-weeks", share: 1, tasks: [WEEKS_TASK] },
     { name: "sim-planted", share: 4, tasks: [...new Set(PLANTS.map(({ by }) => by))].map(plantedTask) },
     { name: "fuzz-native", share: 1, tasks: [NATIVE_FUZZ_TASK] },
   ];
@@ -115,6 +116,15 @@ function onceTask(target: string): Task {
     job: () => ({ call: { target, variables: {} }, seeds: 0, replays: () => [] }),
   };
 }
+
+const WEEKS_TASK: Task = {
+  name: "all",
+  runsOnce: true,
+  job({ random }) {
+    const call = { target: "sim-weeks", variables: { DAYS: 90, SEED: freshSeed(random) } };
+    return { call, seeds: 1, replays: () => [] };
+  },
+};
 
 /** The bugs that one test file must catch. They share its run without a bug. */
 function plantedTask(file: string): Task {

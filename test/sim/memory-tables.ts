@@ -64,6 +64,24 @@ export class MemoryTables implements Tables {
     return Promise.resolve();
   }
 
+  /** Counts what all tables hold. */
+  count(): Record<"rows" | "secondary rows" | "groups" | "notes", number> {
+    const contents = [...this.files.values()];
+    const groups = contents.flatMap((content) => [...content.groups.values()]);
+    const rows = groups.flatMap((group) => group.all());
+    return {
+      rows: rows.length,
+      "secondary rows": rows.flatMap(({ secondary }) => secondary ?? []).length,
+      groups: groups.length,
+      notes: contents.flatMap(({ notes }) => [...notes]).length,
+    };
+  }
+
+  /** Frees the batches that only `afterCrash` needs, which must not be called afterwards. */
+  forgetHistory(): void {
+    for (const { batches } of this.files.values()) batches.length = 0;
+  }
+
   /** Marks the writes so far to the tables below a mount. Call the result when their sync is done. */
   syncing(mount: string): () => void {
     const covered = [...this.files].filter(([path]) => path.startsWith(`${mount}/`));

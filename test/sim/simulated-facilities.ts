@@ -34,6 +34,8 @@ export interface SimulatedParts extends Pick<Facilities, "clock" | "rng" | "tran
 export function simulatedFacilities(parts: SimulatedParts): Facilities {
   const { codec, disk, rng, log, transport } = parts;
   const clock = plainClock(parts.clock);
+  // There are no threads. Their metrics have no values.
+  const native = Object.assign(disk, { stats: () => ({}) });
 
   return {
     runtime: { cores: 1 } as Runtime,
@@ -45,7 +47,12 @@ export function simulatedFacilities(parts: SimulatedParts): Facilities {
     turns: new LongTurns({ ...clock, after: () => () => undefined }, log, () => 0),
     threadCpuMs: () => 0,
     budget: memoryBudget(),
-    threads: { codec, native: disk } as unknown as RunningCodec,
+    threads: {
+      codec,
+      native,
+      flowThreads: { counts: {} },
+      links: { dialled: {}, served: {} },
+    } as unknown as RunningCodec,
     certificates: null,
     trust: new TrustStore(clock, {}, []),
     transport,

@@ -102,6 +102,8 @@ export class SimulatedNode {
   readonly asNode = new TravellingNode();
   /** Belongs to the process that is running or starting. */
   peers: SimulatedPeers | null = null;
+  /** The key indexes of that process, if the shape has them. */
+  tables = new MemoryTables();
   /** The indices of the pools that its next process names. Null: all but the new ones. */
   namedPools: readonly number[] | null = null;
   /** Those that its next process runs. Default: those of the build. */
@@ -159,6 +161,7 @@ export class SimulatedNode {
     const { promise: ended, resolve } = Promise.withResolvers<void>();
     this.end = resolve;
     this.served = new Map();
+    this.tables = new MemoryTables();
     this.clock = new NodeClock(cluster.time, this.clock.aheadMs);
     cluster.network.join(number);
     const own = seededRng(cluster.seed * 1000 + number * 100 + ++this.lives);
@@ -225,7 +228,7 @@ export class SimulatedNode {
       index:
         cluster.shape.hasIndex === true
           ? {
-              tables: new MemoryTables(),
+              tables: this.tables,
               clock,
               rowCache: new RowCache(),
               warn: (message) => log.warn("drive", { message }),

@@ -5,7 +5,7 @@
 import { readOptions } from "../../../src/config/options.ts";
 import { CautiousTime } from "../../../src/core/cautious-time.ts";
 import { allChildren, textOf } from "../../../src/core/formats/xml.ts";
-import { buildNode } from "../../../src/node/build-node.ts";
+import { type BuiltNode, buildNode } from "../../../src/node/build-node.ts";
 import type { Facilities } from "../../../src/node/facilities.ts";
 import { type Features, openFeatures } from "../../../src/node/features.ts";
 import { type AdminExtras, frontOf } from "../../../src/node/ports/front.ts";
@@ -143,7 +143,7 @@ export class Deployment extends Site {
     more: { query?: Record<string, string>; json?: unknown; sealed?: unknown; by?: User } = {},
   ): Promise<WholeResponse> {
     const { query = {}, json, sealed, by = CREDENTIALS } = more;
-    const plain = Buffer.from(JSON.stringify(sealed ?? json) ?? "");
+    const plain = sealed instanceof Buffer ? sealed : Buffer.from(JSON.stringify(sealed ?? json) ?? "");
     const body = sealed === undefined ? plain : await this.envelope.seal(by.secretKey, plain);
     return await this.do(this.clientOf(by).call({ method, path: `/minio/admin/v3/${operation}`, query, body }));
   }
@@ -190,8 +190,8 @@ export class Deployment extends Site {
     await this.putXml("", { replication: "" }, `<ReplicationConfiguration>${rule}</ReplicationConfiguration>`);
   }
 
-  private clientOf(user: User): RemoteClient {
-    const endpoint = { origin: `https://${this.name}`, region: "", credentials: { ...user, sessionToken: "" } };
+  clientOf(user: User, sessionToken = ""): RemoteClient {
+    const endpoint = { origin: `https://${this.name}`, region: "", credentials: { ...user, sessionToken } };
     return new RemoteClient(endpoint, { transport: this.network.direct(this), clock: this.clock });
   }
 
@@ -200,13 +200,17 @@ export class Deployment extends Site {
     const store = { ...process.store, time: new CautiousTime(process.clock) } as OpenedStore;
     const joined = { store, peerNodes: null, scheme: "https", port: PORT } as const;
     const built = buildNode(OPTIONS, this.facilitiesOf(node, process), joined);
-    const features = await this.do(openFeatures(built));
+    const features = await this.do(this.openFeatures(built, node));
     this.assembled.set(process, { ...features, store });
 
     // The histories and the report of a takeover are left out. Only the console reads them.
     const handler = frontOf(built, features, { control() {} } as unknown as AdminExtras);
     built.serving.emit();
     return { process, objects: built.objects, replicator: features.replicator, handler };
+  }
+
+  protected openFeatures(built: BuiltNode, _node: SimulatedNode): Promise<Features> {
+    return openFeatures(built);
   }
 
   private facilitiesOf(node: SimulatedNode, process: NodeProcess): Facilities {
