@@ -35,8 +35,8 @@ class Connection {
 export interface Caller {
   /** The same for all requests of a connection. */
   readonly connection: object;
-  /** At once, if it has ended already. */
-  whenEnded(release: () => void): void;
+  /** At once, if it has ended already. Returns what withdraws `release`. */
+  whenEnded(release: () => void): () => void;
 }
 
 export class SimulatedNetwork {
@@ -96,6 +96,7 @@ export class SimulatedNetwork {
       whenEnded: (release) => {
         if (line.isOpen) line.endings.add(release);
         else release();
+        return () => line.endings.delete(release);
       },
     };
     const life = this.lives.get(to);

@@ -181,8 +181,9 @@ export class TravellingDrive extends forwarding<DriveCalls>(DRIVE_CALLS) impleme
     const opened = await this.way.call<{ writer: ShardWriter; connection: object }>(async (drive, caller) => {
       const outcome = await drive.stage(...given);
       if (!outcome.ok) return sent(outcome);
-      const writer = closedOnce(outcome.value);
-      caller.whenEnded(() => {
+      const writer = closedOnce(outcome.value, () => withdraw());
+      let withdraw = (): void => undefined; // the connection may have ended already
+      withdraw = caller.whenEnded(() => {
         writer.abort().catch((error: unknown) => {
           throw error; // it does not fail
         });
@@ -258,7 +259,7 @@ export class TravellingNode implements DriveNode {
 }
 
 /** It accepts nothing after its end: the client may have disconnected. */
-function closedOnce(writer: ShardWriter): ShardWriter {
+function closedOnce(writer: ShardWriter, onOver: () => void): ShardWriter {
   let isOver = false;
   const over = (): Promise<DriveOutcome<void>> =>
     Promise.resolve(bad(new DriveError("Io", "the shard's connection has ended")));
@@ -267,11 +268,13 @@ function closedOnce(writer: ShardWriter): ShardWriter {
     close: () => {
       if (isOver) return over();
       isOver = true;
+      onOver();
       return writer.close();
     },
     abort: async () => {
       if (isOver) return;
       isOver = true;
+      onOver();
       await writer.abort();
     },
   };
