@@ -4,7 +4,7 @@ import { loadCodec } from "../../src/codec/native.ts";
 import { present } from "../../src/core/assert.ts";
 import type { VersionRange } from "../../src/core/versions.ts";
 import { POOL_META_PATH } from "../../src/erasure/pools/pool-meta.ts";
-import { step } from "../../src/sys/disk.ts";
+import { Errno, step } from "../../src/sys/disk.ts";
 import { rejectionOf } from "./rejection-of.ts";
 import { type Machine, newMachine, type ResizingNode, startNode, untilDrained } from "./resizing-node.ts";
 
@@ -88,6 +88,21 @@ test.each([
     expect([slot.drive, (await slot.fault())?.reason]).toEqual([null, expect.stringContaining(advice)]);
     expect(disk.tree("/d4")).toEqual(before);
   }
+});
+
+test("a drive that fails the read of its note may be replaced, and is used when the read works", async () => {
+  const machine = await madeBy(OLD);
+  const mend = machine.disk.fail({ prefix: noteOf("/d4"), effect: Errno.EIO });
+  const { store } = await start(machine, OLD);
+  const slot = present(store.localSlots[3], "the fourth slot");
+  expect((await slot.fault())?.advice).toContain("If the drive is failing, replace it");
+
+  mend();
+  for (let polls = 0; polls < 3; polls++) {
+    await machine.time.pass(10_000);
+    await machine.time.finish(slot.poll());
+  }
+  expect(slot.drive).not.toBeNull();
 });
 
 test("a drive that replaces another gets the note", async () => {

@@ -28,8 +28,10 @@ export const LEVEL_DOCUMENT = documentType({ name: "sherd/level", version: 1, sc
 export type FoundLevel =
   | { readonly kind: "noted"; readonly note: LevelNote }
   | { readonly kind: "absent" }
-  /** The drive may be at any level. */
-  | { readonly kind: "unknown"; readonly reason: string };
+  /** The note is damaged or of a later form, so the drive may be at any level. */
+  | { readonly kind: "unknown"; readonly reason: string }
+  /** The drive has failed the read. That says nothing about its level. */
+  | { readonly kind: "unreadable"; readonly reason: string };
 
 /** Reads the note of the slot at the absolute path `root`. */
 export async function readLevel(disk: Disk, root: string): Promise<FoundLevel> {
@@ -37,7 +39,7 @@ export async function readLevel(disk: Disk, root: string): Promise<FoundLevel> {
   const buffer = new Uint8Array(new ArrayBuffer(BYTES_MAX));
   const { error, results } = await disk.run([step.readFile(path, buffer)]);
   if (error === Errno.ENOENT || error === Errno.ENOTDIR) return { kind: "absent" };
-  if (error !== 0) return { kind: "unknown", reason: `${path} cannot be read: ${errnoText(error)}` };
+  if (error !== 0) return { kind: "unreadable", reason: `${path} cannot be read: ${errnoText(error)}` };
 
   try {
     return { kind: "noted", note: LEVEL_DOCUMENT.parse(buffer.subarray(0, results[0]), path) };
@@ -51,7 +53,7 @@ export async function readLevel(disk: Disk, root: string): Promise<FoundLevel> {
 /** Why a build with these levels must leave the drive alone, and what to do; null = it may use the drive. */
 export function driveLevelRefusal(found: FoundLevel, levels: VersionRange): string | null {
   if (found.kind === "absent") return null;
-  if (found.kind === "unknown") return found.reason;
+  if (found.kind !== "noted") return found.reason;
 
   const refusal = levelRefusal(found.note.level, levels, found.note.release);
   return refusal === null ? null : `it ${refusal}`;

@@ -133,7 +133,10 @@ async function unmountedFault(deps: DriveDeps, { disk, path }: Root, pool: PoolO
 
 function levelFault({ levels = LEVELS }: DriveDeps, found: FoundLevel): Fault | null {
   const reason = driveLevelRefusal(found, levels);
-  return reason === null ? null : { reason, advice: "Nothing on it was changed. Do not replace it.", isNewer: true };
+  if (reason === null) return null;
+
+  if (found.kind === "unreadable") return { reason, advice: "Check dmesg. If the drive is failing, replace it." };
+  return { reason, advice: "Nothing on it was changed. Do not replace it.", isNewer: true };
 }
 
 export const UNRESPONSIVE: Fault = {
