@@ -95,5 +95,11 @@ function replaceProcess({ argv, execArgv }: Program, env: Program["env"]): void 
   const isCompiled = import.meta.url.includes("/$bunfs/");
   const given = Object.entries(env).filter((entry): entry is [string, string] => entry[1] !== undefined);
   const args = [process.execPath, ...execArgv, ...argv.slice(isCompiled ? 2 : 1)];
-  process.execve?.(process.execPath, args, Object.fromEntries(given));
+
+  try {
+    process.execve?.(process.execPath, args, Object.fromEntries(given));
+  } catch (error) {
+    // Under an emulator such as qemu, the kernel cannot execute this file by itself.
+    if ((error as NodeJS.ErrnoException).code !== "ENOEXEC") throw error;
+  }
 }

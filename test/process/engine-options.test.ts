@@ -1,9 +1,9 @@
 /** The server sets options of the JavaScript engine in its own process, unless the user has set them. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ENGINE_OPTIONS } from "../../src/sys/process-life.ts";
+import { ENGINE_OPTIONS, withEngineOptions } from "../../src/sys/process-life.ts";
 import { FROM_SOURCES, PROGRAM } from "./program.ts";
 import { ServerProcess } from "./server-process.ts";
 
@@ -30,4 +30,13 @@ test("the server runs with the options of the engine", async () => {
 test("an option that the user has set is kept, and the others are added", async () => {
   const own = { MIMALLOC_PURGE_DELAY: "0" };
   expect(await chosen({ ...UNSET, ...own })).toEqual({ ...ENGINE_OPTIONS, ...own });
+});
+
+test("under an emulator, where the kernel cannot execute the program again, it goes on without them", () => {
+  using execve = spyOn(process as Required<typeof process>, "execve").mockImplementation(() => {
+    throw Object.assign(new Error("Exec format error"), { code: "ENOEXEC" });
+  });
+
+  withEngineOptions({ argv: [], execArgv: [], env: {} }, Number.POSITIVE_INFINITY);
+  expect(execve).toHaveBeenCalledTimes(1);
 });
