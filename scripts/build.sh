@@ -1,9 +1,9 @@
 #!/bin/sh
 # dist/sherd: Bun, the program, the console and the codec library in one file. The library is embedded by an import in src/codec; a worker is
 # an entry point of its own (src/sys/sqlite-tables.ts names it).
-#   build.sh         dist/sherd, for this machine
-#   build.sh ARCH    dist/sherd-linux-ARCH for amd64 or arm64, whichever this machine is. It starts on every processor of that
-#                    architecture, also those without AVX2. The same sources and compiler give the same bytes.
+#   build.sh           dist/sherd, for this machine
+#   build.sh TARGET    dist/sherd-linux-TARGET for amd64, arm64, amd64-musl or arm64-musl, whichever this machine is. It starts on
+#                      every processor of that architecture, also those without AVX2. The same sources and compiler give the same bytes.
 set -eu
 cd "$(dirname "$0")/.."
 
@@ -22,11 +22,13 @@ if [ $# = 0 ]; then
   exit
 fi
 
-arch=$1
-case $arch in
+target=$1
+case $target in
   amd64) bun=bun-linux-x64-baseline machine=x86_64 ;;
   arm64) bun=bun-linux-aarch64 machine=aarch64 ;;
-  *) echo "build: amd64 or arm64, not $arch" >&2; exit 2 ;;
+  amd64-musl) bun=bun-linux-x64-musl-baseline machine=x86_64 ;;
+  arm64-musl) bun=bun-linux-aarch64-musl machine=aarch64 ;;
+  *) echo "build: amd64, arm64, amd64-musl or arm64-musl, not $target" >&2; exit 2 ;;
 esac
 
 # Bun for that architecture is only copied, so that it need not run here.
@@ -40,16 +42,19 @@ fi
 
 cc=gcc
 [ "$(uname -m)" = "$machine" ] || cc=$machine-linux-gnu-gcc
-command -v "$cc" > /dev/null || { echo "build: $arch needs $cc (Debian: gcc-$(echo "$machine" | tr _ -)-linux-gnu)" >&2; exit 1; }
+command -v "$cc" > /dev/null || { echo "build: $target needs $cc (Debian: gcc-$(echo "$machine" | tr _ -)-linux-gnu)" >&2; exit 1; }
 
-# A copy of the sources, with the library of that architecture where the import looks for it.
-tree=build/$arch
+library=$PWD/build/codec-$target/libsherd-codec.so
+case $target in *-musl) cc="scripts/musl-cc.sh ${target%-musl} $cc" ;; esac
+CC=$cc OUT=$library scripts/codec.sh
+
+# A copy of the sources, with the library of that target where the import looks for it.
+tree=build/$target
 rm -rf "$tree"
-mkdir -p "$tree"
-CC=$cc OUT=$PWD/$tree/build/libsherd-codec.so sh src/codec/native/build.sh
-cp build/console.zip "$tree/build"
+mkdir -p "$tree/build"
+cp "$library" build/console.zip "$tree/build"
 cp -R src package.json tsconfig.json "$tree"
 ln -s "$PWD/node_modules" "$tree/node_modules"
-out=$PWD/dist/sherd-linux-$arch runtime=$PWD/$runtime/bun
-(cd "$tree" && bun "$compiler" "$out" --target="bun-linux-$([ "$arch" = arm64 ] && echo arm64 || echo x64-baseline)" --runtime="$runtime")
+out=$PWD/dist/sherd-linux-$target runtime=$PWD/$runtime/bun
+(cd "$tree" && bun "$compiler" "$out" --target="$bun" --runtime="$runtime")
 rm -rf "$tree"

@@ -1,9 +1,9 @@
 #!/bin/sh
-# Builds the native codec, build/libsherd-codec.so, when a source of it is newer than the library.
+# Builds the native codec, build/libsherd-codec.so or OUT, when a source of it is newer than the library.
 set -eu
 cd "$(dirname "$0")/.."
 
-library=build/libsherd-codec.so
+library=${OUT:-build/libsherd-codec.so}
 if [ ! -e "$library" ] || [ -n "$(find src/codec/native -newer "$library" -type f | head -n 1)" ]; then
   echo "build: the native codec" >&2
   sh src/codec/native/build.sh
