@@ -1,7 +1,7 @@
 # Targets only; the logic is in scripts/ and packaging/. Every target installs what it needs first (Bun and the dev
 # tools, from npm).
 export PATH := $(CURDIR)/.tools/bin:$(CURDIR)/node_modules/.bin:$(PATH)
-# The architecture of `image` and `deb`: amd64 or arm64. Either can be built on both.
+# The architecture of `executable`, `image`, `deb` and `rpm`: amd64 or arm64. Either can be built on both.
 ARCH ?= $(if $(filter aarch64 arm64,$(shell uname -m)),arm64,amd64)
 # No target is a file.
 .PHONY: $(shell sed -n 's/^\([a-z0-9-]*\):.*/\1/p' Makefile)
@@ -43,11 +43,17 @@ setup: ## Bun into .tools, dependencies into node_modules, the console's browser
 build: setup ## dist/sherd, one executable
 	@scripts/codec.sh && scripts/build.sh
 
+executable: setup ## dist/sherd-linux-ARCH, for every processor of that architecture: ARCH=arm64, MUSL=1 for musl in place of glibc
+	@scripts/build.sh $(ARCH)$(if $(MUSL),-musl)
+
 image: setup ## a container image in dist/, without a registry or an engine: ARCH=arm64
 	@scripts/codec.sh && scripts/build.sh $(ARCH) && packaging/image/build.sh $(ARCH)
 
 deb: setup ## a Debian package with a unit for systemd, in dist/: ARCH=arm64
 	@scripts/codec.sh && scripts/build.sh $(ARCH) && packaging/debian/build.sh $(ARCH)
+
+rpm: setup ## an RPM with the same contents, in dist/; needs rpmbuild: ARCH=arm64
+	@scripts/codec.sh && scripts/build.sh $(ARCH) && packaging/rpm/build.sh $(ARCH)
 
 release: setup ## all files of a release in dist/release: KEY=FILE signs them (docs/internals/release.md)
 	@scripts/codec.sh && KEY='$(KEY)' packaging/release.sh
@@ -150,8 +156,8 @@ console-test: build ## the web console in Chromium (`chromium` on the PATH, or C
 s3-tests: build ## ceph's s3-tests against dist/sherd: S3TESTS_DIR names a checkout, ARGS="-k acl" picks some
 	@test/compat/s3-tests/run.sh $(ARGS)
 
-packages: build ## entry point, image, Debian package and chart, each tested as a user would run it: SUITES="entrypoint image debian chart kubernetes" picks some
-	@test/compat/run.sh $(or $(SUITES),entrypoint image debian chart kubernetes)
+packages: build ## entry point, image, packages and chart, each tested as a user would run it: SUITES="entrypoint image deb rpm chart kubernetes" picks some
+	@test/compat/run.sh $(or $(SUITES),entrypoint image deb rpm chart kubernetes)
 
 ##@ Measure
 

@@ -4,20 +4,16 @@
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 cd "$here/../.."
+. packaging/common.sh
 arch=$1
-version=$(sed -n 's/.*VERSION = "\(.*\)".*/\1/p' src/config/version.ts)
-: "${SOURCE_DATE_EPOCH:=$(git log -1 --format=%ct)}"
-export SOURCE_DATE_EPOCH
 authors="The sherd authors <packages@sherd.invalid>"
 
 tree=$(mktemp -d)
 trap 'rm -rf "$tree"' EXIT
 chmod 755 "$tree"
 doc=$tree/usr/share/doc/sherd
-install -D -m 755 "dist/sherd-linux-$arch" "$tree/usr/bin/sherd"
-install -D -m 644 "$here/sherd.service" "$tree/lib/systemd/system/sherd.service"
-install -D -m 644 "$here/default" "$tree/etc/default/sherd"
-install -d "$doc" "$tree/usr/share/man/man1" "$tree/usr/share/lintian/overrides" "$tree/DEBIAN"
+packaging/service/files.sh "$arch" "$tree" lib/systemd/system usr/share/zsh/vendor-completions
+install -d "$tree/usr/share/lintian/overrides" "$tree/DEBIAN"
 
 cat > "$doc/copyright" <<'TEXT'
 Format: https://www.debian.org/doc/packaging-manuals/copyright-format/1.0/
@@ -29,29 +25,8 @@ Copyright: 2026 the sherd authors
 License: Apache-2.0
  Debian has the text in /usr/share/common-licenses/Apache-2.0.
 TEXT
-bun packaging/contents.ts licences | gzip -9n > "$doc/licences.gz"
-bun packaging/contents.ts spdx "$arch" > "$doc/sherd.spdx.json"
-gzip -9n < CHANGELOG.md > "$doc/NEWS.gz"
 printf 'sherd (%s) stable; urgency=medium\n\n  * NEWS.gz says what changed.\n\n -- %s  %s\n' \
-  "$version" "$authors" "$(date -u -R -d "@$SOURCE_DATE_EPOCH")" | gzip -9n > "$doc/changelog.gz"
-# The usage texts are generated from the sources, so this works on another architecture too.
-{
-  printf '.TH SHERD 1\n.SH NAME\nsherd \\- S3-compatible object storage on MinIO'"'"'s drive format\n'
-  for section in '' settings; do
-    printf '.SH %s\n.nf\n' "$([ -z "$section" ] && echo DESCRIPTION || echo SETTINGS)"
-    # An empty word would be an argument.
-    # shellcheck disable=SC2086
-    bun src/main.ts help $section | sed 's/\\/\\e/g; s/-/\\-/g; s/^[.'"'"']/\\\&&/'
-    printf '.fi\n'
-  done
-} | gzip -9n > "$tree/usr/share/man/man1/sherd.1.gz"
-completion() { # SHELL FILE
-  mkdir -p "$(dirname "$tree/usr/share/$2")"
-  bun src/main.ts completion "$1" > "$tree/usr/share/$2"
-}
-completion bash bash-completion/completions/sherd
-completion zsh zsh/vendor-completions/_sherd
-completion fish fish/vendor_completions.d/sherd.fish
+  "$package_version" "$authors" "$(date -u -R -d "@$SOURCE_DATE_EPOCH")" | gzip -9n > "$doc/changelog.gz"
 # The program is appended to Bun: stripping or splitting the file would destroy it.
 for tag in unstripped-binary-or-object embedded-library hardening-no-pie hardening-no-relro maintainer-script-calls-systemctl non-standard-file-perm; do
   echo "sherd: $tag *"
@@ -61,12 +36,12 @@ install -m 755 "$here/postinst" "$here/prerm" "$here/postrm" "$tree/DEBIAN/"
 echo /etc/default/sherd > "$tree/DEBIAN/conffiles"
 cat > "$tree/DEBIAN/control" <<CONTROL
 Package: sherd
-Version: $version
+Version: $package_version
 Architecture: $arch
 Maintainer: $authors
 Section: net
 Priority: optional
-Depends: adduser, libc6 (>= 2.27)
+Depends: adduser, libc6 (>= $OLDEST_GLIBC)
 Recommends: ca-certificates
 Installed-Size: $(du -k --apparent-size -s "$tree" | cut -f 1)
 Description: S3-compatible object storage on MinIO's drive format
@@ -79,4 +54,4 @@ chmod -R u=rwX,go=rX "$tree"
 chmod 640 "$tree/etc/default/sherd" # a password will be in it
 find "$tree" -exec touch -hd "@$SOURCE_DATE_EPOCH" {} +
 # xz would save a fifth of the size for ten times the work.
-dpkg-deb --root-owner-group -Zgzip --build "$tree" "dist/sherd_${version}_$arch.deb"
+dpkg-deb --root-owner-group -Zgzip "-z$GZIP_LEVEL" --build "$tree" "dist/sherd_${version}_$arch.deb"

@@ -54,6 +54,12 @@ needs() {
   skip "$tool is not installed${*:+ (Debian: $*)}"
 }
 
+# built TARGET: makes it, or ends the suite with a failure.
+built() {
+  check "make $1" make "$1"
+  [ "$failed" = 0 ] || { finish; exit; }
+}
+
 # skip REASON: ends a suite that cannot run, or not go on.
 skip() {
   echo "skip $1"

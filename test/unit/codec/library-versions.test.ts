@@ -3,8 +3,8 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** RHEL 8; Ubuntu 20.04 and Debian 11 have 2.31. */
-const OLDEST_GLIBC = 2.28;
+/** What the packages ask for. RHEL 8 has 2.28; Ubuntu 20.04 and Debian 11 have 2.31. */
+const OLDEST_GLIBC = 2.26;
 
 test("the codec's library runs with the C library of RHEL 8", () => {
   // The versions that an ELF file needs are names among its dynamic strings.

@@ -1,12 +1,14 @@
 #!/bin/sh
-# The Debian package under a systemd of its own: installed, started in the place of MinIO on its settings and drives, upgraded and
+# A package under a systemd of its own: installed, started in the place of MinIO on its settings and drives, upgraded and
 # removed. systemd runs in a copy of this machine's system, which lies over it in memory and vanishes with the test.
+#   service.sh deb|rpm
 # Needs root, overlayfs and systemd-nspawn.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 . test/compat/suite.sh
 fixtures=$PWD/test/fixtures/takeover
 system=$WORK/memory/system
+format=$1
 
 lay_copy() {
   mkdir "$WORK/memory" && mount -t tmpfs tmpfs "$WORK/memory" && mkdir "$system" "$WORK/memory/changes" "$WORK/memory/work" &&
@@ -14,31 +16,32 @@ lay_copy() {
 }
 
 # The parts of this script: `prepare` begins in mounts of its own, which end with it; `try` is run by the systemd of the copy.
-case ${1:-} in
+case ${2:-} in
   '')
     needs dpkg-deb dpkg
     needs systemd-nspawn systemd-container
     needs adduser adduser
-    if ! make deb > "$WORK/build.log" 2>&1; then
-      tail -n 20 "$WORK/build.log"
-      echo "0 passed, 1 failed, 0 skipped"
-      exit 1
-    fi
-    exec unshare --mount sh "$0" prepare
+    [ "$format" = deb ] || needs rpmbuild rpm
+    export GZIP_LEVEL=1
+    built "$format"
+    exec unshare --mount sh "$0" "$format" prepare
     ;;
   prepare)
     lay_copy 2> /dev/null || skip "a copy of the system needs root and overlayfs"
-    version=$(sed -n 's/.*VERSION = "\(.*\)".*/\1/p' src/config/version.ts)
-    cp "dist/sherd_${version}_$(dpkg --print-architecture).deb" "$system/root/sherd.deb"
+    . packaging/common.sh
+    case $format in
+      deb) cp "dist/sherd_${version}_$(dpkg --print-architecture).deb" "$system/root/sherd.deb" ;;
+      rpm) cp "dist/sherd-$version.$(uname -m).rpm" "$system/root/sherd.rpm" ;;
+    esac
     mkdir "$system/mnt/minio"
     tar -xzf "$fixtures/set4.tar.gz" -C "$system/mnt/minio" --no-same-owner
     cat > "$system/lib/systemd/system/try.service" <<UNIT
 [Service]
 Type=oneshot
-Environment=WORK=/root
+Environment=WORK=/root HOME=/root VERSION=$version
 StandardOutput=file:/root/output
 StandardError=inherit
-ExecStart=/bin/sh $PWD/test/compat/debian.sh try
+ExecStart=/bin/sh $PWD/test/compat/service.sh $format try
 ExecStopPost=systemctl poweroff --force
 UNIT
     # The copy lacks a clone that lies below /tmp, or on another file system.
@@ -54,7 +57,24 @@ answers() { # PATH STATUS
   says "$2" curl -s -o /dev/null -w '%{http_code}' "http://127.0.0.1:9000/$1"
 }
 
-check "it can be installed" dpkg -i /root/sherd.deb
+# On Debian, rpm knows of no installed package. It takes the same version again only if it is told to.
+case $format in
+  deb)
+    install_package() { dpkg -i /root/sherd.deb; }
+    remove_package() { dpkg --purge sherd; }
+    is_older_than() { dpkg --compare-versions "$(dpkg-query -W -f '${Version}' sherd)" lt "$1"; }
+    ;;
+  rpm)
+    install_package() { rpm --upgrade --nodeps --replacepkgs /root/sherd.rpm; }
+    remove_package() { rpm --erase sherd && grep eu-north-1 /etc/default/sherd.rpmsave && rm /etc/default/sherd.rpmsave; }
+    is_older_than() { [ "$(rpm --eval "%{lua: print(rpm.vercmp('$(rpm -q --qf '%{VERSION}' sherd)', '$1'))}")" = -1 ]; }
+    ;;
+esac
+
+check "it can be installed" install_package
+check "... and starts nothing" says inactive sh -c 'systemctl is-active sherd; true'
+check "... with settings that others cannot read" says 640 stat -c %a /etc/default/sherd
+case $VERSION in *-*) check "... as a version before ${VERSION%%-*}" is_older_than "${VERSION%%-*}" ;; esac
 check "its unit is a valid one" systemd-analyze verify sherd.service
 check "a page of the manual comes with it" says SHERD_ROOT_USER man sherd
 
@@ -81,12 +101,13 @@ check "it reads its certificates again" systemctl reload sherd
 
 echo 'SHERD_REGION=eu-north-1' >> /etc/default/sherd
 before=$(systemctl show -P MainPID sherd)
-check "a newer package can be installed over it" dpkg -i /root/sherd.deb
+check "a newer package can be installed over it" install_package
 check "... restarts the service" sh -c '[ "$(systemctl show -P MainPID sherd)" != "$1" ]' sh "$before"
 check "... which serves" answers minio/health/live 200
 check "... and leaves the settings as they are" grep -q eu-north-1 /etc/default/sherd
 
-check "the package can be removed" dpkg --purge sherd
+check "the package can be removed" remove_package
 check "... with its service" says inactive sh -c 'systemctl is-active sherd; true'
 check "... without a trace but its user" sh -c '! find /etc /usr -name "*sherd*" | grep .'
+check "... and the drives stay as they are" says minio-user find /mnt/minio -name xl.meta -printf %u
 finish
