@@ -156,8 +156,8 @@ console-test: build ## the web console in Chromium (`chromium` on the PATH, or C
 s3-tests: build ## ceph's s3-tests against dist/sherd: S3TESTS_DIR names a checkout, ARGS="-k acl" picks some
 	@test/compat/s3-tests/run.sh $(ARGS)
 
-packages: build ## entry point, image, packages and chart, each tested as a user would run it: SUITES="entrypoint image deb rpm chart kubernetes" picks some
-	@test/compat/run.sh $(or $(SUITES),entrypoint image deb rpm chart kubernetes)
+packages: build ## entry point, image, packages, executables and chart, each tested as a user would run it: SUITES="entrypoint image deb rpm libc chart kubernetes" picks some
+	@test/compat/run.sh $(or $(SUITES),entrypoint image deb rpm $(if $(SHORT),,libc) chart kubernetes)
 
 ##@ Measure
 

@@ -26,7 +26,7 @@ command_of() {
     aws-sdk) echo "$node $here/clients/aws-sdk.mjs" ;;
     minio-js) echo "$node $here/clients/minio-js.mjs" ;;
     s3-tests) echo "sh $here/s3-tests/run.sh" ;;
-    pages | takeover | executable | entrypoint | image | chart | kubernetes) echo "sh $here/$1.sh" ;;
+    pages | takeover | executable | entrypoint | image | libc | chart | kubernetes) echo "sh $here/$1.sh" ;;
     deb | rpm) echo "sh $here/service.sh $1" ;;
     aws | minio-go | rclone | s3cmd | restic | mc) echo "sh $here/clients/$1.sh" ;;
     *) echo "sh -c false" ;;
@@ -50,7 +50,7 @@ run_suite() {
 }
 
 needs_server() {
-  case $1 in pages | takeover | executable | s3-tests | entrypoint | image | deb | rpm | chart | kubernetes) return 1 ;; esac
+  case $1 in pages | takeover | executable | s3-tests | entrypoint | image | libc | deb | rpm | chart | kubernetes) return 1 ;; esac
 }
 
 has_clients() {
