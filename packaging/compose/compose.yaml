@@ -17,7 +17,7 @@ services:
       - drive3:/data3
       - drive4:/data4
     healthcheck:
-      test: [CMD, mc, ready, local]
+      test: [CMD, docker-healthcheck.sh]
       interval: 10s
       timeout: 5s
       retries: 5

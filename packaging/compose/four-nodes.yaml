@@ -12,7 +12,7 @@ x-node: &node
   depends_on:
     secret: { condition: service_completed_successfully }
   healthcheck:
-    test: [CMD, mc, ready, local]
+    test: [CMD, docker-healthcheck.sh]
     interval: 10s
     timeout: 5s
     retries: 5

@@ -10,6 +10,12 @@ trap 'exit 143' TERM # the first process of a container ignores signals that it 
 shopt -s nullglob dotglob globstar
 case ${1:-} in minio | sherd) shift ;; esac
 
+# The paths in a command of the client are no drives.
+case ${1:-} in
+  mc | /usr/bin/mc) exec "$@" ;;
+  client) exec /usr/bin/sherd "$@" ;;
+esac
+
 if [ "$*" = "server /data" ]; then
   bitnami=${MINIO_DATA_DIR:-/bitnami/minio/data} named=()
   [ ! -d "$bitnami" ] || named=("$bitnami")
@@ -49,6 +55,19 @@ find_drives() {
 
 say() { echo "docker-entrypoint.sh: $*" >&2; }
 
+# Whether this process may change to user $1, which is "UID:GID". That takes the capabilities SETUID and SETGID.
+can_become() { setpriv --reuid="${1%:*}" --regid="${1#*:}" --clear-groups true 2> /dev/null; }
+
+# Continues as user $1 with the command in the other arguments, or ends the start.
+become() {
+  if ! can_become "$1"; then
+    say "cannot change to user ${1%:*}, the owner of the drives, without the capabilities SETUID and SETGID." \
+      "Start the container with --user $1"
+    exit 1
+  fi
+  exec setpriv --reuid="${1%:*}" --regid="${1#*:}" --clear-groups "${@:2}"
+}
+
 # Whether nobody but root can have changed what folder $1 is, or the names in it.
 is_roots() {
   local path=${1%/} mode
@@ -59,6 +78,11 @@ is_roots() {
     ((!(8#$mode & 0022) || (8#$mode & 01000 && ${#path} < ${#1} - 1))) || return 1
     path=${path%/*}
   done
+}
+
+are_roots() {
+  local folder
+  for folder in "$@"; do is_roots "$folder" || return 1; done
 }
 
 # Prints "UID:GID" of the data on drive $1, nothing if it is empty. The first file that the server wrote decides for the
@@ -84,13 +108,14 @@ owner_of_folders() {
 }
 
 # Prints a certificate or secret that user $1 may not read, and that it cannot have made so itself, if there is one.
+# It replaces its shell, so it is called in a subshell.
 unreadable_for() {
   local name files=("$certificates"/** /run/secrets/**)
   for name in ${!MINIO_@} ${!SHERD_@}; do
     case $name in *_FILE) files+=("${!name}") ;; esac
   done
   # shellcheck disable=SC2016
-  chroot --userspec="$1" --groups= / /bin/bash -c 'for file; do
+  become "$1" /bin/bash -c 'for file; do
     [ ! -e "$file" ] || [ -r "$file" ] || [ -O "$file" ] || [ -w "${file%/*}" ] || { echo "$file"; exit; }
   done' bash "${files[@]}"
 }
@@ -116,8 +141,12 @@ run_as_owner() {
     say "running as root, the owner of the drives"
     return
   fi
+  if $is_new && are_roots "${drives[@]}" && ! can_become "$user"; then
+    say "running as root, because the drives are new and the container may not change its user"
+    return
+  fi
 
-  file=$(unreadable_for "$user")
+  file=$(unreadable_for "$user") || exit 1
   if [ -n "$file" ]; then
     say "user ${user%:*}, the owner of the drives, cannot read $file"
     $is_new || exit 1
@@ -131,7 +160,7 @@ run_as_owner() {
       return
     }
   done
-  exec chroot --userspec="$user" --groups= / /usr/bin/sherd "$@"
+  become "$user" /usr/bin/sherd "$@"
 }
 
 # Where no drive exists yet, continues as the user who can have moved them away, if there is one.
@@ -139,7 +168,7 @@ run_as_owner_above() {
   local folder
   for folder in "${missing[@]}"; do
     while [ -n "$folder" ] && [ ! -d "$folder" ]; do folder=${folder%/*}; done
-    is_roots "$folder" || exec chroot --userspec="$(owner_of_folders "$folder")" --groups= / /usr/bin/sherd "$@"
+    is_roots "$folder" || become "$(owner_of_folders "$folder")" /usr/bin/sherd "$@"
   done
 }
 

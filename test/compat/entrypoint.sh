@@ -66,5 +66,16 @@ refused "a key that the owner of the drives may not read ends the start" "cannot
 rm -r "$at/d1" "$at/d2" && mkdir "$at/d1" "$at/d2"
 check "... but root serves new drives then" served_by 0
 rm "$at/certs/private.key"
+without_setuid="setpriv --bounding-set -setuid"
+# shellcheck disable=SC2086
+check "new drives of root stay with it if it may not change its user" says "served by 0." $without_setuid $start
 if grep -qE '^ *0 +0 ' /proc/self/uid_map; then check "new drives go to user 1000" served_by 1000; fi
+
+drives 1234
+# shellcheck disable=SC2086
+refused "a user's drives are not served by a root that may not change its user" "--user 1234:1234" $without_setuid $start
+as_user 'rm -r d1/.minio.sys d2/.minio.sys'
+# shellcheck disable=SC2086
+refused "... nor if that user has emptied them" "--user 1234:1234" $without_setuid $start
+check "the paths of the client are no drives" says "served by 0." bash "$top/entrypoint" client cp "$at/d1" store/bucket
 finish
