@@ -1,9 +1,10 @@
 /**
- * Says what is in the executable besides sherd's own sources: Bun, and the npm packages that the bundler takes.
+ * Says what is in the executable besides sherd's own sources: Bun with its libraries, and the npm packages that the
+ * bundler takes. The C code of the codec is sherd's own.
  *   bun packaging/contents.ts licences                 their licence texts
- *   bun packaging/contents.ts spdx ARCH [FOLDER]       an SPDX 2.3 document; FOLDER has control files of Debian
+ *   bun packaging/contents.ts spdx TARGET [FOLDER]     an SPDX 2.3 document; FOLDER has control files of Debian
  *   packages
- * ARCH is amd64 or arm64. SOURCE_DATE_EPOCH, in seconds, is the time in the document.
+ * TARGET is one of scripts/build.sh. SOURCE_DATE_EPOCH, in seconds, is the time in the document.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
@@ -12,6 +13,35 @@ import { licencesOf, packagesIn } from "../scripts/licences.ts";
 import { VERSION } from "../src/config/version.ts";
 
 const ROOT = resolve(import.meta.dir, "..");
+
+/** The npm package of the Bun in each target's executable. */
+const RUNTIMES: Readonly<Record<string, string>> = {
+  amd64: "bun-linux-x64-baseline",
+  arm64: "bun-linux-aarch64",
+  "amd64-musl": "bun-linux-x64-musl-baseline",
+  "arm64-musl": "bun-linux-aarch64-musl",
+};
+
+/** The libraries in Bun whose version or commit it reports. Its other entries name interfaces that it imitates. */
+const LIBRARIES_OF_BUN = [
+  "ares",
+  "boringssl",
+  "icu",
+  "libarchive",
+  "libdeflate",
+  "llhttp",
+  "lolhtml",
+  "lshpack",
+  "mimalloc",
+  "picohttpparser",
+  "sqlite",
+  "tinycc",
+  "usockets",
+  "uwebsockets",
+  "webkit",
+  "zlib",
+  "zstd",
+];
 
 interface Part {
   readonly name: string;
@@ -48,6 +78,12 @@ function npmPart(name: string, lock: string): Part {
   return { name, version, license, purl: `pkg:npm/${name.replace("@", "%40")}@${version}`, sha512 };
 }
 
+function libraryPart(name: string): Part {
+  const version = process.versions[name];
+  if (version === undefined) throw new Error(`Bun no longer reports a version of ${name}`);
+  return { name, version, license: "NOASSERTION", purl: `pkg:generic/${name}@${version}`, sha512: null };
+}
+
 function debianPart(control: string): Part {
   const field = (name: string): string => new RegExp(`^${name}: (.*)$`, "m").exec(control)?.[1] ?? "";
   const [name, version] = [field("Package"), field("Version")];
@@ -71,15 +107,15 @@ function spdxPackage(part: Part, index: number): object {
 }
 
 /** The first part is sherd itself, which contains the others. */
-function spdxDocument(parts: readonly Part[], arch: string, epochSeconds: number): object {
+function spdxDocument(parts: readonly Part[], target: string, epochSeconds: number): object {
   const packages = parts.map(spdxPackage);
   const digest = new Bun.CryptoHasher("sha256").update(JSON.stringify([packages, epochSeconds])).digest("hex");
   return {
     spdxVersion: "SPDX-2.3",
     dataLicense: "CC0-1.0",
     SPDXID: "SPDXRef-DOCUMENT",
-    name: `sherd-${VERSION}-${arch}`,
-    documentNamespace: `https://spdx.org/spdxdocs/sherd-${VERSION}-${arch}-${digest.slice(0, 32)}`,
+    name: `sherd-${VERSION}-${target}`,
+    documentNamespace: `https://spdx.org/spdxdocs/sherd-${VERSION}-${target}-${digest.slice(0, 32)}`,
     creationInfo: {
       created: new Date(epochSeconds * 1000).toISOString().replace(".000", ""),
       creators: ["Organization: The sherd authors", "Tool: packaging/contents.ts"],
@@ -93,19 +129,20 @@ function spdxDocument(parts: readonly Part[], arch: string, epochSeconds: number
   };
 }
 
-async function spdx(arch: string, controls: string | undefined): Promise<string> {
+async function spdx(target: string, controls: string | undefined): Promise<string> {
   const lock = readFileSync(resolve(ROOT, "bun.lock"), "utf8");
-  const bun = arch === "arm64" ? "bun-linux-aarch64" : "bun-linux-x64-baseline";
+  const bun = RUNTIMES[target];
   const sherd = { name: "sherd", version: VERSION, license: "Apache-2.0", purl: `pkg:generic/sherd@${VERSION}` };
   const parts: Part[] = [
     { ...sherd, sha512: null },
     { name: "bun", version: Bun.version, license: "MIT", purl: `pkg:npm/%40oven/${bun}@${Bun.version}`, sha512: null },
+    ...LIBRARIES_OF_BUN.map(libraryPart),
     ...(await bundledPackages()).map((name) => npmPart(name, lock)),
   ];
   for (const file of controls === undefined ? [] : readdirSync(controls).sort())
     parts.push(debianPart(readFileSync(resolve(controls as string, file), "utf8")));
   const seconds = Number(process.env["SOURCE_DATE_EPOCH"] ?? "0");
-  return JSON.stringify(spdxDocument(parts, arch, seconds), null, 1);
+  return JSON.stringify(spdxDocument(parts, target, seconds), null, 1);
 }
 
 async function licences(): Promise<string> {
@@ -116,9 +153,9 @@ async function licences(): Promise<string> {
   return [...texts, "", licencesOf(await bundledPackages())].join("\n");
 }
 
-const [what, arch = "", controls] = process.argv.slice(2);
-if (what !== "licences" && !(what === "spdx" && /^(?:amd64|arm64)$/.test(arch))) {
-  process.stderr.write("contents.ts licences | contents.ts spdx amd64|arm64 [FOLDER]\n");
+const [what, target = "", controls] = process.argv.slice(2);
+if (what !== "licences" && !(what === "spdx" && target in RUNTIMES)) {
+  process.stderr.write("contents.ts licences | contents.ts spdx TARGET [FOLDER]\n");
   process.exit(2);
 }
-process.stdout.write(`${what === "licences" ? await licences() : await spdx(arch, controls)}\n`);
+process.stdout.write(`${what === "licences" ? await licences() : await spdx(target, controls)}\n`);

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The files of a release in dist/release, for amd64 and arm64: executables, images, Debian packages, what they contain (SPDX), the Helm
+# The files of a release in dist/release, for amd64 and arm64: executables, images, packages, what they contain (SPDX), the Helm
 # chart, compose files, and their checksums. A clean checkout gives the same bytes each time.
 #   KEY=FILE    a secret key of minisign, which signs the checksums. It asks for the password of the key, if there is one
 set -eu
@@ -12,24 +12,27 @@ if [ -n "${KEY:-}" ] && ! command -v minisign > /dev/null; then
   echo "release: KEY needs minisign" >&2
   exit 1
 fi
-version=$(sed -n 's/.*VERSION = "\(.*\)".*/\1/p' src/config/version.ts)
-SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
-export SOURCE_DATE_EPOCH
+. packaging/common.sh
 out=dist/release
 rm -rf "$out"
 mkdir -p "$out"
 
-for arch in amd64 arm64; do
-  scripts/build.sh "$arch"
-  # RHEL 8 has version 2.28 of the C library. The names of versions that the file asks for are in it as text.
-  newest=$(grep -ao 'GLIBC_2\.[0-9]*' "dist/sherd-linux-$arch" | sort -t . -k 2n | tail -n 1)
-  [ "${newest#GLIBC_2.}" -le 28 ] || { echo "release: the executable for $arch needs $newest" >&2; exit 1; }
-  packaging/image/build.sh "$arch"
-  packaging/debian/build.sh "$arch"
-  cp "dist/sherd-linux-$arch" "$out/sherd-$version-linux-$arch"
-  mv "dist/sherd-$version-image-$arch.tar" "dist/sherd_${version}_$arch.deb" "$out"
-  bun packaging/contents.ts spdx "$arch" > "$out/sherd-$version-linux-$arch.spdx.json"
+for target in amd64 arm64 amd64-musl arm64-musl; do
+  rm -rf "build/codec-$target" # another compiler may have made it
+  scripts/build.sh "$target"
+  cp "dist/sherd-linux-$target" "$out/sherd-$version-linux-$target"
+  bun packaging/contents.ts spdx "$target" > "$out/sherd-$version-linux-$target.spdx.json"
 done
+
+for arch in amd64 arm64; do
+  # The names of versions that the file asks for are in it as text.
+  newest=$(grep -ao 'GLIBC_2\.[0-9]*' "dist/sherd-linux-$arch" | sort -t . -k 2n | tail -n 1)
+  [ "${newest#GLIBC_2.}" -le "${OLDEST_GLIBC#2.}" ] || { echo "release: the executable for $arch needs $newest" >&2; exit 1; }
+
+  for kind in image debian rpm; do "packaging/$kind/build.sh" "$arch"; done
+done
+packaging/image/index.sh
+mv "dist/sherd-$version"-image* "dist/sherd_$version"_*.deb "dist/sherd-$version".*.rpm "$out"
 
 tar -C packaging --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX \
   --transform "s/^chart/sherd/" -c chart | gzip -9n > "$out/sherd-$version.tgz"
