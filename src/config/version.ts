@@ -5,7 +5,7 @@ import { LEVELS, WIRE_VERSIONS } from "../core/versions.ts";
 /** scripts/compile.ts defines it. */
 declare const BUILD_COMMIT: string | undefined;
 
-export const VERSION = "0.1.0";
+export const VERSION = "1.0.0-rc.1";
 
 export const BUILD: Build = {
   version: VERSION,

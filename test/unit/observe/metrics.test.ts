@@ -1,5 +1,6 @@
 /** Metrics: counts in, Prometheus text out; names and labels as dashboards ask for them; bounded and cheap. */
 import { expect, test } from "bun:test";
+import { VERSION } from "../../../src/config/version.ts";
 import { addKmsMetrics } from "../../../src/kms/metrics.ts";
 import { Metrics, metricsKindOf } from "../../../src/observe/metrics/metrics.ts";
 import { parseProcess } from "../../../src/observe/metrics/process-usage.ts";
@@ -64,7 +65,7 @@ test("node metrics cover drives, process and sherd's own parts, and unknown valu
   ]);
   expect([log("unapplied_keys"), log("applied_keys_total"), log("checkpoint_age_seconds")]).toEqual([140, 500, 2.5]);
   expect([log("failures_total"), log("writable")]).toEqual([1, 0]);
-  expect(samples.get('minio_software_version_info{version="0.1.0"}')).toBe(1);
+  expect(samples.get(`minio_software_version_info{version="${VERSION}"}`)).toBe(1);
 });
 
 test("cluster metrics cover capacity with and without parity, and the health of each set", async () => {
