@@ -27,7 +27,7 @@ const FURTHER_PAGES = [
   "docs/operations/status.md",
 ];
 /** Their `mc` is sherd's own client. */
-const OWN_CLIENT_PAGES = ["docs/first-steps.md", "docs/lifecycle.md", "docs/sftp.md"];
+const OWN_CLIENT_PAGES = ["docs/first-steps.md", "docs/lifecycle.md", "docs/operations/monitoring.md", "docs/sftp.md"];
 /** What the pages assume. */
 const HAS_TOOLS = ["bash", "curl", "openssl"].every((name) => Bun.which(name) !== null);
 
