@@ -55,7 +55,9 @@ function longerName(before: string, word: string): string {
   const name = OLD_BEGINNINGS.get(usual) ?? usual;
   if (name === "config" || commandsIn(name).length > 0) return name;
 
-  throw new UsageError(`this client has no command "${typed}"; --help lists those that it has`);
+  throw new UsageError(
+    `this client has no command "${typed}"; --help lists those that it has. For others, use the console or MinIO's mc`,
+  );
 }
 
 function flagNamed(typed: string, name: string, hasTwoDashes: boolean): FlagName {

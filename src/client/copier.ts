@@ -44,7 +44,9 @@ export class Copier {
   /** `size` is null for a device or a pipe. */
   async copy(from: Place, to: Place, size: number | null): Promise<void> {
     const { call } = this;
-    if (to.kind === "remote" && to.key === "") throw new ClientError(`${nameOf(to)} is no key in a bucket`);
+    if (to.kind === "remote" && to.key === "") {
+      throw new ClientError(`${nameOf(to)} would be a bucket; the target must be ALIAS/BUCKET/KEY`);
+    }
     if (!call.has("dry-run")) await this.transfer(from, to, size);
 
     this.count++;

@@ -107,11 +107,18 @@ test("what the table does not name is refused by name, and no secret is repeated
   await refused("rm -r --force --dangerous s//logs", "bucket is empty");
   await refused("rm -r s/bucket", "--force");
   await refused("rb --force s", "--dangerous");
+  await refused("cat s/bucket", "ALIAS/BUCKET/KEY");
+  await refused("pipe s/bucket", "ALIAS/BUCKET/KEY");
 
   for (const line of ["alias set a http://h k -hidden", "alias set a http://k:hidden@h", "ls http://k:hidden@h/b"]) {
     expect(await mc(line)).toMatchObject({ code: 1, error: expect.not.stringContaining("hidden") });
   }
   for (const name of COMMAND_TABLE.keys()) expect(await ok(`${name} --help`)).toContain(`Usage: mc ${name} `);
+});
+
+test("an alias for the console's port is refused with that reason", async () => {
+  respond = () => new Response("<!doctype html>");
+  await refused(`alias set a http://127.0.0.1:${fake.port} key fake-secret`, "not the console's");
 });
 
 test("an alias is tried, and saved privately beside what mc has saved", async () => {

@@ -46,6 +46,7 @@ async function tryKeys(server: Connection): Promise<void> {
     await server.xml({ method: "GET", path: "/" }, "ListAllMyBucketsResult");
   } catch (error) {
     if (!(error instanceof RemoteError)) throw error;
+    if (error.code === "BadResponse") throw new ClientError(`${error.message}: give the S3 address, not the console's`);
     if (error.s3Code !== "AccessDenied") throw new ClientError(credentialsProblem(error) ?? error.message);
   }
 }

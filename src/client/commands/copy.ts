@@ -110,6 +110,8 @@ export async function cat(call: Call): Promise<void> {
       continue;
     }
 
+    if (place.key === "") throw new ClientError(`${operand} is not an object: give ALIAS/BUCKET/KEY`);
+
     using object = await openObject(place, call.text("version-id"));
     for await (const piece of object.pieces) await call.shell.write(piece);
   }
@@ -118,6 +120,8 @@ export async function cat(call: Call): Promise<void> {
 export async function pipe(call: Call): Promise<void> {
   const target = call.operand(0);
   const place = placeInBucket(call, target);
+  if (place.key === "") throw new ClientError(`${target} is not an object: give ALIAS/BUCKET/KEY`);
+
   const headers = { "content-type": mediaTypeOf(place.key), ...headersOfFlags(call) };
 
   let size = 0;
