@@ -74,10 +74,16 @@ function unknownFlag(typed: string): UsageError {
   return new UsageError(`unknown flag --${typed}; ${nearestOrHelp(`--${typed}`, known)}`);
 }
 
+/** The client's most common commands. Their closest matches here, such as "lost" for "ls", would mislead. */
+const CLIENT_WORDS = ["admin", "alias", "cat", "cp", "ls", "mb", "mirror", "rb", "rm"];
+
 function unknownCommand(name: string, positional: readonly string[]): UsageError {
   if (/[/{]/.test(name)) {
     return new UsageError(`name a command before the drives: sherd server ${positional.join(" ")}`);
   }
+
+  if (name === "mc") return new UsageError('the client is "sherd client"');
+  if (CLIENT_WORDS.includes(name)) return new UsageError(`"${name}" is a command of the client: sherd client ${name}`);
 
   const known = [...Object.keys(COMMANDS), "help", "version"].map((command) => `"${command}"`);
   return new UsageError(`unknown command "${name}"; ${nearestOrHelp(`"${name}"`, known, "sherd --help")}`);

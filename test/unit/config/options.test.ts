@@ -115,6 +115,11 @@ describe("commands", () => {
   test("an unknown command names the nearest one", () => {
     expect(refusal(["sever", "./d1"])).toBe('unknown command "sever"; the closest match is "server"');
   });
+
+  test("a command of the client is pointed to the client", () => {
+    expect(refusal(["ls", "one"])).toEndWith("sherd client ls");
+    expect(refusal(["mc", "ls"])).toContain("sherd client");
+  });
 });
 
 describe("precedence", () => {
