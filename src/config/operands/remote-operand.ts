@@ -120,7 +120,9 @@ function aliasOf(
     const credentialsFrom = `the alias "${alias}" in ${path}`;
     return { origin: originOf(url, credentialsFrom), credentials, credentialsFrom };
   }
-  throw new UnknownAlias(`unknown alias "${alias}": run "mc alias set", set ${variable}, or give HOST:PORT or a URL`);
+  throw new UnknownAlias(
+    `unknown alias "${alias}": run "sherd client alias set", set ${variable}, or give HOST:PORT or a URL`,
+  );
 }
 
 function aliasesIn(path: string, text: string): ReadonlyMap<string, z.infer<typeof MC_CONFIG>["aliases"][string]> {

@@ -139,7 +139,7 @@ function firstSteps(
   const secret = rootIsDefault ? rootPassword : "SECRET_KEY";
   return [
     `First steps: create a bucket ${consoleUrl === null ? "" : "in the console, or "}with any S3 client:`,
-    `  mc alias set sherd ${url} ${rootUser} ${secret}`,
-    "  mc mb sherd/photos",
+    `  sherd client alias set sherd ${url} ${rootUser} ${secret}`,
+    "  sherd client mb sherd/photos",
   ];
 }

@@ -9,7 +9,7 @@ import type { QueueKind, StatusFacts, StatusSummary, StoreState } from "./status
 const USED_SHARE_MAX = 0.9;
 
 const CHECK_TARGET = "Check the target. What it has not accepted is retried.";
-const CHECK_TIER = "Check the tier with mc ilm tier check. The work is retried.";
+const CHECK_TIER = "Test the tier in the console's Settings, under Tiers. The work is retried.";
 const CHECK_FAILING_LOOP = "Mend the cause. The work is retried.";
 const CHECK_HUNG_LOOP = "Check the drives and the network. If they are in order, restart the node and report it.";
 /** For each queue: its name, what it holds, and what to do if it is stuck. */
@@ -20,7 +20,7 @@ const QUEUES: Readonly<Record<QueueKind, { readonly name: string; readonly item:
   replication: {
     name: "Replication to",
     item: "version",
-    action: "Check the target, and that its rule is enabled. mc replicate backlog lists the versions.",
+    action: "Check the target, and that its rule is enabled. The bucket's tab Replication lists the versions.",
   },
   "tier-journal": { name: "The journal of tiers", item: "record", action: CHECK_TIER },
   restores: { name: "The queue of restores", item: "version", action: CHECK_TIER },
