@@ -19,6 +19,7 @@ import { addRule, exportRules, importRules, listRules, removeRules } from "./com
 import { list, stat } from "./commands/list.ts";
 import { mirror } from "./commands/mirror.ts";
 import * as policies from "./commands/policies.ts";
+import { scrapeConfig } from "./commands/prometheus.ts";
 import { remove } from "./commands/remove.ts";
 import * as users from "./commands/users.ts";
 import type { FlagName } from "./flags.ts";
@@ -113,6 +114,7 @@ export const COMMAND_TABLE: ReadonlyMap<string, ClientCommand> = new Map([
   row("event rm TARGET [ARN]", "stop sending events", removeEvents, [...EVENT, "force"]),
 
   row("admin info ALIAS", "show nodes, drives and usage", serverInfo),
+  row("admin prometheus generate ALIAS", "print a scrape configuration, with a token of the alias", scrapeConfig),
 
   row("admin user add ALIAS USER [SECRET_KEY]", "add a user, or change the secret", users.addUser),
   row("admin user ls ALIAS", "list users", users.listUsers),
