@@ -213,15 +213,17 @@ test("anonymous changes one prefix, and keeps other statements", async () => {
 
 test("lifecycle rules survive export and import, and a mistyped filter is refused", async () => {
   await ok("mb s/rules");
-  await ok("ilm add --id a --expiry-days 7 --prefix tmp/ --tags k=v s/rules");
+  await ok("ilm add --id a --expiry-days 7 --prefix tmp/ --tags k=v+w s/rules");
   await ok("ilm rule import s/rules", await ok("ilm rule export s/rules"));
-  await refused(
-    "ilm import s/rules",
-    '"Filtre"',
-    '{"Rules":[{"Status":"Enabled","Filtre":{},"Expiration":{"Days":1}}]}',
-  );
+  await refused("ilm add --expiry-days 7 --tags = s/rules", "without a key");
 
-  const Filter = { And: { Prefix: "tmp/", Tags: [{ Key: "k", Value: "v" }] } };
+  const Tags = [{ Key: "k", Value: "v" }];
+  for (const filter of [{ Filtre: {} }, { Filter: "tmp/" }, { Tags }, { Filter: { Prefix: { Value: "tmp/" } } }]) {
+    const rule = { Status: "Enabled", Expiration: { Days: 1 }, ...filter };
+    await refused("ilm import s/rules", "of a lifecycle rule", JSON.stringify({ Rules: [rule] }));
+  }
+
+  const Filter = { And: { Prefix: "tmp/", Tags: [{ Key: "k", Value: "v+w" }] } };
   const { Rules } = JSON.parse(await ok("ilm export s/rules"));
   expect(Rules).toEqual([{ ID: "a", Status: "Enabled", Filter, Expiration: { Days: 7 } }]);
 });

@@ -10,23 +10,36 @@ import { bucketOf, placeInBucket, type RemotePlace } from "../places.ts";
 const NUMBERS =
   "Days NoncurrentDays DaysAfterInitiation NewerNoncurrentVersions ObjectSizeLessThan ObjectSizeGreaterThan";
 const SWITCHES = "ExpiredObjectDeleteMarker ExpiredObjectAllVersions";
-const TEXTS = "ID Status Prefix Key Value Date StorageClass";
-const GROUPS = "Filter And Tag Tags Expiration Transition DelMarkerExpiration AbortIncompleteMultipartUpload";
-const NONCURRENT = "NoncurrentVersionExpiration NoncurrentVersionTransition";
-const NAMES = [NUMBERS, SWITCHES, TEXTS, GROUPS, NONCURRENT].flatMap((names) => names.split(" "));
 const UNQUOTED = [NUMBERS, SWITCHES].flatMap((names) => names.split(" "));
+
+const CONDITIONS = ["Prefix", "Tag", "Tags", "ObjectSizeLessThan", "ObjectSizeGreaterThan"];
+const ACTIONS = ["Expiration", "Transition", "DelMarkerExpiration", "AbortIncompleteMultipartUpload"];
+const NONCURRENT = ["NoncurrentVersionExpiration", "NoncurrentVersionTransition"];
+/** The fields of each element. Any other element is a text. */
+const FIELDS: ReadonlyMap<string, readonly string[]> = new Map([
+  ["Rule", ["ID", "Status", "Prefix", "Filter", ...ACTIONS, ...NONCURRENT]],
+  ["Filter", ["And", ...CONDITIONS]],
+  ["And", CONDITIONS],
+  ["Tag", ["Key", "Value"]],
+  ["Expiration", ["Days", "Date", "ExpiredObjectDeleteMarker", "ExpiredObjectAllVersions"]],
+  ["Transition", ["Days", "Date", "StorageClass"]],
+  ["DelMarkerExpiration", ["Days"]],
+  ["AbortIncompleteMultipartUpload", ["DaysAfterInitiation"]],
+  ["NoncurrentVersionExpiration", ["NoncurrentDays", "NewerNoncurrentVersions"]],
+  ["NoncurrentVersionTransition", ["NoncurrentDays", "NewerNoncurrentVersions", "StorageClass"]],
+]);
 
 export async function addRule(call: Call): Promise<void> {
   const target = call.operand(0);
   const place = placeInBucket(call, target);
-  const actions = Object.entries(actionsOf(call)).filter(([, fields]) => elementsOf(fields).length > 0);
+  const actions = Object.entries(actionsOf(call)).filter(([name, fields]) => elementsOf(name, fields).length > 0);
   if (actions.length === 0) throw new UsageError("a rule needs an action, such as --expire-days");
 
   const id = call.text("id") ?? call.shell.rng.uuid().replaceAll("-", "").slice(0, 20);
   const rule = { ID: id, Status: "Enabled", Filter: filterOf(call, place), ...Object.fromEntries(actions) };
   const others = (await rulesOf(place)).filter((other) => textOf(other, "ID") !== id);
 
-  await putRules(place, [...others.map(contentOf), ["Rule", elementsOf(rule)]]);
+  await putRules(place, [...others.map(contentOf), elementOf("Rule", rule)]);
   await call.say(`Lifecycle configuration rule added with ID \`${id}\` to ${target}.`, { target, id });
 }
 
@@ -61,11 +74,18 @@ function filterOf(call: Call, { key }: RemotePlace): Fields {
 
   const conditions = {
     Prefix: call.text("prefix") ?? key,
-    Tags: [...new URLSearchParams(call.text("tags"))].map(([Key, Value]) => ({ Key, Value })),
+    Tags: (call.text("tags") ?? "").split("&").filter(Boolean).map(tagOf),
     ObjectSizeLessThan: size("size-lt"),
     ObjectSizeGreaterThan: size("size-gt"),
   };
-  return elementsOf(conditions).length > 1 ? { And: conditions } : conditions;
+  return elementsOf("And", conditions).length > 1 ? { And: conditions } : conditions;
+}
+
+/** Unlike the tags of `cp`, those of a rule are not percent-encoded in `mc`. */
+function tagOf(pair: string): Fields {
+  const [Key, ...rest] = pair.split("=");
+  if (Key === "") throw new UsageError("--tags has a tag without a key");
+  return { Key, Value: rest.join("=") };
 }
 
 export async function listRules(call: Call): Promise<void> {
@@ -92,7 +112,7 @@ export async function importRules(call: Call): Promise<void> {
   const { Rules } = jsonIn(await call.document("-"), "the input");
   if (!Array.isArray(Rules) || Rules.length === 0) throw new ClientError('the input has no "Rules"');
 
-  const rules = Rules.map((rule: Fields): XmlContent => ["Rule", elementsOf(rule)]);
+  const rules = Rules.map((rule: unknown) => elementOf("Rule", rule));
   await putRules(place, rules);
   await call.say(`Lifecycle configuration imported successfully to \`${target}\`.`, { target });
 }
@@ -123,15 +143,20 @@ async function putRules({ server, bucket }: RemotePlace, rules: readonly XmlCont
   else await server.putSetting(bucket, "lifecycle", ["LifecycleConfiguration", rules]);
 }
 
-/** Refuses a name that it does not know: a server that skipped a mistyped filter would delete the whole bucket. */
-function elementsOf(fields: Fields): XmlContent[] {
+/** Refuses what is not in its place: a server that skipped a mistyped filter would delete the whole bucket. */
+function elementOf(name: string, value: unknown): XmlContent {
+  if (typeof value === "object" && value !== null) return [name, elementsOf(name, value as Fields)];
+  if (FIELDS.has(name)) throw new ClientError(`"${name}" of a lifecycle rule must be a JSON object`);
+  return [name, String(value)];
+}
+
+function elementsOf(parent: string, fields: Fields): XmlContent[] {
   return Object.entries(fields).flatMap(([typed, value]) => {
-    const name = NAMES.find((known) => known.toLowerCase() === typed.toLowerCase());
-    if (name === undefined) throw new ClientError(`a lifecycle rule has no field "${typed}"`);
+    const name = FIELDS.get(parent)?.find((known) => known.toLowerCase() === typed.toLowerCase());
+    if (name === undefined) throw new ClientError(`"${parent}" of a lifecycle rule has no field "${typed}"`);
 
     const values = [value].flat().filter((one) => one !== undefined && one !== null && one !== "" && one !== false);
-    const tag = name === "Tags" ? "Tag" : name;
-    return values.map((one): XmlContent => [tag, typeof one === "object" ? elementsOf(one as Fields) : String(one)]);
+    return values.map((one) => elementOf(name === "Tags" ? "Tag" : name, one));
   });
 }
 
