@@ -124,6 +124,9 @@ export class Call {
 
   /** Does one of several things. If it fails, that is reported and the command goes on. */
   async attempt(subject: string, work: () => Promise<void>): Promise<void> {
+    // Work on files does not watch the signal.
+    this.shell.signal.throwIfAborted();
+
     try {
       await work();
     } catch (error) {

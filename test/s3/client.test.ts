@@ -197,6 +197,16 @@ test("mirror replaces and removes only when it is told to", async () => {
   expect(await ok("cat s/site/a")).toBe("22");
 });
 
+test("mirror removes no further file after a signal", async () => {
+  write({ "stopped/a": "1", "stopped/b": "1" });
+  respond = () => page([]);
+
+  const controller = new AbortController();
+  const interrupt = async (): Promise<void> => controller.abort(new Interrupted("SIGINT"));
+  const { code } = await mc("mirror --remove fake/bucket ~/stopped", { signal: controller.signal, write: interrupt });
+  expect({ code, left: readdirSync(join(home, "stopped")) }).toEqual({ code: 130, left: ["b"] });
+});
+
 test("anonymous changes one prefix, and keeps other statements", async () => {
   const deny = { Effect: "Deny", Principal: "*", Action: "s3:GetObject", Resource: "arn:aws:s3:::open/pub/no" };
   await ok("mb s/open");
