@@ -7,6 +7,7 @@ import { Progress } from "../observe/progress.ts";
 import { RemoteError } from "../remote/errors.ts";
 import { readSettingFile } from "../sys/setting-files.ts";
 import type { Shell } from "../sys/shell.ts";
+import { BrokenLink } from "../sys/user-files.ts";
 import type { FlagName } from "./flags.ts";
 
 const DAY_MS = 86_400_000;
@@ -133,6 +134,15 @@ export class Call {
       this.shell.signal.throwIfAborted();
       await this.fail(subject, error);
     }
+  }
+
+  /**
+   * Reports a file or folder that cannot be read. A broken link is no failure, as in `mc`, unless --remove is given: it
+   * may lead to a disk that is not mounted.
+   */
+  async leaveOut(subject: string, problem: Error): Promise<void> {
+    if (problem instanceof BrokenLink && !this.has("remove")) this.warn(`${subject}: ${problem.message}`);
+    else await this.fail(subject, problem);
   }
 
   async forEachOperand(work: (operand: string) => Promise<void>): Promise<void> {

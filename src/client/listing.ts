@@ -1,13 +1,13 @@
 /** Lists what is at a place, page by page. A listing that ends without an error is complete. */
 import { allChildren, firstChild, textOf } from "../core/formats/xml.ts";
 import type { ListEntry, ListPosition, RemoteListRequest, RemotePage } from "../remote/list-page.ts";
-import { type FolderLinks, filesBelow, statOf } from "../sys/user-files.ts";
+import { type FileEntry, type FolderLinks, filesBelow, statOf } from "../sys/user-files.ts";
 import { ClientError } from "./call.ts";
 import type { Connection } from "./connection.ts";
 import { folderPrefix, type Place, type RemotePlace } from "./places.ts";
 
 /** A file, an object, a version, or with a slash at its end a folder. */
-export type Entry = Pick<ListEntry, "key" | "size" | "modTimeMs"> & Partial<ListEntry>;
+export type Entry = Pick<ListEntry, "key" | "size" | "modTimeMs"> & Partial<ListEntry> & Pick<FileEntry, "problem">;
 
 /** Their keys have no slash. */
 export async function bucketsOf(server: Connection): Promise<Entry[]> {

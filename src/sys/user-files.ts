@@ -1,5 +1,5 @@
 /** The files that a user gives to the client. All functions throw the errors of `node:fs`, which name the path. */
-import type { Stats } from "node:fs";
+import type { Dirent, Stats } from "node:fs";
 import { mkdir, open, readdir, rename, rm, stat, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { compareKeys } from "../core/key-order.ts";
@@ -12,14 +12,19 @@ export interface FileEntry {
   readonly key: string;
   readonly size: number;
   readonly modTimeMs: number;
+  /** Why this file or folder cannot be read. Its size and time are then 0. */
+  readonly problem?: Error;
 }
+
+/** The problem of a link that leads nowhere. */
+export class BrokenLink extends Error {}
 
 /** Follows links. Returns null if nothing is there. */
 export async function statOf(path: string): Promise<Stats | null> {
   try {
     return await stat(path);
   } catch (error) {
-    if ((error as { readonly code?: string }).code === "ENOENT") return null;
+    if (codeOf(error) === "ENOENT") return null;
     throw error;
   }
 }
@@ -31,18 +36,47 @@ export type FolderLinks = "follow" | "skip";
 export async function entriesIn(folder: string, links: FolderLinks): Promise<FileEntry[]> {
   const entries: FileEntry[] = [];
   for (const entry of await readdir(folder, { withFileTypes: true })) {
-    const found = await stat(join(folder, entry.name));
-    const isSkipped = links === "skip" && entry.isSymbolicLink();
-
-    if (found.isFile()) entries.push({ key: entry.name, size: found.size, modTimeMs: found.mtimeMs });
-    if (found.isDirectory() && !isSkipped) entries.push({ key: `${entry.name}/`, size: 0, modTimeMs: found.mtimeMs });
+    const found = await entryOf(folder, entry);
+    const isSkipped = links === "skip" && entry.isSymbolicLink() && found?.key.endsWith("/") === true;
+    if (found !== null && !isSkipped) entries.push(found);
   }
   return entries.sort((a, b) => compareKeys(a.key, b.key));
 }
 
-/** Yields all files below a folder, in the order of keys. A cycle of links ends in ELOOP. */
+async function entryOf(folder: string, entry: Dirent): Promise<FileEntry | null> {
+  const key = entry.name;
+
+  try {
+    const found = await stat(join(folder, key));
+    if (found.isDirectory()) return { key: `${key}/`, size: 0, modTimeMs: found.mtimeMs };
+    return found.isFile() ? { key, size: found.size, modTimeMs: found.mtimeMs } : null;
+  } catch (error) {
+    const isBroken = entry.isSymbolicLink() && codeOf(error) === "ENOENT";
+    return unreadable(key, isBroken ? new BrokenLink("the link leads nowhere") : error);
+  }
+}
+
+/** A cycle of links is thrown: going on could copy the same files without end. */
+function unreadable(key: string, error: unknown): FileEntry {
+  if (codeOf(error) === "ELOOP") throw error;
+  return { key, size: 0, modTimeMs: 0, problem: error as Error };
+}
+
+function codeOf(error: unknown): string | undefined {
+  return (error as { readonly code?: string }).code;
+}
+
+/** Yields all files below a folder, and what cannot be read, in the order of keys. A cycle of links ends in ELOOP. */
 export async function* filesBelow(folder: string, links: FolderLinks, above = ""): AsyncGenerator<FileEntry> {
-  for (const entry of await entriesIn(join(folder, above), links)) {
+  let entries: FileEntry[];
+  try {
+    entries = await entriesIn(join(folder, above), links);
+  } catch (error) {
+    if (above === "") throw error;
+    return yield unreadable(above, error);
+  }
+
+  for (const entry of entries) {
     const key = above + entry.key;
     if (key.endsWith("/")) yield* filesBelow(folder, links, key);
     else yield { ...entry, key };

@@ -197,6 +197,22 @@ test("mirror replaces and removes only when it is told to", async () => {
   expect(await ok("cat s/site/a")).toBe("22");
 });
 
+test("a file that cannot be read stops no other, and is not taken for absent", async () => {
+  write({ "holes/a": "1", "holes/z": "1" });
+  symlinkSync(join(home, "unmounted"), join(home, "holes/link"));
+  await ok("mb s/holes");
+  await ok("pipe s/holes/mirror/link/backup");
+
+  const warned = { code: 0, error: expect.stringContaining("leads nowhere") };
+  expect(await mc("cp -r ~/holes/ s/holes/cp")).toMatchObject(warned);
+  await refused("mirror --remove ~/holes s/holes/mirror", "nothing was removed");
+  expect(await keysIn("s/holes")).toEqual(["cp/a", "cp/z", "mirror/a", "mirror/link/backup", "mirror/z"]);
+
+  writeFileSync(Buffer.from(join(home, "holes/not-utf-8-\xff"), "latin1"), "1");
+  await refused("cp -r ~/holes/ s/holes/again", "not-utf-8");
+  expect(await keysIn("s/holes/again")).toEqual(["a", "z"]);
+});
+
 test("mirror removes no further file after a signal", async () => {
   write({ "stopped/a": "1", "stopped/b": "1" });
   respond = () => page([]);

@@ -20,6 +20,7 @@ interface Source {
   /** Null for a device or a pipe. */
   readonly size: number | null;
   readonly modTimeMs: number;
+  readonly problem?: Error | undefined;
 }
 
 export async function copy(call: Call): Promise<void> {
@@ -37,15 +38,18 @@ export async function copy(call: Call): Promise<void> {
   const isOfAge = call.ageFilter();
   async function* sources(): AsyncGenerator<Source> {
     for (const operand of operands) {
-      for await (const source of sourcesOf(call, operand)) if (isOfAge(source)) yield source;
+      for await (const source of sourcesOf(call, operand)) {
+        if (source.problem !== undefined || isOfAge(source)) yield source;
+      }
     }
   }
 
   if (copier.showsProgress) for await (const { size } of sources()) copier.expect(size ?? 0);
 
-  await forEachLimit(sources(), FILES_AT_ONCE, ({ place, key, size }) =>
-    call.attempt(nameOf(place), () => copier.copy(place, isIntoFolder ? below(target, key) : target, size)),
-  );
+  await forEachLimit(sources(), FILES_AT_ONCE, ({ place, key, size, problem }) => {
+    if (problem !== undefined) return call.leaveOut(nameOf(place), problem);
+    return call.attempt(nameOf(place), () => copier.copy(place, isIntoFolder ? below(target, key) : target, size));
+  });
   await copier.finish();
 }
 
@@ -84,8 +88,9 @@ async function* sourcesOf(call: Call, operand: string): AsyncGenerator<Source> {
 
   const isContent = operand.endsWith("/") || (place.kind === "remote" && place.key === "");
   const above = isContent ? "" : `${basename(nameOf(place))}/`;
-  for await (const { key, size, modTimeMs } of walk(place, "follow")) {
-    yield { place: below(place, key), key: above + key, size, modTimeMs };
+  for await (const { key, size, modTimeMs, problem } of walk(place, "follow")) {
+    // A folder that cannot be read has a slash at its end.
+    yield { place: below(place, key.replace(/\/$/, "")), key: above + key, size, modTimeMs, problem };
   }
 }
 

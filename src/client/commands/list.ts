@@ -30,6 +30,11 @@ async function listPlace(call: Call, operand: string): Promise<void> {
   let totalSize = 0;
   for await (const versions of byKey(entries)) {
     for (const [index, entry] of versions.entries()) {
+      if (entry.problem !== undefined) {
+        await call.leaveOut(entry.key, entry.problem);
+        continue;
+      }
+
       await show(call, entry, url, versions.length - index);
       totalObjects++;
       totalSize += entry.size;

@@ -37,7 +37,9 @@ export async function mirror(call: Call): Promise<void> {
   await forEachLimit(pairsOf(call, from, to), FILES_AT_ONCE, async (pair) => {
     const { key, source, target } = pair;
     if (source === undefined) {
-      if (call.has("remove")) extra.push(key);
+      if (call.has("remove") && target?.problem === undefined) extra.push(key);
+    } else if (source.problem !== undefined) {
+      await call.leaveOut(key, source.problem);
     } else if (isDue(call, pair)) {
       await call.attempt(key, () => copier.copy(below(from, key), below(to, key), source.size));
     } else if (target !== undefined && target.size !== source.size && !call.has("overwrite")) {
