@@ -289,13 +289,14 @@ describe("with a server that misbehaves", () => {
     expect(readdirSync(join(home, "kept")).sort()).toEqual(["a", "m", "x", "y"]);
   });
 
-  test("mirror does not remove through a link in the target", async () => {
-    write({ "outside/file": "1", "linked/extra": "1" });
+  test("mirror neither removes nor replaces through a link in the target", async () => {
+    write({ "outside/file": "1", "outside/both": "1", "linked/extra": "1" });
     symlinkSync(join(home, "outside"), join(home, "linked/link"));
-    respond = () => page([]);
+    respond = () => page(["link/both"]);
 
     await ok("mirror --remove fake/bucket ~/linked");
     expect([existsSync(join(home, "outside/file")), existsSync(join(home, "linked/extra"))]).toEqual([true, false]);
+    expect(read("outside/both")).toBe("1");
   });
 
   test.each([

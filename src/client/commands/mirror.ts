@@ -2,7 +2,7 @@
 import { Glob } from "../../core/formats/glob.ts";
 import { compareKeys } from "../../core/key-order.ts";
 import { forEachLimit } from "../../core/map-limit.ts";
-import { removeFile } from "../../sys/user-files.ts";
+import { removeFile, statOf } from "../../sys/user-files.ts";
 import { type Call, ClientError } from "../call.ts";
 import { Copier, FILES_AT_ONCE } from "../copier.ts";
 import { type Entry, isFolder, walk } from "../listing.ts";
@@ -77,7 +77,20 @@ async function* pairsOf(call: Call, from: Place, to: Place): AsyncGenerator<Pair
     if (pair.source !== undefined) source = (await sources.next()).value;
     if (pair.target !== undefined) target = (await targets.next()).value;
 
-    if (!excluded.some((glob) => glob.matches(key))) yield pair;
+    if (excluded.some((glob) => glob.matches(key))) continue;
+    yield { ...pair, target: pair.target ?? (await unlistedFile(to, key)) };
+  }
+}
+
+/** A file behind a link in the target is not listed, and must not be replaced as if it were missing. */
+async function unlistedFile(to: Place, key: string): Promise<Entry | undefined> {
+  if (to.kind === "remote") return undefined;
+
+  try {
+    const found = await statOf(nameOf(below(to, key)));
+    return found?.isFile() === true ? { key, size: found.size, modTimeMs: found.mtimeMs } : undefined;
+  } catch {
+    return undefined; // the copy fails in the same way, and reports it
   }
 }
 
