@@ -18,11 +18,17 @@ const LOCATE = "s3:GetBucketLocation";
 const LIST = "s3:ListBucket";
 const LIST_UPLOADS = "s3:ListBucketMultipartUploads";
 
-/** "custom": the policy has statements, and they are none of the permissions for this prefix. */
+/**
+ * A prefix also has what a shorter one allows. "custom": the policy has statements, and they are none of the
+ * permissions for this prefix.
+ */
 export function permissionOf(statements: readonly Statement[], bucket: string, prefix: string): Permission | "custom" {
-  const lists = statements.some((statement) => listedPrefixes(statement, bucket).includes(prefix));
-  const reads = allows(statements, arnOf(bucket, prefix), READ) && (lists || allows(statements, arnOf(bucket), [LIST]));
-  const writes = allows(statements, arnOf(bucket, prefix), WRITE);
+  const covering = openPrefixes(statements, bucket).filter((one) => prefix.startsWith(one));
+  const listed = statements.flatMap((statement) => listedPrefixes(statement, bucket));
+  const lists = (one: string): boolean => listed.includes(one) || allows(statements, arnOf(bucket), [LIST]);
+
+  const reads = covering.some((one) => allows(statements, arnOf(bucket, one), READ) && lists(one));
+  const writes = covering.some((one) => allows(statements, arnOf(bucket, one), WRITE));
 
   if (reads) return writes ? "public" : "download";
   if (writes) return "upload";

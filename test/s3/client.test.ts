@@ -233,6 +233,7 @@ test("anonymous changes one prefix, and keeps other statements", async () => {
   expect(await ok("cat anyone/open/pub/yes")).toBe("x");
   for (const key of ["pub/no", "other"]) await refused(`cat anyone/open/${key}`, "AccessDenied");
 
+  expect(await ok("anonymous set none s/open/pub/inner/")).toContain("is set to `download`");
   await ok("anonymous set none s/open/pub/");
   expect(JSON.parse(await ok("anonymous get-json s/open")).Statement).toMatchObject([{ Effect: "Deny" }]);
 });
