@@ -14,8 +14,11 @@ import { type Alias, configFolder } from "./aliases.ts";
 import type { Call } from "./call.ts";
 
 const BACKOFF = { firstMs: 250, maxMs: 4_000 };
-/** A server that has not answered yet may be a typing error, which is reported after 2 s. Others get 30 s. */
-const ATTEMPTS = { unknown: 4, known: 12 };
+/**
+ * A server that has not answered yet may be a typing error, or be starting: it gets 8 s, as scripts count on the 5 s of
+ * `mc`. Others get 30 s.
+ */
+const ATTEMPTS = { unknown: 6, known: 12 };
 
 export class Connection {
   readonly shell: Shell;

@@ -132,6 +132,16 @@ test("an alias is tried, and saved privately beside what mc has saved", async ()
   await ok("ls a");
 });
 
+test("a server that does not listen yet gets at least the five seconds of mc", async () => {
+  let waitedMs = 0;
+  const sleep = async (ms: number): Promise<void> => {
+    waitedMs += ms;
+  };
+
+  await mc("mb late/bucket", { env: { MC_HOST_late: "http://127.0.0.1:1" }, clock: { ...realClock(), sleep } });
+  expect(waitedMs).toBeGreaterThan(5000);
+});
+
 test("`ready local` needs no alias, and finds the port of the server", async () => {
   const { code, out } = await mc("ready local", { env: { MINIO_ADDRESS: `:${server.port}` } });
   expect({ code, out }).toEqual({ code: 0, out: "The cluster 'local' is ready\n" });
