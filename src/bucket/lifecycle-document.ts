@@ -96,6 +96,7 @@ function checked(element: XmlElement, id: string, tiers: ReadonlySet<string>): L
   if (firstChild(element, "Prefix") !== undefined && (firstChild(element, "Filter")?.children.length ?? 0) > 0) {
     throw malformed("A rule has a Filter, or the Prefix of older clients, and not both.");
   }
+  if (hasStrayCondition(element)) throw malformed("A condition of the filter is not in its place.");
 
   const transitions = transitionsOf(element);
   if (transitions.some(({ tier }) => !tiers.has(tier))) {
@@ -118,6 +119,16 @@ function checked(element: XmlElement, id: string, tiers: ReadonlySet<string>): L
     throw new DocumentError("InvalidRequest", "AbortIncompleteMultipartUpload cannot be specified with tags or sizes.");
   }
   return rule;
+}
+
+/** Whether a condition stands where `filterOf` does not look. The rule would expire more than its author meant. */
+function hasStrayCondition(rule: XmlElement): boolean {
+  const isCondition = ({ name }: XmlElement): boolean => name === "And" || CONDITIONS.includes(name);
+  const isMisshapen = ({ name, text, children }: XmlElement): boolean => {
+    if (name === "Prefix") return children.length > 0;
+    return ["Filter", "And", "Tag"].includes(name) && (text.trim() !== "" || children.some(isMisshapen));
+  };
+  return rule.children.some((child) => (isCondition(child) && child.name !== "Prefix") || isMisshapen(child));
 }
 
 function transitionsOf(rule: XmlElement): Transition[] {
