@@ -300,6 +300,13 @@ describe("with a server that misbehaves", () => {
     expect(readdirSync(join(home, "kept")).sort()).toEqual(["a", "m", "x", "y"]);
   });
 
+  test("rm removes an object whose head needs the key of SSE-C, unless its age matters", async () => {
+    respond = ({ method }) => new Response(null, { status: method === "HEAD" ? 400 : 204 });
+
+    expect(await ok("rm fake/bucket/key")).toContain("Removed");
+    await refused("rm --older-than 1d fake/bucket/key", "400");
+  });
+
   test("mirror neither removes nor replaces through a link in the target", async () => {
     write({ "outside/file": "1", "outside/both": "1", "linked/extra": "1" });
     symlinkSync(join(home, "outside"), join(home, "linked/link"));

@@ -1,6 +1,7 @@
 /** The command `rm`. */
 import { UsageError } from "../../config/usage-error.ts";
 import { mapLimit } from "../../core/map-limit.ts";
+import { isRefusal } from "../../remote/errors.ts";
 import type { ListScope } from "../../remote/list-page.ts";
 import { type Call, ClientError, type Fields } from "../call.ts";
 import { type Entry, eachBucket, hasKeys, pagesOf } from "../listing.ts";
@@ -34,10 +35,15 @@ async function removeObject(call: Call, place: RemotePlace): Promise<void> {
   const hasAge = (call.text("older-than") ?? call.text("newer-than")) !== undefined;
 
   // A delete marker has no head, and can be removed all the same.
-  if (versionId === undefined || hasAge) {
-    const object = await headOf(place, versionId);
-    if (object === null) throw new ClientError("the object does not exist; a folder needs --recursive");
-    if (!call.ageFilter()(object)) return;
+  try {
+    if (versionId === undefined || hasAge) {
+      const object = await headOf(place, versionId);
+      if (object === null) throw new ClientError("the object does not exist; a folder needs --recursive");
+      if (!call.ageFilter()(object)) return;
+    }
+  } catch (error) {
+    // Nor has an object with SSE-C, for a caller without its key.
+    if (hasAge || !isRefusal(error, 400)) throw error;
   }
 
   const removal = versionId === undefined ? { key: place.key } : { key: place.key, versionId };
