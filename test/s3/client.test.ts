@@ -216,6 +216,8 @@ test("a file that cannot be read stops no other, and is not taken for absent", a
   const warned = { code: 0, error: expect.stringContaining("leads nowhere") };
   expect(await mc("cp -r ~/holes/ s/holes/cp")).toMatchObject(warned);
   await refused("mirror --remove ~/holes s/holes/mirror", "nothing was removed");
+  await refused("mirror --remove --exclude link ~/holes s/holes/mirror", "nothing was removed");
+  await ok("mirror --remove --exclude link/* ~/holes s/holes/mirror");
   expect(await keysIn("s/holes")).toEqual(["cp/a", "cp/z", "mirror/a", "mirror/link/backup", "mirror/z"]);
 
   writeFileSync(Buffer.from(join(home, "holes/not-utf-8-\xff"), "latin1"), "1");

@@ -77,7 +77,10 @@ async function* pairsOf(call: Call, from: Place, to: Place): AsyncGenerator<Pair
     if (pair.source !== undefined) source = (await sources.next()).value;
     if (pair.target !== undefined) target = (await targets.next()).value;
 
-    if (excluded.some((glob) => glob.matches(key))) continue;
+    // What cannot be read may be a folder. Unless all in it is excluded, --remove would take that for absent.
+    const name = pair.source?.problem !== undefined && call.has("remove") ? `${folderPrefix(key)}*` : key;
+    if (excluded.some((glob) => glob.matches(name))) continue;
+
     yield { ...pair, target: pair.target ?? (await unlistedFile(to, key)) };
   }
 }
