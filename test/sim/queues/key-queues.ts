@@ -87,6 +87,10 @@ export function startTiers(world: World, clock: Clock, journal: Map<string, Uint
     configuredSets: [],
     readDocument: (path: string) => Promise.resolve(journal.get(path) ?? null),
     writeDocument: (path: string, bytes: Uint8Array) => Promise.resolve(journal.set(path, bytes)),
+    changeDocument(path: string, change: (bytes: Uint8Array | null) => Uint8Array | null) {
+      const bytes = change(journal.get(path) ?? null);
+      return Promise.resolve(bytes === null ? journal.delete(path) : journal.set(path, bytes));
+    },
     listDocuments: (folder: string) => Promise.resolve([...journal.keys()].filter((path) => path.startsWith(folder))),
   };
   const workers: { start(): void; stop(): Promise<void> }[] = [];
