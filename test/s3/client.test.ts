@@ -255,6 +255,7 @@ test("lifecycle rules survive export and import, and a mistyped filter is refuse
   await ok("ilm add --id a --expiry-days 7 --prefix tmp/ --tags k=v+w s/rules");
   await ok("ilm rule import s/rules", await ok("ilm rule export s/rules"));
   await refused("ilm add --expiry-days 7 --tags = s/rules", "without a key");
+  await refused("ilm add --expiry-days 7 --size-lt 0 s/rules", "matches nothing");
 
   const Tags = [{ Key: "k", Value: "v" }];
   for (const filter of [{ Filtre: {} }, { Filter: "tmp/" }, { Tags }, { Filter: { Prefix: { Value: "tmp/" } } }]) {

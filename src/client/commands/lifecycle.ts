@@ -69,6 +69,10 @@ function filterOf(call: Call, { key }: RemotePlace): Fields {
     const text = call.text(flag);
     const bytes = text === undefined ? undefined : sizeOf(text);
     if (bytes === null) throw new UsageError(`--${flag} needs a size such as 10MiB`);
+
+    // Servers read a limit of 0 as none, so the rule would take every object.
+    if (bytes === 0 && flag === "size-lt")
+      throw new UsageError("--size-lt 0 matches nothing; empty objects are below 1");
     return bytes;
   };
 
