@@ -267,10 +267,11 @@ function problemsOf(roots: readonly Root[]): string {
   return reasons.length === 0 ? "" : `; ${reasons.join("; ")}`;
 }
 
-function problemOf({ isUnresponsive, problem, reading, mount, device }: Root): string | null {
+function problemOf({ isUnresponsive, problem, reading, mount, device, remote }: Root): string | null {
   if (reading.kind === "corrupt") return reading.reason;
   if (isUnresponsive) return "it is not responding";
   if (problem !== null) return problem;
+  if (remote != null) return null; // only its own node knows its directory
   if (device < 0 && reading.kind === "unformatted") return "the directory does not exist: is the drive mounted?";
   return mount === "root" ? "it is empty and on the root file system: is the drive mounted?" : null;
 }

@@ -381,6 +381,16 @@ test("a drive with a staged format commits it when another drive of the pool is 
   expect([used(opening), opening.pool?.replaced]).toEqual([[false, false, false, true], []]);
 });
 
+test("an empty drive of another node is not said to be missing", async () => {
+  const empty = distantDrives(["/d2", "/d3"], () => ({ kind: "unformatted" }));
+  const offline = distantDrives(["/d4"], () => ({ kind: "offline" }));
+  const others = { ...empty, remote: (endpoint: string) => empty.remote(endpoint) ?? offline.remote(endpoint) };
+
+  await expect(open(SimulatedDisk.create(codec, 1, DRIVES), { others })).rejects.toThrow(
+    /^3 of 4 drives are unformatted; \/d4: its node is not responding$/,
+  );
+});
+
 test("the other nodes prepare their formats at the same time, each one drive after the other", async () => {
   const steps: string[] = [];
   const slotOn = (host: string): RemoteSlot => ({
