@@ -24,6 +24,14 @@ const ID_MAX = 255;
 const DAYS_MAX = 2_147_483_647;
 const NEWER_MAX = 100_000;
 const CONDITIONS = ["Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessThan"];
+/** The actions that remove something, each with its elements. */
+const REMOVALS: ReadonlyMap<string, readonly string[]> = new Map([
+  ["Expiration", ["Days", "Date", "ExpiredObjectDeleteMarker", "ExpiredObjectAllVersions"]],
+  ["NoncurrentVersionExpiration", ["NoncurrentDays", "NewerNoncurrentVersions", "MaxNoncurrentVersions"]],
+  ["DelMarkerExpiration", ["Days"]],
+  ["AbortIncompleteMultipartUpload", ["DaysAfterInitiation"]],
+]);
+const OF_RULE = ["ID", "Status", "Filter", "Prefix", "Transition", "NoncurrentVersionTransition", ...REMOVALS.keys()];
 const DAY_MS = 86_400_000;
 const ISO_DATE = /^\d{4}-\d{2}-\d{2}(T\d{2}:\d{2}:\d{2}(\.\d{1,9})?(Z|[+-]\d{2}:\d{2}))?$/;
 
@@ -146,6 +154,12 @@ function transitionsOf(rule: XmlElement): Transition[] {
 }
 
 function ruleOf(element: XmlElement, id: string): LifecycleRule {
+  refuseUnknown(element, OF_RULE);
+  for (const action of element.children) {
+    const known = REMOVALS.get(action.name);
+    if (known !== undefined) refuseUnknown(action, known);
+  }
+
   const marker = firstChild(element, "DelMarkerExpiration");
   const abort = firstChild(element, "AbortIncompleteMultipartUpload");
   const noncurrent = firstChild(element, "NoncurrentVersionExpiration");
@@ -163,6 +177,16 @@ function ruleOf(element: XmlElement, id: string): LifecycleRule {
     abortDays,
     transitions: transitionsOf(element).filter(({ tier }) => tier !== ""),
   };
+}
+
+/**
+ * An element that is mistyped, or of a later release, may be meant to keep data that the rule would remove without it.
+ * An empty one counts as absent, as some SDKs write it for what is not set.
+ */
+function refuseUnknown(element: XmlElement, known: readonly string[]): void {
+  const given = element.children.filter(({ text, children }) => text !== "" || children.length > 0);
+  const unknown = given.find(({ name }) => !known.includes(name));
+  if (unknown !== undefined) throw malformed(`${element.name} has no element ${unknown.name.slice(0, 64)}.`);
 }
 
 function noncurrentOf(element: XmlElement): { days: number | null; newerKept: number | null } {

@@ -165,6 +165,19 @@ test("an unknown rule in a stored document has no effect", async () => {
   expect(expiryOf(rules, subject)?.atMs).toBe(Math.floor(NOON / DAY) * DAY + 4 * DAY);
 });
 
+const LATER = "<KeepNewest>3</KeepNewest>";
+test.each([
+  LATER + EXPIRE,
+  `<Expiration><Days>1</Days>${LATER}</Expiration>`,
+  `<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays>${LATER}</NoncurrentVersionExpiration>`,
+  `<DelMarkerExpiration><Days>1</Days>${LATER}</DelMarkerExpiration>`,
+  `<AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation>${LATER}</AbortIncompleteMultipartUpload>`,
+])("a rule with an unknown element is refused, and removes nothing if it is stored: %s", (actions) => {
+  expect(() => checked(rule(ALL, actions))).toThrow("KeepNewest");
+  expect(rulesOf(rule(ALL, actions))).toEqual([]);
+  expect(rulesOf(rule(ALL, actions.replace(LATER, "<KeepNewest/>")))).toHaveLength(1);
+});
+
 const NO_MARKERS = "<Expiration><ExpiredObjectDeleteMarker>false</ExpiredObjectDeleteMarker></Expiration>";
 const NONE_KEPT = "<NoncurrentDays>1</NoncurrentDays><NewerNoncurrentVersions>0</NewerNoncurrentVersions>";
 test.each([
