@@ -7,7 +7,15 @@ import type { Bucket } from "../bucket/catalog.ts";
 import { hasStarted, startEntry } from "../bucket/lifecycle-start.ts";
 import type { OwnDocuments } from "../bucket/metadata-format.ts";
 import { storedDocument } from "../bucket/stored-document.ts";
-import { allChildren, contentOf, parseXmlDocument, textOf, type XmlContent } from "../core/formats/xml.ts";
+import { FormatError } from "../core/format-error.ts";
+import {
+  allChildren,
+  contentOf,
+  parseXmlDocument,
+  textOf,
+  type XmlContent,
+  type XmlElement,
+} from "../core/formats/xml.ts";
 import type { FieldValues } from "./bucket-fields.ts";
 
 /** Set while a site replicates expiry rules. It tells a site that has stopped from one that has removed them. */
@@ -17,7 +25,7 @@ export const RULE_PREFIX = "expiry/";
 /** Set while the rules wait for their dry run (bucket/lifecycle-start.ts). They then wait on every site. */
 const EXPIRY_WAITS = "expiryWaits";
 
-const EXPIRIES = ["Expiration", "NoncurrentVersionExpiration", "DelMarkerExpiration", "AbortIncompleteMultipartUpload"];
+const SCOPE = ["Status", "Filter", "Prefix"];
 const TRANSITIONS = ["Transition", "NoncurrentVersionTransition"];
 const ID_MAX = 255;
 const EMPTY = new Uint8Array(0);
@@ -28,8 +36,9 @@ const Element: z.ZodType<XmlContent> = z.lazy(() =>
 
 interface Rule {
   readonly id: string;
-  /** Its status, its filter, and whatever else is neither the id nor an action. */
+  /** Its status and its filter. */
   readonly scope: readonly XmlContent[];
+  /** Every other action than a transition, so also one of a later release. */
   readonly expiries: readonly XmlContent[];
   readonly transitions: readonly XmlContent[];
 }
@@ -92,24 +101,35 @@ export function withExpiry(bucket: Bucket | null, changes: FieldValues): StoredL
   return { document, own: new Map([waits ? ["lifecycleStarted", EMPTY] : startEntry(document)]) };
 }
 
-/** A rule whose id is missing or repeated gets one that is derived from it. */
+/**
+ * Includes the rules that this release cannot run: one that is left out would count as removed here, and be removed on
+ * the site that has sent it. A rule whose id is missing or repeated gets one that is derived from it.
+ */
 function rulesOf(bucket: Bucket): Rule[] {
-  // Also if the document is not XML.
-  if (bucket.lifecycle.length === 0) return [];
-
-  const root = parseXmlDocument(bucket.metadata.documents.lifecycle, "LifecycleConfiguration");
   const taken = new Set([""]);
-  return allChildren(root, "Rule").map((element) => {
+  return ruleElementsIn(bucket.metadata.documents.lifecycle).map((element) => {
     const id = freeId(textOf(element, "ID") ?? "", taken);
     return ruleOf(id, element.children.map(contentOf));
   });
 }
 
+/** A document that is not XML has none. */
+function ruleElementsIn(document: Uint8Array): readonly XmlElement[] {
+  if (document.length === 0) return [];
+
+  try {
+    return allChildren(parseXmlDocument(document, "LifecycleConfiguration"), "Rule");
+  } catch (error) {
+    if (error instanceof FormatError) return [];
+    throw error;
+  }
+}
+
 function ruleOf(id: string, children: readonly XmlContent[]): Rule {
   return {
     id,
-    scope: children.filter(([name]) => name !== "ID" && !EXPIRIES.includes(name) && !TRANSITIONS.includes(name)),
-    expiries: children.filter(([name]) => EXPIRIES.includes(name)),
+    scope: children.filter(([name]) => SCOPE.includes(name)),
+    expiries: children.filter(([name]) => name !== "ID" && !SCOPE.includes(name) && !TRANSITIONS.includes(name)),
     transitions: children.filter(([name]) => TRANSITIONS.includes(name)),
   };
 }

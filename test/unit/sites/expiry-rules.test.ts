@@ -42,6 +42,23 @@ test("a rule arrives without its transitions, and leaves the local ones as they 
   expect(summaryOf(removed)).toEqual([["r", "a/", undefined, "OURS"]]);
 });
 
+// If it reported anything else, that would count as its own change, and replace the rule on all sites.
+test.each([
+  ["condition", '[["Status","Enabled"],["Filter",[["Colour","red"]]],["Expiration",[["Days","1"]]]]'],
+  ["action", '[["Status","Enabled"],["Filter",""],["LaterExpiration",[["Days","1"]]]]'],
+])("a site keeps a rule whose %s only a later release knows, and does not run it", async (_, rule) => {
+  const sent = new Map(Object.entries({ expiry: "true", "expiry/r": rule }));
+  const bucket = await bucketWith(withExpiry(null, sent));
+
+  expect(expiryOf(bucket)).toEqual(sent);
+  expect(bucket.lifecycle).toEqual([]);
+});
+
+test("a lifecycle document that is not XML has no rules to send", async () => {
+  const bucket = await bucketWith({ document: Buffer.from("<LifecycleConfiguration><Rule>"), own: new Map() });
+  expect([...expiryOf(bucket).keys()]).toEqual(["expiry"]);
+});
+
 test("a site that stops replicating rules removes none elsewhere", async () => {
   const bucket = await bucketWithRule("a/", EXPIRE);
   expect(withExpiry(bucket, new Map([...expiryOf(bucket).keys()].map((name) => [name, null])))).toBeNull();
