@@ -287,6 +287,9 @@ const SETTINGS = [
           `<Filter>${TAG}</Filter>${days(30)}<AbortIncompleteMultipartUpload><DaysAfterInitiation>3</DaysAfterInitiation></AbortIncompleteMultipartUpload>`,
         ),
       ),
+      "mistyped limit": lifecycle(
+        rule(FILTER + NONCURRENT.replace("<NoncurrentDays>", "<NewerVersions>3</NewerVersions>$&")),
+      ),
       "no action": lifecycle(rule(FILTER)),
       "0 days": lifecycle(rule(FILTER + days(0))),
       "other status": lifecycle(rule(FILTER + days(30), "On")),

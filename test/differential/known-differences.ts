@@ -62,6 +62,14 @@ const REFUSED: readonly KnownDifference[] = [
     ],
   },
   {
+    when: "an unknown element in a lifecycle rule",
+    sherd: "400",
+    minio: "ignores it",
+    why: "without a mistyped filter or limit, the rule would remove more than was meant",
+    forUsers: true,
+    patterns: ["PutBucketLifecycle [mistyped limit]: status: 400 MalformedXML | 200"],
+  },
+  {
     when: "PUT or DELETE with a sub-resource that has no such operation (`DELETE /bucket?versioning`), or a part without its upload",
     sherd: "501 or 400",
     minio: "deletes the bucket, or replaces the object",
