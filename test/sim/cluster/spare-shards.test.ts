@@ -92,6 +92,19 @@ test.each(Object.keys(WRITES))("%s during which a node pauses survives the loss 
   }
 });
 
+test("a large PUT that begins while a node pauses waits for it, and gets no extra parity", async () => {
+  const all = await start();
+  const { pools } = all.store(1);
+  const isMissed = (): boolean => pools.activeSets.some((set) => set.drives.some((drive) => drive?.isUnresponsive));
+
+  all.node(4).freeze();
+  while (!isMissed()) await all.time.pass(10);
+  all.time.after(300, () => all.node(4).thaw());
+  await all.time.finish(putBytes(pools, key, LARGE));
+
+  expect((await all.time.finish(pools.readVersion("bucket", key)))?.parityShards).toBe(2);
+});
+
 test.each(Object.keys(WRITES))("%s that hits a hung drive takes under 3 s, and survives a node", async (name) => {
   for (const atMs of [0, 2, 4, 8]) {
     const all = await start();

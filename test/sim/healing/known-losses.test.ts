@@ -130,6 +130,9 @@ describe("3: readers that poll a key during its first write never harm it", () =
           shown.push(got === null ? "absent" : got.equals(bytes) ? "new" : "torn");
           if (wasAcknowledged) expect([seed, shown.at(-1)]).toEqual([seed, "new"]);
           if (wasAcknowledged) after++;
+
+          // Reads of the simulated disk never leave the turn, and a commit log that gathers records waits for the next.
+          if (shown.length % 100 === 0) await clock.yieldNow();
         }
       };
       const readers = Promise.all([spin(), spin(), spin()]);

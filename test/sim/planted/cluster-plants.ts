@@ -87,7 +87,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     find: " || drive.isUnresponsive === true",
     replace: "",
     by: "test/sim/cluster/spare-shards.test.ts",
-    test: "a large PUT during which a node pauses",
+    test: "a large PUT that begins while a node pauses",
   },
   {
     name: "nodes: a heal holds the key on a drive that hangs",
