@@ -69,7 +69,6 @@ clients_lane() {
 }
 
 own_lane() {
-  step native
   if has chromium; then step console-test ONLY="first-minutes sharing"; fi # the nightly workflow runs all of it
   step test-slow TESTS_AT_ONCE=2
   step cluster SHORT=1
@@ -79,6 +78,7 @@ own_lane() {
 # From eight cores on, a node is several processes by default.
 processes_lane() {
   step test TESTS="test/s3 test/security test/s3/site-replication.trial.ts" SHERD_PROCESSES=2 TESTS_AT_ONCE=2
+  step native
 }
 
 SHERD_COMPAT_MC=${SHERD_COMPAT_MC:-$(command -v mc | while read -r mc; do "$mc" --version 2>&1 | grep -q MinIO && echo "$mc"; done)}
