@@ -69,6 +69,8 @@ export const ENGINE_OPTIONS = {
 
 /** Below this memory limit the engine is tuned for memory instead of CPU time. */
 const TIGHT_BYTES = 1024 * 1024 * 1024;
+/** Below this memory limit the engine does without its optimizing compilers. */
+const OPTIMIZING_BYTES = 384 * 1024 * 1024;
 
 /**
  * Buffers of finished requests stay until the next collection, and their pages until the allocator purges them. Both
@@ -83,9 +85,19 @@ function tightOptions(limitBytes: number): Record<string, string> {
   };
 }
 
+/**
+ * The optimizing compilers' code takes 60 MiB in a node that uses all features, which a limit of 256 MiB cannot spare.
+ * Without them small requests cost almost twice the CPU time (ADR 0016).
+ */
+const NO_OPTIMIZING = { BUN_JSC_useDFGJIT: "0" };
+
 /** Restarts the process with the engine's options. An option that is set already keeps its value. */
 export function withEngineOptions(program: Program, memoryLimitBytes: number): void {
-  const options = { ...ENGINE_OPTIONS, ...(memoryLimitBytes < TIGHT_BYTES ? tightOptions(memoryLimitBytes) : {}) };
+  const options = {
+    ...ENGINE_OPTIONS,
+    ...(memoryLimitBytes < TIGHT_BYTES ? tightOptions(memoryLimitBytes) : {}),
+    ...(memoryLimitBytes < OPTIMIZING_BYTES ? NO_OPTIMIZING : {}),
+  };
   const unset = Object.entries(options).filter(([name]) => program.env[name] === undefined);
   if (unset.length > 0) replaceProcess(program, { ...program.env, ...Object.fromEntries(unset) });
 }

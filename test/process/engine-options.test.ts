@@ -40,3 +40,13 @@ test("under an emulator, where the kernel cannot execute the program again, it g
   withEngineOptions({ argv: [], execArgv: [], env: {} }, Number.POSITIVE_INFINITY);
   expect(execve).toHaveBeenCalledTimes(1);
 });
+
+test.each([
+  [256, "0"],
+  [384, undefined],
+])("with a limit of %d MiB, the option for the optimizing compilers is %p", (limitMib, option) => {
+  using execve = spyOn(process as Required<typeof process>, "execve").mockImplementation(() => undefined as never);
+
+  withEngineOptions({ argv: [], execArgv: [], env: {} }, limitMib * 1024 * 1024);
+  expect(execve.mock.calls.map(([, , env]) => env?.["BUN_JSC_useDFGJIT"])).toEqual([option]);
+});
