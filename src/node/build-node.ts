@@ -19,6 +19,7 @@ import { Queues } from "../observe/status/queues.ts";
 import { withSharedTurns } from "../sys/shared-turns.ts";
 import { openMetrics } from "./diagnostics/node-metrics.ts";
 import type { Facilities } from "./facilities.ts";
+import { buffersOf, trimLoop } from "./limits/trim-buffers.ts";
 import { Maintenance } from "./maintenance.ts";
 import type { OpenedStore } from "./store/open-store.ts";
 import type { PeerNodes } from "./store/peer-nodes.ts";
@@ -68,6 +69,11 @@ export function buildNode(options: ServerOptions, facilities: Facilities, joined
   serving.listen(() => peerNodes?.started());
   serving.listen(() => maintenance.start());
   stops.add("jobs", () => maintenance.stop());
+
+  const peerBuffers = peerNodes === null ? [] : [peerNodes.spareBuffers];
+  const trimming = trimLoop([...buffersOf(store.resources, objects.transforms), ...peerBuffers], store.loops);
+  serving.listen(() => trimming.start());
+  stops.add("services", () => trimming.stop());
 
   const existingBuckets = existingBucketsOf(objects, { loops: store.loops, serving, stops });
   const queues = new Queues();

@@ -68,6 +68,8 @@ interface Lender {
 
 export class BlockPool implements Lender {
   private readonly free = new Map<number, Uint8Array[]>();
+  /** For each size, how many of the free blocks no request has needed since the last `trim`. */
+  private readonly unneeded = new Map<number, number>();
   private readonly budget: Semaphore;
   private keptBytes = 0;
   private readonly strays = new Set<Block>();
@@ -152,12 +154,31 @@ export class BlockPool implements Lender {
     return this.lend(block.bytes.length, block.client);
   }
 
+  /** Frees the blocks that were not lent since the last call, so that a burst does not leave them for good. */
+  trim(): void {
+    for (const [size, list] of this.free) {
+      for (const bytes of list.splice(0, this.unneeded.get(size) ?? 0)) {
+        freeAtOnce(bytes);
+        this.keptBytes -= size;
+      }
+      this.unneeded.set(size, list.length);
+    }
+  }
+
   private lend(size: number, client: Client | undefined): Block {
     this.lendings++;
-    const kept = this.free.get(size)?.pop();
-    if (kept !== undefined) this.keptBytes -= size;
-    else this.makeRoom(size);
+    const kept = this.takeKept(size);
+    if (kept === undefined) this.makeRoom(size);
     return new Block(kept ?? this.make(size), client, this);
+  }
+
+  private takeKept(size: number): Uint8Array | undefined {
+    const list = this.free.get(size);
+    if (list === undefined || list.length === 0) return undefined;
+
+    this.keptBytes -= size;
+    if (this.unneeded.get(size) === list.length) this.unneeded.set(size, list.length - 1);
+    return list.pop();
   }
 
   /** Called by Block when its last holder disposes it. */
@@ -211,10 +232,7 @@ export class BlockPool implements Lender {
 
   private freeKept(isTooMuch: (kind: number) => boolean): void {
     for (const [kind, list] of this.free) {
-      while (list.length > 0 && isTooMuch(kind)) {
-        freeAtOnce(list.pop() as Uint8Array);
-        this.keptBytes -= kind;
-      }
+      while (list.length > 0 && isTooMuch(kind)) freeAtOnce(this.takeKept(kind) as Uint8Array);
     }
   }
 

@@ -35,7 +35,7 @@ export interface Gathered {
 
 export class SlowSenders {
   /** Memory for collecting bodies. */
-  private readonly gathering: BlockPool;
+  readonly gathering: BlockPool;
   private readonly pressure: MemoryPressure;
   private readonly silent: DeadlineWatch;
 

@@ -34,6 +34,12 @@ export class SpareBuffers {
     else list.push(buffer);
     this.keptBytes += size;
   }
+
+  /** Leaves the free buffers to the garbage collector. */
+  trim(): void {
+    this.free.clear();
+    this.keptBytes = 0;
+  }
 }
 
 /** Powers of two up to GRAIN, and its multiples from there on. */

@@ -62,7 +62,7 @@ export async function peerNodesOf(
     ciphers: new NativeRecordCiphers(threads.codec),
     links: { native: threads.links, allowsClear: options.trustedNetwork, rootOf: nodes.pathOf },
     hostOfDrive: (endpoint) => nodes.hostOf(endpoint).name,
-    spareBuffers: new SpareBuffers(),
+    spareBuffers: new SpareBuffers(facilities.budget.spareBytes),
     traffic: { sentBytes: 0, receivedBytes: 0 },
     facts: factsOf(options, layouts, nodes),
     trust: nodes.isTls ? facilities.trust : null,

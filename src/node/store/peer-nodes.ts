@@ -9,6 +9,7 @@ import { type DrivePlace, type OwnPlaces, RemotePosition, serveFormatRpcs } from
 import type { PoolLayout } from "../../config/endpoints.ts";
 import { isUrl, type NodeEndpoints } from "../../config/node-endpoints.ts";
 import { isFulfilled } from "../../core/fan-out.ts";
+import type { SpareBuffers } from "../../core/memory/spare-buffers.ts";
 import { withTimeout } from "../../core/timeout.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import { isOnline, setHealth } from "../../erasure/set/health.ts";
@@ -76,6 +77,10 @@ export class PeerNodes implements OtherNodes, NodesSeen {
         endpoints.map((endpoint, position) => [endpoint, { pool, position }]),
       ),
     );
+  }
+
+  get spareBuffers(): SpareBuffers {
+    return this.options.spareBuffers;
   }
 
   /** Resolves once this node knows which drives are local. */

@@ -43,6 +43,26 @@ test("an idle pool keeps at most 64 MiB", async () => {
   expect(memory.filter((buffer) => buffer.detached).length).toBe(1);
 });
 
+test("a trim frees the blocks that no request has needed since the last one", async () => {
+  const pool = new BlockPool(8 * MIB);
+  const burst = await lend(pool, 4, MIB);
+  const memory = burst.map((block) => block.bytes.buffer as ArrayBuffer);
+  const freed = (): number => memory.filter((buffer) => buffer.detached).length;
+  giveBack(burst);
+
+  pool.trim();
+  expect(freed()).toBe(0);
+
+  for (let i = 0; i < 3; i++) giveBack(await lend(pool, 1, MIB));
+  pool.trim();
+  expect(freed()).toBe(3);
+
+  const [lent] = await lend(pool, 1, MIB);
+  pool.trim();
+  pool.trim();
+  expect({ freed: freed(), bytes: lent?.bytes.length }).toEqual({ freed: 3, bytes: MIB });
+});
+
 test("a request for more than is free waits, and a block is free after its last release", async () => {
   const pool = new BlockPool(2 * MIB);
   const [held] = await lend(pool, 1, 2 * MIB);
