@@ -19,6 +19,7 @@ export const CAUGHT_BY = {
   "help-late": 126,
   "help-passes-removal": 126,
   "help-patches-the-holder": 82_288,
+  "help-with-planned-patch": 3_860_886_793,
   "looks-by-stamps": 136,
   "marker-from-few": 28_981,
   "no-second-look": 238,

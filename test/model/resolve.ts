@@ -165,7 +165,7 @@ function* rollForward(by: Coordinator, { fence, stamp, able, wanted, changeFor }
 }
 
 /** The change that gives a drive what the operation gave its holder. Null: it is a heal of several versions. */
-function derivedChange({ world }: Coordinator, doubt: State, helped: State): Change | null {
+export function derivedChange({ world }: Coordinator, doubt: State, helped: State): Change | null {
   const { put, removed } = changeOf(doubt);
   const [version] = put;
   if (version === undefined) return removed.length === 0 ? null : { kind: "remove", ids: removed };

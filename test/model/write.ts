@@ -16,7 +16,7 @@ import {
   type Reading,
 } from "./evidence.ts";
 import { readRound } from "./read.ts";
-import { fenceAll, mayRollForward, precommit, resolve, settleAll } from "./resolve.ts";
+import { derivedChange, fenceAll, mayRollForward, precommit, resolve, settleAll } from "./resolve.ts";
 import type { Coordinator, Responses, Steps } from "./world.ts";
 
 const TRIES = 2;
@@ -295,9 +295,17 @@ function* finish(
   const able = voters.map(({ has, fenced }) => has === false && holders.some((one) => mayRollForward(by, fenced, one)));
   const wanted = plan.quorum - holders.length;
   if (count(able, (isAble) => isAble) < wanted) return false;
+  const changeFor = (position: number): Change => {
+    const planned = plan.changeAt(stamp, position);
+    if (planned.kind !== "patch" || by.world.plant === "help-with-planned-patch") return planned;
+
+    // The plan knows nothing of the changes that a drive has missed if that drive was not read.
+    const fenced = voters[position]?.fenced as Fenced;
+    return derivedChange(by, holders[0] as State, fenced.state) as Change;
+  };
   const taken = yield* by.query(`help ${stamp}`, (position) =>
     (wanted > 0 || plan.prefersPrecommit === true) && able[position] === true
-      ? (drive) => drive.rollForward(fence, stamp, plan.changeAt(stamp, position))
+      ? (drive) => drive.rollForward(fence, stamp, changeFor(position))
       : null,
   );
   if (count(taken, (hasTaken) => hasTaken === true) < wanted) return false;

@@ -80,12 +80,9 @@ async function changeFor(
   const [version] = put;
   if (removed.length > 1) return { kind: "delete-versions", versionIds: removed };
 
-  if (put.length > 1) {
-    // A heal changes several versions too, but leaves its stamp in none of them.
-    const stamped = put.filter((one) => changedAt(one) === doubt.stamp);
-    const patches = stamped.flatMap((one) => patchFor(completion, position, one) ?? []);
-    return patches.length === put.length ? { kind: "patch-versions", patches } : null;
-  }
+  const response = responses[position];
+  const targetMeta = response?.ok === true ? response.value.state.meta : null;
+  if (put.length > 1) return derivedPatch(doubt, targetMeta);
 
   if (put.length + removed.length !== 1) return null;
   if (version === undefined) return { kind: "delete-version", versionId: removed[0] as string };
@@ -93,7 +90,7 @@ async function changeFor(
   const { versionId, writeStamp } = version.header;
   const body = decodeVersion(version.body);
   const isPatch = versionIn(doubt.prev?.meta ?? null, versionId)?.header.writeStamp === writeStamp;
-  if (isPatch) return patchFor(completion, position, version);
+  if (isPatch) return derivedPatch(doubt, targetMeta);
   if (body.type !== 1) return { kind: "put", body: version.body, versionId, dataDir: "", data: { kind: "none" } };
 
   const shard = (body.distribution[position] ?? 1) - 1;
@@ -113,14 +110,29 @@ async function changeFor(
   return { ...own, data: { kind: "staged", op } };
 }
 
+/**
+ * The change that gives a drive with `targetMeta` the metadata that the operation has left on its holder, including
+ * earlier changes that the drive has missed. Null: the operation is no patch, or that of a legacy version.
+ */
+export function derivedPatch(doubt: KeyState, targetMeta: Uint8Array | null): Change | null {
+  const { put } = changeOf(doubt);
+  const [first] = put;
+  if (first === undefined) return null;
+  if (put.length === 1) return patchFor(doubt, targetMeta, first);
+
+  // A heal changes several versions too, but leaves its stamp in none of them.
+  const stamped = put.filter((one) => changedAt(one) === doubt.stamp);
+  const patches = stamped.flatMap((one) => patchFor(doubt, targetMeta, one) ?? []);
+  return patches.length === put.length ? { kind: "patch-versions", patches } : null;
+}
+
 /** The patch that gives the drive the metadata of `version`. Null: the operation did not patch it, or it is legacy. */
-function patchFor({ doubt, responses }: RollForward, position: number, version: XlVersion): PatchChange | null {
+function patchFor(doubt: KeyState, targetMeta: Uint8Array | null, version: XlVersion): PatchChange | null {
   const { versionId, writeStamp } = version.header;
   const before = versionIn(doubt.prev?.meta ?? null, versionId);
   if (before?.header.writeStamp !== writeStamp) return null;
 
-  const response = responses[position];
-  const held = versionIn(response?.ok === true ? response.value.state.meta : null, versionId);
+  const held = versionIn(targetMeta, versionId);
   return patchBetween(held?.header.writeStamp === writeStamp ? held : before, version);
 }
 

@@ -6,8 +6,9 @@
  * That a few drives have the write settled does not prove that it committed. Resolvers also settle a refused write when
  * a later one has replaced or removed its version, because they cannot distinguish the two cases.
  */
+import { present } from "../../core/assert.ts";
 import { good } from "../../core/fan-out.ts";
-import type { CommitTerms, Drive, FenceResponse, KeyState, Stamp } from "../../storage/drive/drive.ts";
+import type { Change, CommitTerms, Drive, FenceResponse, KeyState, Stamp } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import { isReadable } from "../../storage/xl-meta/xl-meta.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -17,6 +18,7 @@ import { type Changes, type CommitPlan, isRemoval, removedIn } from "./commit-pl
 import type { Contention } from "./contention.ts";
 import { hasVersion, keepsVersion, mayRollForward, settledOf, versionIdsOf } from "./doubts.ts";
 import { precommit } from "./resolve-doubt.ts";
+import { derivedPatch } from "./roll-forward.ts";
 import {
   type CommitVote,
   countNotPrecommitted,
@@ -310,7 +312,9 @@ async function finish(set: ErasureSet, { plan, changes, terms }: Proposal, round
   const needsCopies = wanted > 0 || kind === "marker";
   const isAble = ({ has, fenced }: DriveVote): boolean =>
     has === false && fenced?.promised === true && holders.some((holder) => mayRollForward(fenced.state, holder));
-  const given = voters.map((voter, position) => (needsCopies && isAble(voter) ? (changes[position] ?? null) : null));
+  const given = voters.map((voter, position) =>
+    needsCopies && isAble(voter) ? changeFor(voter, changes[position] ?? null, holders) : null,
+  );
   if (given.filter((change) => change !== null).length < wanted) return false;
 
   const responses = await callDrives(set, (drive, position) => {
@@ -322,4 +326,15 @@ async function finish(set: ErasureSet, { plan, changes, terms }: Proposal, round
   if (fastQuorum > quorum && !(await precommit(set, key, { fence, stamp: terms.stamp, quorum }))) return false;
   set.trace("roll forward", key, terms.stamp);
   return true;
+}
+
+/**
+ * The change that rolls a drive forward. A patch is derived from a holder, because the planned one fits only the state
+ * that was read. On a drive that was not read, it would put the new stamp on metadata that lack an earlier change.
+ */
+function changeFor({ fenced }: DriveVote, planned: Change | null, holders: readonly KeyState[]): Change | null {
+  if (planned?.kind !== "patch" && planned?.kind !== "patch-versions") return planned;
+
+  // A legacy version has no stamp, so its metadata outrank no others.
+  return derivedPatch(present(holders[0], "a holder"), fenced?.state.meta ?? null) ?? planned;
 }

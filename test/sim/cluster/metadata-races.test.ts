@@ -3,7 +3,7 @@
  */
 import { expect, test } from "bun:test";
 import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
-import { DELAYED, key, PATH, Race, REFUSED } from "./race.ts";
+import { DELAYED, key, LOST, PATH, Race, REFUSED } from "./race.ts";
 
 function lastSeen(at: Race): unknown {
   return at.clients.histories.get(key)?.at(-1)?.seen;
@@ -50,6 +50,22 @@ test("drives that are rolled forward to a metadata change get the earlier one th
   await at.get(3, [3]);
   await at.get(3, [1, 2]);
   at.expect("ok ok unknown 1 1");
+  expect(lastSeen(at)).toEqual({ content: 1, tag: 7, note: 8 });
+});
+
+test("a writer that rolls an unread drive forward gives it the change of metadata that it has missed", async () => {
+  const at = await Race.start();
+  at.disturb(1, "commit", [1], REFUSED);
+  await at.run(at.clients.tag({ node: 1, key }, 7));
+
+  at.disturb(2, "read", [1], REFUSED);
+  const commit = at.disturb(2, "commit", [4], LOST);
+  at.disturb(2, "fence", [4], REFUSED);
+  await at.run(at.clients.tag({ node: 2, key }, 8, "note"));
+  await commit();
+
+  await at.get(3, [2]);
+  at.expect("ok ok ok 1");
   expect(lastSeen(at)).toEqual({ content: 1, tag: 7, note: 8 });
 });
 

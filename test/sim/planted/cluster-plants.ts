@@ -139,6 +139,14 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     test: "does not undo",
   },
   {
+    name: "nodes: a writer rolls forward with the patch that it planned",
+    file: "src/erasure/protocol/write-outcome.ts",
+    find: "changeFor(voter, changes[position] ?? null, holders)",
+    replace: "(changes[position] ?? null)",
+    by: METADATA,
+    test: "rolls an unread drive forward",
+  },
+  {
     name: "nodes: help brings only the last change of metadata",
     file: "src/erasure/protocol/roll-forward.ts",
     find: "held?.header.writeStamp === writeStamp ? held : before",
