@@ -31,7 +31,7 @@ import { beginUpload, completeUpload, sendPart } from "./upload-steps.ts";
 const codec = loadCodec();
 const SEEDS_DEFAULT = IS_DEEP ? 120 : 3;
 /** Seeds that once found a bug: docs/internals/protocol.md. */
-const SEEDS_FOUND = [743, 1151, 1485, 2603, 3638, 3856, 3996, 5439, 5686, 6516, 6897, 7102, 25_599_466];
+const SEEDS_FOUND = [743, 1151, 1485, 2603, 3638, 3856, 3996, 5439, 5686, 6516, 6897, 7102, 25_599_466, 41_836_487];
 const KEYS = ["a/k", "b"] as const;
 const CLIENTS = 3;
 const ROUNDS_MAX = 100_000;

@@ -65,11 +65,16 @@ async function healVersions(set: ErasureSet, key: ObjectPath, locks: Locks, how:
   // Reporting now would make the heal queue do the same work concurrently.
   const reading = await readKeyUnreported(set, key);
   const heal: Heal = { set, reading, locks, healed: [], lost: new Map(), bytes: 0 };
-  try {
-    return await healRead(heal, how);
-  } finally {
-    reportUnhealed(heal);
-  }
+  const outcome = await healRead(heal, how).finally(() => reportUnhealed(heal));
+  if (!mayProveMoreGone(heal)) return outcome;
+
+  const next = await healVersions(set, key, locks, how);
+  return { ...next, healed: [...new Set([...outcome.healed, ...next.healed])].sort((a, b) => a - b) };
+}
+
+/** A drive that was cleared of a deleted key can complete the proof for the leftover on another (gone-versions.ts). */
+function mayProveMoreGone({ reading: { merged }, healed }: Heal): boolean {
+  return merged.versions.length === 0 && healed.length > 0 && merged.differing.some((i) => !healed.includes(i));
 }
 
 /** Reports the key if a drive differs or cannot read its xl.meta, and was not healed. */
