@@ -469,8 +469,8 @@ async function fillHalf(drive: Awaited<ReturnType<typeof opened>>["drive"]): Pro
 }
 
 test("what a full log needs in the tree is synced in pieces", async () => {
-  // A stall of the machine must not start the pass for an idle drive, which syncs only at its end.
-  const { drive, disk } = await opened({ clock: realClock(), log: { ...WIDE_LOG, applyAfterMs: 3_600_000 } });
+  // Time stands still, so that the speed of the machine decides neither the pauses nor where the pass is at the end.
+  const { drive, disk } = await opened({ clock: new TurningClock(), log: WIDE_LOG });
   await write(drive, "first", 1n, "x");
   const before = disk.syncs;
   await fillHalf(drive);
