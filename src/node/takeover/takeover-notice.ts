@@ -4,6 +4,7 @@
  */
 import { decodeBucketMetadata } from "../../bucket/metadata-format.ts";
 import { messageOf } from "../../core/message-of.ts";
+import { QuorumError } from "../../core/quorum-error.ts";
 import { clusterHealth } from "../../erasure/set/health.ts";
 import type { Store } from "../../erasure/store.ts";
 import type { ConfigStore } from "../../settings/config-store.ts";
@@ -51,9 +52,24 @@ export function startTakeoverNotice(
   return report;
 }
 
-async function awaitWriteQuorum({ pools, objects }: BuiltNode, stop: AbortSignal): Promise<void> {
-  const sets = pools.activeSets;
-  while (!clusterHealth(sets).writable) await objects.clock.sleep(QUORUM_POLL_MS, stop);
+function isWritable({ pools }: BuiltNode): boolean {
+  return clusterHealth(pools.activeSets).writable;
+}
+
+async function awaitWriteQuorum(node: BuiltNode, stop: AbortSignal): Promise<void> {
+  while (!isWritable(node)) await node.objects.clock.sleep(QUORUM_POLL_MS, stop);
+}
+
+/** Repeats a read that has failed because drives went offline, as those of a peer that starts, stops or stalls do. */
+async function withQuorum<T>(node: BuiltNode, stop: AbortSignal, read: () => Promise<T>): Promise<T> {
+  for (;;) {
+    try {
+      return await read();
+    } catch (error) {
+      if (!(error instanceof QuorumError) || isWritable(node)) throw error;
+    }
+    await awaitWriteQuorum(node, stop);
+  }
 }
 
 async function fillReport(
@@ -66,7 +82,7 @@ async function fillReport(
 
   for (const path of MINIO_TRACES) {
     if (stop.aborted || report.isFromMinio) return;
-    report.isFromMinio = await exists(node.pools, path);
+    report.isFromMinio = await withQuorum(node, stop, () => exists(node.pools, path));
   }
 }
 
@@ -76,21 +92,23 @@ async function exists(store: Store, path: string): Promise<boolean> {
 
 /** Read errors are logged, and the rest is still checked. */
 async function logIgnoredSettings(
-  { objects, log, facilities }: BuiltNode,
+  node: BuiltNode,
   config: ConfigStore,
   report: TakeoverReport,
   stop: AbortSignal,
 ): Promise<void> {
-  const { store, clock } = objects;
+  const { log, facilities } = node;
+  const { store, clock } = node.objects;
   let lines = 0;
   const check = async (place: { readonly bucket?: string }, find: () => Promise<readonly string[]>): Promise<void> => {
     try {
-      const settings = (await find()).join(", ");
+      const settings = (await withQuorum(node, stop, find)).join(", ");
       if (settings === "") return;
       // Every process needs the report, but one line is enough for the node.
       if (isFirstProcess(facilities.runtime)) log.warn("stored settings have no effect", { ...place, settings });
       report.ignored.push({ ...place, settings });
     } catch (error) {
+      if (stop.aborted) throw error;
       log.warn("stored settings not checked", { ...place, message: messageOf(error) });
     }
     lines++;

@@ -156,6 +156,12 @@ export class WiredNode {
     for (const connection of this.port.connections) connection.pause();
   }
 
+  /** As kill -CONT. */
+  thaw(): void {
+    this.clock.thaw();
+    for (const connection of this.port.connections) connection.resume();
+  }
+
   private storeDeps(): StoreDeps {
     const { peerNodes, clock, rng, log, disk } = this;
     const { codec } = this.cluster;
