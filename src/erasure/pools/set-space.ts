@@ -13,23 +13,34 @@ import {
   sharersOf,
   usableSpace,
 } from "../../core/shared-space.ts";
+import { withTimeout } from "../../core/timeout.ts";
 import type { DriveOutcome } from "../../storage/drive/drive.ts";
 import type { DriveSpace } from "../../storage/drive/drive-space.ts";
+import { WAIT_MS } from "../../storage/drive/wait-limits.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { DriveFacts } from "../set/metrics.ts";
+import { takeArrived } from "../set/overdue-calls.ts";
 import { pollDrives } from "../set/query-drives.ts";
 import { type PoolState, takesData } from "./layout.ts";
 
 /** By position; null = no drive, or it timed out. */
 export type Spaces = readonly (DriveSpace | null)[];
 
-/** The space of each drive's whole file system. Sums need `StoreSpace`, because drives may share one. */
-export async function spacesOf(set: ErasureSet): Promise<Spaces> {
+/**
+ * The space of each drive's whole file system. Sums need `StoreSpace`, because drives may share one. `graceMs`: how
+ * much longer than a read to wait for late drives.
+ */
+export async function spacesOf(set: ErasureSet, graceMs = 0): Promise<Spaces> {
   const spaces = new Array<DriveSpace | null>(set.size).fill(null);
   const take = (position: number, outcome: DriveOutcome<DriveSpace>): void => {
     if (outcome.ok) spaces[position] = outcome.value;
   };
-  await pollDrives(set, (drive) => drive.space(), take);
+
+  const late = await pollDrives(set, (drive) => drive.space(), take);
+  if (late.length > 0 && graceMs > 0) {
+    await withTimeout(set.clock, graceMs, Promise.all(late.map(({ response }) => response)));
+    takeArrived(late, take);
+  }
   return spaces;
 }
 
@@ -68,7 +79,7 @@ export class StoreSpace {
 
   /** `sets`: all that count, also to learn about only some: the others may be on the same file systems. */
   static async measure(store: SetsOfStore, sets = store.activeSets): Promise<StoreSpace> {
-    const measured = await Promise.all(sets.map(async (set) => [set, await spacesOf(set)] as const));
+    const measured = await Promise.all(sets.map(async (set) => [set, await spacesOf(set, WAIT_MS.report)] as const));
     const closed = sets.filter((set) => !takesData(store.stateOf(set)));
     return new StoreSpace(new Map(measured), new Set(closed));
   }

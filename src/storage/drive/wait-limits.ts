@@ -34,6 +34,8 @@ export const WAIT_MS = {
    * leaves time to re-encode the object before the request has taken three seconds.
    */
   transfer: 1_600,
+  /** A report of a drive's space, in addition to `read`. The report would call a drive that is only busy offline. */
+  report: 1_800,
   /** Any call (guarded-drive.ts). A drive that exceeds it is offline until it responds again. */
   call: 30_000,
 } as const;
