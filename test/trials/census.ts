@@ -1,14 +1,16 @@
 /** Queries each drive for its state of some keys, as a node would. Unlike a GET, this triggers no read repair. */
 
-import { dialNode } from "../../src/cluster/node-connections.ts";
+import { type DialOptions, dialNode, isSilence } from "../../src/cluster/node-connections.ts";
 import { clusterKey } from "../../src/cluster/proof.ts";
 import { RemoteNode } from "../../src/cluster/remote-node.ts";
+import type { UpgradeTarget } from "../../src/http/upgrade.ts";
 import type { Drive } from "../../src/storage/drive/drive.ts";
 import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
 import { decodeVersion } from "../../src/storage/xl-meta/xl-meta-version.ts";
 import type { NodeProcesses } from "../process/node-processes.ts";
 import { SECRET, USER } from "../process/server-process.ts";
 import { peerOptions } from "../unit/cluster/peer-options.ts";
+import { waitFor } from "../wait-for.ts";
 
 const CENSUS_SECRET = "the secret of the census";
 /**
@@ -31,8 +33,7 @@ export async function census(
     for (let process = 0, processes = 1; process < processes; process++) {
       const remote = open.adopt(new RemoteNode(options), (one) => one.close());
       const target = { host: nodes.hostOf(number), port: nodes.port, trust: null };
-      const dialled = await dialNode(remote, target, { ...options, process, processes });
-      if (!dialled.ok) throw dialled.error;
+      await connect(remote, target, { ...options, process, processes });
       processes = remote.facts.processes;
       own.push(...remote.drives);
     }
@@ -42,6 +43,15 @@ export async function census(
   const found = new Map<string, readonly string[]>();
   for (const path of paths) found.set(path, await Promise.all(drives.map((drive) => heldBy(drive, path))));
   return found;
+}
+
+/** A busy node misses the timeout of a handshake, so this dials again, as its peers do. */
+async function connect(remote: RemoteNode, target: UpgradeTarget, options: DialOptions): Promise<void> {
+  await waitFor(`a connection to ${target.host}`, async () => {
+    const dialled = await dialNode(remote, target, options);
+    if (!dialled.ok && !isSilence(dialled.error)) throw dialled.error;
+    return dialled.ok;
+  });
 }
 
 async function heldBy(drive: Drive, path: string): Promise<string> {
