@@ -94,9 +94,10 @@ test("the command for a failure in a batch of seeds replays that failure", async
   expect(replay.stdout.toString()).toEndWith(failure);
 });
 
-test("when the time is up, a job ends with all its processes", async () => {
+test("when the time is up, a job ends with all its processes, also those of another process group", async () => {
   const makefile = join(folder, "endless.mk");
-  await Bun.write(makefile, "endless:\n\t@trap '' TERM; tail -f /dev/null & trap - TERM; echo $$!; wait\n");
+  const recipe = "set -m; trap '' TERM; tail -f /dev/null & trap - TERM; echo $$!; wait";
+  await Bun.write(makefile, `SHELL = bash\nendless:\n\t@${recipe}\n`);
   const job = { call: { target: `--file=${makefile}`, variables: {} }, seeds: 0, replays: () => [] };
   const log = join(folder, "endless.log");
   const stopping = new AbortController();

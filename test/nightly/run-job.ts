@@ -1,5 +1,5 @@
-/** Runs one job of `make nightly` in a process group of its own, and judges it. */
-import { closeSync, mkdirSync, openSync, readFileSync, rmSync } from "node:fs";
+/** Runs one job of `make nightly` in a session of its own, and judges it. */
+import { closeSync, mkdirSync, openSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { commandOf, type Job } from "./task.ts";
 
@@ -24,6 +24,8 @@ const FAILURE = /^\(fail\) |^FAIL |^VIOLATION | NOT CAUGHT | PROVES NOTHING/m;
 const UNDECIDED = /, undecided [1-9]\d*\nviolations: 0$/m;
 /** Make takes variables from the environment too. Any other one could change a job, and be missing from its replay. */
 const INHERITED = /^(?:PATH|HOME|TMPDIR|CC|GO\w+|XDG_\w+|SSL_\w+|\w+_proxy)$/i;
+/** In /proc/PID/stat they follow the name, the state and the parent. */
+const GROUP_AND_SESSION = /^.*\) \S \d+ (\d+) (\d+) /s;
 
 /** Returns the environment of a job. */
 export function jobEnvironment(): Record<string, string | undefined> {
@@ -52,7 +54,7 @@ export async function runJob(job: Job, log: string, stop: AbortSignal): Promise<
   // Read first: what a job prints while it is being ended is no finding.
   const output = readFileSync(log, "utf8");
   const verdict = verdictOf(exitCode, output, stop.aborted);
-  await endGroup(child);
+  await endSession(child);
   if (verdict === "passed") rmSync(log);
 
   const replays = verdict === "failed" ? job.replays(output).map(commandOf) : [];
@@ -82,19 +84,40 @@ function spawn(command: string, log: string): Bun.Subprocess {
   }
 }
 
-async function endGroup(leader: Bun.Subprocess): Promise<void> {
-  signalGroup(leader, "SIGTERM");
-  const graceTimer = setTimeout(() => signalGroup(leader, "SIGKILL"), GRACE_MS);
+async function endSession(leader: Bun.Subprocess): Promise<void> {
+  signalSession(leader, "SIGTERM");
+  const graceTimer = setTimeout(() => signalSession(leader, "SIGKILL"), GRACE_MS);
   await leader.exited;
   clearTimeout(graceTimer);
 
-  signalGroup(leader, "SIGKILL");
+  signalSession(leader, "SIGKILL");
 }
 
-function signalGroup({ pid }: Bun.Subprocess, signal: NodeJS.Signals): void {
+/** One process group is not enough: `bun test --parallel` gives each worker, with its servers, a group of its own. */
+function signalSession(leader: Bun.Subprocess, signal: NodeJS.Signals): void {
+  for (const group of groupsOfSession(leader.pid)) {
+    try {
+      process.kill(-group, signal);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
+    }
+  }
+}
+
+function groupsOfSession(session: number): Set<number> {
+  const groups = new Set<number>();
+  for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
+    const [, group, ownSession] = GROUP_AND_SESSION.exec(statOf(pid)) ?? [];
+    if (Number(ownSession) === session) groups.add(Number(group));
+  }
+  return groups;
+}
+
+/** Returns "" for a process that has ended. */
+function statOf(pid: string): string {
   try {
-    process.kill(-pid, signal);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
+    return readFileSync(`/proc/${pid}/stat`, "latin1");
+  } catch {
+    return "";
   }
 }
