@@ -44,6 +44,12 @@ test("suites get their shares, batches grow to the wanted time, and a task that 
   expect(batches("two")).toHaveLength(8);
 });
 
+test("every task has a turn before any has a second, whatever the shares", async () => {
+  const results = await simulate([suiteOf("small", 1, "a", "b", "c"), suiteOf("large", 100, "d")], 5);
+
+  expect(results.map(({ task }) => task.name)).toEqual(["a", "d", "b", "c", "d"]);
+});
+
 test("the report names what has failed, what was cut off, and what did not run", async () => {
   const unable: Task = { name: "real", needs: "root", job: () => expect.unreachable() };
   const suites = [suiteOf("some", 1, "good", "broken", "slow", "late"), { name: "other", share: 1, tasks: [unable] }];

@@ -1,6 +1,7 @@
 /**
  * Divides the time of `make nightly`. A free lane takes the suite that is furthest behind its share, and the tasks of a
- * suite take turns. A suite runs one job at a time, because its jobs share their build folders.
+ * suite take turns. First turns come before second ones, or a suite with many long tasks would never reach them all. A
+ * suite runs one job at a time, because its jobs share their build folders.
  */
 import type { Outcome } from "./run-job.ts";
 import type { Job, Suite, Task } from "./task.ts";
@@ -28,6 +29,8 @@ export interface ScheduleOptions {
 interface Queue {
   readonly suite: Suite;
   readonly tasks: Task[];
+  /** This many tasks, at the front, have had no turn. */
+  untried: number;
   spentMs: number;
   isRunning: boolean;
 }
@@ -56,12 +59,15 @@ export async function schedule(suites: readonly Suite[], options: ScheduleOption
 function queueOf(suite: Suite, random: number): Queue {
   const able = suite.tasks.filter(({ needs }) => !needs);
   const first = random % Math.max(1, able.length);
-  return { suite, tasks: [...able.slice(first), ...able.slice(0, first)], spentMs: 0, isRunning: false };
+  const tasks = [...able.slice(first), ...able.slice(0, first)];
+  return { suite, tasks, untried: tasks.length, spentMs: 0, isRunning: false };
 }
 
 function furthestBehind(queues: readonly Queue[]): Queue | undefined {
   const waiting = queues.filter(({ tasks, isRunning }) => tasks.length > 0 && !isRunning);
-  return waiting.sort((a, b) => a.spentMs / a.suite.share - b.spentMs / b.suite.share)[0];
+  const withUntried = waiting.filter(({ untried }) => untried > 0);
+  const candidates = withUntried.length > 0 ? withUntried : waiting;
+  return candidates.sort((a, b) => a.spentMs / a.suite.share - b.spentMs / b.suite.share)[0];
 }
 
 async function takeTurn(queue: Queue, results: readonly Result[], options: ScheduleOptions): Promise<Result> {
@@ -70,6 +76,7 @@ async function takeTurn(queue: Queue, results: readonly Result[], options: Sched
   const previous = last === undefined ? null : { seeds: last.seeds, tookMs: last.outcome.tookMs };
   const job = task.job({ random: options.random(), wantedMs: options.wantedMs, previous });
 
+  if (last === undefined) queue.untried--;
   queue.isRunning = true;
   const outcome = await options.run(job);
   queue.isRunning = false;
