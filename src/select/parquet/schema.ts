@@ -83,7 +83,9 @@ function elementsOf(schema: Uint8Array): Element[] {
 
   try {
     const file = new Uint8Array(Buffer.concat([footer, tail]));
-    return parquetMetadata(file.buffer).schema.map((element) => ELEMENT.parse(element));
+    // Its search for geographic columns never ends if an element has a negative number of children.
+    const { schema: elements } = parquetMetadata(file.buffer, { geoparquet: false });
+    return elements.map((element) => ELEMENT.parse(element));
   } catch (cause) {
     throw damaged("its schema is not valid", cause);
   }

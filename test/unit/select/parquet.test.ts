@@ -206,6 +206,8 @@ describe("a hostile file", () => {
     "structs nested without end": () => withFooter(Buffer.alloc(100_000, 0x1c)),
     "a number without end": () => withFooter(Buffer.concat([Buffer.of(0x16), Buffer.alloc(100_000, 0xff)])),
     "billions of children": () => craft({ schema: [{ 4: "a", 5: BILLIONS }] }),
+    // The element "a" with the count -1, after the root.
+    "fewer children than none": () => withFooter(Buffer.from("292c480172150200480161150100291c0000", "hex")),
     "a column outside of the file": () => craft({ meta: { 7: 2n ** 40n } }),
     "more rows than values": () => craft({ rows: 2 ** 50, values: 1, pages: [dataPage(1, uint32(1))] }),
     "more values than bytes": () => craft({ rows: BILLIONS, pages: [dataPage(BILLIONS, uint32(1))] }),
