@@ -7,6 +7,7 @@
  * written until the log is reopened. After ENOSPC or EROFS nothing is written until a retry succeeds. As the log fills
  * up, appends are increasingly delayed so that applying can keep pace.
  */
+import { assert } from "../../core/assert.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { type Disk, Errno, type Step, step } from "../../sys/disk.ts";
 import { DriveError } from "../drive/drive.ts";
@@ -273,6 +274,7 @@ export class CommitLog {
 
       const room = this.failure ?? (await this.makeRoom(batch, queue === this.urgent));
       if (room === "wait") continue; // an urgent record may have come
+      if (room === "there" && !this.fits(batch)) continue; // a record has joined the batch during the await
 
       queue.shift();
       const error = room === "there" ? await this.write(batch) : room;
@@ -309,6 +311,7 @@ export class CommitLog {
     const segment = this.options.segments.active as LogSegment;
     const settles = this.takeSettles(batch, segment.sizeBytes - segment.fill);
     if (batch.fill === 0) return null;
+    assert(segment.fill + batch.fill <= segment.sizeBytes, "a batch ends within its segment");
 
     const first = this.next;
     const count = batch.waiting.length + (settles.length > 0 ? 1 : 0);
@@ -357,14 +360,18 @@ export class CommitLog {
     return taken;
   }
 
+  private fits(batch: Batch): boolean {
+    const { active } = this.options.segments;
+    return active !== null && active.fill + Math.max(batch.fill, ROOM_BYTES_MIN) <= active.sizeBytes;
+  }
+
   /** Ensures that the active segment has room for the batch. "wait": something has changed, so retry. */
   private async makeRoom(batch: Batch, isUrgent: boolean): Promise<"there" | "wait" | DriveError> {
     const { segments } = this.options;
     const { active } = segments;
 
     this.isOnLastSegment &&= segments.freeCount === 0;
-    const fits = active !== null && active.fill + Math.max(batch.fill, ROOM_BYTES_MIN) <= active.sizeBytes;
-    const isThere = fits && (isUrgent || !this.isOnLastSegment);
+    const isThere = this.fits(batch) && (isUrgent || !this.isOnLastSegment);
     if (isThere) {
       if (!isUrgent) this.fullSinceMs = null;
       return "there";

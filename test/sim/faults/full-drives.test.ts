@@ -30,8 +30,11 @@ const EVENTS = {
   "a dead node": (store) => store.cluster.nodes[3]?.kill(),
 } satisfies Record<string, (store: FillingStore) => unknown>;
 
-/** 2: a relocation without space made drives read-only. 8: deep keys took more than was reserved. */
-const FOUND = [2, 8];
+/**
+ * 2: a relocation without space made drives read-only. 8: deep keys took more than was reserved. 93809879: a batch of
+ * the log outgrew its segment.
+ */
+const FOUND = [2, 8, 93_809_879];
 
 for (const seed of seedsToRun("SIM", IS_LONG ? 40 : 0, FOUND)) {
   const rng = seededRng(seed);
