@@ -101,15 +101,28 @@ export function evidenceOf({ plant }: Setting, state: State, doubt: State): "set
       ? isOutlived(version)
       : version.changed === stamp && own.some((v) => isSame(v, version));
   if (put.some(isPatched) && plant !== "patched-one-ignored") return "settled";
-  if (allOf(state).some(({ id }) => removed.includes(id))) return "not";
+  if (isAgainstRemoval({ plant }, allOf(state), doubt)) return "not";
   return removed.length > 0 && state.promised >= stamp ? "absent" : "not";
 }
 
+/**
+ * True if the drive has a version that the removal names. Later writes of some of its ids do not count: a rollback
+ * would bring back the other versions.
+ */
+function isAgainstRemoval({ plant }: Pick<Setting, "plant">, versions: Versions, doubt: State): boolean {
+  const { removed } = changeOf(doubt);
+  const named = versions.filter(({ id }) => removed.includes(id));
+  if (named.length === 0 || plant === "rewrite-undoes-removal") return named.length > 0;
+
+  const hasEveryId = removed.every((id) => named.some((held) => held.id === id));
+  return hasEveryId || named.some(({ writeStamp }) => writeStamp < doubt.stamp);
+}
+
 /** True if the drive lacks what a removal names, and has a put in doubt. That put may depend on the version. */
-export function hasRival(state: State, removed: readonly string[]): boolean {
+export function hasRival(setting: Setting, state: State, doubt: State): boolean {
   const { prev } = state;
-  if (prev === null || removed.length === 0 || prev.versions.some(({ id }) => removed.includes(id))) return false;
-  return changeOf(state).put.length > 0;
+  if (prev === null || isAgainstRemoval(setting, prev.versions, doubt)) return false;
+  return changeOf(doubt).removed.length > 0 && changeOf(state).put.length > 0;
 }
 
 /** The stamps of the operations in doubt that do not count. Null: it depends on a drive that did not respond. */

@@ -44,6 +44,7 @@ export const CAUGHT_BY = {
   "resolver-skips-precommit": 3_005_697,
   "resolver-undoes-unsure": 58,
   "retry-unclean": 16_706,
+  "rewrite-undoes-removal": 3_086_344_933,
   "rival-is-evidence": 943,
   "settled-once": 68,
   "time-for-stamp": 4_000_027,

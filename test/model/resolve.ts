@@ -44,7 +44,7 @@ export function* resolve(by: Coordinator): Steps<Stamp | "clear" | "open"> {
 }
 
 function isRivalled({ world }: Coordinator, state: State, of: State): boolean {
-  return world.plant !== "removal-passes-rival" && hasRival(state, changeOf(of).removed);
+  return world.plant !== "removal-passes-rival" && hasRival(world, state, of);
 }
 
 function* decide(by: Coordinator, doubt: State, fence: Stamp): Steps<Stamp | "open" | "blocked"> {

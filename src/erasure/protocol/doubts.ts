@@ -101,8 +101,7 @@ export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
     changedAt(version) === stamp && own.some((held) => isSameCopy(held.header, version.header));
   if (put.length > 1 && put.some(isPatched)) return "settled";
 
-  const ids = new Set(removed);
-  if (hasVersion(settledOf(state), ids) || hasVersion(state.meta, ids)) return "not";
+  if (isAgainstRemoval([...own, ...versionsOf(state.meta)], removed, stamp)) return "not";
   if (state.isIncomplete === true) return "inconclusive";
   // A drive that has not promised may still receive the version.
   return removed.length > 0 && state.promised >= stamp ? "absent" : "not";
@@ -114,9 +113,23 @@ export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
  */
 export function hasRival(state: KeyState, doubt: KeyState): boolean {
   const { removed } = changeOf(doubt);
-  if (state.prev === null || removed.length === 0 || hasVersion(settledOf(state), new Set(removed))) return false;
+  if (state.prev === null || removed.length === 0) return false;
+  if (isAgainstRemoval(versionsOf(settledOf(state)), removed, doubt.stamp)) return false;
 
   return changeOf(state).put.length > 0;
+}
+
+/**
+ * True if `held` has a version that the removal `stamp` names. Later writes of some of its ids do not count: they may
+ * follow an acknowledged removal, whose rollback would bring back the other versions.
+ */
+function isAgainstRemoval(held: readonly XlVersion[], removed: readonly string[], stamp: Stamp): boolean {
+  const ids = new Set(removed);
+  const named = held.map(({ header }) => header).filter(({ versionId }) => ids.has(versionId));
+  if (named.length === 0) return false;
+
+  const hasEveryId = new Set(named.map(({ versionId }) => versionId)).size === ids.size;
+  return hasEveryId || named.some(({ writeStamp }) => writeStamp <= stamp);
 }
 
 /** True if the file has any of these versions. */

@@ -77,6 +77,23 @@ test("a drive that lacks a version does not count for its removal while it has a
   at.expect("ok unknown ok failed 2");
 });
 
+test("a removal of two versions is not rolled back because one of them was written again", async () => {
+  const at = await Race.start();
+  await at.put(1, { isVersioned: true });
+  const { id } = at.clients.histories.get(key)?.at(-1)?.action as { id: string };
+
+  // Drive 1 misses the removal, and drive 2 keeps it in doubt.
+  const missed = [at.disturb(1, "commit", [1], REFUSED), at.disturb(1, "settle", [2], REFUSED)];
+  await at.run(at.clients.removeBoth({ node: 1, key }, [id, "null"]));
+  at.disturb(3, "all", [2], REFUSED);
+  await at.put(3);
+
+  await at.run(resolveDoubt(at.set(4), PATH));
+  await at.get(4, [], id);
+  for (const end of missed) await end();
+  at.expect("ok ok ok ok ok 0");
+});
+
 test("a late roll-forward does not bring a version to a drive that has counted for its removal", async () => {
   const at = await Race.start({ isEmpty: true });
   at.disturb(1, "commit", [3, 4], DELAYED);

@@ -58,6 +58,14 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     test: "competing write in doubt",
   },
   {
+    name: "nodes: a later write of one version undoes the removal of several",
+    file: DOUBTS,
+    find: "return hasEveryId || named.some(({ writeStamp }) => writeStamp <= stamp);",
+    replace: "return true;",
+    by: REMOVALS,
+    test: "written again",
+  },
+  {
     name: "nodes: a removal is decided before a competing write",
     file: DOUBTS,
     find: "return changeOf(state).put.length > 0;",
