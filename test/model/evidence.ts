@@ -248,13 +248,16 @@ export function mayBeMoving({ shape: { size }, plant }: Setting, reading: Readin
 
 /**
  * True if no removal that the reading has missed can count by the drives that lack its version. Half of the drives
- * have the version and have promised as much as those, so that they would have shown such a removal, or refuse it.
+ * have the version and have promised as much as those, so that they would have shown such a removal, or refuse it. A
+ * drive that has the version's removal in doubt refuses nothing.
  */
-export function isLevel({ states, views, versions }: Reading): boolean {
+export function isLevel({ plant }: Setting, { states, views, versions }: Reading): boolean {
   return versions.every((version) => {
     const promised = highestOf(states.filter((_, position) => !hasCopy(views[position], version)));
+    const isRemoving = (state: State): boolean =>
+      changeOf(state).removed.includes(version.id) && plant !== "remover-is-guard";
     const isGuard = (state: State | undefined, position: number): boolean =>
-      hasCopy(views[position], version) && highestOf([state]) >= promised;
+      hasCopy(views[position], version) && highestOf([state]) >= promised && !isRemoving(state as State);
     return count(states, isGuard) >= half(states.length);
   });
 }

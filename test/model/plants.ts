@@ -41,6 +41,7 @@ export const CAUGHT_BY = {
   "removal-of-some": 2_000_613,
   "removal-takes-credit": 181,
   "removal-takes-two": 130,
+  "remover-is-guard": 12_049_806,
   "resolver-skips-precommit": 3_005_697,
   "resolver-undoes-unsure": 58,
   "retry-unclean": 16_706,

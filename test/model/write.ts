@@ -63,7 +63,7 @@ export function* commitChange(by: Coordinator, plan: Plan): Steps<Ending> {
   const doubts = reading?.states.flatMap((state) => (state?.prev == null ? [] : [state.stamp])) ?? [];
   const settles = doubts.filter((stamp) => reading?.rolledBack.has(stamp) === false);
   let floor = highestOf(reading?.states ?? []);
-  if (reading !== null && !isLevel(reading) && by.world.plant !== "write-overtakes-removal") {
+  if (reading !== null && !isLevel(by.world, reading) && by.world.plant !== "write-overtakes-removal") {
     yield* fenceAll(by, by.stampAbove(floor));
     return "overtaken";
   }

@@ -19,6 +19,7 @@ import { readQuorum } from "../set/quorum.ts";
 import { callDrives } from "../set/write-to-drives.ts";
 import { type CommitPlan, isRemoval, removedIn } from "./commit-plan.ts";
 import { Contention } from "./contention.ts";
+import { changeOf } from "./doubts.ts";
 import type { MergedVersion } from "./merge-versions.ts";
 import { type NextStep, nextStep } from "./next-step.ts";
 import { keepUnchanged } from "./other-pools.ts";
@@ -75,17 +76,21 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
  * A removal leaves only a promise on a drive that lacks the version. Such a drive could count for the removal and then
  * for a write that depends on the version. So half of the drives must have the version and an equally high promise:
  * they have either reported that removal or will refuse it. Otherwise the drives are fenced and the key must be reread.
+ * A drive that has accepted the removal is not one of that half, although the reading has rolled the removal back.
  */
-async function requirePromisesCover(set: ErasureSet, { key, states, merged }: KeyReading, floor: Stamp): Promise<void> {
+async function requirePromisesCover(set: ErasureSet, reading: KeyReading, floor: Stamp): Promise<void> {
+  const { key, states, merged } = reading;
   const fence = set.resources.stamps.above(floor);
   const half = readQuorum(set.size);
   const promises = states.map((state) => (state === undefined ? 0n : later(state.promised, state.stamp)));
+  const removals = states.map((state) => new Set(state?.prev == null ? [] : changeOf(state).removed));
 
-  const isCovered = ({ copies }: MergedVersion): boolean => {
+  const isCovered = ({ header, copies }: MergedVersion): boolean => {
     // A drive whose promise no stamp can exceed accepts no write.
     const withoutCopy = promises.filter((promised, i) => !copies.includes(i) && promised < fence);
     const highest = withoutCopy.reduce(later, 0n);
-    return copies.filter((i) => (promises[i] as Stamp) >= highest).length >= Math.min(half, copies.length);
+    const keepers = copies.filter((i) => removals[i]?.has(header.versionId) !== true);
+    return keepers.filter((i) => (promises[i] as Stamp) >= highest).length >= Math.min(half, keepers.length);
   };
   if (merged.versions.every(isCovered)) return;
 

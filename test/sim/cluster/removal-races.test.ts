@@ -5,6 +5,7 @@
  */
 import { expect, test } from "bun:test";
 import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
+import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { DELAYED, key, PATH, Race, REFUSED } from "./race.ts";
 
 /** Three drives. The first two have the content 1. */
@@ -58,6 +59,26 @@ test("a removal and a write on one condition do not both count a drive that lack
   await write();
   await at.get(3);
   at.expect("ok ok refused 0");
+});
+
+test("a drive that has a removal in doubt does not vouch that the removal cannot commit", async () => {
+  const at = await Race.start({ nodes: 5, parity: 2, isEmpty: true });
+  const missed = at.disturb(3, "commit", [3], REFUSED);
+  await at.put(3);
+  await missed();
+
+  // Drive 4 accepts the removal, and drive 3 counts for it. Another request raises the promises of drives 2 and 5.
+  at.disturb(1, "commit", [2, 5], REFUSED);
+  const removal = at.disturb(1, "commit", [1], DELAYED);
+  await at.run(at.clients.removeIf({ node: 1, key }, 1));
+  const { drives, resources } = at.set(5);
+  for (const drive of [drives[1], drives[4]]) await at.run((drive as Drive).fence(PATH, resources.stamps.above(0n)));
+
+  at.disturb(2, "commit", [1], REFUSED);
+  await at.run(at.clients.removeIf({ node: 2, key }, 1));
+  await removal();
+  await at.get(3);
+  at.expect("ok refused ok 0", "ok ok refused 0");
 });
 
 test("a drive that lacks a version does not count for its removal while it has a competing write in doubt", async () => {

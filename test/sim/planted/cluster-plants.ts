@@ -74,6 +74,14 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     test: "competing write in doubt",
   },
   {
+    name: "nodes: a drive vouches against the removal that it has accepted",
+    file: COMMIT,
+    find: "removals[i]?.has(header.versionId) !== true",
+    replace: "true",
+    by: REMOVALS,
+    test: "does not vouch",
+  },
+  {
     name: "nodes: a write overtakes a removal",
     file: COMMIT,
     find: "if (merged.versions.every(isCovered)) return;",
