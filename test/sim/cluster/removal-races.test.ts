@@ -4,6 +4,7 @@
  * that.
  */
 import { expect, test } from "bun:test";
+import { present } from "../../../src/core/assert.ts";
 import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { DELAYED, key, PATH, Race, REFUSED } from "./race.ts";
@@ -101,7 +102,8 @@ test("a drive that lacks a version does not count for its removal while it has a
 test("a removal of two versions is not rolled back because one of them was written again", async () => {
   const at = await Race.start();
   await at.put(1, { isVersioned: true });
-  const { id } = at.clients.histories.get(key)?.at(-1)?.action as { id: string };
+  const { action } = present(at.clients.histories.get(key)?.at(-1), "the put");
+  const { id } = action as { id: string };
 
   // Drive 1 misses the removal, and drive 2 keeps it in doubt.
   const missed = [at.disturb(1, "commit", [1], REFUSED), at.disturb(1, "settle", [2], REFUSED)];
