@@ -234,12 +234,13 @@ export function hasShards({ views }: Reading, version: Version): boolean {
 
 /** True if the responses may be from before and after a change. */
 export function mayBeMoving({ shape: { size }, plant }: Setting, reading: Reading): boolean {
-  const { states, views, versions, hasRemnants } = reading;
+  const { states, views, versions, hasRemnants, rolledBack } = reading;
   if (plant === "no-second-look") return false;
   if (hasRemnants) return true;
   const newest = Math.max(...states.map((state) => state?.stamp ?? 0));
   const shown = count(states, (state) => state?.stamp === newest);
   if (2 * shown < size) return true;
+  if (rolledBack.has(newest) && plant !== "rollback-at-first-look") return true;
   if (plant === "few-copies-suffice") return false;
   const isHeld = (view: Versions | undefined, version: Version): boolean =>
     view?.some((held) => isSame(held, version)) === true;

@@ -14,7 +14,7 @@ export const CAUGHT_BY = {
   "few-without-fence": 1_008_757,
   "few-copies-suffice": 62_669,
   "forgotten-is-gone": 124,
-  "half-fence": 1_000_361,
+  "half-fence": 1_000_823,
   "help-any": 14_587,
   "help-late": 126,
   "help-passes-removal": 126,
@@ -29,9 +29,9 @@ export const CAUGHT_BY = {
   "one-quorum": 4_085,
   "patch-of-some": 6_007_177,
   "patch-on-old-metadata": 2_059,
-  "precommit-not-kept": 3_000_087,
-  "prior-as-blind": 8_300,
-  "prior-as-seen": 8_300,
+  "precommit-not-kept": 3_000_156,
+  "prior-as-blind": 48,
+  "prior-as-seen": 10_990,
   "promises-not-covered": 946,
   "read-no-quorum": 43,
   "reader-counts-absence": 18_718,
@@ -42,21 +42,21 @@ export const CAUGHT_BY = {
   "removal-takes-credit": 181,
   "removal-takes-two": 130,
   "remover-is-guard": 12_049_806,
-  "resolver-skips-precommit": 3_005_697,
+  "resolver-skips-precommit": 3_015_868,
   "resolver-undoes-unsure": 58,
   "retry-unclean": 16_706,
-  "rewrite-undoes-removal": 3_086_344_933,
   "rival-is-evidence": 943,
+  "rollback-at-first-look": 3_153_527_098,
   "settled-once": 68,
   "time-for-stamp": 4_000_027,
-  "undo-not-fenced": 221,
+  "undo-not-fenced": 1_736,
   "unread-is-asked": 10_465,
   "write-overtakes-removal": 17_665,
   "writer-undoes-unsure": 242,
 } as const;
 
 /** Each of these has a run in schedules.ts that is not linearizable with it. */
-export const CAUGHT_BY_SCHEDULE = ["help-patches-one", "patched-one-ignored"] as const;
+export const CAUGHT_BY_SCHEDULE = ["help-patches-one", "patched-one-ignored", "rewrite-undoes-removal"] as const;
 export type DirectedPlant = (typeof CAUGHT_BY_SCHEDULE)[number];
 
 /** No seed is known to catch these. Their rules rest on reasoning, and most have a test in test/sim/cluster. */

@@ -23,7 +23,7 @@ const TWO_VERSIONS: readonly Step[] = [
 ];
 const TAG_BOTH: Action = { kind: "tag", name: "tag", value: 3, ids: ["v1", "v2"] };
 const GET_FIRST: Action = { kind: "get", id: "v1" };
-const REMOVE_SECOND: Action = { kind: "remove", id: "v2", isPlain: false, over: null };
+const REMOVE_SECOND = { kind: "remove", id: "v2", isPlain: false, over: null } as const;
 
 const SCHEDULES: Record<DirectedPlant, readonly Step[]> = {
   // Only drive 0 gets the patch. If drive 1 is rolled forward with a part of it, the tag of v1 comes and goes.
@@ -41,6 +41,14 @@ const SCHEDULES: Record<DirectedPlant, readonly Step[]> = {
     { action: REMOVE_SECOND, reach: { others: [1, 2] } },
     { action: "resolve", reach: { others: ALL } },
     { action: GET_FIRST, reach: { others: [0, 2] } },
+  ],
+  // Drive 0 keeps an acknowledged removal in doubt. If the new v2 on drive 1 counts against it, v1 is back.
+  "rewrite-undoes-removal": [
+    ...TWO_VERSIONS,
+    { action: { ...REMOVE_SECOND, also: ["v1"] }, reach: { settle: [1], others: [0, 1] } },
+    { action: { kind: "put", id: "v2", content: 3, over: null }, reach: { others: [1, 2] } },
+    { action: "resolve", reach: { others: ALL } },
+    { action: GET_FIRST, reach: { others: ALL } },
   ],
 };
 

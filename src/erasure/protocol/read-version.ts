@@ -207,7 +207,7 @@ function stable(set: ErasureSet, reading: KeyReading, how: ReadCall, by = reconc
  * most half of the drives show a version with its metadata. The others may have removed it, or the write was refused
  * and then settled after a newer one that these responses do not show.
  */
-function mayBeChanging(set: ErasureSet, { merged, states }: KeyReading): boolean {
+function mayBeChanging(set: ErasureSet, { merged, states, rolledBack }: KeyReading): boolean {
   if (merged.hasRemnants) return true;
 
   let newest = 0n;
@@ -219,6 +219,8 @@ function mayBeChanging(set: ErasureSet, { merged, states }: KeyReading): boolean
   }
 
   if (2 * shown < set.size) return true;
+  // The write may have been committed, and then removed from a drive that responded later and has forgotten its stamp.
+  if (rolledBack.has(newest)) return true;
   return merged.versions.some(({ holders }) => holders.length < majorityOf(set.size));
 }
 

@@ -57,6 +57,23 @@ test("a removal whose outcome is unknown does not go on to remove a newer versio
   at.expect("ok ok 2");
 });
 
+test.each([1, 2, 3, 4])("the late response of drive %d does not make a committed write seem refused", async (late) => {
+  const at = await Race.start();
+  const [missing = 0, ...holders] = [1, 2, 3, 4].filter((number) => number !== late);
+  const writing = [at.disturb(missing, "commit", [missing], REFUSED), at.disturb(missing, "settle", holders, REFUSED)];
+  await at.put(missing);
+  for (const end of writing) await end();
+
+  const [reader = 0, remover = 0] = holders;
+  at.waitsForReads(reader);
+  const response = at.disturb(reader, "read", [late], DELAYED);
+  await at.run(at.clients.get({ node: reader, key }, { id: null }));
+  await at.run(at.clients.remove({ node: remover, key }, "null", false));
+  await at.restart(late);
+  await response();
+  at.expect("ok ok 0 ok", "ok ok 2 ok");
+});
+
 test("a drive that missed a write cannot say alone that the key is absent", async () => {
   const at = await Race.start({ isEmpty: true });
   at.disturb(1, "all", [4], REFUSED);

@@ -243,6 +243,14 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     test: "before and after",
   },
   {
+    name: "nodes: rollback-at-first-look",
+    file: "src/erasure/protocol/read-version.ts",
+    find: "if (rolledBack.has(newest)) return true;",
+    replace: "",
+    by: RACES,
+    test: "seem refused",
+  },
+  {
     name: "nodes: doubt-as-settled",
     file: DOUBTS,
     find: 'if (verdict === "committed") continue;',
