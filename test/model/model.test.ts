@@ -37,7 +37,8 @@ test.each([...CAUGHT_BY_SCHEDULE])("the planted bug %s is caught by its schedule
 
   const history = runSchedule(plant, null);
   expect(canBe(history)).toBe(true);
-  expect(history.at(-1)).toMatchObject({ outcome: "ok", seen: { tag: 3 } });
+  const seen = plant === "rewrite-undoes-removal" ? { content: 0 } : { tag: 3 };
+  expect(history.at(-1)).toMatchObject({ outcome: "ok", seen });
 });
 
 test("the protocol's page cites each planted bug with the seed that catches it", () => {
