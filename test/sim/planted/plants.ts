@@ -268,7 +268,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a stale drive counts as one that took a delete",
     file: "src/erasure/protocol/doubts.ts",
-    find: "hasVersion(settledOf(state), ids) || hasVersion(state.meta, ids)",
+    find: "isAgainstRemoval([...own, ...versionsOf(state.meta)], removed, stamp)",
     replace:
       "versionsOf(doubt.prev?.meta ?? null).some((one) => versionsOf(state.meta).some((v) => isOrFollows(v, one, stamp)))",
     by: "test/unit/erasure/doubts.test.ts",
