@@ -203,9 +203,13 @@ export class Drive {
    * The key leaves the drive's memory, by a restart or because other keys were used. One floor for all keys remains,
    * which other keys may have raised to `others`. `isApplied`: the log has no record of the key any more, so that its
    * stamp is the time of its newest version.
+   *
+   * The floor is above the key's promise. A roll-forward raises no promise, so once its stamp is forgotten, the drive
+   * would otherwise meet the condition of a writer that read it before.
    */
   forget(others: Stamp, isApplied: boolean): void {
-    const floor = Math.max(others, this.promised, this.last);
+    const highest = Math.max(this.promised, this.last);
+    const floor = Math.max(others, this.plant === "floor-at-promise" ? highest : highest + 1);
     this.promised = floor;
     this.last = floor;
     this.accepted = [];

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { canBe } from "../sim/cluster/key-history.ts";
-import { CAUGHT_BY, CAUGHT_BY_SCHEDULE, type Plant } from "./plants.ts";
+import { CAUGHT_BY, CAUGHT_BY_SCHEDULE, type DirectedPlant, type Plant } from "./plants.ts";
 import { FIRST_SEED, runModel } from "./run.ts";
 import { runSchedule } from "./schedules.ts";
 
@@ -32,13 +32,19 @@ test.each(Object.entries(CAUGHT_BY))(
   },
 );
 
+const LAST_SEEN: Record<DirectedPlant, object> = {
+  "help-patches-one": { tag: 3 },
+  "marker-from-few": { content: 2 },
+  "patched-one-ignored": { tag: 3 },
+  "rewrite-undoes-removal": { content: 0 },
+};
+
 test.each([...CAUGHT_BY_SCHEDULE])("the planted bug %s is caught by its schedule, which passes without it", (plant) => {
   expect(canBe(runSchedule(plant, plant))).toBe(false);
 
   const history = runSchedule(plant, null);
   expect(canBe(history)).toBe(true);
-  const seen = plant === "rewrite-undoes-removal" ? { content: 0 } : { tag: 3 };
-  expect(history.at(-1)).toMatchObject({ outcome: "ok", seen });
+  expect(history.at(-1)).toMatchObject({ outcome: "ok", seen: LAST_SEEN[plant] });
 });
 
 test("the protocol's page cites each planted bug with the seed that catches it", () => {

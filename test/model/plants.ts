@@ -10,9 +10,10 @@ export const CAUGHT_BY = {
   "fence-without-version": 1_001_525,
   "few-are-helped": 1_002_238,
   "few-pass-removal": 5_000_982,
-  "few-without-basis": 5_000_280,
+  "few-without-basis": 5_000_679,
   "few-without-fence": 1_008_757,
   "few-copies-suffice": 62_669,
+  "floor-at-promise": 215_845_865,
   "forgotten-is-gone": 124,
   "half-fence": 1_000_823,
   "help-any": 14_587,
@@ -21,11 +22,10 @@ export const CAUGHT_BY = {
   "help-patches-the-holder": 82_288,
   "help-with-planned-patch": 3_860_886_793,
   "looks-by-stamps": 136,
-  "marker-from-few": 28_981,
   "no-second-look": 238,
   "old-metadata-win": 14_587,
   "one-copy-counts": 90_750,
-  "one-later-patch": 6_000_547,
+  "one-later-patch": 6_001_292,
   "one-quorum": 4_085,
   "patch-of-some": 6_007_177,
   "patch-on-old-metadata": 2_059,
@@ -36,7 +36,7 @@ export const CAUGHT_BY = {
   "read-no-quorum": 43,
   "reader-counts-absence": 18_718,
   "reader-skips-precommit": 3_000_027,
-  "refusal-is-proof": 342,
+  "refusal-is-proof": 1_198,
   "refusal-not-kept": 126,
   "removal-of-some": 2_000_613,
   "removal-takes-credit": 181,
@@ -56,7 +56,12 @@ export const CAUGHT_BY = {
 } as const;
 
 /** Each of these has a run in schedules.ts that is not linearizable with it. */
-export const CAUGHT_BY_SCHEDULE = ["help-patches-one", "patched-one-ignored", "rewrite-undoes-removal"] as const;
+export const CAUGHT_BY_SCHEDULE = [
+  "help-patches-one",
+  "marker-from-few",
+  "patched-one-ignored",
+  "rewrite-undoes-removal",
+] as const;
 export type DirectedPlant = (typeof CAUGHT_BY_SCHEDULE)[number];
 
 /** No seed is known to catch these. Their rules rest on reasoning, and most have a test in test/sim/cluster. */

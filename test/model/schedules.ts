@@ -34,6 +34,14 @@ const SCHEDULES: Record<DirectedPlant, readonly Step[]> = {
     { action: GET_FIRST, reach: { others: [0, 1] } },
     { action: GET_FIRST, reach: { others: [1, 2] } },
   ],
+  // Drive 0 misses the removal of a marker that it has in doubt. If it suffices for a roll-forward, the marker is back.
+  "marker-from-few": [
+    ...TWO_VERSIONS,
+    { action: { kind: "mark", id: "v3" }, reach: { read: ALL, commit: [0, 1], others: [] } },
+    { action: { ...REMOVE_SECOND, id: "v3" }, reach: { read: ALL, others: [1, 2] } },
+    { action: "resolve", reach: { others: [0, 2] } },
+    { action: { kind: "get", id: null }, reach: { others: ALL } },
+  ],
   // Drive 0 keeps an acknowledged patch in doubt. If v1 on drive 1 does not prove the commit, drive 0 is rolled back.
   "patched-one-ignored": [
     ...TWO_VERSIONS,
