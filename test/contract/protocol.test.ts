@@ -328,6 +328,21 @@ for (const maker of DRIVE_MAKERS) {
       expect(await commit(await reopen(), put(20n, "late"), 20n)).toBe("stale");
     });
 
+    on("a condition that a roll-forward has ended does not hold again after a restart", async (drive, reopen) => {
+      if (!(drive instanceof LocalDrive)) return; // only a flush makes a drive forget
+      const older = "11111111-2222-4333-8444-555555555555";
+      expect(await commit(drive, put(5n, "older", { versionId: older }), 5n)).toBe("accepted");
+      must(await drive.settle(KEY, 5n));
+      await settled(drive, 10n, "newer");
+      const { stamp: prior, promised } = must(await drive.fence(KEY, 30n)).state;
+
+      expect(must(await drive.rollForward(KEY, 30n, 20n, remove(older)))).toBe(true);
+      must(await drive.settle(KEY, 20n));
+      await drive.flush();
+
+      expect(await commit(await reopen(), put(50n, "late"), 50n, { prior, promised })).toBe("prior");
+    });
+
     on("a roll-forward is refused after a removal that found nothing", async (drive) => {
       must(await drive.fence(KEY, 30n));
       expect(await commit(drive, remove("null"), 40n)).toBe("missing");

@@ -508,7 +508,8 @@ export class ApplyLog {
     const unsynced = await this.sync();
     if (unsynced !== null) return unsynced;
 
-    const next: CheckpointNote = { sequence, floor: memory.highest, isClean: false, session, mark, ...place };
+    const floor = memory.floorAfterRestart;
+    const next: CheckpointNote = { sequence, floor, isClean: false, session, mark, ...place };
     const noted = await note.write(next);
     if (noted !== 0) return files.error("write the checkpoint", noted);
 

@@ -223,7 +223,7 @@ export class DriveLog {
     const isEmpty = end.segment === null;
     const next: CheckpointNote = {
       sequence: isEmpty ? end.sequence : note.sequence,
-      floor: memory.highest,
+      floor: memory.floorAfterRestart,
       isClean: false,
       session,
       segment: isEmpty ? -1 : note.segment,
@@ -316,7 +316,8 @@ export class DriveLog {
     const { files, disk } = this.options;
     if (isEmpty) {
       const sequence = this.log.durableSequence;
-      await noteFile.write({ sequence, floor: memory.highest, isClean: true, session, segment: -1, offset: 0, mark });
+      const floor = memory.floorAfterRestart;
+      await noteFile.write({ sequence, floor, isClean: true, session, segment: -1, offset: 0, mark });
       await disk.run([step.unlink(markerOf(files.root, session), Ignore.any)]); // a clean log needs no marker
     }
     await segments.close();

@@ -3,6 +3,9 @@
  * (docs/internals/protocol.md §1). Long-unused keys are evicted and summarized by one stamp, the floor: any of them may
  * have promised, fenced and accepted up to that stamp. This is volatile state; after a restart the commit log restores
  * it, and the checkpoint file restores the floor.
+ *
+ * A key that is forgotten always shows a higher promise than before. A roll-forward changes a key without raising its
+ * promise. Once that stamp is forgotten too, only the floor refuses a writer that read the key before the change.
  */
 import { Generations } from "../../core/generations.ts";
 import type { Stamp } from "./drive.ts";
@@ -35,8 +38,8 @@ export function hasAccepted({ stamp, earlier }: Memory, accepted: Stamp): boolea
 
 export class KeyMemory {
   private readonly keys: Generations<Memory>;
-  /** The highest stamp that any key promised or accepted. It is the floor after a restart. */
-  highest: Stamp;
+  /** The highest stamp that any key promised or accepted since the start. */
+  private highest: Stamp = 0n;
 
   constructor(
     private floor: Stamp,
@@ -45,8 +48,14 @@ export class KeyMemory {
     const capacity = Math.min(Math.max(keysMax, REMEMBERED_MIN), REMEMBERED_MAX);
     this.keys = new Generations<Memory>(capacity, (forgotten) => {
       for (const { promised, last } of forgotten.values()) this.floor = later(this.floor, later(promised, last));
+      if (forgotten.size > 0) this.floor += 1n;
     });
-    this.highest = floor;
+  }
+
+  /** The floor for a checkpoint, which lets a restart forget all keys. It stays 0 on a drive that was never written. */
+  get floorAfterRestart(): Stamp {
+    const shown = later(this.floor, this.highest);
+    return shown === 0n ? 0n : shown + 1n;
   }
 
   get(name: string): Memory | undefined {

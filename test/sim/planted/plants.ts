@@ -172,8 +172,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "checkpoint before the sync of the tree",
     file: "src/storage/commit/apply-log.ts",
-    find: "    const unsynced = await this.sync();\n    if (unsynced !== null) return unsynced;\n\n    const next",
-    replace: "    const next",
+    find: "    const unsynced = await this.sync();\n    if (unsynced !== null) return unsynced;\n\n    const floor",
+    replace: "    const floor",
     by: "test/sim/storage/commit-log-crash.test.ts",
     test: "acknowledged operations survive",
   },

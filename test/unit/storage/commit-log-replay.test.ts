@@ -154,7 +154,7 @@ test("a log gets a new mark after a clean stop and keeps its mark after a crash"
   await openDrive(crashed);
   expect([await markOf(crashed), first === 0]).toEqual([first, false]);
   await drive.close();
-  await write(await openDrive(disk), "key", 11n, "y");
+  await write(await openDrive(disk), "key", 20n, "y");
   expect(await markOf(disk)).not.toBe(first);
 });
 
@@ -182,7 +182,7 @@ test("a log from before there were marks is read, and gets one when it is stoppe
   const crashed = await openDrive(old.fork(3));
   expect({ key: await tagAt(crashed, "key"), more: await tagAt(crashed, "more") }).toEqual({ key: "x", more: "y" });
   await again.close();
-  await write(await openDrive(old), "key", 12n, "z");
+  await write(await openDrive(old), "key", 20n, "z");
   expect(claimedMark(await bytesOf(old, SEGMENT), 0)).toBeGreaterThan(0);
 });
 
