@@ -69,6 +69,9 @@ seeds = SHERD_$(1)_SEED=$(SEED) SHERD_$(1)_SEEDS=$(or $(SEEDS),$(2)) SHERD_$(1)_
 nightly: build ## fresh seeds of the models, simulators and fuzzers, planted bugs and linearizability: MINUTES=n (60), SUITES="model fuzz" picks some
 	@MINUTES=$(MINUTES) SUITES='$(SUITES)' bun test/nightly/main.ts
 
+search: setup ## random scripts of late and lost messages on the code of the protocol: MINUTES=n of CPU time (1) or SEEDS=n, FROM=n sets the first seed, SEED=n or SCRIPT=text traces one run
+	@scripts/codec.sh && MINUTES=$(MINUTES) SEED=$(SEED) SEEDS=$(SEEDS) FROM=$(FROM) SCRIPT='$(SCRIPT)' WITHOUT='$(WITHOUT)' bun test/search/main.ts
+
 model: setup ## the model of the protocol: SEEDS=n sets the number of runs (50000), FROM=n sets the first seed, SEED=n traces one run, PLANT=name plants a bug
 	@SEED=$(SEED) SEEDS=$(SEEDS) FROM=$(FROM) PLANT='$(PLANT)' bun test/model/main.ts
 

@@ -1,0 +1,87 @@
+/** What the nodes of a run share: the drives, the time, and the first problem that was found. */
+import type { Stamp } from "../../src/storage/drive/drive.ts";
+import { MemoryDrive } from "./memory-drive.ts";
+import { type Shape, sizeOf, type Upset } from "./script.ts";
+
+export const START_MS = 1_700_000_000_000;
+/** A writer relies on it that no drive is replaced and rebuilt within this time (`REFUSAL_MS` of write-outcome.ts). */
+const REBUILD_MS = 10_000;
+
+export class World {
+  /** Of all pools, one after the other. */
+  readonly drives: MemoryDrive[];
+  /** The number of drives in a set. */
+  readonly size: number;
+
+  nowMs = START_MS;
+  /** The time that has passed on every node, even on one that is waiting. */
+  skippedMs = 0;
+  problem: string | null = null;
+  hasLostDrive = false;
+
+  /** For each stamp, the most drives that have held it at once. */
+  readonly mostHolders = new Map<Stamp, number>();
+  readonly acknowledged = new Set<Stamp>();
+  /** The stamps of which their writers have concluded that they never take effect. */
+  readonly gone = new Set<Stamp>();
+
+  private uuids = 0;
+
+  constructor(readonly shape: Shape) {
+    this.size = sizeOf(shape);
+    this.drives = Array.from({ length: shape.pools * this.size }, () => this.newDrive());
+  }
+
+  private newDrive(): MemoryDrive {
+    return new MemoryDrive((stamp) => {
+      const holders = this.drives.filter(({ held }) => held.has(stamp)).length;
+      this.mostHolders.set(stamp, Math.max(holders, this.mostHolders.get(stamp) ?? 0));
+    });
+  }
+
+  drive(index: number): MemoryDrive {
+    const drive = this.drives[index];
+    if (drive === undefined) throw new Error(`there is no drive ${index}`);
+    return drive;
+  }
+
+  poolOf(drive: number): number {
+    return Math.floor(drive / this.size);
+  }
+
+  /** The part of a list over all drives that belongs to one pool. */
+  inPool<T>(pool: number, all: readonly T[]): T[] {
+    return all.slice(pool * this.size, (pool + 1) * this.size);
+  }
+
+  fail(problem: string): void {
+    this.problem ??= problem;
+  }
+
+  uuid(): string {
+    this.uuids++;
+    return `00000000-0000-4000-9000-${String(this.uuids).padStart(12, "0")}`;
+  }
+
+  /** `isBusy`: other keys of the drive have been written just now. */
+  upset(how: Upset, index: number, isBusy: boolean): void {
+    if (how === "replace") this.replace(index);
+    else this.drive(index)[how](isBusy ? BigInt(this.nowMs + 1) * 1_000_000n - 1n : 0n);
+  }
+
+  /** An acknowledged write survives the loss of one drive, if the set has room for a spare shard (ADR 0057). */
+  private replace(index: number): void {
+    if (this.hasLostDrive || this.size < 4) return;
+    this.hasLostDrive = true;
+
+    const drive = this.newDrive();
+    drive.isIncomplete = true;
+    this.drives[index] = drive;
+  }
+
+  endRebuild(drive: MemoryDrive): void {
+    drive.isIncomplete = false;
+    this.nowMs += REBUILD_MS;
+    this.skippedMs += REBUILD_MS;
+  }
+}
