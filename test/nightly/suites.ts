@@ -9,6 +9,7 @@ import { BATCH_SEEDS_MAX, captures, freshSeed, type Suite, seededTask, type Task
 /** The first turns come in this order, so those whose jobs cannot be short are last. */
 export function allSuites(): Suite[] {
   return [
+    { name: "search", share: 12, tasks: [wholeTarget("search", 200)] },
     { name: "model", share: 2, tasks: modelTasks() },
     { name: "model-pools", share: 1, tasks: [wholeTarget("model-pools", 500)] },
     { name: "sim", share: 2, tasks: seededFiles("SIM").map((file) => fileTask("sim", file)) },
