@@ -15,7 +15,7 @@ export function shrink(script: Script, problem: string): Script {
 function* simplerScripts({ shape, turns }: Script): Generator<Script> {
   for (const i of turns.keys()) yield { shape, turns: turns.toSpliced(i, 1) };
 
-  for (const simplify of [withoutSetting, withPlainerLetter]) {
+  for (const simplify of [withoutSetting, withEarlierRound, withPlainerLetter]) {
     for (const [i, turn] of turns.entries()) {
       for (const simpler of simplify(turn)) yield { shape, turns: turns.with(i, simpler) };
     }
@@ -34,6 +34,14 @@ function* withoutSetting(turn: Turn): Generator<Turn> {
 
   for (const name of ["clock", "node", "pick", "drive"] as const) {
     if (turn[name] !== TURN_DEFAULTS[name]) yield { ...turn, [name]: TURN_DEFAULTS[name] };
+  }
+}
+
+function* withEarlierRound(turn: Turn): Generator<Turn> {
+  for (const [round, pattern] of Object.entries(turn.fates)) {
+    const earlier = round.replace(/\d+$/, (count) => String(Math.max(1, Number(count) - 1)));
+    const { [round]: _, ...others } = turn.fates;
+    if (!(earlier in turn.fates)) yield { ...turn, fates: { ...others, [earlier]: pattern } };
   }
 }
 
