@@ -58,7 +58,7 @@ class NodeClock implements Clock {
   }
 
   elapsedMs(): number {
-    return this.ownMs + this.world.skippedMs;
+    return this.ownMs;
   }
 
   sleep(): Promise<void> {
@@ -108,6 +108,8 @@ const REMOTE_DRIVE = {
 
 export class Node {
   readonly pools: Pools;
+  /** The drive of each call that has failed. */
+  readonly failures: number[] = [];
   private readonly clock: NodeClock;
   private readonly sent: Call[] = [];
   private unanswered = 0;
@@ -167,13 +169,14 @@ export class Node {
   }
 
   private send(kind: CallKind, drive: number, given: readonly unknown[]): Promise<DriveOutcome<unknown>> {
-    // A call that is held does not outlast the exchange of a drive. It is the old drive that responds, late.
+    // A call that is held never reaches a drive that replaces this one.
     const target = this.world.drive(drive);
     this.unanswered++;
 
     return new Promise((resolve) => {
       const respond = (outcome: DriveOutcome<unknown>): void => {
         this.unanswered--;
+        if (!outcome.ok) this.failures.push(drive);
         resolve(outcome);
       };
       this.sent.push({ kind, drive, run: () => target.call(kind, given), respond });

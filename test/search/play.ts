@@ -88,6 +88,7 @@ export class Play {
     const { kind, drive, pick } = turn;
     this.trace?.turn(turn);
 
+    if (kind === "replace") this.killWaitingNodes();
     if (isUpset(kind)) this.world.upset(kind, drive, pick % 2 === 1);
     else if (kind === "resume") this.resume(pick, fates);
     else if (isChore(kind)) this.begin(turn, fates, ({ node }) => performChore(node, kind, drive).catch(outcomeOf));
@@ -103,15 +104,26 @@ export class Play {
     const plain = { ...TURN_DEFAULTS, fates: {} };
     for (let n = 0; n < RESUMES_MAX && this.hasHeldCalls; n++) this.take({ ...plain, kind: "resume" });
 
-    for (let n = 0; n < HEALS_MAX * world.shape.pools; n++) {
-      const drive = this.states.findIndex(({ prev, isIncomplete }) => prev !== null || isIncomplete === true);
-      if (drive >= 0) this.take({ ...plain, kind: "heal", drive });
-    }
+    for (let pool = 0; pool < world.shape.pools; pool++) this.heal(pool);
 
     this.trace?.end(this.history);
     if (world.problem !== null) return world.problem;
     if (!canBe(this.history)) return "not linearizable";
     return this.lemmas.broken ?? this.problemAtRest();
+  }
+
+  /** New nodes heal first. Then the others replay their hints, which may be the only proof of a removal. */
+  private heal(pool: number): void {
+    const { world } = this;
+    const turn: Turn = { ...TURN_DEFAULTS, kind: "heal", drive: pool * world.size, fates: {} };
+    const isDue = (): boolean =>
+      world.inPool(pool, this.states).some(({ prev, isIncomplete }) => prev !== null || isIncomplete === true);
+
+    for (let n = 0; n < HEALS_MAX && isDue(); n++) this.take(turn);
+    if (!world.hasLostDrive) return;
+
+    const nodes = this.actors.length;
+    for (let node = 1; node <= nodes && locateOnAll(world, this.states) === null; node++) this.take({ ...turn, node });
   }
 
   private problemAtRest(): string | null {
@@ -126,6 +138,11 @@ export class Play {
   }
 
   // ---- requests
+
+  /** The protocol assumes that no request outlasts the exchange of a drive, which forgets what it has promised. */
+  private killWaitingNodes(): void {
+    for (const actor of this.actors) if (actor.isBusy) actor.held = [];
+  }
 
   private resume(pick: number, fates: Fates): void {
     const waiting = this.actors.filter(({ held }) => held.length > 0);

@@ -122,8 +122,10 @@ export async function perform(node: Node, action: Action, drive: number): Promis
   if (several !== null) return await changeSeveral(node, action, several.map(versionIdOf));
 
   const isPlainRemoval = action.kind === "remove" && action.isPlain;
-  const guess = isPlainRemoval && world.shape.pools === 1 ? world.drive(drive).state : null;
-  const committed = await withLocalState(set, guess, () => commit(node, { ...planOf(action, set), isPlainRemoval }));
+  const begin = (): Promise<Committed | null> => commit(node, { ...planOf(action, set), isPlainRemoval });
+  const committed = await (isPlainRemoval && world.shape.pools === 1
+    ? withLocalDrive(set, drive % set.size, world.drive(drive).state, begin)
+    : begin());
   if (committed !== null && action.kind !== "remove") world.acknowledged.add(committed.stamp);
   return { outcomes: [committed === null ? "refused" : "ok"], seen: null };
 }
@@ -136,10 +138,12 @@ function chooseSet({ pools }: Node, pool: number): ErasureSet {
 }
 
 /** A plain removal guesses the key's state from a drive of its own node, before its first wait. */
-function withLocalState<T>(set: ErasureSet, state: KeyState | null, begin: () => T): T {
-  if (state === null) return begin();
+function withLocalDrive<T>(set: ErasureSet, position: number, state: KeyState, begin: () => T): T {
+  // A drive under rebuild has no quick path.
+  if (state.isIncomplete === true) return begin();
+  Object.assign(set, { byNode: [position, ...set.byNode.filter((other) => other !== position)] });
 
-  const own = set.drives[set.byNode[0] as number] as { local: unknown };
+  const own = set.drives[position] as { local: unknown };
   own.local = {
     readNow() {
       own.local = null;
@@ -235,14 +239,14 @@ export async function performChore(node: Node, chore: Chore, drive: number): Pro
 }
 
 /** It also ends the rebuild of a drive that was replaced before it began, as heal/drives/rebuild.ts would. */
-async function heal({ pools, world }: Node, set: ErasureSet): Promise<void> {
-  const drives = world.inPool(set.poolIndex, world.drives);
-  const { isUndecided, lacking, silent } = await healKey(set, KEY, pools.locks, { deep: false });
+async function heal({ pools, world, failures }: Node, set: ErasureSet): Promise<void> {
+  const replaced = world.drives.findIndex(({ isIncomplete }) => isIncomplete);
+  const failuresBefore = failures.length;
+  const { isUndecided, lacking } = await healKey(set, KEY, pools.locks, { deep: false });
+  if (replaced < 0 || world.poolOf(replaced) !== set.poolIndex) return;
 
-  for (const [position, drive] of drives.entries()) {
-    const isHealed = !isUndecided && !lacking.includes(position) && !silent.includes(position);
-    if (drive.isIncomplete && isHealed) world.endRebuild(drive);
-  }
+  const isBehind = lacking.includes(replaced % set.size) || failures.includes(replaced, failuresBefore);
+  if (!isUndecided && !isBehind) world.drive(replaced).isIncomplete = false;
 }
 
 /** Stands for any request that raises the promises of some drives, and gets no further. */

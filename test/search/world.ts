@@ -1,11 +1,12 @@
 /** What the nodes of a run share: the drives, the time, and the first problem that was found. */
+import { majorityOf, versionQuorum } from "../../src/erasure/set/quorum.ts";
 import type { Stamp } from "../../src/storage/drive/drive.ts";
+import { versionsIn } from "../../src/storage/xl-meta/xl-meta.ts";
+import type { XlHeader } from "../../src/storage/xl-meta/xl-meta-header.ts";
 import { MemoryDrive } from "./memory-drive.ts";
 import { type Shape, sizeOf, type Upset } from "./script.ts";
 
 export const START_MS = 1_700_000_000_000;
-/** A writer relies on it that no drive is replaced and rebuilt within this time (`REFUSAL_MS` of write-outcome.ts). */
-const REBUILD_MS = 10_000;
 
 export class World {
   /** Of all pools, one after the other. */
@@ -14,8 +15,6 @@ export class World {
   readonly size: number;
 
   nowMs = START_MS;
-  /** The time that has passed on every node, even on one that is waiting. */
-  skippedMs = 0;
   problem: string | null = null;
   hasLostDrive = false;
 
@@ -71,7 +70,7 @@ export class World {
 
   /** An acknowledged write survives the loss of one drive, if the set has room for a spare shard (ADR 0057). */
   private replace(index: number): void {
-    if (this.hasLostDrive || this.size < 4) return;
+    if (this.hasLostDrive || this.size < 4 || this.hasIndispensableCopy(index)) return;
     this.hasLostDrive = true;
 
     const drive = this.newDrive();
@@ -79,9 +78,18 @@ export class World {
     this.drives[index] = drive;
   }
 
-  endRebuild(drive: MemoryDrive): void {
-    drive.isIncomplete = false;
-    this.nowMs += REBUILD_MS;
-    this.skippedMs += REBUILD_MS;
+  /** A write that was not acknowledged may have taken effect without a spare copy. No protocol can save it then. */
+  private hasIndispensableCopy(index: number): boolean {
+    const headersOn = ({ state }: MemoryDrive): XlHeader[] =>
+      [state.meta, state.prev?.meta ?? null].flatMap(
+        (meta) => versionsIn(meta)?.versions.map(({ header }) => header) ?? [],
+      );
+
+    return headersOn(this.drive(index)).some((header) => {
+      const isCopy = ({ writeStamp }: XlHeader): boolean => writeStamp === header.writeStamp;
+      const copies = this.drives.filter((drive) => headersOn(drive).some(isCopy)).length;
+      const needed = versionQuorum(header, this.size, this.shape.data);
+      return copies === needed && copies >= majorityOf(this.size) && !this.acknowledged.has(header.writeStamp);
+    });
   }
 }
