@@ -16,6 +16,7 @@ export interface Run extends Script {
 const CODINGS = [
   [1, 1, 1],
   [2, 1, 4],
+  [3, 0, 1],
   [2, 2, 8],
   [3, 1, 2],
   [3, 2, 5],
@@ -131,7 +132,7 @@ class Author {
     if (play.isInDoubt && this.chance(0.25)) return "resolve";
 
     const kind = this.pick(this.kinds);
-    const findsNothing = CHANGES.some((change) => change === kind) && play.states[drive]?.meta === null;
+    const findsNothing = CHANGES.some((change) => change === kind) && play.world.versionsAt(drive).length === 0;
     return findsNothing && this.chance(0.7) ? this.pick(["put", ...this.opening]) : kind;
   }
 

@@ -11,7 +11,6 @@ import { type Call, Node } from "./node.ts";
 import { Actions, partsOf, perform, performChore, type Result } from "./requests.ts";
 import { isChore, isUpset, type RequestKind, type Script, type Shape, TURN_DEFAULTS, type Turn } from "./script.ts";
 import { GHOST, type Trace } from "./trace.ts";
-import { decode } from "./views.ts";
 import { World } from "./world.ts";
 
 /** A node that has not ended after so many rounds of one turn is paused. */
@@ -173,8 +172,7 @@ export class Play {
   }
 
   private async request({ node, number }: Actor, kind: RequestKind, { drive, pick }: Turn): Promise<void> {
-    const { meta } = this.world.drive(drive).state;
-    const action = this.actions.of(kind, pick, decode(meta).copies);
+    const action = this.actions.of(kind, pick, this.world.versionsAt(drive));
 
     const begun = { node: number, start: this.tick(), end: Infinity, seen: null, words: "" };
     const parts = partsOf(action).map((part): KeyOperation => ({ ...begun, action: part, outcome: "unknown" }));

@@ -61,7 +61,7 @@ export function decode(meta: Uint8Array | null): Decoded {
 }
 
 function describeCopy({ id, content, written, tag, note, changed }: Copy): string {
-  const patch = changed === written ? "" : `/${tag}/${note}@${changed}`;
+  const patch = changed === written && tag + note === 0 ? "" : `/${tag}/${note}@${changed}`;
   return `${id}=${content}@${written}${patch}`;
 }
 

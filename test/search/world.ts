@@ -5,6 +5,7 @@ import { versionsIn } from "../../src/storage/xl-meta/xl-meta.ts";
 import type { XlHeader } from "../../src/storage/xl-meta/xl-meta-header.ts";
 import { MemoryDrive } from "./memory-drive.ts";
 import { type Shape, sizeOf, type Upset } from "./script.ts";
+import { type Copy, decode } from "./views.ts";
 
 export const START_MS = 1_700_000_000_000;
 
@@ -51,6 +52,14 @@ export class World {
   /** The part of a list over all drives that belongs to one pool. */
   inPool<T>(pool: number, all: readonly T[]): T[] {
     return all.slice(pool * this.size, (pool + 1) * this.size);
+  }
+
+  /** What a client may have seen: the versions on the drives at this position of each pool, newest first. */
+  versionsAt(index: number): Copy[] {
+    const drives = this.drives.filter((_, other) => other % this.size === index % this.size);
+    const copies = drives.flatMap(({ state }) => decode(state.meta).copies);
+    if (drives.length > 1) copies.sort((a, b) => Number(b.written - a.written));
+    return copies.filter((copy) => copies.find(({ id }) => id === copy.id) === copy);
   }
 
   fail(problem: string): void {
