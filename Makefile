@@ -69,8 +69,9 @@ seeds = SHERD_$(1)_SEED=$(SEED) SHERD_$(1)_SEEDS=$(or $(SEEDS),$(2)) SHERD_$(1)_
 nightly: build ## fresh seeds of the models, simulators and fuzzers, planted bugs and linearizability: MINUTES=n (60), SUITES="model fuzz" picks some
 	@MINUTES=$(MINUTES) SUITES='$(SUITES)' bun test/nightly/main.ts
 
-search: setup ## random scripts of late and lost messages on the code of the protocol: MINUTES=n of CPU time (1) or SEEDS=n, FROM=n sets the first seed, SEED=n or SCRIPT=text traces one run
-	@scripts/codec.sh && MINUTES=$(MINUTES) SEED=$(SEED) SEEDS=$(SEEDS) FROM=$(FROM) SCRIPT='$(SCRIPT)' WITHOUT='$(WITHOUT)' bun test/search/main.ts
+search: setup ## random scripts of late and lost messages on the code of the protocol: MINUTES=n of CPU time (1) or SEEDS=n, FROM=n sets the first seed, SEED=n or SCRIPT=text traces one run, PLANT=name plants a bug
+	@scripts/codec.sh && MINUTES=$(MINUTES) SEED=$(SEED) SEEDS=$(SEEDS) FROM=$(FROM) SCRIPT='$(SCRIPT)' WITHOUT='$(WITHOUT)' \
+		PLANT='$(PLANT)' bun $(if $(PLANT),--preload ./test/sim/planted/loader.ts) test/search/main.ts
 
 model: setup ## the model of the protocol: SEEDS=n sets the number of runs (50000), FROM=n sets the first seed, SEED=n traces one run, PLANT=name plants a bug
 	@SEED=$(SEED) SEEDS=$(SEEDS) FROM=$(FROM) PLANT='$(PLANT)' bun test/model/main.ts
@@ -92,7 +93,7 @@ sim-sites: setup ## sites with replication, lifecycle, tiers and users, under pa
 sim-weeks: setup ## a cluster and its replica live for DAYS=n (90) simulated days with constant data, and nothing may grow: SEED=n
 	@scripts/codec.sh && SHERD_WEEKS_DAYS=$(DAYS) SHERD_WEEKS_SEED=$(SEED) scripts/test-summary.sh test/sim/weeks/weeks.trial.ts
 
-sim-planted: setup ## bugs planted in the code, one by one: each must be caught within ten minutes; PLANT=name tries one, PLANT=nodes those of a cluster, PLANT=sites those of replication, PLANT=space those of full drives
+sim-planted: setup ## bugs planted in the code, one by one: each must be caught within ten minutes; PLANT=name tries one, PLANT=nodes those of a cluster, PLANT=scripts those that test/search catches, PLANT=sites those of replication, PLANT=space those of full drives
 	@scripts/codec.sh && PLANT="$(PLANT)" bun test/sim/planted/main.ts
 
 crash-points: setup ## a recorded run of the storage layer, and the last renames of a resize, with a power cut at every step, unsynced writes lost in sampled subsets: SEED=n, SEEDS=n (2), FROM=n

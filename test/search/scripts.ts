@@ -72,6 +72,14 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     put
     tag rest=...x
     tag pick=1 read1=...x rest=..t.`,
+  "a drive that never had the version does not count against its removal": `3+2
+    put commit1=..x..
+    remove commit1=.xxh.
+    resolve`,
+  "a short write is not gone while a resolver can roll it forward": `2+2
+    put
+    tag commit1=..tt rollBack1=xx..
+    resolve rest=...x`,
 
   // ---- conditions
 
@@ -94,6 +102,17 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     put-if drive=2 commit1=x..
     resolve
     resume`,
+  "a drive that forgets a roll-forward shows a higher promise": `4+2
+    put-version
+    put
+    remove pick=1 commit1=...xxh
+    resume settle1=.f....`,
+  "a condition does not hold on drives that have forgotten a change": `2+2
+    put
+    put-version
+    remove pick=1 clock=1 commit1=hhhh
+    remove pick=1 settle1=ffff
+    resume`,
 
   // ---- readers
 
@@ -108,4 +127,86 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     get read2=...h
     remove drive=1 settle1=...f
     resume`,
+  "two readings differ if a write was settled between them": `2+2
+    put
+    tag commit1=.hhh
+    get read3=h...
+    tag pick=1 rest=x...
+    resolve
+    resume pick=1`,
+  "a reader does not take W holders for a commit if F is greater": `3+2
+    put
+    put commit1=...xx rollBack1=hhh..
+    resume`,
+  "a reader does not disregard a write that W drives may have precommitted": `4+2 hosts=3
+    put
+    put commit1=.....h
+    resolve rest=.....x precommit1=....xx settle1=.hhhhh`,
+  "a reader does not take a majority for a commit if the shards need more": `3+0
+    put
+    put commit1=..x rollBack1=hh.`,
+
+  // ---- resolvers
+
+  "a drive that forgets a fence still refuses an older rollback": `2+2
+    put
+    tag commit1=..xx rollBack1=hh..
+    resolve rest=...x settle1=xx..
+    evict
+    evict drive=1
+    resume`,
+  "a precommitted write is not found short": `3+2
+    put
+    put commit1=...hh
+    resolve rest=....x settle1=.hhhh`,
+
+  // ---- several versions in one commit
+
+  "no drive takes a part of a removal": `3+2
+    put
+    put rest=x....
+    put-version rest=x....
+    remove-several drive=1 commit1=.hhh.
+    resolve rest=...x.
+    resume commit1=.ttt.`,
+  "a later change of one version does not prove a patch of several": `3+2
+    put
+    put-version
+    tag-several commit1=.hhhh
+    tag pick=1 rest=x....`,
+  "one version that still has its stamp proves a patch of several": `2+1
+    put
+    put-version
+    tag-several commit1=..x settle1=x..
+    remove rest=x..
+    resolve`,
+  "a roll-forward patches every version": `2+1
+    put
+    put-version
+    tag-several commit1=.hh
+    resolve rest=..x`,
+
+  // ---- two pools
+
+  "a drive without the version does not guard it against a removal": `2+1 pools=2
+    put rest=..x...
+    remove-if commit1=hh....
+    put-if drive=3 fence1=x..... read2=hhhhhh
+    resume`,
+  "a mover notices a tag whose stamp is forgotten": `2+1 pools=2
+    put
+    tag commit1=hhhhhh
+    move clock=1 fence1=hhhhhh
+    resume settle1=fff...
+    resume`,
+  "a roll-forward from few drives stops a write in the other pool": `2+1 pools=2
+    put
+    remove-if commit1=.hh...
+    put-if drive=4 rest=x..... commit1=hhhhhh
+    resolve rest=..x...
+    resume pick=1`,
+  "a writer does not roll forward what the other pool has not seen": `2+1 pools=2
+    put-if commit1=.tt... fence2=hhhhhh
+    put-if drive=4 rest=x.....
+    resume rest=..x...`,
 };

@@ -1,0 +1,176 @@
+/**
+ * Bugs in the rules for one key, each with a script of test/search/scripts.ts that fails with it. `make search
+ * PLANT=name` looks for such a script.
+ */
+import type { Plant } from "./plants.ts";
+
+const RULES = "src/storage/commit/commit-rules.ts";
+const MEMORY = "src/storage/drive/key-memory.ts";
+const BASIS = "src/erasure/protocol/basis.ts";
+const DOUBTS = "src/erasure/protocol/doubts.ts";
+const OTHER_POOLS = "src/erasure/protocol/other-pools.ts";
+const OUTCOME = "src/erasure/protocol/write-outcome.ts";
+
+const EDITS: readonly Omit<Plant, "by">[] = [
+  {
+    name: "floor-at-promise",
+    file: MEMORY,
+    find: "shown === 0n ? 0n : shown + 1n",
+    replace: "shown",
+    test: "a drive that forgets a roll-forward shows a higher promise",
+  },
+  {
+    name: "fence-forgotten",
+    file: MEMORY,
+    find: "fenced: this.floor,",
+    replace: "fenced: 0n,",
+    test: "a drive that forgets a fence still refuses an older rollback",
+  },
+  {
+    name: "removal-of-some",
+    file: RULES,
+    find: "held > 0 && held < named.size",
+    replace: "false",
+    test: "no drive takes a part of a removal",
+  },
+  {
+    name: "precommit-not-kept",
+    file: RULES,
+    find: 'PRECOMMITTED ? "there" : "mark"',
+    replace: 'PRECOMMITTED ? "there" : "there"',
+    test: "a precommitted write is not found short",
+  },
+  {
+    name: "precommit-not-fenced",
+    file: RULES,
+    find: "state.stamp !== request.stamp || fenced !== request.fence",
+    replace: "state.stamp !== request.stamp",
+    test: "a late precommit",
+  },
+  {
+    name: "rollback-leaves-no-trace",
+    file: RULES,
+    find: 'if (stamp === expect) return "never";',
+    replace: 'return "never";',
+    test: "is not repeated on eight",
+  },
+  {
+    name: "promises-not-covered",
+    file: "src/erasure/protocol/send-commit.ts",
+    find: "reading.isGuess === true ? null : state.promised",
+    replace: "null",
+    test: "a condition does not hold on drives that have forgotten a change",
+  },
+  {
+    name: "removers-lower-the-bar",
+    file: "src/erasure/protocol/commit-version.ts",
+    find: "Math.min(half, copies.length)",
+    replace: "Math.min(half, keepers.length)",
+    test: "do not both succeed",
+  },
+  {
+    name: "looks-by-stamps",
+    file: "src/erasure/protocol/read-version.ts",
+    find: " && (one?.prev === null) === (other?.prev === null)",
+    replace: "",
+    test: "two readings differ if a write was settled between them",
+  },
+  {
+    name: "quorum-is-majority",
+    file: DOUBTS,
+    find: "Math.max(majorityOf(drives), ...quorums)",
+    replace: "majorityOf(drives)",
+    test: "a reader does not take a majority for a commit if the shards need more",
+  },
+  {
+    name: "one-later-patch",
+    file: DOUBTS,
+    find: "put.some(isPatched)",
+    replace: "put.some(isOutlived)",
+    test: "a later change of one version does not prove a patch of several",
+  },
+  {
+    name: "patched-one-ignored",
+    file: DOUBTS,
+    find: "put.some(isPatched)",
+    replace: "false",
+    test: "one version that still has its stamp proves a patch of several",
+  },
+  {
+    name: "reader-skips-precommit",
+    file: DOUBTS,
+    find: 'evidence.includes("settled") ?',
+    replace: 'evidence.includes("settled") || (tally.fastQuorum > tally.quorum && holders.length >= tally.quorum) ?',
+    test: "a reader does not take W holders for a commit if F is greater",
+  },
+  {
+    name: "reader-ignores-precommit",
+    file: DOUBTS,
+    find: "evaluateTally({ ...tally, accepted })",
+    replace: "evaluateTally({ ...tally, accepted, notPrecommitted: holders.length })",
+    test: "a reader does not disregard a write that W drives may have precommitted",
+  },
+  {
+    name: "reader-counts-roll-forward",
+    file: DOUBTS,
+    find: "tally.accepted - helped.length",
+    replace: "tally.accepted",
+    test: "undercuts",
+  },
+  {
+    name: "help-patches-one",
+    file: "src/erasure/protocol/roll-forward.ts",
+    find: '{ kind: "patch-versions", patches }',
+    replace: '{ kind: "patch-versions", patches: patches.slice(0, 1) }',
+    test: "a roll-forward patches every version",
+  },
+  {
+    name: "absence-is-against",
+    file: OUTCOME,
+    find: 'if (past !== "never") return false;',
+    replace: 'return past === "never";',
+    test: "a drive that never had the version does not count against its removal",
+  },
+  {
+    name: "writer-abandons-holders",
+    file: OUTCOME,
+    find: "set.size - count(clean, keepsAll) < copiesToFinish(set, proposal)",
+    replace: "true",
+    test: "a short write is not gone while a resolver can roll it forward",
+  },
+  {
+    name: "writer-helps-from-few",
+    file: OUTCOME,
+    find: "showing < readQuorum(set.size)",
+    replace: "showing === 0",
+    test: "a writer does not roll forward what the other pool has not seen",
+  },
+  {
+    name: "fence-without-version",
+    file: OTHER_POOLS,
+    find: "copies.filter((at) => unchanged.has(at)).length >= needed",
+    replace: "true",
+    test: "a drive without the version does not guard it against a removal",
+  },
+  {
+    name: "fence-by-stamps",
+    file: OTHER_POOLS,
+    find: "return state.meta === null || before.meta === null\n",
+    replace: "return true;\n  state.meta === null\n",
+    test: "a mover notices a tag whose stamp is forgotten",
+  },
+  {
+    name: "few-without-fence",
+    file: BASIS,
+    find: "drive.fence(key, fence));\n    const states = responses.flatMap((response) => (response.ok ? [response.value.state] : []));",
+    replace:
+      "drive.read(key));\n    const states = responses.flatMap((response) => (response.ok ? [{ ...response.value, promised: fence }] : []));",
+    test: "a roll-forward from few drives stops a write in the other pool",
+  },
+];
+
+export const SCRIPT_PLANTS: readonly Plant[] = EDITS.map((edit) => ({
+  ...edit,
+  name: `scripts: ${edit.name}`,
+  by: "test/search/scripts.test.ts",
+}));
