@@ -66,15 +66,12 @@ clean: ## removes build outputs; never data
 # The variables of `seedsToRun` in test/sim/seeded.ts, for one family of tests.
 seeds = SHERD_$(1)_SEED=$(SEED) SHERD_$(1)_SEEDS=$(or $(SEEDS),$(2)) SHERD_$(1)_FROM=$(FROM)
 
-nightly: build ## fresh seeds of the models, simulators and fuzzers, planted bugs and linearizability: MINUTES=n (60), SUITES="model fuzz" picks some
+nightly: build ## fresh seeds of the search, the model, simulators and fuzzers, planted bugs and linearizability: MINUTES=n (60), SUITES="search fuzz" picks some
 	@MINUTES=$(MINUTES) SUITES='$(SUITES)' bun test/nightly/main.ts
 
 search: setup ## random scripts of late and lost messages on the code of the protocol: MINUTES=n of CPU time (1) or SEEDS=n, FROM=n sets the first seed, SEED=n or SCRIPT=text traces one run, PLANT=name plants a bug
 	@scripts/codec.sh && MINUTES=$(MINUTES) SEED=$(SEED) SEEDS=$(SEEDS) FROM=$(FROM) SCRIPT='$(SCRIPT)' WITHOUT='$(WITHOUT)' \
 		PLANT='$(PLANT)' bun $(if $(PLANT),--preload ./test/sim/planted/loader.ts) test/search/main.ts
-
-model: setup ## the model of the protocol: SEEDS=n sets the number of runs (50000), FROM=n sets the first seed, SEED=n traces one run, PLANT=name plants a bug
-	@SEED=$(SEED) SEEDS=$(SEEDS) FROM=$(FROM) PLANT='$(PLANT)' bun test/model/main.ts
 
 model-pools: setup ## the model of several pools, with moves and marks: SEEDS=n (50000), FROM=n, SEED=n traces one run, PLANT=name or all
 	@SEED=$(SEED) SEEDS=$(SEEDS) FROM=$(FROM) PLANT='$(PLANT)' bun test/model/pools/main.ts

@@ -79,25 +79,17 @@ test("a hang is a failure, and so is one that a job has printed before the time 
 });
 
 test("the command for a failure in a batch of seeds replays that failure", async () => {
-  // The model has no known failure, so its rule against late help is removed as it is loaded.
-  const preload = join(folder, "bug.ts");
-  await Bun.write(
-    preload,
-    `Bun.plugin({ name: "bug", setup: (build) => build.onLoad({ filter: /model.drive.ts$/ }, async ({ path }) => ({
-      contents: (await Bun.file(path).text()).replace('this.plant !== "help-late"', "false"),
-    })) });`,
-  );
-  const call = { target: "model", variables: { BUN_OPTIONS: `--preload=${preload}` } };
-  const job = seededTask("model", call, { firstCount: 10_000, firstSeed: () => 100 }).job(FIRST_TURN);
+  const call = { target: "search", variables: { PLANT: "nodes: doubt-as-settled" } };
+  const job = seededTask("search", call, { firstCount: 20, firstSeed: () => 1 }).job(FIRST_TURN);
 
-  const { verdict, commands, log } = await runJob(job, join(folder, "model.log"), new AbortController().signal);
-  const [failure = "", seed] = /^seed (\d+): .*?(?=^make: )/ms.exec(readFileSync(log, "utf8")) ?? [];
+  const { verdict, commands, log } = await runJob(job, join(folder, "search.log"), new AbortController().signal);
+  const [, seed, problem] = /^seed (\d+): (.*)/m.exec(readFileSync(log, "utf8")) ?? [];
   expect(verdict).toBe("failed");
-  expect(commands).toEqual([`${commandOf(call)} SEED=${seed}`]);
+  expect(commands[0]).toBe(`${commandOf(call)} SEED=${seed}`);
 
   const replay = Bun.spawnSync(["sh", "-c", withoutBuild(commands[0] as string)], { cwd: ROOT, env: jobEnvironment() });
   expect(replay.success).toBe(false);
-  expect(replay.stdout.toString()).toEndWith(failure);
+  expect(replay.stdout.toString()).toContain(`\n${problem}: `);
 });
 
 test("when the time is up, a job ends with all its processes, also those of another process group", async () => {

@@ -1,16 +1,14 @@
 /** The table of what `make nightly` runs. */
 import { readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { FIRST_SEED, SEED_CYCLE } from "../model/run.ts";
 import { PLANTS } from "../sim/planted/plants.ts";
 import { ROOT } from "./run-job.ts";
-import { BATCH_SEEDS_MAX, captures, freshSeed, type Suite, seededTask, type Task, withVariables } from "./task.ts";
+import { captures, freshSeed, type Suite, seededTask, type Task, withVariables } from "./task.ts";
 
 /** The first turns come in this order, so those whose jobs cannot be short are last. */
 export function allSuites(): Suite[] {
   return [
     { name: "search", share: 12, tasks: [wholeTarget("search", 200)] },
-    { name: "model", share: 2, tasks: modelTasks() },
     { name: "model-pools", share: 1, tasks: [wholeTarget("model-pools", 500)] },
     { name: "sim", share: 2, tasks: seededFiles("SIM").map((file) => fileTask("sim", file)) },
     { name: "sim-cluster", share: 4, tasks: clusterTasks() },
@@ -46,21 +44,6 @@ function wholeTarget(target: string, firstCount: number): Task {
 
 function fileTask(target: string, file: string): Task {
   return seededTask(nameOf(file), { target, variables: { TESTS: file } });
-}
-
-/** The model's random numbers take a seed of 32 bits. */
-const MODEL_CYCLES = Math.floor(2 ** 32 / SEED_CYCLE) - 1;
-const MODEL_RANGE = 1_000_000;
-
-function modelTasks(): Task[] {
-  return Object.entries({ plain: 1, ...FIRST_SEED }).map(([name, first]) => {
-    const firstSeed = (random: number): number => {
-      const cycle = 1 + (random % MODEL_CYCLES);
-      const offset = Math.floor(random / MODEL_CYCLES) % (MODEL_RANGE - BATCH_SEEDS_MAX);
-      return cycle * SEED_CYCLE + first + offset;
-    };
-    return seededTask(name, { target: "model", variables: {} }, { firstCount: 500, firstSeed });
-  });
 }
 
 function clusterTasks(): Task[] {

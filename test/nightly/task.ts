@@ -59,7 +59,7 @@ export function freshSeed(random: number): number {
   return 100_000 + (random % 100_000_000);
 }
 
-export const BATCH_SEEDS_MAX = 100_000;
+const BATCH_SEEDS_MAX = 100_000;
 /** One quick job says little about the next seeds. */
 const BATCH_GROWTH_MAX = 10;
 
