@@ -15,6 +15,8 @@ export interface View {
   readonly isBehind?: boolean;
   /** The drive is behind, but has lost nothing: a version that it lacks never reached it, or was removed. */
   readonly isIntact?: boolean;
+  /** The drive has replaced another one. What it lacks proves nothing. */
+  readonly isRebuilding?: boolean;
   readonly meta: XlMeta | null;
 }
 
@@ -163,8 +165,8 @@ function hasShards(version: XlVersion): boolean {
   return body.type === 1 && body.sizeBytes > 0;
 }
 
-function mayHaveLost({ isBehind, isIntact }: View): boolean {
-  return isBehind === true && isIntact !== true;
+function mayHaveLost({ isBehind, isIntact, isRebuilding }: View): boolean {
+  return isRebuilding === true || (isBehind === true && isIntact !== true);
 }
 
 function holds(votes: readonly Vote[], drive: number): boolean {

@@ -178,7 +178,15 @@ export function reconcileKey(
     const isBehind = behind?.has(i) === true;
     const isIntact = isBehind && set.hints?.hasOnlyMissed(i, key) === true;
     if (found !== "unreadable") {
-      views.push({ drive: i, stamp: state.stamp, inDoubt: state.prev !== null, isBehind, isIntact, meta });
+      views.push({
+        drive: i,
+        stamp: state.stamp,
+        inDoubt: state.prev !== null,
+        isBehind,
+        isIntact,
+        isRebuilding: set.rebuilding.has(i),
+        meta,
+      });
     }
 
     if (state.stamp > highest) highest = state.stamp;
@@ -196,7 +204,10 @@ export function reconcileKey(
 
   // The key is absent only if the drives without a valid response cannot hide a committed version.
   const fewestCopies = copiesMin(set, key);
-  if (merged.versions.length === 0 && corrupt + offline >= fewestCopies) {
+  // Nor may they hide a newer one: a replaced drive has lost its copy, whatever it has been given since.
+  const rebuilding = views.filter(({ isRebuilding }) => isRebuilding).length;
+  const mayHideNewer = rebuilding > 0 && offline > replaced.length && valid - rebuilding < readQuorum(set.size);
+  if (mayHideNewer || (merged.versions.length === 0 && corrupt + offline >= fewestCopies)) {
     const needed = set.size - fewestCopies + 1;
     const counts = `${valid} valid, ${corrupt} corrupt, ${offline} offline or being rebuilt`;
     const explanation = `no read quorum for ${key.bucket}/${key.path}: ${counts}; ${needed} valid are needed`;
