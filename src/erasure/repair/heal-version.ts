@@ -112,8 +112,13 @@ async function healRead(heal: Heal, how: HealOptions): Promise<HealOutcome> {
   const unhealed = toHeal
     .filter((target) => !healed.includes(target.position) && canImprove(heal, target))
     .map(({ position }) => position);
-  const lacking = [...set.drives.keys()].filter((i) => unhealed.includes(i) || isRemovalDeferred(set, reading, i));
   const silent = [...set.drives.keys()].filter((i) => reading.states[i] === undefined && !healed.includes(i));
+  // A replaced drive is no target if a write has reached it since the reading. It still lacks the older versions.
+  const isPassedOver = (i: number): boolean =>
+    silent.includes(i) && set.rebuilding.has(i) && reading.merged.versions.length > 0;
+  const lacking = [...set.drives.keys()].filter(
+    (i) => unhealed.includes(i) || isPassedOver(i) || isRemovalDeferred(set, reading, i),
+  );
   const outcome = { healed: healed.sort((a, b) => a - b), lacking, isUndecided, silent, bytes: heal.bytes };
   return heal.lost.size === 0 ? outcome : { ...outcome, lost: await stillLost(heal) };
 }
