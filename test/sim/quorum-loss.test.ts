@@ -254,7 +254,8 @@ test("a write on all four drives survives a crash in which two of them are lost 
   const restarted = await open(after);
   expect([...restarted.set.rebuilding]).toEqual([0, 1]);
   expect(isSame(await getBytes(restarted.pools, "k"), BIG)).toBe(true);
-  expect((await healKey(restarted.set, KEY, restarted.pools.locks, { deep: true })).healed).toEqual([0, 1]);
+  // The resolver has rolled the first drive forward.
+  expect((await healKey(restarted.set, KEY, restarted.pools.locks, { deep: true })).healed).toEqual([1]);
 });
 
 test("a write in doubt that depends on a drive is resolved when it is back: settled if it has the write, else rolled back", async () => {

@@ -1,20 +1,13 @@
 /**
- * Resolves operations that a crash, a lost drive or a failed write left in doubt (docs/internals/protocol.md §3.4).
- * Every drive is fenced first. An operation that has its quorum, or that one drive has settled, is settled on all. One
- * that cannot have had its quorum is rolled back. One that may have had it is rolled forward. Otherwise the key waits
- * for a drive to return. Callers hold the key's lock.
+ * The resolver: decides operations that a crash, a lost drive or a failed write left in doubt (steps S1 to S6 of
+ * docs/internals/protocol.md). Readers, healers and writers all use it. Every drive is fenced first. An operation that
+ * has its fast quorum, or that one drive has settled, is settled on all. One that cannot have been chosen, or that has
+ * been replaced, is rolled back. Any other is rolled forward and precommitted, or the key waits for a drive to return.
+ * Callers hold the key's lock.
  */
 import { good } from "../../core/fan-out.ts";
 import type { Locks } from "../../core/locks.ts";
-import {
-  type Drive,
-  type DriveOutcome,
-  type FenceResponse,
-  type KeyState,
-  nameOf,
-  type ObjectPath,
-  type Stamp,
-} from "../../storage/drive/drive.ts";
+import { type Drive, type KeyState, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import type { CommittedWrite } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -22,8 +15,10 @@ import { readQuorum } from "../set/quorum.ts";
 import { callDrives } from "../set/write-to-drives.ts";
 import { isBasisIntact } from "./basis.ts";
 import {
+  canApply,
   doubtCopies,
   doubtQuorum,
+  type Evidence,
   evidenceOf,
   hasAllBefore,
   hasRival,
@@ -31,10 +26,12 @@ import {
   removedBy,
   writeStampsBefore,
 } from "./doubts.ts";
-import { type RollForward, rollForwardDrives } from "./roll-forward.ts";
-import { evaluateTally, needsPrecommit, tallyOf } from "./tally.ts";
+import { type Fenced, type Resolving, rollForwardDrives } from "./roll-forward.ts";
+import { evaluateTally, tallyOf } from "./tally.ts";
 
-export type DoubtResolution = "settled" | "restored" | "clear" | "waiting";
+/** "settled": the operation is committed. "restored": it has been rolled back. "waiting": it is still in doubt. */
+type Decision = "settled" | "restored" | "waiting";
+export type DoubtResolution = Decision | "clear";
 type Decided = Omit<CommittedWrite, "key"> & { readonly kind: DoubtResolution };
 
 /** True if a drive of the set has an operation on this key in doubt. */
@@ -56,159 +53,208 @@ export async function resolveDoubt(set: ErasureSet, key: ObjectPath): Promise<Do
   return last;
 }
 
-/**
- * Resolves the newest in-doubt operation. "restored": it has been rolled back. "settled": the caller must still send
- * SETTLE to the drives.
- */
+/** Resolves the newest in-doubt operation. If it is "settled", the caller must still send SETTLE to the drives. */
 export async function decideNewest(set: ErasureSet, key: ObjectPath): Promise<Decided> {
-  const seen = await callDrives(set, (drive) => drive.read(key));
-  for (const [position, response] of seen.entries()) if (response.ok) set.learn(position, response.value);
-
-  const states = seen.flatMap((response) => (response.ok ? [response.value] : []));
+  const states = await readStates(set, key);
   const doubts = states.filter(({ prev }) => prev !== null).sort((a, b) => Number(b.stamp - a.stamp));
   const [newest] = doubts;
   if (newest === undefined) return { kind: "clear", stamp: 0n, removed: [] };
 
-  const highest = states.reduce((most, { promised, stamp }) => later(most, later(promised, stamp)), 0n);
-  // Puts that conflict with a removal come first: they may depend on the version that it removes.
+  // S2: puts that conflict with a removal come first, because they may depend on the version that it removes.
   const first = doubts.find((state) => hasRival(state, newest)) ?? newest;
-  const decided = await decide(set, key, first, highest);
+  const decided = await decide(set, key, first, states);
 
   // An older in-doubt operation may occupy the drive that the newer one needs for its quorum.
   const older = decided.kind === "waiting" ? doubts.find(({ stamp }) => stamp < first.stamp) : undefined;
-  return older === undefined ? decided : await decide(set, key, older, highest);
+  return older === undefined ? decided : await decide(set, key, older, states);
 }
 
-/** `doubt`: the state of a drive that has the operation in doubt. `highest`: the highest stamp that a drive showed. */
-async function decide(set: ErasureSet, key: ObjectPath, doubt: KeyState, highest: Stamp): Promise<Decided> {
-  const { stamp } = doubt;
-  // The operation may be a heal that dropped a leftover. A hint with its stamp would also condemn a later write of the
-  // same id, which that drive has missed.
-  const removal = { removed: removedBy(doubt), removedUpTo: writeStampsBefore(doubt) };
-  if (set.unsettled.get(nameOf(key))?.stamp === stamp) return { kind: "settled", stamp, ...removal };
+/** The states of the drives that respond. */
+export async function readStates(set: ErasureSet, key: ObjectPath): Promise<readonly KeyState[]> {
+  const seen = await callDrives(set, (drive) => drive.read(key));
+  for (const [position, response] of seen.entries()) if (response.ok) set.learn(position, response.value);
 
+  return seen.flatMap((response) => (response.ok ? [response.value] : []));
+}
+
+/** D3: fences all drives above what `states` show. `about`: an operation whose past the drives are to tell. */
+export async function fenceDrives(
+  set: ErasureSet,
+  key: ObjectPath,
+  states: readonly KeyState[],
+  about?: Stamp,
+): Promise<Fenced> {
+  const highest = states.reduce((most, { promised, stamp }) => later(most, later(promised, stamp)), about ?? 0n);
   const fence = set.resources.stamps.above(highest);
-  const responses = await callDrives(set, (drive) => drive.fence(key, fence));
-  const fenced = { key, fence, doubt, responses };
-  const votes = evaluate(set, responses, doubt);
-  set.trace("fence", key, stamp, { fence: String(fence), holders: votes.holders, without: votes.without.length });
 
-  let { kind } = votes;
-  if (kind === "waiting" && (await rollForward(set, fenced, votes))) kind = "settled";
-  else if (kind === "restored" && !(await rollBack(set, fenced))) kind = "waiting";
+  const responses = await callDrives(set, (drive) => drive.fence(key, fence, about));
+  for (const [position, response] of responses.entries()) if (response.ok) set.learn(position, response.value.state);
+  return { key, fence, responses };
+}
 
-  set.trace(TRACED[kind], key, stamp);
-  const wasRolledForward = kind === "settled" && votes.kind === "waiting";
-  if (wasRolledForward && responses.some(({ ok }) => !ok)) set.rolledForward.emit({ key, stamp });
-  return { kind, stamp, ...removal };
+/** `doubt`: the state of a drive that has the operation in doubt. `states`: those of all drives. */
+async function decide(
+  set: ErasureSet,
+  key: ObjectPath,
+  doubt: KeyState,
+  states: readonly KeyState[],
+): Promise<Decided> {
+  const isKnown = set.unsettled.get(nameOf(key))?.stamp === doubt.stamp;
+  const kind = isKnown ? "settled" : await decideFenced(set, { ...(await fenceDrives(set, key, states)), doubt });
+  return { kind, ...summaryOf(doubt) };
+}
+
+/**
+ * The operation may be a heal that dropped a leftover. A hint with only its stamp would also condemn a later write of
+ * the same id, which that drive has missed.
+ */
+function summaryOf(doubt: KeyState): Omit<CommittedWrite, "key"> {
+  return { stamp: doubt.stamp, removed: removedBy(doubt), removedUpTo: writeStampsBefore(doubt) };
+}
+
+// ---- under the fence
+
+/** What the responses to a fence say of one operation. The lists have the positions of drives that promised. */
+interface Votes extends Readonly<Record<Evidence, readonly number[]>> {
+  readonly quorum: number;
+  /** The states of the drives in `taken`. */
+  readonly acceptors: readonly KeyState[];
+  /** The number of drives that count for the operation. */
+  readonly holders: number;
+}
+
+/** Decides one operation by the responses to a fence. If it is "settled", the caller must still send SETTLE. */
+export async function decideFenced(set: ErasureSet, resolving: Resolving): Promise<Decision> {
+  const { key, fence, doubt } = resolving;
+  const votes = votesOn(set, resolving);
+  set.trace("fence", key, doubt.stamp, { fence: String(fence), holders: votes.holders, without: votes.not.length });
+
+  const decision = await act(set, resolving, votes);
+  set.trace(TRACED[decision], key, doubt.stamp);
+  return decision;
 }
 
 const TRACED = { settled: "roll forward", restored: "roll back", waiting: "still in doubt" } as const;
 
-/**
- * True if no drive that responded to the fence still has the operation. An offline or hung drive keeps it in doubt, and
- * a later resolver rolls it back there.
- */
-async function rollBack(set: ErasureSet, { key, fence, doubt, responses }: RollForward): Promise<boolean> {
-  const back = await callDrives(set, (drive, i) => {
-    const response = responses[i];
-    const isMissing = response?.ok === true && response.value.promised && response.value.state.stamp !== doubt.stamp;
-    return isMissing ? good(true) : drive.rollBack(key, fence, doubt.stamp);
-  });
-  return back.every((outcome, i) => (outcome.ok ? outcome.value : responses[i]?.ok !== true));
-}
-
-interface Votes {
-  readonly kind: "settled" | "restored" | "waiting";
-  /** How many drives count for the operation, and how many must. */
-  readonly holders: number;
-  readonly quorum: number;
-  /** The states of the drives that promised, and have the operation in doubt. */
-  readonly acceptors: readonly KeyState[];
-  /** Positions of the drives that promised, and do not have it. */
-  readonly without: readonly number[];
-}
-
-function evaluate(set: ErasureSet, responses: readonly DriveOutcome<FenceResponse>[], doubt: KeyState): Votes {
-  const quorum = doubtQuorum(doubt, set.size, set.dataShards);
+/** Any drive can show that the operation is settled or replaced. All other evidence holds only under the fence. */
+function votesOn(set: ErasureSet, { responses, doubt }: Resolving): Votes {
+  const by: Record<Evidence, number[]> = {
+    settled: [],
+    replaced: [],
+    taken: [],
+    absent: [],
+    not: [],
+    inconclusive: [],
+  };
   const acceptors: KeyState[] = [];
-  const without: number[] = [];
-  let holders = 0;
-  let lost = 0;
-  const ending = (kind: Votes["kind"]): Votes => ({ kind, holders, quorum, acceptors, without });
 
   for (const [position, response] of responses.entries()) {
     if (!response.ok) continue;
     const { promised, state } = response.value;
-    set.learn(position, state);
-
     const evidence = evidenceOf(state, doubt);
-    if (evidence === "settled") return ending("settled");
-    if (hasRival(state, doubt)) continue;
+    const isFinal = evidence === "settled" || evidence === "replaced";
+    if (!isFinal && (!promised || hasRival(state, doubt))) continue;
 
-    if (evidence === "inconclusive") lost++;
-    if (!promised) continue;
+    by[evidence].push(position);
     if (evidence === "taken") acceptors.push(state);
-    if (evidence === "taken" || evidence === "absent") holders++;
-    if (evidence === "not") without.push(position);
   }
 
-  const absent = holders - acceptors.length;
-  const tally = tallyOf({ drives: set.size, quorum, holders: acceptors, absent, without: without.length });
-  const verdict = evaluateTally(tally);
-  if (verdict === "committed") return ending("settled");
-  if (verdict === "short") return ending("restored");
-  if (holders >= quorum) return ending("waiting"); // for a precommit
+  const quorum = doubtQuorum(doubt, set.size, set.dataShards);
+  return { ...by, quorum, acceptors, holders: by.taken.length + by.absent.length };
+}
 
-  // A replaced drive has lost its data, and a drive with a repaired log may show an older state. Counting that drive,
-  // the operation may have been acknowledged, so it stays if enough copies are left to read it.
-  if (holders + lost >= quorum && holders >= doubtCopies(doubt, set.size, set.dataShards)) return ending("settled");
-  return ending(holders + without.length + lost === set.size ? "restored" : "waiting");
+/** S1: the verdict, and what follows from it. */
+async function act(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<Decision> {
+  const { doubt, writer } = resolving;
+  const { quorum, acceptors, holders } = votes;
+  const verdict = evaluateTally(tallyOf({ drives: set.size, quorum, holders: acceptors, without: votes.not.length }));
+  if (votes.settled.length > 0 || verdict === "committed") return "settled";
+  if (votes.replaced.length > 0) return await rollBack(set, resolving);
+
+  const targets = verdict === "open" || writer?.prefersCommit === true ? targetsOf(set, resolving, votes) : null;
+  if (targets !== null) return await rollForward(set, resolving, votes, targets);
+  if (verdict === "short" || writer?.isShort === true) return await rollBack(set, resolving);
+
+  const lost = votes.inconclusive.length;
+  if (holders + votes.not.length + lost < set.size) return "waiting";
+  if (holders + lost < quorum || holders < doubtCopies(doubt, set.size, set.dataShards)) {
+    return await rollBack(set, resolving);
+  }
+
+  // The operation may have been acknowledged with a drive that has since been replaced, and no other drive will ever
+  // be able to take it. It stays, and the heal brings it to the others.
+  set.hints?.addHint({ key: resolving.key, ...summaryOf(doubt) }, votes.not, true);
+  return "settled";
+}
+
+/** An offline or hung drive keeps the operation in doubt, and a later resolver rolls it back there. */
+async function rollBack(set: ErasureSet, { key, fence, doubt, responses }: Resolving): Promise<Decision> {
+  const back = await callDrives(set, (drive, i) => {
+    const response = responses[i];
+    const isMissing = response?.ok === true && response.value.state.stamp !== doubt.stamp;
+    return isMissing ? good(true) : drive.rollBack(key, fence, doubt.stamp);
+  });
+
+  const isGone = back.every((outcome, i) => (outcome.ok ? outcome.value : responses[i]?.ok !== true));
+  return isGone ? "restored" : "waiting";
 }
 
 /**
- * Brings an operation that may have been acknowledged up to its quorum. It is applied only to drives that have nothing
- * newer than the holders had before it. True: the operation is committed.
+ * S3, S4: the positions of the drives that can be rolled forward. Null: they and the holders are fewer than W, or too
+ * few drives hold the operation. Its writer needs no shards from them.
  */
-async function rollForward(set: ErasureSet, completion: RollForward, votes: Votes): Promise<boolean> {
-  const { key, fence, responses, doubt } = completion;
-  const { holders, quorum, acceptors, without } = votes;
-  if (holders < doubtCopies(doubt, set.size, set.dataShards)) return false;
+function targetsOf(set: ErasureSet, { responses, doubt, writer }: Resolving, votes: Votes): readonly number[] | null {
+  const { holders, quorum, acceptors } = votes;
+  const half = readQuorum(set.size);
+  const copies = doubtCopies(doubt, set.size, set.dataShards);
+  if (holders < (writer === undefined ? copies : Math.min(half, copies))) return null;
 
-  // Only acceptors are sources: drives that lack a version count for its removal even after a rollback.
-  const isAble = (response: DriveOutcome<FenceResponse> | undefined): boolean =>
-    response?.ok === true && acceptors.some((holder) => mayRollForward(response.value.state, holder));
-  const areFew = holders < readQuorum(set.size);
-  const missedNoRemoval = (response: DriveOutcome<FenceResponse> | undefined): boolean =>
-    !areFew || (response?.ok === true && acceptors.some((holder) => hasAllBefore(response.value.state, holder)));
-  const able = without.filter((position) => isAble(responses[position]) && missedNoRemoval(responses[position]));
-  const wanted = quorum - holders;
-  if (able.length < wanted) return false;
+  const isAble = (position: number): boolean => {
+    const response = responses[position];
+    if (response?.ok !== true || writer?.changes[position] === null) return false;
 
-  if (areFew && !(await isBasisIntact(set, key, fence, acceptors))) return false;
-  if (wanted > 0) {
-    const accepted = await rollForwardDrives(set, completion, able, wanted);
-    if (accepted < wanted) return false;
-  }
-
-  if (!needsPrecommit(acceptors, quorum)) return true;
-  return await precommit(set, key, { fence, stamp: doubt.stamp, quorum });
+    // Only acceptors are sources: drives that lack a version count for its removal even after a rollback.
+    const { state } = response.value;
+    const missedNoRemoval = holders >= half || acceptors.some((holder) => hasAllBefore(state, holder));
+    return canApply(state, doubt) && acceptors.some((holder) => mayRollForward(state, holder)) && missedNoRemoval;
+  };
+  const targets = [...votes.not, ...votes.inconclusive].filter(isAble);
+  return holders + targets.length >= quorum ? targets : null;
 }
 
-/**
- * The second round of a write that missed its fast quorum. True: W drives have recorded it, so the write is committed.
- * Without the record, a later resolver that reaches other drives could roll back what a client has read.
- */
-export async function precommit(
+/** Brings an operation that may have been acknowledged up to W drives, and has them choose it. */
+async function rollForward(
   set: ErasureSet,
-  key: ObjectPath,
-  { fence, stamp, quorum }: { readonly fence: Stamp; readonly stamp: Stamp; readonly quorum: number },
-): Promise<boolean> {
-  const responses = await callDrives(set, (drive) => drive.precommit(key, fence, stamp));
-  const taken = responses.filter((response) => response.ok && response.value).length;
-  set.trace("precommit", key, stamp, { taken, needed: quorum });
-  return taken >= quorum;
+  resolving: Resolving,
+  votes: Votes,
+  targets: readonly number[],
+): Promise<Decision> {
+  const { key, fence, doubt, responses, writer } = resolving;
+  const { holders, quorum, acceptors } = votes;
+  const areFew = holders < readQuorum(set.size);
+  if (areFew && !(await isBasisIntact(set, key, fence, acceptors))) return "waiting";
+
+  const wanted = Math.max(0, quorum - holders);
+  if ((await rollForwardDrives(set, resolving, targets, wanted)) < wanted) return "waiting";
+  if (!(await precommit(set, resolving, quorum - votes.absent.length))) return "waiting";
+
+  // A writer adds the spare shards itself, before it responds.
+  if (writer === undefined && responses.some(({ ok }) => !ok)) set.rolledForward.emit({ key, stamp: doubt.stamp });
+  return "settled";
 }
+
+/**
+ * S5: true if `needed` drives have recorded the operation under this fence, so that it is committed. Without the
+ * record, a later resolver that reaches other drives could roll back what a client has read.
+ */
+async function precommit(set: ErasureSet, { key, fence, doubt }: Resolving, needed: number): Promise<boolean> {
+  const responses = await callDrives(set, (drive) => drive.precommit(key, fence, doubt.stamp));
+  const taken = responses.filter((response) => response.ok && response.value).length;
+  set.trace("precommit", key, doubt.stamp, { taken, needed });
+  return taken >= needed;
+}
+
+// ---- whole keys, drives and sets
 
 /** Settles the operation on every drive. False if a drive failed. */
 async function settleEverywhere(set: ErasureSet, decided: CommittedWrite): Promise<boolean> {

@@ -1,11 +1,13 @@
 /**
  * Rolls forward an operation that may have been acknowledged, so that it reaches its quorum
- * (docs/internals/protocol.md §3.4). The change is derived from a holder's state, and the target drives' shards are
- * rebuilt from the others.
+ * (docs/internals/protocol.md, step S5). The change is derived from a holder's state, and the target drives' shards are
+ * rebuilt from the others. Only the operation's own writer still has them.
  */
+import { good } from "../../core/fan-out.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import {
   type Change,
+  type Drive,
   DriveError,
   type DriveOutcome,
   type FenceResponse,
@@ -19,33 +21,48 @@ import { readMeta } from "../../storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import { decodeVersion, encodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { callDrives } from "../set/write-to-drives.ts";
 import { rebuildFiles, rebuildInline } from "../shards/rebuild-shards.ts";
+import type { Changes } from "./commit-plan.ts";
 import { changeOf } from "./doubts.ts";
 import type { MergedVersion } from "./merge-versions.ts";
 import { patchBetween } from "./patch-changes.ts";
 import type { KeyReading } from "./reconcile-key.ts";
 import { shardSources } from "./shard-sources.ts";
 
-export interface RollForward {
+/** The responses of a set's drives to one fence, by position. */
+export interface Fenced {
   readonly key: ObjectPath;
-  /** The stamp under which all drives were fenced. */
   readonly fence: Stamp;
-  /** The state of a drive that has the operation in doubt. */
-  readonly doubt: KeyState;
   readonly responses: readonly DriveOutcome<FenceResponse>[];
 }
 
+/** An operation that is being decided under a fence. */
+export interface Resolving extends Fenced {
+  /** The state of a drive that has the operation in doubt. */
+  readonly doubt: KeyState;
+  /** Present if the resolver is the operation's writer. */
+  readonly writer?: {
+    readonly changes: Changes;
+    /** It knows that the operation has not been chosen, because it also knows which offline drives never got it. */
+    readonly isShort: boolean;
+    /** It wants even a short operation to be committed. */
+    readonly prefersCommit: boolean;
+  };
+}
+
 /**
- * Applies the operation to the drives at these positions, until `wanted` have accepted it. Returns how many have: none
- * if the operation added several versions, or if too few shards are left.
+ * Applies the operation to the drives at these positions, until `wanted` have accepted it. Its writer applies it to all
+ * of them. Returns how many have: none if the operation added several versions, or if too few shards are left.
  */
 export async function rollForwardDrives(
   set: ErasureSet,
-  completion: RollForward,
+  resolving: Resolving,
   positions: readonly number[],
   wanted: number,
 ): Promise<number> {
-  const { key, fence, doubt } = completion;
+  if (resolving.writer !== undefined) return await rollForwardOwn(set, resolving, resolving.writer.changes, positions);
+
   let accepted = 0;
   for (const position of positions) {
     const drive = set.drives[position];
@@ -53,9 +70,9 @@ export async function rollForwardDrives(
 
     const op = set.resources.rng.uuid();
     try {
-      const change = await changeFor(set, completion, position, op);
+      const change = await changeFor(set, resolving, position, op);
       if (change === null) return accepted;
-      const response = await drive.rollForward(key, fence, doubt.stamp, change);
+      const response = await applyTo(drive, resolving, change);
       if (response.ok && response.value) accepted++;
     } catch (error) {
       if (!(error instanceof QuorumError) && !(error instanceof DriveError)) throw error;
@@ -68,20 +85,52 @@ export async function rollForwardDrives(
   return accepted;
 }
 
-/** The change that reproduces the operation on this drive. Null: it cannot be constructed. */
-async function changeFor(
+/** A replaced drive does not have the bucket yet. */
+async function applyTo(drive: Drive, { key, fence, doubt }: Resolving, change: Change): Promise<DriveOutcome<boolean>> {
+  const response = await drive.rollForward(key, fence, doubt.stamp, change);
+  if (response.ok || response.error.code !== "NotFound") return response;
+
+  await drive.makeBucket(key.bucket);
+  return await drive.rollForward(key, fence, doubt.stamp, change);
+}
+
+async function rollForwardOwn(
   set: ErasureSet,
-  completion: RollForward,
-  position: number,
-  op: string,
-): Promise<Change | null> {
-  const { key, doubt, responses } = completion;
+  resolving: Resolving,
+  changes: Changes,
+  positions: readonly number[],
+): Promise<number> {
+  const responses = await callDrives(set, (drive, position) => {
+    const planned = positions.includes(position) ? (changes[position] ?? null) : null;
+    return planned === null ? good(false) : applyTo(drive, resolving, ownChangeFor(resolving, position, planned));
+  });
+  return responses.filter((response) => response.ok && response.value).length;
+}
+
+/**
+ * A patch is derived from a holder, because the planned one fits only the state that was read. On a drive that was not
+ * read, it would put the new stamp on metadata that lack an earlier change.
+ */
+function ownChangeFor(resolving: Resolving, position: number, planned: Change): Change {
+  if (planned.kind !== "patch" && planned.kind !== "patch-versions") return planned;
+
+  // A legacy version has no stamp, so its metadata outrank no others.
+  return derivedPatch(resolving.doubt, metaAt(resolving, position)) ?? planned;
+}
+
+function metaAt({ responses }: Fenced, position: number): Uint8Array | null {
+  const response = responses[position];
+  return response?.ok === true ? response.value.state.meta : null;
+}
+
+/** The change that reproduces the operation on this drive. Null: it cannot be constructed. */
+async function changeFor(set: ErasureSet, resolving: Resolving, position: number, op: string): Promise<Change | null> {
+  const { key, doubt, responses } = resolving;
   const { put, removed } = changeOf(doubt);
   const [version] = put;
   if (removed.length > 1) return { kind: "delete-versions", versionIds: removed };
 
-  const response = responses[position];
-  const targetMeta = response?.ok === true ? response.value.state.meta : null;
+  const targetMeta = metaAt(resolving, position);
   if (put.length > 1) return derivedPatch(doubt, targetMeta);
 
   if (put.length + removed.length !== 1) return null;
@@ -114,7 +163,7 @@ async function changeFor(
  * The change that gives a drive with `targetMeta` the metadata that the operation has left on its holder, including
  * earlier changes that the drive has missed. Null: the operation is no patch, or that of a legacy version.
  */
-export function derivedPatch(doubt: KeyState, targetMeta: Uint8Array | null): Change | null {
+function derivedPatch(doubt: KeyState, targetMeta: Uint8Array | null): Change | null {
   const { put } = changeOf(doubt);
   const [first] = put;
   if (first === undefined) return null;

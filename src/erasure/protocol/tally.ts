@@ -1,5 +1,5 @@
 /**
- * Counts the votes on one change (docs/internals/protocol.md). The writer, the reader and the resolver know different
+ * Counts the votes on one change (docs/internals/protocol.md, step T1). The writer, the reader and the resolver know different
  * things about each drive, but all reach their verdict by `evaluateRound`. Pure.
  */
 import { assert } from "../../core/assert.ts";
@@ -9,6 +9,7 @@ import {
   type DriveOutcome,
   type KeyState,
   PRECOMMITTED,
+  UNKNOWN_BASIS,
 } from "../../storage/drive/drive.ts";
 
 /** "short": the change never had its quorum and cannot get it, so it may be rolled back. "open": neither is certain. */
@@ -27,7 +28,7 @@ export interface Tally {
   /** W and F of the change. */
   readonly quorum: number;
   readonly fastQuorum: number;
-  /** They count towards F. */
+  /** They took the change from its writer. */
   readonly accepted: number;
   /** They do not have the change. */
   readonly without: number;
@@ -50,28 +51,23 @@ export function evaluateTally({ drives, quorum, fastQuorum, accepted, without, n
 export interface Testimony extends Pick<Tally, "drives" | "quorum" | "without"> {
   /** The states of the drives that have it in doubt. */
   readonly holders: readonly KeyState[];
-  /** The number of drives that count for a removal because they lack its version. */
-  readonly absent: number;
 }
 
-/** F is taken from the holders. It is W if the writer named no higher number, or no holder still knows it. */
-export function tallyOf({ drives, quorum, holders, absent, without }: Testimony): Tally {
-  const notPrecommitted = countNotPrecommitted(holders) + absent;
-  if (!needsPrecommit(holders, quorum)) {
-    return { drives, quorum, fastQuorum: quorum, accepted: holders.length + absent, without, notPrecommitted };
-  }
-
-  const named = holders.map(({ fastQuorum = 0 }) => fastQuorum).filter((one) => one !== PRECOMMITTED);
-  const fastQuorum = Math.max(quorum, ...named);
-  // Drives that got the operation from a resolver name no F. They must not complete the fast quorum, because another
-  // resolver may have seen them without the operation and be rolling it back.
-  const accepted = fastQuorum > quorum ? named.filter((one) => one === fastQuorum).length : 0;
-  return { drives, quorum, fastQuorum, accepted, without, notPrecommitted };
-}
-
-/** True if W holders prove nothing by themselves, because a resolver may still roll the operation back. */
-export function needsPrecommit(holders: readonly KeyState[], quorum: number): boolean {
-  return holders.some(({ fastQuorum = 0 }) => fastQuorum === PRECOMMITTED || fastQuorum > quorum);
+/**
+ * Only drives that took the operation from its writer know F, and only they count towards it. A resolver may have
+ * rolled another drive forward just before an earlier resolver's rollback arrives elsewhere.
+ */
+export function tallyOf({ drives, quorum, holders, without }: Testimony): Tally {
+  const direct = holders.filter(({ fastQuorum, basis }) => fastQuorum !== PRECOMMITTED && basis !== UNKNOWN_BASIS);
+  const fastQuorum = Math.max(quorum, ...direct.map((holder) => holder.fastQuorum ?? 0));
+  return {
+    drives,
+    quorum,
+    fastQuorum,
+    accepted: direct.length,
+    without,
+    notPrecommitted: countNotPrecommitted(holders),
+  };
 }
 
 export function countNotPrecommitted(holders: readonly KeyState[]): number {

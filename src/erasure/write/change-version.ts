@@ -75,8 +75,8 @@ export async function putVersion({ key, located, above, background }: LockedKey,
     elsewhere: otherPools(located, set),
     takenByAll: staged.shards.recycle,
     giveUpOn: (positions, mayPass) => staged.exclude(mayPass ? staged.noteRefusals(positions) : positions),
-    missedBy: (positions, hasQuorum) => {
-      isRedundant = isEnoughWithout(staged, quorums, positions) && hasQuorum;
+    missedBy: (positions) => {
+      isRedundant = isEnoughWithout(staged, quorums, positions);
     },
   };
 
@@ -157,9 +157,8 @@ function timed(
 
 /** The `missedBy` of a version without shards, which cannot be re-encoded. Throws if it has no spare copy. */
 export function requireSpareCopy(set: ErasureSet, { quorum, fewest }: Quorums): NonNullable<CommitPlan["missedBy"]> {
-  return (missed, hasQuorum) => {
-    const lacksSpare = fewest > quorum && set.size - missed.length < fewest;
-    if (!hasQuorum || lacksSpare) {
+  return (missed) => {
+    if (fewest > quorum && set.size - missed.length < fewest) {
       throw new QuorumError("OutcomeUnknown", "the write has no spare copy; the outcome is unknown");
     }
   };

@@ -6,7 +6,6 @@
 
 import { Digest } from "../../codec/checksum.ts";
 import { NEVER_ABORTED } from "../../core/cancellation.ts";
-import { QuorumError } from "../../core/quorum-error.ts";
 import { type ByteSink, sourceOf } from "../../core/streams/byte-stream.ts";
 import { pipeContent } from "../../core/streams/pipe-content.ts";
 import type { ObjectPath } from "../../storage/drive/drive.ts";
@@ -187,7 +186,7 @@ export async function commitMetadataCopy(
     reading: readingOf(located, target),
     above,
     elsewhere: otherPools(located, target),
-    missedBy: isMoved ? requireQuorum : requireSpareCopy(target, quorums),
+    missedBy: isMoved ? undefined : requireSpareCopy(target, quorums),
   };
   await commitChange(target, plan, background);
 }
@@ -214,9 +213,4 @@ function keptOf(body: AnyVersion): NewVersion["kept"] {
   if (body.type !== 1) return undefined;
   const { partEtags, partIndices, writerRelease = null, unknownKeys } = body;
   return { partEtags, partIndices, writerRelease, ...(unknownKeys === undefined ? {} : { unknownKeys }) };
-}
-
-/** The mover drops the source of an acknowledged copy. */
-function requireQuorum(_missed: readonly number[], hasQuorum: boolean): void {
-  if (!hasQuorum) throw new QuorumError("OutcomeUnknown", "the copy is on too few drives");
 }

@@ -10,7 +10,7 @@ import {
 } from "../../../src/erasure/protocol/tally.ts";
 import { majorityOf, versionQuorum, writeQuorum } from "../../../src/erasure/set/quorum.ts";
 import { applyChange } from "../../../src/storage/commit/commit-rules.ts";
-import { DriveError, type DriveErrorCode, PRECOMMITTED } from "../../../src/storage/drive/drive.ts";
+import { DriveError, type DriveErrorCode, PRECOMMITTED, UNKNOWN_BASIS } from "../../../src/storage/drive/drive.ts";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { put } from "../../contract/changes.ts";
 
@@ -102,16 +102,17 @@ describe("evaluateCommit", () => {
 });
 
 describe("the tally of an operation in doubt, on six drives with W = 4", () => {
-  // A digit: a holder, with the F that it names; 0 = none. "p": a holder that has precommitted. "a": a drive that lacks
-  // the version of a removal. "-": a drive without the operation. "?": no response.
+  // A digit: a holder, with the F that it names; 0 = none. "p": a holder that has precommitted. "f": one that was rolled
+  // forward. "-": a drive without the operation. "?": no response, or the drive lacks the version of a removal.
   test.each([
     ["0000--", "committed"],
-    ["00aa--", "committed"],
+    ["00??--", "open"],
+    ["000f--", "open"],
     ["000--?", "open"],
     ["000---", "short"],
-    ["0aa---", "short"],
+    ["0??---", "short"],
     ["55555-", "committed"],
-    ["55550-", "open"],
+    ["5555f-", "open"],
     ["5555-?", "open"],
     ["5555--", "short"],
     ["555?--", "short"],
@@ -123,17 +124,18 @@ describe("the tally of an operation in doubt, on six drives with W = 4", () => {
   ])("%s is %s", (row, verdict) => {
     const drives = [...row];
     const holders = drives
-      .filter((one) => /[\dp]/.test(one))
+      .filter((one) => /[\dpf]/.test(one))
       .map((one) => ({
         meta: null,
         stamp: 2n,
         prev: null,
         promised: 2n,
-        fastQuorum: one === "p" ? PRECOMMITTED : +one,
+        fastQuorum: one === "p" ? PRECOMMITTED : Number(one) || 0,
+        basis: one === "f" ? UNKNOWN_BASIS : 0,
       }));
     const count = (sign: string): number => drives.filter((one) => one === sign).length;
 
-    const tally = tallyOf({ drives: 6, quorum: 4, holders, absent: count("a"), without: count("-") });
+    const tally = tallyOf({ drives: 6, quorum: 4, holders, without: count("-") });
     expect<string>(evaluateTally(tally)).toBe(verdict);
   });
 });
