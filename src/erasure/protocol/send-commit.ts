@@ -17,7 +17,7 @@ import { headersIn } from "./other-pools.ts";
 import type { KeyReading } from "./reconcile-key.ts";
 import { addHintsForMissed, settle, settleWithLate } from "./settle-write.ts";
 import { type CommitVote, evaluateCommit, type RoundResponse, type RoundVerdict, voteOf } from "./tally.ts";
-import type { Proposal } from "./write-outcome.ts";
+import { EVIDENCE_MS, type Proposal } from "./write-outcome.ts";
 
 const NO_POSITIONS: ReadonlySet<number> = new Set();
 const NO_STAMPS: readonly Stamp[] = [];
@@ -53,7 +53,11 @@ export async function sendCommit(
   const responses = replacedDamaged.size === 0 ? first : await sendOverDamage(set, proposal, replacedDamaged, first);
 
   const votes = votesOf(plan, responses);
-  const verdict = evaluateCommit(votes, plan.quorums.fastQuorum);
+  const counted = evaluateCommit(votes, plan.quorums.fastQuorum);
+  // A drive accepts, and this process is frozen. The drive is replaced, and a resolver finds the write short without
+  // it. Then the last responses arrive here. So old responses must be confirmed under a fence.
+  const isOld = set.clock.elapsedMs() - proposal.sentMs >= EVIDENCE_MS;
+  const verdict = counted === "committed" && isOld ? "open" : counted;
   if (verdict !== "committed") {
     const finalVotes = votes.map((vote) => (vote === "late" ? "unknown" : vote));
     return { kind: "failed", proposal, responses: [...responses], votes: finalVotes, verdict, replacedDamaged };
