@@ -56,6 +56,18 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     put rest=........xxxx....
     resolve
     resume`,
+  "a removal that took effect is not taken for gone because of a later write of its id": `2+1
+    put rest=..x
+    remove commit1=.xt fence2=.hh
+    put-if
+    resume`,
+  "a read does not combine a drive that missed a write with one on which it was rolled back": `2+1
+    put
+    put rest=x.. settle1=xx.
+    get read1=.h. read2=..x
+    put drive=2 rest=.x.
+    resolve drive=2
+    resume`,
   "a late precommit does not count on a drive that settled a replaced write": `4+2 hosts=6
     put-if commit1=....tt fence1=....xx precommit1=...h..
     resolve rollBack1=...x..

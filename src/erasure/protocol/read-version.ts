@@ -202,13 +202,15 @@ function stable(set: ErasureSet, reading: KeyReading, how: ReadCall, by = reconc
 }
 
 /**
- * True if the responses may straddle a change. That is the case if the newest change is on too few drives
- * to overlap every write quorum: a response without it may also predate the change before it. It is also the case if at
- * most half of the drives show a version with its metadata. The others may have removed it, or the write was refused
- * and then settled after a newer one that these responses do not show.
+ * R3: true if the responses may straddle a change. That is the case if the newest change is on too few drives to
+ * overlap every write quorum: a response without it may also predate the change before it. It is also the case if at
+ * most half of the drives show a version with its metadata, because the others may have removed it.
  */
 function mayBeChanging(set: ErasureSet, { merged, states, rolledBack }: KeyReading): boolean {
   if (merged.hasRemnants) return true;
+  // Drive 1 has missed an acknowledged write, and responds. A later write commits on the others. A resolver rolls back
+  // the last copy of the first one on drive 2, which responds then. Both show what was replaced before the read began.
+  if (states.some(isRestored)) return true;
 
   let newest = 0n;
   let shown = 0;
@@ -222,6 +224,10 @@ function mayBeChanging(set: ErasureSet, { merged, states, rolledBack }: KeyReadi
   // The write may have been committed, and then removed from a drive that responded later and has forgotten its stamp.
   if (rolledBack.has(newest)) return true;
   return merged.versions.some(({ holders }) => holders.length < majorityOf(set.size));
+}
+
+function isRestored(state: KeyState | undefined): boolean {
+  return state?.isRestored === true;
 }
 
 /** A write that was settled between two responses may have reached drives that responded earlier. */

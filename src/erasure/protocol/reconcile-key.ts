@@ -93,8 +93,8 @@ const NO_HEADERS: readonly XlHeader[] = [];
 const NO_POSITIONS: readonly number[] = [];
 
 /**
- * The verdict when at least `quorumSize` drives respond, nothing is in doubt, and all responses are equal; otherwise
- * null. `quorumSize`: a quorum of drives, or the whole set.
+ * The verdict when at least `quorumSize` drives respond, nothing is in doubt or restored, and all responses are equal;
+ * otherwise null. `quorumSize`: a quorum of drives, or the whole set.
  */
 export function agreeing(
   set: SetShape,
@@ -110,7 +110,7 @@ export function agreeing(
   for (let i = 0; i < states.length; i++) {
     const state = states[i];
     if (state === undefined) continue;
-    if (state.prev !== null) return null;
+    if (state.prev !== null || state.isRestored === true) return null;
 
     const found = readMeta(state.meta);
     if (found === "unreadable") return null;

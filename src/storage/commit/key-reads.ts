@@ -4,6 +4,7 @@
  * build their result with `stateShown`.
  */
 import { bad, good } from "../../core/fan-out.ts";
+import { Generations } from "../../core/generations.ts";
 import { processLocks } from "../../core/process-locks.ts";
 import { Errno, step } from "../../sys/disk.ts";
 import {
@@ -24,6 +25,8 @@ import type { LogImages } from "../log/log-images.ts";
 import type { Overlay, OverlayEntry } from "../log/overlay.ts";
 import { stampOf } from "../xl-meta/xl-meta.ts";
 
+/** Half as many rollbacks take far longer than any read. */
+const RESTORED_MAX = 8192;
 const RECENT_MAX = 64;
 const RECENT_BYTES_MAX = 16 * 1024;
 
@@ -58,6 +61,8 @@ export class KeyReads {
   /** Per-key locks, held while a key is changed. */
   protected readonly locks = processLocks();
   private readonly recent = new RecentReads();
+  /** Keys that a resolver has rolled back: true until their next write is settled. */
+  protected readonly restored = new Generations<boolean>(RESTORED_MAX);
 
   constructor(protected readonly parts: KeyReadsParts) {}
 
@@ -84,7 +89,10 @@ export class KeyReads {
   /** Implements LocalAccess.copyNow. */
   copyNow(key: ObjectPath, into: Uint8Array): number {
     const { overlay, images, files } = this.parts;
-    const entry = overlay.get(nameOf(key));
+    const name = nameOf(key);
+    if (this.isRestored(name)) return -1;
+
+    const entry = overlay.get(name);
     if (entry === undefined) return files.copyMetaNow(key, into);
     if (entry.image === null || entry.doubt !== null || entry.arriving !== null) return -1;
     return images.copyNow(entry.image, into);
@@ -176,7 +184,12 @@ export class KeyReads {
     before: Uint8Array | null,
   ): KeyState {
     const { memory } = this.parts;
-    return stateShown(entry, meta, before, memory.get(name)?.stamp ?? 0n, memory.promised(name));
+    const state = stateShown(entry, meta, before, memory.get(name)?.stamp ?? 0n, memory.promised(name));
+    return this.isRestored(name) ? { ...state, isRestored: true } : state;
+  }
+
+  protected isRestored(name: string): boolean {
+    return this.restored.size > 0 && this.restored.peek(name) === true;
   }
 
   /** Waits until an entry's data is in place. Returns the error if it is not, else null. */
