@@ -13,7 +13,17 @@ export type QuorumErrorCode =
   /** The drives have no space left. */
   | "StorageFull";
 
-export class QuorumError extends OperatingError<QuorumErrorCode> {}
+/** Why drives did not take part, if the caller can do something about it. */
+interface QuorumFlags {
+  /** Some cannot decode their xl.meta of the key. */
+  isDamaged: boolean;
+  /** Some have missed the version that was to be changed. */
+  lacksVersion: boolean;
+  /** Some do not have the bucket's directory. */
+  lacksBucket: boolean;
+}
+
+export class QuorumError extends OperatingError<QuorumErrorCode, QuorumFlags> {}
 
 /** Returns each drive's response, for the log. The error's message goes to clients and names no drives. */
 export function drivesOf(error: unknown): string | undefined {

@@ -280,7 +280,7 @@ export class VersionWrite implements Disposable {
 }
 
 function lacksBucket(error: unknown): boolean {
-  return error instanceof QuorumError && error.code === "WriteQuorum" && error.detail["lacksBucket"] === true;
+  return error instanceof QuorumError && error.code === "WriteQuorum" && error.detail.lacksBucket === true;
 }
 
 /** A batch that was cut to one version for a hook still reports which versions it has removed. */

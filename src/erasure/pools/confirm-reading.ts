@@ -35,7 +35,7 @@ export async function decideOn<T>(
   return decision;
 }
 
-/** Makes `writeOnRead` retry. */
+/** Makes the writer read the key again. */
 export function changed(path: ObjectPath): Superseded {
   return new Superseded(path, new QuorumError("WriteQuorum", `${nameOf(path)} keeps changing in several pools`));
 }

@@ -26,7 +26,6 @@ import { listPage } from "../list/list-page.ts";
 import { clearAfterDelete, recheckAfterMiss, recheckUnlessLost, removeLeftoversBelow } from "../list/stale-rows.ts";
 import { MARK_KEY } from "../protocol/pool-mark.ts";
 import { whenDecided } from "../protocol/when-decided.ts";
-import { writeOnRead } from "../protocol/write-on-read.ts";
 import { KeyLocator, namingOfflinePool } from "../read/key-locator.ts";
 import {
   combine,
@@ -43,7 +42,6 @@ import {
 } from "../read/locate.ts";
 import { quickRead } from "../read/quick-read.ts";
 import { clearDamage } from "../repair/clear-damage.ts";
-import { healKey } from "../repair/heal-version.ts";
 import { partParityFor, type UploadPlace } from "../repair/upload-parts.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
@@ -80,13 +78,13 @@ import {
   putDeleteMarker,
   putVersion,
   removeVersions,
-  Underreplicated,
 } from "../write/change-version.ts";
 import { stageCopy } from "../write/copy-version.ts";
 import { hasLargeMeta, inlineFits } from "../write/inline-data.ts";
 import { ensureRedundancy, StagedShards } from "../write/staged-shards.ts";
 import { addParity } from "./add-parity.ts";
 import { bucketDirectoryTime, listBucketDirectories } from "./bucket-directories.ts";
+import { CommitAttempts } from "./commit-attempts.ts";
 import { changed, decideOn } from "./confirm-reading.ts";
 import { type DocumentFallback, Documents, fallBack } from "./documents.ts";
 import { KnownLayout, mayHoldKeys, type PoolState } from "./layout.ts";
@@ -95,7 +93,6 @@ import { openKey, openVersion } from "./open-readers.ts";
 import { removeWithoutRead } from "./optimistic-removal.ts";
 import { PoolChooser } from "./pool-choice.ts";
 import type { Pool, PoolsOptions } from "./pool-layout.ts";
-import { recommit } from "./recommit.ts";
 import { dropShadowed, mayHold } from "./shadowed-copies.ts";
 import { Uploads } from "./uploads.ts";
 
@@ -430,54 +427,24 @@ export class Pools implements Store {
     return await this.chooser.choose(sets, path, { sizeBytes, home });
   }
 
-  commit(request: CommitRequest): Promise<Committed | null> {
-    return this.commitOnce(request).catch((error: unknown) => this.commitAfterHeal(request, error));
-  }
-
-  /**
-   * A drive that missed a version refuses to patch it, and while another drive is away that costs the quorum. The heal
-   * queue would get to the key only after its cooldown, so the writer heals it.
-   */
-  private async commitAfterHeal(request: CommitRequest, error: unknown): Promise<Committed | null> {
-    const isRolledBack = error instanceof QuorumError && error.code === "WriteQuorum";
-    if (!isRolledBack || error.detail["lacksVersion"] !== true) throw error;
-
-    const path = await placeOf(this, request.bucket, request.key);
-    await Promise.allSettled(this.setsOf(path).map((set) => healKey(set, path, this.locks, { deep: false })));
-    return await this.commitOnce(request);
-  }
-
-  private async commitOnce(request: CommitRequest): Promise<Committed | null> {
+  async commit(request: CommitRequest): Promise<Committed | null> {
     const place = placeOf(this, request.bucket, request.key);
     const path = place instanceof Promise ? await place : place;
     const name = nameOf(path);
-    using _ = this.locks.take(name) ?? (await this.locks.acquire(name));
+    const lock = this.locks.take(name) ?? (await this.locks.acquire(name));
 
     const sets = this.setsOf(path);
-    const onReading = (attempt: CommitRequest): Promise<Committed | null> =>
-      writeOnRead(sets, name, () => this.commitLocked(attempt, path, null));
+    using attempts = new CommitAttempts(this, path, sets, lock);
+    if (request.isPlainRemoval !== true || sets.length > 1) return await attempts.run(request);
 
-    if (request.isPlainRemoval === true && sets.length === 1) {
-      return await removeWithoutRead(sets[0] as ErasureSet, path, request, {
-        onReading,
-        onGuess: (attempt, guess) => this.commitLocked(attempt, path, combine(sets, [guess])),
-      });
-    }
-
-    try {
-      return await onReading(request);
-    } catch (error) {
-      if (!(error instanceof Underreplicated)) throw error;
-      return await recommit(request, error, onReading);
-    }
+    return await removeWithoutRead(sets[0] as ErasureSet, path, request, {
+      onReading: (attempt) => attempts.run(attempt),
+      onGuess: (attempt, guess) => this.commitLocked(attempt, path, combine(sets, [guess])),
+    });
   }
 
-  /** `guess`: used instead of reading the key; null = the key is read if the request needs that. */
-  private async commitLocked(
-    request: CommitRequest,
-    path: ObjectPath,
-    guess: LocatedKey | null,
-  ): Promise<Committed | null> {
+  /** Implements CommitHost.commitLocked. Without a `guess`, the key is read if the request needs that. */
+  async commitLocked(request: CommitRequest, path: ObjectPath, guess: LocatedKey | null): Promise<Committed | null> {
     request.signal.throwIfAborted();
 
     const { hasSeveralPools } = this;

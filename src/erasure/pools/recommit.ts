@@ -7,48 +7,30 @@ import { NEVER_ABORTED } from "../../core/cancellation.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import { STAMP_KEY } from "../../storage/xl-meta/version-stamp.ts";
-import type { CommitRequest, Committed } from "../store.ts";
-import { Underreplicated } from "../write/change-version.ts";
+import type { CommitRequest } from "../store.ts";
+import type { Underreplicated } from "../write/change-version.ts";
 import type { StagedShards } from "../write/staged-shards.ts";
 
-/** The second attempt is for a further drive that fails during the first. */
-const ATTEMPTS = 2;
-
-/** `commit` runs a request under the key's lock, which the caller holds. Throws QuorumError "OutcomeUnknown". */
-export async function recommit(
+/** Re-encodes the version, and returns the request that commits it. Its `decide` throws `first` if that must not be. */
+export async function recommitOf(
   { bucket, key }: Pick<CommitRequest, "bucket" | "key">,
   first: Underreplicated,
-  commit: (request: CommitRequest) => Promise<Committed | null>,
-  attempts = ATTEMPTS,
-): Promise<Committed> {
+): Promise<CommitRequest> {
   const { committed, put } = first;
+  const failure = await (put.staged as StagedShards).makeRedundant().then(() => null, asQuorumError);
+
   const decide: CommitRequest["decide"] = (latest, versionOf) => {
     const own = versionOf(committed.versionId);
-    // Replaced or removed: nothing is left to protect.
+    // Replaced or removed: nothing is left to protect, and it is no failure that the shards could not be read.
     if (own?.writeStamp !== later(committed.stamp, committed.modTimeNs)) return null;
 
     // A put without a given time takes a new one, and must not supersede a later version with it.
     const wouldSupersede = put.modTimeNs === undefined && latest?.versionId !== own.versionId;
     if (wouldSupersede || patchStamp(own) !== patchStamp(put)) throw first;
+    if (failure !== null) throw failure;
     return put;
   };
-
-  try {
-    // The shards cannot be read if the version has been replaced since, which is no failure.
-    const failure = await (put.staged as StagedShards).makeRedundant().then(() => null, asQuorumError);
-    const decideNow: CommitRequest["decide"] = (latest, versionOf) => {
-      const change = decide(latest, versionOf);
-      if (change !== null && failure !== null) throw failure;
-      return change;
-    };
-    return (await commit({ bucket, key, reads: "latest", decide: decideNow, signal: NEVER_ABORTED })) ?? committed;
-  } catch (error) {
-    if (error instanceof Underreplicated && error !== first && attempts > 1) {
-      return await recommit({ bucket, key }, error, commit, attempts - 1);
-    }
-    if (!(error instanceof QuorumError) || error instanceof Underreplicated) throw error;
-    throw new QuorumError("OutcomeUnknown", `${first.message}: ${error.message}`, error.detail);
-  }
+  return { bucket, key, reads: "latest", decide, signal: NEVER_ABORTED };
 }
 
 function asQuorumError(error: unknown): QuorumError {

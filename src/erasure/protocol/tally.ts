@@ -116,7 +116,7 @@ export function voteOf(response: RoundResponse, removes: boolean): CommitVote {
 
 /** Maps a drive's error during a commit to a vote: could the drive have changed anything? */
 export function voteOfError(error: DriveError): CommitVote {
-  if (error.detail["isRolledBack"] === true) return "untouched";
+  if (error.detail.isRolledBack === true) return "untouched";
 
   switch (error.code) {
     case "NoSpace":

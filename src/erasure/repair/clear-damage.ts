@@ -42,7 +42,7 @@ interface Damage {
 
 /** True if drives refused because they cannot decode their xl.meta. */
 export function isCorruptMetaError(error: unknown): boolean {
-  return error instanceof QuorumError && error.detail["isDamaged"] === true;
+  return error instanceof QuorumError && error.detail.isDamaged === true;
 }
 
 /** Returns true if something changed, so that the delete may be tried again. */

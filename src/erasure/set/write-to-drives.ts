@@ -133,7 +133,7 @@ function knownToHang<T>(set: ErasureSet, calls: readonly PendingCall<T>[]): read
 
 /** True if the drive has not failed, but was merely not waited for. */
 export function isSkipped(outcome: DriveOutcome<unknown>): boolean {
-  return !outcome.ok && outcome.error.detail["isSkipped"] === true;
+  return !outcome.ok && outcome.error.detail.isSkipped === true;
 }
 
 export function hasSucceeded(outcome: DriveOutcome<unknown>, fine: readonly DriveErrorCode[]): boolean {

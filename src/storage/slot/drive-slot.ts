@@ -335,7 +335,7 @@ export class DriveSlot implements OpenedDrive {
       this.why = null;
       if (!this.isAttaching) log.info("drive online", { message: `${this.endpoint} is back online` });
       onOnline();
-    } else if (cause?.detail["isMissing"] === true) {
+    } else if (cause?.detail.isMissing === true) {
       this.isMissing = true;
     } else if (!this.isDetaching) {
       log.warn("drive state", { endpoint: this.endpoint, state });
