@@ -69,6 +69,9 @@ seeds = SHERD_$(1)_SEED=$(SEED) SHERD_$(1)_SEEDS=$(or $(SEEDS),$(2)) SHERD_$(1)_
 nightly: build ## fresh seeds of the search, the model, simulators and fuzzers, planted bugs and linearizability: MINUTES=n (60), SUITES="search fuzz" picks some
 	@MINUTES=$(MINUTES) SUITES='$(SUITES)' bun test/nightly/main.ts
 
+verify: setup ## Spin explores every state of the protocol's specification, and finds the fault of each rule that is taken out: SHORT=1, or BOUNDS='2+2 fences=2' (test/spec/README.md)
+	@SHORT=$(SHORT) BOUNDS='$(BOUNDS)' bun test/spec/main.ts
+
 search: setup ## random scripts of late and lost messages on the code of the protocol: MINUTES=n of CPU time (1) or SEEDS=n, FROM=n sets the first seed, SEED=n or SCRIPT=text traces one run, PLANT=name plants a bug
 	@scripts/codec.sh && MINUTES=$(MINUTES) SEED=$(SEED) SEEDS=$(SEEDS) FROM=$(FROM) SCRIPT='$(SCRIPT)' WITHOUT='$(WITHOUT)' \
 		PLANT='$(PLANT)' bun $(if $(PLANT),--preload ./test/sim/planted/loader.ts) test/search/main.ts

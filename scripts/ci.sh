@@ -79,6 +79,7 @@ own_lane() {
 processes_lane() {
   step test TESTS="test/s3 test/security test/s3/site-replication.trial.ts" SHERD_PROCESSES=2 TESTS_AT_ONCE=2
   step native
+  if has spin; then step verify SHORT=1 TESTS_AT_ONCE=1; fi
 }
 
 SHERD_COMPAT_MC=${SHERD_COMPAT_MC:-$(command -v mc | while read -r mc; do "$mc" --version 2>&1 | grep -q MinIO && echo "$mc"; done)}

@@ -38,6 +38,14 @@ jobs:
       - uses: actions/checkout@v4
       - run: sudo env "PATH=$PATH" make --keep-going test test-slow LONG=1 CRASH_STRIDE=9 PLANT_STRIDE=1 SLOW_CLIENTS=1000
 
+  verify:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: sudo apt-get update && sudo apt-get install -y spin
+      - run: make verify
+
   clients:
     runs-on: ubuntu-latest
     timeout-minutes: 60

@@ -1,0 +1,118 @@
+/* The commit protocol for one key, in every order of its steps. README.md says how to read and run this. */
+
+/* The bounds of a run, which README.md explains. `hidden` variables are no part of the state. */
+hidden byte fastQuorum, first, second, secondSlot, fences, idle, late, prompt, slow, forgets, crashes, without;
+#define SLOW_FENCE 1
+#define SLOW_READ 2
+
+/* The arguments of a step: a drive, a write, a fence with its slot, a subset of the drives. */
+hidden byte d, w, f, slot, some, knowsVotes;
+/* Scratch values. */
+hidden byte i, j, writer, own, found, evidence, agreeing, notFast, notPrecommitted;
+hidden byte isCommitted, isShort, isGone, isUseful, isPruned;
+
+#define NO_ROUND 255
+#define READ 254
+byte slowRound = NO_ROUND;
+byte nextSlot, idleLeft, slowLeft, forgetsLeft, crashesLeft;
+
+#include "rules.pml"
+#include "key.pml"
+#include "read.pml"
+#include "history.pml"
+#include "rounds.pml"
+#include "resolve.pml"
+#include "write.pml"
+#include RARE_PATH
+#include "normalize.pml"
+#include "steps.pml"
+
+/* In every state, every large enough subset of the drives is read, and the answers join the history. */
+inline readEverySubset() {
+  extendOrders();
+  f = 0;
+  for (some : 1 .. ALL) {
+    answer = NO_ANSWER;
+    if
+    :: SIZE(some) >= HALF && IS_FIRST_OF_ITS_KIND(some) -> hear(); reconcile()
+    :: else
+    fi;
+
+    if
+    :: answer != NO_ANSWER -> printf("  drives %d: read %d\n", some, answer); ordersOfAnswer(); keepOrders(found)
+    :: else
+    fi
+  }
+  ordersOfSlowRead = (slowRound == READ -> ordersOfSlowRead | orders : 0);
+
+  /* The last subset was all drives. With nothing in doubt the key can be read, and its version has k shards. */
+  found = false;
+  for (d : 0 .. N - 1) { found = found || S.doubt }
+  assert(found || (answer != NO_ANSWER && (answer == 0 || copies >= K)))
+}
+
+inline printDrives() {
+  for (d : 0 .. N - 1) { printf("  [%d@%d ?%d/%d p%d]", S.meta, S.stamp, S.doubt, S.prevMeta, S.promised) }
+  printf("\n")
+}
+
+/* `chosen` drives have missed the first version, and the slow drives begin at `offered`. */
+inline start() {
+  for (d : 0 .. N - 1) {
+    S.meta = (d >= chosen -> OLD : 0);
+    S.stamp = S.meta;
+    S.promised = S.meta;
+    D.isSlow = d >= offered && d < offered + late
+  }
+
+  writes[0].kind = first;
+  writes[0].stamp = STAMP(0);
+  writes[1].kind = second;
+  writes[1].stamp = STAMP(secondSlot);
+
+  nextSlot = 1 + (secondSlot == 1);
+  idleLeft = idle;
+  slowLeft = slow != 0;
+  forgetsLeft = forgets;
+  crashesLeft = crashes;
+  offered = 0;
+  chosen = 0
+}
+
+init {
+  atomic {
+    c_code {
+      sscanf(getenv("BOUNDS"), "%hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu", &fastQuorum, &first,
+        &second, &secondSlot, &fences, &idle, &late, &prompt, &slow, &forgets, &crashes, &without);
+    };
+    if
+    :: initial = OLD; select(chosen : 0 .. N - W)
+    :: chosen = N
+    fi;
+    select(offered : 0 .. N - late);
+    d_step { start() }
+  }
+
+  do
+  :: atomic {
+    orders != 0;
+    d_step { findTwins(); readEverySubset(); offerSteps(); skip };
+    do
+    :: chosen + 1 < offered -> chosen++
+    :: break
+    od;
+
+    offered > 0;
+    d_step { takeStep() };
+    d_step { finishStep(); printDrives() };
+    d_step {
+      if
+      :: isPruned -> prune()
+      :: else -> normalize()
+      fi;
+      offered = 0;
+      chosen = 0
+    }
+  }
+  od
+}

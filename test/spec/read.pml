@@ -1,0 +1,182 @@
+/* What the responses in `seen` prove: doubts.ts, tally.ts, merge-versions.ts and read-version.ts in the code. */
+
+hidden Response seen[N];
+#define R seen[i].state
+
+/* ---- what one drive's state proves about the write w, which another drive has in doubt */
+
+#define SETTLED 1
+#define REPLACED 2
+#define TAKEN 3
+#define ABSENT 4
+#define NOT 5
+
+/*
+ * E1 settled: stamps are forgotten, so the version itself is evidence too, unless it is in doubt.
+ * E2 replaced: a later put or patch makes the write moot. That does not say whether it was committed.
+ * E3 absent: a drive without the version may have settled its removal.
+ */
+inline evidenceOf(shown) {
+  own = (RULE(rival_is_no_evidence) -> SETTLED_META(shown) : shown.meta);
+  found = !IS_REMOVAL && own != 0 && RULE(version_is_evidence);
+
+  if
+  :: HAS_IN_DOUBT(shown) -> evidence = TAKEN
+  :: SETTLED_STAMP(shown) == WRITE.stamp -> evidence = SETTLED
+  :: found && (own == WRITE.stamp || VERSION(own) == WRITE.stamp) -> evidence = SETTLED
+  :: found && (VERSION(own) == VERSION(WRITE.stamp) -> own : VERSION(own)) > WRITE.stamp ->
+    evidence = (RULE(replaced_is_not_settled) -> REPLACED : SETTLED)
+  :: IS_REMOVAL && own == 0 && shown.meta == 0 && shown.promised >= WRITE.stamp && RULE(absence_counts) ->
+    evidence = ABSENT
+  :: else -> evidence = NOT
+  fi
+}
+
+/* ---- T1 tally. A write is chosen by F drives that took it from its writer, or by W precommits under one fence. */
+
+hidden byte settled, replaced, taken, fromWriter, precommitted, absent, lacking, verdict;
+
+#define OPEN 0
+#define SHORT 1
+/* and COMMITTED */
+
+inline clearTally() {
+  settled = 0; replaced = 0; taken = 0; fromWriter = 0; precommitted = 0; absent = 0; lacking = 0
+}
+
+inline count(shown) {
+  settled = settled + (evidence == SETTLED);
+  replaced = replaced + (evidence == REPLACED);
+  absent = absent + (evidence == ABSENT);
+  lacking = lacking + (evidence == NOT);
+
+  taken = taken + (evidence == TAKEN);
+  fromWriter = fromWriter + (evidence == TAKEN && (shown.doubt == FROM_WRITER || !RULE(forwarded_are_not_fast)));
+  precommitted = precommitted + (evidence == TAKEN && shown.doubt == PRECOMMITTED && RULE(precommits_are_not_short))
+}
+
+/* Only the drives that took the write from its writer know F. */
+#define KNOWN_F (fromWriter > 0 -> FAST_QUORUM : QUORUM)
+
+inline tally() {
+  if
+  :: settled > 0 || fromWriter >= KNOWN_F -> verdict = COMMITTED
+  :: replaced > 0 || (lacking > N - KNOWN_F && lacking + taken - precommitted > N - QUORUM) -> verdict = SHORT
+  :: else -> verdict = OPEN
+  fi
+}
+
+/* ---- the reader */
+
+#define NO_ANSWER 255
+
+/* The drives' states without the writes that the reader disregards. */
+hidden KeyState view[N];
+hidden byte answer, disregarded, copies, holders, responded, version, isUndecided, hasRemnants;
+#define V view[i]
+
+inline judgeDoubt() {
+  clearTally();
+  for (i : 0 .. N - 1) {
+    if
+    :: seen[i].isThere -> evidenceOf(V); count(V)
+    :: else
+    fi
+  }
+  fromWriter = fromWriter + (RULE(reader_skips_absent) -> 0 : absent);
+  tally();
+
+  answer = (verdict == OPEN -> NO_ANSWER : 0);
+  disregarded = disregarded | ((verdict == SHORT) << w);
+  for (i : 0 .. N - 1) {
+    if
+    :: verdict == SHORT && HAS_IN_DOUBT(V) -> V.stamp = V.prevStamp; V.meta = V.prevMeta; V.doubt = 0
+    :: else
+    fi
+  }
+}
+
+/* R1 doubts, newest first: a committed write counts, for a short one the state before it. An open one has no answer. */
+inline judgeDoubts() {
+  disregarded = 0;
+  for (j : 0 .. 1) {
+    w = 1 - j;
+    found = false;
+    for (i : 0 .. N - 1) { found = found || HAS_IN_DOUBT(V) }
+
+    if
+    :: found && answer != NO_ANSWER -> judgeDoubt()
+    :: else
+    fi
+  }
+}
+
+/* R2 versions: the newest that half of the drives have, with its last metadata. No newer one may be hidden. */
+inline mergeVersions() {
+  hasRemnants = false;
+  isUndecided = false;
+
+  for (j : 0 .. 2) {
+    version = (j == 2 -> OLD : writes[1 - j].stamp);
+    if
+    :: answer == 0 ->
+      copies = 0;
+      own = 0;
+      for (i : 0 .. N - 1) {
+        found = V.meta != 0 && VERSION(V.meta) == version;
+        copies = copies + found;
+        own = (found -> MAX(own, V.meta) : own)
+      }
+
+      answer = (copies >= HALF -> own : 0);
+      hasRemnants = hasRemnants || (copies > 0 && copies < K);
+      isUndecided = isUndecided || (copies > 0 && copies < HALF && copies + N - responded >= W)
+    :: else
+    fi
+  }
+
+  answer = (isUndecided || (answer == 0 && N - responded >= HALF) -> NO_ANSWER : answer)
+}
+
+/* Sets `answer` to the key's xl.meta. */
+inline reconcile() {
+  responded = 0;
+  for (i : 0 .. N - 1) {
+    if
+    :: seen[i].isThere -> responded++; copyState(V, R)
+    :: else -> V.stamp = 0; V.meta = 0; V.doubt = 0
+    fi
+  }
+
+  answer = 0;
+  judgeDoubts();
+  if
+  :: answer != NO_ANSWER -> mergeVersions()
+  :: else
+  fi
+}
+
+/* R3 second look: responses from before and after a change, or a rollback, may add up to a state that never was. */
+inline dropIfChanging() {
+  version = 0;
+  for (i : 0 .. N - 1) { version = (seen[i].isThere -> MAX(version, R.stamp) : version) }
+
+  found = 0;
+  holders = 0;
+  agreeing = 0;
+  own = false;
+  for (i : 0 .. N - 1) {
+    own = own || (seen[i].isThere && R.isRestored);
+    found = found + (seen[i].isThere && R.stamp == version);
+    holders = holders + (V.meta == answer);
+    agreeing = agreeing + (seen[i].isThere && !R.doubt && R.meta == answer)
+  }
+
+  if
+  :: own && RULE(second_look_at_restored) -> answer = NO_ANSWER
+  :: agreeing == responded && responded >= (answer == 0 -> N : K) -> skip
+  :: RULE(second_look) && (hasRemnants || found < HALF || (answer != 0 && holders < MAJORITY)) -> answer = NO_ANSWER
+  :: RULE(second_look_at_disregarded) && version > OLD && HAS(disregarded, WRITE_OF(version)) -> answer = NO_ANSWER
+  :: else
+  fi
+}

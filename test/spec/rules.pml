@@ -1,0 +1,43 @@
+/*
+ * The rules that a run can take out, to show that the checker then finds a fault. Each names the step that has it.
+ * cases.ts has the bounds within which that fault shows.
+ */
+#define RULE(rule) (without != rule)
+
+#define one_doubt 1                   /* D1 */
+#define condition 2                   /* D1 */
+#define forgotten_is_unknown 3        /* D3 */
+#define rollback_is_fenced 4          /* D4 */
+#define undone_is_remembered 5        /* D4 */
+#define undone_precommit_is_unknown 6 /* D4 */
+#define forward_is_fenced 7           /* D5 */
+#define precommit_is_fenced 8         /* D6 */
+#define floor_above_promise 9         /* D7 */
+
+#define version_is_evidence 10        /* E1 */
+#define rival_is_no_evidence 11       /* E1 */
+#define replaced_is_not_settled 12    /* E2 */
+#define absence_counts 13             /* E3 */
+#define forwarded_are_not_fast 14     /* T1 */
+#define precommits_are_not_short 15   /* T1 */
+
+#define reader_skips_absent 16        /* R1 */
+#define second_look 17                /* R3 */
+#define second_look_at_disregarded 18 /* R3 */
+
+#define guards 19                     /* W2 */
+#define remover_is_no_guard 20        /* W2 */
+#define removal_needs_credit 21       /* W5 */
+#define only_keepers_are_against 22   /* W6 */
+#define witnesses_are_fenced 23       /* W6 */
+#define gone_is_beyond_help 24        /* W7 */
+
+#define rival_first 25                /* S2 */
+#define target_has_nothing_newer 26   /* S4 */
+#define target_missed_no_removal 27   /* S4 */
+#define commit_needs_precommit 28     /* S5 */
+
+#define second_look_at_restored 29    /* R3 */
+#define late_settle_is_not_clean 30   /* W7 */
+
+#define abort_voters_remember 31      /* paxos.pml only */
