@@ -1,6 +1,6 @@
 /**
  * Heals the path that an operator names, and reports each drive's state before and after, per bucket and version. Like
- * every heal, it removes only versions that are proven deleted (docs/internals/protocol.md §4).
+ * every heal, it removes only versions that are proven deleted (docs/internals/special-cases.md §10).
  */
 import { messageOf } from "../core/message-of.ts";
 import { addMissingRow, recheckPrefix } from "../erasure/list/stale-rows.ts";

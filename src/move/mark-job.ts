@@ -1,7 +1,7 @@
 /**
  * MarkJob sets the pool mark on the keys of a set that have none yet: those that MinIO wrote, that predate the second
  * pool, or that were moved here. The mark proves that no other pool holds the key, so requests skip the other pools
- * (docs/internals/protocol.md §3.10).
+ * (docs/internals/special-cases.md §9).
  */
 import { isMoving } from "../erasure/pools/layout.ts";
 import { markKey } from "../erasure/pools/mark-key.ts";

@@ -1,6 +1,6 @@
 /**
  * Resizer starts the drain of the resize that this node was started for, once the new pools are open and every node
- * wants the same (docs/internals/protocol.md §3.9). From there on it is a drain like any other.
+ * wants the same (docs/internals/special-cases.md §8). From there on it is a drain like any other.
  */
 import { QuorumError } from "../core/quorum-error.ts";
 import { LayoutChangeError } from "../erasure/move/layout-changes.ts";

@@ -1,5 +1,5 @@
 /**
- * Durability of one drive (docs/internals/protocol.md §3, §7). An acknowledged change survives a power cut, an
+ * Durability of one drive (docs/internals/special-cases.md §11). An acknowledged change survives a power cut, an
  * unacknowledged one is atomic, and one in doubt can still be rolled back. The same checkers catch bugs planted in the
  * order of fsyncs.
  */

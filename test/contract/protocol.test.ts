@@ -1,4 +1,4 @@
-/** The commit protocol that every Drive implementation must follow (docs/internals/protocol.md §1 to §3). */
+/** The commit protocol that every Drive implementation must follow (docs/internals/protocol.md, steps D1 to D7). */
 import { describe, expect, test } from "bun:test";
 import {
   type Change,

@@ -1,6 +1,6 @@
 /**
  * Clients put, create, upload, delete and get the same few keys concurrently, alongside a healer, on drives that fail,
- * hang and lose power. The history of each key must be linearizable (S1-S6 of docs/internals/protocol.md §7.2). After
+ * hang and lose power. The history of each key must be linearizable (P1 to P6 of test/sim/README.md). After
  * the faults every key is fully redundant, no buffer is leaked and nothing is in doubt (L1). SHERD_SIM_SEED replays one
  * seed, SHERD_SIM_SEEDS sets how many are run (`make sim SEED=… SEEDS=…`).
  */
@@ -133,7 +133,7 @@ async function remove(pools: Pools, key: string): Promise<boolean> {
   return done !== null;
 }
 
-/** Only the last step can change the key. A Complete that was refused for certain is tried once more (S8). */
+/** Only the last step can change the key. A Complete that was refused for certain is tried once more (P8). */
 async function upload(world: World, pools: Pools, key: string, value: number): Promise<void> {
   const bytes = bytesOf(value);
   const begun = { key, id: "" };

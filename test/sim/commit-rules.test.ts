@@ -1,6 +1,6 @@
 /**
- * Rules of the commit protocol (docs/internals/protocol.md §3) that random runs rarely reach, each by the one order of
- * events that breaks without it: S3, S4 and S5 of docs/internals/protocol.md §7.2.
+ * Rules of the commit protocol (docs/internals/protocol.md) that random runs rarely reach, each by the one order of
+ * events that breaks without it: P3, P4 and P5 of test/sim/README.md.
  */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../src/codec/native.ts";
@@ -48,7 +48,7 @@ const outcomeOf = (work: Promise<unknown>): Promise<string> =>
     (error: unknown) => (error instanceof QuorumError ? error.code : String(error)),
   );
 
-test("S3, S4: an attempt that could not be rolled back everywhere is not tried again", async () => {
+test("P3, P4: an attempt that could not be rolled back everywhere is not tried again", async () => {
   let commits = 0;
   let isArmed = false;
   const store = await fresh(1, (drive, position) => {
@@ -113,7 +113,7 @@ test("a heal does not depend on its lock", async () => {
   expect((await healKey(set, KEY, pools.locks, { deep: true })).healed).toEqual([]);
 });
 
-test("S5: a heal that was overtaken by a write leaves the written version", async () => {
+test("P5: a heal that was overtaken by a write leaves the written version", async () => {
   const store = await fresh(2);
   const { pools, set, disk } = store;
   await putBytes(pools, "k", OLD);

@@ -1,4 +1,4 @@
-/** Cases in which other servers were seen to lose data, by their numbers in docs/internals/protocol.md §7.3. */
+/** Cases in which other servers were seen to lose data, by their numbers in test/sim/README.md. */
 import { expect, test } from "bun:test";
 import { bytesOf, completion, uploadOf } from "../process/traffic.ts";
 import { census } from "./census.ts";

@@ -1,7 +1,7 @@
 /**
  * A listing page reads the pools at different instants. A key that is overwritten into a pool already read, and dropped
  * from one not yet read, would be missing although it existed throughout. Keys that lose a version while the page is
- * built are therefore reread (docs/internals/protocol.md §3.7).
+ * built are therefore reread (docs/internals/special-cases.md §6).
  */
 import { compareKeys } from "../../core/key-order.ts";
 import { mapLimit } from "../../core/map-limit.ts";

@@ -4,7 +4,7 @@
  *
  * Each set queries enough drives to overlap every write quorum, and merges their entries in order. An entry on which
  * they all agree, with nothing in doubt, is current, because any later committed write would be on one of them
- * (docs/internals/protocol.md §3). For any other ("doubtful") entry, the key is read from the set.
+ * (docs/internals/protocol.md). For any other ("doubtful") entry, the key is read from the set.
  */
 
 import { good } from "../../core/fan-out.ts";

@@ -310,7 +310,8 @@ async function readDirectory(options: WalkOptions, path: string): Promise<Direct
 }
 
 /**
- * Readings of several pools may be from different instants, and show a shadowed copy (docs/internals/protocol.md §3.7).
+ * Readings of several pools may be from different instants, and show a shadowed copy
+ * (docs/internals/special-cases.md §6).
  */
 async function confirmed(
   sets: readonly ErasureSet[],

@@ -1,6 +1,6 @@
 /**
  * Drops the source of a copy that has just been committed, without another read or fence
- * (docs/internals/protocol.md §3.8, rule 2). The copy has fenced the source at its stamp, and any later change in
+ * (docs/internals/special-cases.md §7, rule 2). The copy has fenced the source at its stamp, and any later change in
  * another pool must fence it higher. So a source that still has exactly that promise proves that the copy still shadows
  * it.
  */

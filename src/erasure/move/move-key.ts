@@ -1,6 +1,6 @@
 /**
- * moveKey takes every version of a key out of one pool (docs/internals/protocol.md §3.8). It repeats two steps, each a
- * commit under the fence of all other pools: copy a version that the pool shows, and drop a copy that another pool
+ * moveKey takes every version of a key out of one pool (docs/internals/special-cases.md §7). It repeats two steps, each
+ * a commit under the fence of all other pools: copy a version that the pool shows, and drop a copy that another pool
  * shadows. Neither changes what clients see. So a mover may die at any point, run twice, or act on a command that was
  * canceled.
  */

@@ -1,5 +1,5 @@
 /**
- * The proof that a set is drained (docs/internals/protocol.md §3.8). A majority of its drives is sealed, so no new
+ * The proof that a set is drained (docs/internals/special-cases.md §7). A majority of its drives is sealed, so no new
  * version can reach a quorum. Then a majority of the sealed drives shows no upload, so none can be completed. Then, for
  * every key, such a majority shows nothing, committed or in doubt. What is left on the other drives can never reach a
  * quorum again.

@@ -1,4 +1,4 @@
-/** Layout transitions of a resize (docs/internals/protocol.md §3.9). Pure functions. Times are ms since 1970. */
+/** Layout transitions of a resize (docs/internals/special-cases.md §8). Pure functions. Times are ms since 1970. */
 import { shellWord } from "../../core/formats/shell-word.ts";
 import { entryOf, type Layout, type PoolName, type WantedResize, withEntry, withNewPool } from "../pools/layout.ts";
 import { type LayoutChange, startDrain } from "./layout-changes.ts";

@@ -1,5 +1,5 @@
 /**
- * The layout: the state of every pool of a deployment (docs/internals/protocol.md §3.8). It is a document with a
+ * The layout: the state of every pool of a deployment (docs/internals/special-cases.md §7). It is a document with a
  * revision, and every node keeps the newest one that it has seen. Safety does not depend on how fast a change
  * propagates: a node with a stale layout puts keys where the mover finds them again, and the drives of a sealed pool
  * refuse them.

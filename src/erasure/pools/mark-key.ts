@@ -1,5 +1,5 @@
 /**
- * Sets the pool mark of a key, which proves that no other pool holds it (docs/internals/protocol.md §3.10). It is set
+ * Sets the pool mark of a key, which proves that no other pool holds it (docs/internals/special-cases.md §9). It is set
  * with a new version, or by a separate commit.
  */
 import { assert } from "../../core/assert.ts";

@@ -1,6 +1,6 @@
 /**
- * PoolMembership lets pools join and leave a running cluster (docs/internals/protocol.md §3.9). A pool takes its first
- * key only when every request of every node reads it:
+ * PoolMembership lets pools join and leave a running cluster (docs/internals/special-cases.md §8). A pool takes its
+ * first key only when every request of every node reads it:
  *
  * 1. Unlisted. When every node has the pool in its arguments and can write to it, the layout lists it as joining.
  * 2. Joining. Each node reads the pool from now on, waits for its requests that do not, and makes sure that pool.bin

@@ -1,7 +1,7 @@
 /**
  * Removes a version without a read round. One local drive's state of the key serves as a guess for all
  * drives. The commit names the guessed stamp as `prior`, so a drive with any other state refuses it. If the guess is
- * wrong, the key is read (docs/internals/protocol.md §3.6, ADR 0020).
+ * wrong, the key is read (docs/internals/special-cases.md §5, ADR 0020).
  */
 import { OperatingError } from "../../core/errors.ts";
 import { QuorumError } from "../../core/quorum-error.ts";

@@ -1,5 +1,5 @@
 /**
- * PoolChooser: chooses the pool for a new version (docs/internals/protocol.md §3.7). Safety does not depend on the
+ * PoolChooser: chooses the pool for a new version (docs/internals/special-cases.md §6). Safety does not depend on the
  * choice. A key stays in the pool of its newest version while that has space. Otherwise pools are weighted by free
  * space (docs/internals/format.md §2.5) and a hash of the key picks one, so that two concurrent first writers usually
  * agree.

@@ -1,6 +1,6 @@
 /**
- * Copies of a version that another pool's copy shadows (docs/internals/protocol.md §3.7). Clients never see them, but
- * they take space, and would be shown again if the copy that shadows them were removed first.
+ * Copies of a version that another pool's copy shadows (docs/internals/special-cases.md §6). Clients never see them,
+ * but they take space, and would be shown again if the copy that shadows them were removed first.
  */
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";

@@ -1,6 +1,6 @@
 /**
  * The basis of a change is a fingerprint of the versions that its writer read in the other pools
- * (docs/internals/protocol.md §3.7). Drives store it while the change is in doubt, so that a resolver can check the
+ * (docs/internals/special-cases.md §6). Drives store it while the change is in doubt, so that a resolver can check the
  * writer's condition again.
  */
 import { type KeyState, type ObjectPath, type Stamp, UNKNOWN_BASIS } from "../../storage/drive/drive.ts";

@@ -1,5 +1,5 @@
 /**
- * Contention: how a write proceeds when it conflicts with writes of other nodes (docs/internals/protocol.md §3.6). A
+ * Contention: how a write proceeds when it conflicts with writes of other nodes (docs/internals/special-cases.md §5). A
  * drive accepts one write of a key at a time, so if several nodes write at once, none may reach its quorum. Each then
  * rolls back, queues for the key's lock, backs off with jitter, and retries.
  */

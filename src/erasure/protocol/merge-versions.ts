@@ -1,4 +1,4 @@
-/** mergeVersions: which versions of a key count, from what its drives hold (docs/internals/protocol.md §3.3). Pure. */
+/** mergeVersions: which versions of a key count, from what its drives hold (docs/internals/protocol.md, R2). Pure. */
 import type { Stamp } from "../../storage/drive/drive.ts";
 import { changedAt } from "../../storage/xl-meta/version-stamp.ts";
 import type { XlMeta } from "../../storage/xl-meta/xl-meta.ts";

@@ -1,4 +1,4 @@
-/** nextStep: what a writer does after an attempt that did not commit (docs/internals/protocol.md §3.1, §3.6). Pure. */
+/** nextStep: what a writer does after an attempt that did not commit (docs/internals/special-cases.md §1, §5). Pure. */
 import type { CommitRefusal } from "../../storage/commit/commit-rules.ts";
 
 export interface FailedAttempt {

@@ -1,7 +1,7 @@
 /**
  * A change is committed in one pool, and another request may change the key in another one. So the key is fenced in
- * the other pools first, at the stamp (logical timestamp) of the change (docs/internals/protocol.md §3.7). Of two such
- * changes one finds the other, or is refused because of the other's fence.
+ * the other pools first, at the stamp (logical timestamp) of the change (docs/internals/special-cases.md §6). Of two
+ * such changes one finds the other, or is refused because of the other's fence.
  */
 import { QuorumError } from "../../core/quorum-error.ts";
 import {

@@ -1,4 +1,4 @@
-/** The change that each drive applies to change the metadata of a version (docs/internals/protocol.md §3.1). */
+/** The change that each drive applies to change the metadata of a version (docs/internals/special-cases.md §1). */
 import type { PatchChange, Stamp } from "../../storage/drive/drive.ts";
 import { STAMP_KEY, stampEntry } from "../../storage/xl-meta/version-stamp.ts";
 import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";

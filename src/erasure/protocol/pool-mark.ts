@@ -1,6 +1,6 @@
 /**
  * The mark: an entry in the MetaSys of one version, which proves that no other pool holds anything of the key
- * (docs/internals/protocol.md §3.10). It is set under a fence in all other pools, and removed by a commit of its own
+ * (docs/internals/special-cases.md §9). It is set under a fence in all other pools, and removed by a commit of its own
  * before anything goes there. Its value is the era of the layout in which it was set.
  */
 import { QuorumError } from "../../core/quorum-error.ts";

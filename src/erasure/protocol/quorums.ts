@@ -23,7 +23,7 @@ export type ChangeShape =
 /** Numbers of drives, in ascending order. */
 export interface Quorums {
   readonly kind: ChangeShape["kind"];
-  /** W: any two sets of so many drives overlap. A change is committed if they precommit it, or if F = W. */
+  /** W: any two sets of so many drives overlap. A change is committed if they precommit it. */
   readonly quorum: number;
   /** Until so many have accepted the change, the writer waits even for a drive that hangs. */
   readonly fewest: number;

@@ -1,5 +1,5 @@
 /**
- * Decides what a set holds of one key from its drives' responses (docs/internals/protocol.md §3.3). Pure:
+ * Decides what a set holds of one key from its drives' responses (docs/internals/special-cases.md §3). Pure:
  * read-version.ts queries the drives, and queries more of them when the responses do not suffice.
  */
 import { QuorumError } from "../../core/quorum-error.ts";

@@ -1,4 +1,4 @@
-/** One attempt to commit a change: COMMIT goes to all drives, each with the condition under which it may accept. */
+/** One attempt to commit a change (W1, W3): COMMIT goes to all drives, each with the condition for accepting it. */
 import { bad } from "../../core/fan-out.ts";
 import {
   type CommitTerms,

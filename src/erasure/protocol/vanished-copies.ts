@@ -1,6 +1,7 @@
 /**
- * Distinguishes a lost version from the leftover of a delete (docs/internals/protocol.md §3.3, ADR 0018). In both cases
- * few drives have it. But a delete also removes the key's row from a drive's index, and the loss of a file does not.
+ * Distinguishes a lost version from the leftover of a delete (docs/internals/special-cases.md §3, ADR 0018). In both
+ * cases few drives have it. But a delete also removes the key's row from a drive's index, and the loss of a file does
+ * not.
  */
 import type { DriveOutcome, KeyState, ObjectPath } from "../../storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";

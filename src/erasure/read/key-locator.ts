@@ -1,7 +1,7 @@
 /**
  * KeyLocator reads a key in a store with several pools. A pool that shows the key's mark is authoritative
- * (docs/internals/protocol.md §3.10), so the locator tries the likely pool first. It finds that pool in a small cache,
- * or by probing one drive of each pool. Neither is trusted: only a quorum's reading of the mark counts.
+ * (docs/internals/special-cases.md §9), so the locator tries the likely pool first. It finds that pool in a small
+ * cache, or by probing one drive of each pool. Neither is trusted: only a quorum's reading of the mark counts.
  */
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type Drive, type KeyState, nameOf, type ObjectPath } from "../../storage/drive/drive.ts";

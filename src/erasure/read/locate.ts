@@ -1,7 +1,7 @@
 /**
  * Finds one key across all pools, and presents its versions to the layers above. Versions of a key, and stale copies of
  * them, may be in several pools, so every pool is read. Of several copies with one version id, the newest is visible
- * and the others are shadowed (docs/internals/protocol.md §3.7). pools.ts decides where a new version goes.
+ * and the others are shadowed (docs/internals/special-cases.md §6). pools.ts decides where a new version goes.
  */
 
 import { assert } from "../../core/assert.ts";

@@ -1,7 +1,8 @@
 /**
  * healKey: gives each drive of a set what it lacks of one key. Missing shards are rebuilt from k good ones and staged,
  * and committed on the drive under the key's lock if the key has not changed meanwhile. A version that only a minority
- * holds stays where it is, unless gone-versions.ts proves that it is deleted. Source: docs/internals/protocol.md §4.
+ * holds stays where it is, unless gone-versions.ts proves that it is deleted. Source:
+ * docs/internals/special-cases.md §10.
  */
 import { framedFileBytes, HASH_BYTES, shardBytesOf } from "../../codec/bitrot.ts";
 import { assert, present } from "../../core/assert.ts";

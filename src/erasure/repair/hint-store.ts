@@ -1,6 +1,6 @@
 /**
  * HintStore: hinted handoff for one set. The writes that each drive missed are stored durably on the set's other
- * drives, as small files ("notes") below `.minio.sys/sherd/debt/` (docs/internals/protocol.md §4).
+ * drives, as small files ("notes") below `.minio.sys/sherd/debt/` (docs/internals/special-cases.md §10).
  *
  * A hint is recorded in memory before its write is acknowledged. A timer flushes hints in batches, so writes do not
  * wait for them, and a clean shutdown flushes all. A crash may lose the latest hints: `debt/run` then still says

@@ -1,5 +1,5 @@
 /**
- * Stamps: issues the logical timestamps that order a key's operations (docs/internals/protocol.md §1), in ns since
+ * Stamps: issues the logical timestamps that order a key's operations (docs/internals/protocol.md), in ns since
  * 1970. A stamp exceeds every one that its coordinator has seen for the key, and is never issued twice, by this node or
  * another. That matters because a drive treats a commit with a known stamp as a duplicate, and responds "accepted"
  * without doing anything. The clock alone cannot guarantee it: clocks stall, step back, and differ between servers.

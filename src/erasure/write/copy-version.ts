@@ -1,7 +1,7 @@
 /**
  * Copies one version into another pool as it is stored: encrypted and compressed parts stay as they are, and only the
  * erasure coding is new. The copy keeps the version's id, time and metadata. Its commit stamp becomes its `writeStamp`,
- * so it shadows its source (docs/internals/protocol.md §3.8).
+ * so it shadows its source (docs/internals/special-cases.md §7).
  */
 
 import { Digest } from "../../codec/checksum.ts";

@@ -1,7 +1,7 @@
 /**
- * OrphanedHints: the hints of a node that is offline (docs/internals/protocol.md §4). The next online node adopts them,
- * once when the node goes offline and again for each drive that returns later. A node that did not shut down cleanly
- * may not have persisted its last hints, so the drives are also compared.
+ * OrphanedHints: the hints of a node that is offline (docs/internals/special-cases.md §10). The next online node adopts
+ * them, once when the node goes offline and again for each drive that returns later. A node that did not shut down
+ * cleanly may not have persisted its last hints, so the drives are also compared.
  */
 import { nodeNumbers, type Peers, peerAt } from "../../core/peers.ts";
 import type { HintStore } from "../../erasure/repair/hint-store.ts";

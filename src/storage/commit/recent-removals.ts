@@ -1,6 +1,6 @@
 /**
  * RecentRemovals: the most recent keys for which a drive received a version delete, whether or not it accepted it.
- * Listings over several pools query them (docs/internals/protocol.md §3.7). Recording starts with the first query.
+ * Listings over several pools query them (docs/internals/special-cases.md §6). Recording starts with the first query.
  */
 import type { Change, ObjectPath } from "../drive/drive.ts";
 

@@ -1,5 +1,5 @@
 /**
- * The stamps (logical timestamps of writes) that a node accepts from a peer (docs/internals/protocol.md §1). Stamps
+ * The stamps (logical timestamps of writes) that a node accepts from a peer (docs/internals/protocol.md). Stamps
  * have 63 bits and so end in the year 2262. Nothing can supersede the maximum stamp, and a drive's floor would spread
  * it to all keys, so the last sixteenth of the remaining time is refused. The limit advances with the clock: under a
  * fixed limit, a stamp just below it would be the new maximum.

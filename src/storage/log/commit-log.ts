@@ -1,7 +1,7 @@
 /**
- * CommitLog: a drive's write-ahead log, with group commit (docs/internals/protocol.md §5). Records accumulate while the
- * previous fsync runs and, if several clients are writing, for a few more event-loop ticks. One write and one fdatasync
- * then cover them all. There is no timer, so a single client waits for a single fsync.
+ * CommitLog: a drive's write-ahead log, with group commit (docs/internals/special-cases.md §11). Records accumulate
+ * while the previous fsync runs and, if several clients are writing, for a few more event-loop ticks. One write and one
+ * fdatasync then cover them all. There is no timer, so a single client waits for a single fsync.
  *
  * Each record's `absorb` callback runs once the record is durable, in sequence order. After a failed fsync nothing is
  * written until the log is reopened. After ENOSPC or EROFS nothing is written until a retry succeeds. As the log fills

@@ -1,5 +1,5 @@
 /**
- * Planted bugs of the pools model. Each removes one rule of docs/internals/protocol.md §3.7 or of the sections after
+ * Planted bugs of the pools model. Each removes one rule of docs/internals/special-cases.md §6 or of the sections after
  * it.
  */
 

@@ -1,4 +1,6 @@
-/** While all nodes are up, contention on a key costs time but never fails a write (docs/internals/protocol.md §3.6). */
+/**
+ * While all nodes are up, contention on a key costs time but never fails a write (docs/internals/special-cases.md §5).
+ */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";

@@ -1,5 +1,5 @@
 /**
- * Metadata changes that race with other requests, or that drives have missed (docs/internals/protocol.md §3.3, §3.4).
+ * Metadata changes that race with other requests, or that drives have missed (docs/internals/special-cases.md §3, §4).
  */
 import { expect, test } from "bun:test";
 import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";

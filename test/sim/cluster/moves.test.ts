@@ -1,4 +1,4 @@
-/** Keys move between pools (docs/internals/protocol.md §3.8): random runs, and each race as one order of calls. */
+/** Keys move between pools (docs/internals/special-cases.md §7): random runs, and each race as one order of calls. */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { type MoveControl, moveKey } from "../../../src/erasure/move/move-key.ts";

@@ -1,4 +1,4 @@
-/** Races between pools, each as one order of calls (docs/internals/protocol.md §3.7). */
+/** Races between pools, each as one order of calls (docs/internals/special-cases.md §6). */
 import { expect, test } from "bun:test";
 import { moveKey } from "../../../src/erasure/move/move-key.ts";
 import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";

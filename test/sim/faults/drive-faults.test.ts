@@ -45,7 +45,7 @@ async function guarded(disk: SimulatedDisk, seed: number, startMs = START_MS): P
   return { ...store, disk, clock };
 }
 
-/** L1: every key is intact on every drive. S8: no buffer or lock is held, and nothing is unsettled or in doubt. */
+/** L1: every key is intact on every drive. No buffer or lock is held, and nothing is unsettled or in doubt. */
 async function expectWhole({ pools, set, clock }: Guarded, known: Known): Promise<void> {
   await timed(clock, pools.background.idle());
   for (const [key, bytes] of known) {

@@ -1,7 +1,7 @@
 /**
- * A write is acknowledged at quorum (docs/internals/protocol.md §3.1). Slow or hung drives do not delay it, receive it
- * later, and lose nothing in a power cut meanwhile. The memory kept for them is bounded, and so is the time that they
- * cost.
+ * A write is acknowledged at quorum (docs/internals/special-cases.md §1). Slow or hung drives do not delay it, receive
+ * it later, and lose nothing in a power cut meanwhile. The memory kept for them is bounded, and so is the time that
+ * they cost.
  */
 import { describe, expect, spyOn, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";

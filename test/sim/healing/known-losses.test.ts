@@ -1,7 +1,6 @@
 /**
- * The ways in which MinIO was seen to lose data (docs/internals/protocol.md §7.3), as far as one process can show them,
- * and S8 of docs/internals/protocol.md §7.2: a Complete that failed can be repeated, and an upload that was completed
- * is gone. Numbers in the names are those of docs/internals/protocol.md §7.3.
+ * The ways in which MinIO was seen to lose data, as far as one process can show them, and P8: a Complete that failed
+ * can be repeated, and an upload that was completed is gone. Numbers in the names are those of test/sim/README.md.
  */
 import { describe, expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";

@@ -1,4 +1,4 @@
-/** What a drive shows of a key that it has forgotten (docs/internals/protocol.md §3.6). */
+/** What a drive shows of a key that it has forgotten (docs/internals/special-cases.md §5). */
 import { expect, test } from "bun:test";
 import { KeyMemory } from "../../../src/storage/drive/key-memory.ts";
 
