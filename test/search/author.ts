@@ -1,12 +1,23 @@
 /**
  * Makes up a script while it is played. Each run allows only a few kinds of request and of fault (swarm testing), so
- * that these meet each other often.
+ * that these meet each other often. Some runs vary a known script, because a fault is seldom the only one of its kind.
  */
 import type { Rng } from "../../src/sys/rng.ts";
 import { seededRng } from "../sim/seeded.ts";
 import type { CallKind } from "./memory-drive.ts";
 import { Play } from "./play.ts";
-import { CHANGES, PUTS, type Script, type Shape, sizeOf, type Turn, type TurnKind } from "./script.ts";
+import {
+  CHANGES,
+  PUTS,
+  parseScript,
+  type Script,
+  type Shape,
+  sizeOf,
+  TURN_DEFAULTS,
+  type Turn,
+  type TurnKind,
+} from "./script.ts";
+import { SCRIPTS } from "./scripts.ts";
 
 export interface Run extends Script {
   readonly problem: string | null;
@@ -25,6 +36,11 @@ const CODINGS = [
   [4, 4, 2],
 ] as const;
 const WEIGHTED_CODINGS = CODINGS.flatMap((coding) => new Array<typeof coding>(coding[2]).fill(coding));
+
+const KNOWN = Object.values(SCRIPTS)
+  .map(parseScript)
+  .filter(({ shape }) => sizeOf(shape) <= 8);
+const VARIED_SHARE = 0.4;
 
 const COMMON_PUTS = ["put", "put-if", ...PUTS] as const;
 /** The further kinds of turn, each with the share of the runs that have it. */
@@ -47,6 +63,9 @@ const STYLES: readonly Style[] = [
   ...(["halted", "halted", "halted", "paused", "wild", "wild"] as const),
 ];
 
+const MILD_STYLES: readonly Style[] = ["plain", "plain", "plain", "unsettled", "unsettled", "halted"];
+const LATER_ROUNDS = ["rollBack1", "fence1", "fence2", "rollForward1", "precommit1"];
+
 /** Later rounds of a turn get no new faults, so that retries come to an end. */
 const TROUBLED_ROUNDS_MAX = 12;
 
@@ -56,6 +75,8 @@ export function playSeed(seed: number, without: readonly string[] = []): Run {
 }
 
 class Author {
+  /** The script that is varied; null = none. */
+  private readonly known: Script | null;
   private readonly shape: Shape;
   private readonly play: Play;
   private readonly turns: Turn[] = [];
@@ -67,6 +88,8 @@ class Author {
   private readonly forgets: boolean;
   private readonly replaces: boolean;
   private readonly skewShare: number;
+  /** One writer is stalled for most of the run, and the others have few faults besides partitions. */
+  private readonly hasVictim: boolean;
 
   private style: Style = "plain";
 
@@ -74,7 +97,8 @@ class Author {
     private readonly rng: Rng,
     private readonly without: readonly string[],
   ) {
-    this.shape = this.newShape();
+    this.known = this.chance(VARIED_SHARE) ? this.pick(KNOWN) : null;
+    this.shape = this.known?.shape ?? this.newShape();
     this.play = new Play(this.shape);
     this.kinds = this.newKinds();
     this.opening = this.newOpening();
@@ -84,6 +108,7 @@ class Author {
     this.forgets = this.chance(0.4);
     this.replaces = sizeOf(this.shape) >= 4 && this.chance(0.15);
     this.skewShare = this.pick([0, 0, 0.3]);
+    this.hasVictim = this.chance(0.65);
   }
 
   private newShape(): Shape {
@@ -109,47 +134,87 @@ class Author {
   }
 
   run(): Run {
-    const { play, shape, turns } = this;
-    for (const kind of this.opening) this.take(kind, this.below(this.drives), true);
+    const { play, shape, turns, known } = this;
+    if (known === null) for (const kind of this.opening) this.invent(kind, this.below(this.drives), true);
+    else for (const turn of known.turns) this.vary(turn);
+    if (known === null && this.hasVictim) this.stallWriter();
 
-    for (let left = 3 + this.below(5); left > 0; left--) {
-      const drive = this.below(this.drives);
-      this.take(this.nextKind(drive), drive, false);
-    }
-
+    for (let left = known === null ? 2 + this.below(5) : this.below(3); left > 0; left--) this.inventAny();
     if (play.hasHeldCalls && this.chance(0.5)) this.loseHeldCommits();
     return { shape, turns, problem: play.finish() };
+  }
+
+  /** A write reaches about half of the drives, and its writer is halted there or in one of its next rounds. */
+  private stallWriter(): void {
+    const size = sizeOf(this.shape);
+    const missed = Math.floor(size / 2) + this.pick([-1, 0, 0, 0, 1]);
+    const letter = this.pick(["h", "t", "t", "x", null]);
+    const fates: Record<string, string> = { commit1: this.pattern(Math.max(1, missed), letter) };
+
+    for (const round of letter === "h" ? [] : LATER_ROUNDS) {
+      if (this.chance(0.5)) fates[round] = this.pattern(1 + this.below(size), this.pick(["h", "h", "h", "x", null]));
+    }
+
+    this.style = "plain";
+    const kind = this.pick(this.kinds.slice(0, 2));
+    this.take({ ...TURN_DEFAULTS, kind, drive: this.below(this.drives), pick: this.below(12) }, fates);
+  }
+
+  private vary(turn: Turn): void {
+    if (this.turns.length > 0 && this.chance(0.15)) this.inventAny();
+    if (this.chance(0.07)) return;
+
+    const fates = { ...turn.fates };
+    for (const [round, pattern] of Object.entries(fates)) {
+      const letter = this.pick([".", ...this.letters]);
+      if (this.chance(0.2)) fates[round] = [...pattern].with(this.below(pattern.length), letter).join("");
+    }
+
+    const isWrite = [...PUTS, ...CHANGES].some((kind) => kind === turn.kind);
+    const kind = isWrite && this.turns.length > 0 && this.chance(0.25) ? this.pick([...PUTS, ...CHANGES]) : turn.kind;
+    this.style = this.chance(0.75) ? "plain" : this.pick(STYLES);
+    this.take({ ...turn, kind }, fates);
   }
 
   private get drives(): number {
     return this.play.states.length;
   }
 
+  private inventAny(): void {
+    const drive = this.below(this.drives);
+    this.invent(this.nextKind(drive), drive, false);
+  }
+
   private nextKind(drive: number): TurnKind {
     const { play } = this;
     if (this.replaces && this.chance(0.25)) return play.world.hasLostDrive ? "heal" : "replace";
-    if (play.hasHeldCalls && this.chance(0.15)) return "resume";
-    if (play.isInDoubt && this.chance(0.25)) return "resolve";
+    if (play.hasHeldCalls && this.chance(this.hasVictim ? 0.05 : 0.15)) return "resume";
+    if (play.isInDoubt && this.chance(this.hasVictim ? 0.4 : 0.25)) return "resolve";
 
     const kind = this.pick(this.kinds);
     const findsNothing = CHANGES.some((change) => change === kind) && play.world.versionsAt(drive).length === 0;
     return findsNothing && this.chance(0.7) ? this.pick(["put", ...this.opening]) : kind;
   }
 
-  private take(kind: TurnKind, drive: number, isOpening: boolean): void {
-    if (this.without.includes(kind)) return;
-
-    const fates = this.chance(isOpening ? 0.2 : 0.55) ? this.newPartition() : {};
+  private invent(kind: TurnKind, drive: number, isOpening: boolean): void {
+    const partition = this.chance(isOpening ? 0.2 : 0.55) ? this.newPartition() : {};
     const clock = this.chance(this.skewShare) ? this.pick([-1, 1]) : 0;
     const node = this.chance(0.2) ? 1 + this.below(4) : 0;
-    const turn = { kind, drive, pick: this.below(12), clock, node, fates };
-    this.style = isOpening && this.chance(0.6) ? "plain" : this.pick(STYLES);
+    this.style = isOpening && this.chance(0.6) ? "plain" : this.pick(this.hasVictim ? MILD_STYLES : STYLES);
+    this.take({ kind, drive, pick: this.below(12), clock, node }, partition);
+  }
+
+  /** Plays the turn, and adds fates in the current style for rounds that have none. */
+  private take(settings: Omit<Turn, "fates">, fates: Record<string, string>): void {
+    if (this.without.includes(settings.kind)) return;
+
+    const turn = { ...settings, fates };
+    this.turns.push(turn);
 
     let rounds = 0;
-    this.turns.push(turn);
     this.play.take(turn, (round, call) => {
       rounds++;
-      const trouble = rounds > TROUBLED_ROUNDS_MAX ? null : this.troubleFor(call, kind);
+      const trouble = round in fates || rounds > TROUBLED_ROUNDS_MAX ? null : this.troubleFor(call, turn.kind);
       if (trouble !== null) fates[round] = withPartition(trouble, fates["rest"] ?? "");
       return fates[round] ?? fates["rest"] ?? "";
     });
@@ -207,14 +272,23 @@ class Author {
 
     let pattern = "";
     for (let pool = 0; pool < pools; pool++) {
-      let left = pool === spared ? 0 : count;
-      for (let places = sizeOf(this.shape); places > 0; places--) {
-        const isHit = this.below(places) < left;
-        pattern += isHit ? (letter ?? this.pick(this.letters)) : ".";
-        if (isHit) left--;
-      }
+      const hits = this.someDrives(pool === spared ? 0 : count);
+      pattern += hits.map((isHit) => (isHit ? (letter ?? this.pick(this.letters)) : ".")).join("");
     }
     return pattern;
+  }
+
+  /** Mostly the first or the last drives of a set, so that the faults of several turns hit the same ones. */
+  private someDrives(count: number): boolean[] {
+    const size = sizeOf(this.shape);
+    if (this.chance(0.7)) {
+      const first = this.pick([0, size - count, size - count, this.below(size - count + 1)]);
+      return Array.from({ length: size }, (_, position) => position >= first && position < first + count);
+    }
+
+    const hits = new Array<boolean>(size - count).fill(false);
+    for (let n = 0; n < count; n++) hits.splice(this.below(hits.length + 1), 0, true);
+    return hits;
   }
 
   private chance(share: number): boolean {
