@@ -221,4 +221,10 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     put-if commit1=.tt... fence2=hhhhhh
     put-if drive=4 rest=x.....
     resume rest=..x...`,
+  "a plain removal is not acknowledged because its version has moved": `2+1 pools=2
+    put
+    remove-plainly commit1=.xh...
+    move
+    resolve
+    resume`,
 };

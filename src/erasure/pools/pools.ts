@@ -520,7 +520,10 @@ export class Pools implements Store {
       if (await dropShadowed(at, versionIds)) throw changed(path);
     }
     if (change.kind === "delete-versions") return await removeVersions(at, change.versionIds);
-    return await changeOld(at, change, request.isPlainRemoval === true);
+
+    // A removal reaches one drive. A mover drops the version from the others, and a resolver settles the removal. The
+    // version lives on in another pool, so it proves nothing to the client that it is gone from this one.
+    return await changeOld(at, change, request.isPlainRemoval === true && !hasSeveralPools);
   }
 
   /** Commits a version with its mark if it can have one. Copies that it shadows are dropped after the response. */

@@ -168,6 +168,13 @@ const EDITS: readonly Omit<Plant, "by">[] = [
       "drive.read(key));\n    const states = responses.flatMap((response) => (response.ok ? [{ ...response.value, promised: fence }] : []));",
     test: "a roll-forward from few drives stops a write in the other pool",
   },
+  {
+    name: "moved-is-removed",
+    file: "src/erasure/pools/pools.ts",
+    find: " === true && !hasSeveralPools",
+    replace: " === true",
+    test: "its version has moved",
+  },
 ];
 
 export const SCRIPT_PLANTS: readonly Plant[] = EDITS.map((edit) => ({
