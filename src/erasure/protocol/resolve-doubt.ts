@@ -183,6 +183,7 @@ async function act(set: ErasureSet, resolving: Resolving, votes: Votes): Promise
 
   // The operation may have been acknowledged with a drive that has since been replaced, and no other drive will ever
   // be able to take it. It stays, and the heal brings it to the others.
+  if (!(await precommit(set, resolving, acceptors.length))) return "waiting";
   set.hints?.addHint({ key: resolving.key, ...summaryOf(doubt) }, votes.not, true);
   return "settled";
 }
