@@ -58,7 +58,7 @@ class NodeClock implements Clock {
   }
 
   elapsedMs(): number {
-    return this.ownMs;
+    return this.ownMs + this.world.skippedMs;
   }
 
   sleep(): Promise<void> {

@@ -87,7 +87,6 @@ export class Play {
     const { kind, drive, pick } = turn;
     this.trace?.turn(turn);
 
-    if (kind === "replace") this.killWaitingNodes();
     if (isUpset(kind)) this.world.upset(kind, drive, pick % 2 === 1);
     else if (kind === "resume") this.resume(pick, fates);
     else if (isChore(kind)) this.begin(turn, fates, ({ node }) => performChore(node, kind, drive).catch(outcomeOf));
@@ -137,11 +136,6 @@ export class Play {
   }
 
   // ---- requests
-
-  /** The protocol assumes that no request outlasts the exchange of a drive, which forgets what it has promised. */
-  private killWaitingNodes(): void {
-    for (const actor of this.actors) if (actor.isBusy) actor.held = [];
-  }
 
   private resume(pick: number, fates: Fates): void {
     const waiting = this.actors.filter(({ held }) => held.length > 0);

@@ -16,9 +16,10 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
   "a put that was read and deleted is not repeated after a drive has forgotten it": `2+2
     put
     put commit1=..hh
-    resolve rest=...x settle1=..xx
+    resolve rest=...x settle1=..hx
     remove rest=..x.
     resolve
+    forget
     forget drive=1
     resume`,
   "a put that was read and deleted is not repeated on eight drives": `4+4
@@ -63,11 +64,11 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     resume`,
   "a read does not combine a drive that missed a write with one on which it was rolled back": `2+1
     put
-    put rest=x.. settle1=xx.
-    get read1=.h. read2=..x
-    put drive=2 rest=.x.
-    resolve drive=2
-    resume`,
+    put rest=..x settle1=.x.
+    get read1=.h.
+    put rest=.x.
+    resolve
+    resume read2=x..`,
   "a late precommit does not count on a drive that settled a replaced write": `4+2 hosts=6
     put-if commit1=....tt fence1=....xx precommit1=...h..
     resolve rollBack1=...x..
@@ -92,6 +93,17 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     put
     tag commit1=..tt rollBack1=xx..
     resolve rest=...x`,
+  "a removal is not gone if a later resolver has settled it": `2+1
+    put
+    remove-if commit1=.tt fence1=h..
+    resolve rest=..x
+    resume`,
+  "of two conditional removals that are both settled only one succeeds": `2+1
+    put
+    remove-if commit1=.hh
+    remove-if drive=1 rest=x..
+    resolve
+    resume`,
 
   // ---- conditions
 
@@ -171,6 +183,29 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     put
     put commit1=...hh
     resolve rest=....x settle1=.hhhh`,
+  "a resolver does not roll back what silent drives may have completed": `2+2
+    put
+    put commit1=...x settle1=xxxx
+    resolve rest=xx..`,
+  "a write in doubt does not replace an earlier one": `2+2
+    put
+    put commit1=...x settle1=xxxx
+    resolve fence1=xhhh
+    put commit1=hhh.
+    resume rest=x...`,
+  "a precommit is refused after a later fence": `3+2
+    put
+    put commit1=...hh
+    resolve rest=....x precommit1=hhhhh
+    resolve rollBack1=hhhhh
+    resume pick=1 settle1=.hhhh
+    resume pick=2`,
+  "a roll-forward leaves a precommit also if F is W": `2+2
+    put commit1=..xh
+    resolve rest=...x settle1=h.x.
+    remove rest=..x.
+    forget
+    forget drive=1`,
 
   // ---- several versions in one commit
 
@@ -218,8 +253,9 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     resolve rest=..x...
     resume pick=1`,
   "a writer does not roll forward what the other pool has not seen": `2+1 pools=2
-    put-if commit1=.tt... fence2=hhhhhh
-    put-if drive=4 rest=x.....
+    put
+    tag commit1=.tt... fence2=hhhhhh
+    move rest=x..... commit2=hhhhhh
     resume rest=..x...`,
   "a plain removal is not acknowledged because its version has moved": `2+1 pools=2
     put
@@ -227,4 +263,56 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     move
     resolve
     resume`,
+
+  // ---- a replaced drive
+
+  "a replaced drive does not vote against a version that it lacks": `2+2
+    put-version commit1=...x
+    replace
+    put-version`,
+  "a replaced drive does not complete a read quorum": `2+2
+    put commit1=...x
+    replace
+    put-version`,
+  "a replaced drive does not vote against a removal that it has lost": `2+2
+    put settle1=.x..
+    remove-plainly settle1=...x
+    replace
+    put clock=-1 commit1=.h..`,
+  "a put that a lost drive may have had is rolled forward, not only settled": `3+3
+    replace drive=3
+    put
+    put commit1=.x.xh.
+    resolve`,
+  "a removal that a lost drive may have had is rolled forward, not only settled": `3+2
+    put
+    remove-if commit1=.xxh.
+    replace drive=2
+    heal`,
+  "a tag that a lost drive may have had stays if no other drive can take it": `3+1
+    put rest=.x..
+    tag settle1=..xx
+    replace`,
+  "a leftover removal does not outvote a tag that a lost drive had": `3+2
+    put
+    remove-plainly rest=...x. commit1=.xxx. commit2=..x.t
+    tag-several
+    replace drive=2`,
+  "a rebuild does not pass over a key that is written meanwhile": `4+4
+    put rest=...x.xx.
+    replace
+    heal read3=h.......
+    put-version`,
+  "a frozen writer does not count a drive that has been replaced": `3+2
+    put-version
+    remove-if commit1=.xhxh
+    replace
+    heal
+    resume`,
+  "a write that stays because of a lost drive is not gone for its writer": `2+2
+    put rest=x...
+    replace drive=2
+    tag rollBack1=hhhh
+    resolve settle1=.x..
+    resume rest=...x`,
 };

@@ -1,4 +1,5 @@
 /** What the nodes of a run share: the drives, the time, and the first problem that was found. */
+import { EVIDENCE_MS } from "../../src/erasure/protocol/write-outcome.ts";
 import { majorityOf, versionQuorum } from "../../src/erasure/set/quorum.ts";
 import type { Stamp } from "../../src/storage/drive/drive.ts";
 import { versionsIn } from "../../src/storage/xl-meta/xl-meta.ts";
@@ -16,6 +17,8 @@ export class World {
   readonly size: number;
 
   nowMs = START_MS;
+  /** The time that has passed on every node, even on one that is frozen. */
+  skippedMs = 0;
   problem: string | null = null;
   hasLostDrive = false;
 
@@ -81,6 +84,10 @@ export class World {
   private replace(index: number): void {
     if (this.hasLostDrive || this.size < 4 || this.hasIndispensableCopy(index)) return;
     this.hasLostDrive = true;
+
+    // The protocol assumes that an exchange takes so long.
+    this.nowMs += EVIDENCE_MS;
+    this.skippedMs += EVIDENCE_MS;
 
     const drive = this.newDrive();
     drive.isIncomplete = true;

@@ -8,6 +8,7 @@ const RULES = "src/storage/commit/commit-rules.ts";
 const MEMORY = "src/storage/drive/key-memory.ts";
 const BASIS = "src/erasure/protocol/basis.ts";
 const DOUBTS = "src/erasure/protocol/doubts.ts";
+const RESOLVE = "src/erasure/protocol/resolve-doubt.ts";
 const OTHER_POOLS = "src/erasure/protocol/other-pools.ts";
 const OUTCOME = "src/erasure/protocol/write-outcome.ts";
 
@@ -45,14 +46,14 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     file: RULES,
     find: "state.stamp !== request.stamp || fenced !== request.fence",
     replace: "state.stamp !== request.stamp",
-    test: "a late precommit",
+    test: "a precommit is refused after a later fence",
   },
   {
     name: "rollback-leaves-no-trace",
     file: RULES,
     find: 'if (stamp === expect) return "never";',
     replace: 'return "never";',
-    test: "is not repeated on eight",
+    test: "after a drive has forgotten it",
   },
   {
     name: "promises-not-covered",
@@ -67,13 +68,6 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     find: "Math.min(half, copies.length)",
     replace: "Math.min(half, keepers.length)",
     test: "do not both succeed",
-  },
-  {
-    name: "looks-by-stamps",
-    file: "src/erasure/protocol/read-version.ts",
-    find: " && (one?.prev === null) === (other?.prev === null)",
-    replace: "",
-    test: "two readings differ if a write was settled between them",
   },
   {
     name: "quorum-is-majority",
@@ -174,6 +168,112 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     find: " === true && !hasSeveralPools",
     replace: " === true",
     test: "its version has moved",
+  },
+  {
+    name: "resolver-undoes-unsure",
+    file: RESOLVE,
+    find: 'if (holders + votes.not.length + lost < set.size) return "waiting";',
+    replace: "",
+    test: "a resolver does not roll back what silent drives may have completed",
+  },
+  {
+    name: "rival-is-evidence",
+    file: DOUBTS,
+    find: "const own = versionsOf(settledOf(state));",
+    replace: "const own = versionsOf(state.meta);",
+    test: "a write in doubt does not replace an earlier one",
+  },
+  {
+    name: "credit-by-one-drive",
+    file: OUTCOME,
+    find: "needsCredit(plan) ? plan.quorums.quorum : 1",
+    replace: "1",
+    test: "of two conditional removals that are both settled only one succeeds",
+  },
+  {
+    name: "final-is-clean",
+    file: OUTCOME,
+    find: '(isFenced ? !isInDoubt : past === "never")',
+    replace: "!isInDoubt",
+    test: "a removal is not gone if a later resolver has settled it",
+  },
+  {
+    name: "restored-needs-one-look",
+    file: "src/erasure/protocol/read-version.ts",
+    find: "if (states.some(isRestored)) return true;",
+    replace: "",
+    test: "on which it was rolled back",
+  },
+  {
+    name: "restored-agrees",
+    file: "src/erasure/protocol/reconcile-key.ts",
+    find: " || state.isRestored === true",
+    replace: "",
+    test: "on which it was rolled back",
+  },
+  {
+    name: "old-responses-count",
+    file: "src/erasure/protocol/send-commit.ts",
+    find: 'counted === "committed" && isOld',
+    replace: "false",
+    test: "a frozen writer",
+  },
+  {
+    name: "replaced-votes-against",
+    file: "src/erasure/protocol/merge-versions.ts",
+    find: "isRebuilding === true || ",
+    replace: "",
+    test: "against a version that it lacks",
+  },
+  {
+    name: "replaced-fills-quorum",
+    file: "src/erasure/protocol/reconcile-key.ts",
+    find: "mayHideNewer || ",
+    replace: "",
+    test: "does not complete a read quorum",
+  },
+  {
+    name: "replaced-against-removal",
+    file: DOUBTS,
+    find: 'if (state.isIncomplete === true) return "inconclusive";',
+    replace:
+      'if (state.isIncomplete === true && !isAgainstRemoval(versionsOf(state.meta), removed, stamp)) return "inconclusive";',
+    test: "against a removal that it has lost",
+  },
+  {
+    name: "lost-drive-rolls-back",
+    file: RESOLVE,
+    find: "holders + lost < quorum ||",
+    replace: "true ||",
+    test: "stays if no other drive",
+  },
+  {
+    name: "rebuild-passes-over",
+    file: "src/erasure/repair/heal-version.ts",
+    find: " || isPassedOver(i)",
+    replace: "",
+    test: "a rebuild does not pass over",
+  },
+  {
+    name: "lost-drive-is-witness",
+    file: OUTCOME,
+    find: " || state.isIncomplete === true",
+    replace: "",
+    test: "not gone for its writer",
+  },
+  {
+    name: "lost-drive-needs-no-precommit",
+    file: RESOLVE,
+    find: "!(await precommit(set, resolving, acceptors.length))",
+    replace: "false",
+    test: "not gone for its writer",
+  },
+  {
+    name: "precommit-only-for-spares",
+    file: RESOLVE,
+    find: "!(await precommit(set, resolving, quorum",
+    replace: "acceptors.some((one) => one.fastQuorum !== undefined) && !(await precommit(set, resolving, quorum",
+    test: "a roll-forward leaves a precommit also if F is W",
   },
 ];
 
