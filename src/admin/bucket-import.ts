@@ -16,7 +16,8 @@ import { storedTagging } from "../bucket/tagging.ts";
 import { parseVersioning } from "../bucket/versioning.ts";
 import { FormatError } from "../core/format-error.ts";
 import { parseXmlDocument } from "../core/formats/xml.ts";
-import { parsePolicy } from "../iam/policy/policy.ts";
+import { newBucketPolicy } from "../iam/policy/bucket-policy.ts";
+import { minioReads } from "../iam/policy/minio-policy.ts";
 import { PolicyError } from "../iam/policy/policy-error.ts";
 import { isPublicPolicy } from "../iam/policy/public-policy.ts";
 import { ROOT_ACCOUNT_ID } from "../iam/principal.ts";
@@ -28,6 +29,7 @@ import {
   putReplication,
   putVersioning,
   setBucketDocument,
+  setBucketPolicy,
   setBucketTagging,
   setOwnDocument,
 } from "../object/buckets.ts";
@@ -149,13 +151,13 @@ const IMPORTS: readonly Import[] = [
     result: "policy",
     action: "s3:PutBucketPolicy",
     async set({ objects }, bucket, content) {
-      const isPublic = isPublicPolicy(parsePolicy(content, "resource"));
+      const policy = newBucketPolicy(content, bucket);
       const { block } = accessSettings((await bucketOf(objects, bucket)).metadata, ROOT_ACCOUNT_ID);
-      if (isPublic && block?.BlockPublicPolicy === true) {
+      if (isPublicPolicy(policy) && block?.BlockPublicPolicy === true) {
         throw new AdminError("AccessDenied", "Access Denied: the bucket blocks public policies.");
       }
 
-      await setBucketDocument(objects, bucket, "policy", content);
+      await setBucketPolicy(objects, bucket, content, minioReads(policy));
     },
   },
   {

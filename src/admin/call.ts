@@ -8,6 +8,7 @@ import type { Bucket } from "../bucket/catalog.ts";
 import type { Cancellation } from "../core/cancellation.ts";
 import { OperatingError } from "../core/errors.ts";
 import { notAllowed } from "../core/formats/destinations.ts";
+import { parseStrictJson, RepeatedNameError } from "../core/formats/strict-json.ts";
 import type { Node } from "../feature/node.ts";
 import type { HeaderList } from "../http/response.ts";
 import { isObject, type JsonObject } from "../iam/documents.ts";
@@ -346,10 +347,11 @@ export function emptyReply(status = 200, headers: HeaderList = []): AdminReply {
 
 function objectOf(bytes: Uint8Array): JsonObject {
   try {
-    const value: unknown = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
+    const value = parseStrictJson(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
     if (isObject(value)) return value;
   } catch (cause) {
-    throw new AdminError("XMinioAdminConfigBadJSON", "The JSON is malformed.", {}, { cause });
+    const message = cause instanceof RepeatedNameError ? cause.message : "The JSON is malformed.";
+    throw new AdminError("XMinioAdminConfigBadJSON", message, {}, { cause });
   }
   throw new AdminError("XMinioAdminConfigBadJSON", "The body is not a JSON object.");
 }
@@ -367,4 +369,18 @@ export function textsField(object: JsonObject, name: string): string[] {
     throw new AdminError("XMinioAdminConfigBadJSON", `${name} must be a list of strings.`);
   }
   return value;
+}
+
+/**
+ * Throws for a field that looks like a restriction of a key and is none of `known`. MinIO reads names in any case, so
+ * its clients may send `Policy`. To ignore that would make a key with all rights of its owner.
+ */
+export function refuseUnknownRestrictions(object: JsonObject, known: readonly string[]): void {
+  for (const [name, value] of Object.entries(object)) {
+    if (value === null || known.includes(name) || !/polic|statement|expir|status/i.test(name)) continue;
+    if (name === "status" && (value === "on" || value === "enabled")) continue; // the Python SDK sends it
+
+    const message = `The field ${JSON.stringify(name.slice(0, 64))} is none of ${known.join(", ")}.`;
+    throw new AdminError("XMinioAdminConfigBadJSON", message);
+  }
 }

@@ -22,6 +22,7 @@ import { parsePolicy } from "../iam/policy/policy.ts";
 import { PolicyError } from "../iam/policy/policy-error.ts";
 import { isPublicPolicy } from "../iam/policy/public-policy.ts";
 import { ROOT_ACCOUNT_ID } from "../iam/principal.ts";
+import { NO_POLICY } from "../iam/principals.ts";
 import { type EqualRequest, isAllowed } from "../object/context/user-rights.ts";
 import { type LogTargetFacts, targetName } from "../observe/targets/metrics.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
@@ -423,5 +424,5 @@ function effectivePolicy(call: AdminCall): JsonObject {
   const identity = iam.state.find(call.principal.accessKey)?.identity;
   const claims = identity === undefined ? {} : claimsOf(identity);
   const names = iam.known.effectiveNames(call.ownUser, identity?.groups ?? [], claims);
-  return mergedDocument(iam.state, names ?? []) ?? { Version: "", Statement: null };
+  return mergedDocument(iam.state, names ?? []) ?? NO_POLICY;
 }

@@ -1,6 +1,8 @@
 /** Call is one run of a command: its operands and flags, and the way to report results and failures. */
+
 import { UsageError } from "../config/usage-error.ts";
 import { parseGoDuration } from "../core/formats/go-time.ts";
+import { parseStrictJson, RepeatedNameError } from "../core/formats/strict-json.ts";
 import { withVisibleControls } from "../core/formats/visible-name.ts";
 import { messageOf } from "../core/message-of.ts";
 import { Progress } from "../observe/progress.ts";
@@ -155,10 +157,10 @@ export class Call {
 /** Throws ClientError. The parser's own message could quote a secret. */
 export function jsonIn(text: string, what: string): Fields {
   try {
-    const value: unknown = JSON.parse(text);
+    const value = parseStrictJson(text);
     if (typeof value === "object" && value !== null) return value as Fields;
-  } catch {
-    throw new ClientError(`${what} is not JSON`);
+  } catch (error) {
+    throw new ClientError(error instanceof RepeatedNameError ? `${what}: ${error.message}` : `${what} is not JSON`);
   }
   throw new ClientError(`${what} is not a JSON object`);
 }

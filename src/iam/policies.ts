@@ -19,8 +19,8 @@ export function policyDocument(bytes: Uint8Array | string): JsonObject {
     const policy = parsePolicy(bytes);
     const text = typeof bytes === "string" ? bytes : new TextDecoder("utf-8", { fatal: true }).decode(bytes);
     const document: unknown = JSON.parse(text);
-    lintPolicy(policy, document);
-    if (isObject(document)) return withoutSingles(document);
+    lintPolicy(policy);
+    if (isObject(document)) return normalized(document);
   } catch (cause) {
     if (!(cause instanceof PolicyError)) throw cause;
     throw new IamError("MalformedPolicy", cause.message, {}, { cause });
@@ -29,13 +29,13 @@ export function policyDocument(bytes: Uint8Array | string): JsonObject {
 }
 
 /**
- * Turns single values into lists where the policy language allows both. MinIO stores lists, and other programs read
- * these documents.
+ * Turns single values into lists where the policy language allows both, and drops principals. So does MinIO, and other
+ * programs read these documents.
  */
-function withoutSingles(document: JsonObject): JsonObject {
+function normalized(document: JsonObject): JsonObject {
   const listed = (value: unknown): unknown => (value === undefined || Array.isArray(value) ? value : [value]);
   const statements = listed(document["Statement"]);
-  const Statement = (Array.isArray(statements) ? statements : []).map((statement: JsonObject) =>
+  const Statement = (Array.isArray(statements) ? statements : []).map(({ Principal: _, ...statement }: JsonObject) =>
     Object.fromEntries(
       Object.entries(statement).map(([name, value]) => [
         name,

@@ -4,9 +4,12 @@
  * user and members of a disabled group have one without any permissions, whatever bucket policies allow. A policy that
  * cannot be parsed denies everything to its holders. Source: docs/internals/format.md §7.4, docs/s3.md §2.10.
  */
+
+import { parseStrictJson } from "../core/formats/strict-json.ts";
 import type { Clock } from "../sys/clock.ts";
-import { claimsOf, type JsonObject, policyNames, type StoredIdentity } from "./documents.ts";
+import { claimsOf, isObject, type JsonObject, policyNames, type StoredIdentity } from "./documents.ts";
 import type { DocumentName, IamState, IdentityKind } from "./iam-state.ts";
+import { withCurrentGrants } from "./policy/grant-policy.ts";
 import { type Policy, parsePolicy } from "./policy/policy.ts";
 import { PolicyError } from "./policy/policy-error.ts";
 import {
@@ -28,6 +31,9 @@ const KEPT_MAX = 10_000;
 const DENY_ALL = parsePolicy(
   JSON.stringify({ Version: "2012-10-17", Statement: [{ Effect: "Deny", Action: ["*"], Resource: ["*"] }] }),
 );
+const UNREADABLE: JsonObject = { Statement: "unreadable" };
+/** How MinIO writes an empty policy. */
+export const NO_POLICY: JsonObject = { Version: "", Statement: null };
 
 /** Whether the key exists but can do nothing, as when its user or one of its groups is disabled. */
 export function isSuspended({ sessionPolicy }: Principal): boolean {
@@ -246,7 +252,7 @@ export class Principals implements Identities {
 
 export function compiledOrDenied(document: JsonObject): Policy {
   try {
-    return parsePolicy(JSON.stringify(document));
+    return parsePolicy(JSON.stringify(withCurrentGrants(document)));
   } catch (error) {
     if (error instanceof PolicyError) return DENY_ALL;
     throw error;
@@ -259,19 +265,17 @@ export function inlineDocument(claims: JsonObject): JsonObject | null {
   if (encoded === undefined) return null;
 
   try {
-    const document: unknown = JSON.parse(Buffer.from(String(encoded), "base64").toString("utf8"));
-    return (document ?? {}) as JsonObject;
+    const document = parseStrictJson(Buffer.from(String(encoded), "base64").toString("utf8")) ?? {};
+    return isObject(document) ? document : UNREADABLE;
   } catch (error) {
-    if (error instanceof SyntaxError) return { Statement: "unreadable" };
+    if (error instanceof SyntaxError) return UNREADABLE;
     throw error;
   }
 }
 
-/** Whether a policy has no content. A service account with such a policy has its parent's permissions. */
-export function isEmptyPolicy(document: JsonObject): boolean {
-  const { Version, Statement, ID, Id } = document as Record<string, unknown>;
-  const isEmpty = (value: unknown): boolean => value === undefined || value === null || value === "";
-  return isEmpty(Version) && isEmpty(Statement) && isEmpty(ID) && isEmpty(Id);
+/** Whether a policy is `{}`, or what MinIO writes for that. A service account with it has its parent's permissions. */
+export function isEmptyPolicy(document: unknown): boolean {
+  return Bun.deepEquals(document, {}) || Bun.deepEquals(document, NO_POLICY);
 }
 
 function servicePolicy(claims: JsonObject): Policy | null {

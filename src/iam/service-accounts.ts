@@ -153,11 +153,10 @@ export function requireServiceAccount(state: IamState, accessKey: string): Store
   return known;
 }
 
-/** Parses an inline policy from a request. Returns null if there is none or if it is empty. */
+/** Parses an inline policy from a request. Returns null if there is none or if it is empty. Throws IamError. */
 export function inlinePolicy(value: unknown): JsonObject | null {
-  if (value === undefined || value === null) return null;
-  const document = typeof value === "object" ? (value as JsonObject) : { value };
-  return isEmptyPolicy(document) ? null : policyDocument(JSON.stringify(value));
+  if (value === undefined || value === null || isEmptyPolicy(value)) return null;
+  return policyDocument(JSON.stringify(value));
 }
 
 function policyClaims(document: JsonObject | null): JsonObject {

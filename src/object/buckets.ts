@@ -142,22 +142,31 @@ export async function putLockConfiguration(
 export async function setBucketDocument(
   ctx: ObjectContext,
   name: string,
-  which: BucketDocument,
+  which: Exclude<BucketDocument, "policy">,
   document: string | Uint8Array,
 ): Promise<void> {
   const bucket = await bucketOf(ctx, name);
   const bytes = typeof document === "string" ? new TextEncoder().encode(document) : document;
-  const target = which === "policy" ? policyTarget(ctx, bucket) : settingsTarget(ctx, bucket);
-  await ctx.buckets.setDocument(target, which, bytes);
+  await ctx.buckets.setDocument(settingsTarget(ctx, bucket), which, bytes);
 }
 
-/**
- * Like `settingsTarget`, for a change of the policy. An administrator's change counts as a revocation: a user whom it
- * locks out could otherwise undo it, by changing the policy on another site before it arrives there.
- */
-export function policyTarget(ctx: ObjectContext, bucket: Bucket): SettingsTarget {
+/** Stores a policy. An empty one removes it. One that MinIO could not read goes into a document of sherd's own. */
+export async function setBucketPolicy(
+  ctx: ObjectContext,
+  name: string,
+  document: Uint8Array,
+  minioReads: boolean,
+): Promise<void> {
+  const bucket = await bucketOf(ctx, name);
+
+  // An administrator's change counts as a revocation: a user whom it locks out could otherwise undo it, by changing
+  // the policy on another site before it arrives there.
   const revokes = ctx.hooks.hasOtherSites() && ctx.rights?.().isAdministrator() === true;
-  return { ...settingsTarget(ctx, bucket), revocationId: revokes ? ctx.rng.uuid() : "" };
+  const target = { ...settingsTarget(ctx, bucket), revocationId: revokes ? ctx.rng.uuid() : "" };
+
+  const nothing = new Uint8Array(0);
+  const own = new Map([["ownPolicy", minioReads ? nothing : document]] as const);
+  await ctx.buckets.setDocument(target, "policy", minioReads ? document : nothing, own);
 }
 
 /** Returns the Tagging document, which is empty if the bucket has no tags. */

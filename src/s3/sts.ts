@@ -149,7 +149,9 @@ async function run(
   named: (action: string) => void,
 ): Promise<{ readonly action: string; readonly result: readonly (XmlNode | null)[] }> {
   const body = await wholeBody(request, BODY_BYTES_MAX, options.auth.nowMs);
-  const form = new Map([...formOf(Buffer.from(body).toString("latin1")), ...parseQuery(request.rawQuery)]);
+  const fields = [...formOf(Buffer.from(body).toString("latin1")), ...parseQuery(request.rawQuery)];
+  const form = new Map(fields);
+  refuseIgnoredPolicies(fields, form);
 
   const version = form.get("Version") ?? "";
   if (version !== VERSION) {
@@ -159,6 +161,15 @@ async function run(
   const action = form.get("Action") ?? "";
   const result = await runAction(action, { request, form, body, options, named });
   return { action, result };
+}
+
+/** A second `Policy`, a `policy` or AWS's `PolicyArns` would be dropped, and the session have all rights of its user. */
+function refuseIgnoredPolicies(fields: readonly (readonly [string, string])[], form: Form): void {
+  for (const [name, value] of fields) {
+    const isUsed = name === "Policy" && value === form.get(name);
+    if (isUsed || value === "" || !/^polic/i.test(name)) continue;
+    throw new StsError("InvalidParameterValue", "A session is restricted by one parameter Policy, and by no other.");
+  }
 }
 
 interface StsCall {

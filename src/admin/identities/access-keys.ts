@@ -4,7 +4,7 @@ import { claimsOf, type JsonObject, type StoredIdentity } from "../../iam/docume
 import { IamError } from "../../iam/iam-error.ts";
 import { mergedDocument } from "../../iam/policies.ts";
 import type { ConditionValues } from "../../iam/policy/policy-text.ts";
-import { inlineDocument, isEmptyPolicy } from "../../iam/principals.ts";
+import { inlineDocument, isEmptyPolicy, NO_POLICY } from "../../iam/principals.ts";
 import {
   addServiceAccount,
   inlinePolicy,
@@ -15,7 +15,7 @@ import {
 } from "../../iam/service-accounts.ts";
 import { removeSessions, sessionsOf } from "../../iam/sessions.ts";
 import { sharedBy, withoutLinkClaim } from "../../iam/shared-link.ts";
-import { type AdminCall, type AdminReply, emptyReply, textField } from "../call.ts";
+import { type AdminCall, type AdminReply, emptyReply, refuseUnknownRestrictions, textField } from "../call.ts";
 import { AdminError } from "../errors.ts";
 import { jsonArrayOf, jsonObjectOf } from "../long-json.ts";
 import {
@@ -28,7 +28,6 @@ import {
 } from "../rights.ts";
 
 const NEVER = "1970-01-01T00:00:00Z";
-const NO_POLICY = { Version: "", Statement: null };
 
 /** A user of an identity provider, with what its keys must record. */
 export type ProviderUser = Required<Holder>;
@@ -39,6 +38,8 @@ export async function createServiceAccount(
   findUser?: (target: string) => Promise<ProviderUser>,
 ): Promise<AdminReply> {
   const body = await call.openedJson();
+  refuseUnknownRestrictions(body, ["policy", "expiration"]);
+
   const { iam } = call.context;
   const target = textField(body, "targetUser") || call.principal.accessKey;
   const ownLogin = findUser === undefined ? undefined : call.principal.claims.get("ldap:username");
@@ -123,6 +124,8 @@ export function expiryFrom(text: string): bigint | null {
 export async function changeServiceAccount(call: AdminCall): Promise<AdminReply> {
   const accessKey = call.parameter("accessKey");
   const body = await call.openedJson();
+  refuseUnknownRestrictions(body, ["newPolicy", "newExpiration", "newStatus"]);
+
   const expiration = textField(body, "newExpiration");
   const expiresNs = expiryFrom(expiration);
   call.requireNow("UpdateServiceAccount", false, withDuration(call, expiresNs));

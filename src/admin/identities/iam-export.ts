@@ -2,7 +2,9 @@
  * Admin API: exports all identities to a zip archive and imports them, to move them between deployments. Identities
  * that cannot be imported are reported by name, and the others are imported. Source: docs/admin.md §3.3.
  */
-import { formatRfc3339, parseRfc3339 } from "../../core/formats/go-time.ts";
+
+import { formatRfc3339 } from "../../core/formats/go-time.ts";
+import { parseStrictJson } from "../../core/formats/strict-json.ts";
 import { Pace } from "../../core/pace.ts";
 import { claimsOf, isObject, type JsonObject, policyNames } from "../../iam/documents.ts";
 import type { IamChange } from "../../iam/iam-change.ts";
@@ -13,7 +15,14 @@ import { inlineDocument } from "../../iam/principals.ts";
 import { isOfOldSecret } from "../../iam/secret-binding.ts";
 import { addServiceAccount, inlinePolicy, updateServiceAccount } from "../../iam/service-accounts.ts";
 import { addMembers, putUser, removeKeysOfOldSecrets, setGroupStatus } from "../../iam/users.ts";
-import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "../call.ts";
+import {
+  type AdminCall,
+  type AdminReply,
+  emptyReply,
+  jsonReply,
+  refuseUnknownRestrictions,
+  textField,
+} from "../call.ts";
 import { AdminError } from "../errors.ts";
 import { jsonObjectOf } from "../long-json.ts";
 import {
@@ -26,7 +35,9 @@ import {
   requireRightsToActAs,
 } from "../rights.ts";
 import { ARCHIVE_BYTES_MAX, unzipped, zipped } from "../zip-archive.ts";
+import { expiryFrom } from "./access-keys.ts";
 import { requireAttachingNotDenied, storePolicy } from "./policy-attachment.ts";
+import { isEnabledFrom } from "./users.ts";
 
 const FOLDER = "iam-assets/";
 const DERIVED: ReadonlySet<string> = new Set(["accessKey", "parent", "exp", "sa-policy", "sessionPolicy"]);
@@ -185,7 +196,7 @@ interface Importing {
 }
 
 async function importUser({ call, change, granted }: Importing, name: string, value: JsonObject): Promise<void> {
-  const isEnabled = value["status"] !== "disabled";
+  const isEnabled = isEnabledIn(value);
   call.requireNotDenied("CreateUser");
   if (change.state.identities.user.get(name)?.isEnabled === !isEnabled) {
     call.requireNotDenied(isEnabled ? "EnableUser" : "DisableUser");
@@ -197,7 +208,7 @@ async function importUser({ call, change, granted }: Importing, name: string, va
 
 async function importGroup({ call, change, granted }: Importing, name: string, value: JsonObject): Promise<void> {
   const members = Array.isArray(value["members"]) ? value["members"].map(String) : [];
-  const isDisabled = value["status"] === "disabled";
+  const isDisabled = !isEnabledIn(value);
 
   call.requireNotDenied("AddUserToGroup");
   if (isDisabled) call.requireNotDenied("DisableGroup");
@@ -212,9 +223,10 @@ async function importServiceAccount(
   accessKey: string,
   value: JsonObject,
 ): Promise<void> {
-  const text = (name: string): string => (typeof value[name] === "string" ? value[name] : "");
-  const expiry = parseRfc3339(text("expiration")) ?? 0n;
-  const inline = inlinePolicy(value["sessionPolicy"]);
+  refuseUnknownRestrictions(value, ["sessionPolicy", "expiration", "status"]);
+
+  const text = (name: string): string => textField(value, name);
+  const isEnabled = isEnabledIn(value);
   const groups = Array.isArray(value["groups"]) ? value["groups"].map(String) : [];
   const given = isObject(value["claims"]) ? value["claims"] : {};
 
@@ -227,29 +239,38 @@ async function importServiceAccount(
     secretKey: text("secretKey"),
     name: text("name"),
     description: text("description"),
-    inlinePolicy: inline,
-    expiresNs: expiry <= 0n ? null : expiry,
+    inlinePolicy: inlinePolicy(value["sessionPolicy"] ?? claimedPolicy(given)),
+    expiresNs: expiryFrom(text("expiration")),
   };
 
   if (known !== undefined && known.parentUser === text("parent")) {
-    await updateServiceAccount(change, accessKey, { ...fields, isEnabled: text("status") !== "off" });
+    await updateServiceAccount(change, accessKey, { ...fields, isEnabled });
     return;
   }
 
   if (text("parent") === "") throw new IamError("InvalidArgument", "A service account needs a parent.");
   const claims = Object.fromEntries(Object.entries(given).filter(([name]) => !DERIVED.has(name)));
   await addServiceAccount(change, { ...fields, parent: text("parent"), groups, claims, accessKey });
-  if (text("status") === "off") await updateServiceAccount(change, accessKey, { isEnabled: false });
+  if (!isEnabled) await updateServiceAccount(change, accessKey, { isEnabled: false });
+}
+
+function isEnabledIn(entry: JsonObject): boolean {
+  return isEnabledFrom(textField(entry, "status") || "enabled");
+}
+
+/** The claims of an exported key repeat its policy. */
+function claimedPolicy(claims: JsonObject): JsonObject | null {
+  return claims["sa-policy"] === "inherited-policy" ? null : inlineDocument(claims);
 }
 
 function entriesOf(file: Uint8Array | undefined): readonly (readonly [string, JsonObject])[] {
   if (file === undefined || file.length === 0) return [];
 
   try {
-    const value: unknown = JSON.parse(Buffer.from(file).toString("utf8"));
+    const value = parseStrictJson(Buffer.from(file).toString("utf8"));
     if (isObject(value)) return Object.entries(value).map(([name, entry]) => [name, isObject(entry) ? entry : {}]);
   } catch (cause) {
-    throw new AdminError("InvalidRequest", "A file of the archive is not JSON.", {}, { cause });
+    throw new AdminError("InvalidRequest", "A file of the archive is not JSON, or repeats a name.", {}, { cause });
   }
   throw new AdminError("InvalidRequest", "A file of the archive is not a JSON object.");
 }

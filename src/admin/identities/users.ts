@@ -25,7 +25,8 @@ import {
   requireRightsToActAs,
 } from "../rights.ts";
 
-function isEnabledFrom(status: string): boolean {
+/** Parses the status of a user, group or key. Throws AdminError. */
+export function isEnabledFrom(status: string): boolean {
   if (status === "enabled" || status === "on") return true;
   if (status === "disabled" || status === "off") return false;
   throw new AdminError("XMinioAdminInvalidArgument", "The status is neither enabled nor disabled.");

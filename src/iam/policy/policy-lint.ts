@@ -4,7 +4,6 @@
  * PolicyError. Source: docs/s3.md §4.15.
  */
 import { Glob } from "../../core/formats/glob.ts";
-import { isObject } from "../documents.ts";
 import type { Policy, Statement } from "./policy.ts";
 import { malformed } from "./policy-error.ts";
 import { reachOf, S3_ACTION_NAMES } from "./s3-actions.ts";
@@ -66,39 +65,14 @@ const CONDITION_KEYS: ReadonlySet<string> = new Set(
   ].map((key) => key.toLowerCase()),
 );
 const OPEN_KEYS = /^(?:jwt:|s3:x-amz-)/;
-const ELEMENTS = [
-  "Sid",
-  "Effect",
-  "Principal",
-  "NotPrincipal",
-  "Action",
-  "NotAction",
-  "Resource",
-  "NotResource",
-  "Condition",
-];
 const RESOURCE_STARTS = ["arn:aws:s3:::", "arn:minio:kms:::"];
 
-/** `document` is the parsed JSON of `policy`. */
-export function lintPolicy(policy: Policy, document: unknown): void {
-  const listed = isObject(document) ? document["Statement"] : [];
-  for (const statement of [listed].flat()) if (isObject(statement)) requireKnownElements(statement);
-
+export function lintPolicy(policy: Policy): void {
   for (const action of new Set(policy.statements.flatMap(({ actionNames }) => actionNames))) requireAction(action);
   for (const statement of policy.statements) {
     for (const { source } of statement.resources?.list ?? []) requireResource(source);
     for (const { key } of statement.conditions) requireKey(key);
     if (statement.effect === "Deny") requireDenial(statement);
-  }
-}
-
-/** Unknown elements are ignored, as in MinIO. A misspelt condition must not be: the statement would always apply. */
-function requireKnownElements(statement: Readonly<Record<string, unknown>>): void {
-  for (const [name, value] of Object.entries(statement)) {
-    if (ELEMENTS.includes(name) || name.toLowerCase() === "sid") continue;
-    if (isObject(value) || ELEMENTS.some((known) => known.toLowerCase() === name.toLowerCase())) {
-      throw malformed(`Unknown field ${quoted(name)}`);
-    }
   }
 }
 

@@ -4,7 +4,9 @@
  * principals, resource policies must. Matching takes time proportional to the pattern times the text, and uses no
  * regular expressions from users. A policy has at most 20 KiB and 400 statements. Source: docs/s3.md §4.15.
  */
+
 import { Glob } from "../../core/formats/glob.ts";
+import { parseStrictJson, RepeatedNameError } from "../../core/formats/strict-json.ts";
 import { type Condition, parseConditions } from "./condition.ts";
 import { malformed, PolicyError } from "./policy-error.ts";
 import { type ConditionValues, PolicyText } from "./policy-text.ts";
@@ -12,6 +14,10 @@ import { type ConditionValues, PolicyText } from "./policy-text.ts";
 export const POLICY_BYTES_MAX = 20 * 1024;
 const STATEMENTS_MAX = 400;
 const VERSIONS: readonly unknown[] = [undefined, "", "2012-10-17", "2008-10-17"];
+const POLICY_ELEMENTS = /^(?:Version|Statement)$/;
+const STATEMENT_ELEMENTS = /^(?:Effect|Condition|(?:Not)?(?:Principal|Action|Resource))$/;
+/** Elements that cannot be meant as a restriction. */
+const REMARKS = /^(?:sid|id|_?comment|description)$/i;
 
 /**
  * In an identity policy, `bucket/*` names the bucket too for these actions (in lower case). MinIO does so for every
@@ -167,13 +173,15 @@ function administers({ actions, actionNames, administersBy }: Statement, action:
   );
 }
 
-/** Compiles a policy. Unknown elements are ignored, as in MinIO. Throws PolicyError. */
+/** Compiles a policy. Throws PolicyError, also for an unknown or repeated element. */
 export function parsePolicy(json: string | Uint8Array, kind: PolicyKind = "identity"): Policy {
   if (json.length > POLICY_BYTES_MAX) {
     throw new PolicyError("PolicyTooLarge", `Policy exceeds the maximum allowed document size of ${POLICY_BYTES_MAX}.`);
   }
 
   const document = objectOf(parseJson(json), "Policy");
+  requireKnownElements(document, POLICY_ELEMENTS);
+
   const version = document["Version"];
   if (!VERSIONS.includes(version)) throw malformed("The policy must contain a valid version string");
 
@@ -199,8 +207,9 @@ function keysOf(statement: Statement): string[] {
 
 function parseJson(json: string | Uint8Array): unknown {
   try {
-    return JSON.parse(typeof json === "string" ? json : new TextDecoder("utf-8", { fatal: true }).decode(json));
+    return parseStrictJson(typeof json === "string" ? json : new TextDecoder("utf-8", { fatal: true }).decode(json));
   } catch (cause) {
+    if (cause instanceof RepeatedNameError) throw malformed(cause.message);
     throw new PolicyError(
       "MalformedPolicy",
       "Policies must be valid JSON and the first byte must be '{'",
@@ -210,7 +219,17 @@ function parseJson(json: string | Uint8Array): unknown {
   }
 }
 
+/** An element that is ignored may be a misspelt condition, exception or list of denials. */
+function requireKnownElements(item: Record<string, unknown>, known: RegExp): void {
+  for (const [name, value] of Object.entries(item)) {
+    const isRemark = REMARKS.test(name) && (typeof value !== "object" || value === null);
+    if (!isRemark && !known.test(name)) throw malformed(`Unknown field ${JSON.stringify(name.slice(0, 128))}`);
+  }
+}
+
 function statementOf(item: Record<string, unknown>, kind: PolicyKind, hasVariables: boolean): Statement {
+  requireKnownElements(item, STATEMENT_ELEMENTS);
+
   const effect = item["Effect"];
   if (effect !== "Allow" && effect !== "Deny") throw malformed("Missing or invalid field Effect");
 
@@ -253,10 +272,12 @@ function resourceOf(text: string): string {
   return text;
 }
 
+/** Examples that were written for MinIO have `"Principal": "*"`. It can mean only the holder, and misleads nobody. */
 function refusePrincipal(item: Record<string, unknown>): null {
-  if (item["Principal"] !== undefined || item["NotPrincipal"] !== undefined) {
-    throw malformed("Policy document should not specify a principal.");
-  }
+  if (item["Principal"] === undefined && item["NotPrincipal"] === undefined) return null;
+
+  const { negated, list } = principalsOf(item);
+  if (negated || list.some((name) => name !== "*")) throw malformed("Policy document should not specify a principal.");
   return null;
 }
 

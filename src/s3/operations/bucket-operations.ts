@@ -337,14 +337,14 @@ export async function restoreObject(call: Call): Promise<S3Reply> {
 
 // ---- settings that MinIO may have stored, and settings that no bucket has
 
-type Stored = Parameters<typeof bucketDocument>[2];
+type Stored = Parameters<typeof setBucketDocument>[2];
 
 /** Returns a handler that reads a document of the bucket as it is stored. Without one it throws `missing`. */
 export function getStored(which: Stored, missing: S3Code): (call: Call) => Promise<S3Reply> {
   return async (call) => {
     const document = await bucketDocument(call.objects, call.bucket, which);
     if (document.length === 0) throw new WireError(missing, S3_ERRORS[missing].message);
-    return reply(200, { "Content-Type": which === "policy" ? "application/json" : "application/xml" }, document);
+    return reply(200, { "Content-Type": "application/xml" }, document);
   };
 }
 

@@ -5,13 +5,12 @@
  */
 import { isPublic } from "../../bucket/acl.ts";
 import type { Bucket } from "../../bucket/catalog.ts";
+import { newBucketPolicy } from "../../iam/policy/bucket-policy.ts";
 import { minioReads } from "../../iam/policy/minio-policy.ts";
-import { POLICY_BYTES_MAX, type Policy, parsePolicy, type Statement } from "../../iam/policy/policy.ts";
+import { POLICY_BYTES_MAX, type Policy } from "../../iam/policy/policy.ts";
 import { PolicyError } from "../../iam/policy/policy-error.ts";
-import { lintPolicy } from "../../iam/policy/policy-lint.ts";
 import { isPublicPolicy } from "../../iam/policy/public-policy.ts";
-import { reachOf } from "../../iam/policy/s3-actions.ts";
-import { policyTarget } from "../../object/buckets.ts";
+import { setBucketPolicy } from "../../object/buckets.ts";
 import { bucketOf } from "../../object/context/context.ts";
 import { type Call, reply, type S3Reply, xmlReply } from "../call/call.ts";
 import { readDocument } from "../call/request-body.ts";
@@ -34,13 +33,12 @@ function storedPolicy(bucket: Bucket): Uint8Array {
 }
 
 export async function putBucketPolicy(call: Call): Promise<S3Reply> {
-  const bucket = await bucketOf(call.objects, call.bucket);
   const document = await readDocument(call, 4 * POLICY_BYTES_MAX);
   if (hasNoStatements(document)) return await deleteBucketPolicy(call);
 
   const policy = checkedPolicy(document, call.bucket);
   if (isPublicPolicy(policy)) await requireNotBlocked(call, "BlockPublicPolicy");
-  await storePolicy(call, bucket, minioReads(policy) ? { minio: document } : { own: document });
+  await setBucketPolicy(call.objects, call.bucket, document, minioReads(policy));
   return reply(204);
 }
 
@@ -51,21 +49,8 @@ function hasNoStatements(document: Uint8Array): boolean {
 }
 
 export async function deleteBucketPolicy(call: Call): Promise<S3Reply> {
-  await storePolicy(call, await bucketOf(call.objects, call.bucket), {});
+  await setBucketPolicy(call.objects, call.bucket, NOTHING, true);
   return reply(204);
-}
-
-async function storePolicy(
-  call: Call,
-  bucket: Bucket,
-  { minio, own }: { readonly minio?: Uint8Array; readonly own?: Uint8Array },
-): Promise<void> {
-  await call.objects.buckets.setDocument(
-    policyTarget(call.objects, bucket),
-    "policy",
-    minio ?? NOTHING,
-    new Map([["ownPolicy", own ?? NOTHING]]),
-  );
 }
 
 export async function getBucketPolicyStatus(call: Call): Promise<S3Reply> {
@@ -79,39 +64,9 @@ export async function getBucketPolicyStatus(call: Call): Promise<S3Reply> {
 
 function checkedPolicy(document: Uint8Array, bucket: string): Policy {
   try {
-    const policy = parsePolicy(document, "resource");
-    for (const statement of policy.statements) requireOwnResources(statement, bucket);
-    lintPolicy(policy, JSON.parse(new TextDecoder().decode(document)));
-    return policy;
+    return newBucketPolicy(document, bucket);
   } catch (cause) {
     if (cause instanceof PolicyError) throw new WireError(cause.code, cause.message, {}, { cause });
     throw cause;
   }
-}
-
-/** Throws MalformedPolicy unless every resource is in this bucket and every action applies to one of the resources. */
-function requireOwnResources({ resources, actionNames, actions }: Statement, bucket: string): void {
-  const sources = (resources?.list ?? []).map(({ source }) => source);
-  const whole = `arn:aws:s3:::${bucket}`;
-  if (!sources.every((source) => source === whole || source.startsWith(`${whole}/`) || reaches(source, whole))) {
-    throw new WireError("MalformedPolicy", "Policy has invalid resource");
-  }
-
-  if (actions.negated || resources?.negated === true) return;
-  const hasObjects = sources.some((source) => source.startsWith(`${whole}/`) || source.endsWith("*"));
-  const hasBucket = sources.some((source) => !source.startsWith(`${whole}/`));
-
-  for (const name of actionNames) {
-    const { buckets, objects } = reachOf(name);
-    if (!buckets && !objects) throw new WireError("MalformedPolicy", "Policy has invalid action");
-
-    const applies = (buckets && hasBucket) || (objects && hasObjects);
-    if (!applies) throw new WireError("MalformedPolicy", "Action does not apply to any resource(s) in statement");
-  }
-}
-
-/** Whether a pattern like "*" or "arn:aws:s3:::bu*" can match the bucket. */
-function reaches(source: string, whole: string): boolean {
-  const star = source.search(/[*?$]/);
-  return star >= 0 && whole.startsWith(source.slice(0, star));
 }

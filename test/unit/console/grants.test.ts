@@ -1,16 +1,10 @@
 /** The console's policies for buckets and folders, judged by the server's code, and its settings for clients. */
 import { expect, test } from "bun:test";
-import {
-  folderOf,
-  type Grant,
-  grantOfPolicy,
-  grantsIn,
-  policyNameOf,
-  policyOf,
-} from "../../../src/console/web/api/grants.ts";
+import { folderOf, grantOfPolicy, policyNameOf } from "../../../src/console/web/api/grants.ts";
 import { CLIENT_SETTINGS } from "../../../src/console/web/pages/buckets/client-settings.ts";
 import { examplePathOf, placesOf, rulesOf, simulate } from "../../../src/console/web/pages/policies/simulation.ts";
 import { policyDocument } from "../../../src/iam/policies.ts";
+import { type Grant, grantsIn, policyOf } from "../../../src/iam/policy/grant-policy.ts";
 import { isPlainName } from "../../../src/iam/users.ts";
 
 const VARIABLE = ["$", "{aws:username}"].join("");

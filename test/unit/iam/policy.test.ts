@@ -250,7 +250,7 @@ describe("refused documents", () => {
     ["Action with NotAction", JSON.stringify(statement({ NotAction: "s3:GetObject" }))],
     ["no resource", JSON.stringify(statement({ Resource: undefined }))],
     ["a resource that is no ARN", JSON.stringify(statement({ Resource: "bucket/key" }))],
-    ["a principal in an identity's policy", JSON.stringify(statement({ Principal: "*" }))],
+    ["a principal in an identity's policy", JSON.stringify(statement({ Principal: { AWS: "anna" } }))],
     ["an unknown operator", JSON.stringify(when("StringMatches", "s3:prefix", "a"))],
     ["a number that is none", JSON.stringify(when("NumericEquals", "s3:max-keys", "ten"))],
     ["a range that is none", JSON.stringify(when("IpAddress", "aws:SourceIp", "10.0.0.0/33"))],

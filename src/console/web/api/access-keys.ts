@@ -1,6 +1,8 @@
 /** Access keys (MinIO's service accounts). */
+
+import { escaped, type Grant } from "../../../iam/policy/grant-policy.ts";
 import { admin } from "./admin.ts";
-import { escaped, type Grant, grantsText } from "./grants.ts";
+import { grantsText } from "./grants.ts";
 import { type Keys, randomText } from "./sign.ts";
 
 export interface AccessKey {

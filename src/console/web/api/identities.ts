@@ -1,8 +1,9 @@
 /** Users, groups and policies: queries and changes of the admin API. Changes throw ApiError. */
 import { queryOptions, useQuery } from "@tanstack/react-query";
+import { type Grant, policyOf } from "../../../iam/policy/grant-policy.ts";
 import { useRights } from "./account.ts";
 import { admin } from "./admin.ts";
-import { type Grant, grantOfPolicy, policyNameOf, policyOf } from "./grants.ts";
+import { grantOfPolicy, policyNameOf } from "./grants.ts";
 
 export interface User {
   readonly name: string;

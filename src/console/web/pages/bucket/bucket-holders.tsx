@@ -1,8 +1,9 @@
 /** The users and groups that can reach a bucket. Access is given and taken away here, without writing a policy. */
 import { User, UserPlus, Users } from "lucide-react";
 import { useMemo, useState } from "react";
+import type { Grant } from "../../../../iam/policy/grant-policy.ts";
 import { useRights } from "../../api/account.ts";
-import { folderOf, type Grant, grantOfPolicy } from "../../api/grants.ts";
+import { folderOf, grantOfPolicy } from "../../api/grants.ts";
 import {
   changePolicies,
   difference,

@@ -1,8 +1,8 @@
 /** Connect: a new access key for one bucket, with the settings to paste into an application. */
 import { Download, TriangleAlert } from "lucide-react";
 import { useState } from "react";
+import { policyOf } from "../../../../iam/policy/grant-policy.ts";
 import { createAccessKey, descriptionOf, keyNameFor, LINK_NAME } from "../../api/access-keys.ts";
-import { policyOf } from "../../api/grants.ts";
 import { region, s3Endpoint } from "../../api/server.ts";
 import type { Keys } from "../../api/sign.ts";
 import { saveFile } from "../../ui/browser.ts";

@@ -1,7 +1,7 @@
 /** The folders that a person may open in buckets that they may not list as a whole. They are read from the policy. */
 import { Folder } from "lucide-react";
+import { unescaped } from "../../../../iam/policy/grant-policy.ts";
 import { useIdentity, useRights } from "../../api/account.ts";
-import { unescaped } from "../../api/grants.ts";
 import { Icon, Name } from "../../ui/controls.tsx";
 import { href } from "../../ui/route.ts";
 

@@ -1,8 +1,9 @@
 /** The fields that give rights to buckets and folders, and to a user or group also policies. */
 import { Plus, X } from "lucide-react";
 import { useState } from "react";
+import type { Grant } from "../../../../iam/policy/grant-policy.ts";
 import { useAccount, useRights } from "../../api/account.ts";
-import { folderOf, type Grant, grantOfPolicy } from "../../api/grants.ts";
+import { folderOf, grantOfPolicy } from "../../api/grants.ts";
 import { policyFor, usePolicies } from "../../api/identities.ts";
 import { Button } from "../../ui/controls.tsx";
 import { Field, Select } from "../../ui/fields.tsx";

@@ -1,9 +1,9 @@
 /** The dialogs that create and edit an access key. */
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
+import { grantsIn, policyOf } from "../../../../iam/policy/grant-policy.ts";
 import { type AccessKey, createAccessKey, descriptionOf, keyNameFor } from "../../api/access-keys.ts";
 import { admin } from "../../api/admin.ts";
-import { grantsIn, policyOf } from "../../api/grants.ts";
 import { serverNowMs } from "../../api/server.ts";
 import { type Keys, randomText } from "../../api/sign.ts";
 import { Dialog, Form } from "../../ui/dialog.tsx";

@@ -1,8 +1,8 @@
 /** The routes below `#/policies`: the list, one policy, or with `?new=` a new one. */
 import { Copy, Plus, SearchX, ShieldCheck, Trash2 } from "lucide-react";
+import { policyOf } from "../../../../iam/policy/grant-policy.ts";
 import { useAccount, useRights } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
-import { policyOf } from "../../api/grants.ts";
 import { useHolders, usePolicies } from "../../api/identities.ts";
 import { Button, Icon, Name, SearchBox } from "../../ui/controls.tsx";
 import { type Column, DataTable } from "../../ui/data-table.tsx";

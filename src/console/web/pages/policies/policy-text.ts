@@ -38,7 +38,7 @@ export function statementSpans(text: string): Span[] {
 
 function problemOf(json: string, kind: PolicyKind): string | null {
   try {
-    lintPolicy(parsePolicy(json, kind), JSON.parse(json));
+    lintPolicy(parsePolicy(json, kind));
     return null;
   } catch (error) {
     return error instanceof PolicyError ? error.message : null; // whatever else fails here, the server checks
