@@ -22,7 +22,7 @@ import { parsePolicy } from "../iam/policy/policy.ts";
 import { PolicyError } from "../iam/policy/policy-error.ts";
 import { isPublicPolicy } from "../iam/policy/public-policy.ts";
 import { ROOT_ACCOUNT_ID } from "../iam/principal.ts";
-import { NO_POLICY } from "../iam/principals.ts";
+import { inlineDocument, NO_POLICY } from "../iam/principals.ts";
 import { type EqualRequest, isAllowed } from "../object/context/user-rights.ts";
 import { type LogTargetFacts, targetName } from "../observe/targets/metrics.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
@@ -419,10 +419,14 @@ function isPublic(policy: Uint8Array): boolean {
 
 function effectivePolicy(call: AdminCall): JsonObject {
   const { iam } = call.context;
-  if (call.principal.canonicalId === ROOT_ACCOUNT_ID) return CANNED_POLICIES.get(CONSOLE_ADMIN) as JsonObject;
-
-  const identity = iam.state.find(call.principal.accessKey)?.identity;
+  const { accessKey, canonicalId, sessionPolicy } = call.principal;
+  const identity = iam.state.find(accessKey)?.identity;
   const claims = identity === undefined ? {} : claimsOf(identity);
+
+  // The policies of its owner would tell a restricted key about buckets that are not its business.
+  if (sessionPolicy !== null) return inlineDocument(claims) ?? NO_POLICY;
+  if (canonicalId === ROOT_ACCOUNT_ID) return CANNED_POLICIES.get(CONSOLE_ADMIN) as JsonObject;
+
   const names = iam.known.effectiveNames(call.ownUser, identity?.groups ?? [], claims);
   return mergedDocument(iam.state, names ?? []) ?? NO_POLICY;
 }

@@ -23,7 +23,7 @@ import {
   ROOT_DISPLAY_NAME,
   rootPrincipal,
 } from "./principal.ts";
-import { isLinkKey, isOfOldSecret } from "./secret-binding.ts";
+import { isLinkKey, isOfOldSecret, makerOf } from "./secret-binding.ts";
 import { clientTokenOf, isSignedBy } from "./session-token.ts";
 import { sharedBy } from "./shared-link.ts";
 
@@ -48,6 +48,8 @@ export interface RootCredentials {
 interface Kept {
   readonly found: FoundIdentity;
   readonly expiresMs: number | null;
+  /** The service account that a link ends with, as it was then. */
+  readonly maker?: StoredIdentity | undefined;
 }
 
 export class Principals implements Identities {
@@ -87,10 +89,10 @@ export class Principals implements Identities {
     if (accessKey === this.root.accessKey) return this.rootFound;
 
     const known = this.kept.get(accessKey);
-    if (known !== undefined && (known.expiresMs === null || known.expiresMs > this.clock.nowMs())) return known.found;
+    if (known !== undefined && this.isValid(known)) return known.found;
 
     const made = this.make(accessKey);
-    if (made === null) {
+    if (made === null || !this.isValid(made)) {
       this.kept.delete(accessKey);
       return null;
     }
@@ -98,6 +100,14 @@ export class Principals implements Identities {
     if (this.kept.size >= KEPT_MAX) this.kept.delete(this.kept.keys().next().value as string);
     this.kept.set(accessKey, made);
     return made.found;
+  }
+
+  private isValid({ expiresMs, maker }: Kept): boolean {
+    if (expiresMs !== null && expiresMs <= this.clock.nowMs()) return false;
+    if (maker === undefined) return true;
+
+    const isUsable = maker.isEnabled && (maker.expiresNs === null || maker.expiresNs > this.clock.nowNs());
+    return isUsable && this.state.identities.service.get(maker.accessKey) === maker;
   }
 
   accountById(canonicalId: string): Account | null {
@@ -166,7 +176,6 @@ export class Principals implements Identities {
 
     const { kind, identity } = entry;
     const expiresMs = identity.expiresNs === null ? null : Number(identity.expiresNs / 1_000_000n);
-    if (expiresMs !== null && expiresMs <= this.clock.nowMs()) return null;
     if (kind === "sts" && !isSignedBy(identity.sessionToken, this.root.secretKey)) return null;
     if (isOfOldSecret(this.state, identity)) return null;
 
@@ -175,10 +184,11 @@ export class Principals implements Identities {
 
     const sessionToken = kind === "sts" ? clientTokenOf(identity) : null;
     const found = { secretKey: identity.secretKey, sessionToken, principal };
-    if (kind !== "service" || expiresMs === null || !isLinkKey(identity)) return { found, expiresMs };
+    const maker = makerOf(this.state, identity) ?? undefined;
+    if (kind !== "service" || expiresMs === null || !isLinkKey(identity)) return { found, expiresMs, maker };
 
     const shared = sharedBy(claimsOf(identity));
-    return { found: { ...found, isLink: true, shortLink: shared && { ...shared, expiresMs } }, expiresMs };
+    return { found: { ...found, isLink: true, shortLink: shared && { ...shared, expiresMs } }, expiresMs, maker };
   }
 
   private user(accessKey: string): Principal {

@@ -1,12 +1,16 @@
 /**
  * A user's sessions and shared links end when the user's secret key is replaced. Each carries a tag of the secret that
  * was current when it was made. Deleting them would not suffice: another node or site may be making one at that moment.
+ * A link that an access key has made is bound to that key in the same way, by a claim.
  * Other access keys are not bound, so that applications survive a change of their owner's password (ADR 0131).
  */
 import { createHmac } from "node:crypto";
-import type { StoredIdentity } from "./documents.ts";
+import { isObject, type JsonObject, type StoredIdentity } from "./documents.ts";
 import type { IamState } from "./iam-state.ts";
 import { LINK_NAME } from "./principal.ts";
+
+/** Its value is an object, so that it is neither a condition key nor part of audit entries. */
+const MAKER_CLAIM = "sherd-maker";
 
 /** Whether a service account is the key of a shared link. */
 export function isLinkKey({ name, expiresNs }: StoredIdentity): boolean {
@@ -19,7 +23,29 @@ export function secretTagOf(state: IamState, { accessKey, parentUser }: StoredId
   return user && createHmac("sha256", user.secretKey).update(`sherd key ${accessKey}`).digest("base64url");
 }
 
-/** Whether a key was made under a secret that its user no longer has. */
+/** Returns the claims that bind a new link to the service account that makes it, or to the one that made that. */
+export function makerClaims(maker: StoredIdentity): JsonObject {
+  return { [MAKER_CLAIM]: maker.claims[MAKER_CLAIM] ?? { accessKey: maker.accessKey, tag: makerTagOf(maker) } };
+}
+
+/** The policy is part of it, because a link must not keep what its maker has lost. */
+function makerTagOf({ secretKey, claims }: StoredIdentity): string {
+  return createHmac("sha256", secretKey)
+    .update(`sherd maker ${claims["sessionPolicy"] ?? ""}`)
+    .digest("base64url");
+}
+
+/** Returns the service account that a link is bound to. Undefined: there is none. Null: it is removed or changed. */
+export function makerOf(state: IamState, key: StoredIdentity): StoredIdentity | null | undefined {
+  const claim = key.claims[MAKER_CLAIM];
+  if (!isObject(claim)) return undefined;
+
+  const maker = state.identities.service.get(String(claim["accessKey"]));
+  return maker !== undefined && claim["tag"] === makerTagOf(maker) ? maker : null;
+}
+
+/** Whether a key was made under a secret that its user, or the key that made it, no longer has. */
 export function isOfOldSecret(state: IamState, key: StoredIdentity): boolean {
+  if (makerOf(state, key) === null) return true;
   return key.secretTag !== undefined && key.secretTag !== secretTagOf(state, key);
 }

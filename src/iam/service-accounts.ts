@@ -9,7 +9,7 @@ import type { IamState } from "./iam-state.ts";
 import { newAccessKey, newSecretKey } from "./key-text.ts";
 import { policyDocument } from "./policies.ts";
 import { isEmptyPolicy } from "./principals.ts";
-import { isLinkKey, secretTagOf } from "./secret-binding.ts";
+import { isLinkKey, makerClaims, secretTagOf } from "./secret-binding.ts";
 import { signToken } from "./session-token.ts";
 import { requireAccessKey, requireNoSiteKey, requireSecretKey, userIdForKey } from "./users.ts";
 
@@ -33,6 +33,8 @@ export interface NewServiceAccount {
   readonly description: string;
   /** Null if the account does not expire. */
   readonly expiresNs: bigint | null;
+  /** The access key that has signed the request. A link ends with it, if it is a service account. */
+  readonly madeBy?: string;
   /** Whether the account is the one with which another site signs. */
   readonly isForSite?: boolean;
 }
@@ -81,7 +83,11 @@ export async function addServiceAccount(iam: IamWriter, wanted: NewServiceAccoun
     const isBuiltin = state.identities.user.has(wanted.parent) || state.isOfBuiltinUser(identity);
     const userId = isBuiltin ? userIdForKey(change, wanted.parent) : undefined;
     const secretTag = isLinkKey(identity) ? secretTagOf(state, identity) : undefined;
-    await change.putIdentity("service", { ...identity, userId, secretTag });
+
+    const maker = isLinkKey(identity) ? state.identities.service.get(wanted.madeBy ?? "") : undefined;
+    const bound = maker === undefined ? claims : { ...claims, ...makerClaims(maker) };
+    const sessionToken = signToken(bound, secretKey);
+    await change.putIdentity("service", { ...identity, claims: bound, sessionToken, userId, secretTag });
   });
   return identity;
 }

@@ -22,6 +22,7 @@ const OURS: ReadonlySet<string> = new Set([
   "parent",
   "sessionPolicy",
   "sa-policy",
+  "sherd-maker",
   "roleArn",
   "tokenRevokeType",
   "ldapUser",

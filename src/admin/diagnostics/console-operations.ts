@@ -1,7 +1,9 @@
 /** Admin API: records that only the console shows. Source: docs/admin.md §3.11. */
+
 import { policyRevisions } from "../../iam/policy-history.ts";
 import { readBucketSizes } from "../../observe/history/bucket-sizes.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
+import { visibleKeysOf } from "../identities/access-keys.ts";
 
 /** Bucket → its daily sizes, for the buckets whose current size `accountinfo` shows to the caller. */
 export async function bucketSizes(call: AdminCall): Promise<AdminReply> {
@@ -17,11 +19,10 @@ export async function bucketSizes(call: AdminCall): Promise<AdminReply> {
 export async function keyUses(call: AdminCall): Promise<AdminReply> {
   const { clock } = call.node;
   const { iam } = call.context;
-  const user = call.optional("user") || call.ownUser;
-  if (user !== call.ownUser) call.requireNow("ListServiceAccounts");
+  const visible = visibleKeysOf(call, call.optional("user") || call.ownUser);
 
   const uses = await iam.keyUse.read(clock.nowMs());
-  const keys = iam.state.childrenOf("service", user).map(({ accessKey, updatedNs }) => {
+  const keys = visible.map(({ accessKey, updatedNs }) => {
     const usedMs = uses.of(accessKey);
     return [accessKey, { usedMs, idleSinceMs: usedMs ?? Math.max(uses.sinceMs, Number(updatedNs / 1_000_000n)) }];
   });

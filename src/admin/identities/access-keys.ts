@@ -1,4 +1,5 @@
 /** Admin API: service accounts and temporary keys. Source: docs/admin.md §3.3. */
+
 import { formatRfc3339, parseRfc3339 } from "../../core/formats/go-time.ts";
 import { claimsOf, type JsonObject, type StoredIdentity } from "../../iam/documents.ts";
 import { IamError } from "../../iam/iam-error.ts";
@@ -15,6 +16,7 @@ import {
 } from "../../iam/service-accounts.ts";
 import { removeSessions, sessionsOf } from "../../iam/sessions.ts";
 import { sharedBy, withoutLinkClaim } from "../../iam/shared-link.ts";
+import { removeKeysOfOldSecrets } from "../../iam/users.ts";
 import { type AdminCall, type AdminReply, emptyReply, refuseUnknownRestrictions, textField } from "../call.ts";
 import { AdminError } from "../errors.ts";
 import { jsonArrayOf, jsonObjectOf } from "../long-json.ts";
@@ -72,6 +74,7 @@ export async function createServiceAccount(
       name: textField(body, "name"),
       description: textField(body, "description") || textField(body, "comment"),
       expiresNs,
+      madeBy: call.principal.accessKey,
     });
   });
 
@@ -156,12 +159,15 @@ export async function changeServiceAccount(call: AdminCall): Promise<AdminReply>
     ? await bucketStatements(call)
     : null;
 
-  await call.change(async (change) => {
+  const owner = await call.change(async (change) => {
     call.requireNow("UpdateServiceAccount", false, withDuration(call, expiresNs));
     const known = requireServiceAccount(change.state, accessKey);
     if (isTakeover(known)) requireRightsToActAs(call, holderOf(known), granted);
     await updateServiceAccount(change, accessKey, wanted);
+    return known.parentUser;
   });
+
+  await removeEndedKeys(call, owner);
   return emptyReply(204);
 }
 
@@ -169,10 +175,34 @@ function isOwner(call: AdminCall, identity: StoredIdentity | undefined): boolean
   return identity !== undefined && identity.parentUser === call.ownUser && call.principal.kind !== "anonymous";
 }
 
+/** Returns the test for which keys of its own user the caller sees. Throws if a policy denies their listing. */
+function sightOfOwnKeys(call: AdminCall): (key: StoredIdentity) => boolean {
+  call.requireNotDenied("ListServiceAccounts");
+
+  // A key with a policy of its own is an application's or a link's. The others' descriptions are not its business.
+  const { accessKey, sessionPolicy } = call.principal;
+  const seesAll = sessionPolicy === null || call.may("ListServiceAccounts", true);
+  return (key) => seesAll || key.accessKey === accessKey;
+}
+
+function requireSightOf(call: AdminCall, key: StoredIdentity | undefined): void {
+  const isSeen = key !== undefined && isOwner(call, key) && sightOfOwnKeys(call)(key);
+  if (!isSeen) call.requireNow("ListServiceAccounts");
+}
+
+/** Returns the service accounts of a user that the caller may see. Throws AccessDenied. */
+export function visibleKeysOf(call: AdminCall, user: string): readonly StoredIdentity[] {
+  const keys = call.context.iam.state.childrenOf("service", user);
+  if (user === call.ownUser) return keys.filter(sightOfOwnKeys(call));
+
+  call.requireNow("ListServiceAccounts");
+  return keys;
+}
+
 export async function infoServiceAccount(call: AdminCall): Promise<AdminReply> {
   const accessKey = call.parameter("accessKey");
   const { state } = call.context.iam;
-  if (!isOwner(call, state.identities.service.get(accessKey))) call.requireNow("ListServiceAccounts");
+  requireSightOf(call, state.identities.service.get(accessKey));
   return await call.sealed(described(call, requireServiceAccount(state, accessKey)));
 }
 
@@ -186,7 +216,7 @@ export async function infoAccessKey(call: AdminCall): Promise<AdminReply> {
   const accessKey = call.optional("accessKey") || call.principal.accessKey;
   const { state } = call.context.iam;
   const entry = state.find(accessKey);
-  if (!isOwner(call, entry?.identity)) call.requireNow("ListServiceAccounts");
+  requireSightOf(call, entry?.identity);
   if (entry?.kind === "sts" && !isOwner(call, entry.identity)) call.requireNotDenied("ListTemporaryAccounts");
 
   if (entry === null || entry.kind === "user") {
@@ -239,10 +269,7 @@ function described(call: AdminCall, identity: StoredIdentity): JsonObject {
 export async function listServiceAccounts(call: AdminCall): Promise<AdminReply> {
   const user = call.optional("user");
   const isOther = user !== "" && user !== call.principal.accessKey;
-  if (isOther) call.requireNow("ListServiceAccounts");
-
-  const { state } = call.context.iam;
-  const found = state.childrenOf("service", isOther ? user : call.ownUser);
+  const found = visibleKeysOf(call, isOther ? user : call.ownUser);
   const accounts = await jsonArrayOf(call, found, (account) => ({
     parentUser: account.parentUser,
     accountStatus: account.isEnabled ? "on" : "off",
@@ -263,11 +290,21 @@ function expirationText({ expiresNs }: StoredIdentity): string {
 
 export async function deleteServiceAccount(call: AdminCall): Promise<AdminReply> {
   const accessKey = call.parameter("accessKey");
-  await call.change(async (change) => {
+  const owner = await call.change(async (change) => {
     requireRightsToRemove(call, accessKey);
+    const { parentUser } = requireServiceAccount(change.state, accessKey);
     await removeServiceAccount(change, accessKey);
+    return parentUser;
   });
+
+  await removeEndedKeys(call, owner);
   return emptyReply(204);
+}
+
+/** Removes a user's sessions and links that have ended with a secret or a key. */
+export async function removeEndedKeys(call: AdminCall, user: string): Promise<void> {
+  // Not with the caller's writer: it may just have replaced or removed the key that it signed with.
+  await removeKeysOfOldSecrets(call.context.iam.writerFor({ user: call.ownUser, confirm: () => undefined }), user);
 }
 
 function requireRightsToRemove(call: AdminCall, accessKey: string): void {

@@ -49,6 +49,7 @@ export async function createShortLink(call: AdminCall): Promise<AdminReply> {
       name: `link-${accessKey.slice(0, 8)}`,
       description: descriptionOf(shared),
       expiresNs,
+      madeBy: call.principal.accessKey,
     });
   });
 

@@ -1,4 +1,5 @@
 /** Admin API: users and groups. Source: docs/admin.md §3.3. */
+
 import { formatRfc3339, GO_ZERO_TIME } from "../../core/formats/go-time.ts";
 import { policyNames, type StoredIdentity } from "../../iam/documents.ts";
 import type { IamState } from "../../iam/iam-state.ts";
@@ -6,7 +7,6 @@ import { setAttached } from "../../iam/policies.ts";
 import {
   addMembers,
   putUser,
-  removeKeysOfOldSecrets,
   removeMembers,
   removeUser,
   requireGroup,
@@ -24,6 +24,7 @@ import {
   requireRightsOf,
   requireRightsToActAs,
 } from "../rights.ts";
+import { removeEndedKeys } from "./access-keys.ts";
 
 /** Parses the status of a user, group or key. Throws AdminError. */
 export function isEnabledFrom(status: string): boolean {
@@ -67,8 +68,7 @@ export async function addUser(call: AdminCall): Promise<AdminReply> {
     if (policies.length > 0) await setAttached(change, { kind: "user", name: accessKey }, policies);
   });
 
-  // Not with the caller's writer: it may just have replaced the secret that it signed with.
-  await removeKeysOfOldSecrets(call.context.iam.writerFor({ user: call.ownUser, confirm: () => undefined }), accessKey);
+  await removeEndedKeys(call, accessKey);
   return emptyReply();
 }
 
