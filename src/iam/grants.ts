@@ -9,7 +9,8 @@
  * Adding or removing a Deny requires the denied permission. STEPS_MAX bounds the work.
  */
 import type { Condition } from "./policy/condition.ts";
-import { LISTING_ACTIONS, type Statement } from "./policy/policy.ts";
+import type { Statement } from "./policy/policy.ts";
+import { BUCKET_ACTIONS, GIVEN_WITH_OBJECTS } from "./policy/s3-actions.ts";
 import { isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "./principal.ts";
 
 /** All permissions of root, or the permissions that the statements name. */
@@ -119,15 +120,14 @@ function deniesSome({ actions, actionNames, resources }: Statement, piece: Piece
   const denied = resources.list.map(({ source }) => widened(source));
   if (denied.some((source) => meets(source, piece.resource, steps))) return true;
 
-  // `bucket` and `bucket/*` both name the listing, so a Deny of one must keep its holder from giving the other.
-  const isListing = LISTING_ACTIONS.some(
-    (action) =>
-      covers(piece.action, action, steps) && actionNames.some((name) => covers(name.toLowerCase(), action, steps)),
-  );
-  return (
-    isListing &&
-    denied.some((source) => meets(`${source}/`, piece.resource, steps) || meets(source, `${piece.resource}/`, steps))
-  );
+  // `bucket/*` names the bucket too, so a Deny of one of the two must keep its holder from giving the other.
+  const isInBoth = (action: string): boolean =>
+    covers(piece.action, action, steps) && actionNames.some((name) => covers(name.toLowerCase(), action, steps));
+  const givesBucket = denied.some((source) => meets(source, `${piece.resource}/`, steps));
+  if (givesBucket && BUCKET_ACTIONS.some(isInBoth)) return true;
+
+  const givesObjects = denied.some((source) => meets(`${source}/`, piece.resource, steps));
+  return givesObjects && GIVEN_WITH_OBJECTS.some(isInBoth);
 }
 
 /** Whether the value of a condition key depends on the caller's identity. */

@@ -122,6 +122,7 @@ import {
   toReadAttributes,
   toRetain,
   toTag,
+  unlessDenied,
 } from "./rights/operation-rights.ts";
 import { toReplicate } from "./rights/replica-rights.ts";
 
@@ -165,15 +166,28 @@ type Change = {
   readonly deletes?: boolean;
   /** MinIO's action for removing the setting, where AWS has none. Either can allow, and either can deny. */
   readonly alsoRemoves?: string;
+  /** Whether a Deny of reading or of setting the bucket's policy covers this setting, too. */
+  readonly isLikePolicy?: boolean;
 };
+
+const LIKE_GET_POLICY = unlessDenied("s3:GetBucketPolicy");
+const LIKE_PUT_POLICY = unlessDenied("s3:PutBucketPolicy");
 
 const bucketSettings = (name: string, key: string, get: Operation["run"], change: Change = {}): Operation[] => {
   const called = change.called ?? `Bucket${name}`;
   const removal = change.deletes === true ? `s3:Delete${called}` : `s3:Put${called}`;
 
   return [
-    op(`GetBucket${name}`, "GET", "bucket", get, { query: [key], action: `s3:Get${called}` }),
-    op(`PutBucket${name}`, "PUT", "bucket", change.put ?? notImplemented, { query: [key], action: `s3:Put${called}` }),
+    op(`GetBucket${name}`, "GET", "bucket", get, {
+      query: [key],
+      action: `s3:Get${called}`,
+      rights: change.isLikePolicy === true ? LIKE_GET_POLICY : byAction,
+    }),
+    op(`PutBucket${name}`, "PUT", "bucket", change.put ?? notImplemented, {
+      query: [key],
+      action: `s3:Put${called}`,
+      rights: change.isLikePolicy === true ? LIKE_PUT_POLICY : byAction,
+    }),
     op(`DeleteBucket${name}`, "DELETE", "bucket", change.remove ?? notImplemented, {
       query: [key],
       action: removal,
@@ -270,6 +284,7 @@ export const OPERATIONS: readonly Operation[] = [
   }),
   ...bucketSettings("Website", "website", getBucketWebsite, {
     put: putBucketWebsite,
+    isLikePolicy: true,
     remove: deleteBucketWebsite,
     deletes: true,
   }),
@@ -279,19 +294,24 @@ export const OPERATIONS: readonly Operation[] = [
   }),
   ...bucketSettings("OwnershipControls", "ownershipControls", getOwnershipControls, {
     put: putOwnershipControls,
+    isLikePolicy: true,
     remove: deleteOwnershipControls,
   }),
-  ...bucketSettings("Acl", "acl", getBucketAcl, { put: putBucketAcl }),
-  ...bucketSettings("Logging", "logging", getEmpty("BucketLoggingStatus"), { put: putBucketLogging }),
+  ...bucketSettings("Acl", "acl", getBucketAcl, { put: putBucketAcl, isLikePolicy: true }),
+  ...bucketSettings("Logging", "logging", getEmpty("BucketLoggingStatus"), {
+    put: putBucketLogging,
+    isLikePolicy: true,
+  }),
   ...bucketSettings("Accelerate", "accelerate", getEmpty("AccelerateConfiguration"), {
     called: "AccelerateConfiguration",
     put: putBucketAccelerate,
+    isLikePolicy: true,
   }),
   ...bucketSettings(
     "RequestPayment",
     "requestPayment",
     getEmpty("RequestPaymentConfiguration", [["Payer", "BucketOwner"]]),
-    { put: putBucketRequestPayment },
+    { put: putBucketRequestPayment, isLikePolicy: true },
   ),
   ...REFUSED_BUCKET.flatMap((key) =>
     ["GET", "PUT", "DELETE", "POST"].map((method) =>
@@ -360,8 +380,8 @@ export const OPERATIONS: readonly Operation[] = [
     makesVersion: true,
   }),
   op("AbortMultipartUpload", "DELETE", "object", abortMultipartUpload, { query: ["uploadId"] }),
-  op("GetObjectAcl", "GET", "object", getObjectAcl, { query: ["acl"], readsObject: true }),
-  op("PutObjectAcl", "PUT", "object", putObjectAcl, { query: ["acl"] }),
+  op("GetObjectAcl", "GET", "object", getObjectAcl, { query: ["acl"], rights: LIKE_GET_POLICY, readsObject: true }),
+  op("PutObjectAcl", "PUT", "object", putObjectAcl, { query: ["acl"], rights: LIKE_PUT_POLICY }),
   op("DeleteObjectAcl", "DELETE", "object", notImplemented, { query: ["acl"] }),
   op("GetObjectTagging", "GET", "object", getObjectTagging, { query: ["tagging"] }),
   op("PutObjectTagging", "PUT", "object", putObjectTagging, { query: ["tagging"], rights: toTag }),

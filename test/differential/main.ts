@@ -4,12 +4,14 @@
  * and with keys of its own. SEED is the first seed, SEEDS their number; ONLY picks cases by a regular
  * expression; VERBOSE=1 prints the known differences, too.
  */
+
 import { Chance } from "../fuzz/fuzz.ts";
 import { ACCESS_CASES } from "./access-cases.ts";
 import { ADMIN_CASES } from "./admin-cases.ts";
 import { BUCKET_CASES } from "./bucket-cases.ts";
 import { compiled, KNOWN_DIFFERENCES } from "./known-differences.ts";
 import { OBJECT_CASES } from "./object-cases.ts";
+import { widenedRights } from "./rights-matrix.ts";
 import { BUCKET_KINDS, type Case, Diverged, type Request, Sequence } from "./sequence.ts";
 import { findMinio, type Server, startMinio, startSherd } from "./servers.ts";
 
@@ -89,6 +91,13 @@ const minio = stack.adopt(await startMinio(program), (server) => server.stop());
 const run = new Run({ sherd, minio });
 const [first, seeds] = [Number(SEED || 1), Number(SEEDS || (SEED ? 1 : 3))];
 for (let seed = first; seed < first + seeds; seed++) await run.seed(seed);
+
+// No row of the known differences excuses a wider right.
+if (new RegExp(ONLY ?? "").test("rights")) {
+  const { lines, requests } = await widenedRights(sherd, minio);
+  for (const line of lines) run.unexplained.set(line, "the matrix of rights");
+  run.requests += requests;
+}
 
 if (VERBOSE === "1") for (const difference of [...run.explained].sort()) console.log(`known: ${difference}`);
 for (const [difference, where] of [...run.unexplained].sort()) console.log(`${difference}\n    ${where}`);

@@ -65,6 +65,8 @@ const CONDITION_KEYS: ReadonlySet<string> = new Set(
   ].map((key) => key.toLowerCase()),
 );
 const OPEN_KEYS = /^(?:jwt:|s3:x-amz-)/;
+/** A resource that stands for all objects of a bucket. The group is the bucket's own. */
+export const BELOW_BUCKET = /^([^/]*)\/\**$/;
 const RESOURCE_STARTS = ["arn:aws:s3:::", "arn:minio:kms:::"];
 
 export function lintPolicy(policy: Policy): void {
@@ -104,14 +106,16 @@ function requireKey(key: string): void {
  * An Allow that matches nothing is noticed on first use, and MinIO accepts it. A Deny that matches nothing is never
  * noticed.
  */
-function requireDenial({ actions, actionNames, resources, conditions }: Statement): void {
+function requireDenial({ actions, actionNames, principals, resources, conditions }: Statement): void {
   for (const key of conditions.flatMap(({ needs }) => needs)) requireKey(key);
   if (resources === null) return;
 
   for (const key of resources.list.flatMap(({ variables }) => variables)) requireKey(key);
   if (actions.negated || resources.negated) return;
 
-  const hasBuckets = resources.list.some(({ source }) => !source.includes("/"));
+  const namesBucket = (source: string): boolean =>
+    !source.includes("/") || (principals === null && BELOW_BUCKET.test(source));
+  const hasBuckets = resources.list.some(({ source }) => namesBucket(source));
   const hasObjects = resources.list.some(({ source }) => /[/*?$]/.test(source));
   const applies = (action: string): boolean => {
     const { buckets, objects } = reachOf(action);

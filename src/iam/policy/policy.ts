@@ -10,6 +10,7 @@ import { parseStrictJson, RepeatedNameError } from "../../core/formats/strict-js
 import { type Condition, parseConditions } from "./condition.ts";
 import { malformed, PolicyError } from "./policy-error.ts";
 import { type ConditionValues, PolicyText } from "./policy-text.ts";
+import { GIVEN_WITH_OBJECTS } from "./s3-actions.ts";
 
 export const POLICY_BYTES_MAX = 20 * 1024;
 const STATEMENTS_MAX = 400;
@@ -18,17 +19,6 @@ const POLICY_ELEMENTS = /^(?:Version|Statement)$/;
 const STATEMENT_ELEMENTS = /^(?:Effect|Condition|(?:Not)?(?:Principal|Action|Resource))$/;
 /** Elements that cannot be meant as a restriction. */
 const REMARKS = /^(?:sid|id|_?comment|description)$/i;
-
-/**
- * In an identity policy, `bucket/*` names the bucket too for these actions (in lower case). MinIO does so for every
- * action on a bucket, and policies that were written for it rely on that to list. The others stay as on AWS.
- */
-export const LISTING_ACTIONS: readonly string[] = [
-  "s3:listbucket",
-  "s3:listbucketversions",
-  "s3:listbucketmultipartuploads",
-  "s3:getbucketlocation",
-];
 
 export type PolicyKind = "identity" | "resource";
 
@@ -126,13 +116,32 @@ function applies(statement: Statement, action: string, question: AccessRequest):
 
   if (question.reach !== undefined) return appliesToMany(statement, question);
   if (resources !== null && !isAdmin && !action.startsWith("sts:")) {
-    const names = (resource: string): boolean => resources.list.some((text) => text.matches(resource, question.values));
-    const isListing = principals === null && !resources.negated && LISTING_ACTIONS.includes(action);
-    const isNamed = names(question.resource) || (isListing && names(`${question.resource}/`));
-    if (isNamed === resources.negated) return false;
+    if (isNamed(statement, resources, action, question) === resources.negated) return false;
   }
 
   return conditions.every((condition) => condition.holds(question.values));
+}
+
+/**
+ * Whether the list names the question's resource. MinIO tests an action on a bucket against `bucket/` in identity
+ * policies, so `bucket/*` names the bucket too. Here that holds wherever it restricts, and else for GIVEN_WITH_OBJECTS.
+ */
+function isNamed(
+  { effect, principals }: Statement,
+  { list, negated }: Patterns<PolicyText>,
+  action: string,
+  { resource, values }: AccessRequest,
+): boolean {
+  const isNamedAsIs = list.some((text) => text.matches(resource, values));
+  if (principals !== null || resource.includes("/") || !action.startsWith("s3:")) return isNamedAsIs;
+
+  const isNamedWithSlash = list.some((text) => text.matches(`${resource}/`, values));
+  const restricts = (effect === "Deny") !== negated;
+  if (restricts) return isNamedAsIs || isNamedWithSlash;
+  if (isNamedWithSlash) return isNamedAsIs || GIVEN_WITH_OBJECTS.includes(action);
+
+  // On MinIO a pattern such as `*-logs` gives nothing by itself, and a takeover must widen nobody's rights.
+  return list.some((text) => text.filled(values) === resource);
 }
 
 function spellsOut({ actions, actionNames }: Statement, action: string): boolean {

@@ -99,8 +99,15 @@ const OF_OBJECTS = [
 export const S3_ACTION_NAMES: readonly string[] = [...OF_BUCKETS, ...OF_OBJECTS].map((name) => `s3:${name}`).sort();
 
 const inLowerCase = (names: readonly string[]): readonly string[] => names.map((name) => `s3:${name}`.toLowerCase());
-const BUCKET_ACTIONS = inLowerCase(OF_BUCKETS);
+/** In lower case. */
+export const BUCKET_ACTIONS = inLowerCase(OF_BUCKETS);
 const OBJECT_ACTIONS = inLowerCase(OF_OBJECTS);
+
+/**
+ * The actions on a bucket that an Allow on `bucket/*` gives in an identity policy, in lower case: to create the bucket,
+ * and to read from it. Applications do that at every start. MinIO gives all, also those that open or empty the bucket.
+ */
+export const GIVEN_WITH_OBJECTS = BUCKET_ACTIONS.filter((name) => /^s3:(?:get|list|head|createbucket$)/.test(name));
 
 /** Returns the kinds of resources to which the matching actions apply. If both are false, no action matches. */
 export function reachOf(action: string): { readonly buckets: boolean; readonly objects: boolean } {

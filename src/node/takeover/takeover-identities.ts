@@ -1,11 +1,13 @@
 /**
  * Determines from a MinIO deployment's drives which users and access keys it has, whether the given keys decrypt them,
- * and which root credentials they need. Writes nothing.
+ * which root credentials they need, and which policies give less here. Writes nothing.
  */
 import { counted } from "../../core/formats/counted.ts";
 import { messageOf } from "../../core/message-of.ts";
 import type { ConfigSeal } from "../../iam/config-seal.ts";
-import { decodeIdentity } from "../../iam/documents.ts";
+import { claimsOf, decodeIdentity, decodePolicy, type JsonObject } from "../../iam/documents.ts";
+import { missingBucketArns } from "../../iam/policy/lost-rights.ts";
+import { compiledOrDenied, inlineDocument } from "../../iam/principals.ts";
 
 export interface IdentityFiles {
   /** Names in a directory below `.minio.sys`, of all drives. */
@@ -16,7 +18,7 @@ export interface IdentityFiles {
   readonly rootUser: string;
 }
 
-/** Each identity that is opened may cost a request to a KMS. */
+/** Each user that is opened may cost a request to a KMS. Keys and policies are all opened, for what they allow. */
 const OPENED_MAX = 200;
 const FOLDER = "config/iam";
 
@@ -26,22 +28,25 @@ export async function adviseIdentities(
   const users = by.names(`${FOLDER}/users`);
   const keys = by.names(`${FOLDER}/service-accounts`);
   const groups = by.names(`${FOLDER}/groups`).length;
-  const policies = by.names(`${FOLDER}/policies`).length;
+  const policies = by.names(`${FOLDER}/policies`);
   const notes = [
-    `${counted(users.length, "user")}, ${counted(groups, "group")}, ${counted(policies, "policy", "policies")}, ` +
+    `${counted(users.length, "user")}, ${counted(groups, "group")}, ${counted(policies.length, "policy", "policies")}, ` +
       counted(keys.length, "access key"),
   ];
 
   const parents = new Map<string, number>();
-  for (const [kind, names] of Object.entries({ users, "service-accounts": keys })) {
-    for (const name of names.slice(0, OPENED_MAX)) {
+  for (const [kind, names] of Object.entries({ users: users.slice(0, OPENED_MAX), "service-accounts": keys })) {
+    for (const name of names) {
       const path = `${FOLDER}/${kind}/${name}/identity.json`;
       const stored = by.document(path);
       if (stored === null) continue;
 
       try {
-        const { parentUser } = decodeIdentity(await by.seal.open(path, stored));
-        if (kind !== "users") parents.set(parentUser, (parents.get(parentUser) ?? 0) + 1);
+        const identity = decodeIdentity(await by.seal.open(path, stored));
+        if (kind === "users") continue;
+
+        parents.set(identity.parentUser, (parents.get(identity.parentUser) ?? 0) + 1);
+        notes.push(...lostRights(`the policy of access key ${name}`, inlineDocument(claimsOf(identity))));
       } catch (error) {
         return { notes, obstacle: `users and access keys cannot be read (such as ${name}): ${messageOf(error)}` };
       }
@@ -56,5 +61,28 @@ export async function adviseIdentities(
         "set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD as MinIO had them",
     );
   }
+
+  for (const name of policies) notes.push(...(await notesOnPolicy(by, name)));
   return { notes, obstacle: null };
+}
+
+async function notesOnPolicy(by: IdentityFiles, name: string): Promise<string[]> {
+  const path = `${FOLDER}/policies/${name}/policy.json`;
+  const stored = by.document(path);
+  if (stored === null) return [];
+
+  try {
+    return lostRights(`policy ${name}`, decodePolicy(await by.seal.open(path, stored)).document);
+  } catch (error) {
+    return [`policy ${name} cannot be read: ${messageOf(error)}`];
+  }
+}
+
+function lostRights(policy: string, document: JsonObject | null): string[] {
+  const arns = document === null ? [] : missingBucketArns(compiledOrDenied(document));
+  if (arns.length === 0) return [];
+  return [
+    `${policy} no longer allows changing the settings of a bucket, or deleting it. ` +
+      `If it should, add the resource ${arns.join(", ")}`,
+  ];
 }

@@ -39,6 +39,8 @@ export interface WantedAccess {
   readonly hasVersionAction?: boolean;
   /** An action that the operation implies. It needs no Allow, but a Deny of it counts. */
   readonly implies?: string;
+  /** Whether the action needs no Allow, so that only a Deny counts. */
+  readonly unlessDenied?: boolean;
   /** Whether a policy of the caller itself must spell out the action. `s3:*` could write such a bucket policy. */
   readonly needsName?: boolean;
   /** "" for the service. */
@@ -166,11 +168,15 @@ export class Access {
     const subject = this.subjectOf(wanted, bucket, version);
     if (wanted.implies !== undefined && this.verdictOn(wanted.implies, wanted, subject) === "deny") return "deny";
 
+    // On MinIO a Deny of GetObjectVersion also covers the latest version.
+    const isPlainRead = wanted.anyOf[0] === "s3:GetObject" && !this.facts.needsVersionActions;
+    if (isPlainRead && this.verdictOn("s3:GetObjectVersion", wanted, subject) === "deny") return "deny";
+
     const actions =
       wanted.hasVersionAction === true && this.facts.needsVersionActions ? wanted.anyOf.slice(1) : wanted.anyOf;
     const verdicts = actions.map((action) => this.verdictOn(action, wanted, subject));
     if (verdicts.includes("deny")) return "deny";
-    if (verdicts.includes("allow")) return "allow";
+    if (verdicts.includes("allow") || wanted.unlessDenied === true) return "allow";
     return wanted.isForOwner === true && !this.isOwnersWithLists(subject) ? "allow" : "none";
   }
 

@@ -21,6 +21,17 @@ export function orElse(other: string): Rights {
 }
 
 /**
+ * Needs the row's action, and no Deny of `other` on the bucket. MinIO asks for the actions of the bucket policy where
+ * it has none of its own, so a Deny of these is how its policies keep a user from opening a bucket.
+ */
+export function unlessDenied(other: string): Rights {
+  return async (call, operation) => [
+    ...(await byAction(call, operation)),
+    { anyOf: [other], bucket: call.bucket, key: "", unlessDenied: true },
+  ];
+}
+
+/**
  * A listing of versions that also shows the lifecycle rules and hashes of tags. It is for those who may replicate to
  * the prefix, and whom no policy denies these two.
  */

@@ -2,9 +2,12 @@
  * The policy language: AWS's documented evaluation rules and examples, operators with present and absent keys,
  * variables, limits.
  */
+
 import { describe, expect, test } from "bun:test";
+import { missingBucketArns } from "../../../src/iam/policy/lost-rights.ts";
 import { evaluate, type Policy, type PolicyVerdict, parsePolicy } from "../../../src/iam/policy/policy.ts";
 import { conditionKey } from "../../../src/iam/policy/policy-text.ts";
+import { BUCKET_ACTIONS } from "../../../src/iam/policy/s3-actions.ts";
 
 type Facts = Readonly<Record<string, string | readonly string[]>>;
 
@@ -292,7 +295,7 @@ test.each([
   },
 );
 
-test("in an identity policy, bucket/* covers the listing of the bucket and nothing else of it", () => {
+test("in an identity policy, bucket/* covers the listing of the bucket and no change of it", () => {
   const Resource = "arn:aws:s3:::bucket/*";
   const listing = { action: "s3:ListBucket", resource: "arn:aws:s3:::bucket" };
   expect(asked(statement({ Resource }), listing)).toBe("allow");
@@ -301,4 +304,31 @@ test("in an identity policy, bucket/* covers the listing of the bucket and nothi
   expect(asked(statement({ Resource }), { ...listing, resource: "arn:aws:s3:::bucket2" })).toBe("none");
   expect(asked(statement({ Resource: "arn:aws:s3:::bucket/folder/*" }), listing)).toBe("none");
   expect(asked(statement({ Resource, Principal: "*" }), listing)).toBe("none");
+});
+
+test.each([...BUCKET_ACTIONS])("bucket/* restricts %s, and allows it only if it reads or creates", (action) => {
+  const below = "arn:aws:s3:::bucket/*";
+  const verdict = (fields: object, effect?: "Deny") =>
+    asked(statement({ Action: "s3:*", ...fields }, effect), { action, resource: "arn:aws:s3:::bucket" });
+
+  expect(verdict({ Resource: below }, "Deny")).toBe("deny");
+  expect(verdict({ Resource: undefined, NotResource: below })).toBe("none");
+  expect(verdict({ Resource: "arn:aws:s3:::*ket" })).toBe("none");
+  expect(verdict({ Resource: ["arn:aws:s3:::*ket", "arn:aws:s3:::*ket/*"] })).toBe("allow");
+
+  const changes = /put|delete|reset|tagresource|createbucket./.test(action);
+  expect(verdict({ Resource: below })).toBe(changes ? "none" : "allow");
+});
+
+test.each<[string, string[], string[]]>([
+  ["s3:*", ["app/*"], ["app"]],
+  ["s3:PutLifecycleConfiguration", ["a/*", "b", "b/*", "c-*/*"], ["a", "c-*"]],
+  ["s3:*", ["${aws:username}/*"], ["${aws:username}"]],
+  ["s3:*", ["app*", "app/*"], []],
+  ["s3:*", ["app/folder/*"], []],
+  ["s3:Get*", ["app/*"], []],
+])("a takeover tells that an Allow of %s on %p lacks %p", (Action, named, missing) => {
+  const arn = (name: string): string => `arn:aws:s3:::${name}`;
+  const policy = parsePolicy(JSON.stringify({ Statement: { Effect: "Allow", Action, Resource: named.map(arn) } }));
+  expect(missingBucketArns(policy)).toEqual(missing.map(arn));
 });
