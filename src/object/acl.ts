@@ -2,12 +2,14 @@
  * Reads and sets the access control list (ACL) of a version. It is stored in the version's metadata under a key that
  * MinIO ignores (bucket/acl.ts).
  */
+
 import { ACL_KEY, type Acl, decodeAcl, encodeAcl, isPrivate } from "../bucket/acl.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { notFound } from "./context/errors.ts";
 import { expiryOfVersion, requireAlive } from "./context/expiry.ts";
 import { checkKey } from "./context/names.ts";
 import type { TaggingRequest, VersionInfo } from "./context/types.ts";
+import { readChecked } from "./context/version-checks.ts";
 import { versionInfo } from "./context/version-info.ts";
 import { requireVisible } from "./get-object.ts";
 import { patchVersion } from "./patch-version.ts";
@@ -25,7 +27,7 @@ export async function getObjectAcl(
   checkKey(request.key);
   const bucket = await bucketOf(ctx, request.bucket);
 
-  const version = await ctx.store.readVersion(request.bucket, request.key, request.versionId);
+  const version = await readChecked(ctx, request);
   if (version === null) throw notFound(request.versionId);
   requireVisible(version, toChange ? version.versionId : request.versionId);
   requireAlive(ctx, expiryOfVersion(ctx, bucket, request.key, version), request.versionId);

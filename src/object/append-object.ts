@@ -29,6 +29,7 @@ import type {
   ObjectBody,
   PutObjectResult,
 } from "./context/types.ts";
+import { openChecked } from "./context/version-checks.ts";
 import { actualSize } from "./context/version-info.ts";
 import { copiedMetadata } from "./copy-object.ts";
 import { putObject } from "./put-object.ts";
@@ -78,7 +79,7 @@ interface Base extends AsyncDisposable {
 }
 
 async function openBase(ctx: ObjectContext, bucket: Bucket, request: AppendObjectRequest): Promise<Base> {
-  const reader = await ctx.store.openVersion(request.bucket, request.key, undefined);
+  const reader = await openChecked(ctx, { bucket: request.bucket, key: request.key });
   if (reader === null) return absent(null);
 
   const { version } = reader;

@@ -2,6 +2,7 @@
  * DeleteObject removes a version, or creates a delete marker if the bucket is versioned and the request names no
  * version. Source: docs/s3.md §4.7.
  */
+
 import type { Bucket } from "../bucket/catalog.ts";
 import { isProtected } from "../bucket/object-lock.ts";
 import { modeOf } from "../bucket/versioning.ts";
@@ -16,6 +17,7 @@ import { ZERO_ID } from "./context/null-versions.ts";
 import { evaluateWriteConditions, hasWriteConditions, preconditionFailed } from "./context/precondition.ts";
 import { tombstoneOf } from "./context/replication-meta.ts";
 import type { Conditions, DeleteObjectRequest, DeleteObjectResult, Permit } from "./context/types.ts";
+import { requireChangeable } from "./context/version-checks.ts";
 import { actualSize, modTimeMs } from "./context/version-info.ts";
 import { hasObjectLock, locked, requireReplaceable } from "./object-lock.ts";
 import { NULL_VERSION } from "./put-object.ts";
@@ -239,6 +241,7 @@ class Batch implements Permit {
       for (const [request, etagOf] of this.pending) {
         if (allowed.size === VERSIONS_A_COMMIT_MAX) break;
         try {
+          requireChangeable(request, versionOf);
           const current = versionOf(request.versionId);
           requireDeletable(request.conditions, current, etagOf);
           if (current === null) {

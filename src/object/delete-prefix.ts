@@ -10,8 +10,8 @@ import type { ListedKey } from "../erasure/store.ts";
 import { auditObject } from "./audit.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { checkKey } from "./context/names.ts";
-import type { ObjectTarget } from "./context/types.ts";
-import { deleteVersions } from "./delete-object.ts";
+import type { Caller, ObjectTarget } from "./context/types.ts";
+import { deleteVersions, type VersionDeletion } from "./delete-object.ts";
 
 const KEYS_AT_ONCE = 1000;
 const DELETES_AT_ONCE = 16;
@@ -23,10 +23,10 @@ export interface DeletePrefixRequest extends ObjectTarget {
    */
   readonly key: string;
   /**
-   * Throws if the caller may not delete the version. It is called for all versions of a page before any of them is
-   * deleted.
+   * Throws if the caller may not delete the version, and otherwise returns who deletes it. It is called for all
+   * versions of a page before any of them is deleted.
    */
-  readonly authorize: (key: string, versionId: string) => Promise<void>;
+  readonly authorize: (key: string, versionId: string) => Promise<Caller>;
 }
 
 /** Deletes every version under `request.key`. Not atomic. Throws ObjectError or QuorumError. */
@@ -64,28 +64,24 @@ function page(
 
 async function removeAll(ctx: ObjectContext, request: DeletePrefixRequest, keys: readonly ListedKey[]): Promise<void> {
   const pace = new Pace(ctx.clock);
+  const { bucket } = request;
+  const byKey: VersionDeletion[][] = [];
   for (const { key, versions } of keys) {
+    const deletions: VersionDeletion[] = [];
     for (const { versionId } of versions) {
       await pace.pause(); // evaluating a policy for each key takes time
       request.by.signal.throwIfAborted();
-      await request.authorize(key, versionId);
+      const by = await request.authorize(key, versionId);
+      deletions.push({ bucket, key, versionId, by, conditions: {}, bypassGovernance: false });
     }
+    byKey.push(deletions);
   }
 
-  await mapLimit(keys, DELETES_AT_ONCE, async ({ key, versions }) => {
-    const { bucket, by } = request;
-    const all = versions.map(({ versionId }) => ({
-      bucket,
-      key,
-      versionId,
-      by,
-      conditions: {},
-      bypassGovernance: false,
-    }));
-    const outcomes = await deleteVersions(ctx, all);
+  await mapLimit(byKey, DELETES_AT_ONCE, async (deletions) => {
+    const outcomes = await deleteVersions(ctx, deletions);
 
     for (const [deletion, outcome] of outcomes) {
-      if (!(outcome instanceof Error)) auditObject(ctx, by, "DeleteObject", deletion);
+      if (!(outcome instanceof Error)) auditObject(ctx, request.by, "DeleteObject", deletion);
     }
     for (const outcome of outcomes.values()) if (outcome instanceof Error) throw outcome;
   });

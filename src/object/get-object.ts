@@ -15,6 +15,7 @@ import { checkKey } from "./context/names.ts";
 import { evaluateReadConditions, isNotModified, preconditionFailed } from "./context/precondition.ts";
 import { replicationStatusOf } from "./context/replication-meta.ts";
 import type { OpenedObject, OpenObjectRequest, VersionInfo } from "./context/types.ts";
+import { openChecked, readChecked } from "./context/version-checks.ts";
 import { modTimeMs } from "./context/version-info.ts";
 
 /**
@@ -27,9 +28,7 @@ export async function openObject(ctx: ObjectContext, request: OpenObjectRequest)
 
   const { key, versionId } = request;
   const reader =
-    request.withoutContent === true
-      ? withoutData(await ctx.store.readVersion(request.bucket, key, versionId))
-      : await ctx.store.openVersion(request.bucket, key, versionId);
+    request.withoutContent === true ? withoutData(await readChecked(ctx, request)) : await openChecked(ctx, request);
   if (reader === null) throw notFound(versionId);
 
   try {

@@ -1,4 +1,5 @@
 /** RestoreObject requests a temporary copy on the drives of a version whose data are in a tier (docs/tiers.md). */
+
 import { dueAfter } from "../bucket/lifecycle.ts";
 import type { ObjectContext } from "./context/context.ts";
 import { notFound, ObjectError } from "./context/errors.ts";
@@ -11,12 +12,13 @@ import {
   restoredUntilMs,
 } from "./context/remote-data.ts";
 import type { TaggingRequest } from "./context/types.ts";
+import { readChecked } from "./context/version-checks.ts";
 import { requireVisible } from "./get-object.ts";
 import { patchVersion } from "./patch-version.ts";
 
 /** Returns true if a copy was there already, and only its expiry has changed. Throws ObjectError. */
 export async function requestRestore(ctx: ObjectContext, request: TaggingRequest, days: number): Promise<boolean> {
-  const found = await ctx.store.readVersion(request.bucket, request.key, request.versionId);
+  const found = await readChecked(ctx, request);
   if (found === null) throw notFound(request.versionId);
   requireVisible(found, request.versionId);
 

@@ -1,12 +1,14 @@
 /**
  * Reads, sets and removes object tags. They are stored URL-encoded in the version's metadata.
  */
+
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { notFound } from "./context/errors.ts";
 import { expiryOfVersion, requireAlive } from "./context/expiry.ts";
 import { checkKey } from "./context/names.ts";
 import { changeTimeEntry } from "./context/replication-meta.ts";
 import type { TaggingRequest, VersionInfo } from "./context/types.ts";
+import { readChecked } from "./context/version-checks.ts";
 import { TAGGING_KEY, versionInfo } from "./context/version-info.ts";
 import { requireVisible } from "./get-object.ts";
 import { patchVersion } from "./patch-version.ts";
@@ -16,7 +18,7 @@ export async function getTagging(ctx: ObjectContext, request: TaggingRequest): P
   checkKey(request.key);
   const bucket = await bucketOf(ctx, request.bucket);
 
-  const version = await ctx.store.readVersion(request.bucket, request.key, request.versionId);
+  const version = await readChecked(ctx, request);
   if (version === null) throw notFound(request.versionId);
   requireVisible(version, version.versionId); // delete markers have no tags
   requireAlive(ctx, expiryOfVersion(ctx, bucket, request.key, version), request.versionId);

@@ -26,6 +26,7 @@ import { type RemoteData, remoteDataOf } from "./context/remote-data.ts";
 import { changeBy } from "./context/replica-sender.ts";
 import { isTombstone } from "./context/replication-meta.ts";
 import type { ObjectTarget, Permit } from "./context/types.ts";
+import { hasVersionChecks, requireChangeable } from "./context/version-checks.ts";
 
 /** Attempts for a write that conflicts with a bucket deletion or a permission change. */
 const ATTEMPTS = 3;
@@ -123,7 +124,8 @@ export class VersionWrite implements Disposable {
         bucket,
         key,
         reads: requested,
-        isPlainRemoval: isPlainRemoval && !hooks.rewritesRemovals(this.currentBucket(), key),
+        isPlainRemoval:
+          isPlainRemoval && !hasVersionChecks(by.permit) && !hooks.rewritesRemovals(this.currentBucket(), key),
         signal: by.signal,
         decide: decideLocked,
       }),
@@ -160,20 +162,24 @@ export class VersionWrite implements Disposable {
     this.reservation.committing();
 
     const commit = (guard?: () => void): Promise<Committed | null> =>
-      send(reads === "none" && hasTiers ? "latest" : reads, (current, versionOf, ...extra) => {
-        guard?.();
-        if (reads !== "none") before = current;
-        const visible = reads === "latest" ? this.unlessExpired(current) : (before ?? null);
-        const requested = decide(visible, versionOf, ...extra);
-        if (requested === null) return null;
+      send(
+        reads === "none" && (hasTiers || hasVersionChecks(by.permit)) ? "latest" : reads,
+        (current, versionOf, ...extra) => {
+          guard?.();
+          if (hasVersionChecks(by.permit)) requireChangeable(this.target, versionOf);
+          if (reads !== "none") before = current;
+          const visible = reads === "latest" ? this.unlessExpired(current) : (before ?? null);
+          const requested = decide(visible, versionOf, ...extra);
+          if (requested === null) return null;
 
-        lookup = (versionId) => (current?.versionId === versionId ? current : versionOf(versionId));
-        const change = this.forSender(requested, versionOf);
-        kind = isTombstone(change) ? "delete-version" : change.kind;
-        if (hasTiers || current !== null) this.requireReleased(change, current, versionOf);
-        final = hooks.isEmpty ? change : this.beforeCommit(change, versionOf);
-        return final;
-      });
+          lookup = (versionId) => (current?.versionId === versionId ? current : versionOf(versionId));
+          const change = this.forSender(requested, versionOf);
+          kind = isTombstone(change) ? "delete-version" : change.kind;
+          if (hasTiers || current !== null) this.requireReleased(change, current, versionOf);
+          final = hooks.isEmpty ? change : this.beforeCommit(change, versionOf);
+          return final;
+        },
+      );
 
     const permitted = this.withReleases(withPermit(by.permit, commit));
     const committed = await permitted().catch((error: unknown) => this.again(error, permitted));

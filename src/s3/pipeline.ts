@@ -172,7 +172,7 @@ class S3Surface implements Surface {
     let call = callOf(operation, options, form?.request ?? request, facts);
     if (!isAdmitted(operation, call)) {
       const objects = await admit(operation, call);
-      if (objects !== call.objects) call = callOf(operation, { ...options, objects }, request, facts);
+      if (objects !== null) call = callOf(operation, { ...options, objects }, request, facts);
     }
     if (request.headers.has(BUCKET_GENERATION)) await requireSameBucket(call);
 
@@ -295,15 +295,15 @@ function isAdmitted(operation: Operation, call: Call): boolean {
 }
 
 /**
- * Throws unless the caller is authorized and the bucket exists. Runs before the body is read. Returns the context for
- * the handler: a special one if root rescues the objects of a bucket whose settings cannot be read.
+ * Throws unless the caller is authorized and the bucket exists. Runs before the body is read. Returns null, or a
+ * special context for the handler if root rescues the objects of a bucket whose settings cannot be read.
  */
-async function admit(operation: Operation, call: Call): Promise<ObjectContext> {
-  await authorize(operation, call);
+async function admit(operation: Operation, call: RequestCall): Promise<ObjectContext | null> {
+  await (call.permit?.runChecks() ?? authorize(operation, call));
 
   try {
     if (operation.needsBucket) await bucketOf(call.objects, call.bucket);
-    return call.objects;
+    return null;
   } catch (error) {
     if (!(error instanceof UnreadableBucket) || !call.access.mayEverything) throw error;
     return await rescueContext(call.objects, error, operation.rescue);
@@ -340,7 +340,7 @@ function visitOf(
       const here = { ...facts, response, place: { ...place, key }, identity, form: null };
       const call = new RequestCall(options, request, here);
       call.operation = "Website";
-      if (operation !== null && operation !== "not-implemented") await authorize(operation, call);
+      if (operation !== null && operation !== "not-implemented") await call.require(() => authorize(operation, call));
       return call;
     },
   };

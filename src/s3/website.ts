@@ -121,8 +121,7 @@ async function redirectOf(visit: WebsiteVisit, key: string): Promise<string | nu
 }
 
 async function open(visit: WebsiteVisit, key: string): Promise<Awaited<ReturnType<typeof openObject>>> {
-  const { bucket, objects } = visit;
-  await visit.callFor(key);
+  const { bucket, objects } = await visit.callFor(key);
   return await openObject(objects, { bucket, key, conditions: {} });
 }
 

@@ -176,6 +176,22 @@ const BANNED_CALLS: readonly Ban[] = [
     instead: "a version comes, changes and goes through src/object/write-version.ts only",
   },
   {
+    rule: "version without its verdict",
+    pattern: /\bstore\s*\.(?:read(?:All)?Versions?|open(?:Version|Key))\s*\(/g,
+    within: ["src/object/", "src/s3/", "src/select/", "src/links/"],
+    allowed: [
+      "src/object/context/version-checks.ts",
+      // These read for a verdict, or ask for one on what they have read.
+      "src/s3/auth/access-facts.ts",
+      "src/object/coding/listed-metadata.ts",
+      // An ETag for a listing or a condition, and content that stays in its key.
+      "src/object/coding/listed-etags.ts",
+      "src/object/context/known-etag.ts",
+      "src/object/displace-null.ts",
+    ],
+    instead: "readChecked or openChecked (src/object/context/version-checks.ts)",
+  },
+  {
     rule: "own verdict",
     pattern: /\bprincipalNames\s*:/g,
     // The admin API and STS evaluate only their own actions. The console's verdicts merely grey out buttons.

@@ -10,6 +10,12 @@ export interface Grant {
   readonly access: "read" | "write";
 }
 
+interface Statement {
+  readonly Effect: string;
+  readonly Action: readonly string[];
+  readonly Resource: readonly string[];
+}
+
 const FIND = ["GetBucketLocation", "GetBucketVersioning"];
 const LIST = ["ListBucket", "ListBucketVersions"];
 const READ = ["GetObject", "GetObjectVersion", "GetObjectTagging", "GetObjectAttributes"];
@@ -25,13 +31,13 @@ export function unescaped(pattern: string): string {
   return pattern.replace(/\$\{([*?$])\}/g, "$1");
 }
 
-function allow(actions: readonly string[], arns: readonly string[], more: object = {}): { Effect: string }[] {
+function allow(actions: readonly string[], arns: readonly string[], more: object = {}): Statement[] {
   if (arns.length === 0) return [];
   return [{ Effect: "Allow", Action: actions.map((name) => `s3:${name}`), Resource: [...new Set(arns)], ...more }];
 }
 
 /** Returns a policy for the files of these places. It allows no change of a bucket's settings, and no purge. */
-export function policyOf(grants: readonly Grant[]): { Version: string; Statement: { Effect: string }[] } {
+export function policyOf(grants: readonly Grant[]): { Version: string; Statement: Statement[] } {
   const reading = grants.filter(({ access }) => access === "read");
   const writing = grants.filter(({ access }) => access === "write");
   const folders = grants.filter(({ folder }) => folder !== "");
@@ -60,8 +66,7 @@ export function policyOf(grants: readonly Grant[]): { Version: string; Statement
 
 /** Returns the grants of which `policyOf` makes this document, with or without its Deny. Null if it says anything else. */
 export function grantsIn(document: unknown): Grant[] | null {
-  type Statement = { readonly Effect?: unknown; readonly Action?: unknown; readonly Resource?: unknown } | null;
-  const statements = [(document as { Statement?: Statement[] } | null)?.Statement ?? []].flat();
+  const statements = [(document as { Statement?: (Partial<Statement> | null)[] } | null)?.Statement ?? []].flat();
 
   const allowing = statements.filter((statement) => statement?.Effect === "Allow");
   const grants = allowing.flatMap((statement) => {

@@ -22,19 +22,23 @@ export interface ListedMetadata {
 }
 
 /**
- * Returns metadata in the order of `objects`. An element is null if it is not wanted, is a delete marker, or no longer
- * exists.
+ * Returns metadata in the order of `objects`. An element is null if it may not be read, is a delete marker, or no
+ * longer exists. Its `tagging` is "" if the tags may not be read.
  */
 export async function listedMetadataOf(
   ctx: ObjectContext,
   bucket: string,
   objects: readonly ListedObject[],
-  isWanted: (object: ListedObject) => Promise<boolean>,
+  may: (action: "s3:GetObject" | "s3:GetObjectTagging", key: string, version: StoredVersion) => Promise<boolean>,
 ): Promise<readonly (ListedMetadata | null)[]> {
   return await mapLimit(objects, READS_AT_ONCE, async (object) => {
-    if (object.version.isDeleteMarker || !(await isWanted(object))) return null;
-    const version = await ctx.store.readVersion(bucket, object.key, object.version.versionId);
-    return version === null ? null : shown(version);
+    const { key, version: listed } = object;
+    const version = listed.isDeleteMarker ? null : await ctx.store.readVersion(bucket, key, listed.versionId);
+    if (version === null || !(await may("s3:GetObject", key, version))) return null;
+
+    const metadata = shown(version);
+    const hidesTags = metadata.tagging !== "" && !(await may("s3:GetObjectTagging", key, version));
+    return hidesTags ? { ...metadata, tagging: "" } : metadata;
   });
 }
 

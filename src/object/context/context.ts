@@ -15,7 +15,7 @@ import { ObjectError } from "./errors.ts";
 import { checkBucketName } from "./names.ts";
 import type { QuotaLedger } from "./quota.ts";
 import type { Transforms } from "./transforms.ts";
-import type { ChecksumName } from "./types.ts";
+import type { ChecksumName, VersionCheck } from "./types.ts";
 import type { UserRights } from "./user-rights.ts";
 
 export interface ObjectContext {
@@ -39,6 +39,8 @@ export interface ObjectContext {
   readonly confirm?: SettingsTarget["confirm"];
   /** Only in the context of one request: what its caller may do now. */
   readonly rights?: () => UserRights;
+  /** Only in the context of one request, and only if it has some: its verdicts that depend on a version. */
+  readonly versionChecks?: readonly VersionCheck[];
   /** Receives traces of this work. Default: none are made. */
   readonly spans?: SpanSink | undefined;
   /** Default: no entries are made. */

@@ -176,6 +176,21 @@ export interface Permit {
   isCurrent(): boolean;
   /** Checks the permissions against the present state. Throws if the caller has lost them. */
   renew(): Promise<void>;
+  /** What the permissions ask of the versions that the request uses. Default: nothing. */
+  readonly versionChecks?: readonly VersionCheck[];
+}
+
+/**
+ * A verdict that depends on a version's tags, ACL or existence. The key can be overwritten after the verdict, so it is
+ * made again on the version that is opened, and under the key's lock (context/version-checks.ts).
+ */
+export interface VersionCheck {
+  readonly bucket: string;
+  readonly key: string;
+  /** undefined stands for the latest version. */
+  readonly versionId: string | undefined;
+  /** Throws unless the caller may use this version. null: there is none, or a delete marker. */
+  require(version: Pick<StoredVersion, "metaUsr" | "metaSys"> | null): void;
 }
 
 /** Where a change comes from: a client's request, another site's replication, or the server's own housekeeping. */

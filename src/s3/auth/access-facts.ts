@@ -3,6 +3,7 @@
  * version. The server has one. Settings are cached as long as the bucket's metadata document that they were parsed
  * from.
  */
+
 import { type AccessSettings, accessSettings, type Ownership } from "../../bucket/access-settings.ts";
 import { ACL_KEY, type Acl, ANONYMOUS_ID, byAccount, decodeAcl } from "../../bucket/acl.ts";
 import type { Bucket } from "../../bucket/catalog.ts";
@@ -12,6 +13,8 @@ import { PolicyCache } from "../../iam/policy/policy-cache.ts";
 import { PolicyError } from "../../iam/policy/policy-error.ts";
 import { type Accounts, type Identities, NO_OTHER_ACCOUNTS, ROOT_ACCOUNT_ID } from "../../iam/principal.ts";
 import type { ObjectContext } from "../../object/context/context.ts";
+import type { VersionInfo } from "../../object/context/types.ts";
+import { TAGGING_KEY } from "../../object/context/version-info.ts";
 import type { Log } from "../../observe/log.ts";
 import { LogLimiter, ONCE } from "../../observe/log-limiter.ts";
 
@@ -21,6 +24,11 @@ const DENY_ALL = '{"Statement":[{"Effect":"Deny","Principal":"*","Action":"*","R
 export interface VersionAccess {
   readonly metaUsr: ReadonlyMap<string, string>;
   readonly metaSys: ReadonlyMap<string, Uint8Array>;
+}
+
+/** Returns what policies and ACLs see of an opened version. */
+export function accessOf({ tagging, internal }: VersionInfo): VersionAccess {
+  return { metaUsr: new Map([[TAGGING_KEY, tagging]]), metaSys: internal };
 }
 
 /** Where a wildcard grants the actions of replication: nowhere, in buckets without object lock, or everywhere. */

@@ -24,6 +24,7 @@ import {
 import { isPublicPolicy } from "../../iam/policy/public-policy.ts";
 import { type Accounts, isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "../../iam/principal.ts";
 import { ObjectError } from "../../object/context/errors.ts";
+import type { VersionCheck } from "../../object/context/types.ts";
 import type { RequestHeaders } from "../../object/context/user-rights.ts";
 import { TAGGING_KEY } from "../../object/context/version-info.ts";
 import { hasObjectLock } from "../../object/object-lock.ts";
@@ -121,9 +122,14 @@ export class Access {
     return this.stored?.name === name ? Promise.resolve(this.stored) : this.facts.bucket(name);
   }
 
-  /** Throws AccessDenied, or NoSuchBucket to an anonymous caller if the bucket does not exist. */
-  async require(wanted: WantedAccess): Promise<void> {
-    if (!(await this.may(wanted))) throw denied();
+  /**
+   * Throws AccessDenied, or NoSuchBucket to an anonymous caller if the bucket does not exist. Returns the verdicts that
+   * count only for the version that they saw. They belong into the request's permit.
+   */
+  async require(...all: readonly WantedAccess[]): Promise<readonly VersionCheck[]> {
+    const checks: VersionCheck[] = [];
+    for (const wanted of all) if ((await this.verdict(wanted, checks)) !== "allow") throw denied();
+    return checks;
   }
 
   /** Whether `may` returns true for everything. */
@@ -137,12 +143,21 @@ export class Access {
     return canonicalId === ROOT_ACCOUNT_ID && this.facts.isSiteKey(accessKey);
   }
 
+  /** The key may be overwritten afterwards. To use its version, ask `require` or `mayUse`. */
   async may(wanted: WantedAccess): Promise<boolean> {
     return (await this.verdict(wanted)) === "allow";
   }
 
-  /** Looks up the bucket and, if policies or ACLs need it, the version. Then it decides. */
-  async verdict(wanted: WantedAccess): Promise<PolicyVerdict> {
+  /** Like `may`, for a version that the request has read already. */
+  async mayUse(wanted: WantedAccess, version: VersionAccess): Promise<boolean> {
+    return this.mayEverything || this.decide(wanted, await this.bucket(wanted.bucket), version) === "allow";
+  }
+
+  /**
+   * Looks up the bucket and, if policies or ACLs need it, the version. Then it decides. An Allow that depends on the
+   * version is added to `checks`.
+   */
+  async verdict(wanted: WantedAccess, checks?: VersionCheck[]): Promise<PolicyVerdict> {
     const { principal } = this;
     if (this.mayEverything || this.isSitePeer) return "allow";
 
@@ -151,11 +166,16 @@ export class Access {
     if (isThere && bucket === null && principal.kind === "anonymous") {
       throw new ObjectError("NoSuchBucket", "The specified bucket does not exist", { bucket: wanted.bucket });
     }
+    if (bucket === null || !this.dependsOnVersion(wanted, bucket)) return this.decide(wanted, bucket, null);
 
-    const needsVersion = bucket !== null && this.dependsOnVersion(wanted, bucket);
-    this.hasReadVersion ||= needsVersion;
-    const version = needsVersion ? await this.facts.version(wanted) : null;
-    return this.decide(wanted, bucket, version);
+    this.hasReadVersion = true;
+    const verdict = this.decide(wanted, bucket, await this.facts.version(wanted));
+    if (verdict === "allow") checks?.push(this.checkOf(wanted, bucket));
+    return verdict;
+  }
+
+  private checkOf(wanted: WantedAccess, bucket: Bucket): VersionCheck {
+    return versionCheck(wanted, (version) => this.decide(wanted, bucket, version) === "allow");
   }
 
   /**
@@ -434,4 +454,19 @@ function namesOf({ kind, canonicalId, userName, parentUser }: Principal): readon
 
 export function denied(): WireError {
   return new WireError("AccessDenied", S3_ERRORS.AccessDenied.message);
+}
+
+/** Returns a check of the version that `wanted` names. */
+export function versionCheck(
+  { bucket, key, versionId }: Omit<WantedAccess, "anyOf">,
+  isAllowed: (version: VersionAccess | null) => boolean,
+): VersionCheck {
+  return {
+    bucket,
+    key,
+    versionId: versionId?.toLowerCase() || undefined,
+    require(version) {
+      if (!isAllowed(version)) throw denied();
+    },
+  };
 }

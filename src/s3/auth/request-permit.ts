@@ -6,10 +6,21 @@
 import type { Bucket, Buckets } from "../../bucket/catalog.ts";
 import type { Principal } from "../../iam/principal.ts";
 import { isBucketName } from "../../object/context/names.ts";
-import type { Permit } from "../../object/context/types.ts";
+import type { Permit, VersionCheck } from "../../object/context/types.ts";
 
-/** Throws unless the caller has a permission. It must reread `call.access` on every call. */
-export type Check = () => Promise<void> | void;
+/**
+ * Throws unless the caller has a permission. It must reread `call.access` on every call. Returns what `Access.require`
+ * has returned.
+ */
+export type Check = () => Promise<readonly VersionCheck[]>;
+
+const NONE: readonly VersionCheck[] = [];
+
+interface Entry {
+  readonly check: Check;
+  /** What its last run has returned. */
+  found: readonly VersionCheck[];
+}
 
 export interface PermitDeps {
   readonly bucket: string;
@@ -21,7 +32,8 @@ export interface PermitDeps {
 }
 
 export class RequestPermit implements Permit {
-  private readonly checks = new Map<string | Check, Check>();
+  versionChecks = NONE;
+  private readonly entries = new Map<string | Check, Entry>();
   /** Null if it is not known which state of the bucket the checks saw. */
   private bucket: Bucket | null;
 
@@ -33,14 +45,29 @@ export class RequestPermit implements Permit {
     this.bucket = deps.buckets.known(deps.bucket);
   }
 
-  /** Adds a check that the caller runs itself for the first time. It replaces an earlier one of the same name. */
-  add(check: Check, name?: string): void {
-    this.checks.set(name ?? check, check);
+  /** Adds a check without running it. It replaces an earlier one of the same name. */
+  add(check: Check, name?: string): Entry {
+    const entry = { check, found: NONE };
+    this.entries.set(name ?? check, entry);
+    return entry;
   }
 
-  /** Makes `isCurrent` false, because something else that the checks depend on may have changed. */
-  expire(): void {
-    this.bucket = null;
+  /** Adds a check, and runs it. */
+  async require(check: Check, name?: string): Promise<void> {
+    const entry = this.add(check, name);
+    this.record(entry, await check());
+  }
+
+  /** Runs all checks for the caller and the bucket as the request sees them now. */
+  async runChecks(): Promise<void> {
+    for (const entry of this.entries.values()) this.record(entry, await entry.check());
+  }
+
+  private record(entry: Entry, found: readonly VersionCheck[]): void {
+    if (found.length === 0 && this.versionChecks.length === 0) return;
+
+    entry.found = found;
+    this.versionChecks = [...this.entries.values()].flatMap((one) => one.found);
   }
 
   isCurrent(): boolean {
@@ -55,7 +82,7 @@ export class RequestPermit implements Permit {
     const principal = deps.presentPrincipal();
 
     deps.evaluateAs(principal, stored);
-    for (const check of this.checks.values()) await check();
+    await this.runChecks();
 
     this.principal = principal;
     this.bucket = bucket;

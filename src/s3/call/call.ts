@@ -33,8 +33,7 @@ export interface Call extends Caller {
   require(check: Check, name?: string): Promise<void>;
   /** For one of several keys of a request: runs the check, and returns a caller whose change depends on it alone. */
   callerFor(check: Check): Promise<Caller>;
-  /** Records that a streamed body has ended. The object's tags or grants may have changed meanwhile. */
-  bodyEnded(): void;
+  /** Judges the versions that are read through it. Take it after `require`. */
   readonly objects: ObjectContext;
   readonly replication: BucketReplicationApi;
   readonly notifier: Pick<Notifier, "arnChecker" | "listeners">;

@@ -49,7 +49,7 @@ class CheckedBody implements ObjectBody {
   private value: string | null;
 
   constructor(
-    private readonly call: Call,
+    call: Call,
     private readonly declared: Declared | null,
     private readonly raw: RawBody,
   ) {
@@ -86,7 +86,6 @@ class CheckedBody implements ObjectBody {
 
   verify(digests: Digests): void {
     const { declared, md5, sha256, raw } = this;
-    this.call.bodyEnded();
 
     const computedSha256 = sha256 === null ? null : digests.sha256.toHex();
     if (computedSha256 !== sha256) {

@@ -58,7 +58,7 @@ export class RequestCall implements Call, PermitDeps {
   readonly form: PostedForm | null;
   readonly requestId: string;
   readonly commonHeaders: HeaderList;
-  readonly objects: ObjectContext;
+  private readonly context: ObjectContext;
   earlyResponse: EarlyResponse | null = null;
   /**
    * Parameters of a presigned URL by their lower-case names. null if the request is not presigned, because then only
@@ -85,11 +85,18 @@ export class RequestCall implements Call, PermitDeps {
     this.form = facts.form;
     this.requestId = facts.requestId;
     this.commonHeaders = facts.commonHeaders;
-    this.objects =
+    this.context =
       this.key === ""
         ? { ...deps.objects, confirm: (stored) => this.permit?.renew(stored), rights: () => rightsOf(this.access) }
         : deps.objects;
     this.hoisted = facts.identity.isPresigned ? withLowerNames(facts.query) : null;
+  }
+
+  get objects(): ObjectContext {
+    const versionChecks = this.permit?.versionChecks;
+    return versionChecks === undefined || versionChecks.length === 0
+      ? this.context
+      : { ...this.context, versionChecks };
   }
 
   get replication(): BucketReplicationApi {
@@ -126,15 +133,18 @@ export class RequestCall implements Call, PermitDeps {
 
   // ---- permissions at the time of the change
 
-  /** Records a check that has to hold when the change is made. The caller runs it for the first time. */
-  remember(check: Check, name?: string): void {
-    this.permit ??= new RequestPermit(this, this.knownAccess?.principal ?? this.identity.principal);
-    this.permit.add(check, name);
+  /** Records a check that has to hold when the change is made. `RequestPermit.runChecks` runs it for the first time. */
+  remember(check: Check): void {
+    this.ownPermit().add(check);
   }
 
-  async require(check: Check, name?: string): Promise<void> {
-    this.remember(check, name);
-    await check();
+  require(check: Check, name?: string): Promise<void> {
+    return this.ownPermit().require(check, name);
+  }
+
+  private ownPermit(): RequestPermit {
+    this.permit ??= new RequestPermit(this, this.knownAccess?.principal ?? this.identity.principal);
+    return this.permit;
   }
 
   async callerFor(check: Check): Promise<Caller> {
@@ -142,15 +152,10 @@ export class RequestCall implements Call, PermitDeps {
 
     const principal = this.presentPrincipal();
     const permit = new RequestPermit(this, principal);
-    permit.add(check);
 
     this.evaluateAs(principal, null);
-    await check();
+    await permit.require(check);
     return { accessKey: this.accessKey, signal: this.signal, source: this.source, permit };
-  }
-
-  bodyEnded(): void {
-    if (this.knownAccess?.hasReadVersion === true) this.permit?.expire();
   }
 
   get buckets(): Buckets {

@@ -16,11 +16,11 @@ import {
   getVersioning as versioningOf,
 } from "../../object/buckets.ts";
 import { bucketOf } from "../../object/context/context.ts";
+import type { Caller } from "../../object/context/types.ts";
 import { deletePrefix } from "../../object/delete-prefix.ts";
 import { hasObjectLock } from "../../object/object-lock.ts";
 import { requestRestore } from "../../object/restore-object.ts";
 import { getTagging, putTagging } from "../../object/tagging.ts";
-import { denied } from "../auth/access.ts";
 import { type Call, reply, type S3Reply, xmlReply } from "../call/call.ts";
 import { checkTags, encodeTags, isoDate, versionIdFrom, versionIdHeader } from "../call/headers.ts";
 import { readDocument, readXmlRequest, xmlOf } from "../call/request-body.ts";
@@ -188,10 +188,13 @@ async function empty(call: Call): Promise<void> {
   }
 
   // `s3:*` includes the action, so it must not get its holder past a Deny that protects the objects.
-  const authorize = async (key: string, versionId: string): Promise<void> => {
-    const deletion = { ...onObject("s3:DeleteObject", call.bucket, key, versionId), headers: {} };
-    if ((await call.access.verdict(deletion)) === "deny") throw denied();
-  };
+  const authorize = (key: string, versionId: string): Promise<Caller> =>
+    call.callerFor(() =>
+      call.access.require(
+        { anyOf: ["s3:ForceDeleteBucket"], bucket: call.bucket, key: "" },
+        { ...onObject("s3:DeleteObject", call.bucket, key, versionId), headers: {}, unlessDenied: true },
+      ),
+    );
   await deletePrefix(call.objects, { bucket: call.bucket, key: "", by: call, authorize });
 }
 

@@ -11,6 +11,7 @@ import { modTimeMs } from "../../object/context/version-info.ts";
 import { openObject } from "../../object/get-object.ts";
 import { listObjects } from "../../object/list-objects.ts";
 import { denied } from "../auth/access.ts";
+import { accessOf } from "../auth/access-facts.ts";
 import { type Call, pausesOf } from "../call/call.ts";
 import { readDocument } from "../call/request-body.ts";
 import { mayList, onObject } from "../rights/authorize.ts";
@@ -130,7 +131,8 @@ class Archive implements Disposable {
     }
 
     await permit?.renew(); // a download can outlast the key that began it
-    if (!(await this.call.access.may({ ...onObject("s3:GetObject", bucket, key), headers: {} }))) return this.deny(key);
+    const reading = { ...onObject("s3:GetObject", bucket, key), headers: {} };
+    if (!(await this.call.access.may(reading))) return this.deny(key);
 
     await using opened = await openObject(objects, { bucket, key, conditions: {} }).catch(async (error: unknown) => {
       if (!(error instanceof ObjectError)) throw error;
@@ -142,6 +144,7 @@ class Archive implements Disposable {
     if (opened === null) return;
 
     const { inline, info } = opened;
+    if (!(await this.call.access.mayUse(reading, accessOf(info)))) return this.deny(key);
     recordRead(this.call, info);
 
     // Unpackers would take an object with such a key for a folder, and drop its content.

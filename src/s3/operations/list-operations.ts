@@ -148,7 +148,10 @@ export async function listObjectsV2(call: Call): Promise<S3Reply> {
   const ownerXml = call.query.get("fetch-owner") === "true" ? await ownerXmlOf(call) : nobody;
 
   const archive = requestedArchive(call, common.prefix);
-  if (archive !== null) await call.access.require(onObject("s3:GetObject", call.bucket, archive.archive));
+  if (archive !== null) {
+    await call.require(() => call.access.require(onObject("s3:GetObject", call.bucket, archive.archive)));
+  }
+
   const page =
     archive === null
       ? await objectPage(call, common, after, ownerXml)

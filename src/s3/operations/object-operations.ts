@@ -30,6 +30,7 @@ import { deletePrefix } from "../../object/delete-prefix.ts";
 import { openObject } from "../../object/get-object.ts";
 import { hasObjectLock } from "../../object/object-lock.ts";
 import { putObject as put } from "../../object/put-object.ts";
+import { accessOf } from "../auth/access-facts.ts";
 import { requestedArchive } from "../call/archive-key.ts";
 import { type Call, type HeaderValues, pausesOf, reply, type S3Reply, xmlReply } from "../call/call.ts";
 import { customerKeyFrom, encryptionFrom, encryptionHeaders, readingKeyFrom } from "../call/encryption-headers.ts";
@@ -139,9 +140,9 @@ async function storedOrVeeam(call: Call, withBody: boolean): Promise<S3Reply | n
 }
 
 /** A replicating server asks for the tags with its HEAD, to compare them with its own. */
-async function showsTags({ request, access, bucket, key, query }: Call): Promise<boolean> {
+async function showsTags({ request, access, bucket, key, query }: Call, info: VersionInfo): Promise<boolean> {
   if (request.headers.get("x-amz-tagging-directive") !== "ACCESS") return false;
-  return await access.may(onObject("s3:GetObjectTagging", bucket, key, query.get("versionId")));
+  return await access.mayUse(onObject("s3:GetObjectTagging", bucket, key, query.get("versionId")), accessOf(info));
 }
 
 async function serveObject(call: Call, withBody: boolean): Promise<S3Reply | null> {
@@ -172,7 +173,7 @@ async function serveObject(call: Call, withBody: boolean): Promise<S3Reply | nul
   const { info } = opened;
   const headers = objectHeaders(info);
   if (opened.isVersioned && info.versionId === "null") headers.push(["x-amz-version-id", "null"]);
-  if (info.tagging !== "" && (await showsTags(call))) headers.push(["x-amz-tagging", info.tagging]);
+  if (info.tagging !== "" && (await showsTags(call, info))) headers.push(["x-amz-tagging", info.tagging]);
   const expiration = expirationHeader(opened.expiry);
   if (expiration !== null) headers.push(["x-amz-expiration", expiration]);
 
@@ -427,7 +428,7 @@ async function deleteBelow(call: Call): Promise<S3Reply> {
     bucket: call.bucket,
     key: call.key,
     by: call,
-    authorize: (key, versionId) => requireDeletion(call, key, versionId),
+    authorize: (key, versionId) => call.callerFor(() => requireDeletion(call, key, versionId)),
   });
   return reply(204);
 }

@@ -4,35 +4,47 @@
  * (operation-rights.ts). Operations on many keys (DeleteObjects, ListBuckets, archives), and those whose permissions
  * depend on the body, check the rest themselves by the other functions of this file. Source: docs/s3.md §1.2 to §1.4.
  */
+
 import type { ListedBucket } from "../../bucket/catalog.ts";
 import { isUnrestricted } from "../../iam/principal.ts";
-import { actionsOn, denied, type WantedAccess } from "../auth/access.ts";
+import type { VersionCheck } from "../../object/context/types.ts";
+import { TAGGING_KEY } from "../../object/context/version-info.ts";
+import { actionsOn, denied, versionCheck, type WantedAccess } from "../auth/access.ts";
 import type { Call } from "../call/call.ts";
 import { copySourceOf } from "../call/headers.ts";
 import type { Operation } from "../call/operation.ts";
 import { decodeTags } from "../wire/header-text.ts";
 
-/** Throws AccessDenied unless the caller may use the operation. */
-export async function authorize(operation: Operation, call: Call): Promise<void> {
+/** Throws AccessDenied unless the caller may use the operation. Returns what that asks of the versions that it uses. */
+export async function authorize(operation: Operation, call: Call): Promise<readonly VersionCheck[]> {
   const expected = call.parameter(EXPECTED_OWNER);
   if (expected !== undefined) await requireExpectedOwner(call, expected, call.bucket);
 
+  const checks: VersionCheck[] = [];
   if (operation.hasSource) {
     const source = copySourceOf(call);
     const { bucket, key } = source;
     call.access.values.setCopySource(`${bucket}/${key}`);
-    if (operation.makesVersion) await seeCopiedTags(call, source);
+    if (operation.makesVersion) checks.push(...(await seeCopiedTags(call, source)));
     await requireExpectedOwner(call, call.parameter("x-amz-source-expected-bucket-owner"), bucket);
   }
 
-  if (call.access.mayEverything) return;
+  if (call.access.mayEverything) return checks;
   for (const wanted of await operation.rights(call, operation)) {
-    if (await call.access.may(wanted)) continue;
+    if ((await call.access.verdict(wanted, checks)) === "allow") continue;
 
     // Only callers who may list the bucket learn that a key does not exist. Others get AccessDenied.
     const learnsOfAbsence = operation.readsObject && (await isMissing(wanted, call)) && (await mayList(call));
     if (!learnsOfAbsence) throw denied();
+
+    // The key is missing, the request goes on to say so, and a PUT comes before its read.
+    checks.push(versionCheck(wanted, isNone));
   }
+  return checks;
+}
+
+function isNone(version: unknown): boolean {
+  return version === null;
 }
 
 const REQUEST_TAGS = "s3:requestobjecttag";
@@ -41,13 +53,14 @@ const REQUEST_TAGS = "s3:requestobjecttag";
  * A copy has the tags of its source unless the directive says REPLACE. Policies must see those instead of the ignored
  * header.
  */
-async function seeCopiedTags(call: Call, source: Omit<WantedAccess, "anyOf">): Promise<void> {
+async function seeCopiedTags(call: Call, source: Omit<WantedAccess, "anyOf">): Promise<VersionCheck[]> {
   const { access } = call;
-  if (call.parameter("x-amz-tagging-directive") === "REPLACE" || access.mayEverything) return;
-  if (!(await requestsTags(call))) return;
+  if (call.parameter("x-amz-tagging-directive") === "REPLACE" || access.mayEverything) return [];
+  if (!(await requestsTags(call))) return [];
 
   const tagging = await access.taggingOf({ ...source, anyOf: ["s3:GetObject"] });
   access.values.setRequestTags(decodeTags(tagging));
+  return [versionCheck(source, (version) => (version?.metaUsr.get(TAGGING_KEY) ?? "") === tagging)];
 }
 
 /** Whether a policy that applies to the bucket has conditions on the tags that the request sets. */
@@ -73,11 +86,10 @@ export async function requireLock(
   call.access.values.setLock(new Map(set));
 
   await call.require(async () => {
-    if (!(await requestsLock(call))) return;
-    await call.access.require(onObject(action, call.bucket, call.key, call.query.get("versionId")));
-    if (action === "s3:PutObjectRetention") {
-      for (const wanted of onBypass(call, call.key)) await call.access.require(wanted);
-    }
+    if (!(await requestsLock(call))) return [];
+
+    const bypass = action === "s3:PutObjectRetention" ? onBypass(call, call.key) : [];
+    return await call.access.require(onObject(action, call.bucket, call.key, call.query.get("versionId")), ...bypass);
   });
 }
 
@@ -86,6 +98,7 @@ export async function requireNotBlocked(call: Call, kind: "BlockPublicAcls" | "B
   await call.require(async () => {
     const bucket = await call.access.bucket(call.bucket);
     if (bucket !== null && call.access.settings(bucket).block?.[kind] === true) throw denied();
+    return [];
   }, kind);
 }
 
@@ -140,16 +153,15 @@ export function onBypass(call: Call, key: string): WantedAccess[] {
 }
 
 /** Throws unless the caller may delete this key, as one of several in a request. `etag` is the deletion's condition. */
-export async function requireDeletion(
+export function requireDeletion(
   call: Call,
   key: string,
   versionId: string | undefined,
   etag?: string,
-): Promise<void> {
+): Promise<readonly VersionCheck[]> {
   const headers = { "if-match": etag };
-  for (const wanted of [onObject("s3:DeleteObject", call.bucket, key, versionId), ...onBypass(call, key)]) {
-    await call.access.require({ ...wanted, versionId, headers });
-  }
+  const all = [onObject("s3:DeleteObject", call.bucket, key, versionId), ...onBypass(call, key)];
+  return call.access.require(...all.map((wanted) => ({ ...wanted, versionId, headers })));
 }
 
 /** Authorizes PutObjectTagging after the body is read, because policies can have conditions on its tags. */

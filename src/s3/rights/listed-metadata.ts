@@ -13,20 +13,15 @@ import { onObject } from "./authorize.ts";
 export async function listedMetadata(call: Call, page: readonly ListedObject[]): Promise<readonly string[]> {
   if (call.query.get("metadata") !== "true") return page.map(() => "");
 
-  const allowed = (action: string, { key, version }: ListedObject): Promise<boolean> =>
-    call.access.may(onObject(action, call.bucket, key, version.versionId === "null" ? undefined : version.versionId));
-  const found = await listedMetadataOf(call.objects, call.bucket, page, (object) => allowed("s3:GetObject", object));
-
-  const out: string[] = [];
-  for (const [i, object] of page.entries()) {
-    const one = found[i] ?? null;
-    const showsTags = one !== null && one.tagging !== "" && (await allowed("s3:GetObjectTagging", object));
-    out.push(one === null ? "" : elements(one, showsTags ? one.tagging : ""));
-  }
-  return out;
+  const found = await listedMetadataOf(call.objects, call.bucket, page, (action, key, version) => {
+    const versionId = version.versionId === "null" ? undefined : version.versionId;
+    return call.access.mayUse(onObject(action, call.bucket, key, versionId), version);
+  });
+  return found.map((one) => (one === null ? "" : elements(one)));
 }
 
-function elements(one: ListedMetadata, tagging: string): string {
+function elements(one: ListedMetadata): string {
+  const { tagging } = one;
   const tags = tagging === "" ? "" : `<UserTags>${escapeXml(tagging)}</UserTags>`;
   return `<UserMetadata>${userMetadata(one)}</UserMetadata>${tags}<Internal><K>${one.dataShards}</K><M>${one.parityShards}</M></Internal>`;
 }

@@ -111,7 +111,9 @@ export const toRetain: Rights = async (call, operation) =>
   (await requestsLock(call)) ? [] : [...onKey(call, operation, call.key), ...onBypass(call, call.key)];
 
 function onKey(call: Call, operation: Operation, key: string): WantedAccess[] {
-  const wanted = [onObject(operation.action, call.bucket, key, call.query.get("versionId"))];
+  // A write replaces the latest version, whichever the query names.
+  const versionId = operation.action === "s3:PutObject" ? "" : call.query.get("versionId");
+  const wanted = [onObject(operation.action, call.bucket, key, versionId)];
   if (operation.hasSource) {
     const source = copySourceOf(call);
     wanted.push(onObject("s3:GetObject", source.bucket, source.key, source.versionId ?? ""));
