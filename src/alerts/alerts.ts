@@ -4,7 +4,6 @@
  *
  * election.ts picks that process, damper.ts says when a change counts, and courier.ts delivers the alert.
  */
-import type { Destinations } from "../core/formats/destinations.ts";
 import type { DocumentStore } from "../core/formats/document-type.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { Peers } from "../core/peers.ts";
@@ -20,7 +19,7 @@ import { Damper, type VerdictSample } from "./damper.ts";
 import { Election } from "./election.ts";
 import { AlertLedger } from "./ledger.ts";
 import type { AlertFacts } from "./metrics.ts";
-import { type Receiver, receiversIn, requireAllowed, type Send } from "./receivers.ts";
+import { type Receiver, receiversIn, type Send } from "./receivers.ts";
 
 /** The verdict is sampled six times within the shortest delay, within these bounds. */
 const ROUND_MS = { min: 250, max: 5_000 };
@@ -31,7 +30,6 @@ const PENDING_MAX = 10;
 
 export interface AlertsDeps {
   readonly config: Pick<ConfigStore, "effectiveOfAll" | "effectiveOfEnvironment" | "changes" | "validators">;
-  readonly destinations: Destinations;
   readonly documents: DocumentStore;
   readonly peers: Peers;
   readonly send: Send;
@@ -77,9 +75,6 @@ export class Alerts {
       round: () => this.round(),
     });
 
-    config.validators.push((subSystem, _, values) =>
-      Promise.try(() => requireAllowed(deps.destinations, subSystem, values)),
-    );
     config.changes.listen(() => {
       this.loading = null;
       this.loop.wake();

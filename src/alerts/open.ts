@@ -18,7 +18,6 @@ export function openAlerts(
   const alerts = new Alerts({
     config,
     verdict,
-    destinations: node.destinations,
     documents: node.pools,
     peers: node.peers,
     send: networkSender(node.trust, node.destinations),

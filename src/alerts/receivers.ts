@@ -1,9 +1,10 @@
 /** The receivers of alerts, from the sub-systems `alert_webhook` and `alert_mail`, and how each is sent one alert. */
-import { type Destinations, notAllowed } from "../core/formats/destinations.ts";
+
+import type { Destinations } from "../core/formats/destinations.ts";
 import { parseGoDuration } from "../core/formats/go-time.ts";
+import { requireDestinations } from "../settings/config-destinations.ts";
 import { DEFAULT_TARGET } from "../settings/config-table.ts";
 import { checkedValue, requireComplete } from "../settings/config-values.ts";
-import { SettingsError } from "../settings/errors.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
 import { sendMail } from "../sys/targets/mail.ts";
 import { reasonOf } from "../sys/targets/target-link.ts";
@@ -55,15 +56,6 @@ export function checkValues(settings: Settings): void {
   }
 }
 
-/** Throws SettingsError if these are the values of a receiver that the operator does not allow. */
-export function requireAllowed(destinations: Destinations, subSystem: string, values: Values): void {
-  if (!SUB_SYSTEMS.includes(subSystem) || values.get("enable") === "off") return;
-
-  // As a URL of HTTP, so that the host of a mail server is normalized like any other.
-  const url = values.get("endpoint") ?? `http://${values.get("server")}`;
-  if (!destinations.allows(url)) throw new SettingsError("XMinioConfigError", notAllowed(url));
-}
-
 /** Returns the function that sends over the network. */
 export function networkSender(trust: TrustStore, destinations: Destinations): Send {
   return async ({ subSystem, target, values }, alert, signal) => {
@@ -71,7 +63,7 @@ export function networkSender(trust: TrustStore, destinations: Destinations): Se
     try {
       // Variables, and settings from before a restart, have not passed these checks.
       requireComplete(subSystem, target, values);
-      requireAllowed(destinations, subSystem, values);
+      requireDestinations(destinations, values);
 
       if (subSystem === "alert_mail") {
         await sendMail({ setting, trust, signal }, { subject: subjectOf(alert), text: textOf(alert) });

@@ -171,7 +171,7 @@ const OPTIONS = {
     schema: destinationList,
     fallback: "",
     value: "HOST[:PORT],…",
-    help: "the only servers that batch jobs, new replication targets and new tiers may name; default: any",
+    help: "the only servers that batch jobs, and new targets, tiers and identity providers may name; default: any",
   }),
   leadingSlashes: row({
     flag: null,

@@ -5,9 +5,11 @@
  */
 
 import { Emitter } from "../core/emitter.ts";
+import type { Destinations } from "../core/formats/destinations.ts";
 import type { ConfigDocuments } from "../iam/config-documents.ts";
 import { isObject } from "../iam/documents.ts";
 import type { Rng } from "../sys/rng.ts";
+import { requireDestinations } from "./config-destinations.ts";
 import { COMMENT_KEY, DEFAULT_TARGET, isOwnSubSystem, isSecret, SUB_SYSTEMS } from "./config-table.ts";
 import {
   type ConfigLine,
@@ -18,7 +20,7 @@ import {
   variableOf,
   withoutSecrets,
 } from "./config-text.ts";
-import { asSwitch, checkedValue, requireComplete } from "./config-values.ts";
+import { asSwitch, checkedValue, requireComplete, requireEffect } from "./config-values.ts";
 import { SettingsError } from "./errors.ts";
 import { ignoredConfiguration } from "./ignored-settings.ts";
 
@@ -37,6 +39,8 @@ export interface ConfigStoreOptions {
   readonly environment: ReadonlyMap<string, string>;
   /** The highest parity that is possible in any set. */
   readonly parityMax: number;
+  /** What targets and providers may name. Default: anything. */
+  readonly destinations?: Destinations;
   /** Connects the nodes. */
   readonly register?: {
     listen(reader: (paths: readonly string[] | null) => void): void;
@@ -186,6 +190,7 @@ export class ConfigStore {
       // An import repeats the unchanged targets, and must not fail because one of them is down.
       const changed = lines.filter((one, i) => lines.length === 1 || !Bun.deepEquals(before[i], valuesOf(one)));
       for (const line of changed) {
+        this.requireDestinations(valuesOf(line));
         for (const validate of this.validators) await validate(line.subSystem, line.target, valuesOf(line));
       }
 
@@ -209,7 +214,12 @@ export class ConfigStore {
 
     const values = new Map(effective).set("enable", "on");
     requireComplete(subSystem, target, values);
+    this.requireDestinations(values);
     return values;
+  }
+
+  private requireDestinations(values: Values): void {
+    if (this.options.destinations !== undefined) requireDestinations(this.options.destinations, values);
   }
 
   private apply(stored: Stored, { subSystem, target, values, keys }: ConfigLine, isImport: boolean): void {
@@ -222,12 +232,16 @@ export class ConfigStore {
     const own = targets.get(target) ?? new Map<string, string>();
     targets.set(target, own);
 
-    // An export also has the stored values of keys that variables override. Importing them changes nothing.
+    // An export also has MinIO's values, and those of keys that variables override. Importing them changes nothing.
     const defaults = subSystemNamed(subSystem).keys;
     for (const [key, value] of values) {
-      if (!isImport || value !== (own.get(key) ?? defaults[key])) this.requireFree(subSystem, key, target);
+      const checked = checkedValue(subSystem, key, value, this.options.parityMax);
+      if (!isImport || value !== (own.get(key) ?? defaults[key])) {
+        this.requireFree(subSystem, key, target);
+        requireEffect(subSystem, key, checked);
+      }
+      own.set(key, checked);
     }
-    for (const [key, value] of values) own.set(key, checkedValue(subSystem, key, value, this.options.parityMax));
 
     // As in MinIO, setting a target enables it.
     if (IS_ENABLED_BY_SETTING.test(subSystem) && !values.has("enable")) own.set("enable", "on");

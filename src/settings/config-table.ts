@@ -1,7 +1,7 @@
 /**
  * The sub-systems of the server's configuration with their keys and defaults, named as in MinIO. Unknown names are
  * refused. `identity_*` takes effect after a restart, event targets at once. Those that have no effect state that in
- * their description; they are kept because MinIO reads the same document. Source: docs/admin.md §4.
+ * their description; they are kept because MinIO reads the same document, and refuse changes that matter. Source: docs/admin.md §4.
  */
 import { redactWebhook } from "../core/formats/url-secrets.ts";
 
@@ -187,6 +187,21 @@ export const SUB_SYSTEMS: ReadonlyMap<string, SubSystem> = new Map([
     eventTarget("events to Elasticsearch", `enable=off url format=namespace index username password ${QUEUE}`),
   ],
 ]);
+
+/** Keys without effect that only tune MinIO's own work. A target of NSQ is refused when it is connected. */
+const HARMLESS =
+  /^(?:scanner|batch|ilm|drive|subnet|notify_nsq) |^heal (?:max_|drive_)|^callhome frequency$|^api (?:replication_|transition_|.*_(?:deadline|interval)$|list_quorum$|odirect$|sync_events$)/;
+/** Keys that decide who gets in, and that sherd lacks in sub-systems that it uses. */
+const UNSUPPORTED = /^identity_(?:openid (?:vendor|keycloak_)|ldap srv_record_name$|tls skip_verify$)/;
+
+/** Whether a value other than the default would change access, durability or what clients see, but has no effect. */
+export function isIneffective(subSystem: string, key: string): boolean {
+  if (key === COMMENT_KEY) return false;
+
+  const name = `${subSystem} ${key}`;
+  const isKept = SUB_SYSTEMS.get(subSystem)?.description.endsWith(KEPT) === true;
+  return isKept ? !HARMLESS.test(name) : UNSUPPORTED.test(name);
+}
 
 export const COMMENT_KEY = "comment";
 export const DEFAULT_TARGET = "_";

@@ -4,7 +4,7 @@
  * never contains the value, because it may be a secret. Source: docs/admin.md §4.
  */
 
-import { DEFAULT_TARGET, SUB_SYSTEMS } from "./config-table.ts";
+import { DEFAULT_TARGET, isIneffective, SUB_SYSTEMS } from "./config-table.ts";
 import { SettingsError } from "./errors.ts";
 
 interface Kind {
@@ -201,6 +201,34 @@ export function checkedValue(subSystem: string, key: string, value: string, pari
     throw new SettingsError("XMinioAdminConfigBadJSON", `${subSystem}: the value of '${key}' must be ${kind.what}`);
   }
   return kind === SWITCH ? asSwitch(value) : value;
+}
+
+/** The variables that do here what these keys do on MinIO. */
+const VARIABLES: Readonly<Record<string, string>> = {
+  "site.name": "SHERD_SITE_NAME",
+  "site.region": "SHERD_REGION",
+  "api.cors_allow_origin": "SHERD_API_CORS_ALLOW_ORIGIN",
+  "api.stale_uploads_expiry": "SHERD_API_STALE_UPLOADS_EXPIRY",
+  "api.requests_max": "SHERD_CONNECTIONS_MAX",
+  "storage_class.standard": "SHERD_STORAGE_CLASS_STANDARD",
+  "storage_class.rrs": "SHERD_STORAGE_CLASS_RRS",
+  "storage_class.optimize": "SHERD_STORAGE_CLASS_OPTIMIZE",
+  "storage_class.inline_block": "SHERD_STORAGE_CLASS_INLINE_BLOCK",
+  "compression.enable": "SHERD_COMPRESSION_ENABLE",
+  "compression.allow_encryption": "SHERD_COMPRESSION_ALLOW_ENCRYPTION",
+  "compression.extensions": "SHERD_COMPRESSION_EXTENSIONS",
+  "compression.mime_types": "SHERD_COMPRESSION_MIME_TYPES",
+  "heal.bitrotscan": "SHERD_SCRUB_DAYS",
+};
+
+/** Throws unless this checked value takes effect, is the default, or does not matter. */
+export function requireEffect(subSystem: string, key: string, value: string): void {
+  const isDefault = value === "" || value === SUB_SYSTEMS.get(subSystem)?.keys[key];
+  if (isDefault || !isIneffective(subSystem, key)) return;
+
+  const variable = VARIABLES[`${subSystem}.${key}`];
+  const advice = variable === undefined ? "sherd has no such setting" : `start the server with ${variable}`;
+  throw new SettingsError("XMinioConfigError", `${subSystem}: '${key}' would have no effect: ${advice}`);
 }
 
 /** Returns "on" or "off" for any spelling of them, and other text as it is. */

@@ -10,11 +10,15 @@ export interface SettingVariables {
   readonly targetEnvironment: ReadonlyMap<string, string>;
 }
 
-export function openSettings({ documents, register, pools, rng }: Node, variables: SettingVariables): ConfigStore {
+export function openSettings(
+  { documents, register, pools, rng, destinations }: Node,
+  variables: SettingVariables,
+): ConfigStore {
   return new ConfigStore({
     documents,
     rng,
     register,
+    destinations,
     environment: new Map([...variables.identityEnvironment, ...variables.targetEnvironment]),
     parityMax: Math.max(...pools.activeSets.map((set) => set.drives.length >> 1)),
   });

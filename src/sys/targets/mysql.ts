@@ -25,6 +25,12 @@ const DIALECT: Dialect = {
 };
 const DSN = /^(?:([^:]*)(?::(.*))?@)?(?:(tcp|unix)(?:\(([^)]*)\))?)?\/([^/?]*)(?:\?([^/]*))?$/;
 
+/** Returns the `host:port` of a DSN, or "" for a socket or an invalid text. */
+export function mysqlAddress(dsn: string): string {
+  const [isValid, , , protocol, address = ""] = DSN.exec(dsn) ?? [];
+  return isValid === undefined || protocol === "unix" ? "" : address || "localhost:3306";
+}
+
 export const connectMysql: Connect = async (options) => {
   const match = DSN.exec(options.setting("dsn_string"));
   if (match === null) throw new Error("dsn_string must have the form user:password@tcp(host:port)/database");

@@ -53,6 +53,18 @@ export const connectPostgres: Connect = async (options) => {
   return await (mode === "allow" || mode === "prefer" ? encrypted.catch(connectPlain) : encrypted);
 };
 
+/** Returns the `host:port` of a connection string, or "" for a socket or an invalid text. */
+export function postgresAddress(text: string): string {
+  try {
+    const values = parseConnectionString(text);
+    const host = values.get("host") || "localhost";
+    const port = values.get("port") || 5432;
+    return host.startsWith("/") ? "" : `${host.includes(":") ? `[${host}]` : host}:${port}`;
+  } catch {
+    return ""; // the connection reports it
+  }
+}
+
 /** Returns the parameters by libpq's keywords. Throws without quoting the text, which has a password. */
 export function parseConnectionString(text: string): Map<string, string> {
   const invalid = new Error("connection_string is neither a list of keyword=value nor a postgres:// URL");
