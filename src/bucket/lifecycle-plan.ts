@@ -16,8 +16,8 @@ export interface PlannedVersion {
   readonly tagging: string;
   /** It must not be removed: it is under retention or legal hold, or unsent. The key index does not know it. */
   readonly isHeld?: boolean;
-  /** A replication target still lacks it, so its data stay on the drives. A lock does not keep them there. */
-  readonly isUnsent?: boolean;
+  /** Its data stay on the drives: a replication target still lacks it, or it is under COMPLIANCE retention. */
+  readonly staysLocal?: boolean;
   /** The name of the tier, if the data are in one. */
   readonly storageClass?: string;
 }
@@ -112,7 +112,7 @@ export function planMoves(
 
   return versions.flatMap((version, at) => {
     const isLocal = /^(?:STANDARD|REDUCED_REDUNDANCY)$/.test(version.storageClass ?? "STANDARD");
-    if (!isLocal || version.isDeleteMarker || version.isUnsent || removed.has(version)) return [];
+    if (!isLocal || version.isDeleteMarker || version.staysLocal || removed.has(version)) return [];
 
     const sinceMs = (versions[at - 1] ?? version).modTimeMs;
     const dueMsOf = ({ days, dateMs }: Transition): number => dateMs ?? (days === 0 ? 0 : dueAfter(sinceMs, days));

@@ -164,6 +164,15 @@ const OPTIONS = {
     value: "off|unlocked|on",
     help: "whether s3:* lets a user send replicas; unlocked: only to buckets without object lock",
   }),
+  tierCompliance: row({
+    flag: null,
+    env: "TIER_COMPLIANCE",
+    isOurs: true,
+    schema: onOff,
+    fallback: "off",
+    value: "on|off",
+    help: "whether versions under COMPLIANCE retention may move to a tier, where no lock protects them",
+  }),
   allowedDestinations: row({
     flag: null,
     env: "ALLOWED_DESTINATIONS",

@@ -152,6 +152,7 @@ function objectContextOf(options: ServerOptions, facilities: Facilities, store: 
     audit: observers,
     quotas: new QuotaLedger(),
     defaultChecksum: options.defaultChecksum ? "CRC64NVME" : null,
+    complianceStaysLocal: !options.tierCompliance,
     transforms: newTransforms(coding, options, [resources.readBlocks], budget.transforms),
   };
 }

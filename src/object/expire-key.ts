@@ -2,6 +2,7 @@
  * Applies a bucket's lifecycle rules to one key. Every commit plans again under the key's lock, with the current rules
  * and the committed versions, so a version that was written, tagged or locked since the search stays (ADR 0095).
  */
+
 import type { Bucket } from "../bucket/catalog.ts";
 import {
   actsAtOnce,
@@ -27,6 +28,7 @@ import { expiryEntries } from "./context/marker-origin.ts";
 import { remoteDataOf } from "./context/remote-data.ts";
 import { actualSize, modTimeMs, TAGGING_KEY } from "./context/version-info.ts";
 import { expiryEvents, expiryIntents, journaledPart } from "./expiry-events.ts";
+import { mustStayLocal } from "./object-lock.ts";
 import { NULL_VERSION } from "./put-object.ts";
 import { VersionWrite } from "./write-version.ts";
 
@@ -197,7 +199,7 @@ function plannedVersions(
       storageClass: remoteDataOf(version)?.tier ?? "STANDARD",
       tagging: version.metaUsr.get(TAGGING_KEY) ?? "",
       isHeld: isUnsent || isProtected(version.metaUsr, nowMs, false),
-      isUnsent,
+      staysLocal: isUnsent || mustStayLocal(ctx, version.metaUsr, nowMs),
     };
   });
 }

@@ -2,6 +2,7 @@
  * Object lock for versions: initial retention and legal hold, later changes of them, and protection of null versions
  * against being replaced. All checks run under the key's lock. Source: docs/s3.md §4.11.
  */
+
 import type { Bucket } from "../bucket/catalog.ts";
 import {
   isProtected,
@@ -19,6 +20,7 @@ import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { ObjectError } from "./context/errors.ts";
 import { checkKey } from "./context/names.ts";
 import { hasWriteConditions } from "./context/precondition.ts";
+import { remoteDataOf } from "./context/remote-data.ts";
 import { changeTimeEntry } from "./context/replication-meta.ts";
 import type { Conditions, LockChange, TaggingRequest, VersionInfo } from "./context/types.ts";
 import { patchVersion } from "./patch-version.ts";
@@ -57,6 +59,13 @@ export function readsForWrite(bucket: Bucket, versionId: string, conditions: Con
 export function requireReplaceable(ctx: ObjectContext, versionId: string, versionOf: VersionLookup): void {
   const replaced = versionId === NULL_VERSION ? versionOf(versionId) : null;
   if (replaced !== null && isProtected(replaced.metaUsr, ctx.time.nowMs(), false)) throw locked(replaced);
+}
+
+/** Whether a version with this metadata must stay out of the tiers: root can delete there, and so end its lock. */
+export function mustStayLocal(ctx: ObjectContext, metaUsr: ReadonlyMap<string, string>, nowMs: number): boolean {
+  const retention = ctx.complianceStaysLocal ? retentionOf(metaUsr) : null;
+  const isOver = retention === null || Date.parse(retention.until) <= nowMs;
+  return !isOver && retention.mode === "COMPLIANCE";
 }
 
 export function locked(version: StoredVersion): ObjectError {
@@ -100,6 +109,15 @@ export async function putRetention(
     const now = ctx.time.nowMs();
     if (!mayChangeRetention(retentionOf(current.metaUsr), retention, now, request.bypassGovernance)) {
       throw locked(current);
+    }
+
+    // One that is under COMPLIANCE in a tier already, as MinIO may have left it, can only gain by a later date.
+    const isNew = retention?.mode === "COMPLIANCE" && !mustStayLocal(ctx, current.metaUsr, now);
+    if (isNew && ctx.complianceStaysLocal && remoteDataOf(current) !== null) {
+      throw new ObjectError(
+        "InvalidObjectState",
+        "COMPLIANCE cannot protect data in a tier. Recall the version first.",
+      );
     }
   });
 }

@@ -31,6 +31,7 @@ import {
 import { textOf } from "../object/context/replication-meta.ts";
 import { versionInfo } from "../object/context/version-info.ts";
 import { dueTransitions } from "../object/expire-key.ts";
+import { mustStayLocal } from "../object/object-lock.ts";
 import { VersionWrite } from "../object/write-version.ts";
 import { RemoteError } from "../remote/errors.ts";
 import { HashingSource, removeHashes } from "./block-hashes.ts";
@@ -133,6 +134,9 @@ export class TierWork {
           for (const [entry, value] of remoteEntries(remote)) metaSys.set(entry, value);
           metaSys.set(HASHES_KEY, hashes);
           metaSys.delete(CLAIM_KEY);
+
+          // The version was due, its upload began, and then a client has put it under COMPLIANCE.
+          if (mustStayLocal(this.objects, current.metaUsr, time.nowMs())) return false;
           return textOf(current.metaSys, CLAIM_KEY) === name;
         }),
       );

@@ -25,6 +25,7 @@ import {
 
 const ENVIRONMENT = {
   MINIO_CI_CD: "1",
+  SHERD_TIER_COMPLIANCE: "on",
   MINIO_KMS_SECRET_KEY: "tiered-key:YSB0ZXN0IGtleSBmb3IgdGhlIHRpZXJlZCBkcml2ZXM=",
 };
 let s3: S3Server;

@@ -1,7 +1,10 @@
 /** A locked version survives every attack, even by a caller with all permissions. */
+
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { type Answer, md5Header, type Options, type S3Server, startServer } from "../s3/server.ts";
+import { AdminClient } from "../s3/admin-client.ts";
+import { type Answer, KEYS, md5Header, type Options, type S3Server, startServer } from "../s3/server.ts";
 import { tarOf } from "../s3/tar-writer.ts";
+import { waitFor } from "../wait-for.ts";
 
 let s3: S3Server;
 let version = "";
@@ -98,4 +101,48 @@ test.each(ATTACKS)("%s leaves a locked version as it was", async (_, attack) => 
   const { text, headers } = await ask("GET", "/k", `versionId=${version}`);
   const lock = ["x-amz-object-lock-mode", "x-amz-object-lock-retain-until-date"].map((name) => headers.get(name));
   expect([text, lock[0], Date.parse(lock[1] ?? "")]).toEqual(["locked", "COMPLIANCE", Date.parse(UNTIL)]);
+});
+
+test("no version is in a tier and under COMPLIANCE, in whichever order the two come", async () => {
+  const put = (path: string, query: string, body: string) =>
+    s3.call("PUT", path, { query, body, headers: md5Header(body) });
+  const lock = (key: string) => put(`/tiered/${key}`, "retention", retention("COMPLIANCE", UNTIL));
+  const isMoved = async (key: string) => (await s3.call("HEAD", `/tiered/${key}`)).headers.has("x-amz-storage-class");
+
+  // The tier is a bucket of this server. The proxy locks the key "during" while its data are on their way.
+  await using proxy = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    async fetch(request) {
+      const { method, headers, url } = request;
+      const body = method === "PUT" ? await request.text() : null;
+      if (body === "during") await lock("during");
+      return await fetch(url.replace(`:${proxy.port}/`, `:${s3.port}/`), { method, headers, body });
+    },
+  });
+  await s3.call("PUT", "/tier");
+  const MinIO = { Endpoint: proxy.url.origin, AccessKey: KEYS.user, SecretKey: KEYS.secret, Bucket: "tier" };
+  const sealed = { Version: "v1", Type: "minio", Name: "COLD", MinIO };
+  expect((await new AdminClient(s3).call("PUT", "tier", { sealed })).status).toBe(204);
+
+  await s3.call("PUT", "/tiered", { headers: { "x-amz-bucket-object-lock-enabled": "true" } });
+  const rule = "<Status>Enabled</Status><Transition><Days>0</Days><StorageClass>COLD</StorageClass></Transition>";
+  await put("/tiered", "lifecycle", `<LifecycleConfiguration><Rule>${rule}</Rule></LifecycleConfiguration>`);
+  await s3.call("PUT", "/tiered/before", { body: "before", headers: LOCK });
+  await s3.call("PUT", "/tiered/during", { body: "during" });
+  await waitFor(
+    "the lock",
+    async () => (await s3.call("GET", "/tiered/during", { query: "retention" })).status === 200,
+  );
+
+  await s3.call("PUT", "/tiered/after", { body: "after" });
+  await waitFor("the transition", () => isMoved("after"));
+  expect((await lock("after")).code).toBe("InvalidObjectState");
+  await waitFor(
+    "the tier to hold only that",
+    async () => (await s3.call("GET", "/tier")).text.split("<Key>").length === 2,
+  );
+
+  await s3.call("DELETE", "/tier", { headers: FORCE });
+  for (const key of ["before", "during"]) expect((await s3.call("GET", `/tiered/${key}`)).text).toBe(key);
 });

@@ -35,6 +35,8 @@ export interface ObjectContext {
   readonly quotas: QuotaLedger;
   /** The checksum algorithm for uploads without a checksum. null if they get none. */
   readonly defaultChecksum: ChecksumName | null;
+  /** Whether versions under COMPLIANCE retention keep their data on the drives, out of the tiers. */
+  readonly complianceStaysLocal: boolean;
   /** Only in the context of one request: checks its permissions inside a change of a bucket's settings. */
   readonly confirm?: SettingsTarget["confirm"];
   /** Only in the context of one request: what its caller may do now. */

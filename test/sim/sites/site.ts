@@ -267,6 +267,7 @@ export class Site {
         region: "",
       },
       ...{ ending: processLocks(), hooks: new CommitHooks(), quotas: new QuotaLedger(), defaultChecksum: null },
+      complianceStaysLocal: false,
       transforms: newTransforms({ codec, jobs, rng, lanes, senders, kms }, TRANSFORMS),
     };
     const transport = this.network.from(this, () => node.process === process);

@@ -200,6 +200,7 @@ describe("values", () => {
       websiteDomains: [],
       region: "",
       defaultChecksum: true,
+      tierCompliance: false,
       objectOwnership: "BucketOwnerEnforced",
       versionActions: "either",
       replicationWildcard: "unlocked",
