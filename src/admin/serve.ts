@@ -137,7 +137,7 @@ async function run(served: ServedRequest, options: AdminOptions, scope: AdminSco
   served.named(`${api}.${operation.path[0]}`);
 
   const call = new AdminCall(options.context, options.authenticate(request), names, api === "kms", scope);
-  served.exchange.signedBy(call.ownUser);
+  served.exchange.signedBy(call.ownUser, call.request.signer.principal.accessKey);
   served.caller = call.request.signer.principal;
   if (operation.action !== null) call.require(operation.action);
 

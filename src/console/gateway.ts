@@ -36,7 +36,7 @@ export async function serveGateway(exchange: HttpExchange, api: HttpHandler, lim
   await api({
     request,
     response,
-    signedBy: (user) => exchange.signedBy(user),
+    signedBy: (user, accessKey) => exchange.signedBy(user, accessKey),
     named: (operation) => exchange.named(operation),
     get receivedBytes() {
       return exchange.receivedBytes;

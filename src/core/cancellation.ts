@@ -10,8 +10,14 @@ export interface Cancellation {
   holds?(bytes: number): void;
   /** Calls `run` if the client leaves within its body, until the result is disposed. It costs more than a check. */
   onAbort?(run: (reason: Error) => void): Disposable;
+  /** Ends the request's body and its response soon after the key that signed it is revoked. */
+  endsWith?(signer: Revocable): void;
   /** Resolves in an event loop turn that has the budget to parse this many bytes. Throws if the work is cancelled. */
   turnToParse?(bytes: number): Promise<void>;
+}
+
+export interface Revocable {
+  isRevoked(): boolean;
 }
 
 /** For work that nobody can cancel. All nodes of a process share it, so a listener on it must be removed. */

@@ -1,15 +1,16 @@
 /**
  * Semaphore limits the units (bytes or slots) in use. Waiting clients are served round-robin. One user gets at most
- * SHARE of the capacity, so that some is always left for others. The server's own work has no such limit.
+ * SHARE of the capacity, so that some is always left for others. The server's own work has no such limit. While
+ * somebody waits, requests that wait for their clients give units back (give-back.ts).
  */
+
 import { assert } from "./assert.ts";
 import { type Client, ClientQueue } from "./client-queue.ts";
+import { type Waiter, whoGivesBack } from "./give-back.ts";
 
 const SHARE = 7 / 8;
 
-interface Waiting {
-  readonly units: number;
-  readonly client: Client | undefined;
+interface Waiting extends Waiter {
   readonly resolve: () => void;
 }
 
@@ -17,6 +18,8 @@ export class Semaphore {
   private used = 0;
   private withheld = 0;
   private readonly usedBy = new Map<string, number>();
+  /** The units that can be taken back, by the client of each request, the oldest first. */
+  private readonly heldBy = new Map<Client, number>();
   private readonly waiting = new ClientQueue<Waiting>();
 
   constructor(readonly capacity: number) {}
@@ -26,32 +29,28 @@ export class Semaphore {
     if (this.tryAcquire(units, client)) return;
 
     const { promise, resolve } = Promise.withResolvers<void>();
-    this.waiting.add({ units: Math.min(units, this.capacity), client, resolve }, client);
+    this.waiting.add({ units: Math.min(units, this.capacity), client, nextForMs: 0, resolve }, client);
     this.serve(); // the clients ahead may all be waiting for their own share
     await promise;
   }
 
-  /** Acquires `units` if they are free and there are no waiters. */
+  /** Acquires `units` if they are free, and no waiter has a claim to them. */
   tryAcquire(units: number, client?: Client): boolean {
     const want = Math.min(units, this.capacity);
-    if (this.waiting.length > 0 || this.used + want > this.capacity || !this.isInShare(want, client)) return false;
+    if (this.isAwaited && this.isWantedFrom(client?.user ?? "")) return false;
+    if (this.used + want > this.capacity || !this.isInShare(want, client)) return false;
 
     this.take(want, client);
     return true;
   }
 
-  /** Releases `units`. `client` must be the one that acquired them. */
+  /** Releases `units`. `client` must be the object that acquired them. */
   release(units: number, client?: Client): void {
     const given = Math.min(units, this.capacity);
     this.used -= given;
     assert(this.used >= 0, "more units released than acquired");
 
-    if (client !== undefined) {
-      const left = (this.usedBy.get(client.user) ?? 0) - given;
-      if (left > 0) this.usedBy.set(client.user, left);
-      else this.usedBy.delete(client.user);
-    }
-
+    if (client !== undefined) this.count(client, -given);
     this.serve();
   }
 
@@ -79,6 +78,19 @@ export class Semaphore {
     });
   }
 
+  /** Takes units back from requests that wait for their clients, if somebody needs them. Call it every `everyMs`. */
+  reclaim(everyMs: number): void {
+    if (!this.isAwaited) return;
+
+    const waiters = [...this.waiting.heads()];
+    for (const waiter of waiters) waiter.nextForMs += everyMs;
+
+    for (const { preempt, request } of whoGivesBack(this.capacity, this.heldBy, waiters)) {
+      if (preempt !== undefined) preempt();
+      else request?.cutOff("the server was waiting for it while other requests needed what it held");
+    }
+  }
+
   private serve(): void {
     for (let next = this.waiting.take(this.evaluate); next !== undefined; next = this.waiting.take(this.evaluate)) {
       this.take(next.units, next.client);
@@ -88,7 +100,15 @@ export class Semaphore {
 
   private take(units: number, client: Client | undefined): void {
     this.used += units;
-    if (client !== undefined) this.usedBy.set(client.user, (this.usedBy.get(client.user) ?? 0) + units);
+    if (client === undefined) return;
+
+    this.count(client, units);
+    client.request?.borrowsFrom(this);
+  }
+
+  private count(client: Client, units: number): void {
+    addTo(this.usedBy, client.user, units);
+    if (client.request !== undefined) addTo(this.heldBy, client, units);
   }
 
   /** Whether the user stays within its share. A request larger than a share is granted to a user who holds nothing. */
@@ -102,4 +122,10 @@ export class Semaphore {
     if (!this.isInShare(units, client)) return "later";
     return this.used + units <= this.capacity ? "now" : "stop";
   };
+}
+
+function addTo<Holder>(counts: Map<Holder, number>, holder: Holder, units: number): void {
+  const sum = (counts.get(holder) ?? 0) + units;
+  if (sum > 0) counts.set(holder, sum);
+  else counts.delete(holder);
 }

@@ -94,6 +94,11 @@ export class RequestBody implements ByteSource {
     return (this.head.bodyBytes ?? Number.POSITIVE_INFINITY) - this.receivedBytes;
   }
 
+  /** Whether the reader waits for bytes. */
+  get awaitsClient(): boolean {
+    return this.wake !== null;
+  }
+
   get isComplete(): boolean {
     return this.framing.isComplete;
   }
@@ -258,7 +263,8 @@ export class RequestBody implements ByteSource {
     this.fail(new HttpError("BodyTimeout", `the request body stalled for ${deadlineMs} ms`));
   }
 
-  private fail(error: HttpError): void {
+  /** Makes the reader, and whoever waits on its behalf, throw. */
+  fail(error: HttpError): void {
     this.error ??= error;
     for (const run of this.onFailures ?? []) run(this.error);
     this.notify();

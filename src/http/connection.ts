@@ -58,6 +58,8 @@ export class HttpConnection implements SocketEvents, BodyConnection, ResponseCon
   private state: "reading" | "queued" | "serving" | "lingering" | "over" = "reading";
   private kind: InputKind = "first request";
   private parser: HeadParser | null = null;
+  /** The request whose handler is running, or null. */
+  running: { look(): void } | null = null;
   private body: RequestBody | null = null;
   private lingeredBytes = 0;
   private deadline: DeadlineWatch | null = null;

@@ -15,7 +15,7 @@ export function derivedExchange(
   return {
     request: { ...kept, clientCertificate: null, ...changes },
     response,
-    signedBy: (user) => outer.signedBy(user),
+    signedBy: (user, accessKey) => outer.signedBy(user, accessKey),
     named: (operation) => outer.named(operation),
     get receivedBytes() {
       return outer.receivedBytes;

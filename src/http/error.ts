@@ -2,5 +2,5 @@
 import { OperatingError } from "../core/errors.ts";
 
 export class HttpError extends OperatingError<
-  "ClientGone" | "BodyTimeout" | "MalformedBody" | "CannotListen" | "Unreachable" | "Untrusted"
+  "ClientGone" | "BodyTimeout" | "MalformedBody" | "Revoked" | "CannotListen" | "Unreachable" | "Untrusted"
 > {}

@@ -5,8 +5,8 @@
  * milliseconds.
  */
 
-import type { Cancellation } from "../core/cancellation.ts";
-import type { Client } from "../core/client-queue.ts";
+import type { Cancellation, Revocable } from "../core/cancellation.ts";
+import type { Client, ClientRequest, Reclaimable } from "../core/client-queue.ts";
 import { ConnectionShares } from "../core/connection-shares.ts";
 import { DeadlineWatch } from "../core/deadline-watch.ts";
 import type { IpRange } from "../core/formats/ip-range.ts";
@@ -32,6 +32,7 @@ import type { RequestHead } from "./head.ts";
 import { COST } from "./intake.ts";
 import { PortListener, type PortListenerOptions } from "./listener.ts";
 import { MemoryShares } from "./memory-shares.ts";
+import { LOOK_MS, RequestWatch } from "./request-watch.ts";
 import {
   ConnectionResponder,
   type HttpResponder,
@@ -58,6 +59,8 @@ const SENDING: Adaptation = {
  * buffered responses that clients have not read.
  */
 export const HELD_BYTES_MAX = { signed: 2048 * 1024 * 1024, unsigned: 256 * 1024 * 1024, unread: 256 * 1024 * 1024 };
+/** A request that moves fewer bytes than this between two looks is stalled: 80 kB a second. */
+const STALLED_BYTES = 8_000;
 /** Idle timeout for a client that is still sending a rejected body. */
 const UNWANTED_IDLE_MS = 5_000;
 /**
@@ -102,8 +105,8 @@ export interface HttpRequest {
 
 export interface HttpExchange {
   readonly request: HttpRequest;
-  /** Names the user who signed the request. Memory limits apply to all requests of a user together. */
-  signedBy(user: string): void;
+  /** Names the user who signed the request, and its key. Memory limits apply to all requests of a user together. */
+  signedBy(user: string, accessKey?: string): void;
   readonly response: HttpResponder;
   /** Bytes of the request's body received so far, before any decoding. */
   readonly receivedBytes: number;
@@ -226,6 +229,7 @@ function servingOptions(options: HttpServerOptions): ServingOptions {
 class HttpServer implements ConnectionOwner {
   handle: HttpHandler = unavailable;
   private readonly connections = new Set<HttpConnection>();
+  private readonly watch = new RequestWatch(this.connections);
   private readonly shares: ConnectionShares;
   private runningHandlers = 0;
   /** Requests whose response has not been sent yet. */
@@ -246,7 +250,10 @@ class HttpServer implements ConnectionOwner {
   }
 
   requested(connection: HttpConnection, head: RequestHead, body: RequestBody | null): void {
-    const exchange = new Exchange(connection, head, body, this.options);
+    const exchange = new Exchange(connection, head, body, this.options, this.watch);
+    connection.running = exchange;
+    this.watch.arm();
+
     if (connection.isOfProxy) {
       const client = networkOf(exchange.remoteAddress);
       this.shares.lend(connection, client);
@@ -268,7 +275,7 @@ class HttpServer implements ConnectionOwner {
     try {
       await handle(exchange);
     } finally {
-      exchange.response.destroy();
+      exchange.end();
       this.runningHandlers--;
       this.notifyIfIdle();
     }
@@ -318,7 +325,7 @@ function unavailable({ response }: HttpExchange): Promise<void> {
 const EMPTY: ByteSource = { next: () => Promise.resolve(null) };
 
 /** One object is the exchange, its request and its signal, because it is made for each request. */
-class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits {
+class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits, ClientRequest {
   readonly request: HttpRequest = this;
   readonly signal: Cancellation = this;
   readonly response: ConnectionResponder;
@@ -329,13 +336,20 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
   readonly body: ByteSource;
   /** The user who signed the request. "" until that is known, and for unsigned requests. */
   private user = "";
+  private accessKey = "";
   private knownClient: Client | null = null;
+  private signer: Revocable | null = null;
+  waitedMs = 0;
+  stalledMs = 0;
+  /** Bytes received and sent until the last look. */
+  private movedBytes = 0;
 
   constructor(
     private readonly connection: HttpConnection,
     readonly head: RequestHead,
     private readonly content: RequestBody | null,
     private readonly options: ServingOptions,
+    private readonly watch: RequestWatch,
   ) {
     const { target } = head;
     const question = target.indexOf("?");
@@ -348,9 +362,53 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
     this.response = new ConnectionResponder(connection, this, options);
   }
 
-  signedBy(user: string): void {
+  /** Called when the handler has returned. */
+  end(): void {
+    this.response.destroy();
+    if (this.connection.running === this) this.connection.running = null;
+  }
+
+  signedBy(user: string, accessKey = ""): void {
     this.user = user;
+    this.accessKey = accessKey;
+    this.knownClient = null;
     this.connection.inbox.signedBy(user);
+  }
+
+  endsWith(signer: Revocable): void {
+    this.signer = signer;
+  }
+
+  look(): void {
+    const { content, connection, response } = this;
+    const isWaiting = content?.awaitsClient === true || connection.onDrain !== null;
+    this.waitedMs = isWaiting ? this.waitedMs + LOOK_MS : 0;
+
+    const movedBytes = this.receivedBytes + response.bytesSent;
+    this.stalledMs = movedBytes - this.movedBytes < STALLED_BYTES ? this.stalledMs + LOOK_MS : 0;
+    this.movedBytes = movedBytes;
+
+    // Between its body and its response a request is left alone. Its commit checks the key.
+    const isTransferring = !response.isOver && (response.headSent || content?.isComplete === false);
+    if (isTransferring && this.signer?.isRevoked() === true) this.abort(new HttpError("Revoked", "Access Denied."));
+  }
+
+  borrowsFrom(pool: Reclaimable): void {
+    this.watch.pools.add(pool);
+  }
+
+  cutOff(why: string): void {
+    if (this.response.isOver || this.waitedMs === 0) return;
+
+    this.waitedMs = 0; // it may hold units of several pools
+    this.options.cutOff(this.client, why);
+    this.abort(new HttpError("BodyTimeout", why));
+  }
+
+  /** The handler gets the error from the body and responds, unless it has begun to. */
+  private abort(error: HttpError): void {
+    if (this.response.headSent) this.connection.close();
+    else this.content?.fail(error);
   }
 
   holds(bytes: number): void {
@@ -413,7 +471,8 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
   get client(): Client {
     if (this.knownClient === null) {
       const address = this.remoteAddress;
-      this.knownClient = { user: this.user === "" ? networkOf(address) : this.user, address };
+      const user = this.user === "" ? networkOf(address) : this.user;
+      this.knownClient = { user, key: this.accessKey, address, request: this };
     }
     return this.knownClient;
   }

@@ -43,6 +43,8 @@ export interface FoundIdentity {
   /** The required value of x-amz-security-token. Null if the header must be absent. */
   readonly sessionToken: string | null;
   readonly principal: Principal;
+  /** When the key expires, in ms since 1970. Absent or null: never. */
+  readonly expiresMs?: number | null;
   /** Whether it is the expiring key of a shared link. Its presigned URLs may last as long as the key itself. */
   readonly isLink?: boolean;
   /** What the key shares, if it is that of a short link. */

@@ -8,6 +8,7 @@
 import { parseStrictJson } from "../core/formats/strict-json.ts";
 import type { Clock } from "../sys/clock.ts";
 import { claimsOf, isObject, type JsonObject, policyNames, type StoredIdentity } from "./documents.ts";
+import { IamError } from "./iam-error.ts";
 import type { DocumentName, IamState, IdentityKind } from "./iam-state.ts";
 import { withCurrentGrants } from "./policy/grant-policy.ts";
 import { type Policy, parsePolicy } from "./policy/policy.ts";
@@ -17,6 +18,7 @@ import {
   ANONYMOUS,
   canonicalIdOf,
   type FoundIdentity,
+  findAgain,
   type Identities,
   type Principal,
   ROOT_ACCOUNT_ID,
@@ -38,6 +40,22 @@ export const NO_POLICY: JsonObject = { Version: "", Statement: null };
 /** Whether the key exists but can do nothing, as when its user or one of its groups is disabled. */
 export function isSuspended({ sessionPolicy }: Principal): boolean {
   return sessionPolicy === DENY_ALL;
+}
+
+/**
+ * Whether the key that signed a request has since been removed, disabled or given another secret. An expiry is no
+ * revocation: as on AWS, a download that has begun outlasts it.
+ */
+export function isRevoked(identities: Identities, signer: FoundIdentity, nowMs: number): boolean {
+  if ((signer.expiresMs ?? Number.POSITIVE_INFINITY) <= nowMs) return false;
+
+  try {
+    const present = findAgain(identities, signer);
+    return present === null || isSuspended(present.principal);
+  } catch (error) {
+    if (error instanceof IamError) return false; // this node cannot tell at the moment
+    throw error;
+  }
 }
 
 export interface RootCredentials {
@@ -183,7 +201,7 @@ export class Principals implements Identities {
     if (principal === null) return null;
 
     const sessionToken = kind === "sts" ? clientTokenOf(identity) : null;
-    const found = { secretKey: identity.secretKey, sessionToken, principal };
+    const found = { secretKey: identity.secretKey, sessionToken, principal, expiresMs };
     const maker = makerOf(this.state, identity) ?? undefined;
     if (kind !== "service" || expiresMs === null || !isLinkKey(identity)) return { found, expiresMs, maker };
 

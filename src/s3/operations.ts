@@ -151,6 +151,7 @@ function op(
     makesVersion: false,
     readsObject: false,
     streams: false,
+    isLive: false,
     isForm: false,
     reportsRegion: false,
     ...columns,
@@ -208,7 +209,7 @@ const REFUSED_BUCKET = [
 ];
 
 export const OPERATIONS: readonly Operation[] = [
-  op("ListenNotification", "GET", "service", listenForEvents, { query: ["events"] }),
+  op("ListenNotification", "GET", "service", listenForEvents, { query: ["events"], isLive: true }),
   op("ListBuckets", "GET", "service", listBuckets, {
     action: "s3:ListAllMyBuckets",
     rights: toListBuckets,
@@ -276,7 +277,7 @@ export const OPERATIONS: readonly Operation[] = [
     rights: toCompare,
   }),
   ...bucketSettings("Notification", "notification", getNotification, { put: putBucketNotification }),
-  op("ListenBucketNotification", "GET", "bucket", listenForEvents, { query: ["events"] }),
+  op("ListenBucketNotification", "GET", "bucket", listenForEvents, { query: ["events"], isLive: true }),
   ...bucketSettings("Cors", "cors", getBucketCors, {
     put: putBucketCors,
     remove: deleteBucketCors,

@@ -157,7 +157,7 @@ class S3Surface implements Surface {
     const form = operation?.isForm === true ? await formOf(options, request, this.place.bucket) : null;
     const identity = form?.identity ?? authenticate(request, pairs, authOf(options, operation), this.place.hostBucket);
     const { principal } = identity;
-    exchange.signedBy(principal.parentUser === "" ? principal.userName : principal.parentUser);
+    exchange.signedBy(principal.parentUser === "" ? principal.userName : principal.parentUser, principal.accessKey);
     served.caller = principal;
 
     if (form !== null) {
@@ -233,7 +233,10 @@ function readsLateErrors({ headers }: HttpRequest): boolean {
 function callOf(operation: Operation, deps: CallDeps, request: HttpRequest, facts: CallFacts): RequestCall {
   const call = new RequestCall(deps, request, facts);
   call.operation = operation.name;
-  if (facts.identity.principal.kind !== "root") call.remember(() => authorize(operation, call));
+  if (facts.identity.principal.kind === "root") return call;
+
+  call.remember(() => authorize(operation, call));
+  if (!operation.isLive) request.signal.endsWith?.(call);
   return call;
 }
 
@@ -325,7 +328,7 @@ function visitOf(
   const { place, commonHeaders } = facts;
   const identity = authenticate(request, facts.pairs, options.auth, place.hostBucket);
   const { principal } = identity;
-  served.exchange.signedBy(principal.parentUser || principal.userName);
+  served.exchange.signedBy(principal.parentUser || principal.userName, principal.accessKey);
   served.caller = principal;
 
   const operation = findOperation("GET", "object", new Map(), request.headers);

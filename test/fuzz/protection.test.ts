@@ -28,7 +28,7 @@ const rng = realRng();
 const pool = new NativePool(codec, { threads: 2, threadsMax: 2 });
 const kms = BuiltinKms.parse("my-key:QaL+NF7RZ6QIBzS1WPIyovH3AwsdwjQRFQiJmRstrGU=", { codec, rng }) as BuiltinKms;
 const lanes = new DigestLanes(pool, realClock());
-const senders = new SlowSenders([], { after: () => undefined, onAbort: () => undefined });
+const senders = new SlowSenders();
 const transforms = newTransforms(
   { codec, jobs: pool, rng, lanes, kms, senders },
   {

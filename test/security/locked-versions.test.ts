@@ -113,11 +113,11 @@ test("no version is in a tier and under COMPLIANCE, in whichever order the two c
   await using proxy = Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
-    async fetch(request) {
+    async fetch(request, { port }): Promise<Response> {
       const { method, headers, url } = request;
       const body = method === "PUT" ? await request.text() : null;
       if (body === "during") await lock("during");
-      return await fetch(url.replace(`:${proxy.port}/`, `:${s3.port}/`), { method, headers, body });
+      return await fetch(url.replace(`:${port}/`, `:${s3.port}/`), { method, headers, body });
     },
   });
   await s3.call("PUT", "/tier");

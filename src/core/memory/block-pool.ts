@@ -110,8 +110,8 @@ export class BlockPool implements Lender {
    * Like `acquire`, but throws as soon as the client leaves. For callers that hold bytes of a body while they wait:
    * those of a closed connection count against no share, and would pile up in the queue.
    */
-  async acquireFor(bytes: number, by: Cancellation): Promise<Block> {
-    const acquiring = this.acquire(bytes, by.client);
+  async acquireFor(bytes: number, by: Cancellation, client = by.client): Promise<Block> {
+    const acquiring = this.acquire(bytes, client);
     if (!this.budget.isAwaited || by.onAbort === undefined) return await acquiring;
 
     const aborted = Promise.withResolvers<never>();

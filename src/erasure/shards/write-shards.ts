@@ -16,7 +16,7 @@ import { assert, present } from "../../core/assert.ts";
 import { type Cancellation, NEVER_ABORTED } from "../../core/cancellation.ts";
 import { good } from "../../core/fan-out.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
-import { type ByteSource, sourceOf } from "../../core/streams/byte-stream.ts";
+import type { ByteSource } from "../../core/streams/byte-stream.ts";
 import { type Drive, DriveError, type DriveOutcome } from "../../storage/drive/drive.ts";
 import { PAGE_BYTES, step } from "../../sys/disk.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
@@ -488,10 +488,11 @@ async function filledBlock(
 
   const hasArrived = first !== null && first.length >= piece.bytes;
   if (piece instanceof BlockInSlots || !blocks.isUnderPressure || hasArrived) {
-    return await fill(first, senders.watched(body, signal.client));
+    return await fill(first, body);
   }
-  return await senders.gather(body, { first, wanted: piece.bytes, by: signal }, async ({ bytes, rest }) => {
-    const { block } = await fill(bytes, sourceOf(EMPTY));
+  return await senders.gather(body, { first, wanted: piece.bytes, by: signal }, async ({ pieces, rest }) => {
+    const left = pieces.filter(({ length }) => length > 0).values();
+    const { block } = await fill(null, { next: () => Promise.resolve(left.next().value ?? null) });
     return { block, rest };
   });
 }

@@ -22,7 +22,6 @@ export function buffersOf(store: SetResources, transforms: Transforms): Trimmabl
     store.spare,
     transforms.readBlocks,
     transforms.writeBlocks,
-    transforms.senders.gathering,
     transforms.tierReadBlocks,
     transforms.tierWorkBlocks,
     transforms.unpackBlocks,

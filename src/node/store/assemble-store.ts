@@ -319,11 +319,7 @@ function resourcesOf(
     spans: deps.spans,
     digests: new DigestLanes(disk, clock),
     blocks,
-    senders: new SlowSenders([blocks], {
-      after: (ms, run) => clock.after(ms, run),
-      gatheringBytes: settings.gatheringBytes,
-      onAbort: (client, message) => log.warn("slow client disconnected", { ...client, message }),
-    }),
+    senders: new SlowSenders(settings.gatheringBytes),
     spare,
     copier: new MetaCopier(spare, clock),
     readBlocks: new BlockPool(settings.readBytesMax, (bytes) => codec.diskMemory(bytes), deps.nextTurn),

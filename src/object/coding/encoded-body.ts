@@ -3,14 +3,16 @@
  * ETag and checksums. Coding is done in native threads, a block at a time; the digests share SIMD lanes with those of
  * other uploads. Dispose it to release its memory. Source: docs/internals/format.md §5.12, §5.13.
  */
+
 import { Digest, type DigestResult } from "../../codec/checksum.ts";
 import { PACKAGE_BYTES, StreamKey, sealedSize } from "../../codec/dare.ts";
 import { paddingFor, S2_BLOCK_BYTES, S2_STREAM_START } from "../../codec/s2.ts";
 import { assert } from "../../core/assert.ts";
 import type { Cancellation } from "../../core/cancellation.ts";
 import type { Block } from "../../core/memory/block-pool.ts";
+import { type Preemptible, preemptible } from "../../core/memory/slow-senders.ts";
 import type { ByteSource } from "../../core/streams/byte-stream.ts";
-import { fill, inOnePiece } from "../../core/streams/fill.ts";
+import { inOnePiece } from "../../core/streams/fill.ts";
 import type { DigestLane } from "../../erasure/set/digest-lanes.ts";
 import { s2Room, step } from "../../sys/disk.ts";
 import type { Transforms } from "../context/transforms.ts";
@@ -50,11 +52,14 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
   private readonly lane: DigestLane;
   private readonly stream: StreamKey | null;
   private memory: Block | null = null;
-  private readonly plain: Uint8Array[] = [];
+  private readonly holder: Preemptible | undefined;
+  private plain: readonly Uint8Array[] = [];
   private readonly digesting: Promise<void>[] = [Promise.resolve(), Promise.resolve()];
   private coded: Uint8Array = new Uint8Array(0);
   private sealed: Uint8Array = new Uint8Array(0);
   private whole: Uint8Array = new Uint8Array(0);
+  /** The bytes in `whole`. */
+  private regrouped = 0;
   private chunk: Uint8Array | null = null;
   private round = 0;
   private taken = 0;
@@ -73,6 +78,7 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
   ) {
     this.body = plain.body;
     this.signal = plain.signal;
+    this.holder = preemptible(plain.signal);
     this.sizeBytes = plain.sizeBytes;
     this.sizeIsMax = plain.sizeIsMax === true;
 
@@ -104,16 +110,16 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
   async next(): Promise<Uint8Array | null> {
     if (!this.regroups) return await this.nextCoded();
 
-    let filled = 0;
+    this.regrouped = 0;
     for (;;) {
       this.ready ??= await this.nextCoded();
-      if (this.ready === null) return filled === 0 ? null : this.whole.subarray(0, filled);
+      if (this.ready === null) return this.regrouped === 0 ? null : this.whole.subarray(0, this.regrouped);
 
-      const take = Math.min(this.ready.length, BLOCK_BYTES - filled);
-      this.whole.set(this.ready.subarray(0, take), filled);
-      filled += take;
+      const take = Math.min(this.ready.length, BLOCK_BYTES - this.regrouped);
+      this.whole.set(this.ready.subarray(0, take), this.regrouped);
+      this.regrouped += take;
       this.ready = take === this.ready.length ? null : this.ready.subarray(take);
-      if (filled === BLOCK_BYTES) return this.whole;
+      if (this.regrouped === BLOCK_BYTES) return this.whole;
     }
   }
 
@@ -147,7 +153,7 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
     const turn = this.round % 2;
     this.round++;
     await this.digesting[turn];
-    const block = await this.fill(this.plain[turn] as Uint8Array);
+    const block = await this.fill(turn);
     this.digesting[turn] = this.lane.update(inOnePiece(block));
 
     const isLast = await this.atEnd();
@@ -169,15 +175,11 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
     if (!this.sizeIsMax) return this.taken === this.sizeBytes;
 
     while (!this.hasEnded && (this.chunk === null || this.chunk.length === 0)) {
-      this.chunk = await this.more();
+      this.chunk = await this.body.next();
       this.hasEnded = this.chunk === null;
     }
     assert(this.hasEnded || this.taken < this.sizeBytes, "a body is no longer than it says");
     return this.hasEnded;
-  }
-
-  private more(): Promise<Uint8Array | null> {
-    return this.memory === null ? this.body.next() : this.transforms.senders.next(this.body, this.signal.client);
   }
 
   private async reserve(): Promise<void> {
@@ -188,7 +190,7 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
     const wholeBytes = this.regroups ? BLOCK_BYTES : 0;
 
     const totalBytes = 2 * aligned(plainBytes) + aligned(codedBytes) + aligned(sealedBytes) + aligned(wholeBytes);
-    this.memory = await this.transforms.writeBlocks.acquireFor(totalBytes, this.signal);
+    this.memory = await this.transforms.writeBlocks.acquireFor(totalBytes, this.signal, this.holder);
 
     const memory = this.memory.bytes;
     let at = 0;
@@ -198,22 +200,45 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
       return memory.subarray(from, at);
     };
 
-    this.plain.push(carve(plainBytes), carve(plainBytes));
+    this.plain = [carve(plainBytes), carve(plainBytes)];
     this.coded = carve(codedBytes);
     this.sealed = carve(sealedBytes);
     this.whole = carve(wholeBytes);
   }
 
-  private async fill(block: Uint8Array): Promise<Uint8Array> {
+  /** Reads the next block into `plain[turn]`. A slow client is waited for without the memory, if others need that. */
+  private async fill(turn: number): Promise<Uint8Array> {
     const wanted = Math.min(BLOCK_BYTES, this.sizeBytes - this.taken);
-    const body = this.transforms.senders.watched(this.body, this.signal.client);
-    const { bytes, rest } = await fill(inOnePiece(block.subarray(0, wanted)), this.chunk, body);
+    const block = (): Uint8Array => (this.plain[turn] as Uint8Array).subarray(0, wanted);
+
+    let kept: readonly [coded: Uint8Array, whole: Uint8Array] | undefined;
+    const release = async (): Promise<number> => {
+      kept = [this.coded.slice(0, this.waiting), this.whole.slice(0, this.regrouped)];
+      await Promise.all(this.digesting);
+      this.memory?.[Symbol.dispose]();
+      this.memory = null;
+      return this.waiting + this.regrouped;
+    };
+
+    const { chunk: first, body, signal: by, holder } = this;
+    using gathered = await this.transforms.senders.fill(block(), { first, body, by, holder, release });
+    if (kept !== undefined) {
+      await this.reserve();
+      this.coded.set(kept[0]);
+      this.whole.set(kept[1]);
+    }
+
+    let bytes = 0;
+    for (const piece of gathered.pieces) {
+      if (kept !== undefined) block().set(piece, bytes);
+      bytes += piece.length;
+    }
     assert(bytes === wanted || this.sizeIsMax, "a body is no shorter than it says");
 
-    this.chunk = rest;
+    this.chunk = gathered.rest;
     this.taken += bytes;
     if (bytes < wanted) this.hasEnded = true;
-    return block.subarray(0, bytes);
+    return block().subarray(0, bytes);
   }
 
   private async seal(plain: Uint8Array, isLast: boolean): Promise<Uint8Array> {

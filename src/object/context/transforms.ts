@@ -104,7 +104,6 @@ export function newTransforms(
     tierWorkBlocks: new BlockPool(sizes.tierWorkBytes),
     reads: new MemoryPressure([readBlocks, tierReadBlocks, ...shardBlocks]),
     writeBlocks,
-    senders: deps.senders.forPools([writeBlocks]),
     unpackBlocks: new BlockPool(sizes.unpackBytes),
     encryptAll: options.kmsAutoEncryption,
     compression: options.compressionEnable ? compression : null,

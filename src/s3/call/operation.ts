@@ -43,6 +43,8 @@ export interface OperationFacts {
   readonly readsObject: boolean;
   /** Whether the body can be sent in chunks (aws-chunked). */
   readonly streams: boolean;
+  /** Whether the response is a stream without an end, which the handler ends when its caller loses the permission. */
+  readonly isLive: boolean;
   /** Whether parameters and signature are in a form. */
   readonly isForm: boolean;
   /** Whether clients use the operation to find the region. Then signatures for any region are accepted. */

@@ -6,10 +6,11 @@
 import type { Bucket, Buckets } from "../../bucket/catalog.ts";
 import { Digest } from "../../codec/checksum.ts";
 import type { Codec } from "../../codec/native.ts";
-import type { Cancellation } from "../../core/cancellation.ts";
+import type { Cancellation, Revocable } from "../../core/cancellation.ts";
 import type { HeaderList, HttpResponder } from "../../http/response.ts";
 import type { HttpRequest } from "../../http/server.ts";
 import { findAgain, type Principal } from "../../iam/principal.ts";
+import { isRevoked } from "../../iam/principals.ts";
 import type { ObjectContext } from "../../object/context/context.ts";
 import type { Caller, Digests, RequestSource, Sender } from "../../object/context/types.ts";
 import type { NamedObjects } from "../../observe/served-request.ts";
@@ -49,7 +50,7 @@ export interface CallFacts {
   readonly commonHeaders: HeaderList;
 }
 
-export class RequestCall implements Call, PermitDeps {
+export class RequestCall implements Call, PermitDeps, Revocable {
   readonly response: HttpResponder;
   readonly bucket: string;
   readonly key: string;
@@ -169,6 +170,11 @@ export class RequestCall implements Call, PermitDeps {
     const present = findAgain(this.deps.auth.identities, found);
     if (present === null) throw denied();
     return present.principal;
+  }
+
+  isRevoked(): boolean {
+    const { identities, nowMs } = this.deps.auth;
+    return this.identity.found !== null && isRevoked(identities, this.identity.found, nowMs());
   }
 
   evaluateAs(principal: Principal, stored: Bucket | null): void {

@@ -38,6 +38,7 @@ export async function downloadArchive(call: Call): Promise<null> {
   const names = namesOf(form.get("names") ?? "");
 
   await bucketOf(call.objects, call.bucket);
+  await call.objects.transforms.zipMemory.acquire(SHARE_BYTES, call.signal.client);
   using archive = new Archive(call, prefix, form.get("filename") || call.bucket);
   for (const name of names) {
     if (name.endsWith("/")) await archive.addFolder(prefix + name);
@@ -83,19 +84,17 @@ class Archive implements Disposable {
   private readonly pause: () => Promise<void>;
   private readonly notes: string[] = [];
   private missing = 0;
-  private reservedBytes = 0;
+  private reservedBytes = SHARE_BYTES;
   private isFull = false;
   private wasDenied = false;
 
-  /** Throws SlowDownRead if other archives have taken all memory. */
+  /** Takes over one share of `zipMemory` from its caller. */
   constructor(
     private readonly call: Call,
     private readonly prefix: string,
     filename: string,
   ) {
     const encoded = encodeURIComponent(filename.slice(0, 200).toWellFormed()).replace(/['()*]/g, "_");
-    if (!this.reserve()) throw new WireError("SlowDownRead", "Too many archives are being downloaded.");
-
     const headers = [
       ["Content-Type", "application/zip"],
       ["Content-Disposition", `attachment; filename*=UTF-8''${encoded}.zip`],

@@ -4,7 +4,6 @@
  */
 
 import { DocumentError } from "../../bucket/document-error.ts";
-import { SilentClientError } from "../../core/memory/slow-senders.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { HttpError } from "../../http/error.ts";
 import { IamError } from "../../iam/iam-error.ts";
@@ -35,7 +34,7 @@ export function errorCodeOf(error: unknown): S3Code {
   if (error instanceof ReplicationError) return REPLICATION_ERRORS[error.code];
   if (error instanceof QuorumError) return QUORUM_ERRORS[error.code];
   if (error instanceof IamError && error.code === "NotLoaded") return "XMinioServerNotInitialized";
-  if (error instanceof SilentClientError) return "RequestTimeout";
+  if (error instanceof HttpError && error.code === "Revoked") return "AccessDenied";
   if (error instanceof HttpError) return error.code === "BodyTimeout" ? "RequestTimeout" : "IncompleteBody";
   return "InternalError";
 }

@@ -116,7 +116,6 @@ class Cluster {
         changes,
         validators: [],
       },
-      destinations: { allows: () => true },
       documents: {
         readDocument: (path) => withQuorum(() => documents.readDocument(path)),
         writeDocument: (path, bytes) => withQuorum(() => documents.writeDocument(path, bytes)),

@@ -29,7 +29,7 @@ const rng = realRng();
 const pool = new NativePool(codec, { threads: 1, threadsMax: 1 });
 const lanes = new DigestLanes(pool, realClock());
 const kms = BuiltinKms.parse("my-key:QaL+NF7RZ6QIBzS1WPIyovH3AwsdwjQRFQiJmRstrGU=", { codec, rng });
-const senders = new SlowSenders([], { after: () => undefined, onAbort: () => undefined });
+const senders = new SlowSenders();
 const transforms = newTransforms(
   { codec, jobs: pool, rng, lanes, kms, senders },
   {

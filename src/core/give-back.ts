@@ -1,0 +1,96 @@
+/**
+ * Chooses who gives units of a pool back while somebody waits for it. A cap for each user is not enough, because two
+ * users fill the pool. Only requests that wait for their own client are chosen: the others end by themselves (ADR 0040).
+ */
+import type { Client } from "./client-queue.ts";
+
+/** How long a request may wait for its client, if it can give its units back without failing, and if it cannot. */
+const PATIENCE_MS = { preempted: 200, cutOff: 2_000 };
+/** No request is cut off before somebody has been the next in line for this long. Until then the pool gets on. */
+const STARVED_MS = 1_000;
+/** Requests that wait for their clients may keep this fraction of a pool, less what a waiter needs. */
+const IDLE_MAX = 3 / 4;
+
+export interface Waiter {
+  readonly units: number;
+  readonly client: Client | undefined;
+  /** For how long it has been the next of its key. */
+  nextForMs: number;
+}
+
+/** What the holders of a pool have, by user and by key. */
+class Holdings {
+  private readonly units = new Map<string, number>();
+
+  add(client: Client, units: number): void {
+    this.units.set(client.user, this.ofUser(client) + units);
+    this.units.set(keyName(client), this.ofKey(client) + units);
+  }
+
+  ofUser(client: Client): number {
+    return this.units.get(client.user) ?? 0;
+  }
+
+  ofKey(client: Client): number {
+    return this.units.get(keyName(client)) ?? 0;
+  }
+
+  /** Whether the holder has more than the waiter even without `units`. Within a user, the keys are compared. */
+  exceeds(holder: Client, units: number, waiter: Client | undefined): boolean {
+    if (waiter === undefined) return this.ofUser(holder) > units;
+    if (waiter.user !== holder.user) return this.ofUser(holder) - units > this.ofUser(waiter);
+    return this.ofKey(holder) - units > this.ofKey(waiter);
+  }
+}
+
+function keyName({ user, key = "" }: Client): string {
+  return `${user}\n${key}`;
+}
+
+/** `held`: the units of each request, the oldest first. `waiters`: the next one of each key. */
+export function whoGivesBack(
+  capacity: number,
+  held: ReadonlyMap<Client, number>,
+  waiters: readonly Waiter[],
+): Client[] {
+  const holdings = new Holdings();
+  for (const [client, units] of held) holdings.add(client, units);
+
+  // The newest goes first: it loses the least, and old requests get finished.
+  const idle = [...held].filter(([client]) => isIdle(client)).reverse();
+  idle.sort(([a], [b]) => holdings.ofUser(b) - holdings.ofUser(a) || holdings.ofKey(b) - holdings.ofKey(a));
+
+  const wanted = waiters.reduce((most, { units }) => Math.max(most, units), 0);
+  let excess = idle.reduce((sum, [, units]) => sum + units, wanted - capacity * IDLE_MAX);
+
+  const starved = waiters.filter(({ nextForMs }) => nextForMs >= STARVED_MS);
+  const chosen: Client[] = [];
+  for (const [client, units] of idle) {
+    const isHarmless = client.preempt !== undefined;
+    if (excess <= 0 && !(isHarmless && isStalled(client))) continue;
+
+    // A client that is slow but gets on keeps its units from those who hold as much. Otherwise a crowd of such clients
+    // would end each other's requests, and none would finish.
+    const isOwed = (waiter: Waiter): boolean => isStalled(client) || holdings.exceeds(client, units, waiter.client);
+    if (!(isHarmless ? waiters : starved).some(isOwed)) continue;
+
+    chosen.push(client);
+    holdings.add(client, -units);
+    excess -= units;
+  }
+  return chosen;
+}
+
+function patienceOf({ preempt }: Client): number {
+  return preempt === undefined ? PATIENCE_MS.cutOff : PATIENCE_MS.preempted;
+}
+
+function isStalled(client: Client): boolean {
+  return (client.request?.stalledMs ?? 0) >= patienceOf(client);
+}
+
+/** One that can be preempted may also be stalled by another pool, whose holders wait for this one. */
+function isIdle(client: Client): boolean {
+  const isWaiting = (client.request?.waitedMs ?? 0) >= patienceOf(client);
+  return isWaiting || (client.preempt !== undefined && isStalled(client));
+}
