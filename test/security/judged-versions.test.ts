@@ -109,7 +109,12 @@ const deletion =
   (versionId: string): Sample =>
   (bucket, key) => {
     const entry = `<Object><Key>${key}</Key>${versionId}</Object>`;
-    return { method: "POST", path: `/${bucket}`, query: "delete", body: `<Delete>${entry}${entry}</Delete>` };
+    return {
+      method: "POST",
+      path: `/${bucket}`,
+      query: "delete",
+      body: `<Delete>${entry.repeat(versionId === "" ? 1 : 2)}</Delete>`,
+    };
   };
 const SELECT =
   "<SelectObjectContentRequest><Expression>select * from s3object</Expression><ExpressionType>SQL</ExpressionType><InputSerialization><CSV/></InputSerialization><OutputSerialization><CSV/></OutputSerialization></SelectObjectContentRequest>";
