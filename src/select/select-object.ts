@@ -134,6 +134,7 @@ async function readParquet(
   const source: Source = {
     sizeBytes,
     memory,
+    decoders: { pool: ctx.transforms.unpackBlocks, client: signal.client },
     async read(into, offset) {
       signal.throwIfAborted();
       await copyContent(opened, into, offset, signal.client);

@@ -192,6 +192,12 @@ const BANNED_CALLS: readonly Ban[] = [
     instead: "readChecked or openChecked (src/object/context/version-checks.ts)",
   },
   {
+    rule: "decoder without a budget",
+    pattern: /\b(?:create(?:Zstd|Brotli)Decompress|zstdDecompress(?:Sync)?|DecompressionStream)\b/g,
+    allowed: ["src/object/coding/decoders.ts", WEB],
+    instead: "decoded (src/object/coding/decoders.ts), which limits the window and counts it",
+  },
+  {
     rule: "own verdict",
     pattern: /\bprincipalNames\s*:/g,
     // The admin API and STS evaluate only their own actions. The console's verdicts merely grey out buttons.

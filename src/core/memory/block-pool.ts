@@ -124,6 +124,13 @@ export class BlockPool implements Lender {
     }
   }
 
+  /** Like `acquire`, for memory that the caller allocates itself. It counts against the pool until it is disposed. */
+  async reserve(bytes: number, client?: Client): Promise<Disposable> {
+    await this.budget.acquire(bytes, client);
+    this.makeRoom(0);
+    return { [Symbol.dispose]: () => this.budget.release(bytes, client) };
+  }
+
   /** Whether more than half of the pool is lent. While it is, new holders of a block must not wait for a client. */
   get isUnderPressure(): boolean {
     return this.lentBytes > this.capacityBytes * SCARCE;

@@ -3,14 +3,13 @@
  * streams are passed on unchanged. A stream takes a few MiB of a separate memory pool. The source is only read as fast
  * as the result.
  */
-import { createGunzip, createZstdDecompress } from "node:zlib";
 import type { Client } from "../../core/client-queue.ts";
 import { FormatError } from "../../core/format-error.ts";
 import { ByteReader } from "../../core/streams/byte-reader.ts";
 import type { ByteSink, ByteSource } from "../../core/streams/byte-stream.ts";
 import { pipeContent } from "../../core/streams/pipe-content.ts";
+import { decoded } from "../coding/decoders.ts";
 import { DECOMPRESS_BYTES, DecompressSink } from "../coding/decompress-sink.ts";
-import { throughTransform } from "../coding/transform-source.ts";
 import type { ObjectContext } from "../context/context.ts";
 import { ObjectError } from "../context/errors.ts";
 import { BZIP2_MEMORY_BYTES, decodeBzip2 } from "./bzip2-blocks.ts";
@@ -64,8 +63,9 @@ export async function unpackStream(
   const packing = packingOf(first);
   if (expected !== null && packing !== expected) throw broken(new FormatError(`the data are not ${expected}`));
   if (packing === null) return { next: () => whole.next(), [Symbol.asyncDispose]: () => Promise.resolve() };
-  if (packing === "gzip") return throughTransform(whole, createGunzip(), broken);
-  if (packing === "zstd") return throughTransform(whole, createZstdDecompress(), broken);
+  if (packing === "gzip" || packing === "zstd") {
+    return await decoded(packing, whole, broken, { pool: deps.transforms.unpackBlocks, client: deps.client });
+  }
 
   const decode = { lz4, s2, bzip2 }[packing];
   return pipeContent({ stream: (sink) => decode(deps, whole, sink).catch(rethrown(broken)) }, 0, 1);

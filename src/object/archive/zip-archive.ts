@@ -4,8 +4,6 @@
  * one block of content. Locations of members are cached (zip-members.ts). Permissions, versions, encryption and
  * conditions are those of the archive. Throws ObjectError. Source: docs/s3.md §4.21.
  */
-import type { Transform } from "node:stream";
-import { createInflateRaw, createZstdDecompress } from "node:zlib";
 import { DIGEST, Digest } from "../../codec/checksum.ts";
 import {
   DirectoryParser,
@@ -22,7 +20,7 @@ import {
 import { compareKeys } from "../../core/key-order.ts";
 import type { ByteSource } from "../../core/streams/byte-stream.ts";
 import { pipeContent } from "../../core/streams/pipe-content.ts";
-import { throughTransform } from "../coding/transform-source.ts";
+import { type DecoderBudget, decoded, type Format } from "../coding/decoders.ts";
 import type { ObjectContext } from "../context/context.ts";
 import { ObjectError } from "../context/errors.ts";
 import type { OpenedObject } from "../context/types.ts";
@@ -203,6 +201,7 @@ export async function openMember(
   ctx: ObjectContext,
   archive: Archive,
   member: MemberPlace,
+  budget?: DecoderBudget,
 ): Promise<ByteSource & AsyncDisposable> {
   requireReadable(member);
   const header = bytesOf(archive, member.offset, LOCAL_HEADER_BYTES);
@@ -211,23 +210,23 @@ export async function openMember(
 
   const stored = pipeContent(archive, start, member.storedBytes);
   const broken = (cause: unknown): Error => brokenArchive("a member is damaged", cause);
-  const inflate = decompressorOf(member.method);
-  const content = inflate === null ? stored : throughTransform(stored, inflate, broken);
+  const format = formatOf(member.method);
+  const content = format === null ? stored : await decoded(format, stored, broken, budget);
 
   const checked = new CheckedContent(new Digest(ctx.codec, DIGEST.crc32), content, member);
   return {
     next: () => checked.next(),
     async [Symbol.asyncDispose]() {
-      if (inflate !== null) await content[Symbol.asyncDispose]();
+      if (format !== null) await content[Symbol.asyncDispose]();
       await stored[Symbol.asyncDispose]();
     },
   };
 }
 
 /** Null for a member that is stored as it is. */
-function decompressorOf(method: number): Transform | null {
-  if (method === DEFLATED) return createInflateRaw();
-  return method === ZSTD ? createZstdDecompress() : null;
+function formatOf(method: number): Format | null {
+  if (method === DEFLATED) return "deflate";
+  return method === ZSTD ? "zstd" : null;
 }
 
 function requireReadable({ isEncrypted, method, storedBytes, sizeBytes }: MemberPlace): void {

@@ -61,7 +61,8 @@ export async function serveMember(
     return null;
   }
 
-  await using content = await openMember(call.objects, stored, member);
+  const budget = { pool: call.objects.transforms.unpackBlocks, client: call.signal.client };
+  await using content = await openMember(call.objects, stored, member, budget);
   const sink = call.response.start(200, headers, member.sizeBytes);
   for (let chunk = await content.next(); chunk !== null; chunk = await content.next()) await sink.write(chunk);
   await call.response.end();

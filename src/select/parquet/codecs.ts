@@ -2,14 +2,12 @@
  * Decompresses a page of a Parquet file into a buffer of the size that its header gives, and stops where the data would
  * exceed it. Throws SelectError. Source: the Parquet format, "Compression"; Snappy's format description.
  */
-import type { Transform } from "node:stream";
-import { createBrotliDecompress, createGunzip, createZstdDecompress } from "node:zlib";
 import { CompressionCodecs } from "hyparquet/src/constants.js";
 import { decodeLz4Block } from "../../codec/lz4.ts";
-import { throughTransform } from "../../object/coding/transform-source.ts";
+import { decoded, type Format } from "../../object/coding/decoders.ts";
 import { SelectError } from "../values/errors.ts";
 import { Cursor, damaged, tooLarge } from "./cursor.ts";
-import type { Pause } from "./source.ts";
+import type { Pause, Source } from "./source.ts";
 
 /** The bytes that are produced between two pauses. */
 const PIECE_BYTES = 64 * 1024;
@@ -18,10 +16,10 @@ const LZ4_BYTES_MAX = 8 * 1024 * 1024;
 export const UNCOMPRESSED = 0;
 
 /** Fills `out`. `codec` is the number in the column's metadata. */
-export async function decompress(codec: number, packed: Uint8Array, out: Uint8Array, pause: Pause): Promise<void> {
+export async function decompress(codec: number, packed: Uint8Array, out: Uint8Array, source: Source): Promise<void> {
   if (out.length === 0) return;
 
-  const options = { chunkSize: PIECE_BYTES };
+  const { pause } = source;
   const name: string = CompressionCodecs[codec] ?? `number ${codec}`;
   switch (name) {
     case "UNCOMPRESSED":
@@ -30,11 +28,11 @@ export async function decompress(codec: number, packed: Uint8Array, out: Uint8Ar
     case "SNAPPY":
       return await snappy(new Cursor(packed), out, pause);
     case "GZIP":
-      return await inThreads(createGunzip(options), packed, out, pause);
+      return await inThreads("gzip", packed, out, source);
     case "ZSTD":
-      return await inThreads(createZstdDecompress(options), packed, out, pause);
+      return await inThreads("zstd", packed, out, source);
     case "BROTLI":
-      return await inThreads(createBrotliDecompress(options), packed, out, pause);
+      return await inThreads("brotli", packed, out, source);
     case "LZ4_RAW":
       if (Math.max(packed.length, out.length) > LZ4_BYTES_MAX) throw tooLarge("an LZ4 page is longer than 8 MiB");
       if (decodeLz4Block(packed, out, 0, 0) !== out.length) throw wrongSize();
@@ -44,10 +42,15 @@ export async function decompress(codec: number, packed: Uint8Array, out: Uint8Ar
   }
 }
 
-async function inThreads(transform: Transform, packed: Uint8Array, out: Uint8Array, pause: Pause): Promise<void> {
+async function inThreads(
+  format: Format,
+  packed: Uint8Array,
+  out: Uint8Array,
+  { pause, decoders }: Source,
+): Promise<void> {
   const input = new Cursor(packed);
   const next = () => Promise.resolve(input.left === 0 ? null : input.take(Math.min(input.left, PIECE_BYTES)));
-  await using pieces = throughTransform({ next }, transform, (cause) => damaged("a page is damaged", cause));
+  await using pieces = await decoded(format, { next }, (cause) => damaged("a page is damaged", cause), decoders);
 
   let filled = 0;
   for (let piece = await pieces.next(); piece !== null; piece = await pieces.next()) {

@@ -117,14 +117,14 @@ export class PageReader {
     if (this.dictionary !== null) throw damaged("a column has two dictionaries");
 
     const bytes = this.allocate(plainBytes);
-    await decompress(this.chunk.codec, packed.bytes, bytes, this.source.pause);
+    await decompress(this.chunk.codec, packed.bytes, bytes, this.source);
     this.dictionary = await dictionaryOf(bytes, entries, this.leaf.element, this.source);
   }
 
   /** The levels are compressed with the values, and each has its length before it. */
   private async pageV1(header: z.infer<typeof DATA_V1>, packed: Cursor, plainBytes: number): Promise<Page> {
     const page = new Cursor(this.allocate(plainBytes));
-    await decompress(this.chunk.codec, packed.bytes, page.bytes, this.source.pause);
+    await decompress(this.chunk.codec, packed.bytes, page.bytes, this.source);
 
     const levels = (highest: number, encoding: number): Uint8Array => {
       if (highest === 0) return NO_BYTES;
@@ -144,7 +144,7 @@ export class PageReader {
     await copyInPieces(packed.take(page.at), page.bytes, this.source.pause);
 
     const codec = header.isCompressed ? this.chunk.codec : UNCOMPRESSED;
-    await decompress(codec, packed.take(packed.left), page.bytes.subarray(page.at), this.source.pause);
+    await decompress(codec, packed.take(packed.left), page.bytes.subarray(page.at), this.source);
     return await this.pageOf(header, repetition, definition, page);
   }
 

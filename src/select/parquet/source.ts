@@ -1,4 +1,5 @@
 /** What the parts of the Parquet reader need from the query that runs them. */
+import type { DecoderBudget } from "../../object/coding/decoders.ts";
 import type { QueryMemory } from "./query-memory.ts";
 
 /** Yields to other requests if this one has had its slice of time. Throws if the client has disconnected. */
@@ -12,4 +13,5 @@ export interface Source {
   processed(bytes: number): void;
   readonly pause: Pause;
   readonly memory: QueryMemory;
+  readonly decoders?: DecoderBudget;
 }
