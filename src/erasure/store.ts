@@ -78,6 +78,8 @@ export interface Staged extends AsyncDisposable {
   /** Bytes as stored. */
   readonly sizeBytes: number;
   readonly digests: StagedDigests;
+  /** Writes the bytes to the sink. Only for data that are not inline, and before a commit. */
+  stream(sink: ByteSink, offset: number, length: number): Promise<void>;
 }
 
 export type StagedDigests = DigestResult;

@@ -152,6 +152,13 @@ export class StagedShards implements Staged {
     return { key, k: this.k, m: this.current.parity, blockBytes: BLOCK_BYTES, places, parts: [] };
   }
 
+  stream(sink: ByteSink, offset: number, length: number): Promise<void> {
+    const { set, content, current } = this;
+    const folder = stagedFolder(current.op, current.dataDir);
+    const layout = { ...this.layoutIn(folder, folder.dataDir, current.holders), parts: content.parts };
+    return streamShards({ set, layout, waitsForAll: true, broken: new Set() }, offset, length, sink);
+  }
+
   /** Codes the data again until they have enough spare shards. Returns `quorums`. Throws QuorumError. */
   async makeRedundant(): Promise<Quorums> {
     for (;;) {

@@ -19,7 +19,7 @@ export type PressureAwareContent = Pick<VersionContent, "info" | "inline" | "str
 
 /** Fills `into` with the content from `offset` on. It holds no block afterwards. */
 export async function copyContent(
-  content: PressureAwareContent,
+  content: Omit<PressureAwareContent, "info">,
   into: Uint8Array,
   offset: number,
   client: Client | undefined,

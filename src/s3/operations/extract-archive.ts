@@ -1,6 +1,7 @@
 /**
- * PutObject of a tar archive that is extracted on arrival ("snowball"): each member becomes an object. If a member
- * fails, the request fails, but the objects before it remain. Source: docs/s3.md §4.22.
+ * PutObject of a tar archive that is extracted ("snowball"): each member becomes an object. If a signature or a checksum
+ * covers the archive, none is stored before that is verified. If a member fails, the request fails, but the objects
+ * before it remain. Source: docs/s3.md §4.22.
  */
 
 import { NO_LOCK } from "../../bucket/object-lock.ts";
@@ -14,6 +15,7 @@ import { headBucket } from "../../object/buckets.ts";
 import { checkKey } from "../../object/context/names.ts";
 import type { Encryption, ObjectBody } from "../../object/context/types.ts";
 import { putObject as put } from "../../object/put-object.ts";
+import { spoolBody } from "../../object/spool-body.ts";
 import { type Call, pausesOf, reply, type S3Reply } from "../call/call.ts";
 import { encryptionFrom } from "../call/encryption-headers.ts";
 import {
@@ -63,17 +65,31 @@ export async function extractArchive(call: Call): Promise<S3Reply> {
     encryption: encryptionFrom(call),
   };
 
-  {
-    await using content = await unpackStream({ ...call.objects, client: call.signal.client }, hashed, notUnpackable);
-    const archive = new TarReader(content, pausesOf(call));
-    await extractAll(call, archive, options);
-    await skipRest(content); // zero blocks at the end
+  const finish = async (): Promise<S3Reply> => {
+    await skipRest(hashed);
+    const digests = digest.final();
+    body.verify(digests);
+    return reply(200, { ETag: quoted(Buffer.from(digests.md5).toString("hex")) });
+  };
+
+  const { payload } = call.identity;
+  const isCovered = body.digests !== 0 || (payload.kind === "chunked" && payload.signed !== null);
+  if (!isCovered) {
+    await extractFrom(call, hashed, options);
+    return await finish();
   }
 
-  await skipRest(hashed);
-  const digests = digest.final();
-  body.verify(digests);
-  return reply(200, { ETag: quoted(Buffer.from(digests.md5).toString("hex")) });
+  const target = { bucket: call.bucket, key: call.key, by: call };
+  await using spooled = await spoolBody(call.objects, target, hashed, body.sizeBytes);
+  const verified = await finish();
+  await extractFrom(call, spooled, options);
+  return verified;
+}
+
+async function extractFrom(call: Call, packed: ByteSource, options: Options): Promise<void> {
+  await using content = await unpackStream({ ...call.objects, client: call.signal.client }, packed, notUnpackable);
+  await extractAll(call, new TarReader(content, pausesOf(call)), options);
+  await skipRest(content); // zero blocks at the end
 }
 
 async function skipRest(source: ByteSource): Promise<void> {
@@ -82,7 +98,7 @@ async function skipRest(source: ByteSource): Promise<void> {
 }
 
 function notUnpackable(cause: unknown): WireError {
-  return new WireError("BadRequest", "The archive cannot be decompressed.", {}, { cause });
+  return new WireError("BadRequest", "The archive is damaged, or needs a window of more than 8 MiB.", {}, { cause });
 }
 
 interface Options {
