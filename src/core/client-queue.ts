@@ -20,7 +20,7 @@ export interface Client {
 export interface ClientRequest {
   /** For how long it has been waiting for its client whenever it was looked at. */
   readonly waitedMs: number;
-  /** For how long it has hardly received or sent anything. */
+  /** For how long it has hardly received or sent anything, if its client is slow. Otherwise 0. */
   readonly stalledMs: number;
   /** Has `reclaim` of the pool called regularly. */
   borrowsFrom(pool: Reclaimable): void;

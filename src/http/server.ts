@@ -340,7 +340,9 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
   private knownClient: Client | null = null;
   private signer: Revocable | null = null;
   waitedMs = 0;
-  stalledMs = 0;
+  private quietMs = 0;
+  /** Whether it has ever waited for its client at two looks in a row. */
+  private hasSlowClient = false;
   /** Bytes received and sent until the last look. */
   private movedBytes = 0;
 
@@ -379,13 +381,19 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
     this.signer = signer;
   }
 
+  /** A copy moves no bytes either, and is not stalled. */
+  get stalledMs(): number {
+    return this.hasSlowClient ? this.quietMs : 0;
+  }
+
   look(): void {
     const { content, connection, response } = this;
     const isWaiting = content?.awaitsClient === true || connection.onDrain !== null;
     this.waitedMs = isWaiting ? this.waitedMs + LOOK_MS : 0;
+    this.hasSlowClient ||= this.waitedMs > LOOK_MS;
 
     const movedBytes = this.receivedBytes + response.bytesSent;
-    this.stalledMs = movedBytes - this.movedBytes < STALLED_BYTES ? this.stalledMs + LOOK_MS : 0;
+    this.quietMs = movedBytes - this.movedBytes < STALLED_BYTES ? this.quietMs + LOOK_MS : 0;
     this.movedBytes = movedBytes;
 
     // Between its body and its response a request is left alone. Its commit checks the key.

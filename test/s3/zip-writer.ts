@@ -1,5 +1,7 @@
 /** Zip archives for tests: stored and deflated members, folders, links, zip64. Written independently of src. */
-import { crc32, deflateRawSync } from "node:zlib";
+import { crc32, deflateRawSync, zstdCompressSync } from "node:zlib";
+
+const PACKERS: Readonly<Record<number, (content: Uint8Array) => Buffer>> = { 8: deflateRawSync, 93: zstdCompressSync };
 
 export interface Packed {
   readonly name: string;
@@ -33,7 +35,7 @@ export function zipOf(members: readonly Packed[], { prefix, comment = "", zip64 
   for (const member of members) {
     const content = Buffer.from(member.content ?? "");
     const method = member.method ?? 8;
-    const stored = method === 8 ? deflateRawSync(content) : content;
+    const stored = PACKERS[method]?.(content) ?? content;
     const name = Buffer.from(member.name, "utf8");
     records.push(recordOf(member, { name, method, storedBytes: stored.length, content, offset: at }));
     const local = Buffer.alloc(30);
