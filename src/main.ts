@@ -24,6 +24,7 @@ import { StorageClassError } from "./config/storage-class.ts";
 import { BUILD } from "./config/version.ts";
 import { versionsText } from "./core/build.ts";
 import { OperatingError } from "./core/errors.ts";
+import { withEscapedControls } from "./core/formats/visible-name.ts";
 import { KmsError } from "./kms/kms.ts";
 import { bannerText, hasBanner } from "./node/banner/banner.ts";
 import { type Assignment, WORKER_COMMAND } from "./node/processes/messages.ts";
@@ -125,7 +126,7 @@ async function serveSftp(): Promise<void> {
 }
 
 function print(text: string): void {
-  process.stdout.write(text);
+  process.stdout.write(withEscapedControls(text));
 }
 
 /** Reports wrong arguments or settings. Exit code 2 tells supervisors that a restart would not help. */
@@ -329,7 +330,7 @@ function explanationOf(error: unknown): string {
 }
 
 function fail(error: unknown): void {
-  process.stderr.write(`sherd: ${explanationOf(error)}\n`);
+  process.stderr.write(`sherd: ${withEscapedControls(explanationOf(error))}\n`);
   process.exit(exitCodeOf(error));
 }
 

@@ -3,7 +3,7 @@
 import { UsageError } from "../config/usage-error.ts";
 import { parseGoDuration } from "../core/formats/go-time.ts";
 import { parseStrictJson, RepeatedNameError } from "../core/formats/strict-json.ts";
-import { withVisibleControls } from "../core/formats/visible-name.ts";
+import { withEscapedControls, withVisibleControls } from "../core/formats/visible-name.ts";
 import { messageOf } from "../core/message-of.ts";
 import { Progress } from "../observe/progress.ts";
 import { RemoteError } from "../remote/errors.ts";
@@ -73,12 +73,17 @@ export class Call {
     return Number(days) * DAY_MS + restMs;
   }
 
-  /** Returns the test of --older-than and --newer-than. */
+  /** Returns the test of --older-than and --newer-than. It throws ClientError if the age is not known. */
   ageFilter(): (entry: { readonly modTimeMs: number }) => boolean {
     const nowMs = this.shell.clock.nowMs();
     const beforeMs = nowMs - (this.durationMs("older-than") ?? Number.NEGATIVE_INFINITY);
     const afterMs = nowMs - (this.durationMs("newer-than") ?? Number.POSITIVE_INFINITY);
-    return ({ modTimeMs }) => modTimeMs <= beforeMs && modTimeMs > afterMs;
+    if (!this.has("older-than") && !this.has("newer-than")) return () => true;
+
+    return ({ modTimeMs }) => {
+      if (Number.isNaN(modTimeMs)) throw new ClientError("the server does not tell the object's age");
+      return modTimeMs <= beforeMs && modTimeMs > afterMs;
+    };
   }
 
   /** Reads a small document. `-` is standard input. */
@@ -107,7 +112,7 @@ export class Call {
     if (lines.length === 0) return;
 
     this.progress.end();
-    await this.shell.write(`${lines.join("\n")}\n`);
+    await this.shell.write(`${withEscapedControls(lines.join("\n"))}\n`);
   }
 
   warn(message: string): void {

@@ -367,3 +367,30 @@ describe("with a server that misbehaves", () => {
     expect({ code, methods: [...methods] }).toEqual({ code: exitCode, methods: ["begin", "PUT", "DELETE"] });
   });
 });
+
+test("an object without a time is copied, and a filter by age fails for it", async () => {
+  respond = () => new Response("content");
+
+  expect((await mc("cp fake/bucket/ageless ~/ageless")).code).toBe(0);
+  expect(readFileSync(join(home, "ageless"), "utf8")).toBe("content");
+  expect((await mc("cp --older-than 1d fake/bucket/ageless ~/aged")).error).toContain("age");
+});
+
+test("no command prints a control character of a key", async () => {
+  const key = "a\u007f\u009b\u202eb";
+  await server.call("PUT", "/controls");
+  await server.call("PUT", `/controls/${encodeURIComponent(key)}`);
+
+  const words = [...PROGRAM, "inspect", `http://${server.host}:${server.port}`, `controls/${key}`];
+  const env = {
+    ...process.env,
+    SHERD_ROOT_USER: KEYS.user,
+    SHERD_ROOT_PASSWORD: KEYS.secret,
+    MINIO_REGION: "eu-west-1",
+  };
+  const inspected = await new Response(Bun.spawn(words, { env, stderr: "inherit" }).stdout).text();
+  const listed = await ok("ls --json s/controls");
+
+  expect(JSON.parse(listed).key).toBe(key);
+  for (const output of [inspected, listed]) expect(output).toContain("a\\u007f\\u009b\\u202eb");
+});

@@ -59,7 +59,8 @@ function isDue(call: Call, { source, target }: Pair): boolean {
   if (!call.has("overwrite")) return false;
 
   const hasSameEtag = source.etag !== undefined && source.etag === target.etag;
-  return source.size !== target.size || (!hasSameEtag && Math.floor(source.modTimeMs) > target.modTimeMs);
+  const isNoNewer = Math.floor(source.modTimeMs) <= target.modTimeMs; // false if a time is not known
+  return source.size !== target.size || !(hasSameEtag || isNoNewer);
 }
 
 async function* pairsOf(call: Call, from: Place, to: Place): AsyncGenerator<Pair> {
