@@ -1,6 +1,6 @@
 /**
  * ClientQueue is a fair queue for a scarce resource: round-robin across users, then across a user's keys, then across a
- * key's addresses, and FIFO within an address. A client with a thousand connections gets no more than a client with one.
+ * key's addresses, and FIFO within an address. A client with a thousand connections gains nothing by them.
  */
 
 /** The client on whose behalf something is done. */

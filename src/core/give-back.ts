@@ -1,6 +1,6 @@
 /**
  * Chooses who gives units of a pool back while somebody waits for it. A cap for each user is not enough, because two
- * users fill the pool. Only requests that wait for their own client are chosen: the others end by themselves (ADR 0040).
+ * users fill the pool. Only requests that wait for their own client are chosen: the others end anyway (ADR 0040).
  */
 import type { Client } from "./client-queue.ts";
 

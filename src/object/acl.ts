@@ -9,9 +9,8 @@ import { notFound } from "./context/errors.ts";
 import { expiryOfVersion, requireAlive } from "./context/expiry.ts";
 import { checkKey } from "./context/names.ts";
 import type { TaggingRequest, VersionInfo } from "./context/types.ts";
-import { readChecked } from "./context/version-checks.ts";
 import { versionInfo } from "./context/version-info.ts";
-import { requireVisible } from "./get-object.ts";
+import { readChecked, requireVisible } from "./get-object.ts";
 import { patchVersion } from "./patch-version.ts";
 
 /**

@@ -29,9 +29,9 @@ import type {
   ObjectBody,
   PutObjectResult,
 } from "./context/types.ts";
-import { openChecked } from "./context/version-checks.ts";
 import { actualSize } from "./context/version-info.ts";
 import { copiedMetadata } from "./copy-object.ts";
+import { openChecked } from "./get-object.ts";
 import { putObject } from "./put-object.ts";
 
 /**

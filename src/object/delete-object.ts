@@ -17,11 +17,10 @@ import { ZERO_ID } from "./context/null-versions.ts";
 import { evaluateWriteConditions, hasWriteConditions, preconditionFailed } from "./context/precondition.ts";
 import { tombstoneOf } from "./context/replication-meta.ts";
 import type { Conditions, DeleteObjectRequest, DeleteObjectResult, Permit } from "./context/types.ts";
-import { requireChangeable } from "./context/version-checks.ts";
 import { actualSize, modTimeMs } from "./context/version-info.ts";
 import { hasObjectLock, locked, requireReplaceable } from "./object-lock.ts";
 import { NULL_VERSION } from "./put-object.ts";
-import { VersionWrite } from "./write-version.ts";
+import { requireChangeable, VersionWrite } from "./write-version.ts";
 
 /** Deletes a version or adds a delete marker, and reports which. Throws ObjectError or QuorumError. */
 export async function deleteObject(

@@ -14,8 +14,7 @@ import { expiryOfVersion, requireAlive } from "./context/expiry.ts";
 import { checkKey } from "./context/names.ts";
 import { evaluateReadConditions, isNotModified, preconditionFailed } from "./context/precondition.ts";
 import { replicationStatusOf } from "./context/replication-meta.ts";
-import type { OpenedObject, OpenObjectRequest, VersionInfo } from "./context/types.ts";
-import { openChecked, readChecked } from "./context/version-checks.ts";
+import type { ObjectTarget, OpenedObject, OpenObjectRequest, VersionInfo } from "./context/types.ts";
 import { modTimeMs } from "./context/version-info.ts";
 
 /**
@@ -115,4 +114,54 @@ export function requireVisible(version: StoredVersion, versionId: string | undef
     named,
     replication: replicationStatusOf(version.metaSys),
   });
+}
+
+// ---- the only way for an operation to read a version: a verdict counts only for the version that it has seen
+
+type Place = Pick<ObjectTarget, "bucket" | "key"> & { readonly versionId?: string | undefined };
+
+/** Like `Store.readVersion`. Throws if the request of this context may not use the version. */
+export function readChecked(ctx: ObjectContext, place: Place): Promise<StoredVersion | null> {
+  const reading = ctx.store.readVersion(place.bucket, place.key, place.versionId);
+  return ctx.versionChecks === undefined ? reading : checkedVersion(ctx, place, reading);
+}
+
+/** Like `Store.openVersion`. Throws if the request of this context may not use the version. */
+export function openChecked(ctx: ObjectContext, place: Place): Promise<VersionReader | null> {
+  const opening = ctx.store.openVersion(place.bucket, place.key, place.versionId);
+  return ctx.versionChecks === undefined ? opening : checkedReader(ctx, place, opening);
+}
+
+async function checkedVersion(
+  ctx: ObjectContext,
+  place: Place,
+  reading: Promise<StoredVersion | null>,
+): Promise<StoredVersion | null> {
+  const version = await reading;
+  if (version !== null) requireReadable(ctx, place, version);
+  return version;
+}
+
+async function checkedReader(
+  ctx: ObjectContext,
+  place: Place,
+  opening: Promise<VersionReader | null>,
+): Promise<VersionReader | null> {
+  const reader = await opening;
+  try {
+    if (reader !== null) requireReadable(ctx, place, reader.version);
+    return reader;
+  } catch (error) {
+    await reader?.[Symbol.asyncDispose]();
+    throw error;
+  }
+}
+
+function requireReadable({ versionChecks = [] }: ObjectContext, place: Place, version: StoredVersion): void {
+  if (version.isDeleteMarker) return; // the request fails as for a missing key
+
+  // A copy onto itself has verdicts on two versions. If none is on this one, all count: it may not be used unjudged.
+  const onKey = versionChecks.filter(({ bucket, key }) => bucket === place.bucket && key === place.key);
+  const onVersion = onKey.filter(({ versionId }) => versionId === place.versionId);
+  for (const check of onVersion.length > 0 ? onVersion : onKey) check.require(version);
 }

@@ -12,8 +12,7 @@ import {
   restoredUntilMs,
 } from "./context/remote-data.ts";
 import type { TaggingRequest } from "./context/types.ts";
-import { readChecked } from "./context/version-checks.ts";
-import { requireVisible } from "./get-object.ts";
+import { readChecked, requireVisible } from "./get-object.ts";
 import { patchVersion } from "./patch-version.ts";
 
 /** Returns true if a copy was there already, and only its expiry has changed. Throws ObjectError. */

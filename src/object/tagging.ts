@@ -8,9 +8,8 @@ import { expiryOfVersion, requireAlive } from "./context/expiry.ts";
 import { checkKey } from "./context/names.ts";
 import { changeTimeEntry } from "./context/replication-meta.ts";
 import type { TaggingRequest, VersionInfo } from "./context/types.ts";
-import { readChecked } from "./context/version-checks.ts";
 import { TAGGING_KEY, versionInfo } from "./context/version-info.ts";
-import { requireVisible } from "./get-object.ts";
+import { readChecked, requireVisible } from "./get-object.ts";
 import { patchVersion } from "./patch-version.ts";
 
 /** Returns the version with its tags. Throws ObjectError for a delete marker, because it has no tags. */

@@ -26,7 +26,6 @@ import { type RemoteData, remoteDataOf } from "./context/remote-data.ts";
 import { changeBy } from "./context/replica-sender.ts";
 import { isTombstone } from "./context/replication-meta.ts";
 import type { ObjectTarget, Permit } from "./context/types.ts";
-import { hasVersionChecks, requireChangeable } from "./context/version-checks.ts";
 
 /** Attempts for a write that conflicts with a bucket deletion or a permission change. */
 const ATTEMPTS = 3;
@@ -292,4 +291,23 @@ function lacksBucket(error: unknown): boolean {
 /** A batch that was cut to one version for a hook still reports which versions it has removed. */
 function reported(kind: VersionChange["kind"], committed: Committed): Committed {
   return kind === "delete-versions" ? { removed: [committed.versionId], ...committed } : committed;
+}
+
+/** Whether a change must read the key under its lock, for `requireChangeable`. */
+function hasVersionChecks(permit: Permit | undefined): boolean {
+  return (permit?.versionChecks?.length ?? 0) > 0;
+}
+
+/** Throws if the caller may not change the key as it is now. Call it under the key's lock. */
+export function requireChangeable({ bucket, key, by }: ObjectTarget, versionOf: VersionLookup): void {
+  for (const check of by.permit?.versionChecks ?? []) {
+    if (check.bucket !== bucket || check.key !== key) continue;
+
+    const version = check.versionId === undefined ? versionOf.all().find(isShown) : versionOf(check.versionId);
+    check.require(version?.isDeleteMarker === false ? version : null);
+  }
+}
+
+function isShown(version: StoredVersion): boolean {
+  return !version.isPurged;
 }

@@ -163,7 +163,7 @@ async function run(
   return { action, result };
 }
 
-/** A second `Policy`, a `policy` or AWS's `PolicyArns` would be dropped, and the session have all rights of its user. */
+/** A second `Policy`, a `policy` or AWS's `PolicyArns` would be dropped, and the session be unrestricted. */
 function refuseIgnoredPolicies(fields: readonly (readonly [string, string])[], form: Form): void {
   for (const [name, value] of fields) {
     const isUsed = name === "Policy" && value === form.get(name);

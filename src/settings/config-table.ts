@@ -1,7 +1,8 @@
 /**
  * The sub-systems of the server's configuration with their keys and defaults, named as in MinIO. Unknown names are
  * refused. `identity_*` takes effect after a restart, event targets at once. Those that have no effect state that in
- * their description; they are kept because MinIO reads the same document, and refuse changes that matter. Source: docs/admin.md §4.
+ * their description; they are kept because MinIO reads the same document, and refuse changes that matter.
+ * Source: docs/admin.md §4.
  */
 import { redactWebhook } from "../core/formats/url-secrets.ts";
 

@@ -60,7 +60,7 @@ interface Request extends Options {
   readonly path: string;
 }
 
-/** Each hostile caller sends `count` requests with `sentBytes` of the body, and reads nothing. Returns the rest of it. */
+/** Each hostile caller sends `count` requests with `sentBytes` of the body, and reads nothing. Returns the rest. */
 async function attack({ method, path, ...options }: Request, count: number, sentBytes: number): Promise<Uint8Array> {
   let rest: Uint8Array = new Uint8Array(0);
   for (const user of HOSTILE) {

@@ -180,7 +180,7 @@ const BANNED_CALLS: readonly Ban[] = [
     pattern: /\bstore\s*\.(?:read(?:All)?Versions?|open(?:Version|Key))\s*\(/g,
     within: ["src/object/", "src/s3/", "src/select/", "src/links/"],
     allowed: [
-      "src/object/context/version-checks.ts",
+      "src/object/get-object.ts",
       // These read for a verdict, or ask for one on what they have read.
       "src/s3/auth/access-facts.ts",
       "src/object/coding/listed-metadata.ts",
@@ -188,8 +188,10 @@ const BANNED_CALLS: readonly Ban[] = [
       "src/object/coding/listed-etags.ts",
       "src/object/context/known-etag.ts",
       "src/object/displace-null.ts",
+      // Lifecycle rules act for no user.
+      "src/object/expire-key.ts",
     ],
-    instead: "readChecked or openChecked (src/object/context/version-checks.ts)",
+    instead: "readChecked or openChecked (src/object/get-object.ts)",
   },
   {
     rule: "decoder without a budget",

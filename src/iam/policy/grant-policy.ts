@@ -64,7 +64,7 @@ export function policyOf(grants: readonly Grant[]): { Version: string; Statement
   return { Version: "2012-10-17", Statement };
 }
 
-/** Returns the grants of which `policyOf` makes this document, with or without its Deny. Null if it says anything else. */
+/** Returns the grants of which `policyOf` makes this document, with or without its Deny. Otherwise null. */
 export function grantsIn(document: unknown): Grant[] | null {
   const statements = [(document as { Statement?: (Partial<Statement> | null)[] } | null)?.Statement ?? []].flat();
 

@@ -182,7 +182,7 @@ export interface Permit {
 
 /**
  * A verdict that depends on a version's tags, ACL or existence. The key can be overwritten after the verdict, so it is
- * made again on the version that is opened, and under the key's lock (context/version-checks.ts).
+ * made again on the version that is opened (get-object.ts), and under the key's lock (write-version.ts).
  */
 export interface VersionCheck {
   readonly bucket: string;

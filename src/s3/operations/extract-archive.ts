@@ -1,7 +1,7 @@
 /**
- * PutObject of a tar archive that is extracted ("snowball"): each member becomes an object. If a signature or a checksum
- * covers the archive, none is stored before that is verified. If a member fails, the request fails, but the objects
- * before it remain. Source: docs/s3.md §4.22.
+ * PutObject of a tar archive that is extracted ("snowball"): each member becomes an object. If a signature or a
+ * checksum covers the archive, none is stored before that is verified. If a member fails, the request fails, but the
+ * objects before it remain. Source: docs/s3.md §4.22.
  */
 
 import { NO_LOCK } from "../../bucket/object-lock.ts";
@@ -9,13 +9,13 @@ import { DIGEST, Digest } from "../../codec/checksum.ts";
 import { OperatingError } from "../../core/errors.ts";
 import { trimEndOf } from "../../core/formats/trim.ts";
 import type { ByteSource } from "../../core/streams/byte-stream.ts";
+import { spoolBody } from "../../object/archive/spool-body.ts";
 import { unpackStream } from "../../object/archive/unpack-stream.ts";
 import { auditObject } from "../../object/audit.ts";
 import { headBucket } from "../../object/buckets.ts";
 import { checkKey } from "../../object/context/names.ts";
 import type { Encryption, ObjectBody } from "../../object/context/types.ts";
 import { putObject as put } from "../../object/put-object.ts";
-import { spoolBody } from "../../object/spool-body.ts";
 import { type Call, pausesOf, reply, type S3Reply } from "../call/call.ts";
 import { encryptionFrom } from "../call/encryption-headers.ts";
 import {

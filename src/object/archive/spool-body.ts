@@ -4,13 +4,13 @@
  */
 
 import { createCipheriv } from "node:crypto";
-import type { Cancellation } from "../core/cancellation.ts";
-import type { ByteSource } from "../core/streams/byte-stream.ts";
-import type { Staged } from "../erasure/store.ts";
-import { copyContent } from "./coding/pressure-aware-content.ts";
-import { bucketOf, type ObjectContext } from "./context/context.ts";
-import type { ObjectTarget } from "./context/types.ts";
-import { beginWrite } from "./write-version.ts";
+import type { Cancellation } from "../../core/cancellation.ts";
+import type { ByteSource } from "../../core/streams/byte-stream.ts";
+import type { Staged } from "../../erasure/store.ts";
+import { copyContent } from "../coding/pressure-aware-content.ts";
+import { bucketOf, type ObjectContext } from "../context/context.ts";
+import { reserveQuota } from "../context/quota.ts";
+import type { ObjectTarget } from "../context/types.ts";
 
 /** Pieces end where blocks end, so that a block is read once. */
 const PIECE_BYTES = 1024 * 1024;
@@ -21,12 +21,11 @@ const PIECE_BYTES = 1024 * 1024;
  */
 export async function spoolBody(
   ctx: ObjectContext,
-  target: ObjectTarget,
+  { bucket, key, by }: ObjectTarget,
   body: ByteSource,
   sizeBytes: number,
 ): Promise<ByteSource & AsyncDisposable> {
-  const { bucket, key, by } = target;
-  using _ = await beginWrite(ctx, await bucketOf(ctx, bucket), target, sizeBytes);
+  using _ = await reserveQuota(ctx, await bucketOf(ctx, bucket), sizeBytes);
 
   // What is made of the body may be encrypted, so it must not lie on the drives in the clear. Nobody stores this key.
   const secret = ctx.rng.fill(new Uint8Array(32));
