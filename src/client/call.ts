@@ -78,7 +78,7 @@ export class Call {
     const nowMs = this.shell.clock.nowMs();
     const beforeMs = nowMs - (this.durationMs("older-than") ?? Number.NEGATIVE_INFINITY);
     const afterMs = nowMs - (this.durationMs("newer-than") ?? Number.POSITIVE_INFINITY);
-    if (!this.has("older-than") && !this.has("newer-than")) return () => true;
+    if (this.text("older-than") === undefined && this.text("newer-than") === undefined) return () => true;
 
     return ({ modTimeMs }) => {
       if (Number.isNaN(modTimeMs)) throw new ClientError("the server does not tell the object's age");

@@ -378,16 +378,11 @@ test("an object without a time is copied, and a filter by age fails for it", asy
 
 test("no command prints a control character of a key", async () => {
   const key = "a\u007f\u009b\u202eb";
-  await server.call("PUT", "/controls");
-  await server.call("PUT", `/controls/${encodeURIComponent(key)}`);
+  await ok("mb s/controls");
+  await ok(`pipe s/controls/${key}`, "content");
 
-  const words = [...PROGRAM, "inspect", `http://${server.host}:${server.port}`, `controls/${key}`];
-  const env = {
-    ...process.env,
-    SHERD_ROOT_USER: KEYS.user,
-    SHERD_ROOT_PASSWORD: KEYS.secret,
-    MINIO_REGION: "eu-west-1",
-  };
+  const words = [...PROGRAM, "inspect", `s/controls/${key}`];
+  const env = { ...process.env, ...environment() };
   const inspected = await new Response(Bun.spawn(words, { env, stderr: "inherit" }).stdout).text();
   const listed = await ok("ls --json s/controls");
 
