@@ -141,6 +141,7 @@ const BATCH_NOTIFICATIONS: Subject = {
         objects: { clock },
         log: silentLog(clock),
         loops: new Loops(clock, silentLog(clock)),
+        destinations: { allows: () => true },
         store,
         transport,
       };
