@@ -25,7 +25,7 @@ import { NO_RESERVATION, type QuotaReservation, reserveQuota } from "./context/q
 import { type RemoteData, remoteDataOf } from "./context/remote-data.ts";
 import { changeBy } from "./context/replica-sender.ts";
 import { isTombstone } from "./context/replication-meta.ts";
-import type { ObjectTarget, Permit } from "./context/types.ts";
+import type { ObjectTarget } from "./context/types.ts";
 
 /** Attempts for a write that conflicts with a bucket deletion or a permission change. */
 const ATTEMPTS = 3;
@@ -57,36 +57,20 @@ export function beginWrite(
     : new VersionWrite(ctx, bucket, target, reservation);
 }
 
-/** Something that the caller's permissions depend on has changed while its write waited for the key's lock. */
-class PermitOutdated extends Error {}
+/** What keeps a commit from being made, and can be cleared outside the key's lock. */
+type Obstacle =
+  /** Something that the caller's permissions depend on has changed. Checking them again may read from drives. */
+  | { readonly kind: "outdated permit" }
+  /** The change would drop the only references to these objects in tiers, which the tier journal must have first. */
+  | { readonly kind: "unreleased data"; readonly remotes: readonly RemoteData[] }
+  /** Drives lack the bucket's directory. */
+  | { readonly kind: "missing bucket" };
 
-/** The change would drop the only references to these objects in tiers. */
-class Unreleased extends Error {
-  constructor(readonly remotes: readonly RemoteData[]) {
+/** Thrown under the key's lock, before anything is sent to the drives. */
+class Postponed extends Error {
+  constructor(readonly obstacle: Obstacle) {
     super();
   }
-}
-
-/**
- * Wraps a commit so that it happens only while the caller is still authorized. `commit` calls `guard` under the key's
- * lock. The permission checks may read from drives, so they run outside the lock, and the commit is then restarted.
- */
-function withPermit<T>(permit: Permit | undefined, commit: (guard?: () => void) => Promise<T>): () => Promise<T> {
-  if (permit === undefined) return commit;
-
-  return async () => {
-    for (let attempt = 1; ; attempt++) {
-      if (!permit.isCurrent()) await permit.renew();
-      try {
-        return await commit(() => {
-          // Permission changes for other users must not starve this write. A revoked key throws on every attempt.
-          if (!permit.isCurrent() && attempt < ATTEMPTS) throw new PermitOutdated();
-        });
-      } catch (error) {
-        if (!(error instanceof PermitOutdated)) throw error;
-      }
-    }
-  };
 }
 
 /** One change of one key. Changes that add no content are constructed directly, others by `beginWrite`. */
@@ -160,11 +144,11 @@ export class VersionWrite implements Disposable {
     }
     this.reservation.committing();
 
-    const commit = (guard?: () => void): Promise<Committed | null> =>
+    const commit = (isGuarded: boolean): Promise<Committed | null> =>
       send(
         reads === "none" && (hasTiers || hasVersionChecks(by.permit)) ? "latest" : reads,
         (current, versionOf, ...extra) => {
-          guard?.();
+          if (isGuarded && by.permit?.isCurrent() === false) throw new Postponed({ kind: "outdated permit" });
           if (hasVersionChecks(by.permit)) requireChangeable(this.target, versionOf);
           if (reads !== "none") before = current;
           const visible = reads === "latest" ? this.unlessExpired(current) : (before ?? null);
@@ -180,8 +164,7 @@ export class VersionWrite implements Disposable {
         },
       );
 
-    const permitted = this.withReleases(withPermit(by.permit, commit));
-    const committed = await permitted().catch((error: unknown) => this.again(error, permitted));
+    const committed = await this.retrying(commit);
     if (committed === null) {
       if (before === null) await store.clearAbsent(this.target.bucket, key); // a delete of nothing
       return null;
@@ -228,7 +211,7 @@ export class VersionWrite implements Disposable {
     return isExpired(this.ctx, expiryOfVersion(this.ctx, this.bucket, this.target.key, latest)) ? null : latest;
   }
 
-  /** Throws Unreleased if the change would drop a reference to data in a tier that the tier journal does not have. */
+  /** Throws Postponed if the change would drop a reference to data in a tier that the tier journal does not have. */
   private requireReleased(change: VersionChange, current: StoredVersion | null, versionOf: VersionLookup): void {
     if (change.kind === "patch" || change.kind === "patch-versions") return;
     const remotes = (change.kind === "delete-versions" ? change.versionIds : [change.versionId]).flatMap((id) => {
@@ -236,39 +219,51 @@ export class VersionWrite implements Disposable {
       const remote = version === null ? null : remoteDataOf(version);
       return remote === null || this.released?.has(remote.name) === true ? [] : [remote];
     });
-    if (remotes.length > 0) throw new Unreleased(remotes);
-  }
-
-  /** Wraps a commit: data in a tier are journaled outside the key's lock, and the commit is then restarted. */
-  private withReleases<T>(commit: () => Promise<T>): () => Promise<T> {
-    const attempt = (): Promise<T> =>
-      commit().catch(async (error: unknown) => {
-        if (!(error instanceof Unreleased)) throw error;
-        const settle = await this.ctx.hooks.tiers.release(this.target, error.remotes);
-        this.released = new Set([...(this.released ?? []), ...error.remotes.map(({ name }) => name)]);
-        return await attempt().finally(settle);
-      });
-    return attempt;
+    if (remotes.length > 0) throw new Postponed({ kind: "unreleased data", remotes });
   }
 
   /**
-   * Retries a commit that drives rejected for lack of the bucket, after recreating its directories. Rethrows any other
-   * error, and throws NoSuchBucket if the bucket was deleted.
+   * Repeats `commit` for as long as it meets an obstacle that can be cleared. Throws NoSuchBucket if the bucket was
+   * deleted. `isGuarded`: the attempt must end if the permit is outdated.
    */
-  private async again<T>(first: unknown, commit: () => Promise<T>): Promise<T> {
-    let error = first;
-    for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
-      if (!lacksBucket(error)) break;
-      if (!(await this.ctx.buckets.keep(this.target.bucket))) throw noSuchBucket(this.target.bucket);
-      this.bucket = (await this.ctx.buckets.get(this.target.bucket)) ?? this.bucket;
+  private async retrying<T>(commit: (isGuarded: boolean) => Promise<T>): Promise<T> {
+    const { permit } = this.target.by;
+    const settlers: (() => void)[] = [];
+    const met = { "outdated permit": 0, "unreleased data": 0, "missing bucket": 0 };
 
-      try {
-        return await commit();
-      } catch (next) {
-        error = next;
+    try {
+      for (;;) {
+        if (permit?.isCurrent() === false) await permit.renew();
+        try {
+          // Permission changes for other users must not starve this write. A revoked key throws at every renewal.
+          return await commit(met["outdated permit"] < ATTEMPTS - 1);
+        } catch (error) {
+          const obstacle = obstacleIn(error);
+          if (obstacle === null) throw error;
+
+          met[obstacle.kind]++;
+          if (met["missing bucket"] > ATTEMPTS) throw error;
+          if (obstacle.kind === "missing bucket") await this.recreateBucket();
+          if (obstacle.kind === "unreleased data") settlers.push(await this.release(obstacle.remotes));
+        }
       }
+    } finally {
+      for (const settle of settlers) settle();
     }
-    throw error;
+  }
+
+  /** Journals data in a tier. Returns what must be called once the commit has ended. */
+  private async release(remotes: readonly RemoteData[]): Promise<() => void> {
+    const settle = await this.ctx.hooks.tiers.release(this.target, remotes);
+    this.released = new Set([...(this.released ?? []), ...remotes.map(({ name }) => name)]);
+    return settle;
+  }
+
+  private async recreateBucket(): Promise<void> {
+    const { buckets } = this.ctx;
+    const name = this.target.bucket;
+    if (!(await buckets.keep(name))) throw noSuchBucket(name);
+    this.bucket = (await buckets.get(name)) ?? this.bucket;
   }
 
   /**
@@ -284,8 +279,11 @@ export class VersionWrite implements Disposable {
   }
 }
 
-function lacksBucket(error: unknown): boolean {
-  return error instanceof QuorumError && error.code === "WriteQuorum" && error.detail.lacksBucket === true;
+function obstacleIn(error: unknown): Obstacle | null {
+  if (error instanceof Postponed) return error.obstacle;
+
+  const isRolledBack = error instanceof QuorumError && error.code === "WriteQuorum";
+  return isRolledBack && error.detail.lacksBucket === true ? { kind: "missing bucket" } : null;
 }
 
 /** A batch that was cut to one version for a hook still reports which versions it has removed. */
