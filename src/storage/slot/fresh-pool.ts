@@ -3,11 +3,13 @@
  * format in a temporary file before the first one is renamed into place. A failure in the first phase leaves all drives
  * unchanged. Once any drive is formatted, the others finish from their temporary files.
  */
+
 import { present } from "../../core/assert.ts";
 import { Ignore, step } from "../../sys/disk.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import { whileResponsive } from "../files/while-responsive.ts";
 import { outerRefusal, preparedFormats, type Root, whyNot } from "./drive-root.ts";
+import { fileSystemRefusal } from "./file-system.ts";
 import { classifyDrive, type DriveFormat, freshFormats } from "./format.ts";
 import { nestingOf } from "./nested-drives.ts";
 import { type DriveDeps, prepareFormat, takeFormat, tmpFormat } from "./use-drive.ts";
@@ -138,7 +140,7 @@ export async function prepare(
   const writing = root.disk.run([...make, ...prepareFormat(root.path, tmp, format), step.syncfs(root.path)]);
   const written = await whileResponsive(root.disk, clock, writing);
   if (written === null) return "it is not responding";
-  return written.error === 0 ? null : await whyNot(root, written.error);
+  return written.error === 0 ? await fileSystemRefusal(root) : await whyNot(root, written.error);
 }
 
 async function undoPrepare({ root, tmp }: Fresh): Promise<void> {

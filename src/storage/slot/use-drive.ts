@@ -24,6 +24,7 @@ import { closeSystemFolder, hasOpenBuckets } from "./drive-modes.ts";
 import { type DriveOwners, inUse } from "./drive-owners.ts";
 import { inspectRoot, outerRefusal, type RemoteSlot, type Root, type SlotPlace, whyNot } from "./drive-root.ts";
 import { emptyFault, type Fault, mountAgain, type Permissions, type SlotFacts } from "./empty-slot.ts";
+import { fileSystemRefusal } from "./file-system.ts";
 import { type DriveFormat, type DriveVerdict, serializeFormat } from "./format.ts";
 
 export interface DriveDeps extends Permissions {
@@ -216,6 +217,9 @@ export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isR
   const level = await readLevel(root.disk, root.path);
   const ofLevel = levelFault(deps, level);
   if (ofLevel !== null) return unused(ofLevel);
+
+  const unfit = await fileSystemRefusal(root);
+  if (unfit !== null) return unused(unfit);
 
   const unknown = await unknownInLog(root.disk, root.path, commitLog ?? LOG_DEFAULTS);
   if (unknown !== null) return unused({ reason: unknown, advice: NEWER_LOG_ADVICE, isNewer: true });
