@@ -199,7 +199,11 @@ export const step = {
   unlink: (path: string, ignore = 0): Step => ({ op: Op.unlink, flags: ignore, a: [path] }),
   rmdir: (path: string, ignore = 0): Step => ({ op: Op.rmdir, flags: ignore, a: [path] }),
   /** Removes the directory and its parents as long as they are empty, but never `keep`. */
-  rmdirUp: (path: string, keep: string): Step => ({ op: Op.rmdirUp, flags: 0, a: [path, byteLength(keep)] }),
+  rmdirUp: (path: string, keep: string, ignore = 0): Step => ({
+    op: Op.rmdirUp,
+    flags: ignore,
+    a: [path, byteLength(keep)],
+  }),
   removeTree: (path: string, ignore = 0): Step => ({ op: Op.removeTree, flags: ignore, a: [path] }),
   readdir: (path: string, into: Uint8Array): Step => ({ op: Op.readdir, flags: 0, a: [path, into, into.length] }),
   /**

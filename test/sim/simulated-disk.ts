@@ -87,6 +87,7 @@ const GROWING: ReadonlySet<number> = new Set([
   Op.writeDirect,
   Op.place,
 ]);
+const NAME_CHANGES = [Op.mkdir, Op.mkdirPath, Op.writeFile, Op.place, Op.rename, Op.unlink, Op.rmdir, Op.rmdirUp];
 const TOTAL_BYTES = 2 ** 40;
 
 export class SimulatedDisk implements SharedDisk {
@@ -148,6 +149,10 @@ export class SimulatedDisk implements SharedDisk {
       this.faults.delete(active);
       resolve();
     };
+  }
+  /** Makes every change at or below a path fail with this errno until it is lifted. Reads still work. */
+  refusePath(path: string, errno: number): () => void {
+    return this.fail({ prefix: path, effect: errno, ops: NAME_CHANGES });
   }
   /** Stops before the n-th (from 0) step from now that changes or syncs something. */
   crashAt(n: number): void {

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
 import { RpcTopic } from "../../core/rpc-topic.ts";
-import { DISK, QUEUE_KIND } from "../../observe/status/status-summary.ts";
+import { DISK, FINDING, QUEUE_KIND } from "../../observe/status/status-summary.ts";
 import type { Clock } from "../../sys/clock.ts";
 
 const count = z.number();
@@ -25,6 +25,7 @@ const PARTS = {
     }),
   ),
   stuckLoops: z.array(z.object({ name: text, forMs: count, failure: text.nullable() })),
+  findings: z.array(FINDING),
   drives: z.array(z.object({ driveId: text, iostats: COUNTERS.nullable() })),
   net: z.object({ name: text, counters: COUNTERS }).nullable(),
   scanner: z.object({
@@ -85,6 +86,7 @@ function merged(a: NodeSample | null = null, b: NodeSample | null = null): NodeS
     details: a.details?.concat(b.details ?? []),
     stuckQueues: a.stuckQueues?.concat(b.stuckQueues ?? []),
     stuckLoops: a.stuckLoops?.concat(b.stuckLoops ?? []),
+    findings: a.findings?.concat(b.findings ?? []),
     drives: a.drives?.concat(b.drives ?? []),
   };
 }

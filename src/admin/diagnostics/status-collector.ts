@@ -78,10 +78,11 @@ export class StatusCollector {
     return this.shared.get(ageMsMax, () => summarize(this.sources, this.objectBytes));
   }
 
-  /** Returns the verdict for alerts. Stuck queues and loops do not affect the state, and their errors may name keys. */
+  /** Returns the verdict for alerts. It leaves out the errors of queues, loops and findings, which may name keys. */
   async verdict(): Promise<HealthVerdict> {
     const summary = await this.summary(0);
-    return { ...evaluateStatus({ ...summary, stuckQueues: [], stuckLoops: [] }), drives: summary.drives };
+    const findings = summary.findings?.map((one) => ({ ...one, text: one.headline, action: "Run sherd status." }));
+    return { ...evaluateStatus({ ...summary, stuckQueues: [], stuckLoops: [], findings }), drives: summary.drives };
   }
 }
 
@@ -139,6 +140,7 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
     replication: replication === null ? [] : targetRows(replication),
     stuckQueues: partsOfQueues([...ofNodes, ...outboxes]).map(queueRow),
     stuckLoops: loopRows(sampled),
+    findings: findingsOf(sampled),
   };
   return { ...evaluateStatus(facts), ...facts };
 }
@@ -146,7 +148,7 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
 /** Measuring finds the drives that have just gone, so the nodes are asked for the causes after it. */
 async function measureDrives({ pools, samples, endpoint }: StatusSources) {
   const space = await StoreSpace.measure(pools);
-  return { space, sampled: await samples.collect(endpoint, ["faults", "stuckQueues", "stuckLoops"]) };
+  return { space, sampled: await samples.collect(endpoint, ["faults", "stuckQueues", "stuckLoops", "findings"]) };
 }
 
 function unlessNoQuorum<T>(work: Promise<T>): Promise<T | null> {
@@ -276,4 +278,10 @@ function loopRows(sampled: ReadonlyMap<string, NodeSample | null>): StatusFacts[
     rows.set(name, row);
   }
   return [...rows.values()];
+}
+
+/** Several nodes and processes may report the same. */
+function findingsOf(sampled: ReadonlyMap<string, NodeSample | null>): StatusFacts["findings"] {
+  const all = [...sampled.values()].flatMap((sample) => sample?.findings ?? []);
+  return [...new Map(all.map((finding) => [finding.text, finding])).values()];
 }

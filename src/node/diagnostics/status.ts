@@ -11,6 +11,7 @@ import type { DiskLabel } from "../../observe/status/status-summary.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import type { DriveSlot } from "../../storage/slot/drive-slot.ts";
 import type { BuiltNode } from "../build-node.ts";
+import { findingsOf } from "./findings.ts";
 
 /** From now on the peers can ask for this node's samples. */
 export function openStatus(node: BuiltNode, replicator: Replicator): StatusCollector {
@@ -30,7 +31,8 @@ export function openStatus(node: BuiltNode, replicator: Replicator): StatusColle
   });
 }
 
-function samplersOf({ options, facilities, store, maintenance, queues, clock }: BuiltNode): Samplers {
+function samplersOf(node: BuiltNode): Samplers {
+  const { options, facilities, store, maintenance, queues, clock } = node;
   const { native } = facilities.threads;
   const slots = store.localSlots;
   const isLoopback = /^(?:127\.|::1$|localhost$)/.test(options.address.host);
@@ -40,6 +42,7 @@ function samplersOf({ options, facilities, store, maintenance, queues, clock }: 
     details: () => slots.map(detailSample),
     stuckQueues: () => queues.facts().filter(isStuck),
     stuckLoops: () => store.loops.facts().flatMap(({ stuck }) => stuck),
+    findings: () => findingsOf(node),
     async drives() {
       const diskstats = await readProcFile(native, "/proc/diskstats");
       return slots.map(({ guard, device }) => ({ driveId: guard.id, iostats: deviceCounters(diskstats, device) }));

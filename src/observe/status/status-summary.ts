@@ -151,6 +151,10 @@ const STUCK_LOOP = z.object({
   failure: text.nullable(),
 });
 
+/** What a node has found wrong with its surroundings. The store is no better than `state` while it lasts. */
+export const FINDING = z.object({ state: z.enum(STORE_STATES).catch("degraded"), headline: text, text, action: text });
+export type Finding = z.infer<typeof FINDING>;
+
 const RANGE = z.object({ lowest: count, highest: count });
 
 /** A build (core/build.ts), and the online nodes that run it. */
@@ -203,6 +207,7 @@ export const STATUS_SUMMARY = z.object({
   /** Oldest first. */
   stuckQueues: z.array(STUCK_QUEUE).default([]),
   stuckLoops: z.array(STUCK_LOOP).default([]),
+  findings: z.array(FINDING).optional(),
 });
 export type StatusSummary = z.infer<typeof STATUS_SUMMARY>;
 /** The part of a summary that is measured. The rest is derived from it. */

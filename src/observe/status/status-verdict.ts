@@ -3,7 +3,13 @@
 import { bytesText } from "../../core/formats/bytes-text.ts";
 import { counted } from "../../core/formats/counted.ts";
 import { durationText } from "../progress.ts";
-import type { QueueKind, StatusFacts, StatusSummary, StoreState } from "./status-summary.ts";
+import {
+  type QueueKind,
+  STORE_STATES,
+  type StatusFacts,
+  type StatusSummary,
+  type StoreState,
+} from "./status-summary.ts";
 
 /** A store that is fuller than this needs attention. */
 const USED_SHARE_MAX = 0.9;
@@ -43,11 +49,12 @@ type DriveRow = StatusFacts["drives"][number];
 type Problem = StatusSummary["problems"][number];
 
 export function evaluateStatus(facts: StatusFacts): Pick<StatusSummary, "state" | "headline" | "notes" | "problems"> {
-  const [state, headline] = stateOf(facts);
+  const [state, headline] = worstOf(stateOf(facts), facts);
   const problems = [
     ...facts.nodes.offline.map((node) => nodeProblem(node, facts)),
     ...facts.drives.flatMap((drive) => driveProblems(drive, facts)),
     ...lostProblems(facts),
+    ...(facts.findings ?? []).map(({ text, action }) => ({ text, action })),
     ...spaceProblems(facts),
     ...resizeProblems(facts),
     ...backgroundProblems(facts),
@@ -88,6 +95,15 @@ function stateOf(facts: StatusFacts): [StoreState, string] {
   if (sets.some(({ parity }) => parity === 0)) return ["safe", "All drives are online, but some data has no parity."];
   if (sharedDisks.some(({ loses }) => loses !== "redundancy")) return ["safe", "All drives are healthy."];
   return ["safe", "All data is safe."];
+}
+
+/** The state of the drives and its headline, unless a finding is worse. */
+function worstOf(ofDrives: [StoreState, string], { findings = [] }: StatusFacts): [StoreState, string] {
+  let worst = ofDrives;
+  for (const { state, headline } of findings) {
+    if (STORE_STATES.indexOf(state) > STORE_STATES.indexOf(worst[0])) worst = [state, headline];
+  }
+  return worst;
 }
 
 /** Such as "1 node is offline." The drives of an offline node are not counted besides it. */

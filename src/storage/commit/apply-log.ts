@@ -6,15 +6,17 @@
  *
  * A pass runs when records are old enough and the drive is idle, when the log fills up, and on `drain`. Only one pass
  * runs at a time.
+ *
+ * A record leaves the log only when it is in the directory tree, or its bucket is gone. If the tree refuses one path,
+ * that key is stuck (`stuck-keys.ts`) and the others go on.
  */
 
 import { processLocks } from "../../core/process-locks.ts";
 import { withTimeout } from "../../core/timeout.ts";
 import type { Clock } from "../../sys/clock.ts";
-import { type DiskResult, Errno, Ignore, Op, type Step, step } from "../../sys/disk.ts";
-import { DriveError } from "../drive/drive.ts";
+import { Errno, type Step } from "../../sys/disk.ts";
+import { DriveError, type DriveOutcome } from "../drive/drive.ts";
 import type { KeyMemory } from "../drive/key-memory.ts";
-import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 import type { GroupSync } from "../files/group-sync.ts";
 import type { CheckpointNote, NoteFile } from "../log/checkpoint-note.ts";
@@ -24,6 +26,8 @@ import type { LogImages } from "../log/log-images.ts";
 import type { Image, Overlay, OverlayEntry } from "../log/overlay.ts";
 import type { SpaceReserve } from "../space/space-reserve.ts";
 import type { CommitSink } from "./commit-sink.ts";
+import { STUCK_RETRY_MS, type StuckKeys } from "./stuck-keys.ts";
+import { applyError, TreeWrites, type Unwritten } from "./tree-writes.ts";
 
 /** A drive is idle after this long without a commit. */
 export const IDLE_MS = 200;
@@ -45,8 +49,8 @@ const RELOCATED_MAX = 0.5;
 const RECORD_BYTES = 256;
 /** How long a checkpoint waits for the CommitSink. */
 const SINK_TIMEOUT_MS = 10_000;
-/** Errors that mean the bucket, and with it its keys, was deleted. */
-const HARMLESS: readonly number[] = [Errno.ENOENT, Errno.ENOTDIR];
+/** Stuck keys whose records are rewritten together, so that they share their syncs. */
+const RELOCATED_AT_ONCE = 64;
 
 export interface ApplyParts {
   readonly files: DriveFiles;
@@ -54,6 +58,7 @@ export interface ApplyParts {
   readonly overlay: Overlay;
   readonly memory: KeyMemory;
   readonly images: LogImages;
+  readonly stuck: StuckKeys;
   readonly groupSync: GroupSync;
   /** Steps that fail with ESTALE if another process owns the drive. */
   readonly guard: readonly Step[];
@@ -64,7 +69,7 @@ export interface ApplyParts {
   readonly health: LogHealth;
   readonly changes: CommitSink | null;
   readonly warn: (message: string) => void;
-  /** Rewrites the record of an in-doubt operation at the end of the log. */
+  /** Rewrites the record of an in-doubt operation or of a stuck key at the end of the log. */
   readonly relocate: (name: string) => Promise<DriveError | null>;
   /** The sequence in the checkpoint file that was read at the start. */
   readonly checkpoint: number;
@@ -89,7 +94,7 @@ export class ApplyLog {
   private fullNow: DriveError | null = null;
 
   private isMissing = false;
-  private readonly deferred = new Set<OverlayEntry>();
+  private readonly tree: TreeWrites;
   private removed = 0;
 
   private readonly passLock = processLocks();
@@ -107,6 +112,7 @@ export class ApplyLog {
   private isExpedited = false;
 
   constructor(private readonly parts: ApplyParts) {
+    this.tree = new TreeWrites(parts);
     this.checkpointSequence = parts.checkpoint;
     this.checkpointMs = parts.clock.elapsedMs();
   }
@@ -159,10 +165,10 @@ export class ApplyLog {
   }
 
   /** Schedules a pass for when the current records are old enough. */
-  private schedule(): void {
+  private schedule(afterMs = this.parts.afterMs): void {
     if (this.stopTimer !== null || this.isClosed) return;
     this.dueSequence = this.parts.log.durableSequence;
-    this.wait(this.isExpedited ? IDLE_MS : Math.max(IDLE_MS, this.parts.afterMs));
+    this.wait(this.isExpedited ? IDLE_MS : Math.max(IDLE_MS, afterMs));
     this.isExpedited = false;
   }
 
@@ -199,11 +205,14 @@ export class ApplyLog {
     else if (this.stopTimer === null && !this.isClosed) this.wait(IDLE_MS);
   }
 
-  /** Called at the end of a pass. The remaining records are too recent or in doubt; settling one calls `touched`. */
+  /** Called at the end of a pass. The remaining records are too recent, stuck or in doubt. */
   private reschedule(): void {
     this.running = null;
-    if (this.parts.overlay.settledSize === 0) return;
-    if (this.isTight && this.full === null) this.applySoon();
+    const { overlay, stuck } = this.parts;
+    if (overlay.settledSize === 0) return; // settling a record calls `touched`
+
+    if (overlay.settledSize <= stuck.size) this.schedule(STUCK_RETRY_MS);
+    else if (this.isTight && this.full === null) this.applySoon();
     else this.schedule();
   }
 
@@ -213,6 +222,7 @@ export class ApplyLog {
     if (this.running !== null) await this.running;
     this.waiters--;
 
+    this.parts.stuck.wake();
     await this.pass(() => true);
     await this.parts.log.quiet();
     await this.pass(() => true); // records that arrived during the first pass
@@ -227,7 +237,7 @@ export class ApplyLog {
     using _ = await this.acquireUrgently();
   }
 
-  /** Applies these entries at once. Used for removals that a listing of the directory tree must see. */
+  /** Applies these entries at once, for removals that a listing of the directory tree must see. Some may get stuck. */
   async applyNow(entries: readonly OverlayEntry[]): Promise<DriveError | null> {
     if (entries.length === 0) return null;
     using _ = await this.acquireUrgently();
@@ -275,7 +285,7 @@ export class ApplyLog {
   private async checkpointAndRelocate(limit: number): Promise<number> {
     const unnoted = await this.checkpoint();
     const reached = this.checkpointSequence;
-    const failed = unnoted ?? (await this.relocateDoubts(limit));
+    const failed = unnoted ?? (await this.relocateStuck(limit)) ?? (await this.relocateDoubts(limit));
     if (failed !== null && isAbsence(failed)) this.onMissing();
     else if (failed?.code === "NoSpace") this.becomeFull(failed);
     else if (failed !== null) this.parts.health.end(untilStart(failed));
@@ -319,6 +329,7 @@ export class ApplyLog {
       const entry = this.parts.overlay.get(name); // the entry may have changed since the list was made
       if (entry === undefined || entry.doubt !== null || entry.placed.sequence > limit) continue;
       if (this.fullNow !== null && entry.image !== null) continue; // removals continue, because they may make space
+      if (this.parts.stuck.isResting(entry)) continue;
 
       some.push(entry);
       if (some.length < KEYS_PER_TASK) continue;
@@ -367,133 +378,65 @@ export class ApplyLog {
   }
 
   private async applySome(entries: readonly OverlayEntry[]): Promise<DriveError | null> {
-    const { disk } = this.parts.files;
+    const unwritten = await this.write(entries);
+    if (!unwritten.ok) return unwritten.error;
 
-    // ENOENT for a key is trusted only if the drive itself is present before and after.
-    const steps: Step[] = [this.presence(), ...this.parts.guard];
-    const owners: (OverlayEntry | null)[] = steps.map(() => null);
-    let source = -1;
+    const ofPaths: OverlayEntry[] = [];
+    const isOfPath = new Map<number, boolean>();
+    for (const [entry, errno] of unwritten.value) {
+      if (!isOfPath.has(errno)) isOfPath.set(errno, await this.tree.isOfPath(errno));
+      const failure = applyError(this.parts.files, entry, errno);
 
-    for (const entry of entries) {
-      const { image } = entry;
-      if (image === null) {
-        for (const one of this.removal(entry)) steps.push(one);
-      } else if (image.kind === "tree") {
-        continue; // rolled back; the directory tree still has the previous state
-      } else if (image.kind === "file") {
-        const failed = await this.applyFile(entry);
-        if (failed !== null) return failed;
-        continue;
-      } else {
-        const { descriptor } = image.segment;
-        if (descriptor !== source) {
-          steps.push(step.use(descriptor));
-          owners.push(null);
-          source = descriptor;
-        }
-        steps.push(this.placing(entry, { offset: image.offset, bytes: image.sizeBytes }));
-      }
-      while (owners.length < steps.length) owners.push(entry);
+      if (isOfPath.get(errno) === true) ofPaths.push(entry);
+      else if (failure.code !== "NoSpace") return failure;
+      else this.fullNow ??= withConsequence(failure, "the drive accepts only deletes until there is space");
     }
+    if (ofPaths.length === 0) return null;
 
-    steps.push(this.presence());
-    const failed = this.checkStepResults(await disk.run(steps), steps, owners);
-    if (failed !== null) return failed;
+    // The first attempt may have met a passing state, such as the removal of an empty parent.
+    const again = await this.write(ofPaths);
+    if (!again.ok) return again.error;
 
-    for (const entry of entries) {
-      const wasDeferred = this.deferred.delete(entry);
-      if (!wasDeferred) this.finished(entry);
-    }
+    for (const [entry, errno] of again.value) this.markStuck(entry, errno);
     return null;
   }
 
-  private checkStepResults(
-    { results, error }: DiskResult,
-    steps: readonly Step[],
-    owners: readonly (OverlayEntry | null)[],
-  ): DriveError | null {
-    let failed: DriveError | null = null;
-    for (const [at, { op }] of steps.entries()) {
-      const errno = -(results[at] ?? 0);
-      const owner = owners[at] ?? null;
-      if (errno <= 0 || owner === null || (op !== Op.place && op !== Op.unlink)) continue;
-      failed ??= this.evaluate(owner, errno);
+  /** Drops the entries that have reached the directory tree from the overlay, and returns the others. */
+  private async write(entries: readonly OverlayEntry[]): Promise<DriveOutcome<Unwritten>> {
+    const written = await this.tree.write(entries);
+
+    for (const entry of entries) {
+      if (written.ok && !written.value.has(entry)) this.finished(entry);
+      else this.markTouched(entry);
     }
-    if (failed === null && error !== 0) failed = this.parts.files.error("apply the commit log", error);
-    return failed;
+    return written;
   }
 
-  /** Classifies one key's error. On ENOSPC the key stays in the log and the others proceed. */
-  private evaluate(entry: OverlayEntry, errno: number): DriveError | null {
-    if (errno === 0 || HARMLESS.includes(errno)) return null;
+  private markStuck(entry: OverlayEntry, errno: number): void {
+    const { stuck, files, warn } = this.parts;
+    if (!stuck.hasAnyIn(entry.key.bucket)) {
+      warn(withConsequence(applyError(files, entry, errno), "the key is retried, and others are not affected").message);
+    }
+    stuck.add(entry, errno);
+  }
 
+  /** A part of the key may be in the directory tree now, which a later removal must not overlook. */
+  private markTouched({ name }: OverlayEntry): void {
     const { overlay } = this.parts;
-    const now = overlay.get(entry.name);
-    if (now?.isNew === true) overlay.set({ ...now, isNew: false }, false); // a part of the key may be in the tree
-
-    const failure = this.error(entry, errno);
-    if (failure.code !== "NoSpace") return failure;
-    this.deferred.add(entry);
-    this.fullNow ??= withConsequence(failure, "the drive accepts only deletes until there is space");
-    return null;
-  }
-
-  private error({ key }: OverlayEntry, errno: number): DriveError {
-    return this.parts.files.error(`apply ${key.bucket}/${key.path} from the commit log`, errno);
-  }
-
-  private removal(entry: OverlayEntry): Step[] {
-    if (entry.isNew) return [];
-    const { files } = this.parts;
-    const directory = files.objectDirectory(entry.key);
-    return [step.unlink(`${directory}/xl.meta`, Ignore.any), step.rmdirUp(directory, files.baseDirectory(entry.key))];
-  }
-
-  private placing(entry: OverlayEntry, from: { readonly offset: number; readonly bytes: number }): Step {
-    const { files } = this.parts;
-    const base = files.baseDirectory(entry.key);
-    const tmp = entry.isNew ? null : files.newTmpPath();
-    return step.place(`${files.objectDirectory(entry.key)}/xl.meta`, from, { base, tmp });
-  }
-
-  private presence(): Step {
-    return step.stat(this.parts.files.bucketDirectory(SYSTEM_BUCKET));
-  }
-
-  private async applyFile(entry: OverlayEntry): Promise<DriveError | null> {
-    const { files, images } = this.parts;
-    const meta = await images.read(entry.image);
-    if (!meta.ok) return this.evaluate(entry, Errno.EIO);
-
-    const directory = files.objectDirectory(entry.key);
-    const tmp = files.newTmpPath();
-    const steps = [
-      ...this.parts.guard,
-      this.presence(),
-      step.mkdirPath(directory, files.baseDirectory(entry.key)),
-      step.writeFile(tmp, meta.value as Uint8Array, { exclusive: true }),
-      step.rename(tmp, `${directory}/xl.meta`),
-      this.presence(),
-    ];
-
-    const { error, failedStep } = await files.disk.run(steps);
-    if (error === 0) return null;
-
-    await files.disk.run([step.unlink(tmp, Ignore.any)]);
-    // A failure of the guard or of a presence check concerns the drive, not the key.
-    const isOfDrive = failedStep <= this.parts.guard.length || failedStep === steps.length - 1;
-    return isOfDrive ? this.error(entry, error) : this.evaluate(entry, error);
+    const now = overlay.get(name);
+    if (now?.isNew === true) overlay.set({ ...now, isNew: false }, false);
   }
 
   private finished(entry: OverlayEntry): void {
-    const { overlay } = this.parts;
+    const { overlay, stuck } = this.parts;
+    stuck.delete(entry);
     this.applied++;
     if (entry.image === null) this.removed++;
 
     const now = overlay.get(entry.name);
     if (now === undefined) return;
     if (now.doubt === null && now.placed === entry.placed && now.image === entry.image) overlay.drop(now);
-    else if (now.isNew) overlay.set({ ...now, isNew: false }, false);
+    else this.markTouched(now);
   }
 
   private async checkpoint(): Promise<DriveError | null> {
@@ -532,13 +475,33 @@ export class ApplyLog {
     if (kept === null) changes.giveUp("it is too far behind the commit log");
   }
 
+  /** True if old records that cannot be applied hold space that is needed. */
+  private get needsRelocation(): boolean {
+    return this.parts.log.usedFraction > URGENT_FROM || this.parts.reserve?.isWaitingForImages === true;
+  }
+
+  /** Relocates the old records of stuck keys, so that they do not pin segments. */
+  private async relocateStuck(limit: number): Promise<DriveError | null> {
+    const { overlay, stuck, relocate } = this.parts;
+    if (stuck.size === 0 || !this.needsRelocation || this.full !== null) return null;
+
+    const old = overlay.all().filter((one) => one.doubt === null && one.placed.sequence <= limit && stuck.has(one));
+    for (let at = 0; at < old.length; at += RELOCATED_AT_ONCE) {
+      const failures = await Promise.all(old.slice(at, at + RELOCATED_AT_ONCE).map(({ name }) => relocate(name)));
+      const failed = failures.find((failure) => failure !== null);
+      if (failed?.code === "NoSpace") break; // the records stay valid where they are
+      if (failed !== undefined) return failed;
+    }
+    return old.length > 0 ? await this.checkpoint() : null;
+  }
+
   /**
    * Relocates old in-doubt records so that they do not pin segments and image files, unless that would free little more
    * space than it uses.
    */
   private async relocateDoubts(limit: number): Promise<DriveError | null> {
-    const { overlay, log, images, reserve, relocate } = this.parts;
-    if (log.usedFraction <= URGENT_FROM && reserve?.isWaitingForImages !== true) return null;
+    const { overlay, log, images, relocate } = this.parts;
+    if (!this.needsRelocation) return null;
 
     const old = [...overlay.doubts()].filter((entry) => entry.placed.sequence <= limit);
     const freedBytes = log.bytesUpTo(limit) + images.fileBytesWithout(overlay.doubts());
@@ -565,7 +528,7 @@ function everything(): number {
 }
 
 function isAbsence({ detail }: DriveError): boolean {
-  return HARMLESS.includes(Number(detail["errno"]));
+  return detail["errno"] === Errno.ENOENT || detail["errno"] === Errno.ENOTDIR;
 }
 
 function withConsequence(failure: DriveError, what: string): DriveError {

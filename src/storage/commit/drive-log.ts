@@ -6,6 +6,7 @@
  * `.minio.sys/tmp`, which both sherd and MinIO clear at startup. A missing marker therefore means that another program
  * may have changed the directory tree.
  */
+
 import { bad, good } from "../../core/fan-out.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { type Disk, Errno, Ignore, type Step, step } from "../../sys/disk.ts";
@@ -31,6 +32,7 @@ import type { CommitSink } from "./commit-sink.ts";
 import { KeyWrites } from "./key-writes.ts";
 import { LogRecovery } from "./log-recovery.ts";
 import { hadConcurrentOwners, TWO_OWNERS } from "./mixed-log.ts";
+import { StuckKeys } from "./stuck-keys.ts";
 
 export interface CommitLogSettings extends LogSize {
   /** Minimum interval in ms between attempts to write the log on a full or read-only drive. */
@@ -74,6 +76,7 @@ export class DriveLog {
   readonly memory: KeyMemory;
   readonly overlay: Overlay;
   readonly images: LogImages;
+  readonly stuck: StuckKeys;
   readonly log: CommitLog;
   readonly commits: KeyWrites;
   readonly apply: ApplyLog;
@@ -90,6 +93,8 @@ export class DriveLog {
     this.overlay = overlay;
     this.memory = memory;
     this.images = images;
+    const stuck = new StuckKeys({ files, overlay, images, clock });
+    this.stuck = stuck;
 
     const { retryMs = LOG_RETRY_MS, keysMax = Number.POSITIVE_INFINITY } = options.size;
     this.health = new LogHealth({ endpoint: files.endpoint, clock, retryMs, warn });
@@ -106,7 +111,7 @@ export class DriveLog {
       nextSequence: end.sequence + 1,
       mark,
       expedite: () => this.apply.expedite(),
-      keysFraction: () => Math.max(overlay.settledSize / keysMax, reserve?.backlogFraction ?? 0),
+      keysFraction: () => Math.max((overlay.settledSize - stuck.size) / keysMax, reserve?.backlogFraction ?? 0),
       isHeldByDoubt: () => overlay.oldest()?.doubt != null,
       onFull: reserve === null ? undefined : () => reserve.spend(),
     });
@@ -118,6 +123,7 @@ export class DriveLog {
       overlay,
       memory,
       images,
+      stuck,
       groupSync,
       guard: options.guard,
       note: noteFile,
@@ -142,6 +148,7 @@ export class DriveLog {
       gate: this.gate,
       health: this.health,
       reserve,
+      stuck,
       treeFull: () => this.apply.full,
       groupSync,
       changes,
@@ -249,6 +256,7 @@ export class DriveLog {
     if (synced !== 0) return files.error("sync", synced);
 
     await this.reserve?.open();
+    this.apply.applyWhenIdle(); // finds the keys again that were stuck before the restart
     return null;
   }
 

@@ -21,3 +21,18 @@ export function driveError(endpoint: string, what: string, errno: number): Drive
   const code = CODES[errno] ?? "Io";
   return new DriveError(code, `${endpoint}: ${what}: ${errnoText(errno)}`, { endpoint, errno });
 }
+
+const OF_PATHS: readonly unknown[] = [
+  Errno.EACCES,
+  Errno.EPERM,
+  Errno.ENOTDIR,
+  Errno.EISDIR,
+  Errno.EXDEV,
+  Errno.EINVAL,
+  Errno.ENAMETOOLONG,
+];
+
+/** True if the errno refuses a name or a folder, and so says nothing about the health of the drive. */
+export function isErrnoOfPath(errno: unknown): boolean {
+  return OF_PATHS.includes(errno);
+}

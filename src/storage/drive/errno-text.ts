@@ -38,6 +38,7 @@ const MEANINGS: Readonly<Record<number, ErrnoDescription>> = {
   [Errno.EACCES]: { name: "EACCES", explanation: "permission denied", remedy: PERMISSIONS },
   16: { name: "EBUSY", explanation: "device or resource busy", remedy: "check what is using it (fuser -vm)" },
   [Errno.EEXIST]: { name: "EEXIST", explanation: "file exists", remedy: "check what is at that path" },
+  [Errno.EXDEV]: { name: "EXDEV", explanation: "it is on another file system", remedy: "mount nothing inside a drive" },
   19: { name: "ENODEV", explanation: "no such device", remedy: "check cables and power, and mount it again" },
   [Errno.ENOTDIR]: {
     name: "ENOTDIR",

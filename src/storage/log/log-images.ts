@@ -74,7 +74,11 @@ export class LogImages {
   async store(meta: Uint8Array | null, known: Image | null): Promise<DriveOutcome<StoredImage | null>> {
     const stored = this.storeNow(meta);
     if (meta === null || stored !== undefined) return good(stored ?? null);
+    return await this.storeInFile(meta, known);
+  }
 
+  /** Like `store`, but makes a file even of a small xl.meta. */
+  async storeInFile(meta: Uint8Array, known: Image | null): Promise<DriveOutcome<StoredImage>> {
     const { disk, rng, directory, drive } = this.parts;
     const name = known?.kind === "file" ? known.name : `${PREFIX}${rng.uuid()}`;
     this.files.set(name, UNRECORDED);

@@ -13,6 +13,8 @@ export interface LogFacts {
   readonly applied: number;
   /** Number of keys whose last change is only in the log. */
   readonly waiting: number;
+  /** Number of those whose path the directory tree refuses. */
+  readonly stuck: number;
   readonly checkpointAgeSeconds: number;
   /** How often the log stopped accepting writes. */
   readonly failures: number;
@@ -55,6 +57,11 @@ function logFamilies({ gauge, counter }: Families, logs: readonly LogFacts[]): v
     `${NAME}_unapplied_keys`,
     "Keys whose last change is only in the commit log",
     each((log) => log.waiting),
+  );
+  gauge(
+    `${NAME}_stuck_keys`,
+    "Keys that stay in the commit log because the file system refuses their path",
+    each((log) => log.stuck),
   );
   gauge(
     `${NAME}_checkpoint_age_seconds`,

@@ -9,7 +9,8 @@ export async function flushDrives(drives: readonly LocalDrive[]): Promise<string
   const left: string[] = [];
   for (const drive of drives) {
     if (await drive.flush()) continue;
-    left.push(drive.writeFailure?.message ?? `${drive.endpoint}: a write is in doubt until more drives are back`);
+    const cause = drive.writeFailure?.message ?? drive.stuckText;
+    left.push(cause ?? `${drive.endpoint}: a write is in doubt until more drives are back`);
   }
   return left;
 }

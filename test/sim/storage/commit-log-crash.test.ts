@@ -10,9 +10,9 @@ import { DriveError } from "../../../src/storage/drive/drive.ts";
 import { later } from "../../../src/storage/drive/key-memory.ts";
 import type { LocalDrive } from "../../../src/storage/local/local-drive.ts";
 import { LogSegments } from "../../../src/storage/log/log-segments.ts";
-import { type Disk, Op, type Step } from "../../../src/sys/disk.ts";
+import { type Disk, Errno, Op, type Step } from "../../../src/sys/disk.ts";
 import { IS_DEEP } from "../depth.ts";
-import { DELETE, keyOf, must, openDrive, put, simulatedDisk, tagOf, terms } from "../one-drive.ts";
+import { DELETE, keyOf, must, openDrive, put, ROOT, simulatedDisk, tagOf, terms } from "../one-drive.ts";
 import { SimulatedClock, seededRng } from "../seeded.ts";
 import type { SimulatedDisk } from "../simulated-disk.ts";
 import type { CrashOrder } from "../simulated-files.ts";
@@ -94,7 +94,9 @@ class History {
       if (!allowed.includes(tag)) wrong.push(`${path} shows ${tag}, not ${allowed.join(" or ")}`);
       if (known.maybe === null && known.prev !== undefined && read.value.prev === null)
         wrong.push(`${path} counts as settled, and nobody settled it`);
-      if (read.value.prev !== null) must(await drive.settle(keyOf(path), read.value.stamp));
+      // A settle takes effect also if its cleanup fails.
+      if (read.value.prev !== null) await drive.settle(keyOf(path), read.value.stamp);
+      if (must(await drive.read(keyOf(path))).prev !== null) wrong.push(`${path} cannot be settled`);
       this.clock = later(read.value.promised, this.clock);
       Object.assign(known, { tag, maybe: null, prev: undefined, stamp: read.value.stamp });
     }
@@ -165,6 +167,15 @@ test.each(["ordered", "any"] as const)(
     for (let seed = 1; seed <= (IS_DEEP ? 120 : 20); seed++) expect(await run(seed, order)).toEqual([]);
   },
 );
+
+test.each(Object.entries(Errno))("they survive them too while one folder fails with %s", async (_, errno) => {
+  const withObstacle = (disk: SimulatedDisk): Disk => {
+    disk.refusePath(`${ROOT}/bucket/dir`, errno);
+    return disk;
+  };
+  for (let seed = 1; seed <= (IS_DEEP ? 20 : 1); seed++)
+    expect(await run(errno + seed, "any", withObstacle)).toEqual([]);
+});
 
 test("a start after a clean stop may be cut at any step, and the drive still takes writes", async () => {
   const stopped = simulatedDisk();

@@ -169,6 +169,7 @@ function addStoreSamples(metrics: Metrics, clock: Clock): void {
   addCommitLogMetrics(metrics, () => [COMMIT_LOG]);
   addFileMetrics(metrics, () => ({
     nativePool: { threads: 4, idle: 1, waiting: 6, completed: 900 },
+    stuck: 0,
     groupSyncs: [{ syncs: 8, served: 80 }],
     flowThreads: { counts: FLOW_COUNTS, running: 3, max: 64 },
     dialledLinks: 4,

@@ -650,7 +650,7 @@ test("on a full drive acknowledged keys are read, deletes work, and writes work 
   const { drive, disk } = await opened({ clock, warn: (message) => said.push(message) });
   await write(drive, "old", 10n, "old");
   expect(await drive.flush()).toBe(true);
-  const lift = disk.fail({ prefix: `${ROOT}/bucket`, effect: Errno.ENOSPC, ops: [Op.place, Op.mkdirPath] });
+  const lift = disk.fail({ prefix: ROOT, effect: Errno.ENOSPC, ops: [Op.place, Op.mkdirPath] });
   await write(drive, "new", 11n, "new");
   expect(await drive.flush()).toBe(false);
   const refused = await drive.commit(keyOf("more"), put(12n, "x"), terms(12n));

@@ -1,0 +1,118 @@
+/** One path of a drive fails for good, with each errno. Its keys can be read and deleted, and stop no other key. */
+
+import { expect, test } from "bun:test";
+import { STUCK_RETRY_MS } from "../../../src/storage/commit/stuck-keys.ts";
+import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { errnoText } from "../../../src/storage/drive/errno-text.ts";
+import { Errno, step } from "../../../src/sys/disk.ts";
+import { DELETE, erase, keyOf, must, openDrive, put, ROOT, simulatedDisk, tagAt, terms, write } from "../one-drive.ts";
+import { SimulatedClock } from "../seeded.ts";
+
+const FOLDER = `${ROOT}/bucket/bad`;
+const ERRNOS = Object.entries(Errno);
+/** The second is too large for a record. */
+const SIZES = [0, 3_000];
+
+async function scene() {
+  const clock = new SimulatedClock();
+  const disk = simulatedDisk();
+  const options = { clock, warn: () => undefined };
+  const drive = await openDrive(disk, options);
+  must(await drive.makeBucket("bucket"));
+
+  /** Lets time pass until the work is done, since a log that fills up delays its commits. */
+  const run = async (work: Promise<void>): Promise<void> => {
+    while (Bun.peek.status(work) === "pending") await clock.advance(7);
+    await work;
+  };
+  return { clock, disk, drive, options, run };
+}
+
+/** Like `erase`, where the cleanup after the delete fails too. */
+async function eraseRefused(drive: Drive, path: string, stamp: bigint): Promise<void> {
+  expect(must(await drive.commit(keyOf(path), DELETE, terms(stamp))).accepted).toBe(true);
+  await drive.settle(keyOf(path), stamp);
+}
+
+test.each(ERRNOS)("a key that fails with %s is kept, named and deleted, and the log goes on", async (_, errno) => {
+  const { disk, drive, options, run } = await scene();
+  disk.refusePath(FOLDER, errno);
+  for (const bytes of SIZES) await write(drive, `bad/${bytes}`, 10n, "kept", bytes);
+
+  expect(await drive.flush()).toBe(false);
+  expect(drive.stuckText).toBe(`${ROOT} cannot write bucket/bad/0 and 1 other key to its folders: ${errnoText(errno)}`);
+  const refused = await drive.commit(keyOf("bad/more"), put(11n, "x"), terms(11n));
+  expect(refused.ok ? "accepted" : refused.error.code).toBe("Denied");
+
+  // Three times the size of the log.
+  for (let i = 0; i < 120; i++) await run(write(drive, `good/${i}`, 20n, "other", 1_300));
+  expect([drive.state, await tagAt(drive, "bad/0")]).toEqual(["ok", "kept"]);
+
+  const crashed = disk.afterCrash(errno, "any");
+  const lift = crashed.refusePath(FOLDER, errno);
+  const again = await openDrive(crashed, options);
+  expect(await Promise.all(["bad/0", "bad/3000", "good/7"].map((path) => tagAt(again, path)))).toEqual([
+    "kept",
+    "kept",
+    "other",
+  ]);
+
+  await options.clock.advance(1_000);
+  expect(again.stuckText).toContain(errnoText(errno));
+  await run(eraseRefused(again, "bad/3000", 30n));
+  expect(await tagAt(again, "bad/3000")).toBeNull();
+
+  lift();
+  await options.clock.advance(2 * STUCK_RETRY_MS);
+  expect(again.stuckText).toBeNull();
+  expect(crashed.tree(FOLDER)).toEqual(["0/", "0/xl.meta"]);
+});
+
+test("a removal that is stuck hides its key, and keeps the bucket from being removed", async () => {
+  const { disk, drive, options, run } = await scene();
+  await write(drive, "bad/old", 10n, "old");
+  await drive.flush();
+  disk.refusePath(FOLDER, Errno.EACCES);
+  await eraseRefused(drive, "bad/old", 11n);
+
+  expect((await drive.removeBucket("bucket")).ok).toBe(false);
+  expect((await drive.readDirectory("bucket", "")).ok).toBe(true);
+  for (let i = 0; i < 120; i++) await run(write(drive, `good/${i}`, 20n, "other", 1_300));
+
+  const again = await openDrive(disk.afterCrash(1, "any"), options);
+  expect(await tagAt(again, "bad/old")).toBeNull();
+});
+
+test("a plain file in the way loses no key, and the key's delete empties the log", async () => {
+  const { disk, drive } = await scene();
+  await disk.run([step.writeFile(FOLDER, new Uint8Array(1))]);
+  await write(drive, "bad/key", 10n, "kept");
+
+  expect([await drive.flush(), await tagAt(drive, "bad/key")]).toEqual([false, "kept"]);
+  await erase(drive, "bad/key", 11n);
+  expect([await drive.flush(), drive.stuckText]).toEqual([true, null]);
+});
+
+test("a record is dropped when its bucket is gone, but not when only the folder for temporary files is", async () => {
+  const { disk, drive } = await scene();
+  await write(drive, "key", 10n, "first");
+  await drive.flush();
+  await write(drive, "key", 11n, "second");
+  disk.discard(`${ROOT}/.minio.sys/tmp`);
+  expect([await drive.flush(), await tagAt(drive, "key")]).toEqual([true, "second"]);
+
+  await write(drive, "other", 12n, "x");
+  disk.discard(`${ROOT}/bucket`);
+  expect(await drive.flush()).toBe(true);
+});
+
+test("stuck keys that filled half of the log leave it room", async () => {
+  const { disk, drive, run } = await scene();
+  disk.refusePath(FOLDER, Errno.EACCES);
+  for (let i = 0; i < 20; i++) await write(drive, `bad/${i}`, 10n, "kept", 1_200);
+  for (let i = 0; i < 200; i++) await run(write(drive, `good/${i}`, 20n, "other", 1_300));
+
+  expect(drive.logStats()).toMatchObject({ stuck: 20, isWritable: true });
+  expect(drive.logStats().records).toBeLessThan(1_000);
+  expect(await tagAt(drive, "bad/19")).toBe("kept");
+});
