@@ -108,6 +108,7 @@ const COMMIT_LOG = {
   records: 640,
   syncs: 40,
   applied: 500,
+  stuck: 0,
   waiting: 140,
   checkpointAgeSeconds: 2.5,
   failures: 1,
@@ -169,7 +170,6 @@ function addStoreSamples(metrics: Metrics, clock: Clock): void {
   addCommitLogMetrics(metrics, () => [COMMIT_LOG]);
   addFileMetrics(metrics, () => ({
     nativePool: { threads: 4, idle: 1, waiting: 6, completed: 900 },
-    stuck: 0,
     groupSyncs: [{ syncs: 8, served: 80 }],
     flowThreads: { counts: FLOW_COUNTS, running: 3, max: 64 },
     dialledLinks: 4,
