@@ -20,6 +20,8 @@ import type { LinkHealth, ReplicationLink } from "./replication-link.ts";
 /** Bounds the size of a response between nodes. */
 const REPORTED_MAX = 3_000;
 const HEALTH_MAX_AGE_MS = 5_000;
+/** Lag is shown in whole seconds. */
+const AGE_MS_MIN = 1_000;
 const HEALTH_WAIT_MS = 2_000;
 
 const NodeTraffic = z.object({
@@ -139,9 +141,12 @@ export class ReplicationStatus {
     return this.deps.links.known(null).reduce((sum, { busyKeys }) => sum + busyKeys.size, 0);
   }
 
-  /** The age of a target's oldest pending change in ms; 0 if it has none. */
+  /** The age of a target's oldest pending change in ms; 0 only if it has none. */
   ageMs({ oldestNs }: TargetLag): number {
-    return oldestNs === null ? 0 : Math.max(0, this.deps.clock.nowMs() - Number(oldestNs / 1_000_000n));
+    if (oldestNs === null) return 0;
+
+    // A change from the future waits at least until the target's clock has reached it.
+    return Math.max(AGE_MS_MIN, Math.abs(this.deps.clock.nowMs() - Number(oldestNs / 1_000_000n)));
   }
 
   /** True only if the target has confirmed everything that the bucket's rules select. Null means all targets. */
