@@ -87,6 +87,7 @@ async function main(): Promise<void> {
     case "lifecycle":
     case "tier":
     case "lost":
+    case "clock":
     case "replicate status":
     case "replicate failed":
     case "replicate retry":

@@ -2,6 +2,7 @@
 
 import type { Alerts } from "../alerts/alerts.ts";
 import type { BatchJobs } from "../batch/batch-jobs.ts";
+import type { CautiousTime } from "../core/cautious-time.ts";
 import type { StoreLevel } from "../erasure/level/store-level.ts";
 import type { Notifier } from "../events/notifier.ts";
 import type { Node } from "../feature/node.ts";
@@ -51,6 +52,7 @@ export interface AdminContext {
   readonly moves: PoolMoves;
   readonly resizer: Resizer | null;
   readonly level: StoreLevel;
+  readonly timeKeeper: { readonly time: CautiousTime; accept(): Promise<void> };
 
   readonly status: StatusCollector;
   readonly history: { readonly metrics: MetricHistory; readonly activity: Activity };

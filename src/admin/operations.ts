@@ -20,6 +20,7 @@ import { exportBucketMetadata } from "./bucket-export.ts";
 import { importBucketMetadata } from "./bucket-import.ts";
 import { getBucketQuota, setBucketQuota } from "./bucket-operations.ts";
 import type { AdminCall, AdminReply } from "./call.ts";
+import { acceptClock, clockStatus } from "./clock-operations.ts";
 import { accountInfo, backgroundHealStatus, dataUsageInfo, serverInfo, storageInfo } from "./cluster-info.ts";
 import {
   clearConfigHistory,
@@ -207,6 +208,8 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "sherd/quarantine", "Heal", listQuarantine),
   op("GET", "sherd/upgrade", own, upgradeStatus),
   op("POST", "sherd/upgrade/finish", "ServerUpdate", finishUpgrade),
+  op("GET", "sherd/clock", "ServerInfo", clockStatus),
+  op("POST", "sherd/clock/accept", "ConfigUpdate", acceptClock),
 
   op("PUT", "site-replication/add", "SiteReplicationAdd", addSiteReplication),
   op("GET", "site-replication/info", "SiteReplicationInfo", siteReplicationInfo),

@@ -38,8 +38,13 @@ export async function lifecycle(
     print(`${options.json ? JSON.stringify(value) : lines.join("\n")}\n`);
 
   if (verb === "preview") {
-    const result = await preview(client, command, runtime);
-    show(result, previewLines(server.bucket, result));
+    const result = await preview(
+      client,
+      { bucket: server.bucket, at: options.previewAt, rules: command.rules },
+      runtime,
+    );
+    const hasRules = (result.rules ?? []).length > 0;
+    show(result, [...previewLines(server.bucket, result), ...(hasRules ? ["Nothing was changed."] : [])]);
     return 0;
   }
 
@@ -64,9 +69,14 @@ function needsAttention(status: Status): boolean {
   return hasFailed || status.isOverdue || status.failingTransitions !== null;
 }
 
-async function preview(client: RemoteClient, command: LifecycleCommand, runtime: CommandRuntime): Promise<Preview> {
-  const query = { bucket: command.server.bucket, at: command.options.previewAt || undefined };
-  const body = Buffer.from(command.rules ?? "");
+/** `at`: a date, or "" for now. `rules`: a document to use instead of the bucket's. Throws RemoteError. */
+export async function preview(
+  client: RemoteClient,
+  { bucket, at, rules }: { readonly bucket: string; readonly at: string; readonly rules?: LifecycleCommand["rules"] },
+  runtime: CommandRuntime,
+): Promise<Preview> {
+  const query = { bucket, at: at || undefined };
+  const body = Buffer.from(rules ?? "");
   using response = await client.send({ method: "POST", path: `${PATH}/preview`, query, body });
   using _ = { [Symbol.dispose]: () => runtime.progress.end() };
 
@@ -77,7 +87,7 @@ async function preview(client: RemoteClient, command: LifecycleCommand, runtime:
   throw new RemoteError("BadResponse", `${client.host} ended the preview early: see its log`);
 }
 
-function previewLines(bucket: string, { keys, atMs, rules = [] }: Preview): string[] {
+export function previewLines(bucket: string, { keys, atMs, rules = [] }: Preview): string[] {
   if (rules.length === 0) return [`${bucket} has no lifecycle rules: try some with --rules FILE.`];
   return [
     `${bucket}: ${counted(keys, "key")} searched. Due at ${timeText(atMs)}:`,
@@ -85,7 +95,6 @@ function previewLines(bucket: string, { keys, atMs, rules = [] }: Preview): stri
       `  rule ${JSON.stringify(rule.id)}: ${rule.isEnabled ? countsText(rule, "would be ") : "disabled"}`,
       ...rule.examples.map((key) => `    ${JSON.stringify(key)}`),
     ]),
-    "Nothing was changed.",
   ];
 }
 

@@ -2,6 +2,7 @@
 
 import type { Command } from "../config/command-line.ts";
 import type { RemoteOperand } from "../config/operands/remote-operand.ts";
+import { clock } from "./clock.ts";
 import type { CommandRuntime } from "./command.ts";
 import { explainRefusal } from "./endpoint.ts";
 import { inspect } from "./inspect.ts";
@@ -44,6 +45,8 @@ function run(command: ClientCommand, runtime: CommandRuntime, print: Print): Pro
       return lifecycle(command, runtime, print);
     case "tier":
       return tier(command, runtime, print);
+    case "clock":
+      return clock(command, runtime, print);
     case "lost":
       return lost(command, runtime, print);
     case "replicate status":

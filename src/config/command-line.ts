@@ -37,6 +37,7 @@ export type Command =
   /** `otherDrives` is a warning that MinIO would serve other drives, or null. */
   | ({ readonly name: "server"; readonly otherDrives: string | null } & OnDrives)
   | ({ readonly name: "plan" | "heal" | "quarantine" | "drive flush" | "drive repair" } & OnDrives)
+  | { readonly name: "clock"; readonly options: ServerOptions; readonly server: RemoteOperand }
   | { readonly name: "lost"; readonly options: ServerOptions; readonly server: RemoteOperand }
   | {
       readonly name: "import" | "replicate verify";
@@ -208,6 +209,7 @@ function readCommand(argv: readonly string[], ofProcess: Environment, read: Read
       return { name: command, options: readOptions(given, env), endpoints: endpointsOf(command, drives, env) };
     }
     case "status":
+    case "clock":
     case "lost": {
       const options = readOptions(given, env);
       return { name, options, server: serverOperandOf(name, rest, options, { env, read }) };

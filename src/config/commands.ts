@@ -83,6 +83,13 @@ export const COMMANDS = {
     examples: ["sherd lost", "sherd lost one", "sherd lost --json https://node1:9000"],
     failure: "versions are lost, or the server or one of its sets could not be queried",
   },
+  clock: {
+    purpose: "show what would expire if a server believed its clock after a jump, and let it",
+    operands: "[SERVER]",
+    flags: ["accept", "certs-dir"],
+    examples: ["sherd clock", "sherd clock --accept prod"],
+    failure: "the clock is not believed, or the server could not be queried",
+  },
   import: {
     purpose: "copy identities, buckets and all versions from a running MinIO, or the objects of any S3 server",
     operands: "FROM TO",

@@ -3,15 +3,20 @@
  * clock, except across a forward jump of more than 72 hours. After such a jump it runs at twice real speed until it
  * catches up. A wrong clock is indistinguishable from a long shutdown, so this errs on the side of keeping data.
  */
+import { z } from "zod";
+
 const HOUR_MS = 3_600_000;
 const JUMP_MS_MAX = 72 * HOUR_MS;
-/**
- * A store is rarely shut down for longer. Below this gap, new objects get the clock's date, which is probably right.
- */
+/** A store is rarely shut down for longer. Below this gap, stamps follow the clock, which is probably right. */
 const STAMP_GAP_MS_MAX = 180 * 24 * HOUR_MS;
 /** An earlier time comes from a clock that had not been set, so a jump from it is not suspicious. */
 const EARLIEST_MS = Date.UTC(2020, 0);
 const NS_PER_MS = 1_000_000n;
+/** Tolerance between two readings of the same clock. */
+const LAG_MS_MIN = 60_000;
+
+/** Times are in ms since the Unix epoch. */
+export const CLOCK_FACTS = z.object({ clockMs: z.number(), believedMs: z.number(), isBelieved: z.boolean() });
 
 export class CautiousTime {
   /** The latest trusted time, in ms since the Unix epoch. It never decreases. Null if no time is known yet. */
@@ -44,9 +49,15 @@ export class CautiousTime {
     return Math.floor(Math.min(wallMs, this.reachedMs));
   }
 
+  facts(): z.infer<typeof CLOCK_FACTS> {
+    const believedMs = this.nowMs();
+    const clockMs = this.clock.nowMs();
+    return { clockMs, believedMs, isBelieved: clockMs - believedMs <= LAG_MS_MIN };
+  }
+
   /**
    * Returns the time for a stamp, given the clock's `wallNs`; both are ns since the Unix epoch. Stamps never decrease,
-   * so a single stamp from a clock that is years ahead would misdate every later object.
+   * so a single stamp from a clock that is years ahead would keep all later ones away from the clock.
    */
   stampNs(wallNs: bigint): bigint {
     if (wallNs <= this.stampLimitNs) return wallNs;

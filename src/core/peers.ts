@@ -64,6 +64,8 @@ export const PEER_TOPIC = {
   recentBucketTraffic: 119,
   /** Exchanges what the receivers of alerts have been told, and says whether the node sends the alerts. */
   alerts: 140,
+  /** An administrator has confirmed that the clock is right. */
+  acceptClock: 170,
 } as const;
 export type PeerTopic = (typeof PEER_TOPIC)[keyof typeof PEER_TOPIC];
 

@@ -143,7 +143,7 @@ function objectContextOf(options: ServerOptions, facilities: Facilities, store: 
     buckets,
     codec,
     clock,
-    time: store.time,
+    time: store.timeKeeper.time,
     rng,
     region: options.region,
     ending: new WorkerLocks({ purpose: "end of upload", peers, nodeLocks, clock }),

@@ -21,7 +21,7 @@ test("a clock that jumped by years is trusted only after a start with --accept-c
     await keeper.load(sets);
     await keeper.start();
     await keeper.stop();
-    return [keeper.time.nowMs(), lines.join().includes("--accept-clock")];
+    return [keeper.time.nowMs(), lines.join().includes("sherd clock")];
   };
   expect(await startAt(BEFORE_MS, false)).toEqual([BEFORE_MS, false]);
   expect(await startAt(AFTER_MS, false)).toEqual([BEFORE_MS, true]);

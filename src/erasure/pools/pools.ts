@@ -85,6 +85,7 @@ import {
 import { stageCopy } from "../write/copy-version.ts";
 import { hasLargeMeta, inlineFits } from "../write/inline-data.ts";
 import { ensureRedundancy, StagedShards } from "../write/staged-shards.ts";
+import { withTrueDate } from "../write/true-date.ts";
 import { addParity } from "./add-parity.ts";
 import { bucketDirectoryTime, listBucketDirectories } from "./bucket-directories.ts";
 import { changed, decideOn } from "./confirm-reading.ts";
@@ -430,7 +431,8 @@ export class Pools implements Store {
     return await this.chooser.choose(sets, path, { sizeBytes, home });
   }
 
-  commit(request: CommitRequest): Promise<Committed | null> {
+  commit(given: CommitRequest): Promise<Committed | null> {
+    const request = withTrueDate(given, (this.configuredSets[0] as ErasureSet).resources);
     return this.commitOnce(request).catch((error: unknown) => this.commitAfterHeal(request, error));
   }
 

@@ -44,6 +44,8 @@ export class Stamps {
   node = 0;
   /** The bits below `step` of this process's stamps from the clock. */
   private own = 0n;
+  /** The highest floor that was observed, or that has raised a stamp. */
+  private highestFloor = 0n;
 
   constructor(
     private readonly clock: Pick<Clock, "nowNs" | "nowMs">,
@@ -75,6 +77,21 @@ export class Stamps {
     if (this.last > 0n) this.last = (this.last & this.mask) + this.step + own;
   }
 
+  /** The clock's time in ms since 1970, which stamps do not always follow. */
+  get clockMs(): number {
+    return this.clock.nowMs();
+  }
+
+  /** The time in ms since 1970 that the next stamp of some key is known to exceed. */
+  get highestMs(): number {
+    return Math.max(Number(this.last), Number(this.highestFloor)) / Number(MS);
+  }
+
+  /** Takes note of a stamp that a drive has seen. It changes no stamp that is issued. */
+  observe(floor: Stamp): void {
+    if (floor > this.highestFloor && isInRange(floor, this.clock)) this.highestFloor = floor;
+  }
+
   /** True if another process issued the stamp. */
   isForeign(stamp: Stamp): boolean {
     return (stamp & ~this.mask & ~1n) !== this.own;
@@ -93,6 +110,7 @@ export class Stamps {
       return next;
     }
 
+    this.observe(floor);
     this.counter = (this.counter + this.step) & COUNTER_MASK;
     const stamp = (((floor >> COUNTER_BITS) + 1n) << COUNTER_BITS) | this.counter | 1n;
     assert(stamp > floor, "a stamp exceeds all that were seen for its key");

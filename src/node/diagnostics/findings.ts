@@ -3,7 +3,7 @@ import type { Finding } from "../../observe/status/status-summary.ts";
 import type { BuiltNode } from "../build-node.ts";
 
 export function findingsOf(node: BuiltNode): Finding[] {
-  return [...stuckKeys(node)];
+  return [...stuckKeys(node), ...doubtedClock(node)];
 }
 
 function stuckKeys({ store }: BuiltNode): Finding[] {
@@ -15,4 +15,20 @@ function stuckKeys({ store }: BuiltNode): Finding[] {
     action:
       "Mend the owner of that path or remove what is in its way, or delete the key. It stays readable, and is retried.",
   }));
+}
+
+function doubtedClock({ store, endpoint }: BuiltNode): Finding[] {
+  const { clockMs, believedMs, isBelieved } = store.timeKeeper.time.facts();
+  if (isBelieved) return [];
+
+  const dayOf = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
+  return [
+    {
+      state: "safe",
+      headline: "The clock is not believed, so expiry is delayed.",
+      text: `The clock of ${endpoint} has jumped to ${dayOf(clockMs)}. Expiry and retention go by ${dayOf(believedMs)}.`,
+      action:
+        "If the clock is wrong, correct it. If the store was only off, sherd clock shows what would expire by now.",
+    },
+  ];
 }

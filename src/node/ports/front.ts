@@ -162,6 +162,7 @@ function adminContextOf(node: BuiltNode, features: Features, extras: AdminExtras
     moves: node.maintenance.moves,
     resizer: node.maintenance.resizer,
     level: node.store.level,
+    timeKeeper: node.store.timeKeeper,
 
     status: features.status,
     history: extras.history,

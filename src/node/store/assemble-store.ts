@@ -110,6 +110,7 @@ export async function assembleStore(
 
   const slots = sets.flatMap((one) => one.slots);
   const drives = (): LocalDrive[] => slots.flatMap(({ drive }) => (drive === null ? [] : [drive]));
+  for (const drive of drives()) resources.stamps.observe(drive.highestStamp);
   for (const drive of drives()) background.track(drive.sweep().then(() => undefined));
 
   const { register, layoutStore, membership, resize, keeper } = await startMembership(layouts, opened, deps, nodesOf);

@@ -10,7 +10,6 @@ import { EndpointsError, type PoolLayout } from "../../config/endpoints.ts";
 import { isUrl } from "../../config/node-endpoints.ts";
 import type { ServerOptions } from "../../config/options.ts";
 import { checkStorageClasses } from "../../config/storage-class.ts";
-import type { CautiousTime } from "../../core/cautious-time.ts";
 import { namedWaits } from "../../observe/long-turns.ts";
 import { Loops } from "../../observe/loops.ts";
 import { LOG_DEFAULTS } from "../../storage/commit/drive-log.ts";
@@ -57,7 +56,7 @@ export interface RunningCodec {
 /** An AssembledStore with the locks of its drives and the time that they record. */
 export interface OpenedStore extends AssembledStore {
   readonly owners: DriveOwners;
-  readonly time: CautiousTime;
+  readonly timeKeeper: TimeKeeper;
 }
 
 /** How many processes the node runs. */
@@ -174,7 +173,7 @@ export async function openLocked(options: ServerOptions, locked: LockedDrives, r
 
   const tables = new SqliteTables(new CachedReads(threads.codec), budget.indexCacheBytes / ownCount);
   const loops = new Loops(clock, log);
-  const keeper = new TimeKeeper({ clock, log, loops, acceptClock: options.acceptClock });
+  const keeper = new TimeKeeper({ clock, log, loops, peers: peerNodes?.cluster, acceptClock: options.acceptClock });
   const deps = depsOf(options, locked, runtime, { budget, tables, loops, keeper });
 
   // Before the peers can read the formats.
@@ -194,7 +193,7 @@ export async function openLocked(options: ServerOptions, locked: LockedDrives, r
     if (runtime.worker === undefined || beforeDrives !== undefined) await store.makeDrivesPlain();
     await owners.releaseAll();
   };
-  return { ...store, owners, time: keeper.time, close };
+  return { ...store, owners, timeKeeper: keeper, close };
 }
 
 /** Throws StorageClassError. */

@@ -133,7 +133,7 @@ export class WiredNode {
     const assembled = await assembleStore(layouts, deps, SETTINGS);
     this.reconnects.listen(() => assembled.reconnects.emit());
 
-    const store = { ...assembled, time: new CautiousTime(clock) } as OpenedStore;
+    const store = { ...assembled, timeKeeper: { time: new CautiousTime(clock) } } as OpenedStore;
     const transport = (): Promise<never> => Promise.reject(new Error("there is no other server"));
     const facilities = simulatedFacilities({ codec, disk, clock, rng, log, transport });
     const node = buildNode(OPTIONS, facilities, { store, peerNodes, scheme: "http", port: PORT });

@@ -197,7 +197,7 @@ export class Deployment extends Site {
 
   protected override async assemble(node: SimulatedNode): Promise<Server> {
     const process = node.process as NodeProcess;
-    const store = { ...process.store, time: new CautiousTime(process.clock) } as OpenedStore;
+    const store = { ...process.store, timeKeeper: { time: new CautiousTime(process.clock) } } as OpenedStore;
     const joined = { store, peerNodes: null, scheme: "https", port: PORT } as const;
     const built = buildNode(OPTIONS, this.facilitiesOf(node, process), joined);
     const features = await this.do(this.openFeatures(built, node));

@@ -186,6 +186,7 @@ describe("values", () => {
       previewAt: "",
       deep: false,
       watch: false,
+      accepts: false,
       versionId: "",
       workers: 16,
       fromAccessKey: "",
