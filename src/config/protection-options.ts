@@ -12,8 +12,17 @@ export const PROTECTION_OPTIONS = {
     schema: optionalText,
     fallback: "",
     value: "NAME:BASE64",
-    help: "master key of the built-in KMS for objects, identities and configuration: name and 32 bytes in base64",
+    help: "master key of the built-in KMS for objects, identities and configuration: name and 32 bytes in base64; of several, separated by commas, the first is for new data",
     secret: true,
+  }),
+  acceptKeyLoss: row({
+    flag: "accept-key-loss",
+    env: "ACCEPT_KEY_LOSS",
+    isOurs: true,
+    schema: onOff,
+    fallback: "off",
+    value: null,
+    help: "start with a new master key because the old one is lost, and set aside the users and settings that it sealed",
   }),
   kmsAutoEncryption: row({
     flag: null,

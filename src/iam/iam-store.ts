@@ -17,6 +17,7 @@ import { Pace } from "../core/pace.ts";
 import { NO_PEERS, rankOf } from "../core/peers.ts";
 import { processLocks } from "../core/process-locks.ts";
 import { QuorumError } from "../core/quorum-error.ts";
+import { KmsError } from "../kms/kms.ts";
 import { LogLimiter, ONCE } from "../observe/log-limiter.ts";
 import type { Loop } from "../observe/loops.ts";
 import { isCanned } from "./canned-policies.ts";
@@ -41,6 +42,7 @@ import {
   policyPath,
 } from "./iam-state.ts";
 import { KeyUse } from "./key-use.ts";
+import { SealError } from "./password-envelope.ts";
 import type { Account, FoundIdentity, Identities } from "./principal.ts";
 import { Principals } from "./principals.ts";
 import type { Author } from "./revocation.ts";
@@ -72,6 +74,8 @@ export class IamStore implements Identities, IamWriter {
   readonly reloads = { successes: 0, failures: 0, last: null as { startedMs: number; endedMs: number } | null };
   /** Emits after this node has changed a document. */
   readonly changes = new Emitter();
+  /** Why the identities have never been loaded, if a missing or wrong key is the reason. Else null. */
+  sealFailure: string | null = null;
   private current = new IamState();
   private principals: Principals;
   private loaded = false;
@@ -201,6 +205,7 @@ export class IamStore implements Identities, IamWriter {
     try {
       while (!this.stopped) {
         if (!(await this.loadOnce())) continue;
+        this.sealFailure = null;
         reloads.successes++;
         reloads.last = { startedMs, endedMs: this.options.clock.elapsedMs() };
         return true;
@@ -210,6 +215,7 @@ export class IamStore implements Identities, IamWriter {
       const why = messageOf(error);
       if (why !== this.why || this.loaded) this.options.log.error("identities cannot be read", { message: why });
       this.why = why;
+      if (!this.loaded && (error instanceof KmsError || error instanceof SealError)) this.sealFailure = why;
     } finally {
       this.changedDuringReload = null;
     }

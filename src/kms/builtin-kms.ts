@@ -1,5 +1,5 @@
 /**
- * BuiltinKms has one master key, which the operator sets (`MINIO_KMS_SECRET_KEY`, `<id>:<base64 of 32 bytes>`). A
+ * BuiltinKms has the master keys that the operator sets (`MINIO_KMS_SECRET_KEY`, each `<id>:<base64 of 32 bytes>`). A
  * sealed data key is an AES-256-GCM ciphertext with its tag, followed by the 16 bytes from which the sealing key is
  * derived and a nonce of 12 bytes. This is MinIO's format; the JSON format of its older releases is read as well.
  * Source: docs/internals/format.md §7.5.
@@ -25,39 +25,54 @@ export class BuiltinKms implements Kms {
 
   private constructor(
     readonly defaultKeyId: string,
-    private readonly master: Uint8Array,
+    private readonly masters: ReadonlyMap<string, Uint8Array>,
     private readonly deps: KmsDeps,
   ) {}
 
-  /** Returns null if the text is not `<id>:<base64 of 32 bytes>`. */
+  /**
+   * The keys are separated by commas or white space, and the first is the default. Returns null if one is not
+   * `<id>:<base64 of 32 bytes>`, or two have the same id.
+   */
   static parse(text: string, deps: KmsDeps): BuiltinKms | null {
-    const colon = text.indexOf(":");
-    const encoded = text.slice(colon + 1);
-    const key = new Uint8Array(Buffer.from(encoded, "base64"));
-    if (colon <= 0 || key.length !== KEY_BYTES || Buffer.from(key).toString("base64") !== encoded) return null;
-    return new BuiltinKms(text.slice(0, colon), key, deps);
+    const masters = new Map<string, Uint8Array>();
+
+    // An id may contain a separator too, but only a key ends with the padding of base64.
+    for (const one of text.split(/(?<=:[\w+/]{43}=)[,\s]+/)) {
+      const colon = one.indexOf(":");
+      const id = one.slice(0, colon);
+      const encoded = one.slice(colon + 1);
+      const key = new Uint8Array(Buffer.from(encoded, "base64"));
+
+      if (colon <= 0 || key.length !== KEY_BYTES || Buffer.from(key).toString("base64") !== encoded) return null;
+      if (masters.has(id)) return null;
+      masters.set(id, key);
+    }
+    return new BuiltinKms(masters.keys().next().value as string, masters, deps);
   }
 
-  generateKey(keyId: string | null, context: KmsContext): Promise<DataKey> {
-    if (keyId !== null && keyId !== this.defaultKeyId) return Promise.reject(this.unknown(keyId));
+  generateKey(named: string | null, context: KmsContext): Promise<DataKey> {
+    const keyId = named ?? this.defaultKeyId;
+    const master = this.masters.get(keyId);
+    if (master === undefined) return Promise.reject(this.unknown(keyId));
 
     const random = this.deps.rng.fill(new Uint8Array(IV_BYTES + NONCE_BYTES));
     const plaintext = this.deps.rng.fill(new Uint8Array(KEY_BYTES));
     const iv = random.subarray(0, IV_BYTES);
     const sealed = sealSmall(
       this.deps.codec,
-      { cipher: "AES-256-GCM", key: this.sealingKey(iv), nonce: random.subarray(IV_BYTES) },
+      { cipher: "AES-256-GCM", key: sealingKey(master, iv), nonce: random.subarray(IV_BYTES) },
       plaintext,
       Buffer.from(contextText(context)),
     );
 
-    return Promise.resolve({ keyId: this.defaultKeyId, plaintext, ciphertext: Buffer.concat([sealed, random]) });
+    return Promise.resolve({ keyId, plaintext, ciphertext: Buffer.concat([sealed, random]) });
   }
 
   async decryptKey(keyId: string, ciphertext: Uint8Array, context: KmsContext): Promise<Uint8Array> {
-    if (keyId !== this.defaultKeyId) throw this.unknown(keyId);
+    const master = this.masters.get(keyId);
+    if (master === undefined) throw this.unknown(keyId);
 
-    const { aead, sealed } = this.parse(ciphertext);
+    const { aead, sealed } = this.parse(master, ciphertext);
     const key = openSmall(this.deps.codec, aead, sealed, Buffer.from(contextText(context)));
     if (key === null || key.length !== KEY_BYTES) {
       throw new KmsError("CannotDecrypt", `A data key cannot be decrypted with the master key ${keyId}.`);
@@ -67,45 +82,48 @@ export class BuiltinKms implements Kms {
 
   createKey(keyId: string): Promise<void> {
     return Promise.reject(
-      keyId === this.defaultKeyId
+      this.masters.has(keyId)
         ? new KmsError("KeyExists", `The master key ${keyId} exists.`)
-        : new KmsError("NotSupported", "The built-in KMS has one master key; others need KES or Vault."),
+        : new KmsError(
+            "NotSupported",
+            "The built-in KMS has the master keys of its setting; creating one needs KES or Vault.",
+          ),
     );
   }
 
   listKeys(prefix: string): Promise<readonly string[]> {
-    return Promise.resolve(this.defaultKeyId.startsWith(prefix) ? [this.defaultKeyId] : []);
+    return Promise.resolve([...this.masters.keys()].filter((id) => id.startsWith(prefix)).sort());
   }
 
   status(): Promise<KmsStatus> {
     return Promise.resolve({ kind: this.kind, endpoints: [{ endpoint: "127.0.0.1", online: true, reason: "" }] });
   }
 
-  private parse(ciphertext: Uint8Array): { aead: SmallAead; sealed: Uint8Array } {
+  private parse(master: Uint8Array, ciphertext: Uint8Array): { aead: SmallAead; sealed: Uint8Array } {
     const old = ciphertext[0] === 0x7b && ciphertext.at(-1) === 0x7d ? jsonForm(ciphertext) : null;
     if (old?.algorithm === "ChaCha20Poly1305") {
-      const key = hchacha20(this.master, old.iv);
+      const key = hchacha20(master, old.iv);
       return { aead: { cipher: "ChaCha20-Poly1305", key, nonce: old.nonce }, sealed: old.bytes };
     }
     if (old !== null) {
-      const key = this.sealingKey(old.iv);
+      const key = sealingKey(master, old.iv);
       return { aead: { cipher: "AES-256-GCM", key, nonce: old.nonce }, sealed: old.bytes };
     }
 
     const at = ciphertext.length - IV_BYTES - NONCE_BYTES;
     if (at < 0) throw new KmsError("CannotDecrypt", "A sealed data key is too short to be one.");
     const nonce = ciphertext.subarray(at + IV_BYTES);
-    const key = this.sealingKey(ciphertext.subarray(at, at + IV_BYTES));
+    const key = sealingKey(master, ciphertext.subarray(at, at + IV_BYTES));
     return { aead: { cipher: "AES-256-GCM", key, nonce }, sealed: ciphertext.subarray(0, at) };
-  }
-
-  private sealingKey(iv: Uint8Array): Uint8Array {
-    return createHmac("sha256", this.master).update(iv).digest();
   }
 
   private unknown(keyId: string): KmsError {
     return new KmsError("KeyNotFound", `The key ${keyId} does not exist.`);
   }
+}
+
+function sealingKey(master: Uint8Array, iv: Uint8Array): Uint8Array {
+  return createHmac("sha256", master).update(iv).digest();
 }
 
 /** Parses the JSON format of older releases. Returns null for a binary key that only looks like JSON. */

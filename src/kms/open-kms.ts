@@ -51,7 +51,10 @@ export async function openKms(options: KmsOptions, deps: OpenKmsDeps): Promise<K
   }
 
   const kms = BuiltinKms.parse(options.kmsSecretKey, deps);
-  if (kms === null) throw refused("MINIO_KMS_SECRET_KEY must be NAME:KEY, where KEY is base64 of 32 bytes");
+  if (kms === null)
+    throw refused(
+      "MINIO_KMS_SECRET_KEY must be NAME:KEY, where KEY is base64 of 32 bytes, or several with different names",
+    );
   return kms;
 }
 

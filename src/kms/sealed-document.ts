@@ -77,6 +77,16 @@ export async function openDocument(kms: Kms, codec: Codec, path: string, sealed:
   }
 }
 
+/** The name of the master key that has sealed the document; null = it is not a sealed one. */
+export function masterKeyOf(stored: Uint8Array): string | null {
+  try {
+    return isSealedDocument(stored) ? parse(stored).keyId : null;
+  } catch (error) {
+    if (error instanceof KmsError) return null;
+    throw error;
+  }
+}
+
 /** Unseals a document's data key. In older releases its context is the path without `.minio.sys`. */
 async function openKey(kms: Kms, keyId: string, kmsKey: Uint8Array, path: string): Promise<Uint8Array> {
   try {

@@ -1,4 +1,5 @@
 /** The features of a node, for the server and for the simulator of sites. A new feature is one line here. */
+
 import type { StatusCollector } from "../admin/diagnostics/status-collector.ts";
 import type { Alerts } from "../alerts/alerts.ts";
 import { openAlerts } from "../alerts/open.ts";
@@ -20,7 +21,9 @@ import { TARGET_TYPES } from "../sys/targets/target-types.ts";
 import { openTiers } from "../tiers/open.ts";
 import type { Tiers } from "../tiers/tiers.ts";
 import type { BuiltNode } from "./build-node.ts";
+import { findingsOf } from "./diagnostics/findings.ts";
 import { openStatus } from "./diagnostics/status.ts";
+import { MasterKeys } from "./master-keys.ts";
 
 /** The features that the APIs call. */
 export interface Features {
@@ -36,12 +39,15 @@ export interface Features {
   readonly alerts: Alerts;
 }
 
-/** The commit hooks run in this order too. Throws SettingsError if a variable has an invalid value. */
+/** The commit hooks run in this order too. Throws SettingsError for an invalid variable, KmsError for a wrong key. */
 export async function openFeatures(node: BuiltNode, targetTypes = TARGET_TYPES): Promise<Features> {
   const { options } = node;
   const budget = node.store.queueBudget;
 
+  const masterKeys = await MasterKeys.open(node);
   const tiers = await openTiers(node, budget);
+  masterKeys.start(tiers);
+
   const config = openSettings(node, options);
   const identities = await openIdentities(node, options, () => providerSettingsOf(config));
   const { iam } = identities;
@@ -56,7 +62,7 @@ export async function openFeatures(node: BuiltNode, targetTypes = TARGET_TYPES):
   openLifecycle(node, budget);
   const batch = openBatch(node, iam, access.rightsOf);
 
-  const status = openStatus(node, replicator);
+  const status = openStatus(node, replicator, () => [...findingsOf(node, iam), ...masterKeys.findings()]);
   const alerts = openAlerts(node, config, options.siteName ?? "", () => status.verdict());
 
   return { tiers, config, identities, notifier, replicator, sites, access, batch, status, alerts };

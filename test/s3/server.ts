@@ -47,6 +47,8 @@ export interface S3Server {
   readonly root: string;
   /** Kills the server's process, and restarts it on the same port. `changes` add to the environment of that start. */
   restart(whileDown?: () => Promise<void>, changes?: Readonly<Record<string, string>>): Promise<void>;
+  /** Kills the server, and starts one that must refuse to serve. Returns what that prints. `restart` may follow. */
+  refusal(changes?: Readonly<Record<string, string>>): Promise<string>;
   /** Sends a request that makes the server restart itself. Call it after `restart`, or the server gets another port. */
   whenListeningAgain(ask: () => Promise<unknown>): Promise<void>;
   call(method: string, path: string, options?: Options): Promise<Answer>;
@@ -65,7 +67,11 @@ export async function startServer(
 ): Promise<S3Server> {
   // A preloaded file changes the sources while they are loaded, which it cannot do to an executable.
   const program = environment["BUN_OPTIONS"] === undefined ? PROGRAM : FROM_SOURCES;
-  const spawn = (address: string, changes: Readonly<Record<string, string>> = {}) =>
+  const spawn = (
+    address: string,
+    changes: Readonly<Record<string, string>> = {},
+    stderr: "inherit" | "pipe" = "inherit",
+  ) =>
     Bun.spawn([...program, "server", "--json", "--address", address, drives], {
       cwd: root,
       env: {
@@ -80,7 +86,7 @@ export async function startServer(
       },
       stdout: "pipe",
       stdin: "ignore",
-      stderr: "inherit",
+      stderr,
     });
   let server = spawn("127.0.0.1:0");
   let output = new Output(server.stdout);
@@ -99,6 +105,15 @@ export async function startServer(
       server = spawn(`127.0.0.1:${port}`, changes);
       output = new Output(server.stdout);
       await output.listening();
+    },
+    async refusal(changes) {
+      server.kill("SIGKILL");
+      await server.exited;
+
+      server = spawn(`127.0.0.1:${port}`, changes, "pipe");
+      const served = await new Output(server.stdout).listening().catch(() => null);
+      if (served !== null) throw new Error("the server has started");
+      return await new Response(server.stderr).text();
     },
     async whenListeningAgain(ask) {
       await ask();

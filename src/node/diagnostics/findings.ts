@@ -1,9 +1,10 @@
 /** What this node has found wrong with its surroundings, for `sherd status`. */
+import type { IamStore } from "../../iam/iam-store.ts";
 import type { Finding } from "../../observe/status/status-summary.ts";
 import type { BuiltNode } from "../build-node.ts";
 
-export function findingsOf(node: BuiltNode): Finding[] {
-  return [...stuckKeys(node), ...doubtedClock(node)];
+export function findingsOf(node: BuiltNode, iam: IamStore): Finding[] {
+  return [...stuckKeys(node), ...doubtedClock(node), ...sealedIdentities(iam)];
 }
 
 function stuckKeys({ store }: BuiltNode): Finding[] {
@@ -29,6 +30,19 @@ function doubtedClock({ store, endpoint }: BuiltNode): Finding[] {
       text: `The clock of ${endpoint} has jumped to ${dayOf(clockMs)}. Expiry and retention go by ${dayOf(believedMs)}.`,
       action:
         "If the clock is wrong, correct it. If the store was only off, sherd clock shows what would expire by now.",
+    },
+  ];
+}
+
+function sealedIdentities({ sealFailure }: IamStore): Finding[] {
+  if (sealFailure === null) return [];
+  return [
+    {
+      state: "degraded",
+      headline: "Only root can sign in, because the users cannot be decrypted.",
+      text: `Only root can sign in: ${sealFailure}`,
+      action:
+        "Start with the right master key. If it is lost for good, start once with a new one and --accept-key-loss.",
     },
   ];
 }

@@ -11,10 +11,9 @@ import type { DiskLabel } from "../../observe/status/status-summary.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import type { DriveSlot } from "../../storage/slot/drive-slot.ts";
 import type { BuiltNode } from "../build-node.ts";
-import { findingsOf } from "./findings.ts";
 
 /** From now on the peers can ask for this node's samples. */
-export function openStatus(node: BuiltNode, replicator: Replicator): StatusCollector {
+export function openStatus(node: BuiltNode, replicator: Replicator, findings: Samplers["findings"]): StatusCollector {
   const { clock, maintenance } = node;
   return new StatusCollector({
     pools: node.pools,
@@ -26,13 +25,12 @@ export function openStatus(node: BuiltNode, replicator: Replicator): StatusColle
     nodes: node.peerNodes,
     endpoint: node.endpoint,
     build: BUILD,
-    samples: new NodeSamples(node.peers, clock, samplersOf(node)),
+    samples: new NodeSamples(node.peers, clock, { ...samplersOf(node), findings }),
     clock,
   });
 }
 
-function samplersOf(node: BuiltNode): Samplers {
-  const { options, facilities, store, maintenance, queues, clock } = node;
+function samplersOf({ options, facilities, store, maintenance, queues, clock }: BuiltNode): Omit<Samplers, "findings"> {
   const { native } = facilities.threads;
   const slots = store.localSlots;
   const isLoopback = /^(?:127\.|::1$|localhost$)/.test(options.address.host);
@@ -42,7 +40,6 @@ function samplersOf(node: BuiltNode): Samplers {
     details: () => slots.map(detailSample),
     stuckQueues: () => queues.facts().filter(isStuck),
     stuckLoops: () => store.loops.facts().flatMap(({ stuck }) => stuck),
-    findings: () => findingsOf(node),
     async drives() {
       const diskstats = await readProcFile(native, "/proc/diskstats");
       return slots.map(({ guard, device }) => ({ driveId: guard.id, iostats: deviceCounters(diskstats, device) }));

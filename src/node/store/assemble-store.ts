@@ -110,8 +110,7 @@ export async function assembleStore(
 
   const slots = sets.flatMap((one) => one.slots);
   const drives = (): LocalDrive[] => slots.flatMap(({ drive }) => (drive === null ? [] : [drive]));
-  for (const drive of drives()) resources.stamps.observe(drive.highestStamp);
-  for (const drive of drives()) background.track(drive.sweep().then(() => undefined));
+  for (const drive of drives()) takeUp(drive, resources);
 
   const { register, layoutStore, membership, resize, keeper } = await startMembership(layouts, opened, deps, nodesOf);
   const level = await startLevel(opened, { layoutStore, membership }, deps);
@@ -163,6 +162,12 @@ export async function assembleStore(
     },
     makeDrivesPlain: async () => await keeper?.makePlain(unclosed),
   };
+}
+
+/** Takes up what the drive's last run has left: its stamps, and its staged data. */
+function takeUp(drive: LocalDrive, { stamps, background }: SetResources): void {
+  stamps.observe(drive.highestStamp);
+  background.track(drive.sweep().then(() => undefined));
 }
 
 /** Starts what follows the layout, and waits until this node may serve. */

@@ -417,10 +417,4 @@ test("automatic encryption covers every new object, which is still read after a 
   } finally {
     await second.stop();
   }
-  const other = await started("auto", { MINIO_KMS_SECRET_KEY: `my-key:${Buffer.from(OTHER).toString("base64")}` });
-  try {
-    expect((await other.client.get("/box/x")).code).toBe("XMinioObjectTampered");
-  } finally {
-    await other.stop();
-  }
 });

@@ -194,6 +194,7 @@ describe("values", () => {
       toAccessKey: "",
       toSecretKey: "",
       acceptLoss: false,
+      acceptKeyLoss: false,
       rootUser: "minioadmin",
       rootPassword: "minioadmin",
       leadingSlashes: "keep",
