@@ -26,7 +26,7 @@ import {
   settingTimesOf,
   VERSIONING_ENABLED,
 } from "./bucket-fields.ts";
-import type { BucketRemovals } from "./bucket-removals.ts";
+import { type BucketRemovals, fromBackup } from "./bucket-removals.ts";
 import { asUnreadable, SiteError } from "./errors.ts";
 import { expiryOf, isExpiryField, withExpiry } from "./expiry-rules.ts";
 import { areEqual, type Content, type Hashes, hashesOf, type RecordSource, type SubjectWrite } from "./records.ts";
@@ -283,18 +283,6 @@ function nameOf(subject: string): string {
 
 function changedMeanwhile(): SiteError {
   return new SiteError("Changed", "it was changed here meanwhile");
-}
-
-/**
- * These versions are no unseen writes: this site had none when it first applied the removal. Sending them would undo
- * their deletes on all sites. They are not deleted either, because clients may have written here since the restore.
- */
-function fromBackup(): SiteError {
-  return new SiteError(
-    "Waiting",
-    "the bucket was removed on all sites, and this site has it from a backup. Copy what you need, and delete its " +
-      "versions here: mc rm --recursive --versions --force",
-  );
 }
 
 /**

@@ -3,6 +3,7 @@
  * site refuses while another one may keep a version that it has seen. So what another site still has once the deletes
  * have arrived is a write that the removing site never saw, and that site keeps it.
  */
+
 import type { Bucket } from "../bucket/catalog.ts";
 import { GO_ZERO_TIME } from "../core/formats/go-time.ts";
 import { forEachLimit } from "../core/map-limit.ts";
@@ -12,6 +13,7 @@ import { removeBucket } from "../object/buckets.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { ObjectError } from "../object/context/errors.ts";
 import { checkBucketName } from "../object/context/names.ts";
+import { replicationStatusOf, STATUS_KEY, statusesOf } from "../object/context/replication-meta.ts";
 import { VersionWrite } from "../object/write-version.ts";
 import { RemoteError } from "../remote/errors.ts";
 import { owesPurges, removeTombstonesOf, requirePurgesSent } from "../replication/bucket-removal.ts";
@@ -87,7 +89,7 @@ export class BucketRemovals {
 
   /**
    * For a bucket that another site has removed: whether it has versions here that no site has deleted. Throws SiteError
-   * while their deletes may be on the way from a third site.
+   * while their deletes may be on the way from a third site, and if this site has deleted versions again from a backup.
    */
   async hasUnseenData(bucket: Bucket): Promise<boolean> {
     if (!(await this.hasData(bucket.name))) return false;
@@ -95,7 +97,9 @@ export class BucketRemovals {
     // A write that has not left this site must not wait for one that is offline.
     const { targets } = await this.deps.replicator.status.lag(bucket.name);
     const hasUnsent = targets.some(({ arn }) => isSiteArn(arn, bucket.name, this.peers));
-    for (const answer of await this.ask(bucket.name)) {
+    const holders = await this.formerHolders(bucket);
+    const answers = await this.ask(bucket.name);
+    for (const answer of answers) {
       const mustWait = answer.kind === "answered" ? answer.owesPurges : !hasUnsent;
       if (mustWait) {
         throw new SiteError("Waiting", `the site ${answer.site.name} may have deletes for the removed bucket`);
@@ -103,7 +107,33 @@ export class BucketRemovals {
     }
 
     // The last of them may have arrived since the first look.
+    const stillHeld = await this.formerHolders(bucket);
+    const hasDeleted = (answer: Answer): boolean =>
+      answer.kind === "answered" && !answer.hasData && holders.has(answer.site) && stillHeld.has(answer.site);
+    if (answers.some(hasDeleted)) throw fromBackup();
+
     return await this.hasData(bucket.name);
+  }
+
+  /** The sites that are known to have had one of the first versions that the bucket has here. */
+  private async formerHolders({ name }: Bucket): Promise<ReadonlySet<PeerSite>> {
+    const holders = new Set<PeerSite>();
+    const firstPage = await this.pages(name).next();
+
+    await forEachLimit(firstPage.value ?? [], KEYS_AT_ONCE, async ({ key }) => {
+      for (const version of await this.objects.store.readAllVersions(name, key)) {
+        if (version.isDeleteMarker || version.isPurged) continue;
+
+        // A replica does not say which site has sent it.
+        const isFromPeer = this.peers.length === 1 && replicationStatusOf(version.metaSys) === "REPLICA";
+        const statuses = statusesOf(version.metaSys, STATUS_KEY);
+        for (const { site } of this.peers) {
+          const status = statuses.get(arnOf(site, name));
+          if (status === "COMPLETED" || (status === undefined && isFromPeer)) holders.add(site);
+        }
+      }
+    });
+    return holders;
   }
 
   /** Sends the versions that outlive their bucket's removal to all sites. */
@@ -210,4 +240,16 @@ function mayHaveDeletedAlone({ metadata, versioning }: Bucket): boolean {
 
 function notEmpty(bucket: string, message: string): ObjectError {
   return new ObjectError("BucketNotEmpty", message, { bucket });
+}
+
+/**
+ * These versions are no unseen writes: this site or another one has deleted them before. Sending them would undo their
+ * deletes on all sites. They are not deleted either, because clients may have written here since the restore.
+ */
+export function fromBackup(): SiteError {
+  return new SiteError(
+    "Waiting",
+    "the bucket was removed on all sites, and this site has it from a backup. Copy what you need, and delete its " +
+      "versions here: mc rm --recursive --versions --force",
+  );
 }

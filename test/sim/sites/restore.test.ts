@@ -41,6 +41,33 @@ test.each(FATES)("a bucket that was %s since the backup gets no deleted version 
   world.end();
 });
 
+test.each(["a", "b"])(
+  "a version of %s stays deleted if its bucket is removed while b is down for a restore",
+  async (writer) => {
+    const world = new World();
+    const a = await world.addWithBucket("a");
+    const b = await world.add("b");
+    await a.join([b]);
+    await world.time.pass(COMPARED_MS);
+
+    const id = await (writer === "a" ? a : b).put("secret", "deleted");
+    await world.time.pass(COMPARED_MS);
+    const backup = b.cluster.nodes.map(({ disk }) => disk.fork(1));
+    await a.delete("secret", id);
+    await world.time.pass(COMPARED_MS);
+
+    b.stop();
+    await a.call("DELETE", "");
+    for (const [at, node] of b.cluster.nodes.entries()) node.disk = backup[at] ?? node.disk;
+    await b.resume();
+    await world.time.pass(2 * COMPARED_MS);
+
+    expect([await a.list(), await b.read("secret")]).toEqual([null, "deleted"]);
+    expect(world.log().join()).toContain("this site has it from a backup");
+    world.end();
+  },
+);
+
 test("a site that starts with empty drives is not added until its predecessor is removed", async () => {
   const world = new World();
   const a = await world.add("a");
