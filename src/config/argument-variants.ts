@@ -2,6 +2,8 @@
 import { hasEllipses, type PoolLayout } from "./endpoints.ts";
 
 const FIRST_RANGE = /\{(\d+)\.\.\.(\d+)\}/;
+/** By how many drives a range may have been moved, the likeliest first. */
+const SHIFTS = [-1, 1, -2, 2, -3, 3, -4, 4];
 
 /** Arguments like the pool's that have `count` drives, the likeliest first. Plain lists are joined with spaces. */
 export function variantsOf({ argument, endpoints }: PoolLayout, count: number): string[] {
@@ -28,7 +30,7 @@ function withOtherRanges(text: string, count: number): string[] {
   return variants;
 }
 
-/** Ranges of this length that share a bound with the given one. Of length 1: each of its values. */
+/** Ranges of this length that share a bound with the given one, or else overlap it. Of length 1: each of its values. */
 function rangesOf(start: string, end: string, length: number): string[] {
   const first = Number(start);
   const last = Number(end);
@@ -36,6 +38,8 @@ function rangesOf(start: string, end: string, length: number): string[] {
   const padded = (value: number): string => String(value).padStart(width, "0");
   if (length === 1) return Array.from({ length: last - first + 1 }, (_, i) => padded(first + i));
 
-  const starts = [...new Set([first, last - length + 1])].filter((value) => value >= 0);
+  const isSameLength = length === last - first + 1;
+  const shifted = isSameLength ? SHIFTS.filter((by) => Math.abs(by) < length).map((by) => first + by) : [];
+  const starts = [...new Set([first, last - length + 1, ...shifted])].filter((value) => value >= 0);
   return starts.map((value) => `{${padded(value)}...${padded(value + length - 1)}}`);
 }

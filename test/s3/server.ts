@@ -48,7 +48,9 @@ export interface S3Server {
   /** Kills the server's process, and restarts it on the same port. `changes` add to the environment of that start. */
   restart(whileDown?: () => Promise<void>, changes?: Readonly<Record<string, string>>): Promise<void>;
   /** Kills the server, and starts one that must refuse to serve. Returns what that prints. `restart` may follow. */
-  refusal(changes?: Readonly<Record<string, string>>): Promise<string>;
+  refusal(changes?: Readonly<Record<string, string>>, otherDrives?: string): Promise<string>;
+  /** Stops the server cleanly, and keeps its drives for `restart`. */
+  halt(): Promise<void>;
   /** Sends a request that makes the server restart itself. Call it after `restart`, or the server gets another port. */
   whenListeningAgain(ask: () => Promise<unknown>): Promise<void>;
   call(method: string, path: string, options?: Options): Promise<Answer>;
@@ -71,8 +73,9 @@ export async function startServer(
     address: string,
     changes: Readonly<Record<string, string>> = {},
     stderr: "inherit" | "pipe" = "inherit",
+    endpoints = drives,
   ) =>
-    Bun.spawn([...program, "server", "--json", "--address", address, drives], {
+    Bun.spawn([...program, "server", "--json", "--address", address, endpoints], {
       cwd: root,
       env: {
         SHERD_PROCESSES: "1", // whatever the cores of the machine, unless the run asks for more
@@ -106,11 +109,15 @@ export async function startServer(
       output = new Output(server.stdout);
       await output.listening();
     },
-    async refusal(changes) {
+    async halt() {
+      server.kill("SIGTERM");
+      await server.exited;
+    },
+    async refusal(changes, otherDrives) {
       server.kill("SIGKILL");
       await server.exited;
 
-      server = spawn(`127.0.0.1:${port}`, changes, "pipe");
+      server = spawn(`127.0.0.1:${port}`, changes, "pipe", otherDrives);
       const served = await new Output(server.stdout).listening().catch(() => null);
       if (served !== null) throw new Error("the server has started");
       return await new Response(server.stderr).text();

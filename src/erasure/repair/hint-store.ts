@@ -7,7 +7,7 @@
  * "open", and the next start compares all drives by their key indexes. A drive is also compared if its hints overflow
  * or are corrupt.
  *
- * Each start, and each drive that joins later, begins a run with a new number. The drives store that number, and
+ * Each start, clean stop and drive that joins later begins a run with a new number. The drives store that number, and
  * `debt/seen` records each drive's last one. A drive that returns with an older number is not the disk that was last in
  * its place, but for example an old copy. No hints describe what it missed, so it is compared.
  */
@@ -209,8 +209,11 @@ export class HintStore implements HintSink {
 
   // ---- notes
 
-  /** Loads the hints and marks the run as open. Called at startup, before any request is served. */
-  async open(): Promise<void> {
+  /**
+   * Loads the hints and marks the run as open. Called at startup, before any request is served. `onOutdated` gets the
+   * positions of the drives that are old copies. If it throws, they stay recognizable as such.
+   */
+  async open(onOutdated?: (positions: readonly number[]) => void): Promise<void> {
     const [marks, foreignNotes, seenNotes, listings] = await Promise.all([
       this.set.each((drive) => drive.maintenance.readNote(this.runMark)),
       this.set.each((drive) => drive.maintenance.readNote(FOREIGN_NOTE)),
@@ -236,17 +239,21 @@ export class HintStore implements HintSink {
         if (i < this.seen.length && run > (this.seen[i] as number)) this.seen[i] = run;
       }
     }
-    for (const [position, run] of runs.entries()) {
+
+    const outdated = [...runs.keys()].filter((position) => {
       const isReadable = marks[position]?.ok === true && !this.set.rebuilding.has(position);
-      if (isReadable && run < (this.seen[position] as number)) this.unsure.add(position);
-    }
+      return isReadable && (runs[position] as number) < (this.seen[position] as number);
+    });
+    // A drive that MinIO has replaced lacks its number too.
+    if (this.foreign.size === 0 && outdated.length < runs.length) onOutdated?.(outdated);
+    for (const position of outdated) this.unsure.add(position);
 
     await this.begin();
   }
 
   /** Writes this run's number to all online drives, and records which drives those are. */
-  private async begin(): Promise<void> {
-    const marks = await this.mark("open");
+  private async begin(state: "open" | "clean" = "open"): Promise<void> {
+    const marks = await this.mark(state);
     for (const [i, marked] of marks.entries()) if (marked.ok) this.seen[i] = this.run;
     await this.noteSeen();
   }
@@ -387,7 +394,11 @@ export class HintStore implements HintSink {
     this.stopTimer?.();
     await this.flush();
     const isWritten = this.queues.every((queue) => queue.dirty().length === 0);
-    if (isWritten && !this.comparesAll) await this.mark("clean");
+    if (!isWritten || this.comparesAll) return;
+
+    // A new number tells the drives from copies that were taken during this run.
+    this.run++;
+    await this.begin("clean");
   }
 
   private async mark(state: "open" | "clean"): Promise<readonly DriveOutcome<void>[]> {

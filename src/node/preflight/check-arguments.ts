@@ -2,12 +2,14 @@
  * Compares the arguments of a start with this node's drives, before anything is written: a changed argument needs
  * `--resize-from`, and a resize must be possible when it begins. `sherd plan` decides with the same functions.
  */
+
 import type { PoolLayout } from "../../config/endpoints.ts";
 import { OPTION_ROWS, type ServerOptions } from "../../config/options.ts";
 import { counted } from "../../core/formats/counted.ts";
 import { shellWord } from "../../core/formats/shell-word.ts";
 import { resizeCommand } from "../../erasure/move/resize-changes.ts";
 import { driveOf, freedMarkOf } from "../../storage/drive/paths.ts";
+import { positionOf } from "../../storage/slot/format.ts";
 import { StartError } from "../../storage/slot/open-pool.ts";
 import { driveFiles } from "../../sys/drive-facts.ts";
 import type { Runtime } from "../runtime.ts";
@@ -109,8 +111,14 @@ export function findOldArguments(shape: StoreShape, view: NodeView): OldArgument
 }
 
 export function mismatchText({ layout, path, format }: FormattedDrive): string {
+  const size = format.sets.flat().length;
+  if (size === layout.endpoints.length) {
+    const position = positionOf(format, format.driveId) + 1;
+    return `${layout.argument} has no drive at its position: ${path} is number ${position} of its pool`;
+  }
+
   const named = `${layout.argument} names ${counted(layout.endpoints.length, "drive")}`;
-  return `${named}, but ${path} belongs to a pool of ${format.sets.flat().length}`;
+  return `${named}, but ${path} belongs to a pool of ${size}`;
 }
 
 /** Two lines: the command with these other flags, and the variable that can replace `--resize-from`. */

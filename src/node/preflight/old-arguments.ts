@@ -48,13 +48,14 @@ export interface Inference {
 }
 
 /**
- * A drive of a pool of another size, from an argument that has no drive at its position; null = there is none. One
- * stray drive among the right ones is no change of the argument.
+ * A drive from an argument that has no drive at its position; null = there is none. One stray drive among the right ones
+ * is no change of the argument. Nor are misplaced drives of one node of a cluster, whose host may have been swapped.
  */
 export function firstChanged(drives: readonly FormattedDrive[], by: Inference): FormattedDrive | null {
   const fitting = drives.filter((drive) => hasItsSize(drive) && isPlacedBy(drive.layout, drive, by));
   const unchanged = new Set(fitting.map(({ layout }) => layout));
-  return drives.find((drive) => !hasItsSize(drive) && !unchanged.has(drive.layout)) ?? null;
+  const isTelling = (drive: FormattedDrive): boolean => !hasItsSize(drive) || !drive.layout.endpoints.some(isUrl);
+  return drives.find((drive) => isTelling(drive) && !unchanged.has(drive.layout)) ?? null;
 }
 
 /** Null: no argument was found that puts these drives at their positions. */

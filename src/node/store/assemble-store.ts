@@ -296,6 +296,7 @@ function driveDepsOf(deps: StoreDeps, syncs: GroupSyncs): DriveDeps {
     syncs,
     owners: deps.owners,
     identify: deps.identify,
+    mountNotes: deps.mountNotes,
     levels: deps.levels,
     commitLog: deps.commitLog,
     deadlineMs: deps.deadlineMs,

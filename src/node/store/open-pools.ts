@@ -20,8 +20,10 @@ import { Pools } from "../../erasure/pools/pools.ts";
 import { resolveAll } from "../../erasure/protocol/resolve-doubt.ts";
 import type { BackgroundWork } from "../../erasure/set/background-work.ts";
 import type { SetLinks, SetResources } from "../../erasure/set/erasure-set.ts";
+import { readQuorum } from "../../erasure/set/quorum.ts";
 import { ManagedSet } from "../../heal/drives/managed-set.ts";
 import { type Root, unreadable } from "../../storage/slot/drive-root.ts";
+import { faultText } from "../../storage/slot/empty-slot.ts";
 import { type DriveFormat, poolIdOf } from "../../storage/slot/format.ts";
 import {
   classifiedBy,
@@ -150,6 +152,7 @@ class PoolOpener {
 
     const formatted = seen.filter(({ pool }) => pool.verdict.kind === "ready");
     await open(formatted);
+    await refuseWithoutDrives(this.opened);
 
     const reports = await this.readReports();
     if (absent.length > 0) await open(absent.map((one) => this.givenUp(one, reports)));
@@ -399,7 +402,7 @@ class PoolOpener {
   /** Loads the hinted-handoff records, and resolves the writes that a crash left in doubt. */
   private async recover({ managed }: Opened): Promise<void> {
     // All sets at once, so that the calls to the drives of one node share their packets.
-    await Promise.all(managed.map(({ hintStore }) => hintStore.open()));
+    await Promise.all(managed.map(({ hintStore, slots }) => hintStore.open(this.refuseOutdated(slots))));
 
     for (const { set } of managed) {
       const { decided, waiting } = await resolveAll(set);
@@ -409,6 +412,24 @@ class PoolOpener {
     }
 
     for (const one of managed) one.trustReplacedDrives();
+  }
+
+  /**
+   * Old copies of half of a set are a quorum for what was deleted since, and would bring it back. The nodes of a cluster
+   * cannot refuse that, because the others are running.
+   */
+  private refuseOutdated(slots: ManagedSet["slots"]): (outdated: readonly number[]) => void {
+    const { others, acceptLoss } = this.deps;
+    return (outdated) => {
+      if (others !== undefined || acceptLoss === true || outdated.length < readQuorum(slots.length)) return;
+
+      const which = outdated.map((position) => slots[position]?.endpoint).join(", ");
+      throw new StartError(
+        "WrongDrive",
+        `older than the other drives of the set, and would bring back deleted objects: ${which}. Put the current ` +
+          "drives back, or restore all drives from the same time. To merge both states, start once with --accept-loss",
+      );
+    };
   }
 
   /** Throws QuorumError if the command line names several pools, one cannot read pool.bin, and no other has it. */
@@ -464,6 +485,17 @@ class PoolOpener {
       isFirstStart: this.isFirstStart,
     };
   }
+}
+
+/** Throws StartError if there are drives, and not one of them can be used. */
+async function refuseWithoutDrives(opened: readonly Opened[]): Promise<void> {
+  const slots = opened.flatMap(({ managed }) => managed.flatMap((one) => one.slots));
+  const [first] = slots;
+  if (first === undefined || slots.some(({ drive }) => drive !== null)) return;
+
+  const fault = await first.fault();
+  const cause = fault === null ? "" : `: ${faultText(first.endpoint, fault)}`;
+  throw new StartError("NoAccess", `none of the drives can be used${cause}`);
 }
 
 /** The ids of the pools whose formats this node's drives have. */

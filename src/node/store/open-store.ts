@@ -19,6 +19,7 @@ import { NativeLinks } from "../../storage/files/native-link.ts";
 import { RowCache } from "../../storage/index/row-cache.ts";
 import { identifyDrive } from "../../storage/slot/drive-identity.ts";
 import { DriveOwners } from "../../storage/slot/drive-owners.ts";
+import { MountNotes } from "../../storage/slot/mount-notes.ts";
 import type { SharedDisk } from "../../sys/disk.ts";
 import { FlowThreads } from "../../sys/flow-threads.ts";
 import { SqliteTables } from "../../sys/sqlite-tables.ts";
@@ -240,6 +241,7 @@ function depsOf(
     resizeNote: note,
     owners,
     identify: identifyDrive,
+    mountNotes: runtime.homeFolder === undefined ? undefined : new MountNotes(runtime.homeFolder),
     ...(peerNodes === null ? {} : clusterDeps(peerNodes)),
     time: keeper.time,
     async awaitQuorum(sets) {

@@ -174,7 +174,7 @@ function readingOf(bytes: Uint8Array): FormatReading {
   } catch (cause) {
     if (cause instanceof OldModeError) return { kind: "corrupt", reason: cause.message };
     if (!(cause instanceof FormatError)) throw cause;
-    const reason = `${cause.message}: restore its format.json, or empty the drive to have it rebuilt`;
+    const reason = `${cause.message}: restore its format.json, or remove only that file, which keeps the objects on the drive`;
     return { kind: "corrupt", reason };
   }
 }

@@ -5,14 +5,19 @@
  */
 
 import { present } from "../../core/assert.ts";
+import { readProcFile } from "../../observe/metrics/kernel-counters.ts";
 import { Ignore, step } from "../../sys/disk.ts";
-import { SYSTEM_BUCKET } from "../drive/paths.ts";
+import { isBucketDirectory, SYSTEM_BUCKET } from "../drive/paths.ts";
 import { whileResponsive } from "../files/while-responsive.ts";
-import { outerRefusal, preparedFormats, type Root, whyNot } from "./drive-root.ts";
+import { namesIn, outerRefusal, preparedFormats, type Root, whyNot } from "./drive-root.ts";
 import { fileSystemRefusal } from "./file-system.ts";
 import { classifyDrive, type DriveFormat, freshFormats } from "./format.ts";
 import { nestingOf } from "./nested-drives.ts";
 import { type DriveDeps, prepareFormat, takeFormat, tmpFormat } from "./use-drive.ts";
+
+const NAMES_BYTES_MAX = 4 * 1024 * 1024;
+const FOLDERS_VISITED_MAX = 500;
+const CHILDREN_VISITED_MAX = 3;
 
 /** Why the local drives must not be formatted, with the StartError code; null = they may be. */
 export async function formatRefusal(
@@ -49,11 +54,58 @@ export async function whyNotMounted(roots: readonly Root[]): Promise<string | nu
   }
 
   // For example `/mnt/disk1/data`, each in its own empty directory. New sibling directories are taken to be a test
-  // setup.
+  // setup, unless they are where disks are mounted.
   const below = roots.filter(({ mount }) => mount === "below empty folder");
-  if (below.length < 2 || new Set(below.map(({ above }) => above)).size < below.length) return null;
-  const which = below.map(({ above }) => above).join(", ");
+  const parents = new Set(below.map(({ above }) => above));
+  const hasOneEach = below.length > 1 && parents.size === below.length;
+  if (!hasOneEach && !(await namesMountPoint(below))) return null;
+
+  const which = [...parents].join(", ");
   return `empty directories on the root file system: ${which}. Are the drives mounted? Nothing was written. Mount them and start again. To store data there anyway, start with --allow-root-drive (or MINIO_CI_CD=1)`;
+}
+
+/** True if the empty folder above one of these drives is below `mnt` or `media`, or is listed in /etc/fstab. */
+async function namesMountPoint(roots: readonly Root[]): Promise<boolean> {
+  const [first] = roots;
+  if (first === undefined) return false;
+
+  const lines = (await readProcFile(first.disk, "/etc/fstab")).split("\n");
+  const listed = lines.map((line) => /^\s*[^#\s]\S*\s+(\S+?)\/?\s/.exec(line)?.[1]);
+  return roots.some(({ above }) => /\/(?:mnt|media)\//.test(above) || listed.includes(above));
+}
+
+/**
+ * Why several sets must not get new formats; null = they may. The deployment's id decides which set has a key, so under
+ * a new one most objects would be listed but not found.
+ */
+export async function whyNotSets(roots: readonly Root[], setSize: number): Promise<string | null> {
+  if (roots.length <= setSize) return null;
+
+  for (const root of roots) {
+    if (root.remote != null || root.device < 0 || !(await holdsObjects(root))) continue;
+    return (
+      `${root.endpoint} has objects, but no drive has its ${SYSTEM_BUCKET}/format.json, without which the objects of ` +
+      "several sets cannot be found. Nothing was written. Restore that file on the drives. If it is lost, serve each " +
+      `set of ${setSize} drives as a store of its own, and copy its objects out`
+    );
+  }
+  return null;
+}
+
+/** Looks for an xl.meta in the first few folders of each bucket. */
+async function holdsObjects({ disk, path }: Root): Promise<boolean> {
+  const buckets = ((await namesIn(disk, path, NAMES_BYTES_MAX)) ?? []).filter(isBucketDirectory);
+  const folders = buckets.map((name) => `${path}/${name}`);
+
+  for (let visits = 0; visits < FOLDERS_VISITED_MAX; visits++) {
+    const folder = folders.pop();
+    if (folder === undefined) break;
+
+    const names = (await namesIn(disk, folder, NAMES_BYTES_MAX)) ?? [];
+    if (names.includes("xl.meta")) return true;
+    for (const name of names.slice(0, CHILDREN_VISITED_MAX)) folders.push(`${folder}/${name}`);
+  }
+  return false;
 }
 
 /**

@@ -21,7 +21,7 @@ import {
   type FormatReading,
   type PoolVerdict,
 } from "./format.ts";
-import { type Fresh, finishFormats, formatRefusal, prepareFormats } from "./fresh-pool.ts";
+import { type Fresh, finishFormats, formatRefusal, prepareFormats, whyNotSets } from "./fresh-pool.ts";
 import {
   canRebuild,
   type DriveDeps,
@@ -293,9 +293,12 @@ function refuseTwice(roots: readonly Root[]): void {
 
 // ---- a fresh pool
 
-async function refuseFresh(deps: DriveDeps, roots: readonly Root[]): Promise<void> {
+async function refuseFresh(deps: DriveDeps & { readonly setSize: number }, roots: readonly Root[]): Promise<void> {
   const refusal = await formatRefusal(deps, roots);
   if (refusal !== null) throw new StartError(...refusal);
+
+  const why = await whyNotSets(roots, deps.setSize);
+  if (why !== null) throw new StartError("WrongDrive", why);
 }
 
 /**

@@ -26,6 +26,7 @@ import { inspectRoot, outerRefusal, type RemoteSlot, type Root, type SlotPlace, 
 import { emptyFault, type Fault, mountAgain, type Permissions, type SlotFacts } from "./empty-slot.ts";
 import { fileSystemRefusal } from "./file-system.ts";
 import { type DriveFormat, type DriveVerdict, serializeFormat } from "./format.ts";
+import type { MountNotes } from "./mount-notes.ts";
 
 export interface DriveDeps extends Permissions {
   readonly rng: Rng;
@@ -35,6 +36,8 @@ export interface DriveDeps extends Permissions {
   readonly owners: DriveOwners | null;
   /** Finds out what a drive is on. Default: that stays unknown, and each drive counts as a disk of its own. */
   readonly identify?: ((disk: DriveDisk, path: string) => Promise<DriveIdentity>) | undefined;
+  /** Default: nothing is remembered outside of the drives. */
+  readonly mountNotes?: MountNotes | undefined;
   /** The levels that this process runs. Default: those of the build. */
   readonly levels?: VersionRange | undefined;
   readonly commitLog?: CommitLogSettings | undefined;
@@ -92,7 +95,7 @@ export function canRebuild(whole: number, size: number): boolean {
 export async function useDrive(deps: DriveDeps, root: Root, verdict: DriveVerdict, pool: PoolOfSlot): Promise<Used> {
   switch (verdict.kind) {
     case "accepted": {
-      const fault = await unmountedFault(deps, root, pool);
+      const fault = await unmountedFault(deps, root, verdict.format, pool);
       if (fault !== null) return unused(fault);
       return await open(deps, root, verdict.format, await isMarkedForRebuild(root.disk, root.path));
     }
@@ -113,7 +116,7 @@ export async function faultOf(
 ): Promise<Fault | null> {
   switch (verdict.kind) {
     case "accepted":
-      return await unmountedFault(deps, root, pool);
+      return await unmountedFault(deps, root, verdict.format, pool);
     case "heal":
       return await emptyFault(deps, root, pool);
     case "offline":
@@ -124,11 +127,20 @@ export async function faultOf(
 }
 
 /** A disk may have been mounted over a directory that was the drive before. That reappears when the disk is gone. */
-async function unmountedFault(deps: DriveDeps, { disk, path }: Root, pool: PoolOfSlot): Promise<Fault | null> {
-  const advice = mountAgain(pool);
-  if (advice === null || deps.allowRootDrive || deps.identify === undefined) return null;
+async function unmountedFault(
+  deps: DriveDeps,
+  root: Root,
+  format: DriveFormat,
+  pool: PoolOfSlot,
+): Promise<Fault | null> {
+  if (deps.allowRootDrive || deps.identify === undefined) return null;
 
-  const { record } = await deps.identify(disk, path);
+  const mountPoint = (await deps.mountNotes?.recall(root, format.driveId)) ?? null;
+  const ifNoted = `Mount its disk at ${mountPoint} again. If the drive was moved here, start once with --allow-root-drive.`;
+  const advice = mountAgain(pool) ?? (mountPoint === null ? null : ifNoted);
+  if (advice === null) return null;
+
+  const { record } = await deps.identify(root.disk, root.path);
   return record.isOnRoot ? { reason: "it is an older copy on the root file system", advice } : null;
 }
 
@@ -260,5 +272,6 @@ export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isR
   await drive.value.remember();
   const isOpen = await hasOpenBuckets(root.disk, root.path);
   const record = identity?.record ?? null;
+  if (record !== null) await deps.mountNotes?.save(root, format.driveId, record);
   return { drive: drive.value, isReplaced, fault: null, record, device: root.device, hasOpenBuckets: isOpen };
 }

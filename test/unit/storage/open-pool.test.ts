@@ -184,6 +184,19 @@ test("folders that do not exist are made on the root file system, without a warn
   expect(opening.words).toBe("");
 });
 
+test.each([
+  ["/mnt/usb", "NotMounted"],
+  ["/media/anna", "NotMounted"],
+  ["/srv/listed", "NotMounted"],
+  ["/srv/trial", ""],
+  ["/mnt", ""],
+])("the only drive below the empty folder %s gets the refusal %p", async (above, code) => {
+  const disk = SimulatedDisk.create(codec, 1, []);
+  const fstab = Buffer.from("# /dev/sdc /srv/trial xfs defaults\nUUID=1 /srv/listed/ ext4 nofail 0 2\n");
+  await disk.run([step.mkdirPath(above, "/"), step.mkdir("/etc"), step.writeFile("/etc/fstab", fstab)]);
+  expect((await open(disk, { paths: [`${above}/store`] })).refused).toBe(code);
+});
+
 test("an unreadable drive is left out with a message", async () => {
   const disk = await formatted();
   disk.fail({ prefix: "/d2", effect: Errno.EIO });
@@ -198,7 +211,7 @@ test("a drive with an invalid format.json is left out with a message", async () 
   const opening = await open(disk);
   expect(used(opening)).toEqual([true, false, true, true]);
   expect(opening.words).toContain("/d2 is not used");
-  expect(opening.words).toContain("empty the drive to have it rebuilt");
+  expect(opening.words).toContain("remove only that file");
 });
 
 test("an empty drive counts as a replacement until its rebuild is done, also after a restart", async () => {
