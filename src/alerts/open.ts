@@ -30,7 +30,7 @@ export function openAlerts(
   });
 
   addAlertMetrics(node.metrics, () => alerts.facts());
-  node.serving.listen(() => alerts.start());
+  node.working.listen(() => alerts.start());
   // Otherwise a node that stops would report what its own stop does to the store.
   node.stops.add("before drain", () => alerts.stop());
   return alerts;

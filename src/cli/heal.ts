@@ -1,18 +1,22 @@
 /**
  * `sherd heal`: replays the writes that drives missed, then verifies and heals every key. Exits with 1 if a key could
- * not be healed.
+ * not be healed. A dry run only verifies, and exits with 1 if anything needs healing.
  */
 
+import type { ServerOptions } from "../config/options.ts";
 import { usageOfBuckets } from "../erasure/list/bucket-usage.ts";
+import { checkDrives } from "../heal/drives/check-drives.ts";
 import { type HealProgress, healDrives, RebuildLog } from "../heal/drives/drive-healer.ts";
 import { HealJobs } from "../heal/heal-jobs.ts";
 import { JobTable } from "../jobs/job-table.ts";
 import { openStore } from "../node/store/open-store.ts";
-import { type RunCommand, refuseNodes } from "./command.ts";
+import { type CommandRuntime, type RunCommand, refuseNodes } from "./command.ts";
 
 export const heal: RunCommand = async ({ options, endpoints }, runtime) => {
   const { clock, log, progress } = runtime;
   refuseNodes("heal", endpoints);
+
+  if (options.dryRun) return await dryRun({ ...options, readOnly: true }, endpoints, runtime);
 
   const store = await openStore(options, endpoints, runtime);
   const { pools, sets } = store;
@@ -50,3 +54,18 @@ export const heal: RunCommand = async ({ options, endpoints }, runtime) => {
   await store.close();
   return done.failed + done.lost === 0 ? 0 : 1;
 };
+
+async function dryRun(options: ServerOptions, endpoints: readonly string[], runtime: CommandRuntime): Promise<number> {
+  const { log, progress } = runtime;
+  const store = await openStore(options, endpoints, runtime);
+
+  const onKey = (done: number): void => {
+    if (!options.json) progress.show({ done, total: null, unit: "objects" });
+  };
+  const checked = await checkDrives(store.pools.activeSets, { log, signal: new AbortController().signal, onKey });
+  progress.end();
+  log.info("dry run finished", { ...checked });
+
+  await store.close();
+  return checked.damaged + checked.unchecked + checked.offlineDrives === 0 ? 0 : 1;
+}

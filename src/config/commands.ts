@@ -25,6 +25,7 @@ export const COMMANDS = {
       "memlimit",
       "resize-from",
       "allow-root-drive",
+      "read-only",
       "json",
       "quiet",
     ],
@@ -50,9 +51,9 @@ export const COMMANDS = {
   heal: {
     purpose: "rebuild missing or corrupt data on these drives while the server is stopped",
     operands: "ENDPOINT…",
-    flags: ["drive-wait"],
-    examples: ["sherd heal /mnt/disk{1...4}"],
-    failure: "some objects could not be healed; the log names them",
+    flags: ["dry-run", "drive-wait"],
+    examples: ["sherd heal /mnt/disk{1...4}", "sherd heal --dry-run /mnt/disk{1...4}"],
+    failure: "some objects could not be healed, or a dry run has found damage; the log names them",
   },
   client: {
     purpose: "work with buckets, objects and users; under the name mc, the executable is this command",

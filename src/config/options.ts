@@ -404,7 +404,7 @@ const OPTIONS = {
     fallback: "off",
     value: null,
     isForCommand: true,
-    help: "show the damage and what would be kept, and change nothing",
+    help: "show the damage, and change nothing",
   }),
 } as const;
 

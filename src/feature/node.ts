@@ -79,5 +79,7 @@ export interface Node {
   readonly existingBuckets: Emitter<ReadonlySet<string>>;
   /** Emits once, when the ports are open. Background work waits for it. */
   readonly serving: Emitter;
+  /** Emits after `serving`, unless the server is read-only. Work that changes something waits for it. */
+  readonly working: Emitter;
   readonly stops: Stops;
 }

@@ -1,4 +1,5 @@
 /** Builds the Node (`feature/node.ts`) on an open store, for the server and for the simulator of sites. */
+
 import { BucketCatalog } from "../bucket/catalog.ts";
 import { ExistingBuckets } from "../bucket/existing-buckets.ts";
 import { reachableHost } from "../config/option-values.ts";
@@ -17,6 +18,7 @@ import { newTransforms } from "../object/context/transforms.ts";
 import { namedWaits } from "../observe/long-turns.ts";
 import { Queues } from "../observe/status/queues.ts";
 import { withSharedTurns } from "../sys/shared-turns.ts";
+import { CopyGuard } from "./copy-guard.ts";
 import { openMetrics } from "./diagnostics/node-metrics.ts";
 import type { Facilities } from "./facilities.ts";
 import { buffersOf, trimLoop } from "./limits/trim-buffers.ts";
@@ -41,6 +43,7 @@ export interface BuiltNode extends Node {
   readonly store: OpenedStore;
   readonly peerNodes: PeerNodes | null;
   readonly maintenance: Maintenance;
+  readonly copyGuard: CopyGuard;
 }
 
 export function buildNode(options: ServerOptions, facilities: Facilities, joined: JoinedStore): BuiltNode {
@@ -55,7 +58,7 @@ export function buildNode(options: ServerOptions, facilities: Facilities, joined
   observers.connect(peers, { node: endpoint, deploymentId });
   stops.add("before drain", () => observers.feeds.stop());
 
-  const standby = startStandby(store, { clock, log });
+  const standby = startStandby(store, { clock, log }, options.readOnly);
   stops.add("jobs", () => standby.stop());
 
   const objects = objectContextOf(options, facilities, store);
@@ -64,16 +67,8 @@ export function buildNode(options: ServerOptions, facilities: Facilities, joined
   const { rootUser, rootPassword } = options;
   const seal = new ConfigSeal({ codec, rng, kms: objects.transforms.kms, envelope, rootUser, rootPassword });
 
-  const serving = new Emitter();
-  const maintenance = maintenanceOf(options, facilities, store);
-  serving.listen(() => peerNodes?.started());
-  serving.listen(() => maintenance.start());
-  stops.add("jobs", () => maintenance.stop());
-
-  const peerBuffers = peerNodes === null ? [] : [peerNodes.spareBuffers];
-  const trimming = trimLoop([...buffersOf(store.resources, objects.transforms), ...peerBuffers], store.loops);
-  serving.listen(() => trimming.start());
-  stops.add("services", () => trimming.stop());
+  const { serving, working, maintenance } = backgroundOf(options, facilities, joined, objects);
+  const copyGuard = new CopyGuard(options, store.localSlots);
 
   const existingBuckets = existingBucketsOf(objects, { loops: store.loops, serving, stops });
   const queues = new Queues();
@@ -93,7 +88,7 @@ export function buildNode(options: ServerOptions, facilities: Facilities, joined
     codec,
     envelope,
     trust: facilities.trust,
-    transport: facilities.transport,
+    transport: copyGuard.guard(facilities.transport),
     destinations: options.allowedDestinations,
     gatewayToken: facilities.gatewayToken,
 
@@ -113,6 +108,7 @@ export function buildNode(options: ServerOptions, facilities: Facilities, joined
     observers,
     existingBuckets,
     serving,
+    working,
     stops,
 
     options,
@@ -120,7 +116,32 @@ export function buildNode(options: ServerOptions, facilities: Facilities, joined
     store,
     peerNodes,
     maintenance,
+    copyGuard,
   };
+}
+
+/** The node's own background work, and the emitters that start it. */
+function backgroundOf(
+  options: ServerOptions,
+  facilities: Facilities,
+  { store, peerNodes }: JoinedStore,
+  { transforms }: ObjectContext,
+): Pick<BuiltNode, "serving" | "working" | "maintenance"> {
+  const { stops } = facilities;
+  const serving = new Emitter();
+  const working = new Emitter();
+  serving.listen(() => peerNodes?.started());
+  if (!options.readOnly) serving.listen(() => working.emit());
+
+  const maintenance = maintenanceOf(options, facilities, store);
+  working.listen(() => maintenance.start());
+  stops.add("jobs", () => maintenance.stop());
+
+  const peerBuffers = peerNodes === null ? [] : [peerNodes.spareBuffers];
+  const trimming = trimLoop([...buffersOf(store.resources, transforms), ...peerBuffers], store.loops);
+  serving.listen(() => trimming.start());
+  stops.add("services", () => trimming.stop());
+  return { serving, working, maintenance };
 }
 
 function objectContextOf(options: ServerOptions, facilities: Facilities, store: OpenedStore): ObjectContext {

@@ -52,8 +52,8 @@ export async function openFeatures(node: BuiltNode, targetTypes = TARGET_TYPES):
   const identities = await openIdentities(node, options, () => providerSettingsOf(config));
   const { iam } = identities;
 
-  await openLogTargets(node, config, budget);
-  const notifier = await openEvents(node, config, budget, targetTypes);
+  if (!options.readOnly) await openLogTargets(node, config, budget);
+  const notifier = await openEvents(node, config, budget, options.readOnly ? [] : targetTypes);
 
   const replicator = openReplication(node);
   const sites = await openSites(node, iam, replicator);

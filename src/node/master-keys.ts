@@ -59,17 +59,17 @@ export class MasterKeys {
 
   /** Finishes in the background what is left: a check that lacked a quorum, and the move to the first key. */
   start(tiers: Tiers): void {
-    const { loops, stops, facilities } = this.node;
+    const { loops, stops, facilities, options } = this.node;
     if (this.names.length === 0) return;
 
-    this.isMoving = this.names.length > 1 && isFirstProcess(facilities.runtime);
+    this.isMoving = this.names.length > 1 && !options.readOnly && isFirstProcess(facilities.runtime);
     const round = async (signal: AbortSignal): Promise<void> => {
       if (this.unchecked !== null) await this.check();
       if (this.isMoving) await this.move(tiers, signal);
     };
 
     this.loop = loops.add({ name: "master-keys", everyMs: UNTIL_WOKEN, retry: RETRY, hasLongRounds: true, round });
-    this.node.serving.listen(() => this.loop?.start());
+    this.node.working.listen(() => this.loop?.start());
     stops.add("jobs", () => this.loop?.stop());
   }
 
@@ -109,7 +109,7 @@ export class MasterKeys {
       if (!isRight && !options.acceptKeyLoss) throw otherKey(name);
       if (!isRight || stored === undefined) fresh.push(await checkOf(kms, name));
     }
-    if (fresh.length === 0) return;
+    if (fresh.length === 0 || options.readOnly) return;
 
     const isOutdated = (one: Check): boolean =>
       fresh.some(({ name }) => name === one.name) && known.some(({ check }) => check === one.check);

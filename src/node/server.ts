@@ -81,7 +81,8 @@ async function start(
   const features = await openFeatures(node);
   const { identities, config, tiers } = features;
   if (sftp !== null) openSftp(node, sftp, identities);
-  await makeInitialBuckets(node.objects, options.initialBuckets, node.log);
+  await node.copyGuard.check(node.objects);
+  if (!options.readOnly) await makeInitialBuckets(node.objects, options.initialBuckets, node.log);
   const history = openHistory(node, identities.iam.keyUse);
   const takeover = startTakeoverNotice(node, config, () => tiers.registry.detect());
 

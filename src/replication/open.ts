@@ -26,7 +26,7 @@ export function openReplication(node: Node): Replicator {
     hasOtherSites: () => objects.hooks.hasOtherSites(),
   });
   node.existingBuckets.listen((names) => replicator.keepBuckets(names));
-  node.serving.listen(() => replicator.start());
+  node.working.listen(() => replicator.start());
   node.stops.add("services", () => replicator.stop());
   return replicator;
 }

@@ -25,7 +25,7 @@ export async function openSites(node: Node, iam: IamStore, replicator: Replicato
   });
 
   addSiteMetrics(node.metrics, () => sites.facts());
-  node.serving.listen(() => sites.start());
+  node.working.listen(() => sites.start());
   node.stops.add("services", () => sites.stop());
 
   await sites.open();

@@ -21,6 +21,8 @@ export interface PoolsOptions {
   readonly layout?: KnownLayout;
   readonly deploymentId: string;
   readonly background: BackgroundWork;
+  /** Listings show what the sets that are left have, instead of failing. Default: false. */
+  readonly isReadOnly?: boolean;
 }
 
 export interface UploadHost {

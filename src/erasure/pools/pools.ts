@@ -48,6 +48,7 @@ import { partParityFor, type UploadPlace } from "../repair/upload-parts.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { setsLeft } from "../set/health.ts";
 import { SetChooser } from "../set/placement.ts";
 import { majorityOf } from "../set/quorum.ts";
 import { parityFor } from "../set/redundancy.ts";
@@ -546,7 +547,8 @@ export class Pools implements Store {
 
   list(request: ListRequest): Promise<ListPage> {
     const { bucket, prefix, signal } = request;
-    const { activeSets, replayRemovals } = this;
+    const { replayRemovals } = this;
+    const activeSets = this.options.isReadOnly === true ? setsLeft(this.activeSets) : this.activeSets;
     const keys = { setsOf: (key: ObjectPath) => this.setsOf(key), activeSets, replayRemovals, bucket, prefix, signal };
     const page = this.tracked(whenDecided(this, null, () => pageOverPools(keys, request, listPage)));
     return this.hasSeveralPools ? namingOfflinePool(this.activeSets, page) : page;

@@ -94,3 +94,9 @@ export function clusterHealth(sets: readonly CheckedSet[], query: HealthQuery = 
     sets: each,
   };
 }
+
+/** The sets that can list their keys. All of them if none can, so that the caller fails for lack of a quorum. */
+export function setsLeft(sets: readonly ErasureSet[]): readonly ErasureSet[] {
+  const left = sets.filter(({ drives }) => drives.filter(isOnline).length >= readQuorum(drives.length));
+  return left.length === 0 ? sets : left;
+}

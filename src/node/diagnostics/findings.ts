@@ -4,7 +4,20 @@ import type { Finding } from "../../observe/status/status-summary.ts";
 import type { BuiltNode } from "../build-node.ts";
 
 export function findingsOf(node: BuiltNode, iam: IamStore): Finding[] {
-  return [...stuckKeys(node), ...doubtedClock(node), ...sealedIdentities(iam)];
+  return [
+    ...readOnly(node),
+    ...node.copyGuard.findings(),
+    ...stuckKeys(node),
+    ...doubtedClock(node),
+    ...sealedIdentities(iam),
+  ];
+}
+
+function readOnly({ options }: BuiltNode): Finding[] {
+  if (!options.readOnly) return [];
+
+  const text = "The server is read-only: nothing is written, healed, expired or replicated.";
+  return [{ state: "no-write", headline: text, text, action: "To change the store, start it without --read-only." }];
 }
 
 function stuckKeys({ store }: BuiltNode): Finding[] {

@@ -56,7 +56,7 @@ function startMetricHistory(node: BuiltNode, keyUse: KeyUse): MetricHistory {
     },
   });
 
-  history.start();
+  if (!node.options.readOnly) history.start();
   node.stops.add("services", () => history.stop());
   return history;
 }

@@ -21,12 +21,12 @@ export interface Machine {
  * so the host with the fewest drives sets the bound. Throws EndpointsError.
  */
 export function processCount(
-  options: Pick<ServerOptions, "processes" | "setDriveCount" | "address">,
+  options: Pick<ServerOptions, "processes" | "setDriveCount" | "address"> & { readonly readOnly?: boolean },
   endpoints: readonly string[],
   { cores, memoryBytes }: Machine,
 ): number {
   const affordable = Math.floor(Math.min(cores / DEFAULT_NEEDS.cores, memoryBytes / DEFAULT_NEEDS.memoryBytes));
-  if ((options.processes || affordable) <= 1) return 1;
+  if (options.readOnly === true || (options.processes || affordable) <= 1) return 1;
 
   const drives = layoutPools(endpoints, options.setDriveCount).flatMap((layout) => layout.endpoints);
   const nodes = nodeEndpoints(drives, options.address.port);

@@ -106,7 +106,7 @@ export async function assembleStore(
   const opening = { deps, settings, resources, driveDeps, background, reconnects, contendedOf };
   const opened = await openPools(layouts, opening);
   const { pools, sets } = opened;
-  healQueue.start(healerOf(pools, log));
+  if (deps.isReadOnly !== true) healQueue.start(healerOf(pools, log));
 
   const slots = sets.flatMap((one) => one.slots);
   const drives = (): LocalDrive[] => slots.flatMap(({ drive }) => (drive === null ? [] : [drive]));
@@ -158,7 +158,7 @@ export async function assembleStore(
       const open = drives();
       unclosed = await closeSlots(slots, silent, syncs, clock);
       warnAboutUnclosed(unclosed, log);
-      await warnAboutDoubts(open, log);
+      if (deps.isReadOnly !== true) await warnAboutDoubts(open, log);
     },
     makeDrivesPlain: async () => await keeper?.makePlain(unclosed),
   };
@@ -184,11 +184,14 @@ async function startMembership(
 
   // Before the layout lists the new pool, since a start without it is refused from then on.
   const slots = sets.flatMap((set) => set.slots);
-  if (note !== null) await saveNotes(slots, note);
+  const isWritable = deps.isReadOnly !== true;
+  if (note !== null && isWritable) await saveNotes(slots, note);
   const { register, layoutStore } = await startDocuments(layouts, opened, deps);
 
   const resize = wantedResizeOf({ layouts, note }, pools);
   const membership = new PoolMembership({ pools, layoutStore, resize, peers, nodesOf, clock, log, loops });
+  if (!isWritable) return { register, layoutStore, membership, resize, keeper: null };
+
   await membership.start();
   await awaitOwnPools(opened, membership, deps.others);
 
@@ -231,9 +234,9 @@ async function startDocuments(
   const layoutStore = new LayoutStore({ pools, register, clock, log, loops });
 
   const isRaised = floorOf(sets.flatMap(({ slots }) => slots)) > FIRST_LEVEL;
-  await whenPossible(() => layoutStore.open(reports, isRaised), deps.others);
+  if (deps.isReadOnly !== true) await whenPossible(() => layoutStore.open(reports, isRaised), deps.others);
   await register.start();
-  layoutStore.start();
+  if (deps.isReadOnly !== true) layoutStore.start();
 
   const requirePools = (): void => {
     const named = layouts.flatMap((layout) => pools.options.pools.filter((one) => one.argument === layout.argument));
@@ -305,6 +308,7 @@ function driveDepsOf(deps: StoreDeps, syncs: GroupSyncs): DriveDeps {
     spans: deps.spans,
     allowRootDrive: deps.allowRootDrive,
     acceptLoss: deps.acceptLoss,
+    isReadOnly: deps.isReadOnly,
     warn: (message) => deps.log.warn("drive", { message }),
   };
 }

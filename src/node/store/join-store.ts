@@ -1,4 +1,5 @@
 /** Opens the store for a server: with its peers, and with its port bound before anything is written to a drive. */
+import { EndpointsError } from "../../config/endpoints.ts";
 import type { ServerOptions } from "../../config/options.ts";
 import { Emitter } from "../../core/emitter.ts";
 import { type StopCause, Stops } from "../../core/stops.ts";
@@ -24,6 +25,13 @@ export async function joinStore(
   const { runtime, threads, stops } = facilities;
 
   const shape = await shapeOfNode(options, endpoints, runtime, threads.native);
+  if (options.readOnly && isOfCluster(shape)) {
+    throw new EndpointsError(
+      "BadEndpoints",
+      "--read-only serves local drives: mount those of all nodes on one machine",
+    );
+  }
+
   const reconnects = new Emitter();
   const peerNodes = await peerNodesOf(options, shape.layouts, facilities, () => reconnects.emit());
   if (peerNodes !== null) addClusterStops(peerNodes, stops);

@@ -156,7 +156,8 @@ class PoolOpener {
 
     const reports = await this.readReports();
     if (absent.length > 0) await open(absent.map((one) => this.givenUp(one, reports)));
-    if (deps.acceptLoss !== true) refuseWithout(missingPools(reports, this.pools), reports, this.layouts);
+    if (deps.acceptLoss !== true && deps.isReadOnly !== true)
+      refuseWithout(missingPools(reports, this.pools), reports, this.layouts);
     await open(seen.slice(formatted.length));
     return this.result(this.pools, new KnownLayout(reports.layout ?? undefined), reports);
   }
@@ -404,7 +405,7 @@ class PoolOpener {
     // All sets at once, so that the calls to the drives of one node share their packets.
     await Promise.all(managed.map(({ hintStore, slots }) => hintStore.open(this.refuseOutdated(slots))));
 
-    for (const { set } of managed) {
+    for (const { set } of this.deps.isReadOnly === true ? [] : managed) {
       const { decided, waiting } = await resolveAll(set);
       if (decided > 0 || waiting.length > 0) {
         this.deps.log.info("in-doubt writes recovered", { decided, waiting: waiting.length });
@@ -441,7 +442,7 @@ class PoolOpener {
     const reports = await read(this.opened);
     this.refuseLevel(reports);
     if (reports.failure === null || reports.pools.length > 0) return reports;
-    if (this.layouts.length === 1) {
+    if (this.layouts.length === 1 || deps.isReadOnly === true) {
       // A single pool cannot be drained, so a lost set need not stop the start.
       deps.log.warn("pool.bin cannot be read", { message: reports.failure.message });
       return reports;
@@ -474,7 +475,8 @@ class PoolOpener {
       if (isNamed) deps.log.info("drained pool is still in the arguments", { pool: argument });
     }
 
-    const store = new Pools({ deploymentId: this.deploymentId ?? "", background, pools, layout });
+    const { isReadOnly = false } = deps;
+    const store = new Pools({ deploymentId: this.deploymentId ?? "", background, pools, layout, isReadOnly });
     this.store = store;
     store.addParityAfterRollForward();
     layout.needsNewEra = true; // until the drives have shown which server used them last

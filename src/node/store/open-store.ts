@@ -22,6 +22,7 @@ import { DriveOwners } from "../../storage/slot/drive-owners.ts";
 import { MountNotes } from "../../storage/slot/mount-notes.ts";
 import type { SharedDisk } from "../../sys/disk.ts";
 import { FlowThreads } from "../../sys/flow-threads.ts";
+import { readOnlyDisk } from "../../sys/read-only-disk.ts";
 import { SqliteTables } from "../../sys/sqlite-tables.ts";
 import { keptFilesMaxOf } from "../limits/descriptors.ts";
 import {
@@ -50,6 +51,8 @@ const ISAS = { auto: -1, portable: 0, neon: 1, avx2: 3, avx512: 4 } as const;
 export interface RunningCodec {
   readonly codec: Codec;
   readonly native: NativePool;
+  /** For the drives. It is `native`, which with `--read-only` refuses every change. */
+  readonly disk: SharedDisk;
   readonly flowThreads: FlowThreads;
   readonly links: NativeLinks;
 }
@@ -83,6 +86,7 @@ export function startCodec(options: ServerOptions, runtime: Runtime): RunningCod
   return {
     codec,
     native,
+    disk: options.readOnly ? readOnlyDisk(native) : native,
     flowThreads,
     links: new NativeLinks({ codec, disk: native, threads: flowThreads }, linksMax),
   };
@@ -154,7 +158,7 @@ export async function lockDrives(
   const paths = own.map((endpoint) => peerNodes?.pathOf(endpoint) ?? runtime.absolute(endpoint));
   const roots = paths.filter((path) => driveOf(path) === path);
 
-  const owners = new DriveOwners({ disk: threads.native, clock, rng, identity: owner });
+  const owners = new DriveOwners({ disk: threads.disk, clock, rng, identity: owner });
   await owners.takeAll(roots, driveWaitMs, (message) => log.warn("drives in use", { message }), runtime.stop);
 
   // A process of a node that a resize removes may have no drive.
@@ -178,7 +182,7 @@ export async function openLocked(options: ServerOptions, locked: LockedDrives, r
   const deps = depsOf(options, locked, runtime, { budget, tables, loops, keeper });
 
   // Before the peers can read the formats.
-  if (note !== null) await makeDrivesPlain(roots, note, deps);
+  if (note !== null && !options.readOnly) await makeDrivesPlain(roots, note, deps);
   peerNodes?.registerHandlers(threads.native, deps);
   peerNodes?.readSiblingsWith(threads.native);
 
@@ -191,7 +195,8 @@ export async function openLocked(options: ServerOptions, locked: LockedDrives, r
     await tables.close();
 
     // A worker that stops alone is restarted with the same slots.
-    if (runtime.worker === undefined || beforeDrives !== undefined) await store.makeDrivesPlain();
+    const isLast = runtime.worker === undefined || beforeDrives !== undefined;
+    if (isLast && !options.readOnly) await store.makeDrivesPlain();
     await owners.releaseAll();
   };
   return { ...store, owners, timeKeeper: keeper, close };
@@ -221,13 +226,13 @@ function depsOf(
   runtime: Runtime,
   { budget, tables, loops, keeper }: { budget: MemoryBudget; tables: SqliteTables; loops: Loops; keeper: TimeKeeper },
 ): StoreDeps {
-  const { codec, native, flowThreads } = threads;
+  const { codec, native, disk, flowThreads } = threads;
   const { clock, rng, log, work } = runtime;
   const warn = (message: string): void => log.warn("drive", { message });
 
   return {
     codec,
-    disk: native,
+    disk,
     flows: new NativeFlows({ codec, disk: native, threads: flowThreads }),
     clock,
     clockOf: (job) => (work === undefined ? clock : namedWaits(clock, work, job)),
@@ -250,7 +255,8 @@ function depsOf(
     },
 
     allowRootDrive: options.allowRootDrive,
-    refusesNew: runtime.refusesNew,
+    isReadOnly: options.readOnly,
+    refusesNew: runtime.refusesNew || options.readOnly,
     acceptLoss: options.acceptLoss,
     commitLog: {
       ...LOG_DEFAULTS,
@@ -259,7 +265,7 @@ function depsOf(
       keysMax: loggedKeysOfDrive(budget, ownCount),
       cachedMetaBytes: cachedMetaOfDrive(budget, ownCount),
     },
-    index: { tables, clock, rowCache: new RowCache(budget.largeMeta.rowBytes), warn },
+    index: options.readOnly ? null : { tables, clock, rowCache: new RowCache(budget.largeMeta.rowBytes), warn },
   };
 }
 

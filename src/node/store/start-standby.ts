@@ -11,13 +11,14 @@ import type { AssembledStore } from "./assemble-store.ts";
 export function startStandby(
   { pools, register, sets, loops, peers }: Pick<AssembledStore, "pools" | "register" | "sets" | "loops" | "peers">,
   { clock, log }: Pick<StandbyDeps, "clock" | "log">,
+  isReadOnly = false,
 ): Standby {
   const isForeign = sets.some(({ hintStore }) => hintStore.hasForeignWrites);
   const rank = rankOf(peers);
 
   const standby = new Standby({ clock, log, pools, register, loops, scope: scopeOf(pools), isForeign, rank });
   pools.useFallback(standby);
-  standby.start();
+  if (!isReadOnly) standby.start();
   return standby;
 }
 

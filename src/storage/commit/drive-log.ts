@@ -67,6 +67,7 @@ export interface DriveLogOptions {
   readonly size: CommitLogSettings;
   /** Steps around each write. They fail with ESTALE if another process owns the drive (`drive-owners.ts`). */
   readonly guard: readonly Step[];
+  readonly isReadOnly: boolean;
   readonly changes: CommitSink | null;
   readonly warn: (message: string) => void;
 }
@@ -98,7 +99,7 @@ export class DriveLog {
 
     const { retryMs = LOG_RETRY_MS, keysMax = Number.POSITIVE_INFINITY } = options.size;
     this.health = new LogHealth({ endpoint: files.endpoint, clock, retryMs, warn });
-    const reserve = options.size.reservesSpace ? this.newReserve() : null;
+    const reserve = options.size.reservesSpace && !options.isReadOnly ? this.newReserve() : null;
     this.reserve = reserve;
 
     const log = new CommitLog({
@@ -178,6 +179,10 @@ export class DriveLog {
     return this.at.session;
   }
 
+  get isReadOnly(): boolean {
+    return this.options.isReadOnly;
+  }
+
   get hasGap(): boolean {
     return this.at.end.damage !== null;
   }
@@ -197,6 +202,11 @@ export class DriveLog {
     if (end.value.damage !== null) {
       drive.damagedAt = await drive.notedAt();
       drive.health.end(damagedLog(options.files.endpoint, end.value.damage));
+      return good(drive);
+    }
+
+    if (options.isReadOnly) {
+      drive.health.leave(new DriveError("ReadOnly", `${options.files.endpoint}: the server is read-only`));
       return good(drive);
     }
 
@@ -369,7 +379,8 @@ async function openFiles(options: DriveLogOptions): Promise<DriveOutcome<Opened>
     step.removeTree(`${system}/sherd/undo`, Ignore.any), // left by versions without a commit log
   ]);
   // A full drive that never had a log opens read-only: `begin` creates the directory once it can.
-  if (error !== 0 && error !== Errno.ENOSPC) return bad(files.error("prepare the commit log", error));
+  if (error !== 0 && error !== Errno.ENOSPC && !options.isReadOnly)
+    return bad(files.error("prepare the commit log", error));
 
   const noteFile = new NoteFile(disk, `${directory}/checkpoint`, options.guard);
   const found = await noteFile.read();
@@ -439,7 +450,7 @@ async function replay(options: DriveLogOptions, opened: Opened): Promise<DriveOu
   }
   if (damage !== null || end.damage !== null) return good({ ...end, damage: damage ?? end.damage });
 
-  const failed = await recovery.finish();
+  const failed = await recovery.finish(options.isReadOnly);
   // The index may hold higher sequences than a log that starts over.
   return failed === null ? good({ ...end, sequence: Math.max(end.sequence, kept) }) : bad(failed);
 }

@@ -71,7 +71,7 @@ const MEANINGS: Readonly<Record<number, ErrnoDescription>> = {
     name: "EROFS",
     explanation: "read-only file system",
     remedy:
-      "check why (dmesg: the kernel remounts read-only after errors), repair the file system, and mount it writable",
+      "check why (dmesg: the kernel remounts read-only after errors), repair the file system, and mount it writable. sherd server --read-only serves it as it is",
   },
   [Errno.ENAMETOOLONG]: {
     name: "ENAMETOOLONG",

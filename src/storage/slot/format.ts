@@ -204,8 +204,11 @@ export type PoolVerdict =
   | { readonly kind: "fatal"; readonly reason: string }
   | { readonly kind: "ready"; readonly reference: DriveFormat; readonly drives: readonly DriveVerdict[] };
 
-/** Classifies the formats of a pool with sets of `setSize` drives. `readings`: in the order of its endpoints. */
-export function classifyFormats(readings: readonly FormatReading[], setSize: number): PoolVerdict {
+/**
+ * Classifies the formats of a pool with sets of `setSize` drives. `readings`: in the order of its endpoints. Drives that
+ * are only read need no quorum of formats, which keeps two stores from being written on the halves of one.
+ */
+export function classifyFormats(readings: readonly FormatReading[], setSize: number, isReadOnly = false): PoolVerdict {
   const total = readings.length;
   const unformatted = readings.filter(({ kind }) => kind === "unformatted").length;
   if (unformatted === total) return { kind: "fresh" };
@@ -220,10 +223,12 @@ export function classifyFormats(readings: readonly FormatReading[], setSize: num
   }
 
   const formatQuorum = Math.floor(total / 2) + 1;
-  if (unformatted >= formatQuorum) return { kind: "wait", reason: `${unformatted} of ${total} drives are unformatted` };
+  if (unformatted >= formatQuorum && !isReadOnly) {
+    return { kind: "wait", reason: `${unformatted} of ${total} drives are unformatted` };
+  }
 
   const reference = mostCommon(fitting);
-  const needed = Math.max(1, Math.floor(total / 2));
+  const needed = isReadOnly ? 1 : Math.max(1, Math.floor(total / 2));
   if (reference === null || reference.count < needed) {
     const reason = `${reference?.count ?? 0} of ${total} drives agree on a format, ${needed} are needed`;
     return { kind: "wait", reason };

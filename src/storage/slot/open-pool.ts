@@ -90,7 +90,10 @@ export async function inspectPool(options: Omit<OpenPoolOptions, "deploymentId">
     const seen = await inspectOnce(options);
     if (!("why" in seen)) return seen;
     if (options.others === undefined) {
-      throw new StartError("NoQuorum", `${seen.why}; bring more of the drives back and start again`);
+      throw new StartError(
+        "NoQuorum",
+        `${seen.why}; bring more of the drives back and start again. Sets that are whole can be read with --read-only`,
+      );
     }
     await options.others.wait(seen.why);
   }
@@ -109,7 +112,7 @@ export async function inspectOnce(options: Omit<OpenPoolOptions, "deploymentId">
   if (await finishFormats(roots)) return await inspectOnce(options);
 
   const readings = roots.map((root) => root.reading);
-  const verdict = classifyFormats(readings, setSizeOf(options, readings));
+  const verdict = classifyFormats(readings, setSizeOf(options, readings), options.isReadOnly);
   if (verdict.kind === "fatal") {
     throw new StartError(
       "BadFormat",

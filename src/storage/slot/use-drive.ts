@@ -32,6 +32,8 @@ export interface DriveDeps extends Permissions {
   readonly rng: Rng;
   readonly clock: Clock;
   readonly syncs: GroupSyncs;
+  /** The drives are only read, with their commit logs replayed in memory. Default: false. */
+  readonly isReadOnly?: boolean | undefined;
   /** null = no other process can reach the drives. */
   readonly owners: DriveOwners | null;
   /** Finds out what a drive is on. Default: that stays unknown, and each drive counts as a disk of its own. */
@@ -133,7 +135,7 @@ async function unmountedFault(
   format: DriveFormat,
   pool: PoolOfSlot,
 ): Promise<Fault | null> {
-  if (deps.allowRootDrive || deps.identify === undefined) return null;
+  if (deps.allowRootDrive || deps.isReadOnly === true || deps.identify === undefined) return null;
 
   const mountPoint = (await deps.mountNotes?.recall(root, format.driveId)) ?? null;
   const ifNoted = `Mount its disk at ${mountPoint} again. If the drive was moved here, start once with --allow-root-drive.`;
@@ -172,6 +174,8 @@ export function refusalText(
  * Adopts an empty drive. The rebuild mark is written first, because a formatted drive without it would count as intact.
  */
 async function takeReplacement(deps: DriveDeps, found: Root, format: DriveFormat, pool: PoolOfSlot): Promise<Used> {
+  if (deps.isReadOnly === true) return unused("it is empty or missing");
+
   const refusal = outerRefusal(found, format) ?? (await emptyFault(deps, found, pool));
   if (refusal !== null) return unused(refusal);
 
@@ -221,7 +225,7 @@ export function takeFormat(path: string, tmp: string): readonly Step[] {
 export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isReplaced: boolean): Promise<Used> {
   assert(root.device >= 0, "an opened drive was inspected");
 
-  const { rng, clock, syncs, owners, index, commitLog, warn } = deps;
+  const { rng, clock, syncs, owners, index, commitLog, warn, isReadOnly = false } = deps;
   const claim = await owners?.take(root.path); // only a folder that was just created is not ours yet
   if (typeof claim === "object") return unused(inUse(["it"], claim.heldBy));
 
@@ -230,26 +234,16 @@ export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isR
   const ofLevel = levelFault(deps, level);
   if (ofLevel !== null) return unused(ofLevel);
 
-  const unfit = await fileSystemRefusal(root);
-  if (unfit !== null) return unused(unfit);
-
   const unknown = await unknownInLog(root.disk, root.path, commitLog ?? LOG_DEFAULTS);
   if (unknown !== null) return unused({ reason: unknown, advice: NEWER_LOG_ADVICE, isNewer: true });
 
-  await root.disk.run([step.unrelatedChildren(root.path)]); // makes the file system place buckets apart from each other
-  if (commitLog?.reservesSpace === true) await releaseStartSpace(root.disk, root.path);
-  const guard = (await owners?.mark(root.path)) ?? [];
-  if (typeof guard === "number") return unused(`its owner file cannot be written: ${await whyNot(root, guard)}`);
-
-  const stillOpen = await closeSystemFolder(root.disk, root.path);
-  if (stillOpen !== null) warn(stillOpen);
-  if (owners?.isTakeover(root.path) === true && (await detachLog(root.disk, root.path)) !== 0) {
-    return unused("its commit log, which another process may still write to, cannot be copied");
-  }
+  const guard = isReadOnly ? [] : await prepareForWrites(deps, root);
+  if (typeof guard === "string") return unused(guard);
 
   const identity = deps.identify === undefined ? null : await deps.identify(root.disk, root.path);
   const drive = await LocalDrive.open({
     guard,
+    isReadOnly,
     id: format.driveId,
     root: root.path,
     endpoint: root.endpoint,
@@ -274,4 +268,22 @@ export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isR
   const record = identity?.record ?? null;
   if (record !== null) await deps.mountNotes?.save(root, format.driveId, record);
   return { drive: drive.value, isReplaced, fault: null, record, device: root.device, hasOpenBuckets: isOpen };
+}
+
+/** Returns the steps that guard each write against another owner, or why the drive cannot be written. */
+async function prepareForWrites({ owners, commitLog, warn }: DriveDeps, root: Root): Promise<readonly Step[] | string> {
+  const unfit = await fileSystemRefusal(root);
+  if (unfit !== null) return unfit;
+
+  await root.disk.run([step.unrelatedChildren(root.path)]); // makes the file system place buckets apart from each other
+  if (commitLog?.reservesSpace === true) await releaseStartSpace(root.disk, root.path);
+  const guard = (await owners?.mark(root.path)) ?? [];
+  if (typeof guard === "number") return `its owner file cannot be written: ${await whyNot(root, guard)}`;
+
+  const stillOpen = await closeSystemFolder(root.disk, root.path);
+  if (stillOpen !== null) warn(stillOpen);
+  if (owners?.isTakeover(root.path) === true && (await detachLog(root.disk, root.path)) !== 0) {
+    return "its commit log, which another process may still write to, cannot be copied";
+  }
+  return guard;
 }

@@ -193,6 +193,8 @@ describe("values", () => {
       fromSecretKey: "",
       toAccessKey: "",
       toSecretKey: "",
+      readOnly: false,
+      acceptCopy: false,
       acceptLoss: false,
       acceptKeyLoss: false,
       rootUser: "minioadmin",
