@@ -88,6 +88,7 @@ async function main(): Promise<void> {
     case "tier":
     case "lost":
     case "clock":
+    case "flush":
     case "replicate status":
     case "replicate failed":
     case "replicate retry":

@@ -1,12 +1,18 @@
 /** Admin API: the documents of buckets as a zip archive, `<bucket>/<file>`. Source: docs/admin.md §3.4. */
+import { accessSettings } from "../bucket/access-settings.ts";
 import type { ListedBucket } from "../bucket/catalog.ts";
-import type { BucketDocument } from "../bucket/metadata-format.ts";
+import type { BucketDocument, BucketMetadataFile } from "../bucket/metadata-format.ts";
 import { taggingOf } from "../bucket/tagging.ts";
+import { ROOT_ACCOUNT_ID } from "../iam/principal.ts";
 import { openTargets } from "../object/coding/sealed-targets.ts";
 import { bucketNamed } from "./bucket-operations.ts";
 import type { AdminCall, AdminReply } from "./call.ts";
 import { withoutSecrets } from "./remote-targets.ts";
 import { zipped } from "./zip-archive.ts";
+
+/** Files with a sentence for the operator. An import reports it as the bucket's error. */
+export const UNREADABLE_FILE = "UNREADABLE";
+export const LEFT_OUT_FILE = "LEFT-OUT";
 
 const FILES: readonly (readonly [file: string, document: BucketDocument])[] = [
   ["policy.json", "policy"],
@@ -25,7 +31,10 @@ export async function exportBucketMetadata(call: AdminCall): Promise<AdminReply>
   const files = new Map<string, Uint8Array>();
   for await (const { name, settings } of buckets) {
     if (settings === null) {
-      files.set(`${name}/UNREADABLE`, new TextEncoder().encode("The settings of this bucket could not be read.\n"));
+      files.set(
+        `${name}/${UNREADABLE_FILE}`,
+        new TextEncoder().encode("The settings of this bucket could not be read.\n"),
+      );
       continue;
     }
 
@@ -38,11 +47,25 @@ export async function exportBucketMetadata(call: AdminCall): Promise<AdminReply>
     for (const [file, document] of FILES) add(file, documents[document]);
     add("bucket-targets.json", withoutSecrets(await openTargets(call.node.objects.transforms, name, documents)));
     add("cors.xml", own.get("cors"));
+    add("website.xml", own.get("website"));
+    add(LEFT_OUT_FILE, leftOutOf(metadata));
     if (documents.policy.length === 0) add("policy.json", own.get("ownPolicy"));
     add("tagging.xml", taggingOf(metadata));
   }
 
   return { status: 200, headers: [["Content-Type", "application/zip"]], body: zipped(files) };
+}
+
+/** Names the access settings that differ from a new bucket's. They refer to accounts of this deployment. */
+function leftOutOf(metadata: BucketMetadataFile): Uint8Array | undefined {
+  const { block, ownership, isOwnershipRemoved } = accessSettings(metadata, ROOT_ACCOUNT_ID);
+  const hasAcls = isOwnershipRemoved || (ownership !== null && ownership !== "BucketOwnerEnforced");
+
+  const names = [
+    ...(block === null ? [] : ["its public access block"]),
+    ...(hasAcls ? ["its ownership controls and ACL"] : []),
+  ];
+  return names.length === 0 ? undefined : Buffer.from(`The export lacks ${names.join(", and ")}. Set them again.\n`);
 }
 
 async function namedBucket(call: AdminCall): Promise<Pick<ListedBucket, "name" | "settings">> {

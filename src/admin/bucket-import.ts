@@ -2,6 +2,7 @@
  * Admin API: imports the documents of buckets from a zip archive. Each is checked like the corresponding S3 operation
  * does. Invalid ones are reported by name, and the others are applied. Source: docs/admin.md §3.4.
  */
+
 import { accessSettings } from "../bucket/access-settings.ts";
 import type { Bucket } from "../bucket/catalog.ts";
 import { parseCors, storedCors } from "../bucket/cors.ts";
@@ -14,6 +15,7 @@ import { quotaOf } from "../bucket/quota.ts";
 import { storedReplication, targetArns } from "../bucket/replication.ts";
 import { storedTagging } from "../bucket/tagging.ts";
 import { parseVersioning } from "../bucket/versioning.ts";
+import { storedWebsite } from "../bucket/website.ts";
 import { FormatError } from "../core/format-error.ts";
 import { parseXmlDocument } from "../core/formats/xml.ts";
 import { parsePolicy } from "../iam/policy/policy.ts";
@@ -35,6 +37,7 @@ import { bucketOf, type ObjectContext } from "../object/context/context.ts";
 import { ObjectError } from "../object/context/errors.ts";
 import { isBucketName } from "../object/context/names.ts";
 import type { EqualRequest } from "../object/context/user-rights.ts";
+import { LEFT_OUT_FILE, UNREADABLE_FILE } from "./bucket-export.ts";
 import { type AdminAction, type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";
 import { importTargets } from "./remote-targets.ts";
@@ -167,7 +170,22 @@ const IMPORTS: readonly Import[] = [
       await setOwnDocument(objects, bucket, "cors", storedCors(rules));
     },
   },
+  {
+    file: "website.xml",
+    result: "website",
+    action: "s3:PutBucketWebsite",
+    async set({ objects }, bucket, content) {
+      await setOwnDocument(
+        objects,
+        bucket,
+        "website",
+        storedWebsite(parseXmlDocument(content, "WebsiteConfiguration")),
+      );
+    },
+  },
 ];
+
+const NOTICE_BYTES_MAX = 256;
 
 type Status = { isSet: boolean; error?: string };
 
@@ -197,6 +215,9 @@ export async function importBucketMetadata(call: AdminCall): Promise<AdminReply>
       const error = await failureOf(() => set({ call, objects: call.objects(requireRight) }, name, content));
       results[result] = error === null ? { isSet: true } : { isSet: false, error };
     }
+
+    const lacking = files.get(UNREADABLE_FILE) ?? files.get(LEFT_OUT_FILE);
+    if (lacking !== undefined) results["error"] = Buffer.from(lacking.subarray(0, NOTICE_BYTES_MAX)).toString().trim();
   }
 
   return jsonReply({ buckets });

@@ -52,6 +52,8 @@ export interface AdminContext {
   readonly moves: PoolMoves;
   readonly resizer: Resizer | null;
   readonly level: StoreLevel;
+  /** Applies the commit logs of all nodes. Returns a message for each failure. */
+  readonly flushLogs: () => Promise<readonly string[]>;
   readonly timeKeeper: { readonly time: CautiousTime; accept(): Promise<void> };
 
   readonly status: StatusCollector;

@@ -108,7 +108,7 @@ import {
   replicationStatus,
   retryFailedVersions,
 } from "./replication-operations.ts";
-import { service } from "./service-operations.ts";
+import { flushLogs, service } from "./service-operations.ts";
 import { servePeer } from "./sites/peer-operations.ts";
 import {
   addSiteReplication,
@@ -208,6 +208,7 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "sherd/quarantine", "Heal", listQuarantine),
   op("GET", "sherd/upgrade", own, upgradeStatus),
   op("POST", "sherd/upgrade/finish", "ServerUpdate", finishUpgrade),
+  op("POST", "sherd/flush", "Heal", flushLogs),
   op("GET", "sherd/clock", "ServerInfo", clockStatus),
   op("POST", "sherd/clock/accept", "ConfigUpdate", acceptClock),
 

@@ -49,3 +49,8 @@ export async function service(call: AdminCall): Promise<AdminReply> {
   if (call.optional("type") !== "2") return emptyReply();
   return jsonReply({ action, dryRun, results: [{ host: server.endpoint }, ...others] });
 }
+
+/** Responds when all that was acknowledged before the call is in the drives' folders. */
+export async function flushLogs(call: AdminCall): Promise<AdminReply> {
+  return jsonReply({ failures: await call.context.flushLogs() });
+}

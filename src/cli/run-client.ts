@@ -5,6 +5,7 @@ import type { RemoteOperand } from "../config/operands/remote-operand.ts";
 import { clock } from "./clock.ts";
 import type { CommandRuntime } from "./command.ts";
 import { explainRefusal } from "./endpoint.ts";
+import { flushServer } from "./flush-server.ts";
 import { inspect } from "./inspect.ts";
 import { lifecycle } from "./lifecycle.ts";
 import { lost } from "./lost.ts";
@@ -47,6 +48,8 @@ function run(command: ClientCommand, runtime: CommandRuntime, print: Print): Pro
       return tier(command, runtime, print);
     case "clock":
       return clock(command, runtime, print);
+    case "flush":
+      return flushServer(command, runtime, print);
     case "lost":
       return lost(command, runtime, print);
     case "replicate status":

@@ -38,6 +38,7 @@ export type Command =
   | ({ readonly name: "server"; readonly otherDrives: string | null } & OnDrives)
   | ({ readonly name: "plan" | "heal" | "quarantine" | "drive flush" | "drive repair" } & OnDrives)
   | { readonly name: "clock"; readonly options: ServerOptions; readonly server: RemoteOperand }
+  | { readonly name: "flush"; readonly options: ServerOptions; readonly server: RemoteOperand }
   | { readonly name: "lost"; readonly options: ServerOptions; readonly server: RemoteOperand }
   | {
       readonly name: "import" | "replicate verify";
@@ -177,6 +178,12 @@ function refuseForeignFlags({ positional, flags }: Arguments): void {
   }
 }
 
+function completionCommand(typed: string | undefined): Command {
+  const shell = SHELLS.find((known) => known === typed);
+  if (shell === undefined) throw new UsageError(`sherd completion needs the name of a shell: ${SHELLS.join(", ")}`);
+  return { name: "text", text: completionFor(shell, ROWS) };
+}
+
 function readCommand(argv: readonly string[], ofProcess: Environment, read: ReadSettingFile): Command {
   const given = readArguments(argv);
   const [name, ...rest] = given.positional;
@@ -210,6 +217,7 @@ function readCommand(argv: readonly string[], ofProcess: Environment, read: Read
     }
     case "status":
     case "clock":
+    case "flush":
     case "lost": {
       const options = readOptions(given, env);
       return { name, options, server: serverOperandOf(name, rest, options, { env, read }) };
@@ -237,11 +245,8 @@ function readCommand(argv: readonly string[], ofProcess: Environment, read: Read
     case "codec":
       if (rest.length > 0) throw new UsageError(`sherd codec takes no arguments; found "${rest[0]}"`);
       return { name, options: readOptions(given, env) };
-    case "completion": {
-      const shell = SHELLS.find((known) => known === rest[0]);
-      if (shell === undefined) throw new UsageError(`sherd completion needs the name of a shell: ${SHELLS.join(", ")}`);
-      return { name: "text", text: completionFor(shell, ROWS) };
-    }
+    case "completion":
+      return completionCommand(rest[0]);
     case "client":
       // start.ts runs the client if this is the first argument.
       throw new UsageError("the flags of sherd client follow the word client");

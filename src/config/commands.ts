@@ -1,4 +1,5 @@
 /** The table of all commands. The help texts, shell completions and reference pages are generated from it. */
+import type { OptionRow } from "./option-row.ts";
 
 export interface CommandRow {
   readonly purpose: string;
@@ -27,7 +28,6 @@ export const COMMANDS = {
       "allow-root-drive",
       "read-only",
       "json",
-      "quiet",
     ],
     examples: [
       "sherd server ./data{1...4}",
@@ -90,6 +90,13 @@ export const COMMANDS = {
     flags: ["accept", "certs-dir"],
     examples: ["sherd clock", "sherd clock --accept prod"],
     failure: "the clock is not believed, or the server could not be queried",
+  },
+  flush: {
+    purpose: "have a running server apply its commit logs, before its files are copied",
+    operands: "[SERVER]",
+    flags: ["certs-dir"],
+    examples: ["sherd flush", "sherd flush prod"],
+    failure: "a drive or node has not applied its log, or the server could not be queried",
   },
   import: {
     purpose: "copy identities, buckets and all versions from a running MinIO, or the objects of any S3 server",
@@ -265,3 +272,8 @@ export const EXIT_CODES = {
   3: "another process is using the drives: retry when it has exited",
   4: "`sherd status` only: reads or writes fail, or data is lost",
 } as const;
+
+/** Whether the server takes this option. */
+export function isOfServer({ flag, isForCommand }: OptionRow): boolean {
+  return isForCommand !== true || COMMANDS.server.flags.some((own) => own === flag);
+}

@@ -1,5 +1,5 @@
 /** Shell completions for bash, zsh and fish, generated from the option and command tables. */
-import { COMMANDS, type CommandRow } from "./commands.ts";
+import { COMMANDS, type CommandRow, isOfServer } from "./commands.ts";
 import type { OptionRow } from "./option-row.ts";
 
 export const SHELLS = ["bash", "zsh", "fish"] as const;
@@ -16,12 +16,14 @@ interface Completed {
 
 /** Returns the completion script for `shell`. `rows` is the full option table. */
 export function completionFor(shell: Shell, rows: readonly OptionRow[]): string {
-  const flags = rows.flatMap(({ flag, help, value, isForCommand }) =>
-    flag === null ? [] : [{ flag, help, hasValue: value !== null, isOfServer: isForCommand !== true }],
+  const flags = rows.flatMap((row) =>
+    row.flag === null
+      ? []
+      : [{ flag: row.flag, help: row.help, hasValue: row.value !== null, isServed: isOfServer(row) }],
   );
 
   const commands = Object.entries<CommandRow>(COMMANDS).map(([name, command]): Completed => {
-    const own = flags.filter(({ flag, isOfServer }) => (name === "server" ? isOfServer : command.flags.includes(flag)));
+    const own = flags.filter(({ flag, isServed }) => (name === "server" ? isServed : command.flags.includes(flag)));
     const words = /^\[?[A-Z]/.test(command.operands) ? null : command.operands.split("|").filter((word) => word !== "");
     return { name, purpose: command.purpose, flags: own, words };
   });

@@ -47,7 +47,7 @@ export const FRONT_OPTIONS = {
     fallback: "off",
     value: null,
     isForCommand: true,
-    help: "serve the drives without writing to them, and change nothing elsewhere: for snapshots, copies and damaged stores",
+    help: "write nothing to the drives, and change nothing elsewhere",
   }),
   acceptCopy: row({
     flag: "accept-copy",

@@ -1,5 +1,5 @@
 /** The output of `sherd --help`, `sherd COMMAND --help` and `sherd help settings`, generated from the tables. */
-import { COMMANDS, type CommandName, type CommandRow, EXIT_CODES } from "./commands.ts";
+import { COMMANDS, type CommandName, type CommandRow, EXIT_CODES, isOfServer } from "./commands.ts";
 import type { OptionRow } from "./option-row.ts";
 import { VERSION } from "./version.ts";
 
@@ -136,7 +136,7 @@ function exitCodeRows(name: CommandName): Row[] {
 
 /** Returns all flags and variables of the server. `options`: the whole table of options. */
 export function settingsHelp(options: readonly OptionRow[]): string {
-  const ofServer = options.filter(({ isForCommand }) => isForCommand !== true);
+  const ofServer = options.filter(isOfServer);
   const rows = ofServer.map((option): Row => {
     const variable = `SHERD_${option.env}`;
     const name = option.flag === null ? `${variable}=${option.value ?? "on|off"}` : `${flagText(option)}, ${variable}`;

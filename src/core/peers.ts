@@ -66,6 +66,8 @@ export const PEER_TOPIC = {
   alerts: 140,
   /** An administrator has confirmed that the clock is right. */
   acceptClock: 170,
+  /** Applies the commit logs, and responds when that is done. */
+  flushLogs: 171,
 } as const;
 export type PeerTopic = (typeof PEER_TOPIC)[keyof typeof PEER_TOPIC];
 

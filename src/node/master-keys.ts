@@ -19,7 +19,7 @@ import { isFirstProcess } from "./runtime.ts";
 
 const PATH = "config/sherd-master-keys.json";
 /** A check value is a data key that the master key has sealed, in base64. It reveals nothing of the master key. */
-const CHECKS = documentType({
+export const DOCUMENT = documentType({
   name: PATH,
   version: 1,
   schema: z.object({ keys: z.array(z.object({ name: z.string(), check: z.string() })) }),
@@ -96,7 +96,7 @@ export class MasterKeys {
 
   private async compareAndRecord(kms: Kms): Promise<void> {
     const { pools, options } = this.node;
-    const document = CHECKS.at(pools, PATH);
+    const document = DOCUMENT.at(pools, PATH);
     const known = (await document.read())?.keys ?? [];
 
     const mayBeForeign = options.acceptKeyLoss || options.acceptLoss || known.length === 0;

@@ -1,4 +1,4 @@
-/** `--read-only` and `sherd heal --dry-run` read drives without changing a byte, and a copy deletes nothing elsewhere. */
+/** `--read-only` and `sherd heal --dry-run` read drives without changing a byte. A copy deletes nothing elsewhere. */
 import { afterEach, expect, test } from "bun:test";
 import { cpSync, lstatSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

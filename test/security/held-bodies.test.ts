@@ -138,7 +138,7 @@ describe("admin operations", () => {
     DELETE clear-config-history-kv, DELETE idp-config/*/*, DELETE remove-user, PUT set-user-status, PUT set-group-status,
     DELETE remove-canned-policy, PUT set-user-or-group-policy, DELETE delete-service-account, POST revoke-tokens/*,
     DELETE remove-remote-target, POST kms/status, POST kms/key/create, POST key/create,
-    POST sherd/upgrade/finish, POST sherd/clock/accept,
+    POST sherd/upgrade/finish, POST sherd/clock/accept, POST sherd/flush,
     POST pools/bandwidth, POST lifecycle/start, POST replication/diff, POST replication/retry, DELETE tier/*,
     POST speedtest, POST speedtest/object, POST speedtest/drive, POST speedtest/client/devnull/extratime,
     DELETE cancel-job, POST tier/*/verify, POST tier/*/recall, POST idp-config/*/*/test, POST sherd/alerts/test`.split(

@@ -2,6 +2,7 @@
  * Admin API: exports all identities to a zip archive and imports them, to move them between deployments. Identities
  * that cannot be imported are reported by name, and the others are imported. Source: docs/admin.md §3.3.
  */
+
 import { formatRfc3339, parseRfc3339 } from "../../core/formats/go-time.ts";
 import { Pace } from "../../core/pace.ts";
 import { claimsOf, isObject, type JsonObject, policyNames } from "../../iam/documents.ts";
@@ -13,6 +14,7 @@ import { inlineDocument } from "../../iam/principals.ts";
 import { isOfOldSecret } from "../../iam/secret-binding.ts";
 import { addServiceAccount, inlinePolicy, updateServiceAccount } from "../../iam/service-accounts.ts";
 import { addMembers, putUser, removeKeysOfOldSecrets, setGroupStatus } from "../../iam/users.ts";
+import { MINIO_SITE_KEY } from "../../sites/minio-state.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "../call.ts";
 import { AdminError } from "../errors.ts";
 import { jsonObjectOf } from "../long-json.ts";
@@ -39,7 +41,7 @@ const MAPPING_FILES: readonly (readonly [file: string, kind: MappingKind, result
 /** Exports all identities. The archive contains the secret keys of all users, so the caller needs all permissions. */
 export async function exportIam(call: AdminCall): Promise<AdminReply> {
   requireEverything(call);
-  const { state, options } = call.context.iam;
+  const { state } = call.context.iam;
 
   // Snapshot all entries synchronously, so that the files are consistent. Serializing them may then yield.
   const writers = new Map<string, () => Promise<string>>();
@@ -65,9 +67,9 @@ export async function exportIam(call: AdminCall): Promise<AdminReply> {
     updatedAt: formatRfc3339(group.updatedNs),
   }));
 
-  // Root's own service accounts belong to this deployment's root and are left out. An import would revive ended links.
+  // An import would revive ended links. The key of MinIO's site replication belongs to this deployment.
   const accounts = [...state.identities.service].filter(
-    ([, key]) => key.parentUser !== options.root.accessKey && !isOfOldSecret(state, key),
+    ([name, key]) => name !== MINIO_SITE_KEY && !isOfOldSecret(state, key),
   );
   put("svcaccts.json", accounts, (account) => {
     const claims = claimsOf(account);

@@ -32,7 +32,7 @@ interface Settings {
 
 /** Without an operand, the server on this machine is meant. Throws UsageError. */
 export function serverOperandOf(
-  command: "status" | "lost" | "clock" | `upgrade ${UpgradeCommand["verb"]}`,
+  command: "status" | "lost" | "clock" | "flush" | `upgrade ${UpgradeCommand["verb"]}`,
   words: readonly string[],
   options: ServerOptions,
   settings: Settings,

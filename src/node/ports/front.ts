@@ -1,4 +1,5 @@
 /** Builds the HTTP handler of a server: S3, STS, the admin API, short links, metrics and health checks. */
+
 import { mayDo } from "../../admin/call.ts";
 import type { AdminContext } from "../../admin/context.ts";
 import { type AdminOptions, adminApiOf, isAdminPath, serveAdmin } from "../../admin/serve.ts";
@@ -23,6 +24,7 @@ import { errorCodeOf, errorMessageOf, errorStatusOf } from "../../s3/wire/error-
 import type { BuiltNode } from "../build-node.ts";
 import { speedTestsOf } from "../diagnostics/speed-tests.ts";
 import type { Features } from "../features.ts";
+import { logFlusher } from "../store/flush-logs.ts";
 import { healthRoute, metricsRoute } from "./probe-routes.ts";
 import { type Route, routerOf } from "./router.ts";
 
@@ -162,6 +164,7 @@ function adminContextOf(node: BuiltNode, features: Features, extras: AdminExtras
     moves: node.maintenance.moves,
     resizer: node.maintenance.resizer,
     level: node.store.level,
+    flushLogs: logFlusher(node.store),
     timeKeeper: node.store.timeKeeper,
 
     status: features.status,

@@ -48,8 +48,8 @@ export interface Inference {
 }
 
 /**
- * A drive from an argument that has no drive at its position; null = there is none. One stray drive among the right ones
- * is no change of the argument. Nor are misplaced drives of one node of a cluster, whose host may have been swapped.
+ * A drive from an argument that has no drive at its position; null = there is none. One stray drive among the right
+ * ones is no change of the argument. Nor are misplaced drives of one node of a cluster, whose host may be swapped.
  */
 export function firstChanged(drives: readonly FormattedDrive[], by: Inference): FormattedDrive | null {
   const fitting = drives.filter((drive) => hasItsSize(drive) && isPlacedBy(drive.layout, drive, by));

@@ -416,8 +416,8 @@ class PoolOpener {
   }
 
   /**
-   * Old copies of half of a set are a quorum for what was deleted since, and would bring it back. The nodes of a cluster
-   * cannot refuse that, because the others are running.
+   * Old copies of half of a set are a quorum for what was deleted since, and would bring it back. The nodes of a
+   * cluster cannot refuse that, because the others are running.
    */
   private refuseOutdated(slots: ManagedSet["slots"]): (outdated: readonly number[]) => void {
     const { others, acceptLoss } = this.deps;

@@ -49,6 +49,8 @@ const RELOCATED_MAX = 0.5;
 const RECORD_BYTES = 256;
 /** How long a checkpoint waits for the CommitSink. */
 const SINK_TIMEOUT_MS = 10_000;
+const SETTLE_WAIT_MS = 20;
+const SETTLE_WAIT_MS_MAX = 5_000;
 /** Stuck keys whose records are rewritten together, so that they share their syncs. */
 const RELOCATED_AT_ONCE = 64;
 
@@ -227,6 +229,41 @@ export class ApplyLog {
     await this.parts.log.quiet();
     await this.pass(() => true); // records that arrived during the first pass
     return this.parts.overlay.size === 0 && this.parts.log.failure === null;
+  }
+
+  /**
+   * Writes each key that the log has now to the directory tree, in that state or a later one. Unlike `drain` it ends
+   * while clients keep writing. Returns the number of keys for which that has failed.
+   */
+  async applyAcknowledged(): Promise<number> {
+    const { overlay, clock } = this.parts;
+    let left = await this.applyNamed(overlay.all().map(({ name }) => name));
+
+    // A write is acknowledged shortly before it is settled.
+    const untilMs = clock.elapsedMs() + SETTLE_WAIT_MS_MAX;
+    while (left.length > 0 && clock.elapsedMs() < untilMs) {
+      await clock.sleep(SETTLE_WAIT_MS);
+      left = await this.applyNamed(left);
+    }
+    return left.length;
+  }
+
+  /** Returns the names of the keys that are not in the directory tree afterwards. */
+  private async applyNamed(names: readonly string[]): Promise<string[]> {
+    const { overlay, log } = this.parts;
+    using _ = await this.acquireUrgently();
+
+    const left: string[] = [];
+    for (let at = 0; at < names.length; at += KEYS_PER_TASK) {
+      const entries = names.slice(at, at + KEYS_PER_TASK).flatMap((name) => overlay.get(name) ?? []);
+      const settled = entries.filter(({ doubt }) => doubt === null);
+      const written = log.failure === null ? await this.write(settled) : null;
+
+      const isDone = (entry: OverlayEntry): boolean =>
+        written?.ok === true && settled.includes(entry) && !written.value.has(entry);
+      left.push(...entries.filter((entry) => !isDone(entry)).map(({ name }) => name));
+    }
+    return left;
   }
 
   /** Stops permanently. Unapplied records stay in the log. */

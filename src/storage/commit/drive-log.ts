@@ -4,7 +4,8 @@
  *
  * `.minio.sys/sherd/log/` holds the segments, the images and the checkpoint file. The marker is a file in
  * `.minio.sys/tmp`, which both sherd and MinIO clear at startup. A missing marker therefore means that another program
- * may have changed the directory tree.
+ * may have changed the directory tree. A second marker has the inode of `.minio.sys` in its name. If that does not
+ * match, the drive is a copy by file of a running server, whose log and tree are from different moments.
  */
 
 import { bad, good } from "../../core/fan-out.ts";
@@ -55,6 +56,7 @@ export const LOG_DEFAULTS: CommitLogSettings = {
   reservesSpace: true,
 };
 
+const INODE_MARKER = ".sherd-inode-";
 const IMAGE_BYTES_MAX = 256 * 1024;
 
 export interface DriveLogOptions {
@@ -436,9 +438,19 @@ async function replay(options: DriveLogOptions, opened: Opened): Promise<DriveOu
 
   const marker = await disk.run([step.stat(markerOf(files.root, note.session))], true);
   const isForeign = !note.isClean && marker.error !== 0;
-  await changes?.replayFrom(opened.isKnown && damage === null ? note.sequence + 1 : null);
+  const isCopy = !note.isClean && !isForeign && (await isCopied(files));
+  await changes?.replayFrom(opened.isKnown && damage === null && !isCopy ? note.sequence + 1 : null);
 
-  const recovery = new LogRecovery({ files, overlay, memory, images, changes, warn, isForeign });
+  const recovery = new LogRecovery({
+    files,
+    overlay,
+    memory,
+    images,
+    changes,
+    warn,
+    isForeign: isForeign || isCopy,
+    isCopy,
+  });
   const end = await readLog(disk, segments, note, (found) => recovery.take(found));
   if (typeof end === "number") {
     return bad(files.error("read the commit log (with sherd stopped, sherd drive repair keeps what can be read)", end));
@@ -466,6 +478,7 @@ async function renewTmp({ files, disk, rng }: DriveLogOptions, session: string):
     step.rename(`${system}/tmp`, `${system}/tmp-old/${rng.uuid()}`, Ignore.enoent),
     step.mkdirPath(`${system}/tmp/.trash`, files.root),
     step.writeFile(markerOf(files.root, session), new Uint8Array(0)),
+    step.writeFile(`${system}/tmp/${await inodeMarkerOf(files)}`, new Uint8Array(0)),
     ...["multipart", "buckets", "config"].map((name) => step.mkdir(`${system}/${name}`, Ignore.eexist)),
   ]);
   return error;
@@ -473,4 +486,17 @@ async function renewTmp({ files, disk, rng }: DriveLogOptions, session: string):
 
 function markerOf(root: string, session: string): string {
   return `${root}/${SYSTEM_BUCKET}/tmp/.sherd-${session}`;
+}
+
+async function inodeMarkerOf({ disk, system }: DriveFiles): Promise<string> {
+  const facts = new BigUint64Array(new ArrayBuffer(32));
+  await disk.run([step.stat(system, new Uint8Array(facts.buffer))], true);
+  return `${INODE_MARKER}${facts[3]}`;
+}
+
+/** False also for the log of a release that made no such marker. */
+async function isCopied(files: DriveFiles): Promise<boolean> {
+  const entries = await files.readDirectory(`${files.system}/tmp`);
+  const marker = entries.ok ? entries.value.find(({ name }) => name.startsWith(INODE_MARKER)) : undefined;
+  return marker !== undefined && marker.name !== (await inodeMarkerOf(files));
 }

@@ -30,6 +30,8 @@ const PAUSE_MS_MIN = 1;
 export const COMPLETE = "complete";
 const BUILT_TO = "built-to";
 const IDENTITY = "identity";
+/** The hash of the buckets' folders at the last clean stop, and the position of the index then. */
+const FOLDERS = "folders";
 /**
  * The kinds of keys that have rows, as a number in the mark. A version that knows other kinds does not use the index.
  * "2": escaped keys are included. "3": rows list their replication queue entries. "4": versions have their tags.
@@ -50,6 +52,8 @@ export interface DriveIndexOptions extends IndexOptions {
   readonly endpoint: string;
   readonly newIdentity: () => string;
   readonly tree: Tree;
+  /** Changes when the folder of a bucket is replaced; null = unknown. Default: unknown. */
+  readonly foldersHash?: () => Promise<string | null>;
   /** False: a build would take the space that the drive keeps for deletes. */
   readonly hasRoom?: () => Promise<boolean>;
 }
@@ -112,6 +116,7 @@ export class DriveIndex implements CommitSink {
     try {
       await this.closeLost();
       if (index === null) return;
+      index.setNote(FOLDERS, `${index.position()} ${(await this.options.foldersHash?.()) ?? ""}`);
       await index.sync();
       await this.writeMarkOf(index, "clean");
       await index.close();
@@ -286,7 +291,7 @@ export class DriveIndex implements CommitSink {
     }
 
     const identity = opened.getNote(IDENTITY);
-    if (mark === `${identity} clean ${ROWS}`) return opened;
+    if (mark === `${identity} clean ${ROWS}` && (await this.hasSameFolders(opened))) return opened;
 
     const isMarkedOpen = mark === `${identity} open ${ROWS}`;
     if (isMarkedOpen && replayFrom !== null && opened.position() + 1n >= BigInt(replayFrom)) return opened;
@@ -299,6 +304,20 @@ export class DriveIndex implements CommitSink {
 
     await opened.close();
     return null;
+  }
+
+  /** True unless the buckets' folders are known to have changed since the clean stop. */
+  private async hasSameFolders(index: KeyIndex): Promise<boolean> {
+    const [position, before = ""] = (index.getNote(FOLDERS) ?? "").split(" ");
+    // A release without this note may have used the index since.
+    if (before === "" || position !== String(index.position())) return true;
+
+    const now = (await this.options.foldersHash?.()) ?? before;
+    if (now !== before)
+      this.options.warn(
+        `${this.options.endpoint}: buckets were copied or changed by hand, so the key index is rebuilt`,
+      );
+    return now === before;
   }
 
   private async writeMark(state: "open" | "clean"): Promise<void> {

@@ -205,8 +205,8 @@ export type PoolVerdict =
   | { readonly kind: "ready"; readonly reference: DriveFormat; readonly drives: readonly DriveVerdict[] };
 
 /**
- * Classifies the formats of a pool with sets of `setSize` drives. `readings`: in the order of its endpoints. Drives that
- * are only read need no quorum of formats, which keeps two stores from being written on the halves of one.
+ * Classifies the formats of a pool with sets of `setSize` drives. `readings`: in the order of its endpoints. Drives
+ * that are only read need no quorum of formats, which keeps two stores from being written on the halves of one.
  */
 export function classifyFormats(readings: readonly FormatReading[], setSize: number, isReadOnly = false): PoolVerdict {
   const total = readings.length;
