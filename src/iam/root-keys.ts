@@ -19,6 +19,7 @@ export async function followRootName(iam: IamStore): Promise<void> {
     if (!isDue || !iam.isLoaded || iam.state.identities.service.size === 0) return;
     isDue = false;
     await moveKeysToRoot(iam);
+    warnOfUnknownParents(iam);
   };
   const failed = (error: unknown): void => {
     isDue = true;
@@ -30,6 +31,23 @@ export async function followRootName(iam: IamStore): Promise<void> {
   });
   iam.firstRead?.then(attempt, attempt).catch(failed);
   await attempt().catch(failed);
+}
+
+/** MinIO records no name. If root had another one there, its keys are refused, and no client is told why. */
+function warnOfUnknownParents({ state, options: { root, log } }: IamStore): void {
+  const isOfUnknown = (key: StoredIdentity): boolean =>
+    key.parentUser !== root.accessKey && key.userId === undefined && state.isOrphan(key);
+  const keys = Iterator.from(state.identities.service.values()).filter(isOfUnknown);
+
+  for (const [parent, ofParent] of Map.groupBy(keys, ({ parentUser }) => parentUser)) {
+    const message = "these keys are refused. If this was the name of root, start once with it, and rename root then";
+    log.warn("access keys of an unknown user", {
+      parent,
+      keys: ofParent.length,
+      first: ofParent[0]?.accessKey,
+      message,
+    });
+  }
 }
 
 async function moveKeysToRoot(iam: IamStore): Promise<void> {

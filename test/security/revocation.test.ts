@@ -97,6 +97,20 @@ test("sessions and links end with the secret that they came from, and access key
   for (const key of ended) expect(at.statesOf(key)).toEqual(onAll("unknown"));
 });
 
+test("keys of a root whose name was never recorded are named in the log, and the advice brings them back", async () => {
+  const at = await identityCluster();
+  const { accessKey } = await at.do(accessKeyOf(at.iam[0] as IamStore, "of-minio", ROOT.accessKey));
+  const startAs = async (name: string): Promise<{ isKnown: boolean; log: string }> => {
+    const lines: string[] = [];
+    const iam = iamOf(at.all, 1, name, lines);
+    await at.do(iam.start().then(() => followRootName(iam)));
+    return { isKnown: Boolean(iam.find(accessKey)), log: lines.join("") };
+  };
+
+  expect(await startAs("keeper")).toEqual({ isKnown: false, log: expect.stringContaining(`"first":"${accessKey}"`) });
+  for (const name of [ROOT.accessKey, "keeper"]) expect(await startAs(name)).toEqual({ isKnown: true, log: "" });
+});
+
 test("root's keys stay root's under a new name, and a user of the old name neither gets nor gives any", async () => {
   const at = await identityCluster();
   const startAs = async (accessKey: string): Promise<IamStore> => {

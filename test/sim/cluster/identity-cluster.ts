@@ -43,13 +43,18 @@ export async function identityCluster(): Promise<IdentityCluster> {
 }
 
 /** A new IamStore of a node, not yet started. */
-export function iamOf(all: SimulatedCluster, number: number, rootName = ROOT.accessKey): IamStore {
+export function iamOf(
+  all: SimulatedCluster,
+  number: number,
+  rootName = ROOT.accessKey,
+  lines: string[] = [],
+): IamStore {
   const { clock } = all.node(number);
   const rng = seededRng(number);
   const envelope = new PasswordEnvelope(codec, rng);
   const seal = new ConfigSeal({ codec, rng, kms: null, envelope, rootUser: "root", rootPassword: ROOT.secretKey });
   const { pools, register, peers, loops } = all.store(number);
-  const log = createLog({ json: true, quiet: true, clock, write: () => undefined });
+  const log = createLog({ json: true, quiet: true, clock, write: (line) => lines.push(line) });
   const documents = new ConfigDocuments(pools, seal);
   return new IamStore({
     documents,
