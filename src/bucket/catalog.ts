@@ -18,7 +18,7 @@ import { processLocks } from "../core/process-locks.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type { ChangeRegister } from "../erasure/pools/change-register.ts";
 import { isCorruptMetaError } from "../erasure/repair/clear-damage.ts";
-import type { Store } from "../erasure/store.ts";
+import type { ForeignFile, Store } from "../erasure/store.ts";
 import type { Log } from "../observe/log.ts";
 import type { Clock } from "../sys/clock.ts";
 import { BucketCache, type CacheEntry } from "./bucket-cache.ts";
@@ -334,7 +334,7 @@ export class BucketCatalog {
     await this.announce(name, true);
   }
 
-  async remove(name: string): Promise<"gone" | "missing" | "not-empty"> {
+  async remove(name: string): Promise<"gone" | "missing" | "not-empty" | ForeignFile> {
     using _ = await this.removing.acquire(name);
     if (await this.isDamaged(name)) return await this.removeDamaged(name);
 
@@ -344,8 +344,8 @@ export class BucketCatalog {
       if (renewed === null) return "missing";
 
       const emptied = await this.store.removeBucket(name, renewed.modTimeNs);
-      if (emptied === "not-empty") return emptied;
       if (emptied === "in-use") continue;
+      if (emptied !== "gone") return emptied;
 
       // A concurrent write to the bucket, or a concurrent delete, has rewritten the file, and must win.
       const removed = await this.store.changeDocument(documentPath(name), (current, modTimeNs) =>

@@ -292,7 +292,7 @@ export interface Store {
    * Removes the directories of a bucket, unless they were made at a newer stamp. "not-empty": the bucket has an object,
    * a version or a delete marker. "in-use": drives hold something of it that does not count, or not yet.
    */
-  removeBucket(bucket: string, stamp?: Stamp): Promise<"gone" | "not-empty" | "in-use">;
+  removeBucket(bucket: string, stamp?: Stamp): Promise<"gone" | "not-empty" | "in-use" | ForeignFile>;
   /** The time of a bucket's directory in ns since 1970; null = it has none. */
   statBucket(bucket: string): Promise<bigint | null>;
   /** The buckets that have a directory, sorted by name. */
@@ -390,4 +390,10 @@ export interface Store {
    * the background after two seconds. Never throws: what it misses is removed as a stale upload.
    */
   abortUploads(bucket: string, shouldAbort: (upload: UploadState) => boolean): Promise<void>;
+}
+
+/** A file that another program has put into a bucket's folder, and that keeps the bucket from being removed. */
+export interface ForeignFile {
+  /** Its path below the drive. */
+  readonly foreignFile: string;
 }

@@ -76,6 +76,10 @@ export async function removeBucket(ctx: ObjectContext, bucket: Bucket): Promise<
     throw new ObjectError("BucketNotEmpty", notEmpty + all, { bucket: name });
   }
   if (outcome === "missing") throw noSuchBucket(name);
+  if (outcome !== "gone") {
+    const explanation = `The bucket has no objects, but its folders have files of another program, such as ${outcome.foreignFile}`;
+    throw new ObjectError("BucketNotEmpty", `${explanation}. Remove them from the drives.`, { bucket: name });
+  }
 
   await ctx.store.abortUploads(name, (upload) => belongsTo(bucket, upload));
 }

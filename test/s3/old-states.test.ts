@@ -64,3 +64,15 @@ test("a range that has moved is refused with the line that resizes", async () =>
   expect(await s3.refusal({}, "./d{2...5}")).toContain("--resize-from './d{1...4}'");
   await s3.restart();
 });
+
+test("a bucket that is empty but for the files of a NAS names one of them", async () => {
+  await startOn("./data");
+  mkdirSync(at("data/bucket/photos/@eaDir"), { recursive: true });
+  writeFileSync(at("data/bucket/photos/@eaDir/index"), "");
+  await s3.restart();
+  await s3.call("DELETE", "/bucket/key");
+  expect((await s3.call("DELETE", "/bucket")).text).toMatch(/BucketNotEmpty.*such as bucket\/photos\/@eaDir\/index/);
+
+  rmSync(at("data/bucket/photos/@eaDir"), { recursive: true });
+  expect((await s3.call("DELETE", "/bucket")).status).toBe(204);
+});

@@ -60,6 +60,7 @@ import type {
   CompleteRequest,
   DamagedKeyPolicy,
   DocumentChange,
+  ForeignFile,
   KeyReader,
   ListPage,
   ListRequest,
@@ -236,7 +237,7 @@ export class Pools implements Store {
     }
   }
 
-  async removeBucket(bucket: string, stamp?: Stamp): Promise<"gone" | "not-empty" | "in-use"> {
+  async removeBucket(bucket: string, stamp?: Stamp): Promise<"gone" | "not-empty" | "in-use" | ForeignFile> {
     if (await this.hasKeys(bucket)) return "not-empty";
 
     // Data of deleted versions are removed when the delete is settled. Readers do not keep an empty bucket alive.
@@ -253,7 +254,8 @@ export class Pools implements Store {
         await this.makeBucket(bucket, stamp === undefined ? undefined : stamp + 1n);
         await removeLeftoversBelow(set, bucket);
         this.leftovers.emit();
-        return "in-use";
+        const foreignFile = outcomes.map((one) => (one.ok ? null : one.error.detail["foreignFile"])).find(Boolean);
+        return typeof foreignFile === "string" ? { foreignFile } : "in-use";
       }
 
       const reasons = reasonsOf(outcomes.flatMap((o) => (o.ok ? [] : [o.error])));
