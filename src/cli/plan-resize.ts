@@ -1,4 +1,5 @@
 /** `sherd plan` for a resize: one that the arguments ask for, one that runs, or one that has just ended. */
+
 import { loadCodec } from "../codec/native.ts";
 import { NativePool } from "../codec/pool.ts";
 import { EndpointsError, type PoolLayout } from "../config/endpoints.ts";
@@ -10,6 +11,7 @@ import { bytesText } from "../core/formats/bytes-text.ts";
 import { counted } from "../core/formats/counted.ts";
 import { shellWord } from "../core/formats/shell-word.ts";
 import { resizeCommand } from "../erasure/move/resize-changes.ts";
+import { capacitiesOf } from "../move/resize-room.ts";
 import {
   type AskedResize,
   type Assessment,
@@ -27,9 +29,9 @@ import {
   mismatchText,
   resizeLines,
 } from "../node/preflight/check-arguments.ts";
+import { holdUpsOn } from "../node/preflight/hold-ups.ts";
 import { peekReport } from "../node/preflight/old-arguments.ts";
 import { drivePlacesOf, lastNoteOn, type NodeView, ownDriveAt, surveyDrives } from "../node/preflight/own-drives.ts";
-import { capacitiesOf } from "../node/preflight/resize-room.ts";
 import type { Runtime } from "../node/runtime.ts";
 import { findShape, type StoreShape, wantedPools } from "../node/store/store-shape.ts";
 import { durationText } from "../observe/progress.ts";
@@ -139,6 +141,7 @@ function newPlan(endpoints: readonly string[], planned: Planned, notes: readonly
     [`resize from ${old.join(" ")}`, `         to ${endpoints.join(" ")}`],
     shapeLines(shapesOf(resize.before, resize), shapesOf(resize.after, resize), view.places),
     estimateLines(assessment, bandwidthOf(view)),
+    waitLines(assessment),
     [...(host === "" ? [] : [nodeNote(host, options)]), ...takeoverNote(old, view), ...notes],
   ];
 
@@ -197,6 +200,22 @@ function estimateLines({ obstacles, moved, room }: Assessment, bandwidth: number
   const { neededBytes, roomBytes } = room.fullest;
   const figures = `the fullest drive needs about ${bytesText(neededBytes)} and has ${bytesText(roomBytes)}`;
   return [...lines, `room     ${figures}, with what the mover frees and less a margin`];
+}
+
+/** What the resize would wait for, and only the operator can end. */
+function waitLines({ obstacles, moved, deleteBytes }: Assessment): string[] {
+  const { uploads, quarantined } = holdUpsOn((moved ?? []).flatMap(({ sets }) => sets));
+  const isFull = obstacles.length === 0 && deleteBytes !== null && deleteBytes > 0;
+  const waits = [
+    isFull && `room: it begins once you have deleted about ${bytesText(deleteBytes)} of objects`,
+    uploads > 0 &&
+      `${counted(uploads, "open upload")}: an abandoned one expires a day after its last part. ` +
+        "`mc ls --recursive --incomplete` lists them, and `mc rm --incomplete` ends one",
+    quarantined.length > 0 &&
+      `${counted(quarantined.length, "version")} in quarantine, such as ${quarantined[0]}: ` +
+        "restore or drop them with `sherd quarantine`",
+  ].filter((wait) => wait !== false);
+  return waits.length === 0 ? [] : ["It would wait for:", ...waits.map((wait) => `  ${wait}`)];
 }
 
 /** `sherd pool limit` takes precedence over the setting. One node of a cluster can rarely read what it has stored. */

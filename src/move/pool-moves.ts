@@ -9,7 +9,7 @@
 
 import { present } from "../core/assert.ts";
 import { QuorumError } from "../core/quorum-error.ts";
-import { type Space, VERSION_BYTES } from "../core/shared-space.ts";
+import { type SharedSpace, type Space, VERSION_BYTES } from "../core/shared-space.ts";
 import { storedOn } from "../erasure/list/bucket-usage.ts";
 import {
   cancelDrain,
@@ -44,6 +44,7 @@ import type { Clock } from "../sys/clock.ts";
 import type { Rng } from "../sys/rng.ts";
 import { loadMoverStatus, type MoveRecord, recordIn } from "./move-record.ts";
 import type { MoveSettings } from "./mover.ts";
+import { bytesToDelete, type Holding, type MeasuredPool, startBytesOn } from "./resize-room.ts";
 
 /** A rate that is older than this belongs to a mover that has stopped. */
 const RATE_FRESH_MS = 20_000;
@@ -205,10 +206,10 @@ export class PoolMoves {
   private async order(drained: readonly Pool[]): Promise<LayoutChange> {
     const { clock, rng } = this.deps;
     const id = [...rng.fill(new Uint8Array(ID_LENGTH))].map((byte) => ID_DIGITS[byte % ID_DIGITS.length]).join("");
-    return { id, nowMs: clock.nowMs(), sizes: await this.sizes(drained) };
+    return { id, nowMs: clock.nowMs(), ...(await this.sizes(drained)) };
   }
 
-  private async sizes(drained: readonly Pool[]): Promise<ReadonlyMap<string, PoolSize>> {
+  private async sizes(drained: readonly Pool[]): Promise<Pick<LayoutChange, "sizes" | "deleteBytes">> {
     const { layout, options } = this.deps.pools;
     const pools = options.pools.filter((pool) => mayHoldKeys(layout.stateOf(pool)));
     const space = (await StoreSpace.measure(this.deps.pools)).closing(drained.flatMap(({ sets }) => sets));
@@ -233,7 +234,8 @@ export class PoolMoves {
       const roomBytes = targets.length === 1 ? rooms.length * Math.min(...rooms) : rooms.reduce((a, b) => a + b);
       return { totalBytes, freeBytes, storedBytes, roomBytes };
     };
-    return new Map(pools.map((pool) => [pool.id, sizeOf(pool)]));
+    const sizes = new Map(pools.map((pool) => [pool.id, sizeOf(pool)]));
+    return { sizes, deleteBytes: deleteBytesFor(held, targets, space) };
   }
 
   /** Used space includes other programs' files, and the key index knows nothing of compression. The lesser counts. */
@@ -381,12 +383,16 @@ export class PoolMoves {
   }
 }
 
-/** What a pool holds. */
-interface Holding {
-  /** The data of its versions, without parity. */
-  readonly dataBytes: number;
-  /** What the versions take besides on one drive of their sets. More data shards do not lessen it. */
-  readonly overheadBytes: number;
+function deleteBytesFor(held: ReadonlyMap<Pool, Holding>, targets: readonly Pool[], space: StoreSpace): number | null {
+  const measured = ({ sets }: Pool): MeasuredPool => ({
+    dataShards: (sets[0] as ErasureSet).dataShards,
+    sets: sets.map((set) => space.fileSystemsOf(set).filter((drive) => drive !== null)),
+  });
+  const sources = [...held].map(([pool, holding]) => ({ ...measured(pool), holding }));
+
+  // A full drive does not tell how much of its reserve it lacks.
+  const freeOf = (drive: SharedSpace): number => (drive.freeBytes > 0 ? drive.freeBytes : -startBytesOn(drive));
+  return bytesToDelete(sources, targets.map(measured), freeOf);
 }
 
 function bytesOnEachDrive(held: ReadonlyMap<Pool, Holding>): ReadonlyMap<ErasureSet, number> {

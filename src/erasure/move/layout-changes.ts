@@ -25,6 +25,8 @@ export interface LayoutChange {
   readonly nowMs: number;
   /** By pool id. */
   readonly sizes: ReadonlyMap<string, PoolSize>;
+  /** The objects that must be deleted so that the drain has room, if that is known. */
+  readonly deleteBytes?: number | null;
 }
 
 const NO_SIZE: PoolSize = { totalBytes: 0, freeBytes: 0, storedBytes: 0, roomBytes: 0 };
@@ -40,7 +42,8 @@ function refuseDuringRebalance({ pools }: Layout): void {
 }
 
 /** Starts to drain the pools with these ids. Repeating the command changes nothing. Throws LayoutChangeError. */
-export function startDrain(layout: Layout, poolIds: readonly string[], { id, nowMs, sizes }: LayoutChange): Layout {
+export function startDrain(layout: Layout, poolIds: readonly string[], change: LayoutChange): Layout {
+  const { id, nowMs, sizes, deleteBytes } = change;
   refuseDuringRebalance(layout);
 
   const pools = layout.pools.map((entry): PoolEntry => {
@@ -67,10 +70,11 @@ export function startDrain(layout: Layout, poolIds: readonly string[], { id, now
   const needed = sum(pools.filter(isDraining), sizes, "storedBytes");
   const free = sum(open, sizes, "roomBytes");
   if (needed > free) {
+    const amount = deleteBytes ? `about ${bytesText(deleteBytes)} of ` : "";
     throw new LayoutChangeError(
       "DrainRefused",
       `The drain moves ${bytesText(needed)}, and the other pools have room for ${bytesText(free)}: the fullest drive ` +
-        "decides, and a margin of 10 % is kept. Add drives or delete objects first.",
+        `decides, and a margin of 10 % is kept. Add drives or delete ${amount}objects first.`,
     );
   }
   return { ...layout, pools };

@@ -6,6 +6,7 @@ import type { PoolLayout } from "../../config/endpoints.ts";
 import { storageClassesOf } from "../../config/storage-class.ts";
 import { bytesText } from "../../core/formats/bytes-text.ts";
 import { counted } from "../../core/formats/counted.ts";
+import { bytesToDelete, type MeasuredPool, type Room, roomFor, startBytesOn } from "../../move/resize-room.ts";
 import { driveOf } from "../../storage/drive/paths.ts";
 import { OF_FILE_SYSTEMS, type Root } from "../../storage/slot/drive-root.ts";
 import { type DriveFormat, poolIdOf, positionOf } from "../../storage/slot/format.ts";
@@ -13,7 +14,6 @@ import { nestedPaths } from "../../storage/slot/nested-drives.ts";
 import { driveFiles, inspectDrive } from "../../sys/drive-facts.ts";
 import { type StoreShape, wantedPools } from "../store/store-shape.ts";
 import { lastNoteOn, type NodeView, type OwnDrive, ownDriveAt } from "./own-drives.ts";
-import { type MeasuredPool, type Room, roomFor } from "./resize-room.ts";
 import { type SizedDrive, type StoredSize, storedSizeOf } from "./stored-size.ts";
 
 /** The endpoints of its pools are those of drives, not of their slots. */
@@ -24,12 +24,18 @@ export interface AskedResize {
   readonly view: NodeView;
 }
 
+interface OwnPool extends MeasuredPool {
+  readonly sets: readonly (readonly SizedDrive[])[];
+}
+
 export interface Assessment {
   /** Empty if the resize may begin. */
   readonly obstacles: readonly string[];
   /** Null: the old drives are wrong, or this node has none of a pool whose objects move. */
-  readonly moved: readonly (MeasuredPool & { readonly holding: StoredSize })[] | null;
+  readonly moved: readonly (OwnPool & { readonly holding: StoredSize })[] | null;
   readonly room: Room | null;
+  /** The objects that must be deleted before the move can begin. Null if that is unknown or does not help. */
+  readonly deleteBytes: number | null;
 }
 
 /** The set size of a source is taken from its drives. */
@@ -71,17 +77,20 @@ export function assessResize(resize: AskedResize): Assessment {
   const ofOld = before.flatMap((pool) => oldPoolObstacles(pool, view));
   const ofNew = after.filter((pool) => !before.includes(pool)).flatMap((pool) => newPoolObstacles(pool, resize));
   const obstacles = [...sameDirectories(resize), ...ofOld, ...ofNew];
-  if (ofOld.length > 0) return { obstacles, moved: null, room: null };
+  if (ofOld.length > 0) return { obstacles, moved: null, room: null, deleteBytes: null };
 
   const isFormatted = ({ format }: OwnDrive): boolean => format !== null;
   const sources = before.filter((pool) => !after.includes(pool)).map((pool) => measure(pool, resize, isFormatted));
-  if (sources.some(({ sets }) => sets.flat().length === 0)) return { obstacles, moved: null, room: null };
+  if (sources.some(({ sets }) => sets.flat().length === 0))
+    return { obstacles, moved: null, room: null, deleteBytes: null };
 
   const moved = sources.map(({ sets, dataShards }) => ({ sets, dataShards, holding: storedSizeOf(sets, dataShards) }));
   const targets = after.map((pool) => measure(pool, resize));
   const room = roomFor(moved, targets);
   const isCounted = moved.every(({ holding }) => holding.versions !== null);
-  return { obstacles: obstacles.length > 0 ? obstacles : roomObstacles(room, isCounted), moved, room };
+  const deleteBytes = bytesToDelete(moved, targets, (drive) => drive.freeBytes - startBytesOn(drive));
+  const ofRoom = roomObstacles(room, deleteBytes, isCounted);
+  return { obstacles: obstacles.length > 0 ? obstacles : ofRoom, moved, room, deleteBytes };
 }
 
 export function parityOf({ setSize }: PoolLayout, { view: { options } }: AskedResize): number {
@@ -93,7 +102,7 @@ export function measure(
   pool: PoolLayout,
   resize: AskedResize,
   isMeasured = ({ root }: OwnDrive): boolean => root.device >= 0,
-): MeasuredPool & { readonly sets: readonly (readonly SizedDrive[])[] } {
+): OwnPool {
   const { endpoints, setSize, setCount } = pool;
   const sizeOf = ({ slot }: OwnDrive): SizedDrive => {
     const { device, totalBytes, freeBytes } = inspectDrive(slot);
@@ -220,12 +229,13 @@ function whyNotFormatted(root: Root, allowRootDrive: boolean): string | null {
   return "is empty and on the root file system: mount the drive, or pass --allow-root-drive to store data there";
 }
 
-function roomObstacles(room: Room | null, isCounted: boolean): string[] {
+function roomObstacles(room: Room | null, deleteBytes: number | null, isCounted: boolean): string[] {
   if (room === null || room.neededBytes <= room.roomBytes) return [];
 
   const figures =
     `too little room: the objects need about ${bytesText(room.neededBytes)}, and the new drives have room for ` +
-    `${bytesText(room.roomBytes)}: the fullest drive decides, and a margin is kept. Add drives, or delete objects first`;
+    `${bytesText(room.roomBytes)}: the fullest drive decides, and a margin is kept. ` +
+    `Add drives, or delete ${deleteBytes === null ? "" : `about ${bytesText(deleteBytes)} of `}objects first`;
   const uncounted =
     "all that is used on the file systems was taken for objects. " +
     "If other files are there, serve the old arguments until sherd has counted the objects";

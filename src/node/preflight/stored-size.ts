@@ -1,12 +1,12 @@
 /** Estimates what a pool holds from this node's drives of it, without a server. Writes nothing. Sizes are in bytes. */
 import { countSharers, type SharedSpace, shareOf, VERSION_BYTES } from "../../core/shared-space.ts";
+import type { Holding } from "../../move/resize-room.ts";
 import { indexPath, isBucketDirectory } from "../../storage/drive/paths.ts";
 import { usageOf } from "../../storage/drive/usage.ts";
 import { COMPLETE } from "../../storage/index/drive-index.ts";
 import { driveFiles } from "../../sys/drive-facts.ts";
 import { filesBelow } from "../../sys/folder-count.ts";
 import { peekSums } from "../../sys/sqlite-peek.ts";
-import type { Holding } from "./resize-room.ts";
 
 /** Files and folders that are examined on a drive without a current key index: some seconds on a hard disk. */
 const WALKED_MAX = 3_000;

@@ -19,7 +19,7 @@ export function readQuarantine(files: DriveFiles): Promise<DriveOutcome<readonly
   return new Quarantine(files, new DriveNotes(files, unused), unused).list();
 }
 
-const FOLDER = "quarantine";
+export const QUARANTINE_FOLDER = "quarantine";
 const LINKS_AT_ONCE = 64;
 
 /** Only the key is required, so that as much as possible can be restored. Times are decimal ns since 1970. */
@@ -53,7 +53,7 @@ export class Quarantine {
 
   /** Quarantines a version. `version.json` is the commit point, and is written once everything else is durable. */
   async keep(version: QuarantinedVersion): Promise<DriveOutcome<void>> {
-    const folder = `${FOLDER}/${version.id}`;
+    const folder = `${QUARANTINE_FOLDER}/${version.id}`;
     const stored = await this.notes.read(`${folder}/version.json`);
     if (!stored.ok) return stored;
     if (DOCUMENT.isNewer(stored.value)) return bad(this.newerError(version.id));
@@ -72,18 +72,18 @@ export class Quarantine {
   }
 
   ids(): Promise<DriveOutcome<readonly string[]>> {
-    return this.notes.names(FOLDER);
+    return this.notes.names(QUARANTINE_FOLDER);
   }
 
   async list(): Promise<DriveOutcome<readonly QuarantinedVersion[]>> {
-    const ids = await this.notes.names(FOLDER);
+    const ids = await this.notes.names(QUARANTINE_FOLDER);
     if (!ids.ok) return ids;
 
     const found: QuarantinedVersion[] = [];
     for (const id of ids.value) {
       const [text, meta] = await Promise.all([
-        this.notes.read(`${FOLDER}/${id}/version.json`),
-        this.notes.read(`${FOLDER}/${id}/xl.meta`),
+        this.notes.read(`${QUARANTINE_FOLDER}/${id}/version.json`),
+        this.notes.read(`${QUARANTINE_FOLDER}/${id}/xl.meta`),
       ]);
       if (!text.ok) return text;
       if (!meta.ok) return meta;
@@ -98,21 +98,24 @@ export class Quarantine {
   /** Stages the data as links, so that a restore that fails loses nothing. */
   async stage(version: QuarantinedVersion, op: string): Promise<DriveOutcome<void>> {
     if (version.dataDir === "") return good(undefined);
-    const from = `${this.notes.pathOf(`${FOLDER}/${version.id}`)}/data`;
+    const from = `${this.notes.pathOf(`${QUARANTINE_FOLDER}/${version.id}`)}/data`;
     return await this.link(from, this.files.stageDirectory(op, version.dataDir));
   }
 
   async drop(id: string): Promise<DriveOutcome<void>> {
     const trash = this.files.trash();
     const { error } = await this.files.disk.run([
-      step.rename(this.notes.pathOf(`${FOLDER}/${id}`), trash, Ignore.enoent),
+      step.rename(this.notes.pathOf(`${QUARANTINE_FOLDER}/${id}`), trash, Ignore.enoent),
       step.removeTree(trash, Ignore.any),
     ]);
     return error === 0 ? good(undefined) : bad(this.files.error("drop from quarantine", error));
   }
 
   private newerError(id: string): DriveError {
-    return new DriveError("Denied", `${this.notes.pathOf(`${FOLDER}/${id}`)} is of a newer release of sherd`);
+    return new DriveError(
+      "Denied",
+      `${this.notes.pathOf(`${QUARANTINE_FOLDER}/${id}`)} is of a newer release of sherd`,
+    );
   }
 
   /** Makes a directory with links to the files of another. If that does not exist, nothing is made. */

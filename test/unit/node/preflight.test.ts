@@ -372,3 +372,17 @@ describe("the plan", () => {
     expect(advisePools([report])).toEqual(["the pools allow a return to MinIO"]);
   });
 });
+
+test("the plan of a resize names the uploads and the quarantine that it would wait for", async () => {
+  const machine = machineWith(FOUR);
+  machine.mkdir("d5");
+  expect((await machine.plan([FIVE])).text).not.toContain("wait for");
+
+  const version = JSON.stringify({ version: 1, bucket: "photos", path: "cat.jpg" });
+  for (const drive of ["d1", "d2"]) {
+    machine.write(`${drive}/.minio.sys/multipart/parent/upload/xl.meta`, "");
+    machine.write(`${drive}/.minio.sys/sherd/quarantine/id/version.json`, version);
+  }
+  const waits = /wait for:\n {2}1 open upload: .*\n {2}1 version in quarantine, such as photos\/cat.jpg/;
+  expect(await machine.plan([FIVE])).toEqual({ verdict: "possible", text: expect.stringMatching(waits) });
+});

@@ -1,7 +1,7 @@
 /** The arithmetic by which a resize is refused for lack of room. Drives have 1000 bytes. */
 import { expect, test } from "bun:test";
 import { defaultParity } from "../../../src/config/storage-class.ts";
-import { capacitiesOf, type MeasuredPool, type Room, roomFor } from "../../../src/node/preflight/resize-room.ts";
+import { bytesToDelete, capacitiesOf, type MeasuredPool, type Room, roomFor } from "../../../src/move/resize-room.ts";
 
 const TOTAL_BYTES = 1000;
 
@@ -33,6 +33,23 @@ test.each([
 ])("%i drives to %i with %i bytes on each: fits is %p", (from, to, usedBytes, fits) => {
   const { neededBytes, roomBytes, fullest } = roomOf(from, to, usedBytes);
   expect([neededBytes <= roomBytes, fullest.neededBytes <= fullest.roomBytes]).toEqual([fits, fits]);
+});
+
+test("deleting what is advised makes every resize fit, and a tenth less does not", () => {
+  const shapes = [1, 2, 4, 5, 8].flatMap((from) => [2, 4, 5, 8].map((to) => [from, to] as const));
+  for (const [from, to] of shapes) {
+    for (const usedBytes of [500, 900, 990]) {
+      const source = poolOf(from, from, usedBytes);
+      const holding = { dataBytes: source.dataShards * usedBytes, overheadBytes: 0 };
+      const bytes = bytesToDelete([{ ...source, holding }], [poolOf(to, from, usedBytes)], (drive) => drive.freeBytes);
+
+      const fitsWithout = (deleted: number): boolean => {
+        const { neededBytes, roomBytes } = roomOf(from, to, usedBytes - deleted / source.dataShards);
+        return neededBytes <= roomBytes;
+      };
+      expect([fitsWithout(bytes ?? 0), fitsWithout(0.9 * (bytes ?? 0))]).toEqual([true, bytes === 0]);
+    }
+  }
 });
 
 test("the fullest drive needs a shard of everything, and has what it frees and most of what is free", () => {

@@ -2,7 +2,12 @@
  * Whether the objects fit into the pools of a resize. It counts like the drain's own check (`sizes` of pool-moves.ts):
  * the mover frees old shards as it goes, so these count as room on their file system. Pure. Sizes are in bytes.
  */
-import { countSharers, roomForDrain, type SharedSpace, shareOf, sharersOf } from "../../core/shared-space.ts";
+import { countSharers, roomForDrain, type SharedSpace, shareOf, sharersOf } from "../core/shared-space.ts";
+import { ballastBytesFor } from "../storage/space/space-rule.ts";
+
+/** The log of a nearly full drive is as large as its ballast, and two pools leave another ballast between them. */
+const START_BALLASTS = 4;
+const BISECTIONS = 24;
 
 export interface MeasuredPool {
   readonly dataShards: number;
@@ -35,12 +40,7 @@ export interface Room {
 export function roomFor(sources: readonly SourcePool[], targets: readonly MeasuredPool[]): Room | null {
   if (![...sources, ...targets].every(isMeasured)) return null;
 
-  const freed = new Map<string | undefined, number>();
-  for (const { sets, dataShards, holding } of sources) {
-    const driveBytes = (holding.dataBytes / dataShards + holding.overheadBytes) / sets.length;
-    for (const { fileSystem } of sets.flat()) freed.set(fileSystem, (freed.get(fileSystem) ?? 0) + driveBytes);
-  }
-
+  const freed = heldByFileSystem(sources);
   const sharers = countSharers(targets.flatMap(({ sets }) => sets));
   const roomOf = (drive: SharedSpace): number =>
     roomForDrain(drive, freed.get(drive.fileSystem) ?? 0) / sharersOf(drive, sharers);
@@ -54,6 +54,57 @@ export function roomFor(sources: readonly SourcePool[], targets: readonly Measur
 
   const share = leastBytes > 0 ? leastBytes / roomBytes : 1 / usableBytes(targets, () => 1);
   return { neededBytes, roomBytes, fullest: { neededBytes: share * neededBytes, roomBytes: leastBytes } };
+}
+
+function heldByFileSystem(sources: readonly SourcePool[]): ReadonlyMap<string | undefined, number> {
+  const held = new Map<string | undefined, number>();
+  for (const { sets, dataShards, holding } of sources) {
+    const driveBytes = (holding.dataBytes / dataShards + holding.overheadBytes) / sets.length;
+    for (const { fileSystem } of sets.flat()) held.set(fileSystem, (held.get(fileSystem) ?? 0) + driveBytes);
+  }
+  return held;
+}
+
+/** What a new pool takes on a drive before it stores data: its log, its reserve for deletes, and room to move. */
+export function startBytesOn({ totalBytes }: SharedSpace): number {
+  return START_BALLASTS * ballastBytesFor(totalBytes);
+}
+
+/**
+ * The bytes of objects that must be deleted so that the others fit. Null if that cannot be told, or if deleting does
+ * not help. `freeOf`: what a drive of the targets can take now, which is negative if it lacks some of `startBytesOn`.
+ */
+export function bytesToDelete(
+  sources: readonly SourcePool[],
+  targets: readonly MeasuredPool[],
+  freeOf: (drive: SharedSpace) => number,
+): number | null {
+  const held = heldByFileSystem(sources);
+  const fitsWithout = (share: number): boolean => {
+    const kept = ({ dataBytes, overheadBytes }: Holding): Holding => ({
+      dataBytes: (1 - share) * dataBytes,
+      overheadBytes: (1 - share) * overheadBytes,
+    });
+    const emptier = (drive: SharedSpace): SharedSpace => ({
+      ...drive,
+      freeBytes: freeOf(drive) + share * (held.get(drive.fileSystem) ?? 0),
+    });
+    const room = roomFor(
+      sources.map((pool) => ({ ...pool, holding: kept(pool.holding) })),
+      targets.map((pool) => ({ ...pool, sets: pool.sets.map((set) => set.map(emptier)) })),
+    );
+    return room !== null && room.neededBytes <= room.roomBytes;
+  };
+  if (fitsWithout(0)) return 0;
+
+  let tooLittle = 0;
+  let enough = 1;
+  for (let step = 0; step < BISECTIONS; step++) {
+    const share = (tooLittle + enough) / 2;
+    if (fitsWithout(share)) enough = share;
+    else tooLittle = share;
+  }
+  return enough === 1 ? null : Math.ceil(enough * sources.reduce((sum, { holding }) => sum + holding.dataBytes, 0));
 }
 
 /** What each pool can hold without parity. Null for one of which this node has no drive. */
