@@ -118,6 +118,9 @@ cluster: build ## four real nodes are killed, frozen, partitioned and replaced: 
 resize: build ## real servers and nodes get more drives or fewer, under load, kills and turning back; with `minio` on the PATH, MinIO before and after
 	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/test-summary.sh $(wildcard test/resize/*.trial.ts)
 
+surroundings: build ## a real server on exFAT, with a folder of root, on read-only, missing and full disks, and with a fast clock; needs root, exfat-fuse, exfatprogs and faketime
+	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/test-summary.sh test/surroundings/surroundings.trial.ts
+
 upgrade: build ## real nodes roll to a build that is one version ahead, back, and finish, under load and kills: OLD=FILE rolls from that executable to dist/sherd
 	@SHERD_BIN=$(CURDIR)/dist/sherd OLD='$(OLD)' scripts/test-summary.sh test/upgrade/upgrade.trial.ts
 

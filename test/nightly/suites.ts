@@ -19,6 +19,7 @@ export function allSuites(): Suite[] {
     { name: "linearizability", share: 3, tasks: CLUSTERS.map(linearizabilityTask) },
     { name: "resize", share: 1, tasks: [onceTask("resize")] },
     { name: "upgrade", share: 1, tasks: [onceTask("upgrade")] },
+    { name: "surroundings", share: 1, tasks: [onceTask("surroundings")] },
     { name: "sim-weeks", share: 1, tasks: [WEEKS_TASK] },
     { name: "sim-planted", share: 4, tasks: [...new Set(PLANTS.map(({ by }) => by))].map(plantedTask) },
     { name: "fuzz-native", share: 1, tasks: [NATIVE_FUZZ_TASK] },

@@ -1,9 +1,11 @@
 /** Copies by file of a running server, folders that were put back, and the exports of users and buckets. */
+
 import { afterEach, expect, test } from "bun:test";
-import { cpSync, mkdtempSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PROGRAM } from "../process/program.ts";
+import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
 import { KEYS, type S3Server, startServer, texts } from "./server.ts";
 
@@ -99,4 +101,19 @@ test("exports restore root's access keys and a website, and name the access sett
 
   const restored = new AdminClient(servers[1] as S3Server, key.accessKey, key.secretKey);
   expect((await restored.s3("GET", "/site", { query: "website" })).text).toContain("i.html");
+});
+
+test("the scanner corrects a name that has changed in the key index", async () => {
+  const s3 = await start();
+  await s3.call("PUT", "/bucket");
+  for (const key of ["first", "flipped-b", "last"]) await s3.call("PUT", `/bucket/${key}`, { body: "x" });
+  await s3.halt();
+
+  const index = join(s3.root, "data/.minio.sys/sherd/index.db");
+  const stored = readFileSync(index, "latin1");
+  expect(stored).toContain("flipped-b");
+  writeFileSync(index, stored.replaceAll("flipped-b", "flipped-c"), "latin1");
+
+  await s3.restart(undefined, { SHERD_SCANNER_SPEED: "fastest", SHERD_SCANNER_INTERVAL: "1s" });
+  await waitFor("the true listing", async () => (await listed(s3)).join() === "first,flipped-b,last");
 });
