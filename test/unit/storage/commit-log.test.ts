@@ -69,7 +69,7 @@ class TurningClock extends SimulatedClock {
 
 test("after a batch of several the next batch waits a few short turns for more requests", async () => {
   const clock = new TurningClock();
-  const { drive, disk } = await opened({ clock }, 6);
+  const { drive, disk } = await opened({ clock }, 12);
   let stamp = 10n;
   const commit = async (path: string): Promise<void> => {
     const at = stamp++;
