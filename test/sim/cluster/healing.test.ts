@@ -30,8 +30,8 @@ class Scene {
   constructor(readonly all: SimulatedCluster) {}
 
   /** Node 4 is stopped. Node 1 has written all keys since, and node 2 half of them once more. No scanner runs. */
-  static async missed(): Promise<Scene> {
-    const at = new Scene(await SimulatedCluster.start(codec, 1, FOUR));
+  static async missed(seed = 1): Promise<Scene> {
+    const at = new Scene(await SimulatedCluster.start(codec, seed, FOUR));
     const { time } = at.all;
     await time.pass(2_000);
     for (const node of [1, 2, 3]) await time.finish(at.maintenance(node).healJobs.scanner.stop());
@@ -98,7 +98,7 @@ class Scene {
 }
 
 test("every node counts a missed key once, whichever nodes wrote it, and reports progress and time left", async () => {
-  const at = await Scene.missed();
+  const at = await Scene.missed(2); // with this seed the replays of the two nodes overlap
   expect(await at.status(3)).toMatchObject({ silentNodes: ["node4"], secondsLeft: null });
   await at.start(4);
   for (const node of [1, 2, 3, 4])
