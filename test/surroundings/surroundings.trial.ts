@@ -2,13 +2,14 @@
  * A real server in surroundings that it must not trust: exFAT, a folder of root, read-only mounts, disks that are not
  * mounted, a wrong clock, and drives that are full when another one is added. Needs root, exfat-fuse and libfaketime.
  */
-import { PROGRAM } from "../process/program.ts";
+
 import { afterAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { chmodSync, chownSync, cpSync, existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { MountedDrive, mountRefusal } from "../process/mounted-drive.ts";
+import { PROGRAM } from "../process/program.ts";
 import { SECRET, ServerProcess, type StartOptions, USER } from "../process/server-process.ts";
 import { admin, logged, run } from "../resize/stores.ts";
 import { waitFor } from "../wait-for.ts";
@@ -107,7 +108,8 @@ test.skipIf(!canMount)("a folder of root keeps its key in the log, and stops no 
   await using first = await ServerProcess.start(options);
   expect((await first.client.put("/bucket/restored/key", "stuck")).status).toBe(200);
   await admin(first.client, "POST", "sherd/flush");
-  for (let i = 0; i < 300; i++) expect((await first.client.put(`/bucket/${i}`, LARGE.subarray(0, 99_999))).status).toBe(200);
+  for (let i = 0; i < 300; i++)
+    expect((await first.client.put(`/bucket/${i}`, LARGE.subarray(0, 99_999))).status).toBe(200);
   await first.kill();
 
   await using second = await ServerProcess.start(options);
@@ -158,50 +160,59 @@ test.skipIf(!canMount)("old folders below disks that are not mounted are not ser
   if (isOnRoot) expect(await refusalOf(options)).toContain("an older copy on the root file system");
 });
 
-test.skipIf(FAKETIME === undefined)("a fast clock expires nothing and misdates nothing (needs libfaketime)", async () => {
-  const options = { cwd: newFolder(), endpoints: ["data"] };
-  const rule = "<Rule><Status>Enabled</Status><Filter/><Expiration><Days>30</Days></Expiration></Rule>";
-  await using first = await ServerProcess.start(options);
-  await first.client.put("/bucket", "");
-  const body = `<LifecycleConfiguration>${rule}</LifecycleConfiguration>`;
-  expect((await first.client.call("PUT", "/bucket", { query: "lifecycle", body })).status).toBe(200);
-  await first.client.put("/bucket/before", "x");
-  await first.stop();
+test.skipIf(FAKETIME === undefined)(
+  "a fast clock expires nothing and misdates nothing (needs libfaketime)",
+  async () => {
+    const options = { cwd: newFolder(), endpoints: ["data"] };
+    const rule = "<Rule><Status>Enabled</Status><Filter/><Expiration><Days>30</Days></Expiration></Rule>";
+    await using first = await ServerProcess.start(options);
+    await first.client.put("/bucket", "");
+    const body = `<LifecycleConfiguration>${rule}</LifecycleConfiguration>`;
+    expect((await first.client.call("PUT", "/bucket", { query: "lifecycle", body })).status).toBe(200);
+    await first.client.put("/bucket/before", "x");
+    await first.stop();
 
-  const env = { LD_PRELOAD: FAKETIME, FAKETIME: "+360d", FAKETIME_DONT_FAKE_MONOTONIC: "1" };
-  await using fast = await ServerProcess.start({ ...options, env });
-  const ask = (command: string): string => {
-    const keys = { SHERD_ROOT_USER: USER, SHERD_ROOT_PASSWORD: SECRET };
-    return Bun.spawnSync([...PROGRAM, command, fast.url], { env: { ...env, ...keys } }).stdout.toString();
-  };
-  expect(ask("status")).toMatch(/The clock of .* has jumped/);
-  expect(ask("clock")).toContain('"before"');
-  await fast.stop();
+    const env = { LD_PRELOAD: FAKETIME, FAKETIME: "+360d", FAKETIME_DONT_FAKE_MONOTONIC: "1" };
+    await using fast = await ServerProcess.start({ ...options, env });
+    const ask = (command: string): string => {
+      const keys = { SHERD_ROOT_USER: USER, SHERD_ROOT_PASSWORD: SECRET };
+      return Bun.spawnSync([...PROGRAM, command, fast.url], { env: { ...env, ...keys } }).stdout.toString();
+    };
+    expect(ask("status")).toMatch(/The clock of .* has jumped/);
+    expect(ask("clock")).toContain('"before"');
+    await fast.stop();
 
-  await using third = await ServerProcess.start(options);
-  await third.client.put("/bucket/after", "x");
-  const dates = (await third.client.get("/bucket", "list-type=2")).text.match(/(?<=<LastModified>)[^<]*/g) ?? [];
-  expect(dates.map((date) => Math.abs(Date.parse(date) - Date.now()) < DAY_MS)).toEqual([true, true]);
-});
+    await using third = await ServerProcess.start(options);
+    await third.client.put("/bucket/after", "x");
+    const dates = (await third.client.get("/bucket", "list-type=2")).text.match(/(?<=<LastModified>)[^<]*/g) ?? [];
+    expect(dates.map((date) => Math.abs(Date.parse(date) - Date.now()) < DAY_MS)).toEqual([true, true]);
+  },
+);
 
-test.skipIf(!canMount)("a full store takes a fifth drive after the deletes that it asks for (needs mounts)", async () => {
-  const cwd = newFolder();
-  using _drives = mountDrives(cwd, [...FOUR, "d5"], 128 * MIB);
-  await using full = await ServerProcess.start({ cwd, env: { HOME: cwd } });
-  await full.client.put("/bucket", "");
-  let count = 0;
-  while ((await full.client.put(`/bucket/${count}`, LARGE)).status === 200) count++;
-  await full.stop();
-  expect((await run(cwd, "plan", "./d{1...5}")).text).toMatch(/once you have deleted about [\d.]+ MiB/);
+test.skipIf(!canMount)(
+  "a full store takes a fifth drive after the deletes that it asks for (needs mounts)",
+  async () => {
+    const cwd = newFolder();
+    using _drives = mountDrives(cwd, [...FOUR, "d5"], 128 * MIB);
+    await using full = await ServerProcess.start({ cwd, env: { HOME: cwd } });
+    await full.client.put("/bucket", "");
+    let count = 0;
+    while ((await full.client.put(`/bucket/${count}`, LARGE)).status === 200) count++;
+    await full.stop();
+    expect((await run(cwd, "plan", "./d{1...5}")).text).toMatch(/once you have deleted about [\d.]+ MiB/);
 
-  const flags = ["--resize-from", "./d{1...4}"];
-  await using server = await ServerProcess.start({ cwd, endpoints: ["./d{1...5}"], flags, env: { HOME: cwd } });
-  const refusal = await server.until(({ event }) => event === "resize cannot begin");
-  const deleted = Math.ceil((Number(/delete about ([\d.]+) MiB/.exec(String(refusal?.["message"]))?.[1]) * MIB) / LARGE.length);
-  expect(deleted).toBeWithin(1, count / 5);
+    const flags = ["--resize-from", "./d{1...4}"];
+    await using server = await ServerProcess.start({ cwd, endpoints: ["./d{1...5}"], flags, env: { HOME: cwd } });
+    const refusal = await server.until(({ event }) => event === "resize cannot begin");
+    const deleted = Math.ceil(
+      (Number(/delete about ([\d.]+) MiB/.exec(String(refusal?.["message"]))?.[1]) * MIB) / LARGE.length,
+    );
+    expect(deleted).toBeWithin(1, count / 5);
 
-  for (let i = 0; i < deleted; i++) await server.client.delete(`/bucket/${i}`);
-  await logged("resize finished", server);
-  for (let i = deleted; i < count; i++) expect((await server.client.get(`/bucket/${i}`)).bytes.equals(LARGE)).toBe(true);
-  expect((await server.client.put("/bucket/more", LARGE)).status).toBe(200);
-});
+    for (let i = 0; i < deleted; i++) await server.client.delete(`/bucket/${i}`);
+    await logged("resize finished", server);
+    for (let i = deleted; i < count; i++)
+      expect((await server.client.get(`/bucket/${i}`)).bytes.equals(LARGE)).toBe(true);
+    expect((await server.client.put("/bucket/more", LARGE)).status).toBe(200);
+  },
+);
