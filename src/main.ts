@@ -88,6 +88,8 @@ async function main(): Promise<void> {
     case "lifecycle":
     case "tier":
     case "lost":
+    case "clock":
+    case "flush":
     case "replicate status":
     case "replicate failed":
     case "replicate retry":

@@ -20,8 +20,10 @@ import { Pools } from "../../erasure/pools/pools.ts";
 import { resolveAll } from "../../erasure/protocol/resolve-doubt.ts";
 import type { BackgroundWork } from "../../erasure/set/background-work.ts";
 import type { SetLinks, SetResources } from "../../erasure/set/erasure-set.ts";
+import { readQuorum } from "../../erasure/set/quorum.ts";
 import { ManagedSet } from "../../heal/drives/managed-set.ts";
 import { type Root, unreadable } from "../../storage/slot/drive-root.ts";
+import { faultText } from "../../storage/slot/empty-slot.ts";
 import { type DriveFormat, poolIdOf } from "../../storage/slot/format.ts";
 import {
   classifiedBy,
@@ -150,10 +152,12 @@ class PoolOpener {
 
     const formatted = seen.filter(({ pool }) => pool.verdict.kind === "ready");
     await open(formatted);
+    await refuseWithoutDrives(this.opened);
 
     const reports = await this.readReports();
     if (absent.length > 0) await open(absent.map((one) => this.givenUp(one, reports)));
-    if (deps.acceptLoss !== true) refuseWithout(missingPools(reports, this.pools), reports, this.layouts);
+    if (deps.acceptLoss !== true && deps.isReadOnly !== true)
+      refuseWithout(missingPools(reports, this.pools), reports, this.layouts);
     await open(seen.slice(formatted.length));
     return this.result(this.pools, new KnownLayout(reports.layout ?? undefined), reports);
   }
@@ -399,9 +403,9 @@ class PoolOpener {
   /** Loads the hinted-handoff records, and resolves the writes that a crash left in doubt. */
   private async recover({ managed }: Opened): Promise<void> {
     // All sets at once, so that the calls to the drives of one node share their packets.
-    await Promise.all(managed.map(({ hintStore }) => hintStore.open()));
+    await Promise.all(managed.map(({ hintStore, slots }) => hintStore.open(this.refuseOutdated(slots))));
 
-    for (const { set } of managed) {
+    for (const { set } of this.deps.isReadOnly === true ? [] : managed) {
       const { decided, waiting } = await resolveAll(set);
       if (decided > 0 || waiting.length > 0) {
         this.deps.log.info("in-doubt writes recovered", { decided, waiting: waiting.length });
@@ -409,6 +413,24 @@ class PoolOpener {
     }
 
     for (const one of managed) one.trustReplacedDrives();
+  }
+
+  /**
+   * Old copies of half of a set are a quorum for what was deleted since, and would bring it back. The nodes of a
+   * cluster cannot refuse that, because the others are running.
+   */
+  private refuseOutdated(slots: ManagedSet["slots"]): (outdated: readonly number[]) => void {
+    const { others, acceptLoss } = this.deps;
+    return (outdated) => {
+      if (others !== undefined || acceptLoss === true || outdated.length < readQuorum(slots.length)) return;
+
+      const which = outdated.map((position) => slots[position]?.endpoint).join(", ");
+      throw new StartError(
+        "WrongDrive",
+        `older than the other drives of the set, and would bring back deleted objects: ${which}. Put the current ` +
+          "drives back, or restore all drives from the same time. To merge both states, start once with --accept-loss",
+      );
+    };
   }
 
   /** Throws QuorumError if the command line names several pools, one cannot read pool.bin, and no other has it. */
@@ -420,7 +442,7 @@ class PoolOpener {
     const reports = await read(this.opened);
     this.refuseLevel(reports);
     if (reports.failure === null || reports.pools.length > 0) return reports;
-    if (this.layouts.length === 1) {
+    if (this.layouts.length === 1 || deps.isReadOnly === true) {
       // A single pool cannot be drained, so a lost set need not stop the start.
       deps.log.warn("pool.bin cannot be read", { message: reports.failure.message });
       return reports;
@@ -453,7 +475,8 @@ class PoolOpener {
       if (isNamed) deps.log.info("drained pool is still in the arguments", { pool: argument });
     }
 
-    const store = new Pools({ deploymentId: this.deploymentId ?? "", background, pools, layout });
+    const { isReadOnly = false } = deps;
+    const store = new Pools({ deploymentId: this.deploymentId ?? "", background, pools, layout, isReadOnly });
     this.store = store;
     store.addParityAfterRollForward();
     layout.needsNewEra = true; // until the drives have shown which server used them last
@@ -464,6 +487,17 @@ class PoolOpener {
       isFirstStart: this.isFirstStart,
     };
   }
+}
+
+/** Throws StartError if there are drives, and not one of them can be used. */
+async function refuseWithoutDrives(opened: readonly Opened[]): Promise<void> {
+  const slots = opened.flatMap(({ managed }) => managed.flatMap((one) => one.slots));
+  const [first] = slots;
+  if (first === undefined || slots.some(({ drive }) => drive !== null)) return;
+
+  const fault = await first.fault();
+  const cause = fault === null ? "" : `: ${faultText(first.endpoint, fault)}`;
+  throw new StartError("NoAccess", `none of the drives can be used${cause}`);
 }
 
 /** The ids of the pools whose formats this node's drives have. */

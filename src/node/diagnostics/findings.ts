@@ -1,0 +1,61 @@
+/** What this node has found wrong with its surroundings, for `sherd status`. */
+import type { IamStore } from "../../iam/iam-store.ts";
+import type { Finding } from "../../observe/status/status-summary.ts";
+import type { BuiltNode } from "../build-node.ts";
+
+export function findingsOf(node: BuiltNode, iam: IamStore): Finding[] {
+  return [
+    ...readOnly(node),
+    ...node.copyGuard.findings(),
+    ...stuckKeys(node),
+    ...doubtedClock(node),
+    ...sealedIdentities(iam),
+  ];
+}
+
+function readOnly({ options }: BuiltNode): Finding[] {
+  if (!options.readOnly) return [];
+
+  const text = "The server is read-only: nothing is written, healed, expired or replicated.";
+  return [{ state: "no-write", headline: text, text, action: "To change the store, start it without --read-only." }];
+}
+
+function stuckKeys({ store }: BuiltNode): Finding[] {
+  const texts = store.drives().flatMap(({ stuckText }) => stuckText ?? []);
+  return texts.map((text) => ({
+    state: "degraded",
+    headline: "All data is readable, but some of it cannot leave the commit log.",
+    text: `Drive ${text}.`,
+    action:
+      "Mend the owner of that path or remove what is in its way, or delete the key. It stays readable, and is retried.",
+  }));
+}
+
+function doubtedClock({ store, endpoint }: BuiltNode): Finding[] {
+  const { clockMs, believedMs, isBelieved } = store.timeKeeper.time.facts();
+  if (isBelieved) return [];
+
+  const dayOf = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
+  return [
+    {
+      state: "safe",
+      headline: "The clock is not believed, so expiry is delayed.",
+      text: `The clock of ${endpoint} has jumped to ${dayOf(clockMs)}. Expiry and retention go by ${dayOf(believedMs)}.`,
+      action:
+        "If the clock is wrong, correct it. If the store was only off, sherd clock shows what would expire by now.",
+    },
+  ];
+}
+
+function sealedIdentities({ sealFailure }: IamStore): Finding[] {
+  if (sealFailure === null) return [];
+  return [
+    {
+      state: "degraded",
+      headline: "Only root can sign in, because the users cannot be decrypted.",
+      text: `Only root can sign in: ${sealFailure}`,
+      action:
+        "Start with the right master key. If it is lost for good, start once with a new one and --accept-key-loss.",
+    },
+  ];
+}
