@@ -104,6 +104,12 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     remove-if drive=1 rest=x..
     resolve
     resume`,
+  "a put in doubt does not keep a drive from counting for a removal later": `2+2
+    put commit1=.xxx rollBack1=h...
+    put
+    remove drive=1 commit1=..xx rollBack1=.x.. commit2=hhhh
+    resolve rest=...x
+    resume pick=1`,
 
   // ---- conditions
 

@@ -275,6 +275,13 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     replace: "acceptors.some((one) => one.fastQuorum !== undefined) && !(await precommit(set, resolving, quorum",
     test: "a roll-forward leaves a precommit also if F is W",
   },
+  {
+    name: "doubt-keeps-version",
+    file: OUTCOME,
+    find: "versionIdsOf(settledOf(state))",
+    replace: "[settledOf(state), state.meta].flatMap(versionIdsOf)",
+    test: "a put in doubt does not keep a drive from counting for a removal later",
+  },
 ];
 
 export const SCRIPT_PLANTS: readonly Plant[] = EDITS.map((edit) => ({
