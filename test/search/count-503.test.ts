@@ -14,3 +14,10 @@ test.each(RUNS)("no write ends with 503: $name, seed $seed", async ({ name, seed
   expect(describe(unavailable)).toBe("");
   expect(isLinearizable).toBe(true);
 });
+
+test.each(IS_LONG ? SEEDS : [9, 15])(
+  "no heal fails because of contention, although calls are slow: seed %d",
+  async (seed) => {
+    expect((await count503("slow", seed)).failedHeals).toEqual([]);
+  },
+);

@@ -25,11 +25,13 @@ import { decodedVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import { isSameHeader, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import { hasFramedShards } from "../../storage/xl-meta/xl-meta-legacy.ts";
 import { type AnyVersion, decodeVersion, encodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
+import { Contention } from "../protocol/contention.ts";
 import { type MergedVersion, versionName } from "../protocol/merge-versions.ts";
 import { readKeyUnreported } from "../protocol/read-version.ts";
-import type { KeyReading } from "../protocol/reconcile-key.ts";
+import { InDoubt, type KeyReading, UnstableKey } from "../protocol/reconcile-key.ts";
 import { isInDoubt, resolveDoubt } from "../protocol/resolve-doubt.ts";
 import { shardSources, storedParts, versionOn } from "../protocol/shard-sources.ts";
+import { whenDecided } from "../protocol/when-decided.ts";
 import type { HealOutcome, LostVersion } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { ReadPin } from "../set/read-pin.ts";
@@ -54,23 +56,27 @@ export function healKey(set: ErasureSet, key: ObjectPath, locks: Locks, how: Hea
 }
 
 async function healVersions(set: ErasureSet, key: ObjectPath, locks: Locks, how: HealOptions): Promise<HealOutcome> {
-  if (await isInDoubt(set, key)) {
-    using _ = await locks.acquire(nameOf(key));
-    if ((await resolveDoubt(set, key)) === "waiting") {
-      const explanation = `a write of ${key.bucket}/${key.path} is in doubt and cannot be resolved yet`;
-      throw new QuorumError("ReadQuorum", explanation);
-    }
-  }
+  if (await isInDoubt(set, key)) await resolveFirst(set, key, locks);
 
   using _pin = new ReadPin([set], key);
   // Reporting now would make the heal queue do the same work concurrently.
-  const reading = await readKeyUnreported(set, key);
+  const deciding = { locks, background: set.resources.background, activeSets: [set], setsOf: () => [set] };
+  const reading = await whenDecided(deciding, null, () => readKeyUnreported(set, key));
   const heal: Heal = { set, reading, locks, healed: [], lost: new Map(), bytes: 0 };
   const outcome = await healRead(heal, how).finally(() => reportUnhealed(heal));
   if (!mayProveMoreGone(heal)) return outcome;
 
   const next = await healVersions(set, key, locks, how);
   return { ...next, healed: [...new Set([...outcome.healed, ...next.healed])].sort((a, b) => a - b) };
+}
+
+/** The fence of another node's writer or resolver may overtake the heal's. That is no failure, so it is retried. */
+async function resolveFirst(set: ErasureSet, key: ObjectPath, locks: Locks): Promise<void> {
+  using _ = await locks.acquire(nameOf(key));
+  if ((await resolveDoubt(set, key)) !== "waiting") return;
+  if (set.isShared && (await new Contention(set, key).clear(set.resources.background))) return;
+
+  throw new QuorumError("ReadQuorum", `a write of ${nameOf(key)} is in doubt and cannot be resolved yet`);
 }
 
 /** A drive that was cleared of a deleted key can complete the proof for the leftover on another (gone-versions.ts). */
@@ -544,7 +550,8 @@ async function unchanged(set: ErasureSet, before: KeyReading, targets: readonly 
 
     // Nothing may be written while an operation is in doubt: the newer stamp would imply that it is resolved.
     if (await isInDoubt(set, key)) return null;
-    const after = await readKeyUnreported(set, key);
+    const after = await readKeyUnreported(set, key).catch(nullIfChanging);
+    if (after === null) return null;
     if (idsOf(after) !== idsOf(before) || now.some(({ stamp }, i) => stamp !== targets[i]?.stamp)) return null;
 
     // Another node's removal leaves only a promise where it finds nothing. Other drives may be about to accept it.
@@ -556,6 +563,11 @@ async function unchanged(set: ErasureSet, before: KeyReading, targets: readonly 
     await callDrives(set, (one) => one.fence(key, fence));
   }
   return null;
+}
+
+function nullIfChanging(error: unknown): null {
+  if (error instanceof InDoubt || error instanceof UnstableKey) return null;
+  throw error;
 }
 
 function idsOf({ merged }: KeyReading): string {
