@@ -1,4 +1,4 @@
-/** What `make verify` checks. README.md explains the bounds. Each line is tried with all 25 pairs of writes, unless it names some. */
+/** What `make verify` checks. README.md explains the bounds. A line that names no writes has all 25 pairs. */
 
 /** Within these bounds, no state may have a fault. */
 export const SOUND: readonly string[] = [

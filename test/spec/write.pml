@@ -104,7 +104,8 @@ inline judgeGone() {
   for (i : 0 .. N - 1) {
     found = IS_WITNESS && !HAS_IN_DOUBT(R) && (seen[i].isFenced || seen[i].past == NEVER || !RULE(late_settle_is_not_clean));
     own = own + found;
-    holders = holders - (found && (!IS_REMOVAL || R.meta != 0 || SETTLED_META(R) != 0))
+    isAble = SETTLED_META(R) != 0 || (R.meta != 0 && !RULE(doubt_keeps_nothing));
+    holders = holders - (found && (!IS_REMOVAL || isAble))
   }
   isGone = isGone || (isShort && (own == N || holders < SOURCES_MIN || !RULE(gone_is_beyond_help)))
 }
