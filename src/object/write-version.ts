@@ -25,7 +25,7 @@ import { NO_RESERVATION, type QuotaReservation, reserveQuota } from "./context/q
 import { type RemoteData, remoteDataOf } from "./context/remote-data.ts";
 import { changeBy } from "./context/replica-sender.ts";
 import { isTombstone } from "./context/replication-meta.ts";
-import type { ObjectTarget } from "./context/types.ts";
+import type { ObjectTarget, Permit } from "./context/types.ts";
 
 /** Attempts for a write that conflicts with a bucket deletion or a permission change. */
 const ATTEMPTS = 3;

@@ -3,7 +3,7 @@
  * that cannot be imported are reported by name, and the others are imported. Source: docs/admin.md §3.3.
  */
 
-import { formatRfc3339, parseRfc3339 } from "../../core/formats/go-time.ts";
+import { formatRfc3339 } from "../../core/formats/go-time.ts";
 import { parseStrictJson } from "../../core/formats/strict-json.ts";
 import { Pace } from "../../core/pace.ts";
 import { claimsOf, isObject, type JsonObject, policyNames } from "../../iam/documents.ts";

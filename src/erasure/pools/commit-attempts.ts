@@ -12,7 +12,7 @@ import { healKey } from "../repair/heal-version.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { CommitRequest, Committed } from "../store.ts";
 import { Underreplicated } from "../write/change-version.ts";
-import { recommitOf } from "./recommit.ts";
+import { recommitOf } from "../write/recommit.ts";
 
 /** The second one is for a further drive that fails during the first. */
 const REENCODINGS_MAX = 2;

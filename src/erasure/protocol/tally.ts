@@ -1,6 +1,6 @@
 /**
- * Counts the votes on one change (docs/internals/protocol.md, step T1). The writer, the reader and the resolver know different
- * things about each drive, but all reach their verdict by `evaluateRound`. Pure.
+ * Counts the votes on one change (docs/internals/protocol.md, step T1). The writer, the reader and the resolver know
+ * different things about each drive, but all reach their verdict by `evaluateRound`. Pure.
  */
 import { assert } from "../../core/assert.ts";
 import {

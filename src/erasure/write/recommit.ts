@@ -8,8 +8,8 @@ import { QuorumError } from "../../core/quorum-error.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import { STAMP_KEY } from "../../storage/xl-meta/version-stamp.ts";
 import type { CommitRequest } from "../store.ts";
-import type { Underreplicated } from "../write/change-version.ts";
-import type { StagedShards } from "../write/staged-shards.ts";
+import type { Underreplicated } from "./change-version.ts";
+import type { StagedShards } from "./staged-shards.ts";
 
 /** Re-encodes the version, and returns the request that commits it. Its `decide` throws `first` if that must not be. */
 export async function recommitOf(

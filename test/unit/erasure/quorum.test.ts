@@ -102,8 +102,8 @@ describe("evaluateCommit", () => {
 });
 
 describe("the tally of an operation in doubt, on six drives with W = 4", () => {
-  // A digit: a holder, with the F that it names; 0 = none. "p": a holder that has precommitted. "f": one that was rolled
-  // forward. "-": a drive without the operation. "?": no response, or the drive lacks the version of a removal.
+  // A digit: a holder, with the F that it names; 0 = none. "p": a holder that has precommitted. "f": one that was
+  // rolled forward. "-": a drive without the operation. "?": no response, or the drive lacks the version of a removal.
   test.each([
     ["0000--", "committed"],
     ["00??--", "open"],
