@@ -338,7 +338,10 @@ export class DriveLog {
       const sequence = this.log.durableSequence;
       const floor = memory.floorAfterRestart;
       await noteFile.write({ sequence, floor, isClean: true, session, segment: -1, offset: 0, mark });
-      await disk.run([step.unlink(markerOf(files.root, session), Ignore.any)]); // a clean log needs no marker
+
+      // A clean log needs no markers.
+      const markers = [markerOf(files.root, session), `${files.system}/tmp/${await inodeMarkerOf(files)}`];
+      await disk.run(markers.map((marker) => step.unlink(marker, Ignore.any)));
     }
     await segments.close();
   }
