@@ -26,7 +26,7 @@ export async function clock(
     return 0;
   }
 
-  print(`The server's clock says ${timeText(clockMs)}, but expiry and retention go by ${timeText(believedMs)}.\n`);
+  print(`The server's clock says ${timeText(clockMs)}, but the store goes by ${timeText(believedMs)}.\n`);
   const buckets = BUCKETS.parse(await get("lifecycle/status"));
   for (const { bucket } of buckets) {
     const due = await preview(client, { bucket, at: new Date(clockMs).toISOString() }, runtime);

@@ -1,7 +1,8 @@
 /**
  * CautiousTime is the wall-clock time used by everything that hides or deletes data (ADR 0064). It follows the system
  * clock, except across a forward jump of more than 72 hours. After such a jump it runs at twice real speed until it
- * catches up. A wrong clock is indistinguishable from a long shutdown, so this errs on the side of keeping data.
+ * catches up. A wrong clock is indistinguishable from a long shutdown, so this errs on the side of keeping data. After
+ * such a jump back, it gives new versions their dates.
  */
 import { z } from "zod";
 
@@ -19,8 +20,10 @@ const LAG_MS_MIN = 60_000;
 export const CLOCK_FACTS = z.object({ clockMs: z.number(), believedMs: z.number(), isBelieved: z.boolean() });
 
 export class CautiousTime {
-  /** The latest trusted time, in ms since the Unix epoch. It never decreases. Null if no time is known yet. */
+  /** The latest trusted time, in ms since the Unix epoch. Only `accept` lowers it. Null if no time is known yet. */
   reachedMs: number | null = null;
+  /** At the last `nowMs`, the clock was more than 72 hours before `reachedMs`. */
+  private isClockBehind = false;
   private lastElapsedMs: number;
   /** Stamps up to this value need no check, which saves most of them a clock read. */
   private stampLimitNs = 0n;
@@ -36,6 +39,18 @@ export class CautiousTime {
     this.reachedMs = Math.max(this.reachedMs ?? ms, ms);
   }
 
+  /** The operator has confirmed that this is the time, in ms since the Unix epoch. */
+  accept(ms: number): void {
+    this.nowMs();
+    this.reachedMs = ms;
+    this.stampLimitNs = 0n;
+  }
+
+  /** No new version is dated before this many ms since 1970, or it would expire early. As of the last `nowMs`. */
+  get earliestDateMs(): number {
+    return this.isClockBehind ? (this.reachedMs ?? 0) : 0;
+  }
+
   /** Milliseconds since 1970. Never ahead of the clock. Before the first `observe` it is the clock. */
   nowMs(): number {
     const wallMs = this.clock.nowMs();
@@ -44,15 +59,18 @@ export class CautiousTime {
     this.lastElapsedMs = elapsedMs;
 
     if (this.reachedMs === null) return wallMs;
+    if (this.isClockBehind) this.reachedMs += passedMs;
+    this.isClockBehind = wallMs < this.reachedMs - JUMP_MS_MAX;
+
     const isPlausible = this.reachedMs < EARLIEST_MS || wallMs <= this.reachedMs + passedMs + JUMP_MS_MAX;
     this.reachedMs = isPlausible ? Math.max(this.reachedMs, wallMs) : this.reachedMs + 2 * passedMs;
     return Math.floor(Math.min(wallMs, this.reachedMs));
   }
 
   facts(): z.infer<typeof CLOCK_FACTS> {
-    const believedMs = this.nowMs();
+    const believedMs = Math.max(this.nowMs(), this.earliestDateMs);
     const clockMs = this.clock.nowMs();
-    return { clockMs, believedMs, isBelieved: clockMs - believedMs <= LAG_MS_MIN };
+    return { clockMs, believedMs, isBelieved: Math.abs(clockMs - believedMs) <= LAG_MS_MIN };
   }
 
   /**

@@ -164,7 +164,8 @@ function objectContextOf(options: ServerOptions, facilities: Facilities, store: 
     buckets,
     codec,
     clock,
-    time: store.timeKeeper.time,
+    // A snapshot is read for what it holds, also if a rule would have removed that by now.
+    time: options.readOnly ? { nowMs: () => 0 } : store.timeKeeper.time,
     rng,
     region: options.region,
     ending: new WorkerLocks({ purpose: "end of upload", peers, nodeLocks, clock }),

@@ -99,6 +99,30 @@ test("after a start with a fast clock, new keys get the true date, and versions 
   expect((await call("GET", "/bucket/c")).status).toBe(404);
 });
 
+test("a clock that is weeks behind makes no object older, until it is accepted", async () => {
+  await call("PUT", "/bucket");
+  await restart(-40);
+  await call("PUT", "/bucket/a", { body: "x" });
+  expect((await call("GET", "/minio/admin/v3/sherd/summary")).text).toContain("sherd clock");
+
+  expect((await sherd("clock", "--accept")).code).toBe(0);
+  await restart(-40);
+  await call("PUT", "/bucket/b", { body: "x" });
+  expect(await daysAhead("/bucket")).toEqual([0, -40]);
+});
+
+test("a read-only server hides nothing that has become due", async () => {
+  await call("PUT", "/bucket");
+  await call("PUT", "/bucket", { query: "lifecycle", body: `<LifecycleConfiguration>${RULE}</LifecycleConfiguration>` });
+  await call("PUT", "/bucket/key", { body: "x" });
+
+  aheadMs = 40 * DAY_MS;
+  writeFileSync(join(s3.root, "ahead"), String(aheadMs));
+  await s3.restart(undefined, { SHERD_READ_ONLY: "on", SHERD_ACCEPT_CLOCK: "on" });
+  expect((await call("GET", "/bucket/key")).text).toBe("x");
+  expect(texts((await call("GET", "/bucket")).text, "Key")).toEqual(["key"]);
+});
+
 test("a clock that is ten years ahead is not followed", async () => {
   await call("PUT", "/bucket", { headers: { "x-amz-bucket-object-lock-enabled": "true" } });
   await call("PUT", "/plain");

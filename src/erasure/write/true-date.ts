@@ -16,12 +16,15 @@ export function withTrueDate(request: CommitRequest, { stamps, time }: SetResour
   const { clockMs } = stamps;
   const isAhead = stamps.highestMs > clockMs + TOLERANCE_MS;
   const mayBeBehind = time !== undefined && time.nowMs() < clockMs - TOLERANCE_MS;
-  const isDated = (isAhead || mayBeBehind) && request.bucket !== SYSTEM_BUCKET && request.isPlainRemoval !== true;
-  return isDated ? dated(request, stamps) : request;
+  const earliestMs = time?.earliestDateMs ?? 0;
+  if (!isAhead && !mayBeBehind && earliestMs === 0) return request;
+
+  const hasDate = request.bucket !== SYSTEM_BUCKET && request.isPlainRemoval !== true;
+  return hasDate ? dated(request, stamps, earliestMs) : request;
 }
 
 /** The time alone orders the versions of a key. So the key is read, and a new version is never dated before another. */
-function dated(request: CommitRequest, stamps: SetResources["stamps"]): CommitRequest {
+function dated(request: CommitRequest, stamps: SetResources["stamps"], earliestMs: number): CommitRequest {
   const isBlind = request.reads === "none";
 
   const decide: CommitRequest["decide"] = (current, versionOf) => {
@@ -30,7 +33,8 @@ function dated(request: CommitRequest, stamps: SetResources["stamps"]): CommitRe
     if (change.modTimeNs !== undefined) return change;
 
     const newestNs = versionOf.all().reduce((newest, { modTimeNs }) => later(newest, modTimeNs), 0n);
-    return { ...change, modTimeNs: later(BigInt(Math.floor(stamps.clockMs)) * NS_PER_MS, newestNs + NS_PER_MS) };
+    const dateNs = BigInt(Math.floor(Math.max(stamps.clockMs, earliestMs))) * NS_PER_MS;
+    return { ...change, modTimeNs: later(dateNs, newestNs + NS_PER_MS) };
   };
   return { ...request, reads: isBlind ? "latest" : request.reads, decide };
 }

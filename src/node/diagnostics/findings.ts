@@ -40,9 +40,8 @@ function doubtedClock({ store, endpoint }: BuiltNode): Finding[] {
     {
       state: "safe",
       headline: "The clock is not believed, so expiry is delayed.",
-      text: `The clock of ${endpoint} has jumped to ${dayOf(clockMs)}. Expiry and retention go by ${dayOf(believedMs)}.`,
-      action:
-        "If the clock is wrong, correct it. If the store was only off, sherd clock shows what would expire by now.",
+      text: `The clock of ${endpoint} has jumped to ${dayOf(clockMs)}. The store goes by ${dayOf(believedMs)}.`,
+      action: "If the clock is wrong, correct it. If it is right, sherd clock shows what would expire, and accepts it.",
     },
   ];
 }

@@ -55,7 +55,7 @@ export class TimeKeeper {
    * clock is trusted.
    */
   async start(): Promise<void> {
-    if (this.time.reachedMs === null) this.time.observe(this.deps.clock.nowMs());
+    if (this.time.reachedMs === null || this.deps.acceptClock) this.time.accept(this.deps.clock.nowMs());
     await this.save();
     this.loop.start(SYNC_MS);
   }
@@ -74,7 +74,7 @@ export class TimeKeeper {
   }
 
   private async believe(ms: number): Promise<void> {
-    this.time.observe(ms);
+    this.time.accept(ms);
     await this.save();
   }
 
@@ -107,17 +107,20 @@ export class TimeKeeper {
 
   /** Each node writes to its local drives. Failures are ignored, because any other drive's copy is enough. */
   private async save(): Promise<void> {
-    const { believedMs, isBelieved } = this.time.facts();
-    if (!isBelieved) {
-      this.deps.log.error("clock jumped forward", {
-        believed: new Date(believedMs).toISOString(),
-        message: "expiry, retention and cleanup ignore the jump. Correct the clock, or run sherd clock if it is right",
-      });
-    }
+    const { clockMs, believedMs, isBelieved } = this.time.facts();
+    if (!isBelieved) this.logJump(clockMs > believedMs, new Date(believedMs).toISOString());
 
     const bytes = Buffer.from(`${Math.floor(this.time.reachedMs ?? believedMs)}\n`);
     const write = (drive: Drive): Promise<DriveOutcome<void>> =>
       drive.node === undefined ? drive.maintenance.writeNote(NOTE, bytes, false) : Promise.resolve(good(undefined));
     await Promise.all(this.sets.map((set) => pollDrives(set, write, () => undefined)));
+  }
+
+  private logJump(isForward: boolean, believed: string): void {
+    const { log } = this.deps;
+    const advice = "Correct the clock, or run sherd clock if it is right";
+
+    if (isForward) log.error("clock jumped forward", { believed, message: `expiry and retention ignore it. ${advice}` });
+    else log.error("clock jumped back", { believed, message: `the dates of new objects ignore it. ${advice}` });
   }
 }
