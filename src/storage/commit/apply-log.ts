@@ -19,6 +19,7 @@ import { DriveError, type DriveOutcome } from "../drive/drive.ts";
 import type { KeyMemory } from "../drive/key-memory.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 import type { GroupSync } from "../files/group-sync.ts";
+import type { BucketGate } from "../log/bucket-gate.ts";
 import type { CheckpointNote, NoteFile } from "../log/checkpoint-note.ts";
 import type { CommitLog } from "../log/commit-log.ts";
 import type { LogHealth } from "../log/log-health.ts";
@@ -61,6 +62,7 @@ export interface ApplyParts {
   readonly memory: KeyMemory;
   readonly images: LogImages;
   readonly stuck: StuckKeys;
+  readonly gate: BucketGate;
   readonly groupSync: GroupSync;
   /** Steps that fail with ESTALE if another process owns the drive. */
   readonly guard: readonly Step[];
@@ -258,6 +260,7 @@ export class ApplyLog {
       const entries = names.slice(at, at + KEYS_PER_TASK).flatMap((name) => overlay.get(name) ?? []);
       const settled = entries.filter(({ doubt }) => doubt === null);
       const written = log.failure === null ? await this.write(settled) : null;
+      if (written?.ok === true) await this.findStuck(written.value);
 
       const isDone = (entry: OverlayEntry): boolean =>
         written?.ok === true && settled.includes(entry) && !written.value.has(entry);
@@ -416,11 +419,14 @@ export class ApplyLog {
 
   private async applySome(entries: readonly OverlayEntry[]): Promise<DriveError | null> {
     const unwritten = await this.write(entries);
-    if (!unwritten.ok) return unwritten.error;
+    return unwritten.ok ? await this.findStuck(unwritten.value) : unwritten.error;
+  }
 
+  /** Marks the entries whose paths are refused. Returns an error that concerns the whole drive. */
+  private async findStuck(unwritten: Unwritten): Promise<DriveError | null> {
     const ofPaths: OverlayEntry[] = [];
     const isOfPath = new Map<number, boolean>();
-    for (const [entry, errno] of unwritten.value) {
+    for (const [entry, errno] of unwritten) {
       if (!isOfPath.has(errno)) isOfPath.set(errno, await this.tree.isOfPath(errno));
       const failure = applyError(this.parts.files, entry, errno);
 

@@ -127,6 +127,7 @@ export class DriveLog {
       memory,
       images,
       stuck,
+      gate: this.gate,
       groupSync,
       guard: options.guard,
       note: noteFile,

@@ -6,6 +6,7 @@ import { bad, good } from "../../core/fan-out.ts";
 import { Errno, Ignore, Op, type Step, step } from "../../sys/disk.ts";
 import type { DriveError, DriveOutcome } from "../drive/drive.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
+import type { BucketGate } from "../log/bucket-gate.ts";
 import type { LogImages } from "../log/log-images.ts";
 import type { OverlayEntry } from "../log/overlay.ts";
 
@@ -23,6 +24,7 @@ export class TreeWrites {
     private readonly parts: {
       readonly files: DriveFiles;
       readonly images: LogImages;
+      readonly gate: BucketGate;
       /** Steps that fail with ESTALE if another process owns the drive. */
       readonly guard: readonly Step[];
     },
@@ -43,7 +45,11 @@ export class TreeWrites {
 
     for (const [entry, errno] of unwritten) {
       const isAbsence = errno === Errno.ENOENT || errno === Errno.ENOTDIR;
-      if (isAbsence && (await this.isGone(entry.key.bucket))) unwritten.delete(entry);
+      if (!isAbsence || !(await this.isGone(entry.key.bucket))) continue;
+
+      // Somebody has removed the bucket's folder. Further commits must notice that, or they would be dropped too.
+      this.parts.gate.forget(entry.key.bucket);
+      unwritten.delete(entry);
     }
     return good(unwritten);
   }

@@ -104,6 +104,7 @@ test("a record is dropped when its bucket is gone, but not when only the folder 
   await write(drive, "other", 12n, "x");
   disk.discard(`${ROOT}/bucket`);
   expect(await drive.flush()).toBe(true);
+  expect((await drive.commit(keyOf("later"), put(13n, "x"), terms(13n))).ok).toBe(false);
 });
 
 test("stuck keys that filled half of the log leave it room", async () => {
