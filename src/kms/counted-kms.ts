@@ -7,6 +7,8 @@ export class CountedKms implements Kms {
   refused = 0;
   /** Requests that got no response. */
   failed = 0;
+  /** The last master key that had sealed something and does not exist. */
+  missingKey: string | null = null;
 
   constructor(private readonly inner: Kms) {}
 
@@ -22,8 +24,13 @@ export class CountedKms implements Kms {
     return this.counted(this.inner.generateKey(keyId, context));
   }
 
-  decryptKey(keyId: string, ciphertext: Uint8Array, context: KmsContext): Promise<Uint8Array> {
-    return this.counted(this.inner.decryptKey(keyId, ciphertext, context));
+  async decryptKey(keyId: string, ciphertext: Uint8Array, context: KmsContext): Promise<Uint8Array> {
+    try {
+      return await this.counted(this.inner.decryptKey(keyId, ciphertext, context));
+    } catch (error) {
+      if (error instanceof KmsError && error.code === "KeyNotFound") this.missingKey = keyId;
+      throw error;
+    }
   }
 
   createKey(keyId: string): Promise<void> {

@@ -4,12 +4,15 @@
  * itself moves to the first one.
  */
 import { z } from "zod";
+import { NEVER_ABORTED } from "../core/cancellation.ts";
 import { documentType } from "../core/formats/document-type.ts";
 import { messageOf } from "../core/message-of.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import { FORMAT_PATH } from "../iam/iam-state.ts";
 import { type Kms, KmsError } from "../kms/kms.ts";
 import { masterKeyOf } from "../kms/sealed-document.ts";
+import { ObjectError } from "../object/context/errors.ts";
+import { KMS_KEY_ID, openObjectKey } from "../object/context/object-key.ts";
 import { type Loop, UNTIL_WOKEN } from "../observe/loops.ts";
 import type { Finding } from "../observe/status/status-summary.ts";
 import { changeStoredTargets } from "../replication/stored-targets.ts";
@@ -28,6 +31,16 @@ export const DOCUMENT = documentType({
 const CONTEXT = new Map([["sherd", "check value"]]);
 /** MinIO seals these at its first start with a KMS, so they stand in for a check value. */
 const WITNESSES = ["config/config.json", FORMAT_PATH];
+const SAMPLE = { buckets: 50, keys: 10 };
+const FIRST_KEYS = {
+  prefix: "",
+  delimiter: "",
+  after: "",
+  inclusive: false,
+  limit: SAMPLE.keys,
+  allVersions: false,
+  signal: NEVER_ABORTED,
+};
 const RETRY = { firstMs: 1_000, maxMs: 60_000 };
 
 type Check = { readonly name: string; readonly check: string };
@@ -54,6 +67,7 @@ export class MasterKeys {
       if (!(error instanceof QuorumError)) throw error;
     });
     if (node.options.acceptKeyLoss) await keys.setAside();
+    if (node.facilities.kms !== null) node.facilities.kms.missingKey = null;
     return keys;
   }
 
@@ -77,6 +91,14 @@ export class MasterKeys {
     if (this.unchecked !== null) {
       const text = `The master key has not been checked against the drives: ${this.unchecked}`;
       return [{ state: "degraded", headline: "The master key may be wrong.", text, action: "The check is retried." }];
+    }
+
+    const missing = this.names.length > 0 ? (this.node.facilities.kms?.missingKey ?? null) : null;
+    if (missing !== null) {
+      const text = `A read has needed the master key ${missing}, which this server was not given.`;
+      const action =
+        "Give that key after the current one, and keep it until a keyrotate job has ended for every bucket.";
+      return [{ state: "degraded", headline: "Some encrypted data cannot be read.", text, action }];
     }
     if (!this.isMoving) return [];
 
@@ -127,9 +149,29 @@ export class MasterKeys {
   private async suitsWitnesses(name: string): Promise<boolean> {
     for (const path of WITNESSES) {
       const stored = await this.node.pools.readDocument(path);
-      if (stored !== null && masterKeyOf(stored) === name && !(await this.canOpen(path))) return false;
+      if (stored !== null && masterKeyOf(stored) === name) return await this.canOpen(path);
     }
-    return true;
+    return await this.suitsObjects(name);
+  }
+
+  /** A MinIO that got its key later has sealed only objects with it. False if it opens none of a sample of them. */
+  private async suitsObjects(name: string): Promise<boolean> {
+    const { pools, objects } = this.node;
+    let hasFailed = false;
+
+    for (const { name: bucket } of (await pools.listBuckets()).slice(0, SAMPLE.buckets)) {
+      const { entries } = await pools.list({ ...FIRST_KEYS, bucket });
+      for (const { key } of entries) {
+        const metaSys = (await pools.readVersion(bucket, key).catch(nullIfUnreadable))?.metaSys;
+        if (metaSys === undefined || Buffer.from(metaSys.get(KMS_KEY_ID) ?? []).toString() !== name) continue;
+
+        const objectKey = await openObjectKey(objects.transforms, { bucket, key }, metaSys, null).catch(nullIfTampered);
+        objectKey?.fill(0);
+        if (objectKey !== null) return true;
+        hasFailed = true;
+      }
+    }
+    return !hasFailed;
   }
 
   /** False if the document needs a master key that this server does not have. */
@@ -210,6 +252,16 @@ export class MasterKeys {
     }
     return old.length;
   }
+}
+
+function nullIfUnreadable(error: unknown): null {
+  if (error instanceof QuorumError) return null;
+  throw error;
+}
+
+function nullIfTampered(error: unknown): null {
+  if (error instanceof ObjectError && error.code === "ObjectTampered") return null;
+  throw error;
 }
 
 async function checkOf(kms: Kms, name: string): Promise<Check> {

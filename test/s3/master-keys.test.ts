@@ -1,5 +1,7 @@
 /** A wrong master key is refused, a key can be replaced, and there is a way on after its loss. */
 import { afterEach, expect, test } from "bun:test";
+import { rmSync } from "node:fs";
+import { join } from "node:path";
 import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
 import { type S3Server, startServer } from "./server.ts";
@@ -69,4 +71,29 @@ test("after the loss of the key the status says who can sign in, and one start m
 
   await restart(NEW, { SHERD_ACCEPT_KEY_LOSS: "on" });
   expect([await addUser(), await problems()]).toEqual([200, "[]"]);
+});
+
+test("the status names a key that was dropped before its objects were rotated", async () => {
+  await startWithUser();
+  await restart(`${NEW},${OLD}`);
+  await s3.logged(/are under the first master key/);
+
+  await restart(NEW);
+  expect((await s3.call("GET", "/bucket/key")).status).toBe(400);
+  expect(await problems()).toContain("the master key old");
+});
+
+test("on drives without a check value or sealed settings, the objects show that a key is wrong", async () => {
+  s3 = await startServer();
+  await restart(OLD, { SHERD_KMS_AUTO_ENCRYPTION: "on" });
+  await s3.call("PUT", "/bucket");
+  await s3.call("PUT", "/bucket/key", { body: "secret" });
+  await s3.halt();
+  for (const check of new Bun.Glob("**/sherd-master-keys.json/xl.meta").scanSync({ cwd: s3.root, dot: true })) {
+    rmSync(join(s3.root, check));
+  }
+
+  expect(await s3.refusal({ SHERD_KMS_SECRET_KEY: keyOf("old", 3) })).toContain("old is not the one");
+  await restart(OLD);
+  expect((await s3.call("GET", "/bucket/key")).text).toBe("secret");
 });

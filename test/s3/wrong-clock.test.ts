@@ -113,7 +113,10 @@ test("a clock that is weeks behind makes no object older, until it is accepted",
 
 test("a read-only server hides nothing that has become due", async () => {
   await call("PUT", "/bucket");
-  await call("PUT", "/bucket", { query: "lifecycle", body: `<LifecycleConfiguration>${RULE}</LifecycleConfiguration>` });
+  await call("PUT", "/bucket", {
+    query: "lifecycle",
+    body: `<LifecycleConfiguration>${RULE}</LifecycleConfiguration>`,
+  });
   await call("PUT", "/bucket/key", { body: "x" });
 
   aheadMs = 40 * DAY_MS;

@@ -120,7 +120,8 @@ export class TimeKeeper {
     const { log } = this.deps;
     const advice = "Correct the clock, or run sherd clock if it is right";
 
-    if (isForward) log.error("clock jumped forward", { believed, message: `expiry and retention ignore it. ${advice}` });
+    if (isForward)
+      log.error("clock jumped forward", { believed, message: `expiry and retention ignore it. ${advice}` });
     else log.error("clock jumped back", { believed, message: `the dates of new objects ignore it. ${advice}` });
   }
 }
