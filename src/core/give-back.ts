@@ -1,6 +1,7 @@
 /**
  * Chooses who gives units of a pool back while somebody waits for it. A cap for each user is not enough, because two
- * users fill the pool. Only requests that wait for their own client are chosen: the others end anyway (ADR 0040).
+ * users fill the pool. Only requests that wait for their own client are chosen, because the others end anyway
+ * (ADR 0040). The exception is a pool for work that a client can make as long as it likes, such as decoding.
  */
 import type { Client } from "./client-queue.ts";
 
@@ -8,6 +9,8 @@ import type { Client } from "./client-queue.ts";
 const PATIENCE_MS = { preempted: 200, cutOff: 2_000 };
 /** No request is cut off before somebody has been the next in line for this long. Until then the pool gets on. */
 const STARVED_MS = 1_000;
+/** The same for a request that keeps the server busy, which may well end by itself. */
+const STARVED_BY_WORK_MS = 3_000;
 /** Requests that wait for their clients may keep this fraction of a pool, less what a waiter needs. */
 const IDLE_MAX = 3 / 4;
 
@@ -49,15 +52,17 @@ function keyName({ user, key = "" }: Client): string {
 
 /** `held`: the units of each request, the oldest first. `waiters`: the next one of each key. */
 export function whoGivesBack(
-  capacity: number,
+  { capacity, hasLongWork }: { readonly capacity: number; readonly hasLongWork: boolean },
   held: ReadonlyMap<Client, number>,
   waiters: readonly Waiter[],
 ): Client[] {
   const holdings = new Holdings();
   for (const [client, units] of held) holdings.add(client, units);
 
+  const starvedByWork = hasLongWork ? waiters.filter(({ nextForMs }) => nextForMs >= STARVED_BY_WORK_MS) : [];
+
   // The newest goes first: it loses the least, and old requests get finished.
-  const idle = [...held].filter(([client]) => isIdle(client)).reverse();
+  const idle = [...held].filter(([client]) => isIdle(client) || starvedByWork.length > 0).reverse();
   idle.sort(([a], [b]) => holdings.ofUser(b) - holdings.ofUser(a) || holdings.ofKey(b) - holdings.ofKey(a));
 
   const wanted = waiters.reduce((most, { units }) => Math.max(most, units), 0);
@@ -72,7 +77,8 @@ export function whoGivesBack(
     // A client that is slow but gets on keeps its units from those who hold as much. Otherwise a crowd of such clients
     // would end each other's requests, and none would finish.
     const isOwed = (waiter: Waiter): boolean => isStalled(client) || holdings.exceeds(client, units, waiter.client);
-    if (!(isHarmless ? waiters : starved).some(isOwed)) continue;
+    const claimants = isIdle(client) ? starved : starvedByWork;
+    if (!(isHarmless ? waiters : claimants).some(isOwed)) continue;
 
     chosen.push(client);
     holdings.add(client, -units);

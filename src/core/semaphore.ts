@@ -22,7 +22,11 @@ export class Semaphore {
   private readonly heldBy = new Map<Client, number>();
   private readonly waiting = new ClientQueue<Waiting>();
 
-  constructor(readonly capacity: number) {}
+  constructor(
+    readonly capacity: number,
+    /** A small request can keep the server at work with its units for hours. It then gives them back too. */
+    readonly hasLongWork = false,
+  ) {}
 
   /** Waits for `units`. `client` is undefined for the server's own work. */
   async acquire(units: number, client?: Client): Promise<void> {
@@ -85,7 +89,7 @@ export class Semaphore {
     const waiters = [...this.waiting.heads()];
     for (const waiter of waiters) waiter.nextForMs += everyMs;
 
-    for (const { preempt, request } of whoGivesBack(this.capacity, this.heldBy, waiters)) {
+    for (const { preempt, request } of whoGivesBack(this, this.heldBy, waiters)) {
       if (preempt !== undefined) preempt();
       else request?.cutOff("the server was waiting for it while other requests needed what it held");
     }

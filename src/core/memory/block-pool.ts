@@ -88,8 +88,10 @@ export class BlockPool implements Lender {
      * new block per turn. Null disables this.
      */
     private readonly nextTurn: (() => Promise<void>) | null = null,
+    /** As for a Semaphore. */
+    hasLongWork = false,
   ) {
-    this.budget = new Semaphore(capacityBytes);
+    this.budget = new Semaphore(capacityBytes, hasLongWork);
   }
 
   /** Lends a block of at least `bytes`, with undefined contents. While the pool is exhausted, waits in a fair queue. */

@@ -98,18 +98,19 @@ export function newTransforms(
     etags: new KnownEtags(),
     members: new KnownMembers(),
     zipMemory: new Semaphore(sizes.readBytes),
-    parquetMemory: new Semaphore(sizes.parquetBytes),
+    parquetMemory: new Semaphore(sizes.parquetBytes, HAS_LONG_WORK),
     readBlocks,
     tierReadBlocks,
     tierWorkBlocks: new BlockPool(sizes.tierWorkBytes),
     reads: new MemoryPressure([readBlocks, tierReadBlocks, ...shardBlocks]),
     writeBlocks,
-    unpackBlocks: new BlockPool(sizes.unpackBytes),
+    unpackBlocks: new BlockPool(sizes.unpackBytes, undefined, null, HAS_LONG_WORK),
     encryptAll: options.kmsAutoEncryption,
     compression: options.compressionEnable ? compression : null,
   };
 }
 
+const HAS_LONG_WORK = true;
 const KNOWN_MAX = 32_768;
 
 /** Caches decrypted ETags by their encrypted form, which is unique. */

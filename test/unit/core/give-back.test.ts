@@ -12,9 +12,10 @@ const PACES = {
 type Pace = keyof typeof PACES;
 
 class Pool {
-  readonly semaphore = new Semaphore(64);
   /** The callers that have had to give a unit back, in order. */
   readonly gave: string[] = [];
+
+  constructor(readonly semaphore = new Semaphore(64)) {}
 
   /** Asks for one unit as `user/key`, and keeps it. Returns whether it has it so far. */
   ask(caller: string, pace: Pace, isPreemptible = false): () => boolean {
@@ -52,6 +53,18 @@ test.each(CASES)("%p, %s, preemptible: %p, keep nobody out", async (callers, pac
   await pool.look(isPreemptible ? 2 : 12);
   expect(isServed()).toBe(true);
   expect(pool.gave).not.toContain("modest/");
+});
+
+test("in a pool for long work, busy requests make way for another user after a while, and not for their own key", async () => {
+  const pool = new Pool(new Semaphore(64, true));
+  for (let i = 0; i < 100; i++) for (const caller of ["a/", "b/"]) pool.ask(caller, "busy");
+  await pool.look(100);
+
+  const isServed = pool.ask("honest/", "busy");
+  await pool.look(20);
+  expect(pool.gave).toEqual([]);
+  await pool.look(15);
+  expect(isServed()).toBe(true);
 });
 
 test("stalled uploads make way for their own key", async () => {
