@@ -199,7 +199,7 @@ export class Feed<Item, Filter> {
       yield keepAlive.text;
 
       let writtenMs = clock.elapsedMs();
-      while (!this.feeds.isStopped) {
+      while (!this.feeds.isStopped && this.local.has(subscription)) {
         options.check();
         const lines = subscription.queue.take(BATCH_MAX);
         const leftMs = writtenMs + keepAlive.everyMs - clock.elapsedMs();
@@ -231,16 +231,29 @@ export class Feed<Item, Filter> {
     if (Buffer.byteLength(JSON.stringify(filter)) > FILTER_BYTES_MAX) {
       throw new FeedLimitError("The filter is too long.");
     }
-    const ofUser = [...this.local].filter((other) => other.user === user).length;
-    if (this.local.size >= SUBSCRIPTIONS_MAX.total || ofUser >= SUBSCRIPTIONS_MAX.ofUser) {
-      throw new FeedLimitError("This node has too many listeners.");
-    }
+    if (!this.makeRoomFor(user)) throw new FeedLimitError("This node has too many listeners.");
 
     const subscription = { id: this.feeds.newId(), filter, user, queue: new LineQueue(), isPolled: false };
     this.local.add(subscription);
     this.updateActive();
     this.enqueue(subscription, this.spec.backlog?.(filter) ?? []);
     return subscription;
+  }
+
+  /** If all places are taken, the user with the most loses the newest one. False: this user has its share. */
+  private makeRoomFor(user: string): boolean {
+    const byUser = Map.groupBy(this.local, (subscription) => subscription.user);
+    const own = byUser.get(user)?.length ?? 0;
+    if (own >= SUBSCRIPTIONS_MAX.ofUser) return false;
+    if (this.local.size < SUBSCRIPTIONS_MAX.total) return true;
+
+    const most = [...byUser.values()].reduce((a, b) => (b.length > a.length ? b : a));
+    if (most.length <= own + 1) return false;
+
+    const newest = most.at(-1) as LocalSubscription<Filter>;
+    this.local.delete(newest);
+    newest.queue.wake();
+    return true;
   }
 
   /** Registers the subscription with all peers. One that does not respond in time gets it with a later poll. */

@@ -156,6 +156,24 @@ test("one user cannot take all subscriptions, and a stop ends them", async () =>
   await Promise.all(listeners.map(({ ended }) => ended));
 });
 
+test("when all places are taken, the user with the most loses one to a newcomer", async () => {
+  const feeds = new Feeds(new SimulatedClock());
+  const feed = feeds.open<string, string>({ name: "words", filter: z.string(), accepts: () => true, render: String });
+  const open = async (user: string): Promise<AsyncGenerator<string>> => {
+    const stream = feed.stream("x", { ...OPTIONS, user });
+    await stream.next();
+    return stream;
+  };
+
+  for (let i = 1; i < SUBSCRIPTIONS_MAX.ofUser; i++) await open("a");
+  const newest = await open("a");
+  for (let i = 0; i < SUBSCRIPTIONS_MAX.ofUser; i++) await open("b");
+
+  await open("newcomer");
+  expect((await newest.next()).done).toBe(true);
+  await expect(open("a")).rejects.toBeInstanceOf(FeedLimitError);
+});
+
 test("only a stop disconnects the clients that do not read", async () => {
   const clock = new SimulatedClock();
   const feeds = new Feeds(clock);
