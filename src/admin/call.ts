@@ -348,12 +348,22 @@ export function emptyReply(status = 200, headers: HeaderList = []): AdminReply {
 function objectOf(bytes: Uint8Array): JsonObject {
   try {
     const value = parseStrictJson(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
-    if (isObject(value)) return value;
+    if (isObject(value)) return inAnyCase(value);
   } catch (cause) {
     const message = cause instanceof RepeatedNameError ? cause.message : "The JSON is malformed.";
     throw new AdminError("XMinioAdminConfigBadJSON", message, {}, { cause });
   }
   throw new AdminError("XMinioAdminConfigBadJSON", "The body is not a JSON object.");
+}
+
+/** MinIO matches names in any case, so its clients may send `TargetUser`. To ignore that would make a key of root's. */
+function inAnyCase(object: JsonObject): JsonObject {
+  const values = new Map(Object.entries(object).map(([name, value]) => [name.toLowerCase(), value]));
+  if (values.size < Object.keys(object).length) throw new RepeatedNameError("Two names differ only in case.");
+
+  return new Proxy(object, {
+    get: (target, name) => values.get(String(name).toLowerCase()) ?? Reflect.get(target, name),
+  });
 }
 
 export function textField(object: JsonObject, name: string): string {

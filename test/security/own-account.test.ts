@@ -104,3 +104,14 @@ test.each(Object.entries(ENDS))("both kinds of link end when the key that made t
   const listed = JSON.stringify((await root.call("GET", "list-service-accounts")).json);
   expect(listed.includes(short.accessKey)).toBe(name === "disabled");
 });
+
+test.each(["TargetUser", "targetuser"])("a key that root makes with %s is not root's", async (field) => {
+  await newUser(`${field}-owner`);
+  const key = await newKey(`${field}-key`, { [field]: `${field}-owner` });
+  expect((await key.call("GET", "list-users")).status).toBe(403);
+});
+
+test("a link is not to the whole bucket because its key was misnamed", async () => {
+  const plain = { bucket: "bucket", object: "file", expiration: new Date(Date.now() + 3_600_000).toISOString() };
+  expect((await root.call("POST", "sherd/links", { plain })).status).toBe(400);
+});

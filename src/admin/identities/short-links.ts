@@ -28,6 +28,7 @@ export async function createShortLink(call: AdminCall): Promise<AdminReply> {
   const body = await call.json();
   const expiresNs = expiryFrom(textField(body, "expiration"));
   if (expiresNs === null) throw new AdminError("InvalidArgument", "A link needs an expiration.");
+  if (body["key"] == null) throw new AdminError("InvalidArgument", 'A link needs a key. "" is the whole bucket.');
 
   const requireRight = (): void => call.requireNow("CreateServiceAccount", true, withDuration(call, expiresNs));
   requireRight();
