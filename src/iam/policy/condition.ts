@@ -14,6 +14,8 @@ export interface Condition {
   readonly wanted: readonly string[];
   /** Whether the condition has `IfExists` or `ForAllValues:` and therefore holds if the key is absent. */
   readonly isOptional: boolean;
+  /** Whether MinIO judges it otherwise for a request that lacks the key, or that has several values. */
+  readonly differsOnMinio: boolean;
   /** All keys that the condition reads, including those of variables. */
   readonly needs: readonly string[];
   holds(values: ConditionValues): boolean;
@@ -143,7 +145,7 @@ function binary(): Operator {
     negated: false,
     test: (wanted) => {
       const bytes = Buffer.from(wanted, "base64");
-      return { test: (actual) => bytes.equals(Buffer.from(actual, "base64")) };
+      return { test: (actual) => bytes.equals(Buffer.from(actual, "base64")) || bytes.equals(Buffer.from(actual)) };
     },
   };
 }
@@ -203,13 +205,15 @@ function conditionOf(name: string, keyName: string, wanted: readonly string[], h
   }
   const key = conditionKey(keyName);
   const isOptional = ifExists || qualifier === "ForAllValues:";
-  const facts = { key, operator, wanted, isOptional };
+  const facts = { key, operator, wanted, isOptional, differsOnMinio: differsOnMinio(name, key, wanted) };
   if (operator === "Null" && !ifExists) return { ...facts, needs: [key], holds: nullTest(key, wanted) };
 
   const found = OPERATORS.get(operator);
   if (found === undefined) throw malformed(`Condition operator ${JSON.stringify(name.slice(0, 128))} is not known.`);
 
-  const tests = wanted.map((value) => found.test(value, hasVariables));
+  // The header may begin with a slash, and the request's value never does.
+  const compared = key === "s3:x-amz-copy-source" ? wanted.map((value) => value.replace(/^\//, "")) : wanted;
+  const tests = compared.map((value) => found.test(value, hasVariables));
   const { negated } = found;
   const agrees = (actual: string, values: ConditionValues): boolean =>
     tests.some(({ test }) => test(actual, values)) !== negated;
@@ -226,6 +230,14 @@ function conditionOf(name: string, keyName: string, wanted: readonly string[], h
       return all ? actual.every((v) => agrees(v, values)) : actual.some((v) => agrees(v, values));
     },
   };
+}
+
+/** MinIO negates after it has applied the qualifier, compares no absent number, and takes some absent texts for "". */
+function differsOnMinio(name: string, key: string, wanted: readonly string[]): boolean {
+  if (/^For\w+:.*Not|^(?:Numeric|Date)NotEquals/.test(name)) return true;
+
+  const isEmptyThere = ["s3:versionid", "aws:referer", "aws:useragent"].includes(key);
+  return isEmptyThere && (name === "Null" || wanted.includes("") || wanted.includes("*"));
 }
 
 /** The Null operator: "true" requires that the request does not have the key. */

@@ -1,4 +1,4 @@
-/** Finds the rights that an identity policy gives on MinIO and not here, for `sherd plan`. Source: docs/s3.md §4.15. */
+/** Finds where an identity policy gives other rights here than on MinIO, for `sherd plan`. Source: docs/s3.md §4.15. */
 import { evaluate, type Policy } from "./policy.ts";
 import { BELOW_BUCKET } from "./policy-lint.ts";
 import { BUCKET_ACTIONS } from "./s3-actions.ts";
@@ -22,4 +22,10 @@ export function missingBucketArns(policy: Policy): string[] {
   const sources = statements.flatMap(({ resources }) => resources?.list ?? []).map(({ source }) => source);
   const arns = new Set(sources.flatMap((source) => BELOW_BUCKET.exec(source)?.[1] ?? []));
   return [...arns].filter(isLost);
+}
+
+/** Returns the keys of the conditions that have AWS's meaning here, and may allow what MinIO denies. */
+export function differingConditions({ statements }: Policy): string[] {
+  const differing = statements.flatMap(({ conditions }) => conditions).filter(({ differsOnMinio }) => differsOnMinio);
+  return [...new Set(differing.map(({ key }) => key))];
 }

@@ -260,7 +260,7 @@ function statementOf(item: Record<string, unknown>, kind: PolicyKind, hasVariabl
     PolicyText.parse(resourceOf(text), { isWild: true, hasVariables });
   return {
     effect,
-    principals: kind === "resource" ? principalsOf(item) : refusePrincipal(item),
+    principals: kind === "resource" ? withLocalUsers(principalsOf(item), effect) : refusePrincipal(item),
     actions: { negated: actions.negated, list: actions.list.map((name) => Glob.of(name.toLowerCase())) },
     actionNames: actions.list,
     resources: resources && { negated: resources.negated, list: resources.list.map(parseResource) },
@@ -288,6 +288,15 @@ function refusePrincipal(item: Record<string, unknown>): null {
   const { negated, list } = principalsOf(item);
   if (negated || list.some((name) => name !== "*")) throw malformed("Policy document should not specify a principal.");
   return null;
+}
+
+/** ARNs of users have no account here. A Deny that names one, as AWS's examples do, must still hold for the user. */
+function withLocalUsers(principals: Patterns<string>, effect: Statement["effect"]): Patterns<string> {
+  const { negated, list } = principals;
+  if (negated || effect === "Allow") return principals;
+
+  const local = list.map((name) => name.replace(/^arn:aws:iam::[^:]+:user\//, "arn:aws:iam:::user/"));
+  return { negated, list: [...new Set([...list, ...local])] };
 }
 
 function principalsOf(item: Record<string, unknown>): Patterns<string> {

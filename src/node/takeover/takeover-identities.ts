@@ -6,7 +6,7 @@ import { counted } from "../../core/formats/counted.ts";
 import { messageOf } from "../../core/message-of.ts";
 import type { ConfigSeal } from "../../iam/config-seal.ts";
 import { claimsOf, decodeIdentity, decodePolicy, type JsonObject } from "../../iam/documents.ts";
-import { missingBucketArns } from "../../iam/policy/lost-rights.ts";
+import { differingConditions, missingBucketArns } from "../../iam/policy/lost-rights.ts";
 import { compiledOrDenied, inlineDocument } from "../../iam/principals.ts";
 
 export interface IdentityFiles {
@@ -79,10 +79,17 @@ async function notesOnPolicy(by: IdentityFiles, name: string): Promise<string[]>
 }
 
 function lostRights(policy: string, document: JsonObject | null): string[] {
-  const arns = document === null ? [] : missingBucketArns(compiledOrDenied(document));
-  if (arns.length === 0) return [];
-  return [
+  if (document === null) return [];
+
+  const compiled = compiledOrDenied(document);
+  const arns = missingBucketArns(compiled);
+  const keys = differingConditions(compiled);
+
+  const lost =
     `${policy} no longer allows changing the settings of a bucket, or deleting it. ` +
-      `If it should, add the resource ${arns.join(", ")}`,
-  ];
+    `If it should, add the resource ${arns.join(", ")}`;
+  const gained =
+    `${policy} may allow more than on MinIO: its conditions on ${keys.join(", ")} are judged as AWS does ` +
+    "if a request has no such value, or several. Check it before the start";
+  return [...(arns.length > 0 ? [lost] : []), ...(keys.length > 0 ? [gained] : [])];
 }

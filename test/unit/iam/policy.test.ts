@@ -4,7 +4,7 @@
  */
 
 import { describe, expect, test } from "bun:test";
-import { missingBucketArns } from "../../../src/iam/policy/lost-rights.ts";
+import { differingConditions, missingBucketArns } from "../../../src/iam/policy/lost-rights.ts";
 import { evaluate, type Policy, type PolicyVerdict, parsePolicy } from "../../../src/iam/policy/policy.ts";
 import { conditionKey } from "../../../src/iam/policy/policy-text.ts";
 import { BUCKET_ACTIONS } from "../../../src/iam/policy/s3-actions.ts";
@@ -331,4 +331,32 @@ test.each<[string, string[], string[]]>([
   const arn = (name: string): string => `arn:aws:s3:::${name}`;
   const policy = parsePolicy(JSON.stringify({ Statement: { Effect: "Allow", Action, Resource: named.map(arn) } }));
   expect(missingBucketArns(policy)).toEqual(missing.map(arn));
+});
+
+test.each<[string, string, string, boolean]>([
+  ["ForAnyValue:StringNotLike", "s3:prefix", "pub/*", true],
+  ["ForAllValues:StringNotEquals", "s3:RequestObjectTagKeys", "owner", true],
+  ["NumericNotEquals", "s3:max-keys", "0", true],
+  ["StringEquals", "aws:Referer", "", true],
+  ["Null", "s3:versionid", "false", true],
+  ["StringNotLike", "s3:prefix", "pub/*", false],
+  ["ForAnyValue:StringEquals", "aws:groups", "staff", false],
+])("a takeover tells whether %s on %s with %p means something else here", (operator, key, value, differs) => {
+  const policy = parsePolicy(JSON.stringify(statement({ Condition: { [operator]: { [key]: value } } })));
+  expect(differingConditions(policy)).toEqual(differs ? [conditionKey(key)] : []);
+});
+
+test.each<[string, string, string, string]>([
+  ["StringLike", "s3:x-amz-copy-source", "/vault/*", "vault/secret"],
+  ["BinaryEquals", "aws:Referer", "YQ==", "a"],
+])("a Deny with %s on %s and %p holds for %p", (operator, key, value, actual) => {
+  const policy = statement({ Condition: { [operator]: { [key]: value } } }, "Deny");
+  expect(asked(policy, { facts: { [key]: actual } })).toBe("deny");
+});
+
+test.each(["123456789012", "*"])("a user's ARN with the account %s is denied, and not allowed", (account) => {
+  const Principal = { AWS: `arn:aws:iam::${account}:user/alice` };
+  const names = ["alice", "arn:aws:iam:::user/alice"];
+  expect(asked(statement({ Principal }, "Deny"), { names })).toBe("deny");
+  expect(asked(statement({ Principal }), { names })).toBe("none");
 });
