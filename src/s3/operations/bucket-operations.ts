@@ -219,6 +219,8 @@ export async function getBucketVersioning(call: Call): Promise<S3Reply> {
 
 export async function putBucketVersioning(call: Call): Promise<S3Reply> {
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "VersioningConfiguration");
+  if (childText(root, "MfaDelete") === "Enabled") throw new WireError("NotImplemented", "MFA delete is not supported.");
+
   await setVersioning(call.objects, call.bucket, parseVersioning(root));
   return reply(200);
 }

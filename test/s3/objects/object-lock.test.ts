@@ -52,6 +52,8 @@ test("a bucket with object lock stays versioned, and needs versioning to get it"
   expect({ status: refused.status, code: refused.code }).toEqual({ status: 409, code: "InvalidBucketState" });
   const excluded = `<VersioningConfiguration><Status>Enabled</Status><ExcludeFolders>true</ExcludeFolders></VersioningConfiguration>`;
   expect((await s3.call("PUT", "/locked", { query: "versioning", body: excluded })).code).toBe("InvalidBucketState");
+  const withMfa = excluded.replace("<ExcludeFolders>true</ExcludeFolders>", "<MfaDelete>Enabled</MfaDelete>");
+  expect((await s3.call("PUT", "/locked", { query: "versioning", body: withMfa })).code).toBe("NotImplemented");
 
   expect((await s3.call("GET", "/plain", { query: "object-lock" })).code).toBe("ObjectLockConfigurationNotFoundError");
   expect((await setLock("plain", configuration(""))).code).toBe("InvalidBucketState");
