@@ -194,7 +194,8 @@ function kindOf(subSystem: string, key: string, parityMax: number): Kind {
  * parity that is possible in any set.
  */
 export function checkedValue(subSystem: string, key: string, value: string, parityMax: number): string {
-  if (value === "") return value;
+  // An export has the defaults too, even a parity that a single drive cannot have.
+  if (value === "" || value === SUB_SYSTEMS.get(subSystem)?.keys[key]) return value;
 
   const kind = kindOf(subSystem, key, parityMax);
   if (!kind.takes(value)) {

@@ -74,6 +74,12 @@ test.each(TABLE)("each key of %s is read, only tunes MinIO, or is refused", asyn
   }
 });
 
+test("every default is a valid value, also on a single drive", () => {
+  for (const [name, { keys }] of SUB_SYSTEMS) {
+    for (const [key, fallback] of Object.entries(keys)) expect(checkedValue(name, key, fallback, 0)).toBe(fallback);
+  }
+});
+
 test("root_access=off is refused, also among other lines", async () => {
   for (const text of ["api root_access=false", "scanner speed=slow\napi root_access=off"]) {
     expect(await refusalOf(storeWith().set(text, () => undefined))).toContain("'root_access' would have no effect");
