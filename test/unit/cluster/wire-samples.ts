@@ -97,6 +97,7 @@ const VARIANTS: readonly Sample[] = [
   commit("patch-versions", { kind: "patch-versions", patches: [PATCH] }, ACCEPTED),
   ["read settled", "read", [KEY], { meta: null, stamp: 1n, prev: null, promised: 2n, isIncomplete: true }],
   ["read in doubt", "read", [KEY], { ...EVERY_CALL.read.answer, fastQuorum: 3, basis: 7 }],
+  ["read restored", "read", [KEY], { meta: null, stamp: 1n, prev: null, promised: 2n, isRestored: true }],
   ["doubts after", "doubts", [KEY], []],
   ["space in full", "space", [], { ...EVERY_CALL.space.answer, fileSystem: "xfs", disk: "sda", isOnRoot: true }],
   ["makeBucket stamped", "makeBucket", ["bucket", 5n], undefined],
