@@ -2,6 +2,7 @@
  * Admin API: imports the documents of buckets from a zip archive. Each is checked like the corresponding S3 operation
  * does. Invalid ones are reported by name, and the others are applied. Source: docs/admin.md §3.4.
  */
+
 import { accessSettings } from "../bucket/access-settings.ts";
 import type { Bucket } from "../bucket/catalog.ts";
 import { parseCors, storedCors } from "../bucket/cors.ts";
@@ -14,9 +15,11 @@ import { quotaOf } from "../bucket/quota.ts";
 import { storedReplication, targetArns } from "../bucket/replication.ts";
 import { storedTagging } from "../bucket/tagging.ts";
 import { parseVersioning } from "../bucket/versioning.ts";
+import { storedWebsite } from "../bucket/website.ts";
 import { FormatError } from "../core/format-error.ts";
 import { parseXmlDocument } from "../core/formats/xml.ts";
-import { parsePolicy } from "../iam/policy/policy.ts";
+import { newBucketPolicy } from "../iam/policy/bucket-policy.ts";
+import { minioReads } from "../iam/policy/minio-policy.ts";
 import { PolicyError } from "../iam/policy/policy-error.ts";
 import { isPublicPolicy } from "../iam/policy/public-policy.ts";
 import { ROOT_ACCOUNT_ID } from "../iam/principal.ts";
@@ -28,6 +31,7 @@ import {
   putReplication,
   putVersioning,
   setBucketDocument,
+  setBucketPolicy,
   setBucketTagging,
   setOwnDocument,
 } from "../object/buckets.ts";
@@ -35,6 +39,7 @@ import { bucketOf, type ObjectContext } from "../object/context/context.ts";
 import { ObjectError } from "../object/context/errors.ts";
 import { isBucketName } from "../object/context/names.ts";
 import type { EqualRequest } from "../object/context/user-rights.ts";
+import { LEFT_OUT_FILE, UNREADABLE_FILE } from "./bucket-export.ts";
 import { type AdminAction, type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";
 import { importTargets } from "./remote-targets.ts";
@@ -149,13 +154,13 @@ const IMPORTS: readonly Import[] = [
     result: "policy",
     action: "s3:PutBucketPolicy",
     async set({ objects }, bucket, content) {
-      const isPublic = isPublicPolicy(parsePolicy(content, "resource"));
+      const policy = newBucketPolicy(content, bucket);
       const { block } = accessSettings((await bucketOf(objects, bucket)).metadata, ROOT_ACCOUNT_ID);
-      if (isPublic && block?.BlockPublicPolicy === true) {
+      if (isPublicPolicy(policy) && block?.BlockPublicPolicy === true) {
         throw new AdminError("AccessDenied", "Access Denied: the bucket blocks public policies.");
       }
 
-      await setBucketDocument(objects, bucket, "policy", content);
+      await setBucketPolicy(objects, bucket, content, minioReads(policy));
     },
   },
   {
@@ -167,7 +172,22 @@ const IMPORTS: readonly Import[] = [
       await setOwnDocument(objects, bucket, "cors", storedCors(rules));
     },
   },
+  {
+    file: "website.xml",
+    result: "website",
+    action: "s3:PutBucketWebsite",
+    async set({ objects }, bucket, content) {
+      await setOwnDocument(
+        objects,
+        bucket,
+        "website",
+        storedWebsite(parseXmlDocument(content, "WebsiteConfiguration")),
+      );
+    },
+  },
 ];
+
+const NOTICE_BYTES_MAX = 256;
 
 type Status = { isSet: boolean; error?: string };
 
@@ -197,6 +217,9 @@ export async function importBucketMetadata(call: AdminCall): Promise<AdminReply>
       const error = await failureOf(() => set({ call, objects: call.objects(requireRight) }, name, content));
       results[result] = error === null ? { isSet: true } : { isSet: false, error };
     }
+
+    const lacking = files.get(UNREADABLE_FILE) ?? files.get(LEFT_OUT_FILE);
+    if (lacking !== undefined) results["error"] = Buffer.from(lacking.subarray(0, NOTICE_BYTES_MAX)).toString().trim();
   }
 
   return jsonReply({ buckets });

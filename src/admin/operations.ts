@@ -20,6 +20,7 @@ import { exportBucketMetadata } from "./bucket-export.ts";
 import { importBucketMetadata } from "./bucket-import.ts";
 import { getBucketQuota, setBucketQuota } from "./bucket-operations.ts";
 import type { AdminCall, AdminReply } from "./call.ts";
+import { acceptClock, clockStatus } from "./clock-operations.ts";
 import { accountInfo, backgroundHealStatus, dataUsageInfo, serverInfo, storageInfo } from "./cluster-info.ts";
 import {
   clearConfigHistory,
@@ -107,7 +108,7 @@ import {
   replicationStatus,
   retryFailedVersions,
 } from "./replication-operations.ts";
-import { service } from "./service-operations.ts";
+import { flushLogs, service } from "./service-operations.ts";
 import { servePeer } from "./sites/peer-operations.ts";
 import {
   addSiteReplication,
@@ -207,6 +208,9 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "sherd/quarantine", "Heal", listQuarantine),
   op("GET", "sherd/upgrade", own, upgradeStatus),
   op("POST", "sherd/upgrade/finish", "ServerUpdate", finishUpgrade),
+  op("POST", "sherd/flush", "Heal", flushLogs),
+  op("GET", "sherd/clock", "ServerInfo", clockStatus),
+  op("POST", "sherd/clock/accept", "ConfigUpdate", acceptClock),
 
   op("PUT", "site-replication/add", "SiteReplicationAdd", addSiteReplication),
   op("GET", "site-replication/info", "SiteReplicationInfo", siteReplicationInfo),

@@ -1,4 +1,5 @@
 /** The table of all commands. The help texts, shell completions and reference pages are generated from it. */
+import type { OptionRow } from "./option-row.ts";
 
 export interface CommandRow {
   readonly purpose: string;
@@ -25,8 +26,8 @@ export const COMMANDS = {
       "memlimit",
       "resize-from",
       "allow-root-drive",
+      "read-only",
       "json",
-      "quiet",
     ],
     examples: [
       "sherd server ./data{1...4}",
@@ -50,9 +51,9 @@ export const COMMANDS = {
   heal: {
     purpose: "rebuild missing or corrupt data on these drives while the server is stopped",
     operands: "ENDPOINT…",
-    flags: ["drive-wait"],
-    examples: ["sherd heal /mnt/disk{1...4}"],
-    failure: "some objects could not be healed; the log names them",
+    flags: ["dry-run", "drive-wait"],
+    examples: ["sherd heal /mnt/disk{1...4}", "sherd heal --dry-run /mnt/disk{1...4}"],
+    failure: "some objects could not be healed, or a dry run has found damage; the log names them",
   },
   client: {
     purpose: "work with buckets, objects and users; under the name mc, the executable is this command",
@@ -82,6 +83,20 @@ export const COMMANDS = {
     flags: ["json", "certs-dir"],
     examples: ["sherd lost", "sherd lost one", "sherd lost --json https://node1:9000"],
     failure: "versions are lost, or the server or one of its sets could not be queried",
+  },
+  clock: {
+    purpose: "show what would expire if a server believed its clock after a jump, and let it",
+    operands: "[SERVER]",
+    flags: ["accept", "certs-dir"],
+    examples: ["sherd clock", "sherd clock --accept prod"],
+    failure: "the clock is not believed, or the server could not be queried",
+  },
+  flush: {
+    purpose: "have a running server apply its commit logs, before its files are copied",
+    operands: "[SERVER]",
+    flags: ["certs-dir"],
+    examples: ["sherd flush", "sherd flush prod"],
+    failure: "a drive or node has not applied its log, or the server could not be queried",
   },
   import: {
     purpose: "copy identities, buckets and all versions from a running MinIO, or the objects of any S3 server",
@@ -257,3 +272,8 @@ export const EXIT_CODES = {
   3: "another process is using the drives: retry when it has exited",
   4: "`sherd status` only: reads or writes fail, or data is lost",
 } as const;
+
+/** Whether the server takes this option. */
+export function isOfServer({ flag, isForCommand }: OptionRow): boolean {
+  return isForCommand !== true || COMMANDS.server.flags.some((own) => own === flag);
+}

@@ -164,6 +164,15 @@ const OPTIONS = {
     value: "off|unlocked|on",
     help: "whether s3:* lets a user send replicas; unlocked: only to buckets without object lock",
   }),
+  tierCompliance: row({
+    flag: null,
+    env: "TIER_COMPLIANCE",
+    isOurs: true,
+    schema: onOff,
+    fallback: "off",
+    value: "on|off",
+    help: "whether versions under COMPLIANCE retention may move to a tier, where no lock protects them",
+  }),
   allowedDestinations: row({
     flag: null,
     env: "ALLOWED_DESTINATIONS",
@@ -171,7 +180,7 @@ const OPTIONS = {
     schema: destinationList,
     fallback: "",
     value: "HOST[:PORT],…",
-    help: "the only servers that batch jobs, new replication targets and new tiers may name; default: any",
+    help: "the only servers that batch jobs, and new targets, tiers and identity providers may name; default: any",
   }),
   leadingSlashes: row({
     flag: null,
@@ -404,7 +413,7 @@ const OPTIONS = {
     fallback: "off",
     value: null,
     isForCommand: true,
-    help: "show the damage and what would be kept, and change nothing",
+    help: "show the damage, and change nothing",
   }),
 } as const;
 

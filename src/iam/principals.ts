@@ -4,9 +4,13 @@
  * user and members of a disabled group have one without any permissions, whatever bucket policies allow. A policy that
  * cannot be parsed denies everything to its holders. Source: docs/internals/format.md §7.4, docs/s3.md §2.10.
  */
+
+import { parseStrictJson } from "../core/formats/strict-json.ts";
 import type { Clock } from "../sys/clock.ts";
-import { claimsOf, type JsonObject, policyNames, type StoredIdentity } from "./documents.ts";
+import { claimsOf, isObject, type JsonObject, policyNames, type StoredIdentity } from "./documents.ts";
+import { IamError } from "./iam-error.ts";
 import type { DocumentName, IamState, IdentityKind } from "./iam-state.ts";
+import { withCurrentGrants } from "./policy/grant-policy.ts";
 import { type Policy, parsePolicy } from "./policy/policy.ts";
 import { PolicyError } from "./policy/policy-error.ts";
 import {
@@ -14,13 +18,14 @@ import {
   ANONYMOUS,
   canonicalIdOf,
   type FoundIdentity,
+  findAgain,
   type Identities,
   type Principal,
   ROOT_ACCOUNT_ID,
   ROOT_DISPLAY_NAME,
   rootPrincipal,
 } from "./principal.ts";
-import { isLinkKey, isOfOldSecret } from "./secret-binding.ts";
+import { isLinkKey, isOfOldSecret, makerOf } from "./secret-binding.ts";
 import { clientTokenOf, isSignedBy } from "./session-token.ts";
 import { sharedBy } from "./shared-link.ts";
 
@@ -28,10 +33,29 @@ const KEPT_MAX = 10_000;
 const DENY_ALL = parsePolicy(
   JSON.stringify({ Version: "2012-10-17", Statement: [{ Effect: "Deny", Action: ["*"], Resource: ["*"] }] }),
 );
+const UNREADABLE: JsonObject = { Statement: "unreadable" };
+/** How MinIO writes an empty policy. */
+export const NO_POLICY: JsonObject = { Version: "", Statement: null };
 
 /** Whether the key exists but can do nothing, as when its user or one of its groups is disabled. */
 export function isSuspended({ sessionPolicy }: Principal): boolean {
   return sessionPolicy === DENY_ALL;
+}
+
+/**
+ * Whether the key that signed a request has since been removed, disabled or given another secret. An expiry is no
+ * revocation: as on AWS, a download that has begun outlasts it.
+ */
+export function isRevoked(identities: Identities, signer: FoundIdentity, nowMs: number): boolean {
+  if ((signer.expiresMs ?? Number.POSITIVE_INFINITY) <= nowMs) return false;
+
+  try {
+    const present = findAgain(identities, signer);
+    return present === null || isSuspended(present.principal);
+  } catch (error) {
+    if (error instanceof IamError) return false; // this node cannot tell at the moment
+    throw error;
+  }
 }
 
 export interface RootCredentials {
@@ -42,6 +66,8 @@ export interface RootCredentials {
 interface Kept {
   readonly found: FoundIdentity;
   readonly expiresMs: number | null;
+  /** The service account that a link ends with, as it was then. */
+  readonly maker?: StoredIdentity | undefined;
 }
 
 export class Principals implements Identities {
@@ -81,10 +107,10 @@ export class Principals implements Identities {
     if (accessKey === this.root.accessKey) return this.rootFound;
 
     const known = this.kept.get(accessKey);
-    if (known !== undefined && (known.expiresMs === null || known.expiresMs > this.clock.nowMs())) return known.found;
+    if (known !== undefined && this.isValid(known)) return known.found;
 
     const made = this.make(accessKey);
-    if (made === null) {
+    if (made === null || !this.isValid(made)) {
       this.kept.delete(accessKey);
       return null;
     }
@@ -92,6 +118,14 @@ export class Principals implements Identities {
     if (this.kept.size >= KEPT_MAX) this.kept.delete(this.kept.keys().next().value as string);
     this.kept.set(accessKey, made);
     return made.found;
+  }
+
+  private isValid({ expiresMs, maker }: Kept): boolean {
+    if (expiresMs !== null && expiresMs <= this.clock.nowMs()) return false;
+    if (maker === undefined) return true;
+
+    const isUsable = maker.isEnabled && (maker.expiresNs === null || maker.expiresNs > this.clock.nowNs());
+    return isUsable && this.state.identities.service.get(maker.accessKey) === maker;
   }
 
   accountById(canonicalId: string): Account | null {
@@ -160,7 +194,6 @@ export class Principals implements Identities {
 
     const { kind, identity } = entry;
     const expiresMs = identity.expiresNs === null ? null : Number(identity.expiresNs / 1_000_000n);
-    if (expiresMs !== null && expiresMs <= this.clock.nowMs()) return null;
     if (kind === "sts" && !isSignedBy(identity.sessionToken, this.root.secretKey)) return null;
     if (isOfOldSecret(this.state, identity)) return null;
 
@@ -168,11 +201,12 @@ export class Principals implements Identities {
     if (principal === null) return null;
 
     const sessionToken = kind === "sts" ? clientTokenOf(identity) : null;
-    const found = { secretKey: identity.secretKey, sessionToken, principal };
-    if (kind !== "service" || expiresMs === null || !isLinkKey(identity)) return { found, expiresMs };
+    const found = { secretKey: identity.secretKey, sessionToken, principal, expiresMs };
+    const maker = makerOf(this.state, identity) ?? undefined;
+    if (kind !== "service" || expiresMs === null || !isLinkKey(identity)) return { found, expiresMs, maker };
 
     const shared = sharedBy(claimsOf(identity));
-    return { found: { ...found, isLink: true, shortLink: shared && { ...shared, expiresMs } }, expiresMs };
+    return { found: { ...found, isLink: true, shortLink: shared && { ...shared, expiresMs } }, expiresMs, maker };
   }
 
   private user(accessKey: string): Principal {
@@ -246,7 +280,7 @@ export class Principals implements Identities {
 
 export function compiledOrDenied(document: JsonObject): Policy {
   try {
-    return parsePolicy(JSON.stringify(document));
+    return parsePolicy(JSON.stringify(withCurrentGrants(document)));
   } catch (error) {
     if (error instanceof PolicyError) return DENY_ALL;
     throw error;
@@ -259,19 +293,17 @@ export function inlineDocument(claims: JsonObject): JsonObject | null {
   if (encoded === undefined) return null;
 
   try {
-    const document: unknown = JSON.parse(Buffer.from(String(encoded), "base64").toString("utf8"));
-    return (document ?? {}) as JsonObject;
+    const document = parseStrictJson(Buffer.from(String(encoded), "base64").toString("utf8")) ?? {};
+    return isObject(document) ? document : UNREADABLE;
   } catch (error) {
-    if (error instanceof SyntaxError) return { Statement: "unreadable" };
+    if (error instanceof SyntaxError) return UNREADABLE;
     throw error;
   }
 }
 
-/** Whether a policy has no content. A service account with such a policy has its parent's permissions. */
-export function isEmptyPolicy(document: JsonObject): boolean {
-  const { Version, Statement, ID, Id } = document as Record<string, unknown>;
-  const isEmpty = (value: unknown): boolean => value === undefined || value === null || value === "";
-  return isEmpty(Version) && isEmpty(Statement) && isEmpty(ID) && isEmpty(Id);
+/** Whether a policy is `{}`, or what MinIO writes for that. A service account with it has its parent's permissions. */
+export function isEmptyPolicy(document: unknown): boolean {
+  return Bun.deepEquals(document, {}) || Bun.deepEquals(document, NO_POLICY);
 }
 
 function servicePolicy(claims: JsonObject): Policy | null {

@@ -2,6 +2,7 @@
  * DeleteObject removes a version, or creates a delete marker if the bucket is versioned and the request names no
  * version. Source: docs/s3.md §4.7.
  */
+
 import type { Bucket } from "../bucket/catalog.ts";
 import { isProtected } from "../bucket/object-lock.ts";
 import { modeOf } from "../bucket/versioning.ts";
@@ -19,7 +20,7 @@ import type { Conditions, DeleteObjectRequest, DeleteObjectResult, Permit } from
 import { actualSize, modTimeMs } from "./context/version-info.ts";
 import { hasObjectLock, locked, requireReplaceable } from "./object-lock.ts";
 import { NULL_VERSION } from "./put-object.ts";
-import { VersionWrite } from "./write-version.ts";
+import { requireChangeable, VersionWrite } from "./write-version.ts";
 
 /** Deletes a version or adds a delete marker, and reports which. Throws ObjectError or QuorumError. */
 export async function deleteObject(
@@ -239,6 +240,7 @@ class Batch implements Permit {
       for (const [request, etagOf] of this.pending) {
         if (allowed.size === VERSIONS_A_COMMIT_MAX) break;
         try {
+          requireChangeable(request, versionOf);
           const current = versionOf(request.versionId);
           requireDeletable(request.conditions, current, etagOf);
           if (current === null) {

@@ -176,6 +176,30 @@ const BANNED_CALLS: readonly Ban[] = [
     instead: "a version comes, changes and goes through src/object/write-version.ts only",
   },
   {
+    rule: "version without its verdict",
+    pattern: /\bstore\s*\.(?:read(?:All)?Versions?|open(?:Version|Key))\s*\(/g,
+    within: ["src/object/", "src/s3/", "src/select/", "src/links/"],
+    allowed: [
+      "src/object/get-object.ts",
+      // These read for a verdict, or ask for one on what they have read.
+      "src/s3/auth/access-facts.ts",
+      "src/object/coding/listed-metadata.ts",
+      // An ETag for a listing or a condition, and content that stays in its key.
+      "src/object/coding/listed-etags.ts",
+      "src/object/context/known-etag.ts",
+      "src/object/displace-null.ts",
+      // Lifecycle rules act for no user.
+      "src/object/expire-key.ts",
+    ],
+    instead: "readChecked or openChecked (src/object/get-object.ts)",
+  },
+  {
+    rule: "decoder without a budget",
+    pattern: /\b(?:create(?:Zstd|Brotli)Decompress|zstdDecompress(?:Sync)?|DecompressionStream)\b/g,
+    allowed: ["src/object/coding/decoders.ts", WEB],
+    instead: "decoded (src/object/coding/decoders.ts), which limits the window and counts it",
+  },
+  {
     rule: "own verdict",
     pattern: /\bprincipalNames\s*:/g,
     // The admin API and STS evaluate only their own actions. The console's verdicts merely grey out buttons.

@@ -46,6 +46,7 @@ import { partParityFor, type UploadPlace } from "../repair/upload-parts.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { setsLeft } from "../set/health.ts";
 import { SetChooser } from "../set/placement.ts";
 import { majorityOf } from "../set/quorum.ts";
 import { parityFor } from "../set/redundancy.ts";
@@ -57,6 +58,7 @@ import type {
   CompleteRequest,
   DamagedKeyPolicy,
   DocumentChange,
+  ForeignFile,
   KeyReader,
   ListPage,
   ListRequest,
@@ -82,6 +84,7 @@ import {
 import { stageCopy } from "../write/copy-version.ts";
 import { hasLargeMeta, inlineFits } from "../write/inline-data.ts";
 import { ensureRedundancy, StagedShards } from "../write/staged-shards.ts";
+import { withTrueDate } from "../write/true-date.ts";
 import { addParity } from "./add-parity.ts";
 import { bucketDirectoryTime, listBucketDirectories } from "./bucket-directories.ts";
 import { CommitAttempts } from "./commit-attempts.ts";
@@ -231,7 +234,7 @@ export class Pools implements Store {
     }
   }
 
-  async removeBucket(bucket: string, stamp?: Stamp): Promise<"gone" | "not-empty" | "in-use"> {
+  async removeBucket(bucket: string, stamp?: Stamp): Promise<"gone" | "not-empty" | "in-use" | ForeignFile> {
     if (await this.hasKeys(bucket)) return "not-empty";
 
     // Data of deleted versions are removed when the delete is settled. Readers do not keep an empty bucket alive.
@@ -248,7 +251,8 @@ export class Pools implements Store {
         await this.makeBucket(bucket, stamp === undefined ? undefined : stamp + 1n);
         await removeLeftoversBelow(set, bucket);
         this.leftovers.emit();
-        return "in-use";
+        const foreignFile = outcomes.map((one) => (one.ok ? null : one.error.detail["foreignFile"])).find(Boolean);
+        return typeof foreignFile === "string" ? { foreignFile } : "in-use";
       }
 
       const reasons = reasonsOf(outcomes.flatMap((o) => (o.ok ? [] : [o.error])));
@@ -427,7 +431,8 @@ export class Pools implements Store {
     return await this.chooser.choose(sets, path, { sizeBytes, home });
   }
 
-  async commit(request: CommitRequest): Promise<Committed | null> {
+  async commit(given: CommitRequest): Promise<Committed | null> {
+    const request = withTrueDate(given, (this.configuredSets[0] as ErasureSet).resources);
     const place = placeOf(this, request.bucket, request.key);
     const path = place instanceof Promise ? await place : place;
     const name = nameOf(path);
@@ -514,7 +519,8 @@ export class Pools implements Store {
 
   list(request: ListRequest): Promise<ListPage> {
     const { bucket, prefix, signal } = request;
-    const { activeSets, replayRemovals } = this;
+    const { replayRemovals } = this;
+    const activeSets = this.options.isReadOnly === true ? setsLeft(this.activeSets) : this.activeSets;
     const keys = { setsOf: (key: ObjectPath) => this.setsOf(key), activeSets, replayRemovals, bucket, prefix, signal };
     const page = this.tracked(whenDecided(this, null, () => pageOverPools(keys, request, listPage)));
     return this.hasSeveralPools ? namingOfflinePool(this.activeSets, page) : page;

@@ -13,7 +13,7 @@ import type { DriveSlot } from "../../storage/slot/drive-slot.ts";
 import type { BuiltNode } from "../build-node.ts";
 
 /** From now on the peers can ask for this node's samples. */
-export function openStatus(node: BuiltNode, replicator: Replicator): StatusCollector {
+export function openStatus(node: BuiltNode, replicator: Replicator, findings: Samplers["findings"]): StatusCollector {
   const { clock, maintenance } = node;
   return new StatusCollector({
     pools: node.pools,
@@ -25,12 +25,12 @@ export function openStatus(node: BuiltNode, replicator: Replicator): StatusColle
     nodes: node.peerNodes,
     endpoint: node.endpoint,
     build: BUILD,
-    samples: new NodeSamples(node.peers, clock, samplersOf(node)),
+    samples: new NodeSamples(node.peers, clock, { ...samplersOf(node), findings }),
     clock,
   });
 }
 
-function samplersOf({ options, facilities, store, maintenance, queues, clock }: BuiltNode): Samplers {
+function samplersOf({ options, facilities, store, maintenance, queues, clock }: BuiltNode): Omit<Samplers, "findings"> {
   const { native } = facilities.threads;
   const slots = store.localSlots;
   const isLoopback = /^(?:127\.|::1$|localhost$)/.test(options.address.host);

@@ -15,7 +15,7 @@ import { ObjectError } from "./errors.ts";
 import { checkBucketName } from "./names.ts";
 import type { QuotaLedger } from "./quota.ts";
 import type { Transforms } from "./transforms.ts";
-import type { ChecksumName } from "./types.ts";
+import type { ChecksumName, VersionCheck } from "./types.ts";
 import type { UserRights } from "./user-rights.ts";
 
 export interface ObjectContext {
@@ -35,10 +35,14 @@ export interface ObjectContext {
   readonly quotas: QuotaLedger;
   /** The checksum algorithm for uploads without a checksum. null if they get none. */
   readonly defaultChecksum: ChecksumName | null;
+  /** Whether versions under COMPLIANCE retention keep their data on the drives, out of the tiers. */
+  readonly complianceStaysLocal: boolean;
   /** Only in the context of one request: checks its permissions inside a change of a bucket's settings. */
   readonly confirm?: SettingsTarget["confirm"];
   /** Only in the context of one request: what its caller may do now. */
   readonly rights?: () => UserRights;
+  /** Only in the context of one request, and only if it has some: its verdicts that depend on a version. */
+  readonly versionChecks?: readonly VersionCheck[];
   /** Receives traces of this work. Default: none are made. */
   readonly spans?: SpanSink | undefined;
   /** Default: no entries are made. */

@@ -24,6 +24,7 @@ import {
 import { isPublicPolicy } from "../../iam/policy/public-policy.ts";
 import { type Accounts, isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "../../iam/principal.ts";
 import { ObjectError } from "../../object/context/errors.ts";
+import type { VersionCheck } from "../../object/context/types.ts";
 import type { RequestHeaders } from "../../object/context/user-rights.ts";
 import { TAGGING_KEY } from "../../object/context/version-info.ts";
 import { hasObjectLock } from "../../object/object-lock.ts";
@@ -39,6 +40,8 @@ export interface WantedAccess {
   readonly hasVersionAction?: boolean;
   /** An action that the operation implies. It needs no Allow, but a Deny of it counts. */
   readonly implies?: string;
+  /** Whether the action needs no Allow, so that only a Deny counts. */
+  readonly unlessDenied?: boolean;
   /** Whether a policy of the caller itself must spell out the action. `s3:*` could write such a bucket policy. */
   readonly needsName?: boolean;
   /** "" for the service. */
@@ -119,9 +122,14 @@ export class Access {
     return this.stored?.name === name ? Promise.resolve(this.stored) : this.facts.bucket(name);
   }
 
-  /** Throws AccessDenied, or NoSuchBucket to an anonymous caller if the bucket does not exist. */
-  async require(wanted: WantedAccess): Promise<void> {
-    if (!(await this.may(wanted))) throw denied();
+  /**
+   * Throws AccessDenied, or NoSuchBucket to an anonymous caller if the bucket does not exist. Returns the verdicts that
+   * count only for the version that they saw. They belong into the request's permit.
+   */
+  async require(...all: readonly WantedAccess[]): Promise<readonly VersionCheck[]> {
+    const checks: VersionCheck[] = [];
+    for (const wanted of all) if ((await this.verdict(wanted, checks)) !== "allow") throw denied();
+    return checks;
   }
 
   /** Whether `may` returns true for everything. */
@@ -135,12 +143,21 @@ export class Access {
     return canonicalId === ROOT_ACCOUNT_ID && this.facts.isSiteKey(accessKey);
   }
 
+  /** The key may be overwritten afterwards. To use its version, ask `require` or `mayUse`. */
   async may(wanted: WantedAccess): Promise<boolean> {
     return (await this.verdict(wanted)) === "allow";
   }
 
-  /** Looks up the bucket and, if policies or ACLs need it, the version. Then it decides. */
-  async verdict(wanted: WantedAccess): Promise<PolicyVerdict> {
+  /** Like `may`, for a version that the request has read already. */
+  async mayUse(wanted: WantedAccess, version: VersionAccess): Promise<boolean> {
+    return this.mayEverything || this.decide(wanted, await this.bucket(wanted.bucket), version) === "allow";
+  }
+
+  /**
+   * Looks up the bucket and, if policies or ACLs need it, the version. Then it decides. An Allow that depends on the
+   * version is added to `checks`.
+   */
+  async verdict(wanted: WantedAccess, checks?: VersionCheck[]): Promise<PolicyVerdict> {
     const { principal } = this;
     if (this.mayEverything || this.isSitePeer) return "allow";
 
@@ -149,11 +166,16 @@ export class Access {
     if (isThere && bucket === null && principal.kind === "anonymous") {
       throw new ObjectError("NoSuchBucket", "The specified bucket does not exist", { bucket: wanted.bucket });
     }
+    if (bucket === null || !this.dependsOnVersion(wanted, bucket)) return this.decide(wanted, bucket, null);
 
-    const needsVersion = bucket !== null && this.dependsOnVersion(wanted, bucket);
-    this.hasReadVersion ||= needsVersion;
-    const version = needsVersion ? await this.facts.version(wanted) : null;
-    return this.decide(wanted, bucket, version);
+    this.hasReadVersion = true;
+    const verdict = this.decide(wanted, bucket, await this.facts.version(wanted));
+    if (verdict === "allow") checks?.push(this.checkOf(wanted, bucket));
+    return verdict;
+  }
+
+  private checkOf(wanted: WantedAccess, bucket: Bucket): VersionCheck {
+    return versionCheck(wanted, (version) => this.decide(wanted, bucket, version) === "allow");
   }
 
   /**
@@ -166,11 +188,15 @@ export class Access {
     const subject = this.subjectOf(wanted, bucket, version);
     if (wanted.implies !== undefined && this.verdictOn(wanted.implies, wanted, subject) === "deny") return "deny";
 
+    // On MinIO a Deny of GetObjectVersion also covers the latest version.
+    const isPlainRead = wanted.anyOf[0] === "s3:GetObject" && !this.facts.needsVersionActions;
+    if (isPlainRead && this.verdictOn("s3:GetObjectVersion", wanted, subject) === "deny") return "deny";
+
     const actions =
       wanted.hasVersionAction === true && this.facts.needsVersionActions ? wanted.anyOf.slice(1) : wanted.anyOf;
     const verdicts = actions.map((action) => this.verdictOn(action, wanted, subject));
     if (verdicts.includes("deny")) return "deny";
-    if (verdicts.includes("allow")) return "allow";
+    if (verdicts.includes("allow") || wanted.unlessDenied === true) return "allow";
     return wanted.isForOwner === true && !this.isOwnersWithLists(subject) ? "allow" : "none";
   }
 
@@ -428,4 +454,19 @@ function namesOf({ kind, canonicalId, userName, parentUser }: Principal): readon
 
 export function denied(): WireError {
   return new WireError("AccessDenied", S3_ERRORS.AccessDenied.message);
+}
+
+/** Returns a check of the version that `wanted` names. */
+export function versionCheck(
+  { bucket, key, versionId }: Omit<WantedAccess, "anyOf">,
+  isAllowed: (version: VersionAccess | null) => boolean,
+): VersionCheck {
+  return {
+    bucket,
+    key,
+    versionId: versionId?.toLowerCase() || undefined,
+    require(version) {
+      if (!isAllowed(version)) throw denied();
+    },
+  };
 }

@@ -6,10 +6,11 @@
 import type { Bucket, Buckets } from "../../bucket/catalog.ts";
 import { Digest } from "../../codec/checksum.ts";
 import type { Codec } from "../../codec/native.ts";
-import type { Cancellation } from "../../core/cancellation.ts";
+import type { Cancellation, Revocable } from "../../core/cancellation.ts";
 import type { HeaderList, HttpResponder } from "../../http/response.ts";
 import type { HttpRequest } from "../../http/server.ts";
 import { findAgain, type Principal } from "../../iam/principal.ts";
+import { isRevoked } from "../../iam/principals.ts";
 import type { ObjectContext } from "../../object/context/context.ts";
 import type { Caller, Digests, RequestSource, Sender } from "../../object/context/types.ts";
 import type { NamedObjects } from "../../observe/served-request.ts";
@@ -49,7 +50,7 @@ export interface CallFacts {
   readonly commonHeaders: HeaderList;
 }
 
-export class RequestCall implements Call, PermitDeps {
+export class RequestCall implements Call, PermitDeps, Revocable {
   readonly response: HttpResponder;
   readonly bucket: string;
   readonly key: string;
@@ -58,7 +59,7 @@ export class RequestCall implements Call, PermitDeps {
   readonly form: PostedForm | null;
   readonly requestId: string;
   readonly commonHeaders: HeaderList;
-  readonly objects: ObjectContext;
+  private readonly context: ObjectContext;
   earlyResponse: EarlyResponse | null = null;
   /**
    * Parameters of a presigned URL by their lower-case names. null if the request is not presigned, because then only
@@ -85,11 +86,18 @@ export class RequestCall implements Call, PermitDeps {
     this.form = facts.form;
     this.requestId = facts.requestId;
     this.commonHeaders = facts.commonHeaders;
-    this.objects =
+    this.context =
       this.key === ""
         ? { ...deps.objects, confirm: (stored) => this.permit?.renew(stored), rights: () => rightsOf(this.access) }
         : deps.objects;
     this.hoisted = facts.identity.isPresigned ? withLowerNames(facts.query) : null;
+  }
+
+  get objects(): ObjectContext {
+    const versionChecks = this.permit?.versionChecks;
+    return versionChecks === undefined || versionChecks.length === 0
+      ? this.context
+      : { ...this.context, versionChecks };
   }
 
   get replication(): BucketReplicationApi {
@@ -126,15 +134,18 @@ export class RequestCall implements Call, PermitDeps {
 
   // ---- permissions at the time of the change
 
-  /** Records a check that has to hold when the change is made. The caller runs it for the first time. */
-  remember(check: Check, name?: string): void {
-    this.permit ??= new RequestPermit(this, this.knownAccess?.principal ?? this.identity.principal);
-    this.permit.add(check, name);
+  /** Records a check that has to hold when the change is made. `RequestPermit.runChecks` runs it for the first time. */
+  remember(check: Check): void {
+    this.ownPermit().add(check);
   }
 
-  async require(check: Check, name?: string): Promise<void> {
-    this.remember(check, name);
-    await check();
+  require(check: Check, name?: string): Promise<void> {
+    return this.ownPermit().require(check, name);
+  }
+
+  private ownPermit(): RequestPermit {
+    this.permit ??= new RequestPermit(this, this.knownAccess?.principal ?? this.identity.principal);
+    return this.permit;
   }
 
   async callerFor(check: Check): Promise<Caller> {
@@ -142,15 +153,10 @@ export class RequestCall implements Call, PermitDeps {
 
     const principal = this.presentPrincipal();
     const permit = new RequestPermit(this, principal);
-    permit.add(check);
 
     this.evaluateAs(principal, null);
-    await check();
+    await permit.require(check);
     return { accessKey: this.accessKey, signal: this.signal, source: this.source, permit };
-  }
-
-  bodyEnded(): void {
-    if (this.knownAccess?.hasReadVersion === true) this.permit?.expire();
   }
 
   get buckets(): Buckets {
@@ -164,6 +170,11 @@ export class RequestCall implements Call, PermitDeps {
     const present = findAgain(this.deps.auth.identities, found);
     if (present === null) throw denied();
     return present.principal;
+  }
+
+  isRevoked(): boolean {
+    const { identities, nowMs } = this.deps.auth;
+    return this.identity.found !== null && isRevoked(identities, this.identity.found, nowMs());
   }
 
   evaluateAs(principal: Principal, stored: Bucket | null): void {

@@ -11,6 +11,7 @@ import { modTimeMs } from "../../object/context/version-info.ts";
 import { openObject } from "../../object/get-object.ts";
 import { listObjects } from "../../object/list-objects.ts";
 import { denied } from "../auth/access.ts";
+import { accessOf } from "../auth/access-facts.ts";
 import { type Call, pausesOf } from "../call/call.ts";
 import { readDocument } from "../call/request-body.ts";
 import { mayList, onObject } from "../rights/authorize.ts";
@@ -37,6 +38,7 @@ export async function downloadArchive(call: Call): Promise<null> {
   const names = namesOf(form.get("names") ?? "");
 
   await bucketOf(call.objects, call.bucket);
+  await call.objects.transforms.zipMemory.acquire(SHARE_BYTES, call.signal.client);
   using archive = new Archive(call, prefix, form.get("filename") || call.bucket);
   for (const name of names) {
     if (name.endsWith("/")) await archive.addFolder(prefix + name);
@@ -82,19 +84,17 @@ class Archive implements Disposable {
   private readonly pause: () => Promise<void>;
   private readonly notes: string[] = [];
   private missing = 0;
-  private reservedBytes = 0;
+  private reservedBytes = SHARE_BYTES;
   private isFull = false;
   private wasDenied = false;
 
-  /** Throws SlowDownRead if other archives have taken all memory. */
+  /** Takes over one share of `zipMemory` from its caller. */
   constructor(
     private readonly call: Call,
     private readonly prefix: string,
     filename: string,
   ) {
     const encoded = encodeURIComponent(filename.slice(0, 200).toWellFormed()).replace(/['()*]/g, "_");
-    if (!this.reserve()) throw new WireError("SlowDownRead", "Too many archives are being downloaded.");
-
     const headers = [
       ["Content-Type", "application/zip"],
       ["Content-Disposition", `attachment; filename*=UTF-8''${encoded}.zip`],
@@ -130,7 +130,8 @@ class Archive implements Disposable {
     }
 
     await permit?.renew(); // a download can outlast the key that began it
-    if (!(await this.call.access.may({ ...onObject("s3:GetObject", bucket, key), headers: {} }))) return this.deny(key);
+    const reading = { ...onObject("s3:GetObject", bucket, key), headers: {} };
+    if (!(await this.call.access.may(reading))) return this.deny(key);
 
     await using opened = await openObject(objects, { bucket, key, conditions: {} }).catch(async (error: unknown) => {
       if (!(error instanceof ObjectError)) throw error;
@@ -142,6 +143,7 @@ class Archive implements Disposable {
     if (opened === null) return;
 
     const { inline, info } = opened;
+    if (!(await this.call.access.mayUse(reading, accessOf(info)))) return this.deny(key);
     recordRead(this.call, info);
 
     // Unpackers would take an object with such a key for a folder, and drop its content.

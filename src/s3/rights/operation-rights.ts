@@ -21,6 +21,17 @@ export function orElse(other: string): Rights {
 }
 
 /**
+ * Needs the row's action, and no Deny of `other` on the bucket. MinIO asks for the actions of the bucket policy where
+ * it has none of its own, so a Deny of these is how its policies keep a user from opening a bucket.
+ */
+export function unlessDenied(other: string): Rights {
+  return async (call, operation) => [
+    ...(await byAction(call, operation)),
+    { anyOf: [other], bucket: call.bucket, key: "", unlessDenied: true },
+  ];
+}
+
+/**
  * A listing of versions that also shows the lifecycle rules and hashes of tags. It is for those who may replicate to
  * the prefix, and whom no policy denies these two.
  */
@@ -100,7 +111,9 @@ export const toRetain: Rights = async (call, operation) =>
   (await requestsLock(call)) ? [] : [...onKey(call, operation, call.key), ...onBypass(call, call.key)];
 
 function onKey(call: Call, operation: Operation, key: string): WantedAccess[] {
-  const wanted = [onObject(operation.action, call.bucket, key, call.query.get("versionId"))];
+  // A write replaces the latest version, whichever the query names.
+  const versionId = operation.action === "s3:PutObject" ? "" : call.query.get("versionId");
+  const wanted = [onObject(operation.action, call.bucket, key, versionId)];
   if (operation.hasSource) {
     const source = copySourceOf(call);
     wanted.push(onObject("s3:GetObject", source.bucket, source.key, source.versionId ?? ""));

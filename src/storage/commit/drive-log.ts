@@ -4,8 +4,10 @@
  *
  * `.minio.sys/sherd/log/` holds the segments, the images and the checkpoint file. The marker is a file in
  * `.minio.sys/tmp`, which both sherd and MinIO clear at startup. A missing marker therefore means that another program
- * may have changed the directory tree.
+ * may have changed the directory tree. A second marker has the inode of `.minio.sys` in its name. If that does not
+ * match, the drive is a copy by file of a running server, whose log and tree are from different moments.
  */
+
 import { bad, good } from "../../core/fan-out.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { type Disk, Errno, Ignore, type Step, step } from "../../sys/disk.ts";
@@ -31,6 +33,7 @@ import type { CommitSink } from "./commit-sink.ts";
 import { KeyWrites } from "./key-writes.ts";
 import { LogRecovery } from "./log-recovery.ts";
 import { hadConcurrentOwners, TWO_OWNERS } from "./mixed-log.ts";
+import { StuckKeys } from "./stuck-keys.ts";
 
 export interface CommitLogSettings extends LogSize {
   /** Minimum interval in ms between attempts to write the log on a full or read-only drive. */
@@ -53,6 +56,7 @@ export const LOG_DEFAULTS: CommitLogSettings = {
   reservesSpace: true,
 };
 
+const INODE_MARKER = ".sherd-inode-";
 const IMAGE_BYTES_MAX = 256 * 1024;
 
 export interface DriveLogOptions {
@@ -65,6 +69,7 @@ export interface DriveLogOptions {
   readonly size: CommitLogSettings;
   /** Steps around each write. They fail with ESTALE if another process owns the drive (`drive-owners.ts`). */
   readonly guard: readonly Step[];
+  readonly isReadOnly: boolean;
   readonly changes: CommitSink | null;
   readonly warn: (message: string) => void;
 }
@@ -74,6 +79,7 @@ export class DriveLog {
   readonly memory: KeyMemory;
   readonly overlay: Overlay;
   readonly images: LogImages;
+  readonly stuck: StuckKeys;
   readonly log: CommitLog;
   readonly commits: KeyWrites;
   readonly apply: ApplyLog;
@@ -90,10 +96,12 @@ export class DriveLog {
     this.overlay = overlay;
     this.memory = memory;
     this.images = images;
+    const stuck = new StuckKeys({ files, overlay, images, clock });
+    this.stuck = stuck;
 
     const { retryMs = LOG_RETRY_MS, keysMax = Number.POSITIVE_INFINITY } = options.size;
     this.health = new LogHealth({ endpoint: files.endpoint, clock, retryMs, warn });
-    const reserve = options.size.reservesSpace ? this.newReserve() : null;
+    const reserve = options.size.reservesSpace && !options.isReadOnly ? this.newReserve() : null;
     this.reserve = reserve;
 
     const log = new CommitLog({
@@ -106,7 +114,7 @@ export class DriveLog {
       nextSequence: end.sequence + 1,
       mark,
       expedite: () => this.apply.expedite(),
-      keysFraction: () => Math.max(overlay.settledSize / keysMax, reserve?.backlogFraction ?? 0),
+      keysFraction: () => Math.max((overlay.settledSize - stuck.size) / keysMax, reserve?.backlogFraction ?? 0),
       isHeldByDoubt: () => overlay.oldest()?.doubt != null,
       onFull: reserve === null ? undefined : () => reserve.spend(),
     });
@@ -118,6 +126,7 @@ export class DriveLog {
       overlay,
       memory,
       images,
+      stuck,
       groupSync,
       guard: options.guard,
       note: noteFile,
@@ -142,6 +151,7 @@ export class DriveLog {
       gate: this.gate,
       health: this.health,
       reserve,
+      stuck,
       treeFull: () => this.apply.full,
       groupSync,
       changes,
@@ -171,6 +181,10 @@ export class DriveLog {
     return this.at.session;
   }
 
+  get isReadOnly(): boolean {
+    return this.options.isReadOnly;
+  }
+
   get hasGap(): boolean {
     return this.at.end.damage !== null;
   }
@@ -190,6 +204,11 @@ export class DriveLog {
     if (end.value.damage !== null) {
       drive.damagedAt = await drive.notedAt();
       drive.health.end(damagedLog(options.files.endpoint, end.value.damage));
+      return good(drive);
+    }
+
+    if (options.isReadOnly) {
+      drive.health.leave(new DriveError("ReadOnly", `${options.files.endpoint}: the server is read-only`));
       return good(drive);
     }
 
@@ -249,6 +268,7 @@ export class DriveLog {
     if (synced !== 0) return files.error("sync", synced);
 
     await this.reserve?.open();
+    this.apply.applyWhenIdle(); // finds the keys again that were stuck before the restart
     return null;
   }
 
@@ -361,7 +381,8 @@ async function openFiles(options: DriveLogOptions): Promise<DriveOutcome<Opened>
     step.removeTree(`${system}/sherd/undo`, Ignore.any), // left by versions without a commit log
   ]);
   // A full drive that never had a log opens read-only: `begin` creates the directory once it can.
-  if (error !== 0 && error !== Errno.ENOSPC) return bad(files.error("prepare the commit log", error));
+  if (error !== 0 && error !== Errno.ENOSPC && !options.isReadOnly)
+    return bad(files.error("prepare the commit log", error));
 
   const noteFile = new NoteFile(disk, `${directory}/checkpoint`, options.guard);
   const found = await noteFile.read();
@@ -417,9 +438,19 @@ async function replay(options: DriveLogOptions, opened: Opened): Promise<DriveOu
 
   const marker = await disk.run([step.stat(markerOf(files.root, note.session))], true);
   const isForeign = !note.isClean && marker.error !== 0;
-  await changes?.replayFrom(opened.isKnown && damage === null ? note.sequence + 1 : null);
+  const isCopy = !note.isClean && !isForeign && (await isCopied(files));
+  await changes?.replayFrom(opened.isKnown && damage === null && !isCopy ? note.sequence + 1 : null);
 
-  const recovery = new LogRecovery({ files, overlay, memory, images, changes, warn, isForeign });
+  const recovery = new LogRecovery({
+    files,
+    overlay,
+    memory,
+    images,
+    changes,
+    warn,
+    isForeign: isForeign || isCopy,
+    isCopy,
+  });
   const end = await readLog(disk, segments, note, (found) => recovery.take(found));
   if (typeof end === "number") {
     return bad(files.error("read the commit log (with sherd stopped, sherd drive repair keeps what can be read)", end));
@@ -431,7 +462,7 @@ async function replay(options: DriveLogOptions, opened: Opened): Promise<DriveOu
   }
   if (damage !== null || end.damage !== null) return good({ ...end, damage: damage ?? end.damage });
 
-  const failed = await recovery.finish();
+  const failed = await recovery.finish(options.isReadOnly);
   // The index may hold higher sequences than a log that starts over.
   return failed === null ? good({ ...end, sequence: Math.max(end.sequence, kept) }) : bad(failed);
 }
@@ -447,6 +478,7 @@ async function renewTmp({ files, disk, rng }: DriveLogOptions, session: string):
     step.rename(`${system}/tmp`, `${system}/tmp-old/${rng.uuid()}`, Ignore.enoent),
     step.mkdirPath(`${system}/tmp/.trash`, files.root),
     step.writeFile(markerOf(files.root, session), new Uint8Array(0)),
+    step.writeFile(`${system}/tmp/${await inodeMarkerOf(files)}`, new Uint8Array(0)),
     ...["multipart", "buckets", "config"].map((name) => step.mkdir(`${system}/${name}`, Ignore.eexist)),
   ]);
   return error;
@@ -454,4 +486,17 @@ async function renewTmp({ files, disk, rng }: DriveLogOptions, session: string):
 
 function markerOf(root: string, session: string): string {
   return `${root}/${SYSTEM_BUCKET}/tmp/.sherd-${session}`;
+}
+
+async function inodeMarkerOf({ disk, system }: DriveFiles): Promise<string> {
+  const facts = new BigUint64Array(new ArrayBuffer(32));
+  await disk.run([step.stat(system, new Uint8Array(facts.buffer))], true);
+  return `${INODE_MARKER}${facts[3]}`;
+}
+
+/** False also for the log of a release that made no such marker. */
+async function isCopied(files: DriveFiles): Promise<boolean> {
+  const entries = await files.readDirectory(`${files.system}/tmp`);
+  const marker = entries.ok ? entries.value.find(({ name }) => name.startsWith(INODE_MARKER)) : undefined;
+  return marker !== undefined && marker.name !== (await inodeMarkerOf(files));
 }

@@ -24,16 +24,22 @@ import { closeSystemFolder, hasOpenBuckets } from "./drive-modes.ts";
 import { type DriveOwners, inUse } from "./drive-owners.ts";
 import { inspectRoot, outerRefusal, type RemoteSlot, type Root, type SlotPlace, whyNot } from "./drive-root.ts";
 import { emptyFault, type Fault, mountAgain, type Permissions, type SlotFacts } from "./empty-slot.ts";
+import { fileSystemRefusal } from "./file-system.ts";
 import { type DriveFormat, type DriveVerdict, serializeFormat } from "./format.ts";
+import type { MountNotes } from "./mount-notes.ts";
 
 export interface DriveDeps extends Permissions {
   readonly rng: Rng;
   readonly clock: Clock;
   readonly syncs: GroupSyncs;
+  /** The drives are only read, with their commit logs replayed in memory. Default: false. */
+  readonly isReadOnly?: boolean | undefined;
   /** null = no other process can reach the drives. */
   readonly owners: DriveOwners | null;
   /** Finds out what a drive is on. Default: that stays unknown, and each drive counts as a disk of its own. */
   readonly identify?: ((disk: DriveDisk, path: string) => Promise<DriveIdentity>) | undefined;
+  /** Default: nothing is remembered outside of the drives. */
+  readonly mountNotes?: MountNotes | undefined;
   /** The levels that this process runs. Default: those of the build. */
   readonly levels?: VersionRange | undefined;
   readonly commitLog?: CommitLogSettings | undefined;
@@ -91,7 +97,7 @@ export function canRebuild(whole: number, size: number): boolean {
 export async function useDrive(deps: DriveDeps, root: Root, verdict: DriveVerdict, pool: PoolOfSlot): Promise<Used> {
   switch (verdict.kind) {
     case "accepted": {
-      const fault = await unmountedFault(deps, root, pool);
+      const fault = await unmountedFault(deps, root, verdict.format, pool);
       if (fault !== null) return unused(fault);
       return await open(deps, root, verdict.format, await isMarkedForRebuild(root.disk, root.path));
     }
@@ -112,7 +118,7 @@ export async function faultOf(
 ): Promise<Fault | null> {
   switch (verdict.kind) {
     case "accepted":
-      return await unmountedFault(deps, root, pool);
+      return await unmountedFault(deps, root, verdict.format, pool);
     case "heal":
       return await emptyFault(deps, root, pool);
     case "offline":
@@ -123,11 +129,20 @@ export async function faultOf(
 }
 
 /** A disk may have been mounted over a directory that was the drive before. That reappears when the disk is gone. */
-async function unmountedFault(deps: DriveDeps, { disk, path }: Root, pool: PoolOfSlot): Promise<Fault | null> {
-  const advice = mountAgain(pool);
-  if (advice === null || deps.allowRootDrive || deps.identify === undefined) return null;
+async function unmountedFault(
+  deps: DriveDeps,
+  root: Root,
+  format: DriveFormat,
+  pool: PoolOfSlot,
+): Promise<Fault | null> {
+  if (deps.allowRootDrive || deps.isReadOnly === true || deps.identify === undefined) return null;
 
-  const { record } = await deps.identify(disk, path);
+  const mountPoint = (await deps.mountNotes?.recall(root, format.driveId)) ?? null;
+  const ifNoted = `Mount its disk at ${mountPoint} again. If the drive was moved here, start once with --allow-root-drive.`;
+  const advice = mountAgain(pool) ?? (mountPoint === null ? null : ifNoted);
+  if (advice === null) return null;
+
+  const { record } = await deps.identify(root.disk, root.path);
   return record.isOnRoot ? { reason: "it is an older copy on the root file system", advice } : null;
 }
 
@@ -159,6 +174,8 @@ export function refusalText(
  * Adopts an empty drive. The rebuild mark is written first, because a formatted drive without it would count as intact.
  */
 async function takeReplacement(deps: DriveDeps, found: Root, format: DriveFormat, pool: PoolOfSlot): Promise<Used> {
+  if (deps.isReadOnly === true) return unused("it is empty or missing");
+
   const refusal = outerRefusal(found, format) ?? (await emptyFault(deps, found, pool));
   if (refusal !== null) return unused(refusal);
 
@@ -208,7 +225,7 @@ export function takeFormat(path: string, tmp: string): readonly Step[] {
 export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isReplaced: boolean): Promise<Used> {
   assert(root.device >= 0, "an opened drive was inspected");
 
-  const { rng, clock, syncs, owners, index, commitLog, warn } = deps;
+  const { rng, clock, syncs, owners, index, commitLog, warn, isReadOnly = false } = deps;
   const claim = await owners?.take(root.path); // only a folder that was just created is not ours yet
   if (typeof claim === "object") return unused(inUse(["it"], claim.heldBy));
 
@@ -220,20 +237,13 @@ export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isR
   const unknown = await unknownInLog(root.disk, root.path, commitLog ?? LOG_DEFAULTS);
   if (unknown !== null) return unused({ reason: unknown, advice: NEWER_LOG_ADVICE, isNewer: true });
 
-  await root.disk.run([step.unrelatedChildren(root.path)]); // makes the file system place buckets apart from each other
-  if (commitLog?.reservesSpace === true) await releaseStartSpace(root.disk, root.path);
-  const guard = (await owners?.mark(root.path)) ?? [];
-  if (typeof guard === "number") return unused(`its owner file cannot be written: ${await whyNot(root, guard)}`);
-
-  const stillOpen = await closeSystemFolder(root.disk, root.path);
-  if (stillOpen !== null) warn(stillOpen);
-  if (owners?.isTakeover(root.path) === true && (await detachLog(root.disk, root.path)) !== 0) {
-    return unused("its commit log, which another process may still write to, cannot be copied");
-  }
+  const guard = isReadOnly ? [] : await prepareForWrites(deps, root);
+  if (typeof guard === "string") return unused(guard);
 
   const identity = deps.identify === undefined ? null : await deps.identify(root.disk, root.path);
   const drive = await LocalDrive.open({
     guard,
+    isReadOnly,
     id: format.driveId,
     root: root.path,
     endpoint: root.endpoint,
@@ -256,5 +266,24 @@ export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isR
   await drive.value.remember();
   const isOpen = await hasOpenBuckets(root.disk, root.path);
   const record = identity?.record ?? null;
+  if (record !== null) await deps.mountNotes?.save(root, format.driveId, record);
   return { drive: drive.value, isReplaced, fault: null, record, device: root.device, hasOpenBuckets: isOpen };
+}
+
+/** Returns the steps that guard each write against another owner, or why the drive cannot be written. */
+async function prepareForWrites({ owners, commitLog, warn }: DriveDeps, root: Root): Promise<readonly Step[] | string> {
+  const unfit = await fileSystemRefusal(root);
+  if (unfit !== null) return unfit;
+
+  await root.disk.run([step.unrelatedChildren(root.path)]); // makes the file system place buckets apart from each other
+  if (commitLog?.reservesSpace === true) await releaseStartSpace(root.disk, root.path);
+  const guard = (await owners?.mark(root.path)) ?? [];
+  if (typeof guard === "number") return `its owner file cannot be written: ${await whyNot(root, guard)}`;
+
+  const stillOpen = await closeSystemFolder(root.disk, root.path);
+  if (stillOpen !== null) warn(stillOpen);
+  if (owners?.isTakeover(root.path) === true && (await detachLog(root.disk, root.path)) !== 0) {
+    return "its commit log, which another process may still write to, cannot be copied";
+  }
+  return guard;
 }

@@ -108,6 +108,7 @@ const COMMIT_LOG = {
   records: 640,
   syncs: 40,
   applied: 500,
+  stuck: 0,
   waiting: 140,
   checkpointAgeSeconds: 2.5,
   failures: 1,
