@@ -186,7 +186,7 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "credit-by-one-drive",
     file: OUTCOME,
-    find: "needsCredit(plan) ? plan.quorums.quorum : 1",
+    find: "needsCredit(plan) ? readQuorum(votes.length) : 1",
     replace: "1",
     test: "of two conditional removals that are both settled only one succeeds",
   },
