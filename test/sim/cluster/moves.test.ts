@@ -165,7 +165,7 @@ test("the source of a version on a tier stays if its copy was settled on too few
   }
   await timeOut();
 
-  expect(await time.finish(moved)).toContain("the copy is on too few drives");
+  expect(await time.finish(moved)).toContain("is on 2 of 3 needed drives");
   expect(await at.versionsByPool()).toEqual([1, 1]);
 });
 

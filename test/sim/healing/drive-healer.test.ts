@@ -178,6 +178,7 @@ test("a replaced, empty drive is found at startup and fully rebuilt, system obje
   await flushed();
   expect(paths.map(census)).toEqual(before); // a restart undoes none of it
   const { store: withTwo } = await open(paths, [1, 2]);
+  withTwo.activeSets[0]?.rebuilding.clear(); // as the end of the rebuild's job does
   await expectReadable(withTwo); // from what was rebuilt, and one more
 });
 

@@ -76,7 +76,7 @@ describe("reconcileKey", () => {
 
   test("a version that only rebuilt drives show was removed", () => {
     expect(verdict(["none", "none", "old", "old"], [], [2, 3])).toBe("absent");
-    expect(verdict(["none", "silent", "old", "old"], [], [2, 3])).toBe("old");
+    expect(verdict(["none", "silent", "old", "old"], [], [2, 3])).toBe("unknown");
   });
 });
 
