@@ -58,6 +58,7 @@ const IMAGES = {
 const CONSTANT_PARTS = {
   images: IMAGES,
   gate: { enter: () => true, leave: () => undefined, isKnown: () => true },
+  stuck: { hasAnyIn: () => false },
   changes: null,
   reserve: null,
   treeFull: () => null,
