@@ -19,6 +19,7 @@ export const SOUND: readonly string[] = [
   "2+2 fences=1 late=1",
   "2+2 fences=2 late=1 prompt=second",
   "2+2 fences=1 late=1 prompt=second forgets=1",
+  "2+2 fences=2 late=0 first=remove-if second=remove-if",
 
   // Six drives, with no late message.
   "3+3 fences=2 late=0 prompt=second",

@@ -65,11 +65,11 @@ inline takeBack() {
   fi
 }
 
-/* W5 committed: a drive has settled it. Resolvers settle every removal of a version that is gone, so one needs W. */
+/* W5 committed: a drive has settled it. Resolvers settle every removal of a version that is gone, so one needs half. */
 inline judgeCommitted() {
   settled = 0;
   for (i : 0 .. N - 1) { settled = settled + (seen[i].isThere && seen[i].past == HELD && !HAS_IN_DOUBT(R)) }
-  isCommitted = settled >= (WRITE.kind == REMOVE_IF && RULE(removal_needs_credit) -> QUORUM : 1)
+  isCommitted = settled >= (WRITE.kind == REMOVE_IF && RULE(removal_needs_credit) -> HALF : 1)
 }
 
 /* A drive that has settled the write, or something newer, cannot change its answer. */
