@@ -40,7 +40,12 @@ export function lockOfNewVersion(
   requested: RequestedLock,
 ): ReadonlyMap<string, string> {
   requireLockable(bucket, requested);
-  return lockMetadata(bucket.metadata.documents.objectLock, requested, ctx.clock.nowMs());
+  return lockMetadata(bucket.metadata.documents.objectLock, requested, retentionStartMs(ctx));
+}
+
+/** When a default retention begins, in ms since 1970. A clock that is far behind would end it early. */
+export function retentionStartMs({ clock, time }: ObjectContext): number {
+  return Math.max(clock.nowMs(), time.earliestDateMs ?? 0);
 }
 
 /** Throws if the client wants a lock and the bucket has no object lock. Called before the body is read. */

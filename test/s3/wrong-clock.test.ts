@@ -100,9 +100,15 @@ test("after a start with a fast clock, new keys get the true date, and versions 
 });
 
 test("a clock that is weeks behind makes no object older, until it is accepted", async () => {
-  await call("PUT", "/bucket");
+  await call("PUT", "/bucket", { headers: { "x-amz-bucket-object-lock-enabled": "true" } });
+  const rule = "<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>30</Days></DefaultRetention></Rule>";
+  const body = `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>${rule}</ObjectLockConfiguration>`;
+  await call("PUT", "/bucket", { query: "object-lock", body });
+
   await restart(-40);
   await call("PUT", "/bucket/a", { body: "x" });
+  const until = (await call("HEAD", "/bucket/a")).headers.get("x-amz-object-lock-retain-until-date");
+  expect(Math.round((Date.parse(until ?? "") - Date.now()) / DAY_MS)).toBe(30);
   expect((await call("GET", "/minio/admin/v3/sherd/summary")).text).toContain("sherd clock");
 
   expect((await sherd("clock", "--accept")).code).toBe(0);

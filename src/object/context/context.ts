@@ -24,7 +24,7 @@ export interface ObjectContext {
   readonly codec: Codec;
   readonly clock: Clock;
   /** The time by which versions expire and retention ends (core/cautious-time.ts). */
-  readonly time: Pick<Clock, "nowMs">;
+  readonly time: { nowMs(): number; readonly earliestDateMs?: number };
   readonly rng: Rng;
   readonly transforms: Transforms;
   /** "" if none is configured. */

@@ -3,6 +3,7 @@
  * The default checksum does not apply, and the bucket's default retention only where it cannot travel back (ADR 0078).
  */
 
+import { retentionStartMs } from "../object-lock.ts";
 import type { Bucket } from "../../bucket/catalog.ts";
 import {
   defaultRetention,
@@ -244,5 +245,5 @@ function metadataOf(
 function retentionOnArrival(ctx: ObjectContext, bucket: Bucket, { key, by, settings }: NewReplica): Retention | null {
   const bringsRetention = settings.retention.values.some((value) => value !== "");
   if (bringsRetention || by.sender?.kind !== "rule" || ctx.hooks.replicates(bucket, key)) return null;
-  return retentionOf(defaultRetention(bucket.metadata.documents.objectLock, ctx.clock.nowMs()));
+  return retentionOf(defaultRetention(bucket.metadata.documents.objectLock, retentionStartMs(ctx)));
 }
