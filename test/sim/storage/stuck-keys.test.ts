@@ -93,6 +93,14 @@ test("a plain file in the way loses no key, and the key's delete empties the log
   expect([await drive.flush(), drive.stuckText]).toEqual([true, null]);
 });
 
+test("a plain file is no bucket", async () => {
+  const { disk, drive } = await scene();
+  await disk.run([step.writeFile(`${ROOT}/photos`, new Uint8Array(1))]);
+
+  const refused = await drive.commit({ bucket: "photos", path: "key" }, put(10n, "x"), terms(10n));
+  expect(refused.ok ? "accepted" : refused.error.code).toBe("NotFound");
+});
+
 test("a record is dropped when its bucket is gone, but not when only the folder for temporary files is", async () => {
   const { disk, drive } = await scene();
   await write(drive, "key", 10n, "first");
