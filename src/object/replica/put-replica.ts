@@ -3,7 +3,6 @@
  * The default checksum does not apply, and the bucket's default retention only where it cannot travel back (ADR 0078).
  */
 
-import { retentionStartMs } from "../object-lock.ts";
 import type { Bucket } from "../../bucket/catalog.ts";
 import {
   defaultRetention,
@@ -37,6 +36,7 @@ import { userMetadata } from "../context/version-info.ts";
 import { displacingNull, requireVacant } from "../displace-null.ts";
 import { liftingExpiry, requireUnhidden } from "../lift-expiry.ts";
 import { beginUpload } from "../multipart.ts";
+import { retentionStartMs } from "../object-lock.ts";
 import { fullChecksum, NULL_VERSION, OBJECT_BYTES_MAX, requireConditions } from "../put-object.ts";
 import { beginWrite, VersionWrite } from "../write-version.ts";
 import {
