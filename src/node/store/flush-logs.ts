@@ -16,9 +16,10 @@ export function logFlusher({
 }: Pick<AssembledStore, "peers" | "localSlots">): () => Promise<string[]> {
   const flushOwn = async (): Promise<{ failures: string[] }> => {
     const each = localSlots.map(async ({ drive, endpoint }) => {
-      const left = drive === null ? null : await drive.applyAcknowledged();
-      if (left === 0) return [];
-      return [left === null ? `${endpoint} is offline` : `${endpoint} still has ${left} keys only in its commit log`];
+      if (drive === null) return [`${endpoint} is offline`];
+
+      const left = await drive.applyAcknowledged();
+      return left === 0 ? [] : [drive.stuckText ?? `${endpoint} still has ${left} keys only in its commit log`];
     });
     return { failures: (await Promise.all(each)).flat() };
   };

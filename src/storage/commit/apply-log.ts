@@ -7,7 +7,7 @@
  * A pass runs when records are old enough and the drive is idle, when the log fills up, and on `drain`. Only one pass
  * runs at a time.
  *
- * A record leaves the log only when it is in the directory tree, or its bucket is gone. If the tree refuses one path,
+ * A record leaves the log only when it is in the directory tree, or with its bucket. If the tree refuses one path,
  * that key is stuck (`stuck-keys.ts`) and the others go on.
  */
 

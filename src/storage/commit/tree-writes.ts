@@ -16,7 +16,7 @@ const NO_FILE: readonly number[] = [Errno.ENOENT, Errno.ENOTDIR, Errno.EISDIR, E
 const ROOMY_BYTES = 1024 * 1024 * 1024;
 const ROOMY_INODES = 10_000;
 
-/** The errno of each entry that is not in the directory tree, and whose bucket exists. */
+/** The errno of each entry that is not in the directory tree. */
 export type Unwritten = ReadonlyMap<OverlayEntry, number>;
 
 export class TreeWrites {
@@ -43,14 +43,8 @@ export class TreeWrites {
       if (written.value !== 0) unwritten.set(entry, written.value);
     }
 
-    for (const [entry, errno] of unwritten) {
-      const isAbsence = errno === Errno.ENOENT || errno === Errno.ENOTDIR;
-      if (!isAbsence || !(await this.isGone(entry.key.bucket))) continue;
-
-      // Somebody has removed the bucket's folder. Further commits must notice that, or they would be dropped too.
-      this.parts.gate.forget(entry.key.bucket);
-      unwritten.delete(entry);
-    }
+    // The bucket's folder may be missing. The next commit looks for it, so that no more keys get stuck.
+    for (const { key } of unwritten.keys()) this.parts.gate.forget(key.bucket);
     return good(unwritten);
   }
 
@@ -75,18 +69,6 @@ export class TreeWrites {
 
     const { freeBytes, freeInodes, totalInodes } = space.value;
     return freeBytes >= ROOMY_BYTES && (totalInodes === 0 || freeInodes >= ROOMY_INODES);
-  }
-
-  /** True only if the drive is there and the bucket is not. A key's own ENOENT may mean that its name is refused. */
-  private async isGone(bucket: string): Promise<boolean> {
-    const { files } = this.parts;
-    const present = step.stat(files.system);
-    const { error, results } = await files.disk.run([
-      present,
-      step.stat(files.bucketDirectory(bucket), undefined, Ignore.enoent),
-      present,
-    ]);
-    return error === 0 && results[1] === -Errno.ENOENT;
   }
 
   /** Handles the removals, and the images that are inside segments. */

@@ -101,7 +101,7 @@ test("a plain file is no bucket", async () => {
   expect(refused.ok ? "accepted" : refused.error.code).toBe("NotFound");
 });
 
-test("a record is dropped when its bucket is gone, but not when only the folder for temporary files is", async () => {
+test("a record outlasts the folder for temporary files, and that of its bucket", async () => {
   const { disk, drive } = await scene();
   await write(drive, "key", 10n, "first");
   await drive.flush();
@@ -111,8 +111,12 @@ test("a record is dropped when its bucket is gone, but not when only the folder 
 
   await write(drive, "other", 12n, "x");
   disk.discard(`${ROOT}/bucket`);
-  expect(await drive.flush()).toBe(true);
-  expect((await drive.commit(keyOf("later"), put(13n, "x"), terms(13n))).ok).toBe(false);
+  expect(await drive.flush()).toBe(false);
+  const refused = await drive.commit(keyOf("later"), put(13n, "x"), terms(13n));
+  expect(refused.ok ? "accepted" : refused.error.code).toBe("NotFound");
+
+  must(await drive.makeBucket("bucket"));
+  expect([await drive.flush(), await tagAt(drive, "other")]).toEqual([true, "x"]);
 });
 
 test("stuck keys that filled half of the log leave it room", async () => {
