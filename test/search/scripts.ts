@@ -110,6 +110,11 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     remove drive=1 commit1=..xx rollBack1=.x.. commit2=hhhh
     resolve rest=...x
     resume pick=1`,
+  "a commit that arrives after its roll-forward is not part of a fast quorum": `3+2
+    put rest=..x..
+    remove-if commit1=hx..x
+    remove-if commit1=x....
+    resolve fence1=.x..x`,
 
   // ---- conditions
 

@@ -10,6 +10,7 @@ import {
   type NewDirectory,
   nameOf,
   type ObjectPath,
+  UNKNOWN_BASIS,
 } from "../drive/drive.ts";
 import type { BucketGate } from "../log/bucket-gate.ts";
 import type { Placed, Recorded } from "../log/commit-log.ts";
@@ -82,7 +83,7 @@ export class PendingCommit {
     if (entry.image !== null && applied.single === null && applied.meta !== null && !record.heals) {
       images.keep(entry.image, applied.meta, known?.image ?? null);
     }
-    memory.accept(name, record.stamp);
+    memory.accept(name, record.stamp, record.basis === UNKNOWN_BASIS);
     changes?.changed(placed.sequence, record.key, applied.parsed, record.stamp);
   }
 }

@@ -276,6 +276,13 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     test: "a roll-forward leaves a precommit also if F is W",
   },
   {
+    name: "forwarded-is-duplicate",
+    file: MEMORY,
+    find: " && stamp > memory.forwarded",
+    replace: "",
+    test: "arrives after its roll-forward",
+  },
+  {
     name: "doubt-keeps-version",
     file: OUTCOME,
     find: "versionIdsOf(settledOf(state))",
