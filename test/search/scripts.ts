@@ -290,6 +290,12 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     remove-plainly settle1=...x
     replace
     put clock=-1 commit1=.h..`,
+  "a rebuilt drive does not vote against a removal that its predecessor had": `4+2
+    put
+    remove commit1=....xx
+    replace
+    heal
+    crash drive=1`,
   "a put that a lost drive may have had is rolled forward, not only settled": `3+3
     replace drive=3
     put

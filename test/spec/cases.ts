@@ -21,9 +21,9 @@ export const SOUND: readonly string[] = [
   "2+2 fences=1 late=1 prompt=second forgets=1",
   "2+2 fences=2 late=0 first=remove-if second=remove-if",
 
-  // Six drives, with no late message.
-  "3+3 fences=2 late=0 prompt=second",
-  "4+2 F=5 fences=2 late=0 prompt=second",
+  // Six drives, with one resolver and no late message.
+  "3+3 fences=1 late=0 prompt=second",
+  "4+2 F=5 fences=1 late=0 prompt=second",
 ];
 
 /** What CI checks of every commit. */

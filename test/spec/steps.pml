@@ -44,14 +44,11 @@ inline hear() {
   }
 }
 
-/* A promise matters to a slow round only as evidence of a removal. */
+/* Promises do not matter to a slow round. */
 inline beginSlowRound(name) {
   slowLeft = 0;
   slowRound = name;
-  for (i : 0 .. N - 1) {
-    found = writes[0].kind >= REMOVE_IF || writes[1].kind >= REMOVE_IF;
-    R.promised = (found -> (R.promised >= writes[1].stamp -> writes[1].stamp : (R.promised >= STAMP(0)) * STAMP(0)) : 0)
-  }
+  for (i : 0 .. N - 1) { R.promised = 0 }
 
   c_code {
     for (int n = 0; n < DRIVES; n++) if (seen[n].isThere) now.drives[n].slow = seen[n];

@@ -283,6 +283,13 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     test: "arrives after its roll-forward",
   },
   {
+    name: "low-promise-is-against",
+    file: DOUBTS,
+    find: 'removed.length > 0 ? "absent"',
+    replace: 'removed.length > 0 && state.promised >= stamp ? "absent"',
+    test: "a rebuilt drive does not vote",
+  },
+  {
     name: "doubt-keeps-version",
     file: OUTCOME,
     find: "versionIdsOf(settledOf(state))",

@@ -98,7 +98,7 @@ describe("evidenceOf", () => {
     ["the version before", putIt, held(old, 0n), "not"],
     ["nothing, and a later stamp", putIt, held(null, 30n), "not"],
     ["nothing, of a removal", removed, { ...held(null, 0n), promised: removed.stamp }, "absent"],
-    ["nothing and no promise, of a removal", removed, held(null, 0n), "not"],
+    ["nothing and no promise, of a removal", removed, held(null, 0n), "absent"],
     [
       "nothing, of a removal, by a drive that lacks keys",
       removed,
