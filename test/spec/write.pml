@@ -76,6 +76,7 @@ inline judgeCommitted() {
 #define IS_FINAL (seen[i].isThere && SETTLED_STAMP(R) >= WRITE.stamp)
 #define IS_WITNESS (IS_FINAL || (RULE(witnesses_are_fenced) -> seen[i].isFenced : seen[i].isThere))
 #define KEEPS(meta) (meta != 0 && VERSION(meta) < WRITE.stamp)
+#define IS_KEEPER (!IS_REMOVAL || drives[i].commits[w].hadVersion || KEEPS(R.meta) || KEEPS(SETTLED_META(R)))
 
 /* W6 short: it has had neither F drives nor W precommits. A drive that lacks the version is not against its removal. */
 inline judgeShort(countsAll) {
@@ -83,8 +84,7 @@ inline judgeShort(countsAll) {
   notPrecommitted = 0;
   for (i : 0 .. N - 1) {
     found = IS_FINAL || (countsAll && IS_WITNESS);
-    own = !IS_REMOVAL || drives[i].commits[w].hadVersion || KEEPS(R.meta) || KEEPS(SETTLED_META(R));
-    own = found && seen[i].past == NEVER && (own || !RULE(only_keepers_are_against));
+    own = found && seen[i].past == NEVER && (IS_KEEPER || !RULE(only_keepers_are_against));
 
     notFast = notFast + (own || VOTE == REFUSED);
     found = found && (seen[i].past == UNDONE || (HAS_IN_DOUBT(R) && R.doubt != PRECOMMITTED));
@@ -102,7 +102,8 @@ inline judgeGone() {
   own = 0;
   holders = N;
   for (i : 0 .. N - 1) {
-    found = IS_WITNESS && !HAS_IN_DOUBT(R) && (seen[i].isFenced || seen[i].past == NEVER || !RULE(late_settle_is_not_clean));
+    found = seen[i].isFenced || (seen[i].past == NEVER && IS_KEEPER) || !RULE(late_settle_is_not_clean);
+    found = found && IS_WITNESS && !HAS_IN_DOUBT(R);
     own = own + found;
     isAble = SETTLED_META(R) != 0 || (R.meta != 0 && !RULE(doubt_keeps_nothing));
     holders = holders - (found && (!IS_REMOVAL || isAble))
