@@ -110,6 +110,11 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     remove drive=1 commit1=..xx rollBack1=.x.. commit2=hhhh
     resolve rest=...x
     resume pick=1`,
+  "a removal is not gone because of drives that got its id only later": `4+2
+    put rest=....xx
+    remove-if commit1=xxt... fence1=....hh
+    resolve rest=..x...
+    put`,
   "a commit that arrives after its roll-forward is not part of a fast quorum": `3+2
     put rest=..x..
     remove-if commit1=hx..x
@@ -296,6 +301,12 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     replace
     heal
     crash drive=1`,
+  "a removal does not wait for drives that were healed after it": `3+3
+    put rest=....xx
+    remove commit1=.hhhxx
+    replace
+    heal read1=..h...
+    resume pick=1 commit1=x.....`,
   "a put that a lost drive may have had is rolled forward, not only settled": `3+3
     replace drive=3
     put

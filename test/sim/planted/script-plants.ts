@@ -172,7 +172,7 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "resolver-undoes-unsure",
     file: RESOLVE,
-    find: 'if (holders + votes.not.length + lost < set.size) return "waiting";',
+    find: 'if (holders + votes.not.length + votes.inconclusive.length < set.size) return "waiting";',
     replace: "",
     test: "a resolver does not roll back what silent drives may have completed",
   },
@@ -193,8 +193,8 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "final-is-clean",
     file: OUTCOME,
-    find: '(isFenced ? !isInDoubt : past === "never")',
-    replace: "!isInDoubt",
+    find: "(one.isFenced ? !one.isInDoubt : isAgainst(proposal, one))",
+    replace: "!one.isInDoubt",
     test: "a removal is not gone if a later resolver has settled it",
   },
   {
@@ -288,6 +288,27 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     find: 'removed.length > 0 ? "absent"',
     replace: 'removed.length > 0 && state.promised >= stamp ? "absent"',
     test: "a rebuilt drive does not vote",
+  },
+  {
+    name: "rewritten-is-clean",
+    file: OUTCOME,
+    find: "!one.isInDoubt : isAgainst(proposal, one)",
+    replace: '!one.isInDoubt : one.past === "never"',
+    test: "got its id only later",
+  },
+  {
+    name: "healed-is-target",
+    file: DOUBTS,
+    find: " || state.stamp > stamp",
+    replace: "",
+    test: "healed after it",
+  },
+  {
+    name: "healed-is-lost",
+    file: RESOLVE,
+    find: "!wasHealedAgainst(resolving, position)",
+    replace: "true",
+    test: "healed after it",
   },
   {
     name: "doubt-keeps-version",
