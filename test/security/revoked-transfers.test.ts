@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { AdminClient, type AdminOptions } from "../s3/admin-client.ts";
 import { KEYS, requestOf, type S3Server, startServer } from "../s3/server.ts";
+import { waitFor } from "../wait-for.ts";
 
 const SECRET = "secret-of-a-user";
 /** More than the buffers of a connection take. */
@@ -62,7 +63,10 @@ test.each(REVOCATIONS)("transfers end with their key: %s", async (user, method, 
   expect(String(await once(upload, "data"))).toStartWith("HTTP/1.1 403");
   upload.destroy();
 
-  // The same look has ended the download.
-  await new Promise((closed) => download.once("close", closed).resume());
+  // A flow keeps the socket until its loan ends, so a client that reads at once might still get the rest.
+  await waitFor("the download to be reset", () => {
+    download.write("\r\n");
+    return download.destroyed;
+  });
   expect(download.bytesRead).toBeLessThan(LARGE.length);
 });
