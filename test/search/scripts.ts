@@ -307,6 +307,11 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     replace
     heal read1=..h...
     resume pick=1 commit1=x.....`,
+  "a removal does not stay for a lost drive if its version has been tagged since": `3+2
+    put
+    remove-plainly rest=...x. commit1=.xxx. commit2=..x.t fence1=..hhh
+    tag-several
+    replace drive=2`,
   "a put that a lost drive may have had is rolled forward, not only settled": `3+3
     replace drive=3
     put

@@ -16,15 +16,14 @@ import { callDrives } from "../set/write-to-drives.ts";
 import { isBasisIntact } from "./basis.ts";
 import {
   canApply,
-  changeOf,
   doubtCopies,
   doubtQuorum,
   type Evidence,
   evidenceOf,
   hasAllBefore,
   hasRival,
-  keepsVersion,
   mayRollForward,
+  refutesRemoval,
   removedBy,
   writeStampsBefore,
 } from "./doubts.ts";
@@ -177,10 +176,11 @@ async function act(set: ErasureSet, resolving: Resolving, votes: Votes): Promise
   if (targets !== null) return await rollForward(set, resolving, votes, targets);
   if (verdict === "short" || writer?.isShort === true) return await rollBack(set, resolving);
 
-  if (holders + votes.not.length + votes.inconclusive.length < set.size) return "waiting";
+  const lost = votes.inconclusive.length;
+  if (holders + votes.not.length + lost < set.size) return "waiting";
 
-  const lost = votes.inconclusive.filter((position) => !wasHealedAgainst(resolving, position)).length;
-  if (holders + lost < quorum || holders < doubtCopies(doubt, set.size, set.dataShards)) {
+  const isRefuted = resolving.responses.some((one) => one.ok && refutesRemoval(one.value.state, doubt));
+  if (isRefuted || holders + lost < quorum || holders < doubtCopies(doubt, set.size, set.dataShards)) {
     return await rollBack(set, resolving);
   }
 
@@ -189,12 +189,6 @@ async function act(set: ErasureSet, resolving: Resolving, votes: Votes): Promise
   if (!(await precommit(set, resolving, acceptors.length))) return "waiting";
   set.hints?.addHint({ key: resolving.key, ...summaryOf(doubt) }, votes.not, true);
   return "settled";
-}
-
-/** True if a replaced drive has got the version that is being removed. The heal had found the removal nowhere then. */
-function wasHealedAgainst({ responses, doubt }: Resolving, position: number): boolean {
-  const response = responses[position];
-  return response?.ok === true && keepsVersion(response.value.state, new Set(changeOf(doubt).removed), doubt.stamp);
 }
 
 /** An offline or hung drive keeps the operation in doubt, and a later resolver rolls it back there. */

@@ -172,7 +172,7 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "resolver-undoes-unsure",
     file: RESOLVE,
-    find: 'if (holders + votes.not.length + votes.inconclusive.length < set.size) return "waiting";',
+    find: 'if (holders + votes.not.length + lost < set.size) return "waiting";',
     replace: "",
     test: "a resolver does not roll back what silent drives may have completed",
   },
@@ -305,10 +305,17 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   },
   {
     name: "healed-is-lost",
-    file: RESOLVE,
-    find: "!wasHealedAgainst(resolving, position)",
-    replace: "true",
+    file: DOUBTS,
+    find: "state.isIncomplete === true || changedAt",
+    replace: "changedAt",
     test: "healed after it",
+  },
+  {
+    name: "tagged-is-lost",
+    file: DOUBTS,
+    find: " || changedAt(version) > doubt.stamp",
+    replace: "",
+    test: "has been tagged since",
   },
   {
     name: "doubt-keeps-version",
