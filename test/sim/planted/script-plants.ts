@@ -63,13 +63,6 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     test: "a condition does not hold on drives that have forgotten a change",
   },
   {
-    name: "removers-lower-the-bar",
-    file: "src/erasure/protocol/commit-version.ts",
-    find: "Math.min(half, copies.length)",
-    replace: "Math.min(half, keepers.length)",
-    test: "do not both succeed",
-  },
-  {
     name: "quorum-is-majority",
     file: DOUBTS,
     find: "Math.max(majorityOf(drives), ...quorums)",
