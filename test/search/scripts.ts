@@ -312,6 +312,11 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     remove-plainly rest=...x. commit1=.xxx. commit2=..x.t fence1=..hhh
     tag-several
     replace drive=2`,
+  "a frozen writer does not take its write back from a drive that has been replaced": `4+2
+    put rest=....xx
+    remove-plainly commit1=hx....
+    resolve rest=..x...
+    replace drive=3`,
   "a put that a lost drive may have had is rolled forward, not only settled": `3+3
     replace drive=3
     put

@@ -311,6 +311,13 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     test: "has been tagged since",
   },
   {
+    name: "old-rollback-counts",
+    file: "src/erasure/protocol/commit-version.ts",
+    find: " && set.clock.elapsedMs() - proposal.sentMs < EVIDENCE_MS",
+    replace: "",
+    test: "does not take its write back",
+  },
+  {
     name: "doubt-keeps-version",
     file: OUTCOME,
     find: "versionIdsOf(settledOf(state))",
