@@ -91,7 +91,7 @@ export class Semaphore {
 
     for (const { preempt, request } of whoGivesBack(this, this.heldBy, waiters)) {
       if (preempt !== undefined) preempt();
-      else request?.cutOff("the server was waiting for it while other requests needed what it held");
+      else request?.cutOff("it took long while other requests needed what it held");
     }
   }
 

@@ -339,6 +339,7 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
   private accessKey = "";
   private knownClient: Client | null = null;
   private signer: Revocable | null = null;
+  private isCutOff = false;
   waitedMs = 0;
   private quietMs = 0;
   /** Whether it has ever waited for its client at two looks in a row. */
@@ -406,17 +407,18 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
   }
 
   cutOff(why: string): void {
-    if (this.response.isOver || this.waitedMs === 0) return;
+    if (this.response.isOver || this.isCutOff) return;
 
-    this.waitedMs = 0; // it may hold units of several pools
+    this.isCutOff = true; // it may hold units of several pools
+    this.waitedMs = 0;
     this.options.cutOff(this.client, why);
     this.abort(new HttpError("BodyTimeout", why));
   }
 
-  /** The handler gets the error from the body and responds, unless it has begun to. */
+  /** The handler gets the error from the body and responds, unless it has begun to, or has the whole body. */
   private abort(error: HttpError): void {
-    if (this.response.headSent) this.connection.close();
-    else this.content?.fail(error);
+    if (this.response.headSent || this.content?.isComplete !== false) this.connection.close();
+    else this.content.fail(error);
   }
 
   holds(bytes: number): void {

@@ -141,3 +141,28 @@ test.each<[string, Request, number]>([
   await attack(request, count, Number.POSITIVE_INFINITY);
   await succeeds(request);
 });
+
+test("queries that keep the server busy give their decoders back", async () => {
+  // A busy query gives back only what its user has more than the waiting one, so the pool needs several decoders.
+  await s3.restart(undefined, { SHERD_MEMLIMIT: "4GiB" });
+
+  const frame = zstdCompressSync(Buffer.alloc(32 * MIB, "a\n"));
+  await s3.call("PUT", "/room/endless", { body: Buffer.concat(new Array<Buffer>(1_000).fill(frame)) });
+  await s3.call("PUT", "/room/short", { body: zstdCompressSync("a\n") });
+
+  const body =
+    "<SelectObjectContentRequest><Expression>select count(*) from S3Object</Expression>" +
+    "<ExpressionType>SQL</ExpressionType><OutputSerialization><CSV/></OutputSerialization>" +
+    "<InputSerialization><CompressionType>ZSTD</CompressionType><CSV/></InputSerialization>" +
+    "</SelectObjectContentRequest>";
+  const query = { method: "POST", query: "select&select-type=2", body };
+
+  await attack({ ...query, path: "/room/endless" }, 4, Number.POSITIVE_INFINITY);
+
+  // The first honest queries may come before the others have their decoders.
+  const cutOff = s3.logged(/it took long/);
+  await waitFor("a hostile query to be ended", async () => {
+    expect((await s3.call("POST", "/room/short", query)).text).toContain("End");
+    return Bun.peek.status(cutOff) === "fulfilled";
+  });
+});
