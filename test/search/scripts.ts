@@ -174,6 +174,19 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     tag pick=1 rest=x...
     resolve
     resume pick=1`,
+  "a read does not combine a drive that missed a marker with one that was behind when it lost it": `2+1
+    put
+    mark rest=..x
+    get read1=.h.
+    put rest=.x.
+    remove-if drive=1 settle1=.f.`,
+  "a read does not combine a drive that missed a marker with one on which its removal was rolled forward": `2+1
+    put
+    mark rest=..x
+    get read1=.h.
+    put rest=.x.
+    remove-if drive=1 commit1=.hh
+    resolve rest=..x settle1=.f.`,
   "a reader does not take W holders for a commit if F is greater": `3+2
     put
     put commit1=...xx rollBack1=hhh..

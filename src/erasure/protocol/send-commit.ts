@@ -137,11 +137,16 @@ function termsFor(set: ErasureSet, { plan, terms }: Proposal, position: number, 
 
   // Another node may have changed a drive that was not read. On a single node none can.
   const state = reading.states[position];
-  if (state === undefined) return set.isShared ? null : terms;
+  if (state === undefined) return set.isShared ? null : { ...terms, isBehind: isRemoval(plan) };
 
   // An operation that can never commit is replaced together with the state before it.
   const prior = state.prev !== null && reading.rolledBack.has(state.stamp) ? state.prev.stamp : state.stamp;
-  return { ...terms, prior, promised: reading.isGuess === true ? null : state.promised };
+  const promised = reading.isGuess === true ? null : state.promised;
+
+  // R3. Drive 1 has missed a delete marker, and responds to a reader. The version below the marker is overwritten
+  // without drive 2. The marker is removed from drive 2, which responds then. Both show a version that no GET could see.
+  const isBehind = isRemoval(plan) && reading.merged.differing.includes(position);
+  return { ...terms, prior, promised, isBehind };
 }
 
 /** The error for a drive whose late writes have reached its memory limit. */

@@ -25,7 +25,7 @@ import type { LogImages } from "../log/log-images.ts";
 import type { Overlay, OverlayEntry } from "../log/overlay.ts";
 import { stampOf } from "../xl-meta/xl-meta.ts";
 
-/** Half as many rollbacks take far longer than any read. */
+/** Half as many steps back take far longer than any read. */
 const RESTORED_MAX = 8192;
 const RECENT_MAX = 64;
 const RECENT_BYTES_MAX = 16 * 1024;
@@ -61,8 +61,8 @@ export class KeyReads {
   /** Per-key locks, held while a key is changed. */
   protected readonly locks = processLocks();
   private readonly recent = new RecentReads();
-  /** Keys that a resolver has rolled back: true until their next write is settled. */
-  protected readonly restored = new Generations<boolean>(RESTORED_MAX);
+  /** The stamps at which keys have gone back to an older state; null = a later change has been settled. */
+  protected readonly restored = new Generations<Stamp | null>(RESTORED_MAX);
 
   constructor(protected readonly parts: KeyReadsParts) {}
 
@@ -189,7 +189,7 @@ export class KeyReads {
   }
 
   protected isRestored(name: string): boolean {
-    return this.restored.size > 0 && this.restored.peek(name) === true;
+    return this.restored.size > 0 && this.restored.peek(name) != null;
   }
 
   /** Waits until an entry's data is in place. Returns the error if it is not, else null. */

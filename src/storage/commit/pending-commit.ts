@@ -112,7 +112,7 @@ export class QuickCommit extends PendingCommit implements Recorded {
 /** A change that the drive has decided to accept. */
 export interface Acceptance {
   readonly state: KeyState;
-  readonly terms: Pick<CommitTerms, "stamp" | "fastQuorum" | "basis">;
+  readonly terms: Pick<CommitTerms, "stamp" | "fastQuorum" | "basis" | "isBehind">;
   readonly stored: Pick<CommitRecord, "image" | "prev">;
   readonly applied: Applied;
   readonly newDirs: readonly NewDirectory[];

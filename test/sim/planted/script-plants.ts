@@ -205,6 +205,20 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     test: "on which it was rolled back",
   },
   {
+    name: "removal-ignores-drives-behind",
+    file: "src/erasure/protocol/send-commit.ts",
+    find: "isRemoval(plan) && reading.merged.differing.includes(position)",
+    replace: "false",
+    test: "one that was behind when it lost it",
+  },
+  {
+    name: "forwarded-removal-is-not-behind",
+    file: "src/storage/commit/key-writes.ts",
+    find: "isBehind: isDelete(change)",
+    replace: "isBehind: false",
+    test: "one on which its removal was rolled forward",
+  },
+  {
     name: "old-responses-count",
     file: "src/erasure/protocol/send-commit.ts",
     find: 'counted === "committed" && isOld',

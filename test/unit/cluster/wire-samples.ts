@@ -69,6 +69,7 @@ const PATCH = {
   metaSys: new Map([["sys", DATA]]),
 } as const;
 const TERMS = { stamp: 9n, prior: null, settles: [], overDamage: true, fastQuorum: 3, basis: 7 };
+const BEHIND = { ...TERMS, isBehind: true };
 const ACCEPTED = { accepted: true };
 const refused = (reason: string): object => ({ accepted: false, reason, stamp: 8n });
 
@@ -93,6 +94,7 @@ const VARIANTS: readonly Sample[] = [
   ),
   commit("delete-version", { kind: "delete-version", versionId: "null" }, refused("missing")),
   commit("delete-versions", { kind: "delete-versions", versionIds: ["null"] }, refused("stale")),
+  ["commit behind", "commit", [KEY, { kind: "delete-version", versionId: "null" }, BEHIND], ACCEPTED],
   commit("patch", PATCH, refused("doubt")),
   commit("patch-versions", { kind: "patch-versions", patches: [PATCH] }, ACCEPTED),
   ["read settled", "read", [KEY], { meta: null, stamp: 1n, prev: null, promised: 2n, isIncomplete: true }],
