@@ -90,6 +90,8 @@ class Author {
   private readonly skewShare: number;
   /** One writer is stalled for most of the run, and the others have few faults besides partitions. */
   private readonly hasVictim: boolean;
+  /** One reader hears some drives before the other turns, and some after them. */
+  private readonly hasSlowReader: boolean;
 
   private style: Style = "plain";
 
@@ -109,6 +111,7 @@ class Author {
     this.replaces = sizeOf(this.shape) >= 4 && this.chance(0.15);
     this.skewShare = this.pick([0, 0, 0.3]);
     this.hasVictim = this.chance(0.65);
+    this.hasSlowReader = this.known === null && this.chance(0.25);
   }
 
   private newShape(): Shape {
@@ -128,7 +131,7 @@ class Author {
   }
 
   private newOpening(): TurnKind[] {
-    const hasVersions = this.kinds.some((kind) => kind.endsWith("several")) || this.chance(0.25);
+    const hasVersions = this.kinds.some((kind) => kind.endsWith("several")) || this.chance(0.3);
     if (!hasVersions) return this.chance(0.1) ? [] : ["put"];
     return this.chance(0.5) ? ["put", "put-version"] : ["put-version", "put"];
   }
@@ -137,9 +140,11 @@ class Author {
     const { play, shape, turns, known } = this;
     if (known === null) for (const kind of this.opening) this.invent(kind, this.below(this.drives), true);
     else for (const turn of known.turns) this.vary(turn);
-    if (known === null && this.hasVictim) this.stallWriter();
+    if (known === null && this.hasVictim && this.chance(this.hasSlowReader ? 0.3 : 1)) this.stallWriter();
+    if (this.hasSlowReader) this.stallReader();
 
     for (let left = known === null ? 2 + this.below(5) : this.below(3); left > 0; left--) this.inventAny();
+    if (this.hasSlowReader) this.invent("resume", 0, false);
     if (play.hasHeldCalls && this.chance(0.5)) this.loseHeldCommits();
     return { shape, turns, problem: play.finish() };
   }
@@ -158,6 +163,15 @@ class Author {
     this.style = "plain";
     const kind = this.pick(this.kinds.slice(0, 2));
     this.take({ ...TURN_DEFAULTS, kind, drive: this.below(this.drives), pick: this.below(12) }, fates);
+  }
+
+  private stallReader(): void {
+    const held = this.pattern(1 + this.below(sizeOf(this.shape) - 1), "h");
+    const cutOff = this.chance(0.5) ? this.minority() : "";
+    const fates = { read1: withPartition(held, cutOff), read2: withPartition(held, cutOff) };
+
+    this.style = "plain";
+    this.take({ ...TURN_DEFAULTS, kind: "get", pick: this.below(6) }, fates);
   }
 
   private vary(turn: Turn): void {

@@ -167,6 +167,17 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     get read2=...h
     remove drive=1 settle1=...f
     resume`,
+  "a reader looks again if few drives show the newest stamp": `2+2
+    put
+    put rest=x... settle1=xxxx
+    get read2=...h
+    remove drive=1`,
+  "a reader looks again if few drives show the newest metadata": `2+1
+    put
+    get read1=.h.
+    put-version rest=.x.
+    tag-several drive=1 settle1=.f.
+    resume read2=x..`,
   "two readings differ if a write was settled between them": `2+2
     put
     tag commit1=.hhh

@@ -198,6 +198,20 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     test: "on which it was rolled back",
   },
   {
+    name: "few-stamps-need-one-look",
+    file: "src/erasure/protocol/read-version.ts",
+    find: "if (2 * shown < set.size) return true;",
+    replace: "",
+    test: "if few drives show the newest stamp",
+  },
+  {
+    name: "few-holders-need-one-look",
+    file: "src/erasure/protocol/read-version.ts",
+    find: "merged.versions.some(({ holders }) => holders.length < majorityOf(set.size))",
+    replace: "false",
+    test: "if few drives show the newest metadata",
+  },
+  {
     name: "restored-agrees",
     file: "src/erasure/protocol/reconcile-key.ts",
     find: " || state.isRestored === true",
