@@ -116,6 +116,17 @@ test.each(Object.entries(BODIES))(
   },
 );
 
+test.each([0, 1])("one of six copies can be deleted without a heal, if drive %i has promised more", async (ahead) => {
+  const { open, removeFrom } = await setWith(BODIES.inline, newIndex());
+  removeFrom(DRIVES.slice(1));
+  const store = await open();
+  const { highest } = await readKey(store.set, KEY, true);
+  await store.drives[ahead]?.fence(KEY, highest + 1n);
+
+  await deleteKey(store.pools, "k");
+  expect(await shown(store)).toEqual({ read: "absent", listed: [] });
+});
+
 test("a version whose xl.meta is damaged or gone on most drives is recovered from their shard files", async () => {
   const { disk, open } = await setWith(BODIES.files, newIndex());
   for (const drive of DRIVES.slice(1, 4)) disk.discard(`${drive}/bucket/k/xl.meta`);
