@@ -191,13 +191,13 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     get read1=.h.
     put rest=.x.
     remove-if drive=1 settle1=.f.`,
-  "a read does not combine a drive that missed a marker with one on which its removal was rolled forward": `2+1
+  "a read does not combine a drive that missed a marker with one on which its removal was rolled forward": `2+2
     put
-    mark rest=..x
-    get read1=.h.
-    put rest=.x.
-    remove-if drive=1 commit1=.hh
-    resolve rest=..x settle1=.f.`,
+    mark rest=x...
+    get read1=.h..
+    put rest=.x..
+    remove-if drive=1 commit1=hhh.
+    resolve rest=..x. settle1=.f..`,
   "a reader does not take W holders for a commit if F is greater": `3+2
     put
     put commit1=...xx rollBack1=hhh..
@@ -315,8 +315,8 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     replace
     put-version`,
   "a replaced drive does not vote against a removal that it has lost": `2+2
-    put settle1=.x..
-    remove-plainly settle1=...x
+    put
+    remove-plainly commit1=.x.. settle1=...x
     replace
     put clock=-1 commit1=.h..`,
   "a rebuilt drive does not vote against a removal that its predecessor had": `4+2
@@ -325,6 +325,12 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     replace
     heal
     crash drive=1`,
+  "a rebuilt drive does not vote against a removal with an older put that it has in doubt": `2+2
+    put settle1=.x..
+    remove-plainly settle1=...x
+    replace
+    put clock=-1 commit1=.h..
+    heal settle1=.x..`,
   "a removal does not wait for drives that were healed after it": `3+3
     put rest=....xx
     remove commit1=.hhhxx

@@ -26,8 +26,7 @@ inline evidenceOf(shown) {
   :: found && (own == WRITE.stamp || VERSION(own) == WRITE.stamp) -> evidence = SETTLED
   :: found && (VERSION(own) == VERSION(WRITE.stamp) -> own : VERSION(own)) > WRITE.stamp ->
     evidence = (RULE(replaced_is_not_settled) -> REPLACED : SETTLED)
-  :: IS_REMOVAL && own == 0 && shown.meta == 0 && RULE(absence_counts) ->
-    evidence = ABSENT
+  :: IS_REMOVAL && own == 0 && RULE(absence_counts) -> evidence = ABSENT
   :: else -> evidence = NOT
   fi
 }

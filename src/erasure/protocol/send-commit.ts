@@ -144,7 +144,7 @@ function termsFor(set: ErasureSet, { plan, terms }: Proposal, position: number, 
   const promised = reading.isGuess === true ? null : state.promised;
 
   // R3. Drive 1 has missed a delete marker, and responds to a reader. The version below the marker is overwritten
-  // without drive 2. The marker is removed from drive 2, which responds then. Both show a version that no GET could see.
+  // without drive 2. The marker is removed from drive 2, which responds then. Both show what no GET could see.
   const isBehind = isRemoval(plan) && reading.merged.differing.includes(position);
   return { ...terms, prior, promised, isBehind };
 }

@@ -233,6 +233,13 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     test: "one on which its removal was rolled forward",
   },
   {
+    name: "put-in-doubt-is-against-removal",
+    file: "src/erasure/protocol/doubts.ts",
+    find: "isAgainstRemoval(own, removed, stamp)",
+    replace: "isAgainstRemoval([...own, ...versionsOf(state.meta)], removed, stamp)",
+    test: "with an older put that it has in doubt",
+  },
+  {
     name: "old-responses-count",
     file: "src/erasure/protocol/send-commit.ts",
     find: 'counted === "committed" && isOld',
@@ -258,7 +265,7 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     file: DOUBTS,
     find: 'if (state.isIncomplete === true) return "inconclusive";',
     replace:
-      'if (state.isIncomplete === true && !isAgainstRemoval(versionsOf(state.meta), removed, stamp)) return "inconclusive";',
+      'if (state.isIncomplete) return isAgainstRemoval(versionsOf(state.meta), removed, stamp) ? "not" : "inconclusive";',
     test: "against a removal that it has lost",
   },
   {
