@@ -25,10 +25,9 @@ import type { ObjectContext } from "./context/context.ts";
 import type { Intent } from "./context/events.ts";
 import { awaitsReplication } from "./context/expiry.ts";
 import { expiryEntries } from "./context/marker-origin.ts";
-import { remoteDataOf } from "./context/remote-data.ts";
+import { mustStayLocal, remoteDataOf } from "./context/remote-data.ts";
 import { actualSize, modTimeMs, TAGGING_KEY } from "./context/version-info.ts";
 import { expiryEvents, expiryIntents, journaledPart } from "./expiry-events.ts";
-import { mustStayLocal } from "./object-lock.ts";
 import { NULL_VERSION } from "./put-object.ts";
 import { VersionWrite } from "./write-version.ts";
 

@@ -20,7 +20,7 @@ import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { ObjectError } from "./context/errors.ts";
 import { checkKey } from "./context/names.ts";
 import { hasWriteConditions } from "./context/precondition.ts";
-import { remoteDataOf } from "./context/remote-data.ts";
+import { mustStayLocal, remoteDataOf } from "./context/remote-data.ts";
 import { changeTimeEntry } from "./context/replication-meta.ts";
 import type { Conditions, LockChange, TaggingRequest, VersionInfo } from "./context/types.ts";
 import { patchVersion } from "./patch-version.ts";
@@ -64,13 +64,6 @@ export function readsForWrite(bucket: Bucket, versionId: string, conditions: Con
 export function requireReplaceable(ctx: ObjectContext, versionId: string, versionOf: VersionLookup): void {
   const replaced = versionId === NULL_VERSION ? versionOf(versionId) : null;
   if (replaced !== null && isProtected(replaced.metaUsr, ctx.time.nowMs(), false)) throw locked(replaced);
-}
-
-/** Whether a version with this metadata must stay out of the tiers: root can delete there, and so end its lock. */
-export function mustStayLocal(ctx: ObjectContext, metaUsr: ReadonlyMap<string, string>, nowMs: number): boolean {
-  const retention = ctx.complianceStaysLocal ? retentionOf(metaUsr) : null;
-  const isOver = retention === null || Date.parse(retention.until) <= nowMs;
-  return !isOver && retention.mode === "COMPLIANCE";
 }
 
 export function locked(version: StoredVersion): ObjectError {

@@ -5,6 +5,7 @@
  */
 
 import { type Bucket, isReplaced } from "../bucket/catalog.ts";
+import { LOCK_MODE_KEY } from "../bucket/object-lock.ts";
 import { present } from "../core/assert.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type {
@@ -16,13 +17,14 @@ import type {
   StoredVersion,
   VersionChange,
   VersionLookup,
+  VersionPatch,
 } from "../erasure/store.ts";
 import { type ChangeDetails, eventsOf } from "./change-events.ts";
 import type { CommittedChange } from "./context/commit-hooks.ts";
 import { noSuchBucket, type ObjectContext } from "./context/context.ts";
 import { expiryOfVersion, isExpired } from "./context/expiry.ts";
 import { NO_RESERVATION, type QuotaReservation, reserveQuota } from "./context/quota.ts";
-import { type RemoteData, remoteDataOf } from "./context/remote-data.ts";
+import { mustStayLocal, type RemoteData, remoteDataOf } from "./context/remote-data.ts";
 import { changeBy } from "./context/replica-sender.ts";
 import { isTombstone } from "./context/replication-meta.ts";
 import type { ObjectTarget, Permit } from "./context/types.ts";
@@ -63,6 +65,8 @@ type Obstacle =
   | { readonly kind: "outdated permit" }
   /** The change would drop the only references to these objects in tiers, which the tier journal must have first. */
   | { readonly kind: "unreleased data"; readonly remotes: readonly RemoteData[] }
+  /** The change would put a version in a tier under COMPLIANCE. The tier journal must have its recall first. */
+  | { readonly kind: "unprotected data"; readonly versionId: string }
   /** Drives lack the bucket's directory. */
   | { readonly kind: "missing bucket" };
 
@@ -77,6 +81,7 @@ class Postponed extends Error {
 export class VersionWrite implements Disposable {
   /** Names of the remote objects that this write has journaled. */
   private released: ReadonlySet<string> | null = null;
+  private hasJournaledRecall = false;
   /** Set before a put is committed, for its event. */
   shown: ChangeDetails["shown"] = null;
   /** The bucket whose settings, such as a default retention, have shaped the change. */
@@ -158,6 +163,7 @@ export class VersionWrite implements Disposable {
           lookup = (versionId) => (current?.versionId === versionId ? current : versionOf(versionId));
           const change = this.forSender(requested, versionOf);
           kind = isTombstone(change) ? "delete-version" : change.kind;
+          if (change.kind === "patch") this.requireRecalled(change, versionOf);
           if (hasTiers || current !== null) this.requireReleased(change, current, versionOf);
           final = hooks.isEmpty ? change : this.beforeCommit(change, versionOf);
           return final;
@@ -223,13 +229,27 @@ export class VersionWrite implements Disposable {
   }
 
   /**
+   * Throws Postponed if the patch puts a version in a tier under COMPLIANCE, and its recall is not journaled. A client
+   * is refused before this. A replica is not, because its version would then have no lock at all.
+   */
+  private requireRecalled({ versionId, metaUsr }: VersionPatch, versionOf: VersionLookup): void {
+    const isCompliance = metaUsr?.get(LOCK_MODE_KEY)?.toUpperCase() === "COMPLIANCE";
+    if (!isCompliance || !this.ctx.complianceStaysLocal || this.hasJournaledRecall) return;
+
+    // A later date changes nothing for a version that MinIO has left in a tier.
+    const version = versionOf(versionId);
+    if (version === null || mustStayLocal(this.ctx, version.metaUsr, this.ctx.time.nowMs())) return;
+    if (remoteDataOf(version) !== null) throw new Postponed({ kind: "unprotected data", versionId });
+  }
+
+  /**
    * Repeats `commit` for as long as it meets an obstacle that can be cleared. Throws NoSuchBucket if the bucket was
    * deleted. `isGuarded`: the attempt must end if the permit is outdated.
    */
   private async retrying<T>(commit: (isGuarded: boolean) => Promise<T>): Promise<T> {
     const { permit } = this.target.by;
     const settlers: (() => void)[] = [];
-    const met = { "outdated permit": 0, "unreleased data": 0, "missing bucket": 0 };
+    const met = { "outdated permit": 0, "unreleased data": 0, "unprotected data": 0, "missing bucket": 0 };
 
     try {
       for (;;) {
@@ -245,6 +265,7 @@ export class VersionWrite implements Disposable {
           if (met["missing bucket"] > ATTEMPTS) throw error;
           if (obstacle.kind === "missing bucket") await this.recreateBucket();
           if (obstacle.kind === "unreleased data") settlers.push(await this.release(obstacle.remotes));
+          if (obstacle.kind === "unprotected data") settlers.push(await this.recall(obstacle.versionId));
         }
       }
     } finally {
@@ -256,6 +277,13 @@ export class VersionWrite implements Disposable {
   private async release(remotes: readonly RemoteData[]): Promise<() => void> {
     const settle = await this.ctx.hooks.tiers.release(this.target, remotes);
     this.released = new Set([...(this.released ?? []), ...remotes.map(({ name }) => name)]);
+    return settle;
+  }
+
+  /** Journals a recall. Returns what must be called once the commit has ended. */
+  private async recall(versionId: string): Promise<() => void> {
+    const settle = await this.ctx.hooks.tiers.journalRecall(this.target, versionId);
+    this.hasJournaledRecall = true;
     return settle;
   }
 

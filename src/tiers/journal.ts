@@ -17,8 +17,8 @@ const RECORD = z.discriminatedUnion("kind", [
   COMMON.extend({ kind: z.literal("release"), remotes: z.array(REMOTE).readonly() }),
   /** This object may have been uploaded without being committed. */
   COMMON.extend({ kind: z.literal("upload"), remote: REMOTE, isMultipart: z.boolean() }),
-  /** This version may need a restored copy, or have one that will expire. */
-  COMMON.extend({ kind: z.literal("restore"), versionId: z.string() }),
+  /** This version may need a restored copy, or have one that will expire. `isRecall`: it may need a recall. */
+  COMMON.extend({ kind: z.literal("restore"), versionId: z.string(), isRecall: z.boolean().optional() }),
 ]);
 export type JournalRecord = z.infer<typeof RECORD>;
 

@@ -18,6 +18,7 @@ import type { ObjectEvent } from "../object/context/events.ts";
 import {
   HASHES_KEY,
   type KeyName,
+  mustStayLocal,
   REMOTE_KEYS,
   RESTORE_DAYS_KEY,
   RESTORE_KEY,
@@ -31,7 +32,6 @@ import {
 import { textOf } from "../object/context/replication-meta.ts";
 import { versionInfo } from "../object/context/version-info.ts";
 import { dueTransitions } from "../object/expire-key.ts";
-import { mustStayLocal } from "../object/object-lock.ts";
 import { VersionWrite } from "../object/write-version.ts";
 import { RemoteError } from "../remote/errors.ts";
 import { HashingSource, removeHashes } from "./block-hashes.ts";
@@ -170,6 +170,9 @@ export class TierWork {
     if (record.kind === "release") {
       const areAllDeleted = await this.deleteUnnamed(record, record.remotes);
       isDone = isOld || areAllDeleted;
+    } else if (record.kind === "restore" && record.isRecall === true) {
+      const mayBeInTier = await this.settleRecall(record, record.versionId, gate);
+      isDone = isOld && !mayBeInTier;
     } else if (record.kind === "restore") {
       const mayHaveCopy = await this.settleRestore(record, record.versionId, gate);
       isDone = isOld && !mayHaveCopy;
@@ -207,6 +210,22 @@ export class TierWork {
       this.totals.deletes++;
     }
     return unnamed.length === remotes.length;
+  }
+
+  /** Recalls the version if it is under COMPLIANCE in a tier. Returns whether it was found so. */
+  private async settleRecall({ bucket, key }: KeyName, versionId: string, gate: DownloadGate): Promise<boolean> {
+    const { store, time } = this.objects;
+    const version = await store.readVersion(bucket, key, versionId);
+    const remote = version === null ? null : remoteDataOf(version);
+    if (version === null || remote === null) return false;
+    if (!mustStayLocal(this.objects, version.metaUsr, time.nowMs())) return false;
+
+    const place = { bucket, key };
+    const download = async (): Promise<void> => {
+      await this.recall(place, version, remote);
+    };
+    await gate(download, place);
+    return true;
   }
 
   /** Makes a requested copy, or frees an expired one. Returns whether the version may still have a copy. */

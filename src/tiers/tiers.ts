@@ -161,6 +161,13 @@ export class Tiers implements TierAccess {
     return () => this.restores.add(path, { group: bucket });
   }
 
+  async journalRecall({ bucket, key }: KeyName, versionId: string): Promise<() => void> {
+    const { store, time } = this.objects;
+    const record = { kind: "restore", isRecall: true, bucket, key, versionId, createdMs: time.nowMs() } as const;
+    const path = await writeRecord(store, `recall ${bucket}/${key}/${versionId}`, record);
+    return () => this.restores.add(path, { group: bucket });
+  }
+
   queueTransitions({ bucket, key }: KeyName): void {
     this.transitions.add(`${bucket}/${key}`, { group: bucket });
   }

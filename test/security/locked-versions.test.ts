@@ -138,11 +138,26 @@ test("no version is in a tier and under COMPLIANCE, in whichever order the two c
   await s3.call("PUT", "/tiered/after", { body: "after" });
   await waitFor("the transition", () => isMoved("after"));
   expect((await lock("after")).code).toBe("InvalidObjectState");
-  await waitFor(
-    "the tier to hold only that",
-    async () => (await s3.call("GET", "/tier")).text.split("<Key>").length === 2,
-  );
+  const inTier = async () => (await s3.call("GET", "/tier")).text.split("<Key>").length - 1;
+  await waitFor("the tier to hold only that", async () => (await inTier()) === 1);
+
+  // A replica's retention is not refused. It comes as a change of settings, or with the version once more.
+  const sent = { "x-minio-source-replication-request": "true", "x-minio-source-mtime": "2026-01-01T00:00:00Z" };
+  const locking = { ...sent, ...LOCK, "x-minio-source-replication-retention-timestamp": "2026-01-02T00:00:00Z" };
+  const query = `versionId=${crypto.randomUUID()}`;
+  for (const key of ["settings", "resent"]) {
+    const path = `/tiered/${key}`;
+    expect((await s3.call("PUT", path, { query, body: key, headers: sent })).status).toBe(200);
+    await waitFor("the transition", () => isMoved(key));
+
+    const copy = { headers: { ...locking, "x-amz-copy-source": `${path}?${query}` } };
+    await s3.call("PUT", path, { query, ...(key === "settings" ? copy : { body: key, headers: locking }) });
+    await waitFor("the recall", async () => !(await isMoved(key)) && (await inTier()) === 1);
+  }
 
   await s3.call("DELETE", "/tier", { headers: FORCE });
-  for (const key of ["before", "during"]) expect((await s3.call("GET", `/tiered/${key}`)).text).toBe(key);
+  for (const key of ["before", "during", "settings", "resent"]) {
+    const { text, headers } = await s3.call("GET", `/tiered/${key}`);
+    expect([text, headers.get("x-amz-object-lock-mode")]).toEqual([key, "COMPLIANCE"]);
+  }
 });

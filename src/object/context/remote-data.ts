@@ -3,6 +3,7 @@
  * (docs/internals/format.md §5.10), and what the object layer needs from the tiers (ADR 0095).
  */
 
+import { retentionOf } from "../../bucket/object-lock.ts";
 import type { ByteSink } from "../../core/streams/byte-stream.ts";
 import type { StoredVersion, VersionReader } from "../../erasure/store.ts";
 import { ObjectError } from "./errors.ts";
@@ -54,6 +55,8 @@ export interface TierAccess {
   release(place: KeyName, remotes: readonly RemoteData[]): Promise<() => void>;
   /** Durably records that a restore is about to be requested. Call the result after the commit. */
   journalRestore(place: KeyName, versionId: string): Promise<() => void>;
+  /** Durably records that a version in a tier is about to come under COMPLIANCE. Call the result after the commit. */
+  journalRecall(place: KeyName, versionId: string): Promise<() => void>;
   /** Queues the transitions that are due for a key. The queue is bounded and in memory. */
   queueTransitions(place: KeyName): void;
 }
@@ -61,6 +64,17 @@ export interface TierAccess {
 /** Where the version's data are; null if they are only on the drives. */
 export function remoteDataOf({ metaSys }: { readonly metaSys: MetaSys }): RemoteData | null {
   return metaSys.has(STATUS_KEY) && textIn(metaSys, STATUS_KEY) === "complete" ? remoteIn(metaSys) : null;
+}
+
+/** Whether a version with this metadata must stay out of the tiers: root can delete there, and so end its lock. */
+export function mustStayLocal(
+  ctx: { readonly complianceStaysLocal: boolean },
+  metaUsr: ReadonlyMap<string, string>,
+  nowMs: number,
+): boolean {
+  const retention = ctx.complianceStaysLocal ? retentionOf(metaUsr) : null;
+  const isOver = retention === null || Date.parse(retention.until) <= nowMs;
+  return !isOver && retention.mode === "COMPLIANCE";
 }
 
 /** The object that these entries name. A free version has them without a status. */
@@ -126,6 +140,7 @@ export const NO_TIERS: TierAccess = {
   stream: unavailable,
   release: unavailable,
   journalRestore: unavailable,
+  journalRecall: unavailable,
   queueTransitions: () => undefined,
 };
 
