@@ -11,6 +11,8 @@ const PATIENCE_MS = { preempted: 200, cutOff: 2_000 };
 const STARVED_MS = 1_000;
 /** The same for a request that keeps the server busy, which may well end by itself. */
 const STARVED_BY_WORK_MS = 3_000;
+/** In a pool for long work, even a user's only request makes way after others have waited for it this long. */
+const TURN_MS = 20_000;
 /** Requests that wait for their clients may keep this fraction of a pool, less what a waiter needs. */
 const IDLE_MAX = 3 / 4;
 
@@ -24,6 +26,10 @@ export interface Waiter {
 /** What the holders of a pool have, by user and by key. */
 class Holdings {
   private readonly units = new Map<string, number>();
+
+  constructor(held: ReadonlyMap<Client, number>) {
+    for (const [client, units] of held) this.add(client, units);
+  }
 
   add(client: Client, units: number): void {
     this.units.set(client.user, this.ofUser(client) + units);
@@ -44,6 +50,12 @@ class Holdings {
     if (waiter.user !== holder.user) return this.ofUser(holder) - units > this.ofUser(waiter);
     return this.ofKey(holder) - units > this.ofKey(waiter);
   }
+
+  /** Whether the waiter's user holds nothing, or its key if the holder is of the same user. */
+  hasNothing(waiter: Client | undefined, holder: Client): boolean {
+    if (waiter === undefined) return false;
+    return (waiter.user === holder.user ? this.ofKey(waiter) : this.ofUser(waiter)) === 0;
+  }
 }
 
 function keyName({ user, key = "" }: Client): string {
@@ -56,9 +68,7 @@ export function whoGivesBack(
   held: ReadonlyMap<Client, number>,
   waiters: readonly Waiter[],
 ): Client[] {
-  const holdings = new Holdings();
-  for (const [client, units] of held) holdings.add(client, units);
-
+  const holdings = new Holdings(held);
   const starvedByWork = hasLongWork ? waiters.filter(({ nextForMs }) => nextForMs >= STARVED_BY_WORK_MS) : [];
 
   // The newest goes first: it loses the least, and old requests get finished.
@@ -85,6 +95,23 @@ export function whoGivesBack(
     excess -= units;
   }
   return chosen;
+}
+
+/**
+ * Returns the request whose turn in a pool for long work is over, if a waiter has nothing at all. `awaitedMs` has for
+ * how long each holder has kept others waiting. Only the newest is ever chosen, so in a crowd the older ones finish.
+ */
+export function whoseTurnIsOver(
+  held: ReadonlyMap<Client, number>,
+  awaitedMs: WeakMap<Client, number>,
+  waiters: readonly Waiter[],
+): Client | undefined {
+  const holdings = new Holdings(held);
+  const starved = waiters.filter(({ nextForMs }) => nextForMs >= TURN_MS);
+  const isOwing = (holder: Client): boolean => starved.some(({ client }) => holdings.hasNothing(client, holder));
+
+  const newest = [...held.keys()].findLast(isOwing);
+  return newest !== undefined && (awaitedMs.get(newest) ?? 0) >= TURN_MS ? newest : undefined;
 }
 
 function patienceOf({ preempt }: Client): number {

@@ -6,7 +6,7 @@
 
 import { assert } from "./assert.ts";
 import { type Client, ClientQueue } from "./client-queue.ts";
-import { type Waiter, whoGivesBack } from "./give-back.ts";
+import { type Waiter, whoGivesBack, whoseTurnIsOver } from "./give-back.ts";
 
 const SHARE = 7 / 8;
 
@@ -20,6 +20,8 @@ export class Semaphore {
   private readonly usedBy = new Map<string, number>();
   /** The units that can be taken back, by the client of each request, the oldest first. */
   private readonly heldBy = new Map<Client, number>();
+  /** In a pool for long work: for how long somebody has waited while each client held units. */
+  private readonly awaitedMs = new WeakMap<Client, number>();
   private readonly waiting = new ClientQueue<Waiting>();
 
   constructor(
@@ -89,10 +91,20 @@ export class Semaphore {
     const waiters = [...this.waiting.heads()];
     for (const waiter of waiters) waiter.nextForMs += everyMs;
 
-    for (const { preempt, request } of whoGivesBack(this, this.heldBy, waiters)) {
+    const chosen = whoGivesBack(this, this.heldBy, waiters);
+    if (this.hasLongWork && chosen.length === 0) this.endTurn(waiters, everyMs);
+
+    for (const { preempt, request } of chosen) {
       if (preempt !== undefined) preempt();
       else request?.cutOff("it took long while other requests needed what it held");
     }
+  }
+
+  private endTurn(waiters: readonly Waiter[], everyMs: number): void {
+    const { heldBy, awaitedMs } = this;
+    for (const client of heldBy.keys()) awaitedMs.set(client, (awaitedMs.get(client) ?? 0) + everyMs);
+
+    whoseTurnIsOver(heldBy, awaitedMs, waiters)?.request?.cutOff("its turn was over, and others had nothing");
   }
 
   private serve(): void {

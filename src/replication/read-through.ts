@@ -9,7 +9,7 @@ import { applies, dueAfter, expiryOf } from "../bucket/lifecycle.ts";
 import { generationOf } from "../bucket/metadata-format.ts";
 import type { ReplicationRule } from "../bucket/replication-rules.ts";
 import type { Cancellation } from "../core/cancellation.ts";
-import { Semaphore } from "../core/semaphore.ts";
+import { ConnectionShares } from "../core/connection-shares.ts";
 import { type ByteSource, sourceOf } from "../core/streams/byte-stream.ts";
 import { knownBucket, type ObjectContext } from "../object/context/context.ts";
 import { expiryOfVersion, isExpired } from "../object/context/expiry.ts";
@@ -24,7 +24,7 @@ import type { RemoteTarget } from "./targets.ts";
 const LOOKUP_TIMEOUT_MS = 2_000;
 /** After a failure a server is skipped for this long. Then a single read tries it. */
 const PAUSE_MS = 5_000;
-/** Further reads are served from local data. */
+/** Further reads are served from local data, unless they displace the lookup of a user who has far more. */
 const LOOKUPS_AT_ONCE = 64;
 const PROXY_REQUEST = { "x-minio-source-proxy-request": "true" };
 
@@ -50,7 +50,7 @@ export class ReadThrough {
   /** By origin; only servers whose last request failed. */
   private readonly pausedUntilMs = new Map<string, number>();
   private readonly clients = new WeakMap<RemoteTarget, RemoteClient>();
-  private readonly lookups = new Semaphore(LOOKUPS_AT_ONCE);
+  private readonly lookups = new ConnectionShares(LOOKUPS_AT_ONCE);
 
   constructor(
     private readonly objects: ObjectContext,
@@ -70,20 +70,38 @@ export class ReadThrough {
   async read(wanted: ProxiedRead, by: Cancellation): Promise<ProxiedResponse | null> {
     // Its settings may have left the cache since the local read. That must not turn the response into a 404.
     const bucket = await this.objects.buckets.get(wanted.bucket).catch(nullIfUnreadable);
-    if (bucket === null || !this.lookups.tryAcquire(1, by.client)) return null;
+    if (bucket === null) return null;
+
+    const displacing = new AbortController();
+    const { signal } = displacing;
+    const close = (): void => {
+      this.lookups.remove(lookup);
+      displacing.abort();
+    };
+    const lookup = { network: by.client?.user ?? "", isBusy: true, close };
+    this.lookups.add(lookup);
 
     try {
-      const found = await this.queryTargets(bucket, wanted);
+      if (this.lookups.isRefused(lookup) || signal.aborted) return null;
+
+      const found = await this.queryTargets(bucket, wanted, signal);
       // A client that reads slowly holds no lookup, only memory. That counts against its share.
       const bodyBytes = Number(found?.headers.get("content-length")) || RESPONSE_BUFFER_BYTES;
       if (found !== null && wanted.kind !== "HEAD") by.holds?.(Math.min(bodyBytes, RESPONSE_BUFFER_BYTES));
       return found;
+    } catch (error) {
+      if (signal.aborted && error === signal.reason) return null;
+      throw error;
     } finally {
-      this.lookups.release(1, by.client);
+      this.lookups.remove(lookup);
     }
   }
 
-  private async queryTargets(bucket: Bucket, wanted: ProxiedRead): Promise<ProxiedResponse | null> {
+  private async queryTargets(
+    bucket: Bucket,
+    wanted: ProxiedRead,
+    signal: AbortSignal,
+  ): Promise<ProxiedResponse | null> {
     const { clock } = this.objects;
     // Without its targets, as while the KMS is down, the bucket is served from local data.
     const targets = await this.ruleCache.targets(bucket).catch(() => []);
@@ -101,7 +119,7 @@ export class ReadThrough {
       const counts = this.counts.getOrInsertComputed(bucket.name, () => addProxiedReads([]))[wanted.kind];
       counts.total++;
       try {
-        const response = await this.fetchFrom(bucket, rule, target, wanted);
+        const response = await this.fetchFrom(bucket, rule, target, wanted, signal);
         this.pausedUntilMs.delete(origin);
         if (response !== null) return response;
       } catch (error) {
@@ -120,6 +138,7 @@ export class ReadThrough {
     rule: ReplicationRule,
     target: RemoteTarget,
     wanted: ProxiedRead,
+    signal: AbortSignal,
   ): Promise<ProxiedResponse | null> {
     const client =
       this.clients.get(target) ??
@@ -127,7 +146,7 @@ export class ReadThrough {
     this.clients.set(target, client);
 
     const { key, kind, partNumber } = wanted;
-    const place = { bucket: target.bucket, key };
+    const place = { bucket: target.bucket, key, signal };
     const head = await client.call({
       ...place,
       method: "HEAD",

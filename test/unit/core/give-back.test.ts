@@ -67,6 +67,32 @@ test("in a pool for long work, busy requests make way for another user after a w
   expect(isServed()).toBe(true);
 });
 
+const CROWDS = [1, 2, 8].flatMap((size) => ["user-N/", "honest/key-N"].map((name) => [size, name] as const));
+
+test.each(CROWDS)("%d places for long work, each held by a %s, are shared in turns", async (size, name) => {
+  const pool = new Pool(new Semaphore(size, true));
+  for (let i = 0; i < size; i++) pool.ask(name.replace("N", `${i}`), "busy");
+  const isServed = pool.ask("honest/own", "busy");
+  pool.ask("next/", "busy");
+
+  await pool.look(25);
+  expect(pool.gave).toEqual([]);
+  for (let looks = 0; looks < 500 && !isServed(); looks++) await pool.look(1);
+  expect(isServed()).toBe(true);
+
+  // The newcomer has a whole turn, although the next one has long been waiting.
+  await pool.look(190);
+  expect(pool.gave).not.toContain("honest/own");
+});
+
+test("in a crowd with one long request each, the oldest are left to finish", async () => {
+  const pool = new Pool(new Semaphore(4, true));
+  for (let i = 0; i < 20; i++) pool.ask(`user-${i}/`, "busy");
+
+  await pool.look(650);
+  expect(pool.gave).toEqual(["user-3/", "user-4/", "user-5/"]);
+});
+
 test("stalled uploads make way for their own key", async () => {
   const pool = new Pool();
   for (let i = 0; i < 500; i++) pool.ask("a/", "stalled", true);

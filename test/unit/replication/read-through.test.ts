@@ -14,7 +14,7 @@ const WANTED = {
   headers: {},
 } as const;
 
-test("lookups have a share for each user, and an unread response holds only memory", async () => {
+test("whoever has the most lookups loses one to a newcomer, and an unread response holds only memory", async () => {
   const credentials = { accessKey: "a", secretKey: "s", sessionToken: "" };
   const endpoint = { origin: "http://target", region: "", credentials };
   const rules = {
@@ -40,7 +40,8 @@ test("lookups have a share for each user, and an unread response holds only memo
       holds: (bytes) => (heldBytes += bytes),
     });
 
-  const found = await Promise.all([...Array.from({ length: 100 }, () => read("greedy")), read("honest")]);
-  expect([found.filter((one) => one !== null).length, found.at(-1)?.status, heldBytes]).toEqual([57, 200, 57 * 9]);
-  expect((await read("greedy"))?.status).toBe(200);
+  const greedy = ["a", "b", "c"].flatMap((user) => Array.from({ length: 100 }, () => read(user)));
+  const found = await Promise.all([...greedy, read("honest")]);
+  expect([found.filter((one) => one !== null).length, found.at(-1)?.status, heldBytes]).toEqual([64, 200, 64 * 9]);
+  expect((await read("a"))?.status).toBe(200);
 });
