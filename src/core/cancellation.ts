@@ -10,7 +10,7 @@ export interface Cancellation {
   holds?(bytes: number): void;
   /** Calls `run` if the client leaves within its body, until the result is disposed. It costs more than a check. */
   onAbort?(run: (reason: Error) => void): Disposable;
-  /** Ends the request's body and its response soon after the key that signed it is revoked. */
+  /** Ends the request's body and its response soon after its key, or its right to the response, is revoked. */
   endsWith?(signer: Revocable): void;
   /** Resolves in an event loop turn that has the budget to parse this many bytes. Throws if the work is cancelled. */
   turnToParse?(bytes: number): Promise<void>;

@@ -236,7 +236,7 @@ function callOf(operation: Operation, deps: CallDeps, request: HttpRequest, fact
   if (facts.identity.principal.kind === "root") return call;
 
   call.remember(() => authorize(operation, call));
-  if (!operation.isLive) request.signal.endsWith?.(call);
+  if (!operation.isLive) call.endsWithRights(operation, authorize);
   return call;
 }
 
@@ -343,7 +343,10 @@ function visitOf(
       const here = { ...facts, response, place: { ...place, key }, identity, form: null };
       const call = new RequestCall(options, request, here);
       call.operation = "Website";
-      if (operation !== null && operation !== "not-implemented") await call.require(() => authorize(operation, call));
+      if (operation === null || operation === "not-implemented") return call;
+
+      await call.require(() => authorize(operation, call));
+      call.endsWithRights(operation, authorize);
       return call;
     },
   };

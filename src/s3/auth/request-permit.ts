@@ -7,6 +7,7 @@ import type { Bucket, Buckets } from "../../bucket/catalog.ts";
 import type { Principal } from "../../iam/principal.ts";
 import { isBucketName } from "../../object/context/names.ts";
 import type { Permit, VersionCheck } from "../../object/context/types.ts";
+import type { Judged } from "./download-watch.ts";
 
 /**
  * Throws unless the caller has a permission. It must reread `call.access` on every call. Returns what `Access.require`
@@ -68,6 +69,11 @@ export class RequestPermit implements Permit {
 
     entry.found = found;
     this.versionChecks = [...this.entries.values()].flatMap((one) => one.found);
+  }
+
+  /** The caller and the bucket that the checks have seen. */
+  get judged(): Judged {
+    return { principal: this.principal, bucket: this.bucket };
   }
 
   isCurrent(): boolean {

@@ -10,7 +10,7 @@ import type { ObjectContext } from "../../object/context/context.ts";
 import type { Caller, Digests, Sender } from "../../object/context/types.ts";
 import type { NamedObjects } from "../../observe/served-request.ts";
 import type { BucketReplicationApi } from "../../replication/bucket-api.ts";
-import type { Access } from "../auth/access.ts";
+import type { Access, WantedAccess } from "../auth/access.ts";
 import type { Identity } from "../auth/authenticate.ts";
 import type { Check } from "../auth/request-permit.ts";
 import type { EarlyResponse } from "./early-response.ts";
@@ -33,6 +33,8 @@ export interface Call extends Caller {
   require(check: Check, name?: string): Promise<void>;
   /** For one of several keys of a request: runs the check, and returns a caller whose change depends on it alone. */
   callerFor(check: Check): Promise<Caller>;
+  /** In a response of many objects: the permission for the one that is being sent. The response ends if it is lost. */
+  sending: WantedAccess | null;
   /** Judges the versions that are read through it. Take it after `require`. */
   readonly objects: ObjectContext;
   readonly replication: BucketReplicationApi;

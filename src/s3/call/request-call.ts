@@ -12,21 +12,26 @@ import type { HttpRequest } from "../../http/server.ts";
 import { findAgain, type Principal } from "../../iam/principal.ts";
 import { isRevoked } from "../../iam/principals.ts";
 import type { ObjectContext } from "../../object/context/context.ts";
+import { isBucketName } from "../../object/context/names.ts";
 import type { Caller, Digests, RequestSource, Sender } from "../../object/context/types.ts";
 import type { NamedObjects } from "../../observe/served-request.ts";
 import type { BucketReplicationApi } from "../../replication/bucket-api.ts";
-import { Access, denied } from "../auth/access.ts";
+import { Access, denied, type WantedAccess } from "../auth/access.ts";
 import type { AccessFacts } from "../auth/access-facts.ts";
 import type { AuthOptions, Identity } from "../auth/authenticate.ts";
+import { DownloadWatch, type Judged } from "../auth/download-watch.ts";
 import { rightsOf } from "../auth/equal-requests.ts";
 import { type Check, type PermitDeps, RequestPermit } from "../auth/request-permit.ts";
 import { RequestValues } from "../auth/request-values.ts";
 import { type Call, type HeaderValues, type PostedForm, reply } from "./call.ts";
 import { EarlyResponse } from "./early-response.ts";
 import { withoutLeadingSlashes } from "./headers.ts";
+import type { Operation } from "./operation.ts";
 
 /** Bounds what a client can add to an event. */
 const USER_AGENT_MAX = 512;
+
+type Authorize = (operation: Operation, call: Call) => Promise<unknown>;
 
 export interface CallDeps {
   readonly notifier: Call["notifier"];
@@ -72,6 +77,11 @@ export class RequestCall implements Call, PermitDeps, Revocable {
   namedObjects: NamedObjects | undefined = undefined;
   /** The name of the operation. */
   operation = "";
+  /** The operation that must stay allowed while the response is sent. */
+  private watched: Operation | null = null;
+  private authorize: Authorize | null = null;
+  private watch: DownloadWatch | null = null;
+  sending: WantedAccess | null = null;
 
   constructor(
     private readonly deps: CallDeps,
@@ -172,9 +182,54 @@ export class RequestCall implements Call, PermitDeps, Revocable {
     return present.principal;
   }
 
+  /** Makes the transfer end when the key is revoked, and a download also when `operation` is no longer allowed. */
+  endsWithRights(operation: Operation, authorize: Authorize): void {
+    this.watched = operation;
+    this.authorize = authorize;
+    this.signal.endsWith?.(this);
+  }
+
   isRevoked(): boolean {
     const { identities, nowMs } = this.deps.auth;
-    return this.identity.found !== null && isRevoked(identities, this.identity.found, nowMs());
+    if (this.identity.found !== null && isRevoked(identities, this.identity.found, nowMs())) return true;
+
+    // An upload is judged again at its commit, and so is a change that responds early.
+    if (!this.response.headSent || this.earlyResponse !== null) return false;
+
+    this.watch ??= this.newWatch();
+    this.watch.look();
+    return this.watch.isDenied;
+  }
+
+  private newWatch(): DownloadWatch {
+    // Conditions see the time at which the download began, so that it outlasts an expiry.
+    const beganMs = this.deps.auth.nowMs();
+    const deps = { ...this.deps, auth: { ...this.deps.auth, nowMs: () => beganMs } };
+
+    return new DownloadWatch(
+      { present: () => this.present(), authorize: (judged) => this.authorizeAgain(deps, judged) },
+      this.ownPermit().judged,
+    );
+  }
+
+  private async present(): Promise<Judged | null> {
+    const { found, principal } = this.identity;
+    const bucket = isBucketName(this.bucket) ? await this.buckets.get(this.bucket) : null;
+    if (found === null) return { principal, bucket };
+
+    const again = findAgain(this.deps.auth.identities, found);
+    return again === null ? null : { principal: again.principal, bucket };
+  }
+
+  /** It uses a call of its own, because the handler is still using this one. */
+  private async authorizeAgain(deps: CallDeps, { principal, bucket }: Judged): Promise<void> {
+    const { response, query, identity, form, requestId, commonHeaders } = this;
+    const facts = { response, place: this, query, identity, form, requestId, commonHeaders };
+    const call = new RequestCall(deps, this.request, facts);
+    call.evaluateAs(principal, bucket);
+
+    if (this.sending !== null) await call.access.require(this.sending);
+    else if (this.watched !== null) await this.authorize?.(this.watched, call);
   }
 
   evaluateAs(principal: Principal, stored: Bucket | null): void {

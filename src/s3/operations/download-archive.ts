@@ -129,9 +129,11 @@ class Archive implements Disposable {
       return;
     }
 
+    this.call.sending = null;
     await permit?.renew(); // a download can outlast the key that began it
     const reading = { ...onObject("s3:GetObject", bucket, key), headers: {} };
     if (!(await this.call.access.may(reading))) return this.deny(key);
+    this.call.sending = reading;
 
     await using opened = await openObject(objects, { bucket, key, conditions: {} }).catch(async (error: unknown) => {
       if (!(error instanceof ObjectError)) throw error;
