@@ -2,12 +2,15 @@
  * Root's access keys and shared links stay root's when `SHERD_ROOT_USER` changes. A key names its parent, as MinIO
  * needs it, so root's name is recorded on the drives, and a start under another name moves the keys (ADR 0131).
  */
+import { crash } from "../core/assert.ts";
 import { messageOf } from "../core/message-of.ts";
+import { Pace } from "../core/pace.ts";
 import type { StoredIdentity } from "./documents.ts";
 import { BATCH, type IamChange, inBatches } from "./iam-change.ts";
 import type { IamStore } from "./iam-store.ts";
 
 const NAME_PATH = "config/sherd-root-name";
+const PARENTS_LOGGED_MAX = 20;
 
 /**
  * Moves the keys and records the name: now, or as soon as the identities are read and there is an access key. After a
@@ -19,7 +22,7 @@ export async function followRootName(iam: IamStore): Promise<void> {
     if (!isDue || !iam.isLoaded || iam.state.identities.service.size === 0) return;
     isDue = false;
     await moveKeysToRoot(iam);
-    warnOfUnknownParents(iam);
+    warnOfUnknownParents(iam).catch(crash); // the start does not wait for it
   };
   const failed = (error: unknown): void => {
     isDue = true;
@@ -34,19 +37,24 @@ export async function followRootName(iam: IamStore): Promise<void> {
 }
 
 /** MinIO records no name. If root had another one there, its keys are refused, and no client is told why. */
-function warnOfUnknownParents({ state, options: { root, log } }: IamStore): void {
-  const isOfUnknown = (key: StoredIdentity): boolean =>
-    key.parentUser !== root.accessKey && key.userId === undefined && state.isOrphan(key);
-  const keys = Iterator.from(state.identities.service.values()).filter(isOfUnknown);
+async function warnOfUnknownParents({ state, options: { root, log, clock } }: IamStore): Promise<void> {
+  const pace = new Pace(clock);
+  const unknown = new Map<string, { readonly first: string; keys: number }>();
 
-  for (const [parent, ofParent] of Map.groupBy(keys, ({ parentUser }) => parentUser)) {
-    const message = "these keys are refused. If this was the name of root, start once with it, and rename root then";
-    log.warn("access keys of an unknown user", {
-      parent,
-      keys: ofParent.length,
-      first: ofParent[0]?.accessKey,
-      message,
-    });
+  for (const key of state.identities.service.values()) {
+    const { parentUser, accessKey } = key;
+    if (parentUser === root.accessKey || key.userId !== undefined) continue;
+
+    await pace.pause(); // it may have to decode the key's token
+    if (!state.isOrphan(key)) continue;
+    if (unknown.size === PARENTS_LOGGED_MAX && !unknown.has(parentUser)) continue;
+
+    unknown.getOrInsert(parentUser, { first: accessKey, keys: 0 }).keys++;
+  }
+
+  const message = "these keys are refused. If this was the name of root, start once with it, and rename root then";
+  for (const [parent, { keys, first }] of unknown) {
+    log.warn("access keys of an unknown user", { parent, keys, first, message });
   }
 }
 

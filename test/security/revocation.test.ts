@@ -23,6 +23,7 @@ import { IS_LONG } from "../long-form.ts";
 import { type IdentityCluster, iamOf, identityCluster, ROOT } from "../sim/cluster/identity-cluster.ts";
 import type { NodeProcess } from "../sim/cluster/simulated-cluster.ts";
 import { NO_SIGNAL } from "../sim/simulated-store.ts";
+import { waitFor } from "../wait-for.ts";
 
 const ANNA = { secretKey: "anna-secret" };
 const ALL = { Version: "2012-10-17", Statement: [{ Effect: "Allow", Action: ["s3:*"], Resource: ["*"] }] };
@@ -109,6 +110,27 @@ test("keys of a root whose name was never recorded are named in the log, and the
 
   expect(await startAs("keeper")).toEqual({ isKnown: false, log: expect.stringContaining(`"first":"${accessKey}"`) });
   for (const name of [ROOT.accessKey, "keeper"]) expect(await startAs(name)).toEqual({ isKnown: true, log: "" });
+});
+
+test("the search for keys of unknown users holds up no start, and floods no log", async () => {
+  const at = await identityCluster();
+  const made = await at.do(accessKeyOf(at.iam[0] as IamStore, "of-minio", ROOT.accessKey));
+  const lines: string[] = [];
+  const iam = iamOf(at.all, 1, "keeper", lines);
+  await at.do(iam.start());
+  for (let i = 0; i < 100; i++) iam.state.setIdentity("service", { ...made, accessKey: `${i}`, parentUser: `${i}` });
+
+  // Each key takes a whole slice of time, and other work keeps the thread until the start has returned.
+  let elapsedMs = 0;
+  const started = Promise.withResolvers<void>();
+  const clock = { ...iam.options.clock, elapsedMs: () => (elapsedMs += 10), yieldNow: () => started.promise };
+  const slow = Object.create(iam, { options: { value: { ...iam.options, clock } } }) as IamStore;
+  await at.do(followRootName(slow));
+  expect(lines).toEqual([]);
+
+  started.resolve();
+  await waitFor("the warnings", () => lines.length > 0);
+  expect(lines).toHaveLength(20);
 });
 
 test("root's keys stay root's under a new name, and a user of the old name neither gets nor gives any", async () => {
