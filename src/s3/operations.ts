@@ -165,8 +165,8 @@ type Change = {
   readonly called?: string;
   /** Whether removing the setting has an action of its own. Otherwise the Put action covers it. */
   readonly deletes?: boolean;
-  /** MinIO's action for removing the setting, where AWS has none. Either can allow, and either can deny. */
-  readonly alsoRemoves?: string;
+  /** The rights for its removal. Default: the action of that row. */
+  readonly toRemove?: Operation["rights"];
   /** Whether a Deny of reading or of setting the bucket's policy covers this setting, too. */
   readonly isLikePolicy?: boolean;
 };
@@ -192,7 +192,7 @@ const bucketSettings = (name: string, key: string, get: Operation["run"], change
     op(`DeleteBucket${name}`, "DELETE", "bucket", change.remove ?? notImplemented, {
       query: [key],
       action: removal,
-      rights: change.alsoRemoves === undefined ? byAction : orElse(change.alsoRemoves),
+      rights: change.toRemove ?? byAction,
     }),
   ];
 };
@@ -281,7 +281,7 @@ export const OPERATIONS: readonly Operation[] = [
   ...bucketSettings("Cors", "cors", getBucketCors, {
     put: putBucketCors,
     remove: deleteBucketCors,
-    alsoRemoves: "s3:DeleteBucketCors",
+    toRemove: orElse("s3:DeleteBucketCors"), // MinIO has this action, and AWS has not
   }),
   ...bucketSettings("Website", "website", getBucketWebsite, {
     put: putBucketWebsite,
@@ -292,11 +292,14 @@ export const OPERATIONS: readonly Operation[] = [
   ...bucketSettings("PublicAccessBlock", "publicAccessBlock", getPublicAccessBlock, {
     put: putPublicAccessBlock,
     remove: deletePublicAccessBlock,
+    toRemove: unlessDenied("s3:DeleteBucket"), // MinIO takes the request for that
   }),
   ...bucketSettings("OwnershipControls", "ownershipControls", getOwnershipControls, {
     put: putOwnershipControls,
     isLikePolicy: true,
     remove: deleteOwnershipControls,
+    // Without the controls, ACLs count, and can open the bucket.
+    toRemove: unlessDenied("s3:DeleteBucket", "s3:PutBucketPolicy"),
   }),
   ...bucketSettings("Acl", "acl", getBucketAcl, { put: putBucketAcl, isLikePolicy: true }),
   ...bucketSettings("Logging", "logging", getEmpty("BucketLoggingStatus"), {

@@ -90,14 +90,14 @@ const sherd = stack.adopt(await startSherd(), (server) => server.stop());
 const minio = stack.adopt(await startMinio(program), (server) => server.stop());
 const run = new Run({ sherd, minio });
 const [first, seeds] = [Number(SEED || 1), Number(SEEDS || (SEED ? 1 : 3))];
+for (let seed = first; seed < first + seeds; seed++) await run.seed(seed);
 
-// No row of the known differences excuses a wider right. It runs first: the cases leave public buckets behind.
+// No row of the known differences excuses a wider right.
 if (new RegExp(ONLY ?? "").test("rights")) {
   const { lines, requests } = await widenedRights(sherd, minio);
   for (const line of lines) run.unexplained.set(line, "the matrix of rights");
   run.requests += requests;
 }
-for (let seed = first; seed < first + seeds; seed++) await run.seed(seed);
 
 if (VERBOSE === "1") for (const difference of [...run.explained].sort()) console.log(`known: ${difference}`);
 for (const [difference, where] of [...run.unexplained].sort()) console.log(`${difference}\n    ${where}`);

@@ -234,10 +234,11 @@ function conditionOf(name: string, keyName: string, wanted: readonly string[], h
 
 /** MinIO negates after it has applied the qualifier, compares no absent number, and takes some absent texts for "". */
 function differsOnMinio(name: string, key: string, wanted: readonly string[]): boolean {
-  if (/^For\w+:.*Not|^(?:Numeric|Date)NotEquals/.test(name)) return true;
+  if (/^For\w+:.*Not|^(?:Numeric|Date)NotEquals|^ForAllValues:(?:Numeric|Date)/.test(name)) return true;
 
   const isEmptyThere = ["s3:versionid", "aws:referer", "aws:useragent"].includes(key);
-  return isEmptyThere && (name === "Null" || wanted.includes("") || wanted.includes("*"));
+  const holdsIfAbsent = name === "Null" || name.startsWith("ForAllValues:");
+  return isEmptyThere && (holdsIfAbsent || wanted.includes("") || wanted.includes("*"));
 }
 
 /** The Null operator: "true" requires that the request does not have the key. */

@@ -22,7 +22,7 @@ import {
   type Reach,
 } from "../../iam/policy/policy.ts";
 import { isPublicPolicy } from "../../iam/policy/public-policy.ts";
-import { type Accounts, isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "../../iam/principal.ts";
+import { type Accounts, ANONYMOUS, isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "../../iam/principal.ts";
 import { ObjectError } from "../../object/context/errors.ts";
 import type { VersionCheck } from "../../object/context/types.ts";
 import type { RequestHeaders } from "../../object/context/user-rights.ts";
@@ -146,6 +146,14 @@ export class Access {
   /** The key may be overwritten afterwards. To use its version, ask `require` or `mayUse`. */
   async may(wanted: WantedAccess): Promise<boolean> {
     return (await this.verdict(wanted)) === "allow";
+  }
+
+  /** Whether only the bucket's settings allow it, and allow it to everybody. */
+  isOnlyPublic(wanted: WantedAccess, bucket: Bucket): boolean {
+    if (this.decide(wanted, null, null) === "allow") return false;
+
+    const anybody = new Access(this.facts, ANONYMOUS, this.values.withPrincipal(ANONYMOUS));
+    return anybody.decide(wanted, bucket, null) === "allow";
   }
 
   /** Like `may`, for a version that the request has read already. */

@@ -206,7 +206,9 @@ export async function visibleBuckets(
 async function maySee({ access }: Call, { name, settings }: ListedBucket): Promise<boolean> {
   if (settings === null) return false;
   for (const action of ["s3:ListBucket", "s3:GetBucketLocation"]) {
-    if (await access.may({ anyOf: [action], bucket: name, key: "", settings })) return true;
+    // A public bucket is open to whoever knows its name, which is not told to every user.
+    const wanted = { anyOf: [action], bucket: name, key: "", settings } as const;
+    if ((await access.may(wanted)) && !access.isOnlyPublic(wanted, settings)) return true;
   }
   return false;
 }

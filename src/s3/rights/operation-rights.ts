@@ -21,13 +21,13 @@ export function orElse(other: string): Rights {
 }
 
 /**
- * Needs the row's action, and no Deny of `other` on the bucket. MinIO asks for the actions of the bucket policy where
+ * Needs the row's action, and no Deny of `others` on the bucket. MinIO asks for the actions of the bucket policy where
  * it has none of its own, so a Deny of these is how its policies keep a user from opening a bucket.
  */
-export function unlessDenied(other: string): Rights {
+export function unlessDenied(...others: readonly string[]): Rights {
   return async (call, operation) => [
     ...(await byAction(call, operation)),
-    { anyOf: [other], bucket: call.bucket, key: "", unlessDenied: true },
+    ...others.map((other): WantedAccess => ({ anyOf: [other], bucket: call.bucket, key: "", unlessDenied: true })),
   ];
 }
 
@@ -65,7 +65,10 @@ export const toCreateBucket: Rights = (call) => {
   }
   if (ownership !== undefined) actions.push("s3:PutBucketOwnershipControls");
 
-  return actions.map((action) => ({ anyOf: [action], bucket, key: "", isNew: true }));
+  const wanted = actions.map((action): WantedAccess => ({ anyOf: [action], bucket, key: "", isNew: true }));
+  const turnsOnAcls = ownership !== undefined && ownership !== "BucketOwnerEnforced";
+  if (turnsOnAcls) wanted.push({ anyOf: ["s3:PutBucketPolicy"], bucket, key: "", isNew: true, unlessDenied: true });
+  return wanted;
 };
 
 export const toDeleteBucket: Rights = ({ bucket, request }) => {

@@ -341,6 +341,8 @@ test.each<[string, string, string, boolean]>([
   ["Null", "s3:versionid", "false", true],
   ["StringNotLike", "s3:prefix", "pub/*", false],
   ["ForAnyValue:StringEquals", "aws:groups", "staff", false],
+  ["ForAllValues:StringEquals", "aws:Referer", "a", true],
+  ["ForAllValues:NumericLessThan", "s3:max-keys", "5", true],
 ])("a takeover tells whether %s on %s with %p means something else here", (operator, key, value, differs) => {
   const policy = parsePolicy(JSON.stringify(statement({ Condition: { [operator]: { [key]: value } } })));
   expect(differingConditions(policy)).toEqual(differs ? [conditionKey(key)] : []);
