@@ -301,8 +301,9 @@ export class AdminCall {
     }
   }
 
-  async openedJson(): Promise<JsonObject> {
-    return objectOf(await this.opened());
+  /** `restrictions`: as for `fieldsIn`. */
+  async openedJson(restrictions?: readonly string[]): Promise<JsonObject> {
+    return objectOf(await this.opened(), restrictions);
   }
 
   async sealed(value: unknown): Promise<AdminReply> {
@@ -345,25 +346,54 @@ export function emptyReply(status = 200, headers: HeaderList = []): AdminReply {
   return { status, headers, body: "" };
 }
 
-function objectOf(bytes: Uint8Array): JsonObject {
+function objectOf(bytes: Uint8Array, restrictions?: readonly string[]): JsonObject {
+  let value: unknown;
   try {
-    const value = parseStrictJson(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
-    if (isObject(value)) return inAnyCase(value);
+    value = parseStrictJson(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
   } catch (cause) {
     const message = cause instanceof RepeatedNameError ? cause.message : "The JSON is malformed.";
     throw new AdminError("XMinioAdminConfigBadJSON", message, {}, { cause });
   }
-  throw new AdminError("XMinioAdminConfigBadJSON", "The body is not a JSON object.");
+  return fieldsIn(value, restrictions);
 }
 
-/** MinIO matches names in any case, so its clients may send `TargetUser`. To ignore that would make a key of root's. */
-function inAnyCase(object: JsonObject): JsonObject {
-  const values = new Map(Object.entries(object).map(([name, value]) => [name.toLowerCase(), value]));
-  if (values.size < Object.keys(object).length) throw new RepeatedNameError("Two names differ only in case.");
+/**
+ * Returns an object of a request whose fields are found in any case, as MinIO finds them. To ignore `TargetUser` would
+ * make a key of root's. An object that describes a key names its `restrictions`, and any other field that looks like
+ * one is refused. Throws AdminError.
+ */
+export function fieldsIn(value: unknown, restrictions?: readonly string[]): JsonObject {
+  const refusal = (message: string): AdminError => new AdminError("XMinioAdminConfigBadJSON", message);
+  if (!isObject(value)) throw refusal("A JSON object is needed.");
 
-  return new Proxy(object, {
-    get: (target, name) => values.get(String(name).toLowerCase()) ?? Reflect.get(target, name),
+  const fields = new Map(Object.entries(value).map(([name, field]) => [folded(name), field]));
+  if (fields.size < Object.keys(value).length) throw refusal("Two names differ only in case.");
+
+  for (const [name, field] of fields) {
+    if (restrictions === undefined || !isRestriction(name, field) || restrictions.map(folded).includes(name)) continue;
+    throw refusal(`The field ${JSON.stringify(name.slice(0, 64))} is none of ${restrictions.join(", ")}.`);
+  }
+
+  return new Proxy(value, {
+    get: (target, name) => fields.get(folded(String(name))) ?? Reflect.get(target, name),
+    has: (_, name) => fields.has(folded(String(name))),
   });
+}
+
+/** By way of upper case, because Go also takes the long s (U+017F) for an s. */
+function folded(name: string): string {
+  return name.toUpperCase().toLowerCase();
+}
+
+function isRestriction(name: string, field: unknown): boolean {
+  if (name === "status" && (field === "on" || field === "enabled")) return false; // the Python SDK sends it
+  return field !== null && /polic|statement|expir|status/.test(name);
+}
+
+export function flagField(object: JsonObject, name: string): boolean {
+  const value = object[name] ?? false;
+  if (typeof value !== "boolean") throw new AdminError("XMinioAdminConfigBadJSON", `${name} is not true or false.`);
+  return value;
 }
 
 export function textField(object: JsonObject, name: string): string {
@@ -379,18 +409,4 @@ export function textsField(object: JsonObject, name: string): string[] {
     throw new AdminError("XMinioAdminConfigBadJSON", `${name} must be a list of strings.`);
   }
   return value;
-}
-
-/**
- * Throws for a field that looks like a restriction of a key and is none of `known`. MinIO reads names in any case, so
- * its clients may send `Policy`. To ignore that would make a key with all rights of its owner.
- */
-export function refuseUnknownRestrictions(object: JsonObject, known: readonly string[]): void {
-  for (const [name, value] of Object.entries(object)) {
-    if (value === null || known.includes(name) || !/polic|statement|expir|status/i.test(name)) continue;
-    if (name === "status" && (value === "on" || value === "enabled")) continue; // the Python SDK sends it
-
-    const message = `The field ${JSON.stringify(name.slice(0, 64))} is none of ${known.join(", ")}.`;
-    throw new AdminError("XMinioAdminConfigBadJSON", message);
-  }
 }

@@ -5,7 +5,7 @@ import type { Node } from "../feature/node.ts";
 import type { HealItem } from "../heal/heal-path.ts";
 import type { SequenceFacts } from "../heal/heal-sequences.ts";
 import type { JsonObject } from "../iam/documents.ts";
-import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
+import { type AdminCall, type AdminReply, flagField, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";
 
 const DEEP_SCAN = 2;
@@ -76,11 +76,7 @@ async function start(
 }
 
 function settingsOf(body: JsonObject): Settings {
-  const flag = (name: string): boolean => {
-    const value = body[name] ?? false;
-    if (typeof value !== "boolean") throw new AdminError("XMinioAdminConfigBadJSON", `${name} is not true or false.`);
-    return value;
-  };
+  const flag = (name: string): boolean => flagField(body, name);
 
   const number = (name: string): number | undefined => {
     const value = body[name] ?? undefined;

@@ -11,6 +11,8 @@ import { LINK_NAME } from "./principal.ts";
 
 /** Its value is an object, so that it is neither a condition key nor part of audit entries. */
 const MAKER_CLAIM = "sherd-maker";
+/** Names the session that has made a link. The link outlasts it, unless it is revoked. Also an object. */
+const SESSION_CLAIM = "sherd-session";
 
 /** Whether a service account is the key of a shared link. */
 export function isLinkKey({ name, expiresNs }: StoredIdentity): boolean {
@@ -23,9 +25,19 @@ export function secretTagOf(state: IamState, { accessKey, parentUser }: StoredId
   return user && createHmac("sha256", user.secretKey).update(`sherd key ${accessKey}`).digest("base64url");
 }
 
-/** Returns the claims that bind a new link to the service account that makes it, or to the one that made that. */
-export function makerClaims(maker: StoredIdentity): JsonObject {
-  return { [MAKER_CLAIM]: maker.claims[MAKER_CLAIM] ?? { accessKey: maker.accessKey, tag: makerTagOf(maker) } };
+/** Returns the claims that bind a new link to the key that makes it, or to the service account that made that. */
+export function makerClaims(state: IamState, accessKey: string): JsonObject {
+  if (state.identities.sts.has(accessKey)) return { [SESSION_CLAIM]: { accessKey } };
+
+  const maker = state.identities.service.get(accessKey);
+  if (maker === undefined) return {};
+  return { [MAKER_CLAIM]: maker.claims[MAKER_CLAIM] ?? { accessKey, tag: makerTagOf(maker) } };
+}
+
+/** Returns the access key of the session that has made a link, or "". */
+export function makingSessionOf({ claims }: StoredIdentity): string {
+  const claim = claims[SESSION_CLAIM];
+  return isObject(claim) ? String(claim["accessKey"]) : "";
 }
 
 /** The policy is part of it, because a link must not keep what its maker has lost. */

@@ -33,7 +33,7 @@ export interface NewServiceAccount {
   readonly description: string;
   /** Null if the account does not expire. */
   readonly expiresNs: bigint | null;
-  /** The access key that has signed the request. A link ends with it, if it is a service account. */
+  /** The access key that has signed the request. A link is bound to it (secret-binding.ts). */
   readonly madeBy?: string;
   /** Whether the account is the one with which another site signs. */
   readonly isForSite?: boolean;
@@ -84,8 +84,7 @@ export async function addServiceAccount(iam: IamWriter, wanted: NewServiceAccoun
     const userId = isBuiltin ? userIdForKey(change, wanted.parent) : undefined;
     const secretTag = isLinkKey(identity) ? secretTagOf(state, identity) : undefined;
 
-    const maker = isLinkKey(identity) ? state.identities.service.get(wanted.madeBy ?? "") : undefined;
-    const bound = maker === undefined ? claims : { ...claims, ...makerClaims(maker) };
+    const bound = isLinkKey(identity) ? { ...claims, ...makerClaims(state, wanted.madeBy ?? "") } : claims;
     const sessionToken = signToken(bound, secretKey);
     await change.putIdentity("service", { ...identity, claims: bound, sessionToken, userId, secretTag });
   });

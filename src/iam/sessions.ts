@@ -10,7 +10,7 @@ import type { IamState } from "./iam-state.ts";
 import type { IamStore } from "./iam-store.ts";
 import { newAccessKey, newSecretKey } from "./key-text.ts";
 import { policyDocument } from "./policies.ts";
-import { secretTagOf } from "./secret-binding.ts";
+import { makingSessionOf, secretTagOf } from "./secret-binding.ts";
 import { newClientSignature, signToken } from "./session-token.ts";
 import { userIdForKey } from "./users.ts";
 
@@ -23,6 +23,7 @@ const OURS: ReadonlySet<string> = new Set([
   "sessionPolicy",
   "sa-policy",
   "sherd-maker",
+  "sherd-session",
   "roleArn",
   "tokenRevokeType",
   "ldapUser",
@@ -117,6 +118,27 @@ export function sessionsOf(state: IamState, user: string, type: string | null): 
 export async function removeSessions(iam: IamWriter, accessKeys: readonly string[]): Promise<void> {
   for (let at = 0; at < accessKeys.length; at += BATCH) {
     await iam.change((change) => inBatches(accessKeys.slice(at, at + BATCH), (key) => change.dropIdentity("sts", key)));
+  }
+}
+
+/** Like `removeSessions`, for keys of one user. It also removes the links that they have made. */
+export async function revokeSessions(iam: IamWriter, user: string, accessKeys: readonly string[]): Promise<void> {
+  // The sessions go in the change that finds no more links. So none makes another, and a retry finds what is left.
+  const removeSome = async (change: IamChange, sessions: readonly string[]): Promise<boolean> => {
+    const revoked = new Set(sessions);
+    const isOfRevoked = (key: StoredIdentity): boolean => revoked.has(makingSessionOf(key));
+    const links = Iterator.from(change.state.keysOf("service", user)).filter(isOfRevoked).take(BATCH).toArray();
+
+    await inBatches(links, ({ accessKey }) => change.dropIdentity("service", accessKey));
+    if (links.length === BATCH) return false;
+
+    await inBatches(sessions, (key) => change.dropIdentity("sts", key));
+    return true;
+  };
+
+  for (let at = 0; at < accessKeys.length; ) {
+    const isDone = await iam.change((change) => removeSome(change, accessKeys.slice(at, at + BATCH)));
+    if (isDone) at += BATCH;
   }
 }
 

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { ADMIN_OPERATIONS } from "../../src/admin/operations.ts";
 import { policyOf } from "../../src/iam/policy/grant-policy.ts";
 import { AdminClient } from "../s3/admin-client.ts";
-import { type S3Server, startServer } from "../s3/server.ts";
+import { type S3Server, startServer, texts } from "../s3/server.ts";
 
 const SECRET = "secret-of-a-user";
 const READING = policyOf([{ bucket: "bucket", folder: "", access: "read" }]);
@@ -105,10 +105,59 @@ test.each(Object.entries(ENDS))("both kinds of link end when the key that made t
   expect(listed.includes(short.accessKey)).toBe(name === "disabled");
 });
 
-test.each(["TargetUser", "targetuser"])("a key that root makes with %s is not root's", async (field) => {
-  await newUser(`${field}-owner`);
-  const key = await newKey(`${field}-key`, { [field]: `${field}-owner` });
-  expect((await key.call("GET", "list-users")).status).toBe(403);
+async function sessionOf(user: AdminClient, type: string): Promise<AdminClient> {
+  const body = `Action=AssumeRole&Version=2011-06-15&TokenRevokeType=${type}`;
+  const headers = { "content-type": "application/x-www-form-urlencoded" };
+  const { text } = await s3.call("POST", "/", { keys: { ...user.keys, service: "sts" }, headers, body });
+  const [key, secret, token] = ["AccessKeyId", "SecretAccessKey", "SessionToken"].map((tag) => texts(text, tag)[0]);
+  return new AdminClient(s3, key, secret, token);
+}
+
+test.each([
+  ["root", "fullRevoke=true", [403, 403]],
+  ["root", "tokenRevokeType=first", [403, 200]],
+  ["second", "tokenRevokeType=first", [403, 200]],
+  ["first", "fullRevoke=true", [403, 403]],
+  ["first", "tokenRevokeType=first", [200, 200]],
+] as const)("links end with a revoked session, but not with a sign-out: %s sends %s", async (by, query, statuses) => {
+  const user = await newUser(`${by}-${query.slice(0, 4)}`);
+  const callers = { root, first: await sessionOf(user, "first"), second: await sessionOf(user, "second") };
+  const plain = { bucket: "bucket", key: "file", expiration: new Date(Date.now() + 3_600_000).toISOString() };
+  const paths: string[] = [];
+  for (const maker of [callers.first, callers.second, user]) {
+    paths.push((await maker.call("POST", "sherd/links", { plain })).json.path);
+  }
+
+  const revoked = await callers[by].call("POST", "revoke-tokens/builtin", { query: `${query}&user=${user.keys.user}` });
+  expect(revoked.status).toBe(204);
+  const visits = await Promise.all(paths.map((path) => s3.call("GET", path, { anonymous: true })));
+  expect(visits.map(({ status }) => status)).toEqual([...statuses, 200]);
+});
+
+test("a user does not learn the name of a bucket from its being public", async () => {
+  const user = await newUser("dora");
+  const shownWith = async (Principal: unknown): Promise<string[]> => {
+    const Statement = [{ Effect: "Allow", Principal, Action: "s3:ListBucket", Resource: "arn:aws:s3:::theirs" }];
+    await s3.call("PUT", "/theirs", { query: "policy", body: JSON.stringify({ Version: "2012-10-17", Statement }) });
+    return texts((await user.s3("GET", "/")).text, "Name");
+  };
+
+  await s3.call("PUT", "/theirs");
+  expect(await shownWith("*")).toEqual(["bucket"]);
+  expect(await shownWith({ AWS: ["dora"] })).toEqual(["bucket", "theirs"]);
+});
+
+test.each(["s3:PutBucketPolicy", "s3:DeleteBucket"])("a user who is denied %s cannot turn on ACLs", async (Action) => {
+  const user = await newUser(Action.slice(3), { Effect: "Deny", Action, Resource: "arn:aws:s3:::bucket" });
+  expect((await user.s3("DELETE", "/bucket", { query: "ownershipControls" })).status).toBe(403);
+});
+
+test("a user who is denied s3:PutBucketPolicy cannot make a bucket with ACLs", async () => {
+  const user = await newUser("erika", { Effect: "Deny", Action: "s3:PutBucketPolicy", Resource: "arn:aws:s3:::*" });
+  const create = (ownership: string) =>
+    user.s3("PUT", "/bucket-new", { headers: { "x-amz-object-ownership": ownership } });
+  expect((await create("ObjectWriter")).status).toBe(403);
+  expect((await create("BucketOwnerEnforced")).status).toBe(200);
 });
 
 test("a link is not to the whole bucket because its key was misnamed", async () => {

@@ -165,8 +165,8 @@ test.each(Object.entries(WAYS))("%s gives no more after a mutation", async (name
 
 test("a policy in a field or a parameter of another name is refused", async () => {
   const ways = [
-    ...["Policy", "sessionPolicy", "policies", "newPolicy"].map(newKey),
-    importedKey((policy) => `"SessionPolicy":${policy}`),
+    ...["Policy ", "sessionPolicy", "policies", "newPolicy"].map(newKey),
+    importedKey((policy) => `"Policy":${policy}`),
     ...["policy", "PolicyArns.member.1.arn"].map((name) => session((policy) => `${name}=${policy}`)),
     session((policy) => `Policy=${policy}&Policy=`),
   ];

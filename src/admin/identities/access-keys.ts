@@ -14,10 +14,10 @@ import {
   type ServiceAccountChange,
   updateServiceAccount,
 } from "../../iam/service-accounts.ts";
-import { removeSessions, sessionsOf } from "../../iam/sessions.ts";
+import { removeSessions, revokeSessions, sessionsOf } from "../../iam/sessions.ts";
 import { sharedBy, withoutLinkClaim } from "../../iam/shared-link.ts";
 import { removeKeysOfOldSecrets } from "../../iam/users.ts";
-import { type AdminCall, type AdminReply, emptyReply, refuseUnknownRestrictions, textField } from "../call.ts";
+import { type AdminCall, type AdminReply, emptyReply, textField } from "../call.ts";
 import { AdminError } from "../errors.ts";
 import { jsonArrayOf, jsonObjectOf } from "../long-json.ts";
 import {
@@ -39,8 +39,7 @@ export async function createServiceAccount(
   call: AdminCall,
   findUser?: (target: string) => Promise<ProviderUser>,
 ): Promise<AdminReply> {
-  const body = await call.openedJson();
-  refuseUnknownRestrictions(body, ["policy", "expiration"]);
+  const body = await call.openedJson(["policy", "expiration"]);
 
   const { iam } = call.context;
   const target = textField(body, "targetUser") || call.principal.accessKey;
@@ -126,8 +125,7 @@ export function expiryFrom(text: string): bigint | null {
 
 export async function changeServiceAccount(call: AdminCall): Promise<AdminReply> {
   const accessKey = call.parameter("accessKey");
-  const body = await call.openedJson();
-  refuseUnknownRestrictions(body, ["newPolicy", "newExpiration", "newStatus"]);
+  const body = await call.openedJson(["newPolicy", "newExpiration", "newStatus"]);
 
   const expiration = textField(body, "newExpiration");
   const expiresNs = expiryFrom(expiration);
@@ -386,9 +384,11 @@ export async function revokeTokens(call: AdminCall, user: string): Promise<Admin
 
   // The caller's own key goes last, because the steps after it would be refused.
   const { accessKey } = call.principal;
-  await removeSessions(call.writer, [
-    ...keys.filter((key) => key !== accessKey),
-    ...keys.filter((key) => key === accessKey),
-  ]);
+  const ordered = [...keys.filter((key) => key !== accessKey), ...keys.filter((key) => key === accessKey)];
+
+  // What a person has shared stays shared when they sign out.
+  const isSignOut = !isFull && keys.includes(accessKey);
+  if (isSignOut) await removeSessions(call.writer, ordered);
+  else await revokeSessions(call.writer, user, ordered);
   return emptyReply(204);
 }

@@ -16,14 +16,7 @@ import { isOfOldSecret } from "../../iam/secret-binding.ts";
 import { addServiceAccount, inlinePolicy, updateServiceAccount } from "../../iam/service-accounts.ts";
 import { addMembers, putUser, removeKeysOfOldSecrets, setGroupStatus } from "../../iam/users.ts";
 import { MINIO_SITE_KEY } from "../../sites/minio-state.ts";
-import {
-  type AdminCall,
-  type AdminReply,
-  emptyReply,
-  jsonReply,
-  refuseUnknownRestrictions,
-  textField,
-} from "../call.ts";
+import { type AdminCall, type AdminReply, emptyReply, fieldsIn, jsonReply, textField, textsField } from "../call.ts";
 import { AdminError } from "../errors.ts";
 import { jsonObjectOf } from "../long-json.ts";
 import {
@@ -42,6 +35,7 @@ import { isEnabledFrom } from "./users.ts";
 
 const FOLDER = "iam-assets/";
 const DERIVED: ReadonlySet<string> = new Set(["accessKey", "parent", "exp", "sa-policy", "sessionPolicy"]);
+const RESTRICTIONS = ["sessionPolicy", "expiration", "status"];
 const MAPPING_FILES: readonly (readonly [file: string, kind: MappingKind, result: string])[] = [
   ["user_mappings.json", "user", "userPolicies"],
   ["group_mappings.json", "group", "groupPolicies"],
@@ -137,7 +131,7 @@ async function imported(call: AdminCall): Promise<Outcome> {
   const each = async (
     file: string,
     result: string,
-    take: (name: string, value: JsonObject) => Promise<unknown>,
+    take: (name: string, value: unknown) => Promise<unknown>,
   ): Promise<void> => {
     for (const [name, value] of entriesOf(files.get(FOLDER + file))) {
       await pace.pause(); // rejected entries would otherwise never yield
@@ -162,22 +156,22 @@ async function imported(call: AdminCall): Promise<Outcome> {
 
   await each("users.json", "users", async (name, value) => {
     const isKnown = call.context.iam.state.identities.user.has(name);
-    await call.change((change) => importUser({ call, change, granted }, name, value));
+    await call.change((change) => importUser({ call, change, granted }, name, fieldsIn(value)));
     if (isKnown) await removeKeysOfOldSecrets(call.writer, name);
   });
 
   await each("groups.json", "groups", (name, value) =>
-    call.change((change) => importGroup({ call, change, granted }, name, value)),
+    call.change((change) => importGroup({ call, change, granted }, name, fieldsIn(value))),
   );
 
   await each("svcaccts.json", "serviceAccounts", (name, value) =>
-    call.change((change) => importServiceAccount({ call, change, granted }, name, value)),
+    call.change((change) => importServiceAccount({ call, change, granted }, name, fieldsIn(value, RESTRICTIONS))),
   );
 
   for (const [file, kind, result] of MAPPING_FILES) {
     await each(file, result, (name, value) =>
       call.change(async (change) => {
-        const policies = policyNames(String(value["policy"] ?? ""));
+        const policies = policyNames(textField(fieldsIn(value), "policy"));
         requireAttachingNotDenied(call);
         requireRightsInPolicies(call, [...policies, ...change.state.mapped(kind, name)]);
 
@@ -208,7 +202,7 @@ async function importUser({ call, change, granted }: Importing, name: string, va
 }
 
 async function importGroup({ call, change, granted }: Importing, name: string, value: JsonObject): Promise<void> {
-  const members = Array.isArray(value["members"]) ? value["members"].map(String) : [];
+  const members = textsField(value, "members");
   const isDisabled = !isEnabledIn(value);
 
   call.requireNotDenied("AddUserToGroup");
@@ -224,11 +218,9 @@ async function importServiceAccount(
   accessKey: string,
   value: JsonObject,
 ): Promise<void> {
-  refuseUnknownRestrictions(value, ["sessionPolicy", "expiration", "status"]);
-
   const text = (name: string): string => textField(value, name);
   const isEnabled = isEnabledIn(value);
-  const groups = Array.isArray(value["groups"]) ? value["groups"].map(String) : [];
+  const groups = textsField(value, "groups");
   const given = isObject(value["claims"]) ? value["claims"] : {};
 
   requireRightsToActAs(call, { user: text("parent"), groups, claims: given }, granted);
@@ -264,12 +256,12 @@ function claimedPolicy(claims: JsonObject): JsonObject | null {
   return claims["sa-policy"] === "inherited-policy" ? null : inlineDocument(claims);
 }
 
-function entriesOf(file: Uint8Array | undefined): readonly (readonly [string, JsonObject])[] {
+function entriesOf(file: Uint8Array | undefined): readonly (readonly [string, unknown])[] {
   if (file === undefined || file.length === 0) return [];
 
   try {
     const value = parseStrictJson(Buffer.from(file).toString("utf8"));
-    if (isObject(value)) return Object.entries(value).map(([name, entry]) => [name, isObject(entry) ? entry : {}]);
+    if (isObject(value)) return Object.entries(value);
   } catch (cause) {
     throw new AdminError("InvalidRequest", "A file of the archive is not JSON, or repeats a name.", {}, { cause });
   }

@@ -14,7 +14,7 @@ import {
   setGroupStatus,
   setUserStatus,
 } from "../../iam/users.ts";
-import { type AdminCall, type AdminReply, emptyReply, jsonReply, textField, textsField } from "../call.ts";
+import { type AdminCall, type AdminReply, emptyReply, flagField, jsonReply, textField, textsField } from "../call.ts";
 import { AdminError } from "../errors.ts";
 import { jsonObjectOf } from "../long-json.ts";
 import {
@@ -131,7 +131,7 @@ export async function changeUserStatus(call: AdminCall): Promise<AdminReply> {
 export async function updateGroupMembers(call: AdminCall): Promise<AdminReply> {
   if (!call.may("RemoveUserFromGroup")) call.requireNow("AddUserToGroup");
   const body = await call.json();
-  const isRemove = body["isRemove"] === true;
+  const isRemove = flagField(body, "isRemove");
   call.require(isRemove ? "RemoveUserFromGroup" : "AddUserToGroup");
 
   const group = textField(body, "group");
