@@ -1,5 +1,6 @@
-/** Finds where an identity policy gives other rights here than on MinIO, for `sherd plan`. Source: docs/s3.md §4.15. */
-import { evaluate, type Policy } from "./policy.ts";
+/** Finds where a policy gives other rights here than on MinIO, for `sherd plan`. Source: docs/s3.md §4.15. */
+import { evaluate, type Policy, parsePolicy } from "./policy.ts";
+import { PolicyError } from "./policy-error.ts";
 import { BELOW_BUCKET } from "./policy-lint.ts";
 import { BUCKET_ACTIONS } from "./s3-actions.ts";
 
@@ -28,4 +29,18 @@ export function missingBucketArns(policy: Policy): string[] {
 export function differingConditions({ statements }: Policy): string[] {
   const differing = statements.flatMap(({ conditions }) => conditions).filter(({ differsOnMinio }) => differsOnMinio);
   return [...new Set(differing.map(({ key }) => key))];
+}
+
+/** Whether a bucket policy may allow more here. MinIO applies it to anonymous callers only, and to no named user. */
+export function bucketPolicyGivesMore(text: string): boolean {
+  let policy: Policy;
+  try {
+    policy = parsePolicy(text, "resource");
+  } catch (error) {
+    if (error instanceof PolicyError) return false; // it denies everything, or there is none
+    throw error;
+  }
+
+  const allowed = policy.statements.flatMap(({ effect, principals }) => (effect === "Allow" ? principals?.list : []));
+  return allowed.some((name) => name !== "*") || differingConditions(policy).length > 0;
 }

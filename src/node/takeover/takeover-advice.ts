@@ -11,6 +11,7 @@ import { decodePoolMeta, omittedPools, POOL_META_PATH, type PoolStatus } from ".
 import { peekDocument, type ReadOnlyFiles } from "../../erasure/read/peek-document.ts";
 import type { ConfigSeal } from "../../iam/config-seal.ts";
 import { SealError } from "../../iam/password-envelope.ts";
+import { bucketPolicyGivesMore } from "../../iam/policy/lost-rights.ts";
 import type { Kms } from "../../kms/kms.ts";
 import { ObjectError } from "../../object/context/errors.ts";
 import { isBucketName } from "../../object/context/names.ts";
@@ -83,10 +84,7 @@ export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
 
   const buckets = bucketsOf(takeover);
   notes.push(`${buckets.length} bucket${buckets.length === 1 ? "" : "s"}`);
-  for (const bucket of buckets) {
-    const unused = unusedSettings(takeover, bucket);
-    if (unused.length > 0) notes.push(`bucket ${bucket}: ${unused.join(", ")} stored but not applied by sherd`);
-  }
+  for (const bucket of buckets) notes.push(...adviseBucket(takeover, bucket));
 
   const sample = sampleOf(takeover, buckets, takeover.onProgress ?? (() => undefined));
   await adviseObjects(takeover, sample, { notes, obstacles });
@@ -197,8 +195,20 @@ function bucketsOf({ files, sets }: Takeover): string[] {
   return [...new Set(found)].sort();
 }
 
-function unusedSettings(takeover: Takeover, bucket: string): readonly string[] {
+function adviseBucket(takeover: Takeover, bucket: string): string[] {
   const names = takeover.sets.flat().flatMap((drive) => takeover.files.names(`${drive}/.minio.sys/buckets/${bucket}`));
   const document = documentOf(takeover, `buckets/${bucket}/.metadata.bin`);
-  return ignoredBucketSettings(document === null ? null : decodeBucketMetadata(document), names);
+  const metadata = document === null ? null : decodeBucketMetadata(document);
+  const notes: string[] = [];
+
+  const unused = ignoredBucketSettings(metadata, names);
+  if (unused.length > 0) notes.push(`bucket ${bucket}: ${unused.join(", ")} stored but not applied by sherd`);
+
+  if (metadata !== null && bucketPolicyGivesMore(Buffer.from(metadata.documents.policy).toString())) {
+    notes.push(
+      `bucket ${bucket}: its policy may allow more than on MinIO, because it names users, or has conditions that are ` +
+        "judged as AWS does. Check it before the start",
+    );
+  }
+  return notes;
 }

@@ -4,7 +4,7 @@
  */
 
 import { describe, expect, test } from "bun:test";
-import { differingConditions, missingBucketArns } from "../../../src/iam/policy/lost-rights.ts";
+import { bucketPolicyGivesMore, differingConditions, missingBucketArns } from "../../../src/iam/policy/lost-rights.ts";
 import { evaluate, type Policy, type PolicyVerdict, parsePolicy } from "../../../src/iam/policy/policy.ts";
 import { conditionKey } from "../../../src/iam/policy/policy-text.ts";
 import { BUCKET_ACTIONS } from "../../../src/iam/policy/s3-actions.ts";
@@ -346,6 +346,16 @@ test.each<[string, string, string, boolean]>([
 ])("a takeover tells whether %s on %s with %p means something else here", (operator, key, value, differs) => {
   const policy = parsePolicy(JSON.stringify(statement({ Condition: { [operator]: { [key]: value } } })));
   expect(differingConditions(policy)).toEqual(differs ? [conditionKey(key)] : []);
+});
+
+test.each<[object, boolean]>([
+  [{ Principal: "*" }, false],
+  [{ Principal: { AWS: ["anna"] } }, true],
+  [{ Principal: { AWS: ["anna"] }, Effect: "Deny" }, false],
+  [{ Principal: "*", Condition: { Null: { "aws:Referer": "true" } } }, true],
+])("a takeover tells whether a bucket policy with %j may allow more", (extra, isWider) => {
+  const text = JSON.stringify(statement({ Resource: "arn:aws:s3:::bucket/*", ...extra }));
+  expect([bucketPolicyGivesMore(text), bucketPolicyGivesMore("")]).toEqual([isWider, false]);
 });
 
 test.each<[string, string, string, string]>([
