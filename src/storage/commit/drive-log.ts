@@ -89,7 +89,7 @@ export class DriveLog {
 
   private constructor(
     private readonly options: DriveLogOptions,
-    private readonly at: Opened & { readonly end: LogEnd; readonly session: string; readonly mark: number },
+    private readonly at: Opened & Replayed & { readonly session: string; readonly mark: number },
   ) {
     const { files, disk, clock, groupSync, changes, warn } = options;
     const { overlay, memory, images, segments, note, noteFile, end, session, mark } = at;
@@ -98,6 +98,7 @@ export class DriveLog {
     this.images = images;
     const stuck = new StuckKeys({ files, overlay, images, clock });
     this.stuck = stuck;
+    for (const [entry, errno] of at.unplaced) stuck.add(entry, errno);
 
     const { retryMs = LOG_RETRY_MS, keysMax = Number.POSITIVE_INFINITY } = options.size;
     this.health = new LogHealth({ endpoint: files.endpoint, clock, retryMs, warn });
@@ -194,17 +195,18 @@ export class DriveLog {
     const opened = await openFiles(options);
     if (!opened.ok) return opened;
 
-    const end = await replay(options, opened.value);
-    if (!end.ok) return end;
+    const replayed = await replay(options, opened.value);
+    if (!replayed.ok) return replayed;
 
+    const { end } = replayed.value;
     const session = options.rng.uuid();
     // An empty log starts over with a new mark.
-    const mark = end.value.segment === null ? newMark(options.rng) : opened.value.note.mark;
-    const drive = new DriveLog(options, { ...opened.value, end: end.value, session, mark });
+    const mark = end.segment === null ? newMark(options.rng) : opened.value.note.mark;
+    const drive = new DriveLog(options, { ...opened.value, ...replayed.value, session, mark });
 
-    if (end.value.damage !== null) {
+    if (end.damage !== null) {
       drive.damagedAt = await drive.notedAt();
-      drive.health.end(damagedLog(options.files.endpoint, end.value.damage));
+      drive.health.end(damagedLog(options.files.endpoint, end.damage));
       return good(drive);
     }
 
@@ -256,7 +258,7 @@ export class DriveLog {
     let noted = wasClean ? await noteFile.write(next) : 0;
     if (noted !== 0) return files.error("write the initial checkpoint", noted);
 
-    const renewed = await renewTmp(this.options, session);
+    const renewed = await renewTmp(this.options, session, this.at.unplaced.size > 0);
     if (renewed !== 0) return files.error("prepare the system directories", renewed);
 
     // The second write allocates the note's other slot, so that no checkpoint needs a new block.
@@ -373,6 +375,10 @@ interface Opened {
   readonly isKnown: boolean;
 }
 
+interface Replayed extends Pick<LogRecovery, "unplaced"> {
+  readonly end: LogEnd;
+}
+
 async function openFiles(options: DriveLogOptions): Promise<DriveOutcome<Opened>> {
   const { files, disk, rng, groupSync } = options;
   const space = options.size.reservesSpace === true ? await files.space() : null;
@@ -436,7 +442,7 @@ async function openFiles(options: DriveLogOptions): Promise<DriveOutcome<Opened>
   });
 }
 
-async function replay(options: DriveLogOptions, opened: Opened): Promise<DriveOutcome<LogEnd>> {
+async function replay(options: DriveLogOptions, opened: Opened): Promise<DriveOutcome<Replayed>> {
   const { files, disk, changes, warn } = options;
   const { note, segments, overlay, memory, images, damage } = opened;
 
@@ -464,22 +470,30 @@ async function replay(options: DriveLogOptions, opened: Opened): Promise<DriveOu
   if (end.damage !== null || (end.segment !== null && kept > end.sequence)) {
     changes?.giveUp("its commit log is incomplete");
   }
-  if (damage !== null || end.damage !== null) return good({ ...end, damage: damage ?? end.damage });
+
+  const { unplaced } = recovery;
+  if (damage !== null || end.damage !== null) return good({ end: { ...end, damage: damage ?? end.damage }, unplaced });
 
   const failed = await recovery.finish(options.isReadOnly);
+  if (failed !== null) return bad(failed);
+
   // The index may hold higher sequences than a log that starts over.
-  return failed === null ? good({ ...end, sequence: Math.max(end.sequence, kept) }) : bad(failed);
+  return good({ end: { ...end, sequence: Math.max(end.sequence, kept) }, unplaced });
 }
 
 /**
  * Replaces tmp with a new directory holding the marker. The old one, with the previous run's staged data, is left for
- * `sweep`.
+ * `sweep`. `isNeeded`: a record refers to such data, so only the markers are replaced.
  */
-async function renewTmp({ files, disk, rng }: DriveLogOptions, session: string): Promise<number> {
+async function renewTmp({ files, disk, rng }: DriveLogOptions, session: string, isNeeded: boolean): Promise<number> {
   const system = `${files.root}/${SYSTEM_BUCKET}`;
+  const clear = isNeeded
+    ? (await markersIn(files)).map((name) => step.unlink(`${system}/tmp/${name}`))
+    : [step.rename(`${system}/tmp`, `${system}/tmp-old/${rng.uuid()}`, Ignore.enoent)];
+
   const { error } = await disk.run([
     step.mkdir(`${system}/tmp-old`, Ignore.eexist),
-    step.rename(`${system}/tmp`, `${system}/tmp-old/${rng.uuid()}`, Ignore.enoent),
+    ...clear,
     step.mkdirPath(`${system}/tmp/.trash`, files.root),
     step.writeFile(markerOf(files.root, session), new Uint8Array(0)),
     step.writeFile(`${system}/tmp/${await inodeMarkerOf(files)}`, new Uint8Array(0)),
@@ -500,7 +514,11 @@ async function inodeMarkerOf({ disk, system }: DriveFiles): Promise<string> {
 
 /** False also for the log of a release that made no such marker. */
 async function isCopied(files: DriveFiles): Promise<boolean> {
+  const marker = (await markersIn(files)).find((name) => name.startsWith(INODE_MARKER));
+  return marker !== undefined && marker !== (await inodeMarkerOf(files));
+}
+
+async function markersIn(files: DriveFiles): Promise<string[]> {
   const entries = await files.readDirectory(`${files.system}/tmp`);
-  const marker = entries.ok ? entries.value.find(({ name }) => name.startsWith(INODE_MARKER)) : undefined;
-  return marker !== undefined && marker.name !== (await inodeMarkerOf(files));
+  return entries.ok ? entries.value.map(({ name }) => name).filter((name) => name.startsWith(".sherd-")) : [];
 }

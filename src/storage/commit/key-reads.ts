@@ -198,7 +198,8 @@ export class KeyReads {
     if (failure === null) return null;
     using lock = this.locks.take(entry.name);
     // The lock's holder is moving the data or rolling it back.
-    return lock === null ? failure : await this.retryMove(entry);
+    const isPlaced = lock !== null && (await this.retryMove(entry)) === null;
+    return isPlaced ? null : failure;
   }
 
   /** Moves any data that is still in staging; the rest must already be in place. Called under the key's lock. */

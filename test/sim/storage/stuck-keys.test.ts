@@ -2,11 +2,12 @@
 
 import { expect, test } from "bun:test";
 import { STUCK_RETRY_MS } from "../../../src/storage/commit/stuck-keys.ts";
-import type { Drive } from "../../../src/storage/drive/drive.ts";
+import type { Change, Drive } from "../../../src/storage/drive/drive.ts";
 import { errnoText } from "../../../src/storage/drive/errno-text.ts";
 import { Errno, step } from "../../../src/sys/disk.ts";
 import { DELETE, erase, keyOf, must, openDrive, put, ROOT, simulatedDisk, tagAt, terms, write } from "../one-drive.ts";
 import { SimulatedClock } from "../seeded.ts";
+import type { SimulatedDisk } from "../simulated-disk.ts";
 
 const FOLDER = `${ROOT}/bucket/bad`;
 const ERRNOS = Object.entries(Errno);
@@ -67,6 +68,43 @@ test.each(ERRNOS)("a key that fails with %s is kept, named and deleted, and the 
   expect(again.stuckText).toBeNull();
   expect(crashed.tree(FOLDER)).toEqual(["0/", "0/xl.meta"]);
 });
+
+test.each(["EACCES", "ENOTDIR", "EIO"] as const)(
+  "a crash at any step of a large put that fails with %s stops no other key, and loses no data",
+  async (name) => {
+    const DATA = "00000000-0000-4000-8000-000000000001";
+    const change = { ...put(20n, "new"), data: { kind: "staged", op: "op" } } as Change;
+    const { disk, drive, options, run } = await scene();
+    must(await drive.stageWhole("op", DATA, 1, new Uint8Array(100)));
+    disk.refusePath(FOLDER, Errno[name]);
+
+    const crashes: SimulatedDisk[] = [];
+    disk.beforeMutation = () => crashes.push(disk.afterCrash(1, "ordered"));
+    expect((await drive.commit(keyOf("bad/key"), change, terms(20n))).ok).toBe(false);
+    disk.beforeMutation = null;
+
+    let unplaced = 0;
+    for (const crashed of crashes) {
+      crashed.refusePath(FOLDER, Errno[name]);
+      const first = await openDrive(crashed, options);
+      const read = await first.read(keyOf("bad/key"));
+      if (read.ok) {
+        expect(read.value.meta).toBeNull();
+        continue;
+      }
+
+      unplaced++;
+      expect([read.error.code, first.stuckText]).toEqual(["Denied", expect.stringContaining("bucket/bad/key")]);
+      for (let i = 0; i < 60; i++) await run(write(first, `good/${i}`, 30n, "other", 1_300));
+      must(await first.sweep());
+
+      const mended = await openDrive(crashed.fork(1), options);
+      must(await mended.settle(keyOf("bad/key"), 20n));
+      expect(must(await mended.shardSize({ ...keyOf("bad/key"), dataDir: DATA, part: 1 }))).toBe(100);
+    }
+    expect(unplaced).toBeGreaterThan(0);
+  },
+);
 
 test("a removal that is stuck hides its key, and keeps the bucket from being removed", async () => {
   const { disk, drive, options, run } = await scene();

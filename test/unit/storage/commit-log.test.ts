@@ -609,7 +609,9 @@ test("a drive without the data of a commit does not count as its holder, nor aft
   expect(await drive.flush()).toBe(false); // its record stays
   const after = disk.afterCrash(1, "any");
   const still = after.fail({ prefix: `${ROOT}/bucket`, effect: Errno.EIO, ops: [Op.rename] });
-  await expect(openDrive(after)).rejects.toThrow("move data of bucket/a"); // nor does it begin without them
+  const reopened = await openDrive(after, { warn: () => undefined });
+  expect((await reopened.read(keyOf("a"))).ok).toBe(false);
+  await reopened.abandon();
   still();
   const crashed = await openDrive(after);
   expect(must(await crashed.read(keyOf("a"))).prev).not.toBeNull(); // the replay brought them
