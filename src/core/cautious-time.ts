@@ -2,12 +2,14 @@
  * CautiousTime is the wall-clock time used by everything that hides or deletes data (ADR 0064). It follows the system
  * clock, except across a forward jump of more than 72 hours. After such a jump it runs at twice real speed until it
  * catches up. A wrong clock is indistinguishable from a long shutdown, so this errs on the side of keeping data. After
- * such a jump back, it gives new versions their dates.
+ * such a jump back, it gives new versions their dates. After a smaller step back, it stays behind the clock by that much.
  */
 import { z } from "zod";
 
 const HOUR_MS = 3_600_000;
 const JUMP_MS_MAX = 72 * HOUR_MS;
+/** A smaller step back is ignored. S3 allows the clocks of clients and servers to differ by this much. */
+const STEP_BACK_MS_MIN = 15 * 60_000;
 /** A store is rarely shut down for longer. Below this gap, stamps follow the clock, which is probably right. */
 const STAMP_GAP_MS_MAX = 180 * 24 * HOUR_MS;
 /** An earlier time comes from a clock that had not been set, so a jump from it is not suspicious. */
@@ -22,6 +24,13 @@ export const CLOCK_FACTS = z.object({ clockMs: z.number(), believedMs: z.number(
 export class CautiousTime {
   /** The latest trusted time, in ms since the Unix epoch. Only `accept` lowers it. Null if no time is known yet. */
   reachedMs: number | null = null;
+  /**
+   * The largest step back that the clock has made since the last `accept`, up to 72 hours; in ms. Versions have got the
+   * clock's date meanwhile, and so may be this much younger than they seem.
+   */
+  marginMs = 0;
+  /** What catching up with a jump has added to `reachedMs`. It is void if the clock is corrected, so it is not stored. */
+  private gainedMs = 0;
   /** At the last `nowMs`, the clock was more than 72 hours before `reachedMs`. */
   private isClockBehind = false;
   private lastElapsedMs: number;
@@ -32,9 +41,10 @@ export class CautiousTime {
     this.lastElapsedMs = clock.elapsedMs();
   }
 
-  /** Records a time, in ms since the Unix epoch, that is known to have passed. */
-  observe(ms: number): void {
+  /** Records a time, in ms since the Unix epoch, that is known to have passed, and a margin that was found then. */
+  observe(ms: number, marginMs = 0): void {
     this.nowMs();
+    this.marginMs = Math.max(this.marginMs, marginMs);
     if (this.reachedMs === null) this.stampLimitNs = 0n;
     this.reachedMs = Math.max(this.reachedMs ?? ms, ms);
   }
@@ -43,6 +53,8 @@ export class CautiousTime {
   accept(ms: number): void {
     this.nowMs();
     this.reachedMs = ms;
+    this.gainedMs = 0;
+    this.marginMs = 0;
     this.stampLimitNs = 0n;
   }
 
@@ -59,12 +71,19 @@ export class CautiousTime {
     this.lastElapsedMs = elapsedMs;
 
     if (this.reachedMs === null) return wallMs;
-    if (this.isClockBehind) this.reachedMs += passedMs;
-    this.isClockBehind = wallMs < this.reachedMs - JUMP_MS_MAX;
 
-    const isPlausible = this.reachedMs < EARLIEST_MS || wallMs <= this.reachedMs + passedMs + JUMP_MS_MAX;
-    this.reachedMs = isPlausible ? Math.max(this.reachedMs, wallMs) : this.reachedMs + 2 * passedMs;
-    return Math.floor(Math.min(wallMs, this.reachedMs));
+    const wasSet = this.reachedMs >= EARLIEST_MS;
+    const expectedMs = this.reachedMs + passedMs;
+    const behindMs = expectedMs - wallMs;
+    const isAhead = wasSet && wallMs > expectedMs + this.gainedMs + JUMP_MS_MAX;
+    this.isClockBehind = behindMs > JUMP_MS_MAX;
+
+    const hasSteppedBack = wasSet && !this.isClockBehind && behindMs > STEP_BACK_MS_MIN;
+    if (hasSteppedBack) this.marginMs = Math.max(this.marginMs, Math.ceil(behindMs));
+
+    this.gainedMs = isAhead ? this.gainedMs + passedMs : 0;
+    this.reachedMs = isAhead || this.isClockBehind ? expectedMs : Math.max(this.reachedMs, wallMs);
+    return Math.floor(Math.min(wallMs, this.reachedMs + this.gainedMs)) - this.marginMs;
   }
 
   facts(): z.infer<typeof CLOCK_FACTS> {

@@ -3,28 +3,66 @@ import { TimeKeeper } from "../../src/node/store/time-keeper.ts";
 import { createLog } from "../../src/observe/log.ts";
 import { Loops } from "../../src/observe/loops.ts";
 import { realClock } from "../../src/sys/clock.ts";
+import { Errno } from "../../src/sys/disk.ts";
 import { codec } from "./managed-store.ts";
 import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { DRIVES, simulatedStore } from "./simulated-store.ts";
 
 const [BEFORE_MS, AFTER_MS] = [Date.UTC(2025, 0), Date.UTC(2035, 0)];
+const DAY_MS = 86_400_000;
 
-test("a clock that jumped by years is trusted only after a start with --accept-clock", async () => {
+/** `startAt` returns the time that a start believes, and whether its log doubts the clock. */
+async function scene() {
   const disk = SimulatedDisk.create(codec, 1, DRIVES);
-  const { sets } = await simulatedStore(codec, disk, { clock: realClock(), rng: seededRng(1) });
-  const startAt = async (nowMs: number, acceptClock: boolean): Promise<readonly [number, boolean]> => {
+  const store = await simulatedStore(codec, disk, { clock: realClock(), rng: seededRng(1) });
+  const startAt = async (nowMs: number, acceptClock = false): Promise<readonly [number, boolean]> => {
     const clock = { ...realClock(), nowMs: () => nowMs, elapsedMs: () => 0 };
     const lines: string[] = [];
     const log = createLog({ json: true, quiet: false, clock, write: (line) => void lines.push(line) });
     const keeper = new TimeKeeper({ clock, log, loops: new Loops(clock, log), acceptClock });
-    await keeper.load(sets);
+    await keeper.load(store.sets);
     await keeper.start();
     await keeper.stop();
-    return [keeper.time.nowMs(), lines.join().includes("sherd clock")];
+    return [keeper.time.facts().believedMs, lines.join().includes("sherd clock")];
   };
-  expect(await startAt(BEFORE_MS, false)).toEqual([BEFORE_MS, false]);
-  expect(await startAt(AFTER_MS, false)).toEqual([BEFORE_MS, true]);
+  return { disk, store, startAt };
+}
+
+test("a clock that jumped by years is trusted only after a start with --accept-clock", async () => {
+  const { startAt } = await scene();
+  expect(await startAt(BEFORE_MS)).toEqual([BEFORE_MS, false]);
+  expect(await startAt(AFTER_MS)).toEqual([BEFORE_MS, true]);
   expect(await startAt(AFTER_MS, true)).toEqual([AFTER_MS, false]);
-  expect(await startAt(AFTER_MS, false)).toEqual([AFTER_MS, false]);
+  expect(await startAt(AFTER_MS)).toEqual([AFTER_MS, false]);
+});
+
+test.each([false, true])("a drive that has missed an acceptance does not undo it; it is the second: %p", async (was) => {
+  const { disk, startAt } = await scene();
+  await startAt(AFTER_MS, was);
+
+  const lift = disk.refusePath(DRIVES[0] as string, Errno.EACCES);
+  await startAt(BEFORE_MS, true);
+  lift();
+  expect(await startAt(BEFORE_MS)).toEqual([BEFORE_MS, false]);
+});
+
+test("a heartbeat of MinIO from the future does not undo an acceptance", async () => {
+  const { store, startAt } = await scene();
+  const pastMs = Date.UTC(2021, 0);
+  await store.pools.writeDocument("buckets/.bloomcycle.bin", Uint8Array.of(1));
+  expect((await startAt(pastMs))[1]).toBe(true);
+
+  await startAt(pastMs, true);
+  expect(await startAt(pastMs)).toEqual([pastMs, false]);
+});
+
+test("a start with a slow clock delays expiry by as much, until the clock is accepted", async () => {
+  const { startAt } = await scene();
+  await startAt(BEFORE_MS);
+  await startAt(BEFORE_MS - DAY_MS);
+  expect(await startAt(BEFORE_MS)).toEqual([BEFORE_MS - DAY_MS, true]);
+
+  await startAt(BEFORE_MS, true);
+  expect(await startAt(BEFORE_MS)).toEqual([BEFORE_MS, false]);
 });

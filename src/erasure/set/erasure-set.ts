@@ -60,7 +60,7 @@ export interface SetResources {
   readonly senders: SlowSenders;
   readonly clock: Clock;
   /** The time by which old data are removed (core/cautious-time.ts). Default: that of `clock`. */
-  readonly time?: { nowMs(): number; readonly earliestDateMs?: number } | undefined;
+  readonly time?: { nowMs(): number; readonly earliestDateMs?: number; readonly marginMs?: number } | undefined;
   readonly rng: Rng;
   readonly log: Pick<Log, "debug">;
   readonly stamps: Stamps;

@@ -15,7 +15,7 @@ const TOLERANCE_MS = 60_000;
 export function withTrueDate(request: CommitRequest, { stamps, time }: SetResources): CommitRequest {
   const { clockMs } = stamps;
   const isAhead = stamps.highestMs > clockMs + TOLERANCE_MS;
-  const mayBeBehind = time !== undefined && time.nowMs() < clockMs - TOLERANCE_MS;
+  const mayBeBehind = time !== undefined && time.nowMs() + (time.marginMs ?? 0) < clockMs - TOLERANCE_MS;
   const earliestMs = time?.earliestDateMs ?? 0;
   if (!isAhead && !mayBeBehind && earliestMs === 0) return request;
 

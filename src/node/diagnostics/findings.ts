@@ -32,15 +32,17 @@ function stuckKeys({ store }: BuiltNode): Finding[] {
 }
 
 function doubtedClock({ store, endpoint }: BuiltNode): Finding[] {
-  const { clockMs, believedMs, isBelieved } = store.timeKeeper.time.facts();
+  const { time } = store.timeKeeper;
+  const { clockMs, believedMs, isBelieved } = time.facts();
   if (isBelieved) return [];
 
-  const dayOf = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
+  const minuteOf = (ms: number): string => `${new Date(ms).toISOString().slice(0, 16).replace("T", " ")} UTC`;
+  const change = time.marginMs > 0 ? "was once set back, and says" : "has jumped to";
   return [
     {
       state: "safe",
       headline: "The clock is not believed, so expiry is delayed.",
-      text: `The clock of ${endpoint} has jumped to ${dayOf(clockMs)}. The store goes by ${dayOf(believedMs)}.`,
+      text: `The clock of ${endpoint} ${change} ${minuteOf(clockMs)}. The store goes by ${minuteOf(believedMs)}.`,
       action: "If the clock is wrong, correct it. If it is right, sherd clock shows what would expire, and accepts it.",
     },
   ];

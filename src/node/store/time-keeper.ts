@@ -1,6 +1,9 @@
 /**
  * TimeKeeper persists CautiousTime across restarts and shares it between nodes, in a small file ("note") on every
  * drive. Notes need no quorum and no stamp, so the time is known before the first write at startup (ADR 0064).
+ *
+ * The latest time that a drive has counts. But the operator may accept an earlier one, so each acceptance begins a new
+ * era, and only the notes of the last era count.
  */
 import { z } from "zod";
 import { CautiousTime } from "../../core/cautious-time.ts";
@@ -17,6 +20,8 @@ import { versionsIn } from "../../storage/xl-meta/xl-meta.ts";
 import type { Clock } from "../../sys/clock.ts";
 
 const NOTE = "time";
+/** The era, the time and the margin. It is absent while the first and the last would be 0. */
+const ERA_NOTE = "time-era";
 const SYNC_MS = 10 * 60_000;
 /** MinIO's scanner rewrites this document in each cycle, so its date shows when MinIO last ran. */
 const MINIO_HEARTBEAT = { bucket: SYSTEM_BUCKET, path: "buckets/.bloomcycle.bin" };
@@ -36,10 +41,10 @@ export class TimeKeeper {
   readonly time: CautiousTime;
   private readonly sets: ErasureSet[] = [];
   private readonly loop: Loop;
+  private era = 0;
 
   constructor(private readonly deps: TimeKeeperDeps) {
     this.time = new CautiousTime(deps.clock);
-    if (deps.acceptClock) this.time.observe(deps.clock.nowMs());
     this.loop = deps.loops.add({ name: "time-keeper", everyMs: SYNC_MS, round: () => this.sync() });
     ACCEPT.handle(deps.peers ?? NO_PEERS, ({ ms }) => this.believe(ms).then(() => ({})));
   }
@@ -48,6 +53,7 @@ export class TimeKeeper {
   async load(sets: readonly ErasureSet[]): Promise<void> {
     this.sets.push(...sets);
     await Promise.all(sets.flatMap((set) => [this.readNotes(set), this.readMinioHeartbeat(set)]));
+    if (this.deps.acceptClock) this.time.observe(this.deps.clock.nowMs());
   }
 
   /**
@@ -55,8 +61,10 @@ export class TimeKeeper {
    * clock is trusted.
    */
   async start(): Promise<void> {
-    if (this.time.reachedMs === null || this.deps.acceptClock) this.time.accept(this.deps.clock.nowMs());
-    await this.save();
+    const { clock, acceptClock } = this.deps;
+    if (this.time.reachedMs === null) this.time.observe(clock.nowMs());
+
+    await (acceptClock ? this.believe(clock.nowMs()) : this.save());
     this.loop.start(SYNC_MS);
   }
 
@@ -74,8 +82,9 @@ export class TimeKeeper {
   }
 
   private async believe(ms: number): Promise<void> {
+    this.era++;
     this.time.accept(ms);
-    await this.save();
+    await this.save(true);
   }
 
   private async sync(): Promise<void> {
@@ -84,14 +93,30 @@ export class TimeKeeper {
   }
 
   private async readNotes(set: ErasureSet): Promise<void> {
-    await pollDrives(
-      set,
-      (drive) => drive.maintenance.readNote(NOTE),
-      (_, note) => {
-        const text = note.ok && note.value !== null ? Buffer.from(note.value).toString() : "";
-        if (/^\d{1,15}\n$/.test(text)) this.time.observe(Number(text));
-      },
-    );
+    const read = (name: string, take: (text: string) => void): Promise<unknown> =>
+      pollDrives(
+        set,
+        (drive) => drive.maintenance.readNote(name),
+        (_, note) => take(note.ok && note.value !== null ? Buffer.from(note.value).toString() : ""),
+      );
+
+    await Promise.all([
+      read(NOTE, (text) => {
+        if (/^\d{1,15}\n$/.test(text)) this.observe(0, Number(text));
+      }),
+      read(ERA_NOTE, (text) => {
+        const found = /^(\d{1,15}) (\d{1,15}) (\d{1,15})\n$/.exec(text);
+        if (found !== null) this.observe(Number(found[1]), Number(found[2]), Number(found[3]));
+      }),
+    ]);
+  }
+
+  private observe(era: number, ms: number, marginMs = 0): void {
+    if (era < this.era) return;
+    if (era > this.era) this.time.accept(ms);
+
+    this.era = era;
+    this.time.observe(ms, marginMs);
   }
 
   private async readMinioHeartbeat(set: ErasureSet): Promise<void> {
@@ -100,19 +125,27 @@ export class TimeKeeper {
       (drive) => drive.read(MINIO_HEARTBEAT),
       (_, state) => {
         const [version] = (state.ok ? versionsIn(state.value.meta)?.versions : null) ?? [];
-        if (version !== undefined) this.time.observe(Number(version.header.modTime / 1_000_000n));
+        if (version !== undefined) this.observe(0, Number(version.header.modTime / 1_000_000n));
       },
     );
   }
 
   /** Each node writes to its local drives. Failures are ignored, because any other drive's copy is enough. */
-  private async save(): Promise<void> {
+  private async save(isDurable = false): Promise<void> {
     const { clockMs, believedMs, isBelieved } = this.time.facts();
     if (!isBelieved) this.logJump(clockMs > believedMs, new Date(believedMs).toISOString());
 
-    const bytes = Buffer.from(`${Math.floor(this.time.reachedMs ?? believedMs)}\n`);
-    const write = (drive: Drive): Promise<DriveOutcome<void>> =>
-      drive.node === undefined ? drive.maintenance.writeNote(NOTE, bytes, false) : Promise.resolve(good(undefined));
+    const { era } = this;
+    const { marginMs } = this.time;
+    const ms = Math.floor(this.time.reachedMs ?? believedMs);
+
+    const write = async ({ node, maintenance }: Drive): Promise<DriveOutcome<void>> => {
+      if (node !== undefined) return good(undefined);
+
+      const written = await maintenance.writeNote(NOTE, Buffer.from(`${ms}\n`), false);
+      if (era === 0 && marginMs === 0) return written;
+      return await maintenance.writeNote(ERA_NOTE, Buffer.from(`${era} ${ms} ${marginMs}\n`), isDurable);
+    };
     await Promise.all(this.sets.map((set) => pollDrives(set, write, () => undefined)));
   }
 
@@ -120,8 +153,12 @@ export class TimeKeeper {
     const { log } = this.deps;
     const advice = "Correct the clock, or run sherd clock if it is right";
 
-    if (isForward)
+    if (!isForward) {
+      log.error("clock jumped back", { believed, message: `the dates of new objects ignore it. ${advice}` });
+    } else if (this.time.marginMs > 0) {
+      log.warn("clock was set back", { believed, message: `expiry and retention end that much later. ${advice}` });
+    } else {
       log.error("clock jumped forward", { believed, message: `expiry and retention ignore it. ${advice}` });
-    else log.error("clock jumped back", { believed, message: `the dates of new objects ignore it. ${advice}` });
+    }
   }
 }
