@@ -164,7 +164,7 @@ function adminContextOf(node: BuiltNode, features: Features, extras: AdminExtras
     moves: node.maintenance.moves,
     resizer: node.maintenance.resizer,
     level: node.store.level,
-    flushLogs: logFlusher(node.store),
+    flushLogs: logFlusher(node.store, node.objects),
     timeKeeper: node.store.timeKeeper,
 
     status: features.status,

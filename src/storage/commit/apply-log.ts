@@ -11,6 +11,7 @@
  * that key is stuck (`stuck-keys.ts`) and the others go on.
  */
 
+import { bad, good } from "../../core/fan-out.ts";
 import { processLocks } from "../../core/process-locks.ts";
 import { withTimeout } from "../../core/timeout.ts";
 import type { Clock } from "../../sys/clock.ts";
@@ -50,8 +51,8 @@ const RELOCATED_MAX = 0.5;
 const RECORD_BYTES = 256;
 /** How long a checkpoint waits for the CommitSink. */
 const SINK_TIMEOUT_MS = 10_000;
-const SETTLE_WAIT_MS = 20;
-const SETTLE_WAIT_MS_MAX = 5_000;
+/** A write that stays in doubt for longer has lost its writer. */
+const SETTLE_TIMEOUT_MS = 5_000;
 /** Stuck keys whose records are rewritten together, so that they share their syncs. */
 const RELOCATED_AT_ONCE = 64;
 
@@ -114,6 +115,8 @@ export class ApplyLog {
   private isDueSoon = false;
   /** The next pass does not wait for its records to age. */
   private isExpedited = false;
+  /** Set while somebody waits for the next call of `touched`. */
+  private nextTouch: PromiseWithResolvers<void> | null = null;
 
   constructor(private readonly parts: ApplyParts) {
     this.tree = new TreeWrites(parts);
@@ -123,6 +126,9 @@ export class ApplyLog {
 
   /** Called when a commit was accepted or settled. */
   touched(): void {
+    this.nextTouch?.resolve();
+    this.nextTouch = null;
+
     this.lastCommitMs = this.parts.clock.elapsedMs();
     this.parts.reserve?.poll(this.lastCommitMs);
     if (this.running !== null) return; // the running pass reschedules when it ends
@@ -235,38 +241,59 @@ export class ApplyLog {
 
   /**
    * Writes each key that the log has now to the directory tree, in that state or a later one. Unlike `drain` it ends
-   * while clients keep writing. Returns the number of keys for which that has failed.
+   * while clients keep writing. Returns the number of keys that are stuck or stay in doubt, or the drive's error.
    */
-  async applyAcknowledged(): Promise<number> {
-    const { overlay, clock } = this.parts;
-    let left = await this.applyNamed(overlay.all().map(({ name }) => name));
+  async applyAcknowledged(): Promise<DriveOutcome<number>> {
+    let names = this.parts.overlay.all().map(({ name }) => name);
+    let unwritten = 0;
 
     // A write is acknowledged shortly before it is settled.
-    const untilMs = clock.elapsedMs() + SETTLE_WAIT_MS_MAX;
-    while (left.length > 0 && clock.elapsedMs() < untilMs) {
-      await clock.sleep(SETTLE_WAIT_MS);
-      left = await this.applyNamed(left);
-    }
-    return left.length;
+    do {
+      const left = await this.applyNamed(names);
+      if (!left.ok) return left;
+
+      unwritten += left.value.unwritten;
+      names = left.value.inDoubt;
+    } while (names.length > 0 && (await this.awaitSettling(names)));
+
+    return good(unwritten + names.length);
   }
 
-  /** Returns the names of the keys that are not in the directory tree afterwards. */
-  private async applyNamed(names: readonly string[]): Promise<string[]> {
+  private async applyNamed(names: readonly string[]): Promise<DriveOutcome<{ unwritten: number; inDoubt: string[] }>> {
     const { overlay, log } = this.parts;
     using _ = await this.acquireUrgently();
 
-    const left: string[] = [];
+    let unwritten = 0;
+    const inDoubt: string[] = [];
     for (let at = 0; at < names.length; at += KEYS_PER_TASK) {
-      const entries = names.slice(at, at + KEYS_PER_TASK).flatMap((name) => overlay.get(name) ?? []);
-      const settled = entries.filter(({ doubt }) => doubt === null);
-      const written = log.failure === null ? await this.write(settled) : null;
-      if (written?.ok === true) await this.findStuck(written.value);
+      if (log.failure !== null) return bad(log.failure);
 
-      const isDone = (entry: OverlayEntry): boolean =>
-        written?.ok === true && settled.includes(entry) && !written.value.has(entry);
-      left.push(...entries.filter((entry) => !isDone(entry)).map(({ name }) => name));
+      const entries = names.slice(at, at + KEYS_PER_TASK).flatMap((name) => overlay.get(name) ?? []);
+      inDoubt.push(...entries.filter(({ doubt }) => doubt !== null).map(({ name }) => name));
+
+      const left = await this.applySome(entries.filter(({ doubt }) => doubt === null));
+      if (!left.ok) {
+        this.fail(left.error);
+        return left;
+      }
+      unwritten += left.value;
     }
-    return left;
+    return good({ unwritten, inDoubt });
+  }
+
+  /** Waits until one of these keys is no longer in doubt. False: none was settled for SETTLE_TIMEOUT_MS. */
+  private async awaitSettling(names: readonly string[]): Promise<boolean> {
+    const { overlay, clock } = this.parts;
+    const untilMs = clock.elapsedMs() + SETTLE_TIMEOUT_MS;
+
+    while (names.every((name) => overlay.get(name)?.doubt != null)) {
+      const leftMs = untilMs - clock.elapsedMs();
+      if (leftMs <= 0) return false;
+
+      this.nextTouch ??= Promise.withResolvers();
+      await withTimeout(clock, leftMs, this.nextTouch.promise);
+    }
+    return true;
   }
 
   /** Stops permanently. Unapplied records stay in the log. */
@@ -283,8 +310,8 @@ export class ApplyLog {
     using _ = await this.acquireUrgently();
 
     for (let at = 0; at < entries.length; at += KEYS_PER_TASK) {
-      const failed = await this.applySome(entries.slice(at, at + KEYS_PER_TASK));
-      if (failed !== null) return failed;
+      const applied = await this.applySome(entries.slice(at, at + KEYS_PER_TASK));
+      if (!applied.ok) return applied.error;
     }
     return null;
   }
@@ -375,8 +402,9 @@ export class ApplyLog {
       if (some.length < KEYS_PER_TASK) continue;
 
       const beganMs = clock.elapsedMs();
-      const failed = await this.applySome(some);
-      if (failed !== null || !shouldContinue()) return failed;
+      const applied = await this.applySome(some);
+      if (!applied.ok) return applied.error;
+      if (!shouldContinue()) return null;
 
       if (isSteady) {
         await this.pause(clock.elapsedMs() - beganMs);
@@ -387,9 +415,9 @@ export class ApplyLog {
       some = [];
     }
 
-    const failed = some.length > 0 ? await this.applySome(some) : null;
+    const applied = some.length > 0 ? await this.applySome(some) : good(0);
     this.becomeFull(this.fullNow);
-    return failed;
+    return applied.ok ? null : applied.error;
   }
 
   private async pause(taskMs: number): Promise<void> {
@@ -417,13 +445,14 @@ export class ApplyLog {
     this.full = full;
   }
 
-  private async applySome(entries: readonly OverlayEntry[]): Promise<DriveError | null> {
+  /** Returns the number of entries that are stuck or lack space, or an error that concerns the whole drive. */
+  private async applySome(entries: readonly OverlayEntry[]): Promise<DriveOutcome<number>> {
     const unwritten = await this.write(entries);
-    return unwritten.ok ? await this.findStuck(unwritten.value) : unwritten.error;
+    return unwritten.ok ? await this.findStuck(unwritten.value) : unwritten;
   }
 
-  /** Marks the entries whose paths are refused. Returns an error that concerns the whole drive. */
-  private async findStuck(unwritten: Unwritten): Promise<DriveError | null> {
+  /** Marks the entries whose paths are refused. Returns as `applySome`. */
+  private async findStuck(unwritten: Unwritten): Promise<DriveOutcome<number>> {
     const ofPaths: OverlayEntry[] = [];
     const isOfPath = new Map<number, boolean>();
     for (const [entry, errno] of unwritten) {
@@ -431,17 +460,17 @@ export class ApplyLog {
       const failure = applyError(this.parts.files, entry, errno);
 
       if (isOfPath.get(errno) === true) ofPaths.push(entry);
-      else if (failure.code !== "NoSpace") return failure;
+      else if (failure.code !== "NoSpace") return bad(failure);
       else this.fullNow ??= withConsequence(failure, "the drive accepts only deletes until there is space");
     }
-    if (ofPaths.length === 0) return null;
+    if (ofPaths.length === 0) return good(unwritten.size);
 
     // The first attempt may have met a passing state, such as the removal of an empty parent.
     const again = await this.write(ofPaths);
-    if (!again.ok) return again.error;
+    if (!again.ok) return again;
 
     for (const [entry, errno] of again.value) this.markStuck(entry, errno);
-    return null;
+    return good(unwritten.size - ofPaths.length + again.value.size);
   }
 
   /** Drops the entries that have reached the directory tree from the overlay, and returns the others. */

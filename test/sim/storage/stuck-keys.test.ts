@@ -5,6 +5,7 @@ import { STUCK_RETRY_MS } from "../../../src/storage/commit/stuck-keys.ts";
 import type { Change, Drive } from "../../../src/storage/drive/drive.ts";
 import { errnoText } from "../../../src/storage/drive/errno-text.ts";
 import { Errno, step } from "../../../src/sys/disk.ts";
+import { waitFor } from "../../wait-for.ts";
 import { DELETE, erase, keyOf, must, openDrive, put, ROOT, simulatedDisk, tagAt, terms, write } from "../one-drive.ts";
 import { SimulatedClock } from "../seeded.ts";
 import type { SimulatedDisk } from "../simulated-disk.ts";
@@ -166,4 +167,25 @@ test("stuck keys that filled half of the log leave it room", async () => {
   expect(drive.logStats()).toMatchObject({ stuck: 20, isWritable: true });
   expect(drive.logStats().records).toBeLessThan(1_000);
   expect(await tagAt(drive, "bad/19")).toBe("kept");
+});
+
+test("a flush waits for a write to be settled, but not for a stuck key", async () => {
+  const { disk, drive } = await scene();
+  disk.refusePath(FOLDER, Errno.EACCES);
+  await write(drive, "bad/key", 10n, "kept");
+  must(await drive.commit(keyOf("late"), put(11n, "x"), terms(11n)));
+
+  const flush = drive.applyAcknowledged();
+  await waitFor("the first pass", () => drive.stuckText !== null);
+  must(await drive.settle(keyOf("late"), 11n));
+  expect([must(await flush), disk.tree(`${ROOT}/bucket/late`)]).toEqual([1, ["xl.meta"]]);
+});
+
+test("a flush reports an error of the whole drive", async () => {
+  const { disk, drive } = await scene();
+  await write(drive, "key", 10n, "x");
+  disk.refusePath(ROOT, Errno.EIO);
+
+  expect(await drive.applyAcknowledged()).toMatchObject({ error: { detail: { errno: Errno.EIO } } });
+  expect(drive.writeFailure).not.toBeNull();
 });
