@@ -244,8 +244,10 @@ export class HintStore implements HintSink {
       const isReadable = marks[position]?.ok === true && !this.set.rebuilding.has(position);
       return isReadable && (runs[position] as number) < (this.seen[position] as number);
     });
-    // A drive that MinIO has replaced lacks its number too.
-    if (this.foreign.size === 0 && outdated.length < runs.length) onOutdated?.(outdated);
+    // A drive that MinIO has replaced lacks its number too, and so does one that another node has replaced.
+    const { isShared } = this.set.resources.stamps;
+    const copies = outdated.filter((position) => !isShared || runs[position] !== 0);
+    if (this.foreign.size === 0 && outdated.length < runs.length) onOutdated?.(copies);
     for (const position of outdated) this.unsure.add(position);
 
     await this.begin();

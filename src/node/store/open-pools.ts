@@ -416,13 +416,13 @@ class PoolOpener {
   }
 
   /**
-   * Old copies of half of a set are a quorum for what was deleted since, and would bring it back. The nodes of a
-   * cluster cannot refuse that, because the others are running.
+   * Old copies of half of a set are a quorum for what was deleted since, and would bring it back. In a cluster,
+   * the nodes that have such a copy refuse to start. Each finds that out from its own runs.
    */
   private refuseOutdated(slots: ManagedSet["slots"]): (outdated: readonly number[]) => void {
-    const { others, acceptLoss } = this.deps;
     return (outdated) => {
-      if (others !== undefined || acceptLoss === true || outdated.length < readQuorum(slots.length)) return;
+      if (this.deps.acceptLoss === true || outdated.length < readQuorum(slots.length)) return;
+      if (outdated.every((position) => slots[position]?.remote !== null)) return;
 
       const which = outdated.map((position) => slots[position]?.endpoint).join(", ");
       throw new StartError(

@@ -24,3 +24,27 @@ test("a flush waits for a node that needs longer than a request may take", async
   expect(await all.time.finish(present(flush, "a node")(), 120_000)).toEqual([expect.stringContaining("still has 1")]);
   expect([slow.mock.calls.length, calls.mock.calls.length > 60 / 5]).toEqual([1, true]);
 });
+
+test.each([
+  { nodes: 2, drivesEach: 2, restored: [2], refusals: 1 },
+  { nodes: 4, drivesEach: 1, restored: [3, 4], refusals: 2 },
+  { nodes: 4, drivesEach: 1, restored: [4], refusals: 0 },
+])("of $nodes nodes, $restored start on old copies: $refusals refuse", async ({ restored, refusals, ...shape }) => {
+  const all = await SimulatedCluster.start(loadCodec(), 1, { ...SHAPE, ...shape });
+  const nodes = restored.map((number) => all.node(number));
+  const copies = nodes.map(({ disk }) => disk.fork(1));
+
+  // Each node has had a run since, which the others have seen.
+  for (const node of nodes) {
+    await all.time.finish(node.stop());
+    await all.time.finish(node.start());
+  }
+  for (const [at, node] of nodes.entries()) {
+    node.kill();
+    node.disk = present(copies[at], "a copy");
+  }
+
+  const starts = await all.time.finish(Promise.allSettled(nodes.map((node) => node.start())));
+  const reasons = starts.flatMap((start) => (start.status === "rejected" ? [String(start.reason)] : []));
+  expect(reasons).toEqual(new Array(refusals).fill(expect.stringContaining("older than the other drives")));
+});
