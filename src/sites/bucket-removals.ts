@@ -38,6 +38,9 @@ type Answer =
   | ({ readonly kind: "answered"; readonly site: PeerSite } & ResponseOf<"bucket">)
   | { readonly kind: "offline"; readonly site: PeerSite; readonly reason: string };
 
+/** A replica does not say which site has sent it. */
+type Holder = PeerSite | "some site";
+
 export type RemovalOutcome =
   | { readonly kind: "removed" }
   | { readonly kind: "purges-pending"; readonly message: string };
@@ -108,28 +111,29 @@ export class BucketRemovals {
 
     // The last of them may have arrived since the first look.
     const stillHeld = await this.formerHolders(bucket);
-    const hasDeleted = (answer: Answer): boolean =>
-      answer.kind === "answered" && !answer.hasData && holders.has(answer.site) && stillHeld.has(answer.site);
-    if (answers.some(hasDeleted)) throw fromBackup();
+    const hadVersion = (holder: Holder): boolean => holders.has(holder) && stillHeld.has(holder);
+    const empty = answers.filter((answer) => answer.kind === "answered" && !answer.hasData);
+
+    if (empty.some(({ site }) => hadVersion(site))) throw fromBackup();
+    if (empty.length > 0 && empty.length === answers.length && hadVersion("some site")) throw fromBackup();
 
     return await this.hasData(bucket.name);
   }
 
   /** The sites that are known to have had one of the first versions that the bucket has here. */
-  private async formerHolders({ name }: Bucket): Promise<ReadonlySet<PeerSite>> {
-    const holders = new Set<PeerSite>();
+  private async formerHolders({ name }: Bucket): Promise<ReadonlySet<Holder>> {
+    const holders = new Set<Holder>();
     const firstPage = await this.pages(name).next();
 
     await forEachLimit(firstPage.value ?? [], KEYS_AT_ONCE, async ({ key }) => {
       for (const version of await this.objects.store.readAllVersions(name, key)) {
         if (version.isDeleteMarker || version.isPurged) continue;
 
-        // A replica does not say which site has sent it.
-        const isFromPeer = this.peers.length === 1 && replicationStatusOf(version.metaSys) === "REPLICA";
         const statuses = statusesOf(version.metaSys, STATUS_KEY);
         for (const { site } of this.peers) {
           const status = statuses.get(arnOf(site, name));
-          if (status === "COMPLETED" || (status === undefined && isFromPeer)) holders.add(site);
+          if (status === "COMPLETED") holders.add(site);
+          if (status === undefined && replicationStatusOf(version.metaSys) === "REPLICA") holders.add("some site");
         }
       }
     });

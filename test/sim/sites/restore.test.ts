@@ -41,13 +41,17 @@ test.each(FATES)("a bucket that was %s since the backup gets no deleted version 
   world.end();
 });
 
-test.each(["a", "b"])(
-  "a version of %s stays deleted if its bucket is removed while b is down for a restore",
-  async (writer) => {
+test.each([
+  ["a", 2],
+  ["b", 2],
+  ["a", 3],
+])(
+  "a version of %s stays deleted if its bucket is removed while b is down for a restore, with %i sites",
+  async (writer, sites) => {
     const world = new World();
     const a = await world.addWithBucket("a");
     const b = await world.add("b");
-    await a.join([b]);
+    await a.join(sites === 2 ? [b] : [b, await world.add("c")]);
     await world.time.pass(COMPARED_MS);
 
     const id = await (writer === "a" ? a : b).put("secret", "deleted");
