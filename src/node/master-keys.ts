@@ -4,18 +4,21 @@
  * itself moves to the first one.
  */
 import { z } from "zod";
-import { NEVER_ABORTED } from "../core/cancellation.ts";
 import { documentType } from "../core/formats/document-type.ts";
 import { messageOf } from "../core/message-of.ts";
+import { OperatingError } from "../core/errors.ts";
 import { QuorumError } from "../core/quorum-error.ts";
+import { withTimeout } from "../core/timeout.ts";
 import { FORMAT_PATH } from "../iam/iam-state.ts";
 import { type Kms, KmsError } from "../kms/kms.ts";
 import { masterKeyOf } from "../kms/sealed-document.ts";
+import { sealTargets } from "../object/coding/sealed-targets.ts";
 import { ObjectError } from "../object/context/errors.ts";
-import { KMS_KEY_ID, openObjectKey } from "../object/context/object-key.ts";
+import { KMS_KEY_ID, type ObjectPlace, openObjectKey } from "../object/context/object-key.ts";
 import { type Loop, UNTIL_WOKEN } from "../observe/loops.ts";
 import type { Finding } from "../observe/status/status-summary.ts";
-import { changeStoredTargets } from "../replication/stored-targets.ts";
+import { changeStoredTargets, storedTargetsOf } from "../replication/stored-targets.ts";
+import { CONFIG_PLACE, readTiers } from "../tiers/tier-config.ts";
 import type { Tiers } from "../tiers/tiers.ts";
 import type { BuiltNode } from "./build-node.ts";
 import { isFirstProcess } from "./runtime.ts";
@@ -31,7 +34,7 @@ export const DOCUMENT = documentType({
 const CONTEXT = new Map([["sherd", "check value"]]);
 /** MinIO seals these at its first start with a KMS, so they stand in for a check value. */
 const WITNESSES = ["config/config.json", FORMAT_PATH];
-const SAMPLE = { buckets: 50, keys: 10 };
+const SAMPLE = { buckets: 50, keys: 10, ms: 5_000 };
 const FIRST_KEYS = {
   prefix: "",
   delimiter: "",
@@ -39,7 +42,6 @@ const FIRST_KEYS = {
   inclusive: false,
   limit: SAMPLE.keys,
   allVersions: false,
-  signal: NEVER_ABORTED,
 };
 const RETRY = { firstMs: 1_000, maxMs: 60_000 };
 
@@ -154,24 +156,43 @@ export class MasterKeys {
     return await this.suitsObjects(name);
   }
 
-  /** A MinIO that got its key later has sealed only objects with it. False if it opens none of a sample of them. */
+  /**
+   * A MinIO that got its key later has sealed only objects with it. False if it opens none of a sample of them. The
+   * sample is what can be read in SAMPLE.ms: without an index, the first page of a large bucket may take minutes.
+   */
   private async suitsObjects(name: string): Promise<boolean> {
-    const { pools, objects } = this.node;
-    let hasFailed = false;
+    const abort = new AbortController();
+    let isRight = true;
 
-    for (const { name: bucket } of (await pools.listBuckets()).slice(0, SAMPLE.buckets)) {
-      const { entries } = await pools.list({ ...FIRST_KEYS, bucket });
-      for (const { key } of entries) {
-        const metaSys = (await pools.readVersion(bucket, key).catch(nullIfUnreadable))?.metaSys;
-        if (metaSys === undefined || Buffer.from(metaSys.get(KMS_KEY_ID) ?? []).toString() !== name) continue;
-
-        const objectKey = await openObjectKey(objects.transforms, { bucket, key }, metaSys, null).catch(nullIfTampered);
-        objectKey?.fill(0);
-        if (objectKey !== null) return true;
-        hasFailed = true;
+    const sample = async (): Promise<void> => {
+      for await (const place of this.firstKeys(abort.signal)) {
+        const isOpened = await this.opensObject(name, place);
+        isRight = isOpened ?? isRight;
+        if (isOpened === true) return;
       }
+    };
+
+    await withTimeout(this.node.clock, SAMPLE.ms, sample());
+    abort.abort();
+    return isRight;
+  }
+
+  private async *firstKeys(signal: AbortSignal): AsyncGenerator<ObjectPlace> {
+    const { pools } = this.node;
+    for (const { name: bucket } of (await pools.listBuckets()).slice(0, SAMPLE.buckets)) {
+      const page = await pools.list({ ...FIRST_KEYS, bucket, signal }).catch(nullIfUnreadable);
+      signal.throwIfAborted();
+      for (const { key } of page?.entries ?? []) yield { bucket, key };
     }
-    return !hasFailed;
+  }
+
+  /** Null: the object says nothing about the master key of this name. */
+  private async opensObject(name: string, place: ObjectPlace): Promise<boolean | null> {
+    const { pools, objects } = this.node;
+    const metaSys = (await pools.readVersion(place.bucket, place.key).catch(nullIfUnreadable))?.metaSys;
+    if (metaSys === undefined || Buffer.from(metaSys.get(KMS_KEY_ID) ?? []).toString() !== name) return null;
+
+    return await isUnsealed(openObjectKey(objects.transforms, place, metaSys, null).then((key) => key.fill(0)));
   }
 
   /** False if the document needs a master key that this server does not have. */
@@ -197,20 +218,66 @@ export class MasterKeys {
 
   /** Moves the documents of a lost key out of the way. They stay on the drives, in case the key is found. */
   private async setAside(): Promise<void> {
-    const { pools, log, clock } = this.node;
+    const { log, clock } = this.node;
     if (this.kms === null) throw new KmsError("NotSupported", "--accept-key-loss needs the new master key.");
 
     const folder = `sherd-lost-key/${new Date(clock.nowMs()).toISOString().replaceAll(":", "-")}`;
     let documents = 0;
     for await (const { path, stored } of this.sealedDocuments()) {
       if (await this.canOpen(path)) continue;
-      await pools.writeDocument(`${folder}/${path}`, stored);
-      await pools.changeDocument(path, (now) =>
-        Promise.resolve(now !== null && Buffer.compare(now, stored) === 0 ? null : now),
-      );
+      await this.moveAside(folder, path, stored);
       documents++;
     }
+
+    documents += await this.setTiersAside(folder);
+    documents += await this.setTargetsAside(folder);
     if (documents > 0) log.warn("sealed documents set aside", { documents, folder: `.minio.sys/${folder}` });
+  }
+
+  /** Returns the number of documents. The tiers are sealed like an object, so their key is in its metadata. */
+  private async setTiersAside(folder: string): Promise<number> {
+    const { pools, objects } = this.node;
+    const { bucket, key: path } = CONFIG_PLACE;
+
+    const version = await pools.readVersion(bucket, path);
+    const stored = await pools.readDocument(path);
+    if (version === null || stored === null || (await isUnsealed(readTiers(objects)))) return 0;
+
+    const metadata = [...version.metaSys].map(([name, value]) => [name, Buffer.from(value).toString()]);
+    await pools.writeDocument(`${folder}/${path}.meta`, Buffer.from(JSON.stringify(Object.fromEntries(metadata))));
+    await this.moveAside(folder, path, stored);
+    return 1;
+  }
+
+  /** Returns the number of buckets. */
+  private async setTargetsAside(folder: string): Promise<number> {
+    const { pools, objects } = this.node;
+    let buckets = 0;
+
+    for await (const { name, settings } of objects.buckets.list()) {
+      if (settings === null) throw unreadableSettings(name);
+      if (await isUnsealed(storedTargetsOf(objects, settings))) continue;
+
+      const { targets, targetsMeta } = settings.metadata.documents;
+      await pools.writeDocument(`${folder}/buckets/${name}/bucket-targets.json`, targets);
+      await pools.writeDocument(`${folder}/buckets/${name}/bucket-targets.json.meta`, targetsMeta);
+
+      await objects.buckets.changeDocuments(settings, async ({ metadata }) => {
+        const isSame = Buffer.compare(metadata.documents.targets, targets) === 0;
+        return isSame ? await sealTargets(objects.transforms, name, new Uint8Array(0)) : {};
+      });
+      buckets++;
+    }
+    return buckets;
+  }
+
+  /** The original stays if another node has replaced it meanwhile. */
+  private async moveAside(folder: string, path: string, stored: Uint8Array): Promise<void> {
+    const { pools } = this.node;
+    await pools.writeDocument(`${folder}/${path}`, stored);
+    await pools.changeDocument(path, (now) =>
+      Promise.resolve(now !== null && Buffer.compare(now, stored) === 0 ? null : now),
+    );
   }
 
   private async move(tiers: Tiers, signal: AbortSignal): Promise<void> {
@@ -219,7 +286,7 @@ export class MasterKeys {
 
     for await (const { name, settings } of objects.buckets.list()) {
       signal.throwIfAborted();
-      if (settings === null) throw new QuorumError("ReadQuorum", `the settings of the bucket ${name} cannot be read`);
+      if (settings === null) throw unreadableSettings(name);
       if (settings.metadata.documents.targetsMeta.length === 0) continue;
       await changeStoredTargets(objects, settings, (targets) => Promise.resolve(targets));
     }
@@ -255,13 +322,19 @@ export class MasterKeys {
 }
 
 function nullIfUnreadable(error: unknown): null {
-  if (error instanceof QuorumError) return null;
+  if (error instanceof OperatingError) return null;
   throw error;
 }
 
-function nullIfTampered(error: unknown): null {
-  if (error instanceof ObjectError && error.code === "ObjectTampered") return null;
-  throw error;
+/** False if `opening` needs a master key that this server does not have. */
+async function isUnsealed(opening: Promise<unknown>): Promise<boolean> {
+  try {
+    await opening;
+    return true;
+  } catch (error) {
+    if (error instanceof ObjectError && ["ObjectTampered", "KmsKeyNotFound"].includes(error.code)) return false;
+    throw error;
+  }
 }
 
 async function checkOf(kms: Kms, name: string): Promise<Check> {
@@ -282,6 +355,10 @@ async function opens(kms: Kms, { name, check }: Check): Promise<boolean> {
 const ADVICE =
   "Start with the right key. To replace it, give a key with a new name first, and the old one after it. " +
   "If it is lost for good, start once with --accept-key-loss";
+
+function unreadableSettings(bucket: string): QuorumError {
+  return new QuorumError("ReadQuorum", `the settings of the bucket ${bucket} cannot be read`);
+}
 
 function otherKey(name: string): KmsError {
   return new KmsError(

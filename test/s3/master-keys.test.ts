@@ -4,7 +4,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
-import { type S3Server, startServer } from "./server.ts";
+import { enableVersioning, KEYS, type S3Server, startServer } from "./server.ts";
 
 const keyOf = (name: string, fill: number): string => `${name}:${Buffer.alloc(32, fill).toString("base64")}`;
 const OLD = keyOf("old", 1);
@@ -96,4 +96,27 @@ test("on drives without a check value or sealed settings, the objects show that 
   expect(await s3.refusal({ SHERD_KMS_SECRET_KEY: keyOf("old", 3) })).toContain("old is not the one");
   await restart(OLD);
   expect((await s3.call("GET", "/bucket/key")).text).toBe("secret");
+});
+
+test("after the loss of the key, tiers and replication targets can be added again", async () => {
+  await startWithUser();
+  await s3.call("PUT", "/other");
+  for (const bucket of ["bucket", "other"]) await enableVersioning(s3, bucket);
+  await s3.call("PUT", "/cold");
+
+  const addBoth = async (): Promise<number[]> => {
+    const endpoint = `${s3.host}:${s3.port}`;
+    const backend = { Endpoint: `http://${endpoint}`, AccessKey: KEYS.user, SecretKey: KEYS.secret, Bucket: "cold" };
+    const tier = { Version: "v1", Type: "minio", Name: "COLD", MinIO: backend };
+    const credentials = { accessKey: KEYS.user, secretKey: KEYS.secret };
+    const target = { sourcebucket: "bucket", endpoint, credentials, targetbucket: "other", type: "replication" };
+    return [
+      (await root.call("PUT", "tier", { sealed: tier })).status,
+      (await root.call("PUT", "set-remote-target", { query: "bucket=bucket", sealed: target })).status,
+    ];
+  };
+  expect(await addBoth()).toEqual([204, 200]);
+
+  await restart(NEW, { SHERD_ACCEPT_KEY_LOSS: "on" });
+  expect(await addBoth()).toEqual([204, 200]);
 });
