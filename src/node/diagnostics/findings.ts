@@ -8,6 +8,7 @@ export function findingsOf(node: BuiltNode, iam: IamStore): Finding[] {
     ...readOnly(node),
     ...node.copyGuard.findings(),
     ...stuckKeys(node),
+    ...unreadableKeys(node),
     ...doubtedClock(node),
     ...sealedIdentities(iam),
   ];
@@ -28,6 +29,16 @@ function stuckKeys({ store }: BuiltNode): Finding[] {
     text: `Drive ${text}.`,
     action:
       "Mend the owner of that path or remove what is in its way, or delete the key. It stays readable, and is retried.",
+  }));
+}
+
+function unreadableKeys({ store }: BuiltNode): Finding[] {
+  const texts = store.drives().flatMap(({ unreadableText }) => unreadableText ?? []);
+  return texts.map((text) => ({
+    state: "degraded",
+    headline: "The server has no permission to read some of its files.",
+    text: `Drive ${text}.`,
+    action: "Give the bucket's folders and files to the server's user with chown -R, and read that key again.",
   }));
 }
 

@@ -64,7 +64,15 @@ export class KeyReads {
   /** The stamps at which keys have gone back to an older state; null = a later change has been settled. */
   protected readonly restored = new Generations<Stamp | null>(RESTORED_MAX);
 
+  private lastDenied: { readonly key: ObjectPath; readonly errno: number } | null = null;
+
   constructor(protected readonly parts: KeyReadsParts) {}
+
+  /** The last key whose xl.meta this process had no permission to read, unless it is known to be readable now. */
+  get unreadable(): KeyReads["lastDenied"] {
+    const { lastDenied } = this;
+    return lastDenied !== null && this.parts.files.readMetaNow(lastDenied.key) === undefined ? lastDenied : null;
+  }
 
   /** Implements Drive.read. */
   read(key: ObjectPath): Promise<DriveOutcome<KeyState>> {
@@ -169,9 +177,13 @@ export class KeyReads {
       // The key was applied during the read, so the read may be torn.
       if (overlay.get(name) !== undefined || overlay.drops !== drops) continue;
 
+      const errno = meta.ok ? 0 : meta.error.detail["errno"];
+      if (errno === Errno.EACCES || errno === Errno.EPERM) this.lastDenied = { key, errno };
+      else if (this.lastDenied !== null && nameOf(this.lastDenied.key) === name) this.lastDenied = null;
+
       // There is a directory named xl.meta, because MinIO stored a key of that name below this one. So this key does
       // not exist, and cannot be written.
-      const isFolder = purpose === "read" && !meta.ok && meta.error.detail["errno"] === Errno.EISDIR;
+      const isFolder = purpose === "read" && errno === Errno.EISDIR;
       if (!meta.ok && !isFolder) return meta;
       return good(this.shown(name, undefined, meta.ok ? meta.value : null, null));
     }

@@ -189,3 +189,16 @@ test("a flush reports an error of the whole drive", async () => {
   expect(await drive.applyAcknowledged()).toMatchObject({ error: { detail: { errno: Errno.EIO } } });
   expect(drive.writeFailure).not.toBeNull();
 });
+
+test("a key whose folder cannot be read is named until it has been read", async () => {
+  const { disk, drive } = await scene();
+  await write(drive, "bad/key", 10n, "kept");
+  await drive.flush();
+
+  const lift = disk.fail({ prefix: FOLDER, effect: Errno.EACCES });
+  expect((await drive.read(keyOf("bad/key"))).ok).toBe(false);
+  expect(drive.unreadableText).toBe(`${ROOT} cannot read bucket/bad/key: ${errnoText(Errno.EACCES)}`);
+
+  lift();
+  expect([await tagAt(drive, "bad/key"), drive.unreadableText]).toEqual(["kept", null]);
+});
