@@ -157,7 +157,11 @@ test.skipIf(!canMount)("old folders below disks that are not mounted are not ser
   }
 
   const isOnRoot = must("stat", "-c", "%m", cwd) === "/";
-  if (isOnRoot) expect(await refusalOf(options)).toContain("an older copy on the root file system");
+  if (!isOnRoot) return;
+  expect(await refusalOf(options)).toContain("an older copy on the root file system");
+
+  await using reader = await ServerProcess.start({ ...options, flags: ["--read-only"] });
+  expect(JSON.stringify(await reader.stopForWarnings())).toContain("is served, but it is an older copy");
 });
 
 test.skipIf(FAKETIME === undefined)(

@@ -98,7 +98,10 @@ export async function useDrive(deps: DriveDeps, root: Root, verdict: DriveVerdic
   switch (verdict.kind) {
     case "accepted": {
       const fault = await unmountedFault(deps, root, verdict.format, pool);
-      if (fault !== null) return unused(fault);
+      if (fault !== null && deps.isReadOnly !== true) return unused(fault);
+
+      // An old copy may be just what the operator wants to read.
+      if (fault !== null) deps.warn(`${root.endpoint} is served, but ${fault.reason}. ${fault.advice}`);
       return await open(deps, root, verdict.format, await isMarkedForRebuild(root.disk, root.path));
     }
     case "heal":
@@ -118,7 +121,7 @@ export async function faultOf(
 ): Promise<Fault | null> {
   switch (verdict.kind) {
     case "accepted":
-      return await unmountedFault(deps, root, verdict.format, pool);
+      return deps.isReadOnly === true ? null : await unmountedFault(deps, root, verdict.format, pool);
     case "heal":
       return await emptyFault(deps, root, pool);
     case "offline":
@@ -135,7 +138,7 @@ async function unmountedFault(
   format: DriveFormat,
   pool: PoolOfSlot,
 ): Promise<Fault | null> {
-  if (deps.allowRootDrive || deps.isReadOnly === true || deps.identify === undefined) return null;
+  if (deps.allowRootDrive || deps.identify === undefined) return null;
 
   const mountPoint = (await deps.mountNotes?.recall(root, format.driveId)) ?? null;
   const ifNoted = `Mount its disk at ${mountPoint} again. If the drive was moved here, start once with --allow-root-drive.`;
