@@ -4,9 +4,9 @@
  * itself moves to the first one.
  */
 import { z } from "zod";
+import { OperatingError } from "../core/errors.ts";
 import { documentType } from "../core/formats/document-type.ts";
 import { messageOf } from "../core/message-of.ts";
-import { OperatingError } from "../core/errors.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import { withTimeout } from "../core/timeout.ts";
 import { FORMAT_PATH } from "../iam/iam-state.ts";
