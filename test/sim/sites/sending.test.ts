@@ -2,6 +2,7 @@
 
 import { expect, spyOn, test } from "bun:test";
 import { createHash } from "node:crypto";
+import { present } from "../../../src/core/assert.ts";
 import { listBacklog } from "../../../src/replication/backlog.ts";
 import { BucketReplicationApi } from "../../../src/replication/bucket-api.ts";
 import { resyncStatus, startResync } from "../../../src/replication/resync.ts";
@@ -49,6 +50,17 @@ test("the first version of an idle cluster is found on the drives if every wake-
   for (const { replicator } of a.running) replicator.links.forget(BUCKET);
   await sites.time.pass(13_000);
   expect(await b.status("key", id)).toBe("REPLICA");
+});
+
+test.each([0, 30 * 86_400_000])("a version that waits and is dated %i ms ahead has a lag", async (aheadMs) => {
+  const { a } = await oneWay();
+  const { status } = a.server.replicator;
+  spyOn(a.server.replicator, "queued").mockReturnValue();
+  await a.put("key", "content");
+
+  const [waiting] = (await a.do(status.lag(BUCKET))).targets;
+  const oldestNs = a.server.objects.clock.nowNs() + BigInt(aheadMs) * 1_000_000n;
+  expect(status.ageMs({ ...present(waiting, "a backlog"), oldestNs })).toBeGreaterThanOrEqual(1_000);
 });
 
 test("a read goes through to the target also if the bucket has just left the cache", async () => {
