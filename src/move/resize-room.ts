@@ -5,8 +5,6 @@
 import { countSharers, roomForDrain, type SharedSpace, shareOf, sharersOf } from "../core/shared-space.ts";
 import { ballastBytesFor } from "../storage/space/space-rule.ts";
 
-/** The log of a nearly full drive is as large as its ballast, and two pools leave another ballast between them. */
-const START_BALLASTS = 4;
 const BISECTIONS = 24;
 
 export interface MeasuredPool {
@@ -65,9 +63,12 @@ function heldByFileSystem(sources: readonly SourcePool[]): ReadonlyMap<string | 
   return held;
 }
 
-/** What a new pool takes on a drive before it stores data: its log, its reserve for deletes, and room to move. */
+/**
+ * What a new pool needs on a drive before it stores data: a segment of its log, a reserve for deletes, and room to move.
+ * The old pool's ballast counts towards it.
+ */
 export function startBytesOn({ totalBytes }: SharedSpace): number {
-  return START_BALLASTS * ballastBytesFor(totalBytes);
+  return ballastBytesFor(totalBytes);
 }
 
 /**

@@ -37,15 +37,18 @@ test("a clock that jumped by years is trusted only after a start with --accept-c
   expect(await startAt(AFTER_MS)).toEqual([AFTER_MS, false]);
 });
 
-test.each([false, true])("a drive that has missed an acceptance does not undo it; it is the second: %p", async (was) => {
-  const { disk, startAt } = await scene();
-  await startAt(AFTER_MS, was);
+test.each([false, true])(
+  "a drive that has missed an acceptance does not undo it; it is the second: %p",
+  async (was) => {
+    const { disk, startAt } = await scene();
+    await startAt(AFTER_MS, was);
 
-  const lift = disk.refusePath(DRIVES[0] as string, Errno.EACCES);
-  await startAt(BEFORE_MS, true);
-  lift();
-  expect(await startAt(BEFORE_MS)).toEqual([BEFORE_MS, false]);
-});
+    const lift = disk.refusePath(DRIVES[0] as string, Errno.EACCES);
+    await startAt(BEFORE_MS, true);
+    lift();
+    expect(await startAt(BEFORE_MS)).toEqual([BEFORE_MS, false]);
+  },
+);
 
 test("a heartbeat of MinIO from the future does not undo an acceptance", async () => {
   const { store, startAt } = await scene();

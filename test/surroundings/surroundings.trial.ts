@@ -193,30 +193,24 @@ test.skipIf(FAKETIME === undefined)(
   },
 );
 
-test.skipIf(!canMount)(
-  "a full store takes a fifth drive after the deletes that it asks for (needs mounts)",
-  async () => {
-    const cwd = newFolder();
-    using _drives = mountDrives(cwd, [...FOUR, "d5"], 128 * MIB);
-    await using full = await ServerProcess.start({ cwd, env: { HOME: cwd } });
-    await full.client.put("/bucket", "");
-    let count = 0;
-    while ((await full.client.put(`/bucket/${count}`, LARGE)).status === 200) count++;
-    await full.stop();
-    expect((await run(cwd, "plan", "./d{1...5}")).text).toMatch(/once you have deleted about [\d.]+ MiB/);
+test.skipIf(!canMount).each([
+  { processes: 1, body: LARGE },
+  { processes: 2, body: LARGE },
+  { processes: 1, body: LARGE.subarray(0, 99_999) },
+])("a full store takes a fifth drive, with $processes processes (needs mounts)", async ({ processes, body }) => {
+  const cwd = newFolder();
+  const env = { HOME: cwd, SHERD_PROCESSES: String(processes) };
+  using _drives = mountDrives(cwd, [...FOUR, "d5"], 32 * MIB);
+  await using full = await ServerProcess.start({ cwd, env });
+  await full.client.put("/bucket", "");
+  let count = 0;
+  while ((await full.client.put(`/bucket/${count}`, body)).status === 200) count++;
+  await full.stop();
+  expect((await run(cwd, "plan", "./d{1...5}")).text).not.toContain("once you have deleted");
 
-    const flags = ["--resize-from", "./d{1...4}"];
-    await using server = await ServerProcess.start({ cwd, endpoints: ["./d{1...5}"], flags, env: { HOME: cwd } });
-    const refusal = await server.until(({ event }) => event === "resize cannot begin");
-    const deleted = Math.ceil(
-      (Number(/delete about ([\d.]+) MiB/.exec(String(refusal?.["message"]))?.[1]) * MIB) / LARGE.length,
-    );
-    expect(deleted).toBeWithin(1, count / 5);
-
-    for (let i = 0; i < deleted; i++) await server.client.delete(`/bucket/${i}`);
-    await logged("resize finished", server);
-    for (let i = deleted; i < count; i++)
-      expect((await server.client.get(`/bucket/${i}`)).bytes.equals(LARGE)).toBe(true);
-    expect((await server.client.put("/bucket/more", LARGE)).status).toBe(200);
-  },
-);
+  const flags = ["--resize-from", "./d{1...4}"];
+  await using server = await ServerProcess.start({ cwd, endpoints: ["./d{1...5}"], flags, env });
+  await logged("resize finished", server);
+  for (let i = 0; i < count; i++) expect((await server.client.get(`/bucket/${i}`)).bytes.equals(body)).toBe(true);
+  expect((await server.client.put("/bucket/more", body)).status).toBe(200);
+});

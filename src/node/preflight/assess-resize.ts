@@ -6,11 +6,14 @@ import type { PoolLayout } from "../../config/endpoints.ts";
 import { storageClassesOf } from "../../config/storage-class.ts";
 import { bytesText } from "../../core/formats/bytes-text.ts";
 import { counted } from "../../core/formats/counted.ts";
+import type { SharedSpace } from "../../core/shared-space.ts";
 import { bytesToDelete, type MeasuredPool, type Room, roomFor, startBytesOn } from "../../move/resize-room.ts";
 import { driveOf } from "../../storage/drive/paths.ts";
 import { OF_FILE_SYSTEMS, type Root } from "../../storage/slot/drive-root.ts";
 import { type DriveFormat, poolIdOf, positionOf } from "../../storage/slot/format.ts";
 import { nestedPaths } from "../../storage/slot/nested-drives.ts";
+import { ballastShareOf, reserveDirectory } from "../../storage/space/ballast.ts";
+import { ballastBytesFor } from "../../storage/space/space-rule.ts";
 import { driveFiles, inspectDrive } from "../../sys/drive-facts.ts";
 import { type StoreShape, wantedPools } from "../store/store-shape.ts";
 import { lastNoteOn, type NodeView, type OwnDrive, ownDriveAt } from "./own-drives.ts";
@@ -88,9 +91,17 @@ export function assessResize(resize: AskedResize): Assessment {
   const targets = after.map((pool) => measure(pool, resize));
   const room = roomFor(moved, targets);
   const isCounted = moved.every(({ holding }) => holding.versions !== null);
-  const deleteBytes = bytesToDelete(moved, targets, (drive) => drive.freeBytes - startBytesOn(drive));
+  const ballasts = new Map(sources.flatMap(({ sets }) => sets.flat()).map((one) => [one.fileSystem, ballastOn(one)]));
+  const freeOf = (drive: SharedSpace): number =>
+    drive.freeBytes + (ballasts.get(drive.fileSystem) ?? 0) - startBytesOn(drive);
+  const deleteBytes = bytesToDelete(moved, targets, freeOf);
   const ofRoom = roomObstacles(room, deleteBytes, isCounted);
   return { obstacles: obstacles.length > 0 ? obstacles : ofRoom, moved, room, deleteBytes };
+}
+
+/** In bytes. */
+function ballastOn({ path, totalBytes }: SizedDrive): number {
+  return ballastShareOf(driveFiles.names(reserveDirectory(path))) * ballastBytesFor(totalBytes);
 }
 
 export function parityOf({ setSize }: PoolLayout, { view: { options } }: AskedResize): number {

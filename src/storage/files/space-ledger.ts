@@ -14,6 +14,9 @@ export interface SpaceAmount {
 }
 
 export interface LedgerDrive {
+  /** The folder of the drive. During a resize, two pools have a slot in it. */
+  readonly folder: string;
+  releaseBallast(): Promise<void>;
   /** What applying its log can take at most. */
   readonly backlog: SpaceAmount;
   /** Has its log applied soon, because its removals free their space only then. */
@@ -32,6 +35,8 @@ export class SpaceLedger {
   hasPendingWrites = false;
   /** The part of the claims that is leased to links. */
   leasedBytes = 0;
+  /** True while a resize works with the reserve of a full drive (ADR 0062). */
+  isLent = false;
   private readonly inFlight: SpaceAmount = { bytes: 0, inodes: 0 };
   /** For each measurement in progress, what it may miss. */
   private readonly unseen = new Set<SpaceAmount>();

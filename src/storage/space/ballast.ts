@@ -17,6 +17,11 @@ export function reserveDirectory(root: string): string {
   return `${root}/${SYSTEM_BUCKET}/sherd/reserve`;
 }
 
+/** The share of a whole ballast that these files of the reserve's directory are. */
+export function ballastShareOf(names: readonly string[]): number {
+  return PIECES.filter((piece) => names.includes(piece)).length / PIECES.length;
+}
+
 function startFiles(root: string): string[] {
   return Array.from({ length: START_FILES }, (_, i) => `${reserveDirectory(root)}/start-${i}`);
 }

@@ -8,6 +8,7 @@ import { processLocks } from "../../core/process-locks.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { DriveError, type DriveOutcome, type ObjectPath } from "../drive/drive.ts";
 import type { DriveSpace } from "../drive/drive-space.ts";
+import { driveOf } from "../drive/paths.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 import type { LedgerDrive, SpaceAmount, SpaceLedger } from "../files/space-ledger.ts";
 import { BUSY_AFTER_MS } from "../log/commit-log.ts";
@@ -41,6 +42,10 @@ const BACKLOG_BALLAST_SHARE = 1 / 2;
 const BACKLOG_SURPLUS_SHARE = 1 / 4;
 /** Metadata may grow this much beyond the rule, so that a drive that never got its ballast takes a delete marker. */
 const OVERDRAFT_BYTES = 256 * 1024;
+/** A drive needs this many ballasts of free space to set up its log and its whole reserve, and to take data. */
+const SET_UP_BALLASTS = 3;
+/** While the reserve is lent, each drive keeps this share of it, without a ballast. */
+const KEPT_SHARE = 1 / 6;
 /** How often a change of a large key looks whether others have freed their space. */
 const BUSY_POLL_MS = 10;
 
@@ -98,16 +103,47 @@ export class SpaceReserve implements LedgerDrive {
     await this.oversized.open();
     this.isOpen = true;
     this.ledger.drives.add(this);
+    await this.lendToResize();
     await this.measure();
+  }
+
+  /**
+   * On a full drive, the second pool of a resize has no room for a reserve of its own. But the mover frees what it has
+   * moved, so it needs room only to begin. The reserve is lent to it until there is room for two.
+   */
+  private async lendToResize(): Promise<void> {
+    const { ledger } = this;
+    const slots = [...ledger.drives].filter(({ folder }) => folder === this.folder);
+    if (slots.length < 2) return;
+
+    await this.updateLedger();
+    if (this.hasRoomToSetUp) return;
+
+    ledger.isLent = true;
+    await Promise.all(slots.map((slot) => slot.releaseBallast()));
+  }
+
+  async releaseBallast(): Promise<void> {
+    using _ = await this.ballastLock.acquire("");
+    while (this.ballast.heldBytes > 0) await this.ballast.release();
   }
 
   async close(): Promise<void> {
     this.isOpen = false;
     this.ledger.drives.delete(this);
+    if (this.ledger.drives.size < 2) this.ledger.isLent = false;
     using _ = await this.ballastLock.acquire("");
   }
 
   // ---- state
+
+  get folder(): string {
+    return driveOf(this.deps.files.root);
+  }
+
+  private get hasRoomToSetUp(): boolean {
+    return this.ledger.freeBytes >= this.drives * SET_UP_BALLASTS * this.ballastBytes;
+  }
 
   get backlog(): SpaceAmount {
     const { overlay, images } = this.deps;
@@ -162,7 +198,10 @@ export class SpaceReserve implements LedgerDrive {
 
   /** The part of the free space that `purpose` may not take. Negative if it may take ballast too. */
   private reservedFrom(purpose: Purpose): number {
-    const leftBytes = bytesToLeave(purpose, this.ballastBytes, this.oversized.largestBytes);
+    const { largestBytes } = this.oversized;
+    if (this.ledger.isLent) return this.drives * bytesToLeave(purpose, KEPT_SHARE * this.ballastBytes, largestBytes);
+
+    const leftBytes = bytesToLeave(purpose, this.ballastBytes, largestBytes);
     const segmentBytes = purpose === "data" ? this.deps.segments.missingBytes(SEGMENTS_KEPT) : 0;
     return this.drives * (leftBytes + segmentBytes - this.ballast.heldBytes);
   }
@@ -340,6 +379,7 @@ export class SpaceReserve implements LedgerDrive {
     if (!this.isOpen) return;
 
     await this.updateLedger();
+    if (this.hasRoomToSetUp) this.ledger.isLent = false;
     if (this.isLow && !this.largeQueue.isHeld("")) await this.replenish();
 
     const roomBytes = this.roomFor("data");
@@ -355,7 +395,10 @@ export class SpaceReserve implements LedgerDrive {
   private async replenish(): Promise<void> {
     const { segments } = this.deps;
     const { ledger, ballast } = this;
-    const leftBytes = this.drives * bytesToLeave("metadata", this.ballastBytes, this.oversized.largestBytes);
+    const leftFor = (purpose: Purpose): number => bytesToLeave(purpose, this.ballastBytes, this.oversized.largestBytes);
+
+    // What was lent to a resize stays with it.
+    const leftBytes = ledger.isLent ? leftFor("data") : this.drives * leftFor("metadata");
     const fits = (bytes: number): boolean =>
       bytes > 0 && ledger.freeBytes - bytes >= leftBytes && ledger.freeInodes >= FREE_INODES_MIN;
 
@@ -364,7 +407,7 @@ export class SpaceReserve implements LedgerDrive {
       await segments.allocate(SEGMENTS_KEPT);
     }
 
-    for (;;) {
+    while (!ledger.isLent) {
       const pieceBytes = ballast.nextPieceBytes(this.ballastBytes);
       if (!fits(pieceBytes)) return;
 

@@ -54,19 +54,22 @@ test("a clock that was behind, or not set yet, is trusted when it is corrected",
   }
 });
 
-test.each([DAY / 24, 2 * DAY])("what is dated while the clock is %i ms slow does not age when it is corrected", (ms) => {
-  const { at, time, pass } = scene();
-  at.wall -= ms;
-  const dateMs = Math.max(at.wall, time.facts().believedMs, time.earliestDateMs);
-  expect(dateMs).toBe(at.wall);
+test.each([DAY / 24, 2 * DAY])(
+  "what is dated while the clock is %i ms slow does not age when it is corrected",
+  (ms) => {
+    const { at, time, pass } = scene();
+    at.wall -= ms;
+    const dateMs = Math.max(at.wall, time.facts().believedMs, time.earliestDateMs);
+    expect(dateMs).toBe(at.wall);
 
-  at.wall += ms;
-  pass(10 * DAY);
-  expect([time.nowMs() - dateMs, time.facts().isBelieved]).toEqual([10 * DAY, false]);
+    at.wall += ms;
+    pass(10 * DAY);
+    expect([time.nowMs() - dateMs, time.facts().isBelieved]).toEqual([10 * DAY, false]);
 
-  time.accept(at.wall);
-  expect(time.nowMs()).toBe(at.wall);
-});
+    time.accept(at.wall);
+    expect(time.nowMs()).toBe(at.wall);
+  },
+);
 
 test("a clock that is corrected after days is believed at once, and dates new versions", () => {
   const { at, time, pass } = scene();
