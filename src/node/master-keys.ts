@@ -12,7 +12,7 @@ import { withTimeout } from "../core/timeout.ts";
 import { FORMAT_PATH } from "../iam/iam-state.ts";
 import { type Kms, KmsError } from "../kms/kms.ts";
 import { masterKeyOf } from "../kms/sealed-document.ts";
-import { sealTargets } from "../object/coding/sealed-targets.ts";
+import { keyMetadataDocument, sealTargets } from "../object/coding/sealed-targets.ts";
 import { ObjectError } from "../object/context/errors.ts";
 import { KMS_KEY_ID, type ObjectPlace, openObjectKey } from "../object/context/object-key.ts";
 import { type Loop, UNTIL_WOKEN } from "../observe/loops.ts";
@@ -243,8 +243,7 @@ export class MasterKeys {
     const stored = await pools.readDocument(path);
     if (version === null || stored === null || (await isUnsealed(readTiers(objects)))) return 0;
 
-    const metadata = [...version.metaSys].map(([name, value]) => [name, Buffer.from(value).toString()]);
-    await pools.writeDocument(`${folder}/${path}.meta`, Buffer.from(JSON.stringify(Object.fromEntries(metadata))));
+    await pools.writeDocument(`${folder}/${path}.meta`, keyMetadataDocument(version.metaSys));
     await this.moveAside(folder, path, stored);
     return 1;
   }

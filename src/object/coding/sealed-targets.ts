@@ -42,9 +42,14 @@ export async function sealTargets(transforms: Transforms, bucket: string, json: 
   const targets = sealStream(transforms.codec, objectKey, transforms.rng.fill(new Uint8Array(NONCE_BYTES)), json);
   objectKey.fill(0);
 
+  return { targets, targetsMeta: keyMetadataDocument(metaSys) };
+}
+
+/** The metadata of an object key in MinIO's form, as a JSON object. */
+export function keyMetadataDocument(metaSys: ReadonlyMap<string, Uint8Array>): Uint8Array {
   const texts = [...metaSys].map(([name, value]) => [name, Buffer.from(value).toString("utf8")] as const);
   const sorted = texts.sort(([a], [b]) => (a < b ? -1 : 1));
-  return { targets, targetsMeta: new TextEncoder().encode(JSON.stringify(Object.fromEntries(sorted))) };
+  return new TextEncoder().encode(JSON.stringify(Object.fromEntries(sorted)));
 }
 
 function metadataOf(document: Uint8Array): ReadonlyMap<string, Uint8Array> {
