@@ -2,7 +2,7 @@
  * CautiousTime is the wall-clock time used by everything that hides or deletes data (ADR 0064). It follows the system
  * clock, except across a forward jump of more than 72 hours. After such a jump it runs at twice real speed until it
  * catches up. A wrong clock is indistinguishable from a long shutdown, so this errs on the side of keeping data. After
- * such a jump back, it gives new versions their dates. After a smaller step back, it stays behind the clock by that much.
+ * such a jump back, it gives new versions their dates. After a smaller step back, it lags by that step.
  */
 import { z } from "zod";
 
@@ -29,7 +29,7 @@ export class CautiousTime {
    * clock's date meanwhile, and so may be this much younger than they seem.
    */
   marginMs = 0;
-  /** What catching up with a jump has added to `reachedMs`. It is void if the clock is corrected, so it is not stored. */
+  /** What catching up with a jump has added to `reachedMs`. A correction of the clock voids it. Not stored. */
   private gainedMs = 0;
   /** At the last `nowMs`, the clock was more than 72 hours before `reachedMs`. */
   private isClockBehind = false;

@@ -64,8 +64,8 @@ function heldByFileSystem(sources: readonly SourcePool[]): ReadonlyMap<string | 
 }
 
 /**
- * What a new pool needs on a drive before it stores data: a segment of its log, a reserve for deletes, and room to move.
- * The old pool's ballast counts towards it.
+ * What a new pool needs on a drive before it stores data: a segment of its log, a reserve for deletes, and room to
+ * move. The old pool's ballast counts towards it.
  */
 export function startBytesOn({ totalBytes }: SharedSpace): number {
   return ballastBytesFor(totalBytes);

@@ -7,7 +7,7 @@ import { type Timers, withTimeout } from "../../core/timeout.ts";
 import type { DriveSlot } from "../../storage/slot/drive-slot.ts";
 import type { Rng } from "../../sys/rng.ts";
 
-/** A flush can outlast the timeout of a request. The response then has null, and the request is repeated with its id. */
+/** A flush can outlast the timeout of a request. The response then has null, and the caller asks again by its id. */
 const FLUSH = new RpcTopic(PEER_TOPIC.flushLogs, {
   request: z.object({ id: z.string() }),
   response: z.object({ failures: z.array(z.string()).nullable() }),
