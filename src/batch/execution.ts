@@ -25,7 +25,7 @@ const RETRY = { attempts: 3, delayMs: 500, delayMsMax: 60_000 } as const;
 const CHECK_MS = 5_000;
 const FAILURE_MAX = 1500;
 
-export interface ExecutionDeps extends TaskPass {
+export interface ExecutionDeps extends Pick<TaskPass, "signal" | "pace"> {
   readonly clock: Clock;
   readonly retry: Definition["retry"];
   /** Called before each page. Throws if the job must not continue. */

@@ -11,6 +11,7 @@ import { forgetFailure, noteFailure, untilRetry } from "./failed-keys.ts";
 import type { Deadline, Entry, Job, Pass } from "./job.ts";
 import { emptyStatus, type JobStatus, nextPass, saveStatus } from "./status.ts";
 import { floorOf, NO_FLOOR, type Throttle } from "./throttle.ts";
+import { TimedPass } from "./timed-pass.ts";
 import { walkKeys } from "./walk-keys.ts";
 
 const CHECKPOINT_MS = 30_000;
@@ -74,7 +75,9 @@ export class JobRun implements Pass {
     try {
       this.deadline = (await job.deadline?.()) ?? null;
       await job.begin?.(this);
-      await this.visitAll(job.entries?.(this) ?? walkKeys(job.set, this));
+
+      const walk = this.timed(1);
+      await this.visitAll(walk.timing(job.entries?.(walk) ?? walkKeys(job.set, walk)));
       await job.end?.(this);
 
       status.bucket = "";
@@ -98,7 +101,7 @@ export class JobRun implements Pass {
     await this.save();
   }
 
-  private async visitAll(entries: Iterable<Entry> | AsyncIterable<Entry>): Promise<void> {
+  private async visitAll(entries: AsyncIterable<Entry>): Promise<void> {
     const { status } = this;
     /** For each visit in flight, oldest first: the entry before it. */
     const running = new Map<Entry, ObjectPath>();
@@ -124,8 +127,9 @@ export class JobRun implements Pass {
     this.signal.throwIfAborted();
 
     const startedMs = this.clock.elapsedMs();
+    const pass = this.timed(this.job.visitWeight ?? 1);
     try {
-      await this.job.visit(entry, this);
+      await this.job.visit(entry, pass);
       forgetFailure(this.status, entry.key);
       this.trace(entry, startedMs);
     } catch (error) {
@@ -136,6 +140,11 @@ export class JobRun implements Pass {
       if (this.deps.note !== null) noteFailure(this.status, entry.key, messageOf(error), this.clock.nowMs());
       this.deps.onFailure(entry.key, error);
     }
+    pass.stop();
+  }
+
+  private timed(weight: number): TimedPass {
+    return new TimedPass(this, this.clock, (ms) => this.deps.throttle?.charge(ms * weight));
   }
 
   private trace({ key, isObject }: Entry, startedMs: number, error?: string): void {

@@ -34,9 +34,14 @@ export interface Pass {
 export interface Speed {
   readonly operationsPerSecond: number;
   readonly bytesPerSecond: number;
+  /** While there are clients, the share of the time that the job may keep a drive busy. Default: no limit. */
+  readonly driveShare?: number;
 }
 
-/** A pass with a deadline runs as fast as the deadline needs, whatever its Speed and the load of clients. */
+/**
+ * A pass with a deadline gets the rates that the deadline needs, whatever its Speed and the load of clients. While it
+ * is behind, its `driveShare` grows to DRIVE_SHARE.urgent. If that is not enough, the pass is late.
+ */
 export interface Deadline {
   /** Counted from the start of the pass. */
   readonly withinMs: number;
@@ -50,6 +55,8 @@ export interface Job {
   readonly set: ErasureSet;
   /** Entries that are visited at the same time. */
   readonly concurrency: number;
+  /** The share of a visit's duration that counts towards `Speed.driveShare`. Default: 1. */
+  readonly visitWeight?: number;
   /** How often the status is saved during a pass. Default: every 30 s. */
   readonly checkpointMs?: number;
   /** The type and name under which `mc admin trace` shows visits of objects. Default: it does not. */

@@ -239,6 +239,8 @@ export class SetLoop<J extends Job> {
   }
 }
 
-function scaled({ operationsPerSecond, bytesPerSecond }: Speed, share: number): Speed {
-  return { operationsPerSecond: operationsPerSecond * share, bytesPerSecond: bytesPerSecond * share };
+/** Sets share no drives, so each keeps the whole `driveShare`. */
+function scaled(speed: Speed, share: number): Speed {
+  const { operationsPerSecond, bytesPerSecond } = speed;
+  return { ...speed, operationsPerSecond: operationsPerSecond * share, bytesPerSecond: bytesPerSecond * share };
 }

@@ -178,8 +178,13 @@ export class TaskRunner implements TaskShare {
       await this.slices.pause();
     };
 
+    const timed: TaskPass["timed"] = (step) => {
+      const startedMs = this.clock.elapsedMs();
+      return step.finally(() => this.throttle?.charge(this.clock.elapsedMs() - startedMs));
+    };
+
     try {
-      await this.job.run(task, { signal, pace });
+      await this.job.run(task, { signal, pace, timed });
       this.failures.delete(keyOf(task));
     } catch (error) {
       if (!signal.aborted) this.taskFailed(task, messageOf(error));

@@ -36,7 +36,10 @@ export interface TaskShare {
   isBusy(bucket: string): boolean;
 }
 
-export type TaskPass = Pick<Pass, "signal" | "pace">;
+export interface TaskPass extends Pick<Pass, "signal" | "pace"> {
+  /** Waits for a step that searches the drives. Its duration counts towards `Speed.driveShare`. */
+  timed<T>(step: Promise<T>): Promise<T>;
+}
 
 export interface TaskJob {
   /** In how many ms `due` should be asked again, if that is before the next poll. */

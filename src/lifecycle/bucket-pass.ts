@@ -90,7 +90,11 @@ export class BucketPass {
     const { objects, actions } = this.deps;
     const endMs = objects.clock.elapsedMs() + SLICE_MS;
 
-    for await (const page of searchKeys(objects, search, pass.after)) {
+    await using pages = searchKeys(objects, search, pass.after);
+    for (;;) {
+      const { done, value: page } = await this.run.timed(pages.next());
+      if (done === true) return true;
+
       await this.run.pace(Math.ceil(page.keys / ROWS_AN_OPERATION) + page.due.length);
       await forEachLimit(page.due, KEYS_AT_ONCE, (key) => this.attempt(key, () => this.visit(key)));
       pass.keys += page.keys;
@@ -100,7 +104,6 @@ export class BucketPass {
       pass.after = page.after;
       if (hasMoved && objects.clock.elapsedMs() >= endMs) return false;
     }
-    return true;
   }
 
   private visit(key: string): Promise<void> {

@@ -5,16 +5,17 @@
 import type { Bucket } from "../bucket/catalog.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type { TaskId, TaskJob, TaskKind, TaskPass, TaskShare } from "../jobs/task.ts";
+import { DRIVE_SHARE } from "../jobs/throttle.ts";
 import { startLifecycle } from "../object/buckets.ts";
 import { BucketPass, type BucketPassDeps } from "./bucket-pass.ts";
 import { type BucketState, loadState, nextPassMs, revisionOf, STATE_FOLDER, usesQueues } from "./bucket-state.ts";
 import type { BucketsWithRules } from "./buckets-with-rules.ts";
 
-/** Under load the throttle allows a tenth: 2,000 removals or 64,000 searched keys per second. */
+/** Under load the throttle allows a tenth: 2,000 removals or 64,000 searched keys per second. Only searches rest. */
 export const LIFECYCLE: TaskKind = {
   name: "lifecycle",
   pollMs: 10_000,
-  speed: { operationsPerSecond: 20_000, bytesPerSecond: Number.MAX_SAFE_INTEGER },
+  speed: { operationsPerSecond: 20_000, bytesPerSecond: Number.MAX_SAFE_INTEGER, driveShare: DRIVE_SHARE.urgent },
   concurrency: 4,
 };
 

@@ -7,6 +7,7 @@ import { type Backoff, delayAfter } from "../../core/backoff.ts";
 import { OperatingError } from "../../core/errors.ts";
 import type { JobTable } from "../../jobs/job-table.ts";
 import type { TaskId, TaskJob, TaskKind, TaskPass, TaskShare } from "../../jobs/task.ts";
+import { DRIVE_SHARE } from "../../jobs/throttle.ts";
 import { RemoteClient } from "../../remote/client.ts";
 import { RemoteError } from "../../remote/errors.ts";
 import { queueName } from "../../storage/xl-meta/outbox-queue.ts";
@@ -44,7 +45,7 @@ const PAUSE_MS = 1_000;
 const TARGET_COMPARISON: TaskKind = {
   name: "compare-targets",
   pollMs: 10_000,
-  speed: { operationsPerSecond: 1_000, bytesPerSecond: Number.MAX_SAFE_INTEGER },
+  speed: { operationsPerSecond: 1_000, bytesPerSecond: Number.MAX_SAFE_INTEGER, driveShare: DRIVE_SHARE.urgent },
   concurrency: 4,
   retry: RETRY,
 };
@@ -203,6 +204,7 @@ class ComparisonJob implements TaskJob {
       backfill: scans.backfill,
       signal: run.signal,
       pace: (operations) => run.pace(operations),
+      timed: (step) => run.timed(step),
     });
 
     const { revision } = scans;

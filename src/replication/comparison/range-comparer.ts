@@ -10,7 +10,7 @@ import { FormatError } from "../../core/format-error.ts";
 import { compareKeys } from "../../core/key-order.ts";
 import { mapLimit } from "../../core/map-limit.ts";
 import type { ListedKey, ListedVersion, StoredVersion } from "../../erasure/store.ts";
-import type { Pass } from "../../jobs/job.ts";
+import type { TaskPass } from "../../jobs/task.ts";
 import { REPLICA_KEY } from "../../object/context/replication-meta.ts";
 import { TAGGING_KEY } from "../../object/context/version-info.ts";
 import type { RemoteClient } from "../../remote/client.ts";
@@ -31,7 +31,7 @@ const RECHECK_MS = 2_000;
 /** Under RESYNC_KEY: a comparison has queued the version. If it is missing again, it is named instead. */
 const REPAIRED = "comparison";
 
-export interface ComparerContext extends ScanContext, Pick<Pass, "pace"> {
+export interface ComparerContext extends ScanContext, Pick<TaskPass, "pace" | "timed"> {
   readonly target: RemoteTarget;
   readonly client: RemoteClient;
   /** The target's finished backfill. It knows which of the versions without a status the rules select. */
@@ -69,10 +69,10 @@ export class RangeComparer {
 
   /** Compares the range that begins after a key; "" is the beginning. Throws RemoteError and QuorumError. */
   async compareAfter(after: string): Promise<RangeOutcome> {
-    const { objects, bucket, signal, pace } = this.context;
+    const { objects, bucket, signal, pace, timed } = this.context;
     await pace(RANGE_OPERATIONS);
 
-    const page = await listRange(objects, { bucket: bucket.name, prefix: this.prefix, after, signal });
+    const page = await timed(listRange(objects, { bucket: bucket.name, prefix: this.prefix, after, signal }));
     const pageEnd = page.isTruncated ? page.next : null;
     const ours = page.entries.flatMap((entry) => this.selected(entry));
     const last = ours.at(-1)?.key;

@@ -108,6 +108,28 @@ class World {
   }
 }
 
+test("beside clients, the search of slow drives takes a fifth of the time", async () => {
+  const world = await World.start(1, false);
+  const startsMs: number[] = [];
+  for (const { store, clock } of world.contexts) {
+    const list = store.list.bind(store);
+    store.list = async (request) => {
+      startsMs.push(clock.elapsedMs());
+      await clock.sleep(500);
+      return await list(request);
+    };
+  }
+
+  const rules = ["a", "b"].map((prefix) => `<Prefix>${prefix}</Prefix><Expiration><Days>3</Days></Expiration>`);
+  for (const key of ["a", "b"]) await world.run(world.put(1, key, "null"));
+  await world.run(putLifecycle(world.on(1), "logs", () => documentOf(...rules)));
+  for (const { load } of world.startJobs()) load.inFlight = 1;
+
+  await world.wait(60_000);
+  const [first = 0, second = 0] = startsMs;
+  expect(second - first).toBeWithin(2_500, 3_500);
+});
+
 test("passes follow the days, keep what is held, and move to another node", async () => {
   const world = await World.start(1, true);
   const id = (): string => world.cluster.rng.uuid();
