@@ -192,5 +192,5 @@ function existingBucketsOf(
 function maintenanceOf(settings: ServerOptions, facilities: Facilities, store: OpenedStore): Maintenance {
   const { clock, log, turns, threadCpuMs } = facilities;
   const clockOf = (job: string) => namedWaits(clock, turns.watch, job);
-  return new Maintenance({ store, settings, clock, clockOf, log, threadCpuMs });
+  return new Maintenance({ store, settings, clock, clockOf, log, threadCpuMs, load: store.load });
 }

@@ -42,11 +42,13 @@ export interface MaintenanceOptions {
   readonly log: Log;
   /** Returns the CPU time of the JavaScript thread, by which moves are paced. Default: work takes none. */
   readonly threadCpuMs?: () => number;
+  /** Default: a new one. */
+  readonly load?: ClientLoad;
 }
 
 export class Maintenance {
   /** Counts client requests, so that background work can yield to them. */
-  readonly load = new ClientLoad();
+  readonly load: ClientLoad;
   readonly lag: EventLoopLag;
   readonly jobs: JobTable;
   readonly healJobs: HealJobs;
@@ -63,12 +65,20 @@ export class Maintenance {
   /** For the sets that have drives of this process. Empty if no other node writes to them. */
   private readonly doubts: readonly DoubtSweep[];
 
-  constructor({ store, settings, clock, clockOf, log, threadCpuMs = () => 0 }: MaintenanceOptions) {
+  constructor({
+    store,
+    settings,
+    clock,
+    clockOf,
+    log,
+    threadCpuMs = () => 0,
+    load = new ClientLoad(),
+  }: MaintenanceOptions) {
     const { pools, sets, background, peers, layoutStore, membership, resize, nodesOf, loops } = store;
     const { locks } = pools;
     const { rng } = store.resources;
 
-    const { load } = this;
+    this.load = load;
     const lag = new EventLoopLag(clock);
     const eventLoopLag = (): number => lag.lastSeconds;
     this.lag = lag;

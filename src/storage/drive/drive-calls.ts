@@ -61,6 +61,7 @@ export const MAINTENANCE_CALLS = {
   writeNote: "timed",
   noteNames: "timed",
 
+  isIndexing: "timed",
   indexRange: "timed",
   verifyIndex: "untimed",
   indexMissing: "untimed",

@@ -17,6 +17,7 @@ import { decodeKey } from "../drive/key-path.ts";
 import { indexPath, SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { BucketUsage } from "../drive/usage.ts";
 import type { FoundMeta } from "../xl-meta/xl-meta.ts";
+import { BuildPace } from "./build-pace.ts";
 import { buildIndex, type Tree, TreeFailed } from "./index-build.ts";
 import { listIndex } from "./index-list.ts";
 import { indexRow } from "./index-row.ts";
@@ -24,9 +25,6 @@ import { KeyIndex } from "./key-index.ts";
 import type { RowCache } from "./row-cache.ts";
 
 const RETRY_MS = 30_000;
-/** To give clients priority, the build pauses for this fraction of each step's duration, and at least PAUSE_MS_MIN. */
-const PAUSE_SHARE = 0.25;
-const PAUSE_MS_MIN = 1;
 export const COMPLETE = "complete";
 const BUILT_TO = "built-to";
 const IDENTITY = "identity";
@@ -44,6 +42,8 @@ export interface IndexOptions {
   /** One cache for all drives, because a version is on several of them. */
   readonly rowCache: RowCache;
   readonly warn: (message: string) => void;
+  /** Whether clients are being served. A build yields to them. Default: never. */
+  readonly hasClients?: () => boolean;
 }
 
 export interface DriveIndexOptions extends IndexOptions {
@@ -72,6 +72,8 @@ export class DriveIndex implements CommitSink {
   private readonly stopping = new AbortController();
   private building: Promise<void> = Promise.resolve();
   private isBuilding = false;
+  /** The build has failed or found no room, and has not made a step since. */
+  private isStalled = false;
   private lost: KeyIndex | null = null;
 
   constructor(private readonly options: DriveIndexOptions) {}
@@ -138,6 +140,11 @@ export class DriveIndex implements CommitSink {
     } catch (error) {
       this.unusable(error);
     }
+  }
+
+  /** Whether a build is running that is worth waiting for. */
+  get isAdvancing(): boolean {
+    return this.isBuilding && !this.isStalled;
   }
 
   /** Resolves when no build is running. */
@@ -371,7 +378,7 @@ export class DriveIndex implements CommitSink {
         if (signal.aborted) return;
         if (error instanceof TreeFailed) this.options.warn(`${this.options.endpoint}: key index: ${error.message}`);
         else this.unusable(error);
-        await this.pause(RETRY_MS);
+        await this.stall();
       }
     }
   }
@@ -386,12 +393,14 @@ export class DriveIndex implements CommitSink {
     this.index ??= await this.create();
     const { index } = this;
 
+    const pace = new BuildPace(this.options.hasClients ?? (() => false));
     let startedMs = this.options.clock.elapsedMs();
     await buildIndex({
       tree: this.options.tree,
       rowCache: this.options.rowCache,
       position: index.getNote(BUILT_TO) ?? "",
       signal: this.stopping.signal,
+      stepSize: () => pace.stepSize,
       begin: () => {
         this.touched = new Set();
         startedMs = this.options.clock.elapsedMs();
@@ -402,10 +411,11 @@ export class DriveIndex implements CommitSink {
         if (this.index !== index) throw new TableError("Io", "the key index was lost while it was being built");
         index.found(rows.filter((row: TableChange) => !touched.has(`${row.group}/${row.key}`)));
         index.setNote(BUILT_TO, position);
+        this.isStalled = false;
 
         await index.backpressure();
         const stepMs = this.options.clock.elapsedMs() - startedMs;
-        await this.pause(Math.max(PAUSE_MS_MIN, stepMs * PAUSE_SHARE));
+        await this.pause(pace.endStep(stepMs));
         await this.waitForRoom();
       },
     });
@@ -416,7 +426,12 @@ export class DriveIndex implements CommitSink {
   }
 
   private async waitForRoom(): Promise<void> {
-    while (!this.stopping.signal.aborted && (await this.options.hasRoom?.()) === false) await this.pause(RETRY_MS);
+    while (!this.stopping.signal.aborted && (await this.options.hasRoom?.()) === false) await this.stall();
+  }
+
+  private async stall(): Promise<void> {
+    this.isStalled = true;
+    await this.pause(RETRY_MS);
   }
 
   private async create(): Promise<KeyIndex> {

@@ -10,8 +10,6 @@ import { readMeta, versionsIn } from "../xl-meta/xl-meta.ts";
 import { indexRow } from "./index-row.ts";
 import type { RowCache } from "./row-cache.ts";
 
-const READS_AT_ONCE = 32;
-
 /** The drive interface that the build reads from. */
 export interface Tree {
   buckets(): Promise<DriveOutcome<readonly string[]>>;
@@ -25,6 +23,8 @@ export interface Tree {
 export interface BuildOptions {
   readonly tree: Tree;
   readonly rowCache: RowCache;
+  /** The number of directories that the next step reads at once. */
+  stepSize(): number;
   /** The rows of one step are made between `begin` and `end`. The caller records which keys change in that time. */
   begin(): void;
   end(rows: readonly TableChange[], position: string): Promise<void>;
@@ -71,9 +71,10 @@ async function walk(options: BuildOptions, bucket: string, level: Level): Promis
     .sort(compareKeys)
     .filter((name) => reached === undefined || compareKeys(name, reached) >= 0);
 
-  for (let from = 0; from < names.length; from += READS_AT_ONCE) {
+  for (let from = 0; from < names.length; ) {
     options.signal.throwIfAborted();
-    const group = names.slice(from, from + READS_AT_ONCE);
+    const group = names.slice(from, from + options.stepSize());
+    from += group.length;
     options.begin();
     const results = await Promise.all(
       group.map((name) => options.tree.readWithChildren({ bucket, path: base + name })),

@@ -117,6 +117,10 @@ export class LocalMaintenance implements DriveMaintenance {
 
   // ---- the key index
 
+  isIndexing(): Promise<DriveOutcome<boolean>> {
+    return Promise.resolve(good(this.options.index?.isAdvancing ?? false));
+  }
+
   async indexRange(request: IndexRangeRequest, withRows: boolean): Promise<DriveOutcome<IndexRangeResponse | null>> {
     const { index } = this.options;
     return good((await index?.consult((keys) => hashRange(keys, request, withRows))) ?? null);

@@ -104,6 +104,7 @@ export const EVERY_CALL: Samples = {
     answer: [{ position: "1/null/a", bytes: 7 }],
   },
   indexMissing: { args: ["bucket", ["a/b", "c"]], answer: 2 },
+  isIndexing: { args: [], answer: true },
   checkIndex: { args: [], answer: false },
   dataDirectory: { args: [KEY, D1], answer: { changedNs: STAMP, onlyParts: true } },
   discardData: { args: [KEY, D1], answer: undefined },
