@@ -1,10 +1,10 @@
 /**
  * HealQueue collects reports of damaged keys and heals a few keys at a time. A key is queued once. After a heal it has
  * a cooldown, which delays new reports of it. A failed heal is retried with backoff; after the last attempt the key is
- * left to the scanner.
+ * set aside until `retryGivenUp`.
  *
- * The queue is bounded in bytes. Reports that do not fit are counted and trigger a scanner round. The queue may lose
- * reports, because the scanner finds all damage on the drives.
+ * The queue is bounded in bytes. Reports that do not fit are counted and make the scanner visit every key. The queue
+ * may lose reports, because the scrub finds all damage on the drives.
  */
 import { present } from "../core/assert.ts";
 import type { Emitter } from "../core/emitter.ts";
@@ -40,8 +40,8 @@ interface Report {
 export type Heal = (damage: DamageReport) => Promise<number>;
 
 export class HealQueue implements DamageSink {
-  /** Keys whose last attempt failed, as far as they fit. */
-  readonly givenUp = new Set<string>();
+  /** Keys whose last attempt failed, by name, as far as they fit. */
+  readonly givenUp = new Map<string, DamageReport>();
   /** Emits when a report does not fit. */
   readonly overflows: Emitter;
   healed = 0;
@@ -127,9 +127,14 @@ export class HealQueue implements DamageSink {
     if (isAccepted) this.waiting.set(name, { damage, isRepeat: cooldownMs > 0 });
   }
 
+  /** Queues the keys again whose last attempt failed. In a large set, no walk would come to them for weeks. */
+  retryGivenUp(): void {
+    for (const damage of this.givenUp.values()) this.report(damage);
+  }
+
   /** Returns all keys known to be damaged: waiting, being healed, or abandoned. */
   names(): ReadonlySet<string> {
-    const names = new Set(this.givenUp);
+    const names = new Set(this.givenUp.keys());
     for (const reports of [this.waiting, this.running]) {
       for (const [name, { isRepeat, damage }] of reports) if (!isRepeat || damage.why !== "differs") names.add(name);
     }
@@ -161,12 +166,13 @@ export class HealQueue implements DamageSink {
   }
 
   private recordFailure(error: unknown, name: string, tries: number): void {
-    const { bucket, path } = present(this.waiting.get(name), "the report of a failed key").damage;
+    const { damage } = present(this.waiting.get(name), "the report of a failed key");
+    const { bucket, path } = damage;
     const message = messageOf(error);
 
     this.failed++;
     if (this.causes.shouldLog(message)) this.log.warn("heal failed", { bucket, key: path, tries, message });
-    if (tries === RETRY.attemptsMax && this.givenUp.size < this.namesMax) this.givenUp.add(name);
+    if (tries === RETRY.attemptsMax && this.givenUp.size < this.namesMax) this.givenUp.set(name, damage);
   }
 
   /** In whole seconds, because the queue keeps a list for each distinct delay. */

@@ -23,6 +23,7 @@ import { PoolMoves } from "../move/pool-moves.ts";
 import { Resizer } from "../move/resizer.ts";
 import { EventLoopLag } from "../observe/event-loop-lag.ts";
 import type { Log } from "../observe/log.ts";
+import type { Loop } from "../observe/loops.ts";
 import type { Clock } from "../sys/clock.ts";
 import { Readiness } from "./readiness/readiness.ts";
 import type { AssembledStore } from "./store/assemble-store.ts";
@@ -32,6 +33,8 @@ import type { AssembledStore } from "./store/assemble-store.ts";
  * deleted the version has the hint for it.
  */
 const REPLAY_HINTS = new RpcTopic(PEER_TOPIC.replayHints, { request: z.object({}), response: z.object({}) });
+
+const HEAL_AGAIN_MS = 60 * 60_000;
 
 export interface MaintenanceOptions {
   readonly store: AssembledStore;
@@ -62,6 +65,7 @@ export class Maintenance {
   readonly resizer: Resizer | null;
   private readonly drives: DriveWatch;
   private readonly removals: RemovalReplay;
+  private readonly failedHeals: Loop;
   /** For the sets that have drives of this process. Empty if no other node writes to them. */
   private readonly doubts: readonly DoubtSweep[];
 
@@ -92,6 +96,11 @@ export class Maintenance {
     const rebuild = (): void => this.healJobs.rebuild.wake();
     const isDrained = (set: ErasureSet): boolean => pools.stateOf(set) === "drained";
     this.drives = new DriveWatch({ sets, locks, background, log, loops, rebuild, isDrained });
+    this.failedHeals = loops.add({
+      name: "failed-heals",
+      everyMs: HEAL_AGAIN_MS,
+      round: () => store.healQueue.retryGivenUp(),
+    });
     this.heals = new HealSequences({ store: pools, peers, clock, rng, log });
     this.removals = new RemovalReplay(pools, peers, clock);
     pools.useRemovalReplay(this.removals);
@@ -154,6 +163,7 @@ export class Maintenance {
     this.leases.start();
     this.jobs.start();
     this.drives.start();
+    this.failedHeals.start();
     for (const sweep of this.doubts) sweep.start();
     this.readiness.start();
     this.resizer?.start();
@@ -165,6 +175,7 @@ export class Maintenance {
     await this.resizer?.stop();
     await this.readiness.stop();
     await this.heals.stop();
+    await this.failedHeals.stop();
     await Promise.all(this.doubts.map((sweep) => sweep.stop()));
     await this.jobs.stop();
     this.leases.stop();

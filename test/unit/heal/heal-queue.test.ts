@@ -54,7 +54,7 @@ test("of several reports for a key the deepest heal counts", async () => {
   expect(healed).toEqual(["k shard"]);
 });
 
-test("a heal that fails is repeated at growing intervals, and finally left to the scanner", async () => {
+test("a heal that fails is repeated at growing intervals, and then set aside for a later retry", async () => {
   const { clock, queue, healed, report } = queueOf(() => Promise.reject(new Error("too few drives")));
   report("k", "shard");
   await clock.advance(100);
@@ -69,6 +69,10 @@ test("a heal that fails is repeated at growing intervals, and finally left to th
     queueLength: 0,
     failed: 7,
   });
+
+  queue.retryGivenUp();
+  await clock.advance(100);
+  expect(healed.slice(7)).toEqual(["k shard"]);
 });
 
 test("one cause for many keys is logged once, and again after a while", async () => {
