@@ -1,9 +1,9 @@
 /**
  * What grows with the number of keys. It fills one store with small objects by real PUTs. At each size it measures a
- * PUT, memory, the start after a clean stop and after kill -9, a full listing, a round of the scanner and the rebuild
+ * PUT, memory, the start after a clean stop and after kill -9, a full listing, a pass of the scrub and the rebuild
  * of a drive. Costs are given per key, so a column that rises from one size to the next is a fault.
  * `bun bench/macro/size.ts --start dist/sherd --where DIR [--keys 1000000,5000000] [--drives 4]`
- * `--sample SECONDS` ends the scanner's round and the rebuild after that time, and extrapolates their duration.
+ * `--sample SECONDS` ends the scrub and the rebuild after that time, and extrapolates their duration.
  * Each key takes two inodes and up to two blocks on each drive.
  */
 import { mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
@@ -41,14 +41,14 @@ class Store {
 
   constructor(private readonly folder: string) {}
 
-  /** By default the scanner is slowed down, so that its work is not counted in the other rows. */
-  async start(flags = ["--scanner-speed", "slowest"]): Promise<void> {
+  /** The scanner is slow, and by default the scrub is off, so that their work is not counted in the other rows. */
+  async start(flags = ["--scrub-days", "0"]): Promise<void> {
     this.startedMs = performance.now();
     this.server = await ServerProcess.start({
       cwd: this.folder,
       program: [resolve(values.start)],
       endpoints: [`./d{1...${values.drives}}`],
-      flags: ["--allow-root-drive", "--scrub-days", "0", ...flags],
+      flags: ["--allow-root-drive", "--scanner-speed", "slowest", ...flags],
       env: { MINIO_PROMETHEUS_AUTH_TYPE: "public" },
     });
     const keys = { accessKey: USER, secretKey: SECRET };
@@ -91,19 +91,18 @@ class Store {
     return listed;
   }
 
-  /** Waits for the end of the scanner's round or of the sample. Returns the number of keys scanned. */
-  async scanned(): Promise<number> {
-    const isFinished = (): boolean => this.server.lines.some((line) => line.includes('"scan finished"'));
-    // A round begins by comparing the key indexes, which can outlast the sample.
-    while (!isFinished() && (await this.scannedSoFar()) === 0) await Bun.sleep(1_000);
+  /** Waits for the end of the scrub or of the sample. Returns the number of keys scrubbed. */
+  async scrubbed(): Promise<number> {
+    const isFinished = (): boolean => this.server.lines.some((line) => line.includes('"scrub finished"'));
+    while (!isFinished() && (await this.scrubbedSoFar()) === 0) await Bun.sleep(1_000);
     for (const endMs = performance.now() + SAMPLE_MS; !isFinished() && performance.now() < endMs; )
       await Bun.sleep(100);
-    return await this.scannedSoFar();
+    return await this.scrubbedSoFar();
   }
 
-  private async scannedSoFar(): Promise<number> {
+  private async scrubbedSoFar(): Promise<number> {
     const metrics = await this.send({ method: "GET", path: "/minio/v2/metrics/node" });
-    return Math.min(this.keys, Number(/^minio_node_scanner_objects_scanned\S* (\d+)/m.exec(metrics)?.[1]));
+    return Math.min(this.keys, Number(/^sherd_scrub_objects_total\S* (\d+)/m.exec(metrics)?.[1]));
   }
 
   /** Waits for the end of the rebuild or of the sample. Returns the number of keys rebuilt. */
@@ -148,8 +147,11 @@ async function measureAt(store: Store, folder: string, keys: number): Promise<vo
   await store.measure("full listing", () => store.list());
   await store.stop("stop");
 
-  await store.start(["--scanner-speed", "fastest", "--scanner-interval", "1s", "--debug"]);
-  await store.measure("scanner round", () => store.scanned());
+  for (let i = 1; i <= Number(values.drives); i++) {
+    rmSync(join(folder, `d${i}/.minio.sys/sherd/scrub`), { recursive: true, force: true }); // so that a pass is due
+  }
+  await store.start(["--debug"]);
+  await store.measure("scrub", () => store.scrubbed());
   await store.stop("stop");
 
   // The old drive returns afterwards. Deleting millions of files would make the file system slow at creating them.

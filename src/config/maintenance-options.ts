@@ -17,7 +17,7 @@ export const MAINTENANCE_OPTIONS = {
     schema: durationMs,
     fallback: "1h",
     value: "DURATION",
-    help: "interval between scanner passes",
+    help: "pause between the scanner's rounds, which check 10,000 keys of each set, and between sweeps of old uploads",
   }),
   scanGraceMs: row({
     flag: "scanner-grace",
@@ -25,7 +25,7 @@ export const MAINTENANCE_OPTIONS = {
     schema: durationMs,
     fallback: "24h",
     value: "DURATION",
-    help: "minimum age of orphaned files before the scanner removes them, and of unreadable versions before quarantine",
+    help: "minimum age of orphaned files before they are removed, and of unreadable versions before quarantine",
   }),
   scrubDays: row({
     flag: "scrub-days",
@@ -33,7 +33,7 @@ export const MAINTENANCE_OPTIONS = {
     schema: integerBetween(0, 3650),
     fallback: "30",
     value: "N",
-    help: "scrub period: every shard is read and verified once in this many days; 0 disables the scrub",
+    help: "scrub period: every shard is read and verified once in this many days; 0 disables this, the only full pass",
   }),
   scrubBytesPerSecond: row({
     flag: "scrub-bandwidth",

@@ -1,7 +1,7 @@
 /**
  * ComparisonJob (anti-entropy) compares a set's drives and heals what differs, when it is unknown what a drive has
- * missed: after a crash, a long outage, or a period under MinIO. Buckets are compared by their key indexes, or walked
- * while a drive has no complete index. System documents are not indexed and are always walked.
+ * missed: after a crash, a long outage, or a period under MinIO. Buckets are compared by their key indexes, once those
+ * are built, and walked only if a drive cannot build one. System documents are not indexed and are always walked.
  */
 import type { HintStore } from "../erasure/repair/hint-store.ts";
 import { inspectKey } from "../erasure/repair/inspect-key.ts";
@@ -10,7 +10,8 @@ import { isOnline } from "../erasure/set/health.ts";
 import type { Entry, Job, Pass } from "../jobs/job.ts";
 import type { JobKind } from "../jobs/runner.ts";
 import { bucketsOfSet } from "../jobs/set-buckets.ts";
-import { requireQuorum, walkBucket } from "../jobs/walk-keys.ts";
+import { DRIVE_SHARE } from "../jobs/throttle.ts";
+import { requireQuorum, waitForIndexes, walkBucket } from "../jobs/walk-keys.ts";
 import { type Drive, DriveError, type ObjectPath } from "../storage/drive/drive.ts";
 import { isBucketDirectory, SYSTEM_BUCKET } from "../storage/drive/paths.ts";
 import { makeBuckets } from "./hints/hint-replay.ts";
@@ -22,7 +23,7 @@ export const COMPARISON: JobKind = {
   name: "compare",
   scope: "node",
   pollMs: 5_000,
-  speed: { operationsPerSecond: 2_000, bytesPerSecond: 2 ** 40 },
+  speed: { operationsPerSecond: 2_000, bytesPerSecond: 2 ** 40, driveShare: DRIVE_SHARE.urgent },
 };
 /** After this many keys a walk checks whether the indexes, which build much faster, are complete by now. */
 const INDEX_CHECK_KEYS = 10_000;
@@ -37,6 +38,8 @@ export interface ComparisonDeps extends RepairDeps {
 
 export class ComparisonJob implements Job {
   readonly concurrency = 4;
+  /** Only the search rests. A visit restores redundancy. */
+  readonly visitWeight = 0;
   /** Comparisons that have ended since the start of the process. */
   comparisons = 0;
   /** Positions of the drives that have been online since the pass began. */
@@ -85,6 +88,8 @@ export class ComparisonJob implements Job {
     for (const position of this.positions) await makeBuckets(this.set.drives[position] as Drive, certain);
 
     yield* walkBucket(this.set, watched, { bucket: SYSTEM_BUCKET, path: "" });
+
+    await waitForIndexes(this.set, pass.signal, "all");
     for (const { name } of buckets) if (isBucketDirectory(name)) yield* this.entriesOf(name, ranges, watched);
     requireQuorum(this.set);
   }

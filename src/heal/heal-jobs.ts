@@ -2,9 +2,9 @@
  * HealJobs: the background jobs that keep the drives of each set complete and intact, and their metrics.
  *
  * Reads and the scanner report damage to heal-queue.ts. hints/ replays the writes that a drive missed, and drives/
- * watches the slots and rebuilds empty drives. scanner.ts compares the drives, and scrub.ts verifies every shard. They
- * heal through repair-key.ts, which records lost versions. heal-status.ts sums up the backlog of all nodes, and
- * heal-sequences.ts runs `mc admin heal`.
+ * watches the slots and rebuilds empty drives. scanner.ts checks a sample, and scrub.ts verifies every shard. They
+ * heal through repair-key.ts, which records lost versions. sweep.ts removes abandoned uploads. heal-status.ts sums up
+ * the backlog of all nodes, and heal-sequences.ts runs `mc admin heal`.
  */
 import type { HintFacts } from "../erasure/repair/hint-store.ts";
 import { countQuarantine } from "../erasure/repair/quarantine-version.ts";
@@ -22,8 +22,12 @@ import { recordNames } from "./lost-records.ts";
 import { LOST_REVIEW, LostReviewJob } from "./lost-review.ts";
 import type { HealFacts, RoundFacts } from "./metrics.ts";
 import type { RepairDeps } from "./repair-key.ts";
-import { noScannerTotals, ScanJob, type ScannerTotals, type ScanSettings, scanKind } from "./scanner.ts";
+import { ScanJob, type ScanSettings, scanKind } from "./scanner.ts";
 import { ScrubJob, type ScrubSettings, scrubKind } from "./scrub.ts";
+import { SweepJob } from "./sweep.ts";
+import { TreeCheck } from "./tree-check.ts";
+
+export type ScannerTotals = Omit<HealFacts["scan"], "sets">;
 
 export interface HealSettings extends ScanSettings, ScrubSettings {}
 
@@ -39,6 +43,7 @@ export class HealJobs {
   readonly comparison: JobRunner<ComparisonJob>;
   readonly rebuild: JobRunner<RebuildJob>;
   readonly scanner: JobRunner<ScanJob>;
+  readonly sweep: JobRunner<SweepJob>;
   /** Null: it is turned off. */
   readonly scrub: JobRunner<ScrubJob> | null;
 
@@ -65,14 +70,25 @@ export class HealJobs {
     });
 
     this.rebuild = add(REBUILD, (managed) => new RebuildJob(managed, options));
-    this.scanner = add(scanKind(settings), ({ set, hintStore }) => new ScanJob(set, hintStore, settings, options));
-    this.scrub =
-      settings.scrubDays > 0 ? add(scrubKind(settings), ({ set }) => new ScrubJob(set, settings, options)) : null;
+
+    const checkOf = ({ set, hintStore }: ManagedSet): TreeCheck =>
+      new TreeCheck(set, { ...options, hintStore, graceMs: settings.scanGraceMs });
+    const scrubOf = (managed: ManagedSet): ScrubJob => new ScrubJob(managed.set, checkOf(managed), settings, options);
+    this.scanner = add(scanKind(settings), (managed) => new ScanJob(managed.set, checkOf(managed), settings, options));
+    this.scrub = settings.scrubDays > 0 ? add(scrubKind(settings), scrubOf) : null;
+
+    this.sweep = add({ ...scanKind(settings), name: "sweep" }, ({ set }) => new SweepJob(set, settings, options));
     add(LOST_REVIEW, ({ set }) => new LostReviewJob(set, options));
   }
 
+  /** What the scanner has visited, and what it, the scrub and the sweep have removed or corrected. */
   get scanned(): ScannerTotals {
-    return sumOf(noScannerTotals(), this.scanner);
+    const checks = [...this.scanner.jobs, ...(this.scrub?.jobs ?? [])].map(({ check }) => check);
+    return {
+      ...sumOf({ objects: 0, directories: 0, versions: 0, buckets: 0, rounds: 0, damaged: 0 }, this.scanner),
+      ...sumOf({ orphans: 0, quarantined: 0, indexRows: 0 }, { jobs: checks }),
+      ...sumOf({ uploads: 0, staged: 0 }, this.sweep),
+    };
   }
 
   /** The sum of the running rebuilds. */

@@ -168,11 +168,13 @@ function scanFamilies({ gauge, counter }: Families, scan: HealFacts["scan"]): vo
     counter(`minio_node_scanner_bucket_scans_${what}`, "Buckets scanned, counted once per set", [[{}, scan.buckets]]);
   }
 
-  counter("sherd_scanner_rounds_total", "Completed scanner passes", [[{}, scan.rounds]]);
+  counter("sherd_scanner_rounds_total", "Completed scanner passes, each over a sample of a set", [[{}, scan.rounds]]);
   counter("sherd_scanner_damaged_total", "Damaged objects that the scanner queued for healing", [[{}, scan.damaged]]);
-  counter("sherd_scanner_index_rows_corrected_total", "Incorrect key index rows that the scanner corrected", [
-    [{}, scan.indexRows],
-  ]);
+  counter(
+    "sherd_scanner_index_rows_corrected_total",
+    "Incorrect key index rows that the scanner or the scrub corrected",
+    [[{}, scan.indexRows]],
+  );
   counter("sherd_scanner_removed_total", "Orphaned data, abandoned uploads and staging files removed", [
     [{ what: "data" }, scan.orphans],
     [{ what: "upload" }, scan.uploads],
@@ -217,7 +219,7 @@ function roundFamilies(gauge: Families["gauge"], name: string, sets: readonly Ro
   );
   gauge(
     `${name}_last_round_ended_seconds`,
-    "End of the last complete pass, as a Unix timestamp",
+    "End of the last finished pass, as a Unix timestamp",
     each((s) => seconds(s.endedMs)),
   );
   gauge(

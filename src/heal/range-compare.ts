@@ -13,10 +13,18 @@ const RANGE_KEYS = 1_000;
 /** Operations that hashing one range on every drive counts for. It takes milliseconds of the JavaScript thread. */
 export const RANGE_OPERATIONS = 25;
 
+interface ComparedRange {
+  readonly differing: readonly string[];
+  /** Its last key; null = it reaches the end of the bucket. */
+  readonly last: string | null;
+}
+
 export class RangeComparison {
   /** Numbers of ranges whose hashes were compared, and of those that differed. */
   ranges = 0;
   different = 0;
+  /** The rows that the ranges have covered. */
+  rows = 0;
 
   constructor(
     private readonly set: ErasureSet,
@@ -30,27 +38,34 @@ export class RangeComparison {
 
   /** Yields the keys of a bucket that differ. Returns false, unfinished, if a drive has no complete index. */
   async *differences(bucket: string): AsyncGenerator<Entry, boolean> {
-    for (let after = ""; ; ) {
-      await this.pass.pace(RANGE_OPERATIONS);
-      const first = await this.query({ bucket, after, last: null, limit: RANGE_KEYS }, false);
-      if (first === null) return false;
+    for (let after: string | null = ""; after !== null; ) {
+      const range = await this.next(bucket, after);
+      if (range === null) return false;
 
-      // Each drive returns a range of its own length. The shortest one is covered by all drives.
-      const ends = first.flatMap(({ last }) => (last === null ? [] : [last])).sort(compareKeys);
-      const last = ends[0] ?? null;
-      const isSameRange = first.every((one) => one.last === last);
-      const range = { bucket, after, last, limit: Number.MAX_SAFE_INTEGER };
-      const keys = await this.differing(range, isSameRange ? first : null);
-      if (keys === null) return false;
-
-      for (const key of keys) {
+      for (const key of range.differing) {
         await this.pass.pace(1);
         yield { key: { bucket, path: encodeKey(key) } };
       }
-
-      if (last === null) return true;
-      after = last;
+      after = range.last;
     }
+    return true;
+  }
+
+  /** Compares the range that follows a key. Null: a drive has no complete index. */
+  async next(bucket: string, after: string): Promise<ComparedRange | null> {
+    await this.pass.pace(RANGE_OPERATIONS);
+    const first = await this.query({ bucket, after, last: null, limit: RANGE_KEYS }, false);
+    if (first === null) return null;
+    this.rows += Math.max(0, ...first.map(({ keys }) => keys));
+
+    // Each drive returns a range of its own length. The shortest one is covered by all drives.
+    const ends = first.flatMap(({ last }) => (last === null ? [] : [last])).sort(compareKeys);
+    const last = ends[0] ?? null;
+    const isSameRange = first.every((one) => one.last === last);
+    const range = { bucket, after, last, limit: Number.MAX_SAFE_INTEGER };
+
+    const differing = await this.differing(range, isSameRange ? first : null);
+    return differing === null ? null : { differing, last };
   }
 
   /** `known`: the drives' hashes of the range, if the caller has them. */

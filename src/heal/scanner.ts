@@ -1,135 +1,165 @@
 /**
- * ScanJob makes rounds over a set. A round first compares the drives by ranges of their key indexes, which takes
- * seconds. Then it visits every directory. It checks that all drives have the same versions and data files of the right
- * size, that key index and tree agree, and that nothing is orphaned.
+ * ScanJob makes short rounds over a set, whose cost does not grow with the number of objects. A round compares some
+ * ranges of the drives' key indexes, and visits the system documents, the open uploads and a sample of the objects.
+ * Ranges and sample continue where the last round stopped, so a small set is checked whole each time. The full walk of
+ * a large one is the scrub's.
  *
- * Incomplete keys go to the heal queue. Orphans are removed if it is proven that nothing refers to them
- * (`erasure/repair/orphans.ts`). Dangling versions go to quarantine when they are still dangling after the grace
- * period. Nothing readable is removed.
+ * A visit checks that all drives have the same versions and data files of the right size, and what tree-check.ts says.
+ * Incomplete keys go to the heal queue.
  */
-import { forEachLimit } from "../core/map-limit.ts";
-import { recheckUnlessLost } from "../erasure/list/stale-rows.ts";
-import type { HintStore } from "../erasure/repair/hint-store.ts";
-import type { Dangling } from "../erasure/repair/inspect-key.ts";
-import { removeOrphans, removeStaleUploads } from "../erasure/repair/orphans.ts";
-import { quarantineId, quarantineVersions } from "../erasure/repair/quarantine-version.ts";
-import { readViews, type VisitedDirectory } from "../erasure/repair/walk-set.ts";
+import { z } from "zod";
+import { compareKeys } from "../core/key-order.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Entry, Job, Pass } from "../jobs/job.ts";
 import type { JobKind } from "../jobs/runner.ts";
 import { bucketsOfSet } from "../jobs/set-buckets.ts";
 import { hasPassed, type JobStatus } from "../jobs/status.ts";
-import { walkKeys } from "../jobs/walk-keys.ts";
+import { DRIVE_SHARE } from "../jobs/throttle.ts";
+import { waitForIndexes, walkBucket } from "../jobs/walk-keys.ts";
 import { LastMinute } from "../observe/metrics/last-minute.ts";
 import type { ObjectPath } from "../storage/drive/drive.ts";
+import { encodeKey } from "../storage/drive/key-path.ts";
 import { isBucketDirectory, isUploadKey, SYSTEM_BUCKET } from "../storage/drive/paths.ts";
-import type { HealFacts } from "./metrics.ts";
 import { RangeComparison } from "./range-compare.ts";
 import { inspectOrRepair, type RepairDeps, repairKey } from "./repair-key.ts";
+import type { TreeCheck } from "./tree-check.ts";
 
 /** Directories or keys per second, by the names of MinIO's scanner speeds. */
 const SPEEDS = { fastest: 1_000_000, fast: 4_000, default: 500, slow: 100, slowest: 20 } as const;
 const POLL_MS_MAX = 60_000;
-const INDEX_KEYS = 256;
-const DOUBTFUL_MAX = 1_000;
-/** Number of objects that are looked up in a drive's index together. */
-const BATCH_KEYS = 256;
+/** What a round compares and visits. Each takes a cold hard disk one or two minutes. */
+const ROUND = { rows: 250_000, directories: 10_000 };
+/** Each finding extends the sample, so that it does not end while one key in a hundred is damaged. */
+const DIRECTORIES_A_FINDING = 100;
+/** The id of a round that visits every directory. */
+const WHOLE = "whole";
+
+const BEGINNING = { bucket: "", path: "" };
+const CURSOR = z.object({ bucket: z.string(), path: z.string() });
+/** Where the comparison and the sample continue. The path of `ranges` is a key of the index. */
+const CURSORS = z.object({ ranges: CURSOR, sample: CURSOR }).catch({ ranges: BEGINNING, sample: BEGINNING });
 
 export interface ScanSettings {
   readonly scanSpeed: keyof typeof SPEEDS;
   /** Pause between two rounds. */
   readonly scanIntervalMs: number;
-  /** Minimum age of orphans, and how long a version must have been dangling, before the scanner acts. */
+  /** Minimum age of orphans and staged files, and how long a version must have been dangling, before removal. */
   readonly scanGraceMs: number;
   readonly staleUploadMs: number;
+  /** The size of a round. Default: ROUND. */
+  readonly scanRound?: typeof ROUND;
 }
-export type ScannerTotals = { -readonly [K in Exclude<keyof HealFacts["scan"], "sets">]: number };
 
 export function scanKind({ scanSpeed, scanIntervalMs }: ScanSettings): JobKind {
-  const speed = { operationsPerSecond: SPEEDS[scanSpeed], bytesPerSecond: 2 ** 40 };
+  const speed = { operationsPerSecond: SPEEDS[scanSpeed], bytesPerSecond: 2 ** 40, driveShare: DRIVE_SHARE.routine };
   return { name: "scan", scope: "leased", pollMs: Math.min(POLL_MS_MAX, scanIntervalMs), speed };
 }
 
-export function noScannerTotals(): ScannerTotals {
-  const seen = { objects: 0, directories: 0, versions: 0, buckets: 0, rounds: 0 };
-  return { ...seen, damaged: 0, orphans: 0, uploads: 0, staged: 0, quarantined: 0, indexRows: 0 };
-}
-
 export class ScanJob implements Job {
-  /** The end of a bucket is handled between two visits. */
   readonly concurrency = 1;
   /** Since the start of the process. */
-  readonly totals = noScannerTotals();
+  readonly totals = { objects: 0, directories: 0, versions: 0, buckets: 0, rounds: 0, damaged: 0 };
   readonly lastMinute = { objects: new LastMinute(), versions: new LastMinute() };
   readonly tracedAs = { type: "scanner", name: "scanner.ScanObject" } as const;
-  /** By position: objects of one bucket in the drive's directory tree that are yet to be looked up in its index. */
-  private readonly unchecked: readonly string[][];
-  private uncheckedBucket = "";
-  private readonly createdAtElapsedMs: number;
+  /** The value of `findings` that the status includes. */
+  private counted = 0;
 
   constructor(
     readonly set: ErasureSet,
-    private readonly hintStore: HintStore,
+    readonly check: TreeCheck,
     private readonly settings: ScanSettings,
     private readonly deps: RepairDeps,
-  ) {
-    this.unchecked = set.drives.map(() => []);
-    this.createdAtElapsedMs = set.clock.elapsedMs();
+  ) {}
+
+  /** `isForced`: the heal queue has lost a report, which can be of any key. */
+  due({ id, endedMs }: JobStatus, isForced: boolean): string | null {
+    if (isForced) return WHOLE;
+    if (endedMs === null) return id;
+    return hasPassed(this.settings.scanIntervalMs, endedMs, this.set.clock.nowMs()) ? "" : null;
   }
 
-  /** `isForced`: the heal queue has lost a report. */
-  due({ endedMs }: JobStatus, isForced: boolean): string | null {
-    const isDue = endedMs === null || hasPassed(this.settings.scanIntervalMs, endedMs, this.set.clock.nowMs());
-    return isDue || isForced ? "" : null;
+  begin({ signal }: Pass): Promise<void> {
+    return waitForIndexes(this.set, signal, "most");
   }
 
-  /** Compares the key indexes. Buckets without a complete index on every drive are left to the walk. */
-  async begin(pass: Pass): Promise<void> {
-    const { set, deps } = this;
-    const ranges = new RangeComparison(set, pass);
+  async *entries(pass: Pass): AsyncGenerator<Entry> {
+    const { set } = this;
+    const { status } = pass;
+    const { bucket, path } = status;
 
-    let keysHealed = 0;
-    const repair = async ({ key }: Entry): Promise<void> => {
-      await repairKey(set, key, deps, { deep: false }).then(
-        ({ healed }) => {
-          if (healed.length > 0) keysHealed++;
-        },
-        () => set.resources.damage.report({ ...key, why: "differs" }), // the heal queue retries and logs
-      );
+    const buckets = (await bucketsOfSet(set)).map(({ name }) => name);
+    const isInSample = bucket !== "" && bucket !== SYSTEM_BUCKET;
+    if (isInSample) return yield* this.sample(pass, buckets, { bucket, path });
+
+    const ranges = await this.compareRanges(pass, buckets, CURSORS.parse(status.own).ranges);
+    const cursors = { ...CURSORS.parse(status.own), ranges };
+    status.own = cursors;
+
+    yield* walkBucket(set, pass, { bucket: SYSTEM_BUCKET, path }, { directories: true });
+    yield* this.sample(pass, buckets, status.id === WHOLE ? BEGINNING : cursors.sample);
+  }
+
+  /** Heals the keys that differ, and returns where to continue. Skips buckets while a drive has no complete index. */
+  private async compareRanges(pass: Pass, buckets: readonly string[], from: ObjectPath): Promise<ObjectPath> {
+    const ranges = new RangeComparison(this.set, pass);
+    const { rows } = this.settings.scanRound ?? ROUND;
+
+    for (const { bucket, path } of startsAfter(buckets.filter(isBucketDirectory), from)) {
+      for (let after: string | null = path; after !== null; ) {
+        if (ranges.rows >= rows) return { bucket, path: after };
+
+        const range = await ranges.next(bucket, after);
+        for (const key of range?.differing ?? []) await this.repair({ bucket, path: encodeKey(key) }, pass);
+        after = range?.last ?? null;
+      }
+    }
+    return BEGINNING;
+  }
+
+  private async repair(key: ObjectPath, pass: Pass): Promise<void> {
+    await pass.pace(1);
+    try {
+      const { healed } = await repairKey(this.set, key, this.deps, { deep: false });
+      if (healed.length > 0) this.totals.damaged++;
+    } catch {
+      this.set.resources.damage.report({ ...key, why: "differs" }); // the heal queue retries and logs
+    }
+  }
+
+  private async *sample(pass: Pass, buckets: readonly string[], from: ObjectPath): AsyncGenerator<Entry> {
+    const { status } = pass;
+    const { directories } = this.settings.scanRound ?? ROUND;
+    const findingsBefore = this.findings;
+    const continueAfter = ({ bucket, path }: ObjectPath): void => {
+      status.own = { ...CURSORS.parse(status.own), sample: { bucket, path } };
     };
-    for (const { name } of await bucketsOfSet(set)) {
-      if (isBucketDirectory(name)) await forEachLimit(ranges.differences(name), 1, repair);
-    }
 
-    this.totals.damaged += keysHealed;
-    if (keysHealed > 0) {
-      deps.log.info("inconsistent keys healed", { ...set.logFields, ranges: ranges.different, keysHealed });
+    let visited = 0;
+    for (const after of startsAfter(buckets, from)) {
+      for await (const entry of this.check.walk(pass, after)) {
+        yield entry;
+        visited++;
+
+        const wanted = directories + DIRECTORIES_A_FINDING * (this.findings - findingsBefore);
+        if (visited >= wanted && status.id !== WHOLE) return continueAfter(entry.key);
+      }
+      this.totals.buckets++;
     }
+    continueAfter(BEGINNING);
   }
 
-  entries(pass: Pass): AsyncIterable<Entry> {
-    return walkKeys(this.set, pass, { directories: true, afterBucket: (bucket) => this.endOfBucket(bucket, pass) });
-  }
-
-  async visit(entry: Entry, { status }: Pass): Promise<void> {
-    const { set, totals, deps } = this;
+  async visit(entry: Entry, pass: Pass): Promise<void> {
+    const { set, totals, check, deps } = this;
     const { key } = entry;
-    const views = entry.views ?? (await readViews(set, key));
-    const isObject = views.some((view) => view?.hasMeta === true);
+    await pass.pace(0); // the rest that the last visit has earned
 
+    const isObject = await check.tidy(entry);
     if (isUploadKey(key)) {
-      if (isObject && (await repairKey(set, key, deps, { deep: false })).healed.length > 0) status.found++;
+      if (isObject && (await repairKey(set, key, deps, { deep: false })).healed.length > 0) pass.status.found++;
       return;
     }
 
     totals[isObject ? "objects" : "directories"]++;
-    const untouchedSinceNs = this.nsAgo(this.settings.scanGraceMs);
-    const orphans = await removeOrphans(set, key, views, { locks: deps.locks, untouchedSinceNs });
-    totals.orphans += orphans;
-    status.found += orphans;
-    if (orphans > 0) {
-      deps.log.info("orphaned data removed", { bucket: key.bucket, key: key.path, directories: orphans });
-    }
     if (!isObject) return;
 
     const startedMs = set.clock.elapsedMs();
@@ -139,30 +169,22 @@ export class ScanJob implements Job {
     this.lastMinute.versions.add(endedMs, condition?.versions ?? 0, endedMs - startedMs);
     if (condition === null) return;
 
-    const { lacking, dangling, versions } = condition;
-    totals.versions += versions;
-    if (key.bucket !== SYSTEM_BUCKET) await this.indexSeen({ key, views }, status);
-
-    if (lacking.length > 0) {
+    totals.versions += condition.versions;
+    if (condition.lacking.length > 0) {
       totals.damaged++;
-      status.found++;
       set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
     }
-    if (dangling.length > 0 && !this.hintStore.hasHint(key)) await this.classifyDangling(key, dangling, status);
+    await check.classify(key, condition.dangling, pass.status);
   }
 
   async end({ status }: Pass): Promise<void> {
-    const { set, totals, settings, deps } = this;
+    const { set, totals, deps } = this;
     const checked = await set.each((drive) => drive.maintenance.checkIndex());
     const damaged = checked.filter((o) => o.ok && !o.value).length;
-    const swept = await set.each((drive) => drive.maintenance.sweepStaging(this.nsAgo(settings.scanGraceMs)));
-    const staged = swept.reduce((sum, o) => sum + (o.ok ? o.value : 0), 0);
-    const uploads = await this.expireUploads();
 
-    totals.staged += staged;
-    totals.uploads += uploads;
     totals.rounds++;
-    status.found += staged + uploads + damaged;
+    status.found += damaged + this.findings - this.counted;
+    this.counted = this.findings;
 
     const { round, keys, found, startedMs } = status;
     const seconds = Math.round((set.clock.nowMs() - startedMs) / 1000);
@@ -171,93 +193,15 @@ export class ScanJob implements Job {
     else deps.log.debug("scan finished", fields);
   }
 
-  /** No client could add a part while the server was down, so after a start they get time to resume their uploads. */
-  private async expireUploads(): Promise<number> {
-    const { scanGraceMs, staleUploadMs } = this.settings;
-    const uptimeMs = this.set.clock.elapsedMs() - this.createdAtElapsedMs;
-    if (uptimeMs < Math.min(scanGraceMs, staleUploadMs)) return 0;
-    return removeStaleUploads(this.set, this.deps.locks, this.nsAgo(staleUploadMs));
+  /** Since the start of the process. */
+  private get findings(): number {
+    const { orphans, quarantined, indexRows } = this.check.totals;
+    return this.totals.damaged + orphans + quarantined + indexRows;
   }
+}
 
-  /** Records dangling versions, and quarantines those that were first seen more than the grace period ago. */
-  private async classifyDangling(key: ObjectPath, dangling: readonly Dangling[], status: JobStatus): Promise<void> {
-    if (key.bucket === SYSTEM_BUCKET) return; // system documents are not versioned
-
-    const { locks, log } = this.deps;
-    const graceMs = this.settings.scanGraceMs;
-    const now = this.set.cautiousTime.nowMs();
-    const doubtful = new Map(status.firstSeen);
-
-    const expired = dangling.filter((version) => {
-      const since = doubtful.get(quarantineId(key, version));
-      return since !== undefined && now - since >= graceMs && version.modTimeNs < this.nsAgo(graceMs);
-    });
-
-    for (const version of dangling) {
-      const id = quarantineId(key, version);
-      if (!doubtful.has(id)) doubtful.set(id, now);
-    }
-
-    if (expired.length > 0) {
-      const moved = await quarantineVersions(this.set, key, expired, locks);
-      this.totals.quarantined += moved;
-      for (const version of expired) doubtful.delete(quarantineId(key, version));
-      if (moved > 0) log.warn("dangling version quarantined", { bucket: key.bucket, key: key.path, parts: moved });
-    }
-
-    status.firstSeen = [...doubtful].slice(-DOUBTFUL_MAX);
-  }
-
-  /** Collects the objects in the drives' trees, to check that the drives' indexes have them. */
-  private async indexSeen({ key, views }: Pick<VisitedDirectory, "key" | "views">, status: JobStatus): Promise<void> {
-    if (key.bucket !== this.uncheckedBucket) await this.checkAll(status); // a retry may be of another bucket
-    this.uncheckedBucket = key.bucket;
-
-    for (const [position, paths] of this.unchecked.entries()) {
-      if (views[position]?.hasMeta === true) paths.push(key.path);
-      if (paths.length >= BATCH_KEYS) await this.check(position, status);
-    }
-  }
-
-  private async checkAll(status: JobStatus): Promise<void> {
-    for (const position of this.unchecked.keys()) await this.check(position, status);
-  }
-
-  private async check(position: number, status: JobStatus): Promise<void> {
-    const bucket = this.uncheckedBucket;
-    const paths = this.unchecked[position]?.splice(0) ?? [];
-    if (paths.length === 0) return;
-
-    const added = await this.set.drives[position]?.maintenance.indexMissing(bucket, paths);
-    const rows = added?.ok === true ? added.value : 0;
-    this.totals.indexRows += rows;
-    status.found += rows;
-    if (rows > 0) this.deps.log.warn("missing key index rows added", { bucket, rows, position });
-  }
-
-  private async endOfBucket(bucket: string, pass: Pass): Promise<void> {
-    this.totals.buckets++;
-    await this.checkAll(pass.status);
-
-    let rows = 0;
-    for (const drive of this.set.drives) {
-      for (let after: string | null = ""; drive !== null && after !== null; ) {
-        const verified = await drive.maintenance.verifyIndex(bucket, after, INDEX_KEYS);
-        if (!verified.ok || verified.value === null) break;
-
-        await pass.pace(1 + verified.value.keys);
-        rows += verified.value.repaired;
-        for (const key of verified.value.vanished) if (await recheckUnlessLost(this.set, bucket, key)) rows++;
-        after = verified.value.last;
-      }
-    }
-
-    this.totals.indexRows += rows;
-    pass.status.found += rows;
-    if (rows > 0) this.deps.log.warn("stale key index rows corrected", { bucket, rows });
-  }
-
-  private nsAgo(ms: number): bigint {
-    return BigInt(this.set.cautiousTime.nowMs() - ms) * 1_000_000n;
-  }
+/** For each bucket that is not wholly before the cursor: the path after which it continues. */
+function startsAfter(buckets: readonly string[], cursor: ObjectPath): ObjectPath[] {
+  const left = buckets.filter((bucket) => compareKeys(bucket, cursor.bucket) >= 0);
+  return left.map((bucket) => ({ bucket, path: bucket === cursor.bucket ? cursor.path : "" }));
 }

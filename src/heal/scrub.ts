@@ -1,6 +1,7 @@
 /**
  * ScrubJob reads every shard of a set and verifies its hash, once in each period. A flipped bit is thus found while
- * enough good shards are left. Damaged keys go to the heal queue.
+ * enough good shards are left. Damaged keys go to the heal queue. It is the one job that regularly walks the whole
+ * set, so it also does what tree-check.ts says.
  */
 import { countSharers } from "../core/shared-space.ts";
 import { sharesOf } from "../erasure/pools/set-space.ts";
@@ -9,14 +10,18 @@ import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Deadline, Entry, Job, Pass } from "../jobs/job.ts";
 import type { JobKind } from "../jobs/runner.ts";
 import { hasPassed, type JobStatus } from "../jobs/status.ts";
+import { DRIVE_SHARE } from "../jobs/throttle.ts";
+import { waitForIndexes, walkKeys } from "../jobs/walk-keys.ts";
 import { isUploadKey } from "../storage/drive/paths.ts";
 import { inspectOrRepair, type RepairDeps } from "./repair-key.ts";
+import type { TreeCheck } from "./tree-check.ts";
 
 const POLL_MS_MAX = 60_000;
 const DAY_MS = 24 * 60 * 60_000;
 const OPERATIONS_PER_SECOND = 2_000;
 /** The speed of a set that is so small that its period needs less. */
 const BYTES_PER_SECOND_MIN = 256 * 1024;
+const NOTHING_FOUND: KeyCondition = { lacking: [], late: [], dangling: [], versions: 0 };
 
 export interface ScrubSettings {
   /** The period. 0 turns the scrub off. */
@@ -27,7 +32,7 @@ export interface ScrubSettings {
 
 export function scrubKind({ scrubDays, scrubBytesPerSecond }: ScrubSettings): JobKind {
   const bytesPerSecond = scrubBytesPerSecond ?? BYTES_PER_SECOND_MIN;
-  const speed = { operationsPerSecond: OPERATIONS_PER_SECOND, bytesPerSecond };
+  const speed = { operationsPerSecond: OPERATIONS_PER_SECOND, bytesPerSecond, driveShare: DRIVE_SHARE.routine };
   return { name: "scrub", scope: "leased", pollMs: Math.min(POLL_MS_MAX, scrubDays * DAY_MS), speed };
 }
 
@@ -35,16 +40,19 @@ export class ScrubJob implements Job {
   readonly tracedAs = { type: "scanner", name: "scanner.ScrubObject" } as const;
   /** A key is read from one drive at a time, so several keys are needed to use several drives. */
   readonly concurrency = 4;
+  readonly visitWeight: number;
   /** Since the start of the process. */
   readonly totals = { objects: 0, bytes: 0, damaged: 0, rounds: 0 };
   private readonly periodMs: number;
 
   constructor(
     readonly set: ErasureSet,
+    readonly check: TreeCheck,
     private readonly settings: ScrubSettings,
     private readonly deps: RepairDeps,
   ) {
     this.periodMs = settings.scrubDays * DAY_MS;
+    this.visitWeight = 1 / set.size;
   }
 
   due({ startedMs, endedMs }: JobStatus): string | null {
@@ -62,18 +70,29 @@ export class ScrubJob implements Job {
     };
   }
 
-  async visit({ key }: Entry, pass: Pass): Promise<void> {
+  begin({ signal }: Pass): Promise<void> {
+    return waitForIndexes(this.set, signal, "most");
+  }
+
+  entries(pass: Pass): AsyncIterable<Entry> {
+    return walkKeys(this.set, pass, { inBucket: (after) => this.check.walk(pass, after) });
+  }
+
+  async visit(entry: Entry, pass: Pass): Promise<void> {
+    const { key } = entry;
     if (isUploadKey(key)) return; // its parts are scrubbed when they have become an object
+    if (!(await this.check.tidy(entry))) return;
 
     const pace = (bytes: number): Promise<void> => {
       this.totals.bytes += bytes;
       return pass.pace(0, bytes);
     };
-    const inspect = async (): Promise<Pick<KeyCondition, "lacking" | "late">> =>
-      (await inspectOrRepair(this.set, key, this.deps, { deep: true, pace })) ?? { lacking: [], late: [] };
+    const inspect = async (): Promise<KeyCondition> =>
+      (await inspectOrRepair(this.set, key, this.deps, { deep: true, pace })) ?? NOTHING_FOUND;
 
-    const suspects = (await inspect()).lacking;
+    const { lacking: suspects, dangling } = await inspect();
     this.totals.objects++;
+    await this.check.classify(key, dangling, pass.status);
     if (suspects.length === 0) return;
 
     // A commit that has reached only some drives looks like damage, and would raise a false alarm about the others.

@@ -2,6 +2,7 @@
  * walkKeys: the entries of one erasure set after a cursor: system documents and open uploads, then the buckets. It
  * lists the union of all drives, because an empty drive in a quorum could hide a key that another drive lacks too.
  */
+import { delayAfter } from "../core/backoff.ts";
 import { compareKeys } from "../core/key-order.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import { POOL_META_PATH } from "../erasure/pools/pool-meta.ts";
@@ -14,6 +15,7 @@ import { bucketsOfSet } from "./set-buckets.ts";
 
 /** The erasure-coded paths in the system bucket. Its other files belong to one drive. */
 const SYSTEM_ROOTS: readonly string[] = [...HEALED_SYSTEM_FOLDERS, POOL_META_PATH];
+const INDEX_POLLS = { firstMs: 20, maxMs: 2_000 };
 
 export interface WalkKeysOptions {
   /** Also yield each bucket, before its keys. */
@@ -22,9 +24,10 @@ export interface WalkKeysOptions {
   readonly directories?: boolean;
   /** Directories that are read ahead. Default: 1, so that `Entry.views` is fresh. */
   readonly readAhead?: number;
+  /** The views have the hashes of the key's index rows. */
+  readonly withRows?: boolean;
   /** Replaces the walk of each client bucket: yields its entries after `after.path`. */
   readonly inBucket?: ((after: Entry["key"]) => AsyncIterable<Entry>) | undefined;
-  readonly afterBucket?: (bucket: string) => Promise<void>;
 }
 
 /** Throws QuorumError when the set has no quorum, and on abort. */
@@ -41,7 +44,6 @@ export async function* walkKeys(set: ErasureSet, pass: Pass, options: WalkKeysOp
 
     const after = { bucket, path: bucket === atBucket ? atPath : "" };
     yield* options.inBucket?.(after) ?? walkBucket(set, pass, after, options);
-    await options.afterBucket?.(bucket);
   }
 }
 
@@ -50,7 +52,7 @@ export async function* walkBucket(
   set: ErasureSet,
   pass: Pass,
   { bucket, path: after }: Entry["key"],
-  { directories = false, readAhead = 1 }: WalkKeysOptions = {},
+  { directories = false, readAhead = 1, withRows = false }: WalkKeysOptions = {},
 ): AsyncGenerator<Entry> {
   const visits = walkSet(set, {
     bucket,
@@ -58,6 +60,7 @@ export async function* walkBucket(
     after,
     pace: () => pass.pace(1),
     readsAtOnce: readAhead,
+    withRows,
     enters: (path) => bucket !== SYSTEM_BUCKET || SYSTEM_ROOTS.includes(path.split("/", 1)[0] as string),
     // A directory that no drive can list must not keep the pass from the ones after it.
     onUnlisted: () => {
@@ -71,6 +74,20 @@ export async function* walkBucket(
     if (visit.isObject || directories) yield visit;
   }
   requireQuorum(set);
+}
+
+/**
+ * Waits until all drives, or most, have stopped building their key indexes. A build reads every directory, and a second
+ * walk would only compete with it. A build that fails or has no room is not waited for. Throws on abort.
+ */
+export async function waitForIndexes(set: ErasureSet, signal: AbortSignal, of: "all" | "most"): Promise<void> {
+  for (let polls = 1; ; polls++) {
+    const outcomes = await set.each((drive) => drive.maintenance.isIndexing());
+    const building = outcomes.filter((outcome) => outcome.ok && outcome.value).length;
+    if (building === 0 || (of === "most" && 2 * building < set.size)) return;
+
+    await set.clock.sleep(delayAfter(INDEX_POLLS, polls), signal);
+  }
 }
 
 /**

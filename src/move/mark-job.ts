@@ -10,6 +10,8 @@ import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Entry, Job, Pass } from "../jobs/job.ts";
 import type { JobKind } from "../jobs/runner.ts";
 import { hasPassed, type JobStatus } from "../jobs/status.ts";
+import { DRIVE_SHARE } from "../jobs/throttle.ts";
+import { waitForIndexes } from "../jobs/walk-keys.ts";
 import type { Log } from "../observe/log.ts";
 import { isPoolLocal, isUploadKey, SYSTEM_BUCKET } from "../storage/drive/paths.ts";
 import type { MarkingFacts } from "./metrics.ts";
@@ -21,12 +23,13 @@ export const MARKING: JobKind = {
   name: "mark",
   scope: "leased",
   pollMs: 60_000,
-  speed: { operationsPerSecond: 4_000, bytesPerSecond: Number.POSITIVE_INFINITY },
+  speed: { operationsPerSecond: 4_000, bytesPerSecond: Number.POSITIVE_INFINITY, driveShare: DRIVE_SHARE.routine },
 };
 
 export class MarkJob implements Job {
   /** Commits that run together share their fsyncs. */
   readonly concurrency = 8;
+  readonly visitWeight = 1 / this.concurrency;
 
   constructor(
     readonly set: ErasureSet,
@@ -65,6 +68,10 @@ export class MarkJob implements Job {
   private get isWanted(): boolean {
     const { pools } = this.deps;
     return pools.hasSeveralPools && pools.markEra !== null && !isMoving(pools.stateOf(this.set));
+  }
+
+  begin({ signal }: Pass): Promise<void> {
+    return waitForIndexes(this.set, signal, "most");
   }
 
   async visit({ key }: Entry, pass: Pass): Promise<void> {

@@ -4,11 +4,13 @@ import { removeFreeVersion } from "../erasure/move/rewrite-version.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import { storedVersion } from "../erasure/read/locate.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
-import type { Entry, Job } from "../jobs/job.ts";
+import type { Entry, Job, Pass } from "../jobs/job.ts";
 import type { PeriodicWork } from "../jobs/periodic-task.ts";
 import type { JobKind } from "../jobs/runner.ts";
 import { hasPassed, type JobStatus } from "../jobs/status.ts";
 import type { TaskPass } from "../jobs/task.ts";
+import { DRIVE_SHARE } from "../jobs/throttle.ts";
+import { waitForIndexes } from "../jobs/walk-keys.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { RESTORE_KEY, remoteIn } from "../object/context/remote-data.ts";
 import { decodeKey } from "../storage/drive/key-path.ts";
@@ -20,7 +22,12 @@ const SWEEP_MS = 10 * 60_000;
 const WALK_MS = 30 * 24 * 3_600_000;
 const speed = { operationsPerSecond: 500, bytesPerSecond: 2 ** 40 };
 
-export const TIER_WALK: JobKind = { name: "tier-walk", scope: "leased", pollMs: 60_000, speed };
+export const TIER_WALK: JobKind = {
+  name: "tier-walk",
+  scope: "leased",
+  pollMs: 60_000,
+  speed: { ...speed, driveShare: DRIVE_SHARE.routine },
+};
 
 export interface TierJobDeps {
   readonly objects: ObjectContext;
@@ -55,6 +62,10 @@ export class WalkJob implements Job {
     const { objects, pools } = this.deps;
     if (!objects.hooks.tiers.mayExist || !pools.activeSets.includes(this.set)) return null;
     return endedMs === null || hasPassed(WALK_MS, endedMs, this.set.clock.nowMs()) ? "" : null;
+  }
+
+  begin({ signal }: Pass): Promise<void> {
+    return waitForIndexes(this.set, signal, "most");
   }
 
   async visit({ key }: Entry): Promise<void> {

@@ -2,6 +2,7 @@
 import type { PoolLayout } from "../../src/config/endpoints.ts";
 import { readViews } from "../../src/erasure/repair/walk-set.ts";
 import type { ErasureSet } from "../../src/erasure/set/erasure-set.ts";
+import type { IndexOptions } from "../../src/storage/index/drive-index.ts";
 import { step } from "../../src/sys/disk.ts";
 import { NodeClock, SimulatedTime } from "./cluster/simulated-time.ts";
 import { codec } from "./managed-store.ts";
@@ -30,7 +31,10 @@ export class TimedStore {
   store!: SimulatedStore;
   private starts = 0;
 
-  private constructor(private readonly layouts: readonly PoolLayout[]) {
+  private constructor(
+    private readonly layouts: readonly PoolLayout[],
+    private readonly index: Omit<IndexOptions, "clock"> | undefined,
+  ) {
     this.disk = SimulatedDisk.create(
       codec,
       1,
@@ -38,9 +42,9 @@ export class TimedStore {
     );
   }
 
-  /** With a bucket. Sets have four drives, 2 + 2. */
-  static async open(layouts: readonly PoolLayout[]): Promise<TimedStore> {
-    const at = new TimedStore(layouts);
+  /** With a bucket. Sets have four drives, 2 + 2. By default they have no key index. */
+  static async open(layouts: readonly PoolLayout[], index?: Omit<IndexOptions, "clock">): Promise<TimedStore> {
+    const at = new TimedStore(layouts, index);
     await at.start();
     await at.run(at.store.pools.makeBucket("bucket"));
     return at;
@@ -79,7 +83,8 @@ export class TimedStore {
   }
 
   private async start(): Promise<void> {
-    const outside = { clock: this.clock, rng: seededRng(++this.starts) };
+    const { clock, index } = this;
+    const outside = { clock, rng: seededRng(++this.starts), ...(index && { index: { ...index, clock } }) };
     this.store = await this.run(simulatedStore(codec, this.disk, outside, { layouts: this.layouts }));
   }
 }

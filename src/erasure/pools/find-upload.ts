@@ -23,7 +23,7 @@ export async function findUpload(
 /**
  * For a listing. The uploads of all buckets share one folder, so one upload whose state cannot be determined must not
  * fail it. An upload that may exist, because a node died while it created or removed it, is listed. One whose xl.meta
- * is damaged beyond repair is not: no client can continue it, and the scanner removes it as stale.
+ * is damaged beyond repair is not: no client can continue it, and it is removed as stale.
  */
 export async function findListedUpload(set: ErasureSet, key: ObjectPath): Promise<PlacedVersion | undefined> {
   try {

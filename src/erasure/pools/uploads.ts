@@ -499,7 +499,7 @@ export function initiatedNsOf(uploadId: string): bigint | null {
   return uploadDir === null ? null : uploadInitiatedNs(uploadDir);
 }
 
-/** An upload without a quorum does not end a sweep. The scanner removes it later as stale. */
+/** An upload without a quorum does not end a sweep. It is removed later as stale. */
 function skipUnavailable(error: unknown): void {
   if (!(error instanceof QuorumError)) throw error;
 }

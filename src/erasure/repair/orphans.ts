@@ -73,19 +73,24 @@ async function isOldData(
   return found.value.onlyParts && found.value.changedNs < how.untouchedSinceNs;
 }
 
-/** Removes uploads that began, and got their last part, before the limit. Returns how many. */
-export async function removeStaleUploads(set: ErasureSet, locks: Locks, beforeNs: bigint): Promise<number> {
+/** Removes the uploads in a folder that began, and got their last part, before the limit. Returns how many. */
+export async function removeStaleUploads(
+  set: ErasureSet,
+  folder: string,
+  locks: Locks,
+  beforeNs: bigint,
+): Promise<number> {
   let removed = 0;
-  for (const parent of await namesOnAll(set, SYSTEM_BUCKET, "multipart")) {
-    for (const uploadDir of await namesOnAll(set, SYSTEM_BUCKET, `multipart/${parent}`)) {
-      const initiatedNs = uploadInitiatedNs(uploadDir);
-      if (initiatedNs !== null && initiatedNs >= beforeNs) continue;
-      const path = `multipart/${parent}/${uploadDir}`;
-      using _ = await locks.acquire(`${SYSTEM_BUCKET}/${path}`); // parts and the end of the upload take this lock too
-      if (!(await isStale(set, path, beforeNs))) continue;
-      const gone = await set.each((drive) => drive.removeUpload(path));
-      if (gone.some((o) => o.ok)) removed++;
-    }
+  for (const uploadDir of await namesOnAll(set, SYSTEM_BUCKET, folder)) {
+    const initiatedNs = uploadInitiatedNs(uploadDir);
+    if (initiatedNs !== null && initiatedNs >= beforeNs) continue;
+
+    const path = `${folder}/${uploadDir}`;
+    using _ = await locks.acquire(`${SYSTEM_BUCKET}/${path}`); // parts and the end of the upload take this lock too
+    if (!(await isStale(set, path, beforeNs))) continue;
+
+    const gone = await set.each((drive) => drive.removeUpload(path));
+    if (gone.some((o) => o.ok)) removed++;
   }
   return removed;
 }

@@ -4,6 +4,7 @@
  */
 import { compareKeys } from "../../core/key-order.ts";
 import type { ObjectPath } from "../../storage/drive/drive.ts";
+import { expectedRowHash } from "../../storage/index/index-verify.ts";
 import { readMeta } from "../../storage/xl-meta/xl-meta.ts";
 import { namesOnAll } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -17,6 +18,8 @@ export interface DriveView {
   readonly named: ReadonlySet<string> | null;
   readonly hasMeta: boolean;
   readonly inDoubt: boolean;
+  /** The hash of the index row that the xl.meta makes. Null: it was not asked for, or there is no readable file. */
+  readonly row: bigint | null;
 }
 
 export interface VisitedDirectory {
@@ -37,6 +40,8 @@ export interface SetWalkOptions {
   readonly pace: () => Promise<void>;
   /** The number of directories read concurrently. Default 1. */
   readonly readsAtOnce?: number;
+  /** Whether the views have `row`. */
+  readonly withRows?: boolean;
   /** Whether to visit a path, and what is below it. Default: all. */
   readonly enters?: (path: string) => boolean;
   /** Called for a directory that no drive lists, which is then skipped. Default: the walk throws. */
@@ -72,7 +77,7 @@ async function* below(
     const results = await Promise.all(
       keys.map(async (key) => {
         await options.pace();
-        return await readViews(set, key);
+        return await readViews(set, key, options.withRows);
       }),
     );
 
@@ -93,7 +98,11 @@ function hasMoreBelow({ views }: VisitedDirectory): boolean {
 }
 
 /** Each drive's entries for a key and of the directories below it, by position. */
-export async function readViews(set: ErasureSet, key: ObjectPath): Promise<readonly (DriveView | null)[]> {
+export async function readViews(
+  set: ErasureSet,
+  key: ObjectPath,
+  withRows = false,
+): Promise<readonly (DriveView | null)[]> {
   const outcomes = await set.each((drive) => drive.readWithChildren(key));
   return outcomes.map((outcome) => {
     if (!outcome.ok) return null;
@@ -105,6 +114,7 @@ export async function readViews(set: ErasureSet, key: ObjectPath): Promise<reado
       named: found.includes("unreadable") ? null : new Set(named),
       hasMeta: state.meta !== null,
       inDoubt: state.prev !== null,
+      row: withRows ? expectedRowHash(key, found[0] ?? "absent") : null,
     };
   });
 }

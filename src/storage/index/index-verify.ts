@@ -4,7 +4,11 @@
  */
 import { compareKeys } from "../../core/key-order.ts";
 import type { TableRow } from "../../sys/ordered-table.ts";
+import type { ObjectPath } from "../drive/drive.ts";
+import type { FoundMeta } from "../xl-meta/xl-meta.ts";
+import { indexRow, isOfReadableFile } from "./index-row.ts";
 import type { KeyIndex } from "./key-index.ts";
+import { RowCache } from "./row-cache.ts";
 
 export const VERIFIED_KEYS = 1_000;
 
@@ -73,6 +77,12 @@ function hashOf(rows: readonly Pick<TableRow, "key" | "value">[]): bigint {
   let hash = 0n;
   for (const { key, value } of rows) hash = Bun.hash.xxHash64(`${key.length} ${key}${value}`, hash) as bigint;
   return hash;
+}
+
+/** The hash that `hashRange` gives for a key whose row agrees with this xl.meta. Null: the file is not readable. */
+export function expectedRowHash(path: ObjectPath, meta: FoundMeta): bigint | null {
+  const { key, value } = indexRow(path, meta, 0n, new RowCache());
+  return value !== null && isOfReadableFile(value) ? hashOf([{ key, value }]) : null;
 }
 
 /**

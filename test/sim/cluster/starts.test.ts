@@ -6,6 +6,7 @@ import { Documents } from "../../../src/erasure/pools/documents.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import { DoubtSweep } from "../../../src/heal/doubt-sweep.ts";
 import { ScrubJob } from "../../../src/heal/scrub.ts";
+import { TreeCheck } from "../../../src/heal/tree-check.ts";
 import { FORMAT_PATH } from "../../../src/iam/iam-state.ts";
 import type { Pass } from "../../../src/jobs/job.ts";
 import { startStandby } from "../../../src/node/store/start-standby.ts";
@@ -62,7 +63,13 @@ test("a drive that has just missed another node's write is not damaged, but one 
   const set = setOf(all, 2);
   const reports = spyOn(set.resources.damage, "report").mockReturnValue();
   const deps = { locks: all.store(2).pools.locks, log: logOf(all, 2) };
-  const scrub = new ScrubJob(set, { scrubDays: 1, scrubBytesPerSecond: null }, deps);
+  const { hintStore } = present(all.store(2).sets[0], "a set");
+  const scrub = new ScrubJob(
+    set,
+    new TreeCheck(set, { ...deps, hintStore, graceMs: 0 }),
+    { scrubDays: 1, scrubBytesPerSecond: null },
+    deps,
+  );
   const pass = { status: { found: 0 }, pace: () => Promise.resolve() } as unknown as Pass;
 
   await all.time.finish(scrub.visit({ key: KEY }, pass));

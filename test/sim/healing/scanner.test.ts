@@ -4,10 +4,9 @@ import { good } from "../../../src/core/fan-out.ts";
 import { recheckRow } from "../../../src/erasure/list/stale-rows.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
 import { restoreQuarantined } from "../../../src/erasure/repair/quarantine-version.ts";
-import type { HealJobs } from "../../../src/heal/heal-jobs.ts";
+import type { HealJobs, ScannerTotals } from "../../../src/heal/heal-jobs.ts";
 import { HealQueue } from "../../../src/heal/heal-queue.ts";
 import { quarantineText } from "../../../src/heal/quarantine-report.ts";
-import type { ScannerTotals } from "../../../src/heal/scanner.ts";
 import type { Drive, LocalAccess } from "../../../src/storage/drive/drive.ts";
 import { RowCache } from "../../../src/storage/index/row-cache.ts";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
@@ -50,8 +49,13 @@ async function scanned(seed: number): Promise<Scanned> {
     return (await healKey(store.set, damage, store.pools.locks, how)).healed.length;
   });
   const scanner = (scanGraceMs = 0, staleUploadMs = FOR_EVER): Scanner => {
-    const runner = upkeepOf(store, { scanGraceMs, staleUploadMs }).scanner;
-    return { totals: runner.jobs[0]?.totals as ScannerTotals, round: (end) => runner.round(end) };
+    const jobs = upkeepOf(store, { scanGraceMs, staleUploadMs });
+    return {
+      get totals() {
+        return jobs.scanned;
+      },
+      round: (end) => jobs.scanner.round(end).then(() => jobs.sweep.round(end)),
+    };
   };
   const scan = async (graceMs = 0): Promise<Scanner["totals"]> => {
     store.damage.length = 0;
