@@ -15,6 +15,7 @@ import { ESCAPED_KEYS } from "../storage/drive/key-path.ts";
 import { indexPath } from "../storage/drive/paths.ts";
 import { inspectRoot } from "../storage/slot/drive-root.ts";
 import { whyNotMounted } from "../storage/slot/fresh-pool.ts";
+import { MountNotes } from "../storage/slot/mount-notes.ts";
 import { queueName } from "../storage/xl-meta/outbox-queue.ts";
 import { driveFiles, inspectDrive } from "../sys/drive-facts.ts";
 import { countFolders } from "../sys/folder-count.ts";
@@ -67,7 +68,8 @@ export const plan: RunCommand = async ({ options, endpoints }, runtime, print) =
     if (options.allowRootDrive) return null;
     const shared = new NativePool(codec, { threads: cores, threadsMax: STAT_THREADS_MAX });
     const inspections = drives.map((path) => inspectRoot({ endpoint: path, path, disk: shared.lane() }));
-    return await whyNotMounted(await Promise.all(inspections));
+    const notes = runtime.homeFolder === undefined ? undefined : new MountNotes(runtime.homeFolder);
+    return await whyNotMounted(await Promise.all(inspections), drives.length, notes);
   };
 
   const onProgress = (done: number, total: number): void => progress.show({ done, total, unit: "buckets" });

@@ -77,9 +77,7 @@ export function findMount(mountinfo: string, id: string): Mount | null {
   if (line === null) return null;
 
   const [, number = "", point = "", source = "", options = ""] = line;
-  const mountPoint = point.replace(/\\([0-7]{3})/g, (_, octal: string) =>
-    String.fromCharCode(Number.parseInt(octal, 8)),
-  );
+  const mountPoint = unescapedPath(point);
   return { number, mountPoint, source, hasProjectQuotas: options.split(",").includes("prjquota") };
 }
 
@@ -134,4 +132,9 @@ function printable(text: string): string {
     .replace(/[^ -~]/g, "")
     .trim()
     .slice(0, TEXT_LENGTH_MAX);
+}
+
+/** Decodes a path of `mountinfo` or `fstab`, in which a space is `\040`. */
+export function unescapedPath(path: string): string {
+  return path.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
 }

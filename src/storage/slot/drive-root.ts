@@ -80,7 +80,7 @@ interface Stat {
   readonly owner: number;
 }
 
-async function statOf(disk: DriveDisk, path: string): Promise<Stat> {
+export async function statOf(disk: DriveDisk, path: string): Promise<Stat> {
   const out = new BigUint64Array(new ArrayBuffer(32));
   const { error } = await disk.run([step.stat(path, new Uint8Array(out.buffer))]);
   return { error, device: Number(out[2]), inode: Number(out[3]), owner: Number((out[0] as bigint) >> 32n) };

@@ -5,13 +5,14 @@
  */
 
 import { present } from "../../core/assert.ts";
-import { readProcFile } from "../../observe/metrics/kernel-counters.ts";
 import { Ignore, step } from "../../sys/disk.ts";
 import { isBucketDirectory, SYSTEM_BUCKET } from "../drive/paths.ts";
 import { whileResponsive } from "../files/while-responsive.ts";
 import { namesIn, outerRefusal, preparedFormats, type Root, whyNot } from "./drive-root.ts";
 import { fileSystemRefusal } from "./file-system.ts";
 import { classifyDrive, type DriveFormat, freshFormats } from "./format.ts";
+import type { MountNotes } from "./mount-notes.ts";
+import { missingMountPoint } from "./mount-points.ts";
 import { nestingOf } from "./nested-drives.ts";
 import { type DriveDeps, prepareFormat, takeFormat, tmpFormat } from "./use-drive.ts";
 
@@ -19,15 +20,21 @@ const NAMES_BYTES_MAX = 4 * 1024 * 1024;
 const FOLDERS_VISITED_MAX = 500;
 const CHILDREN_VISITED_MAX = 3;
 
-/** Why the local drives must not be formatted, with the StartError code; null = they may be. */
+const WHAT_TO_DO = "To store data there anyway, start with --allow-root-drive (or MINIO_CI_CD=1)";
+
+/**
+ * Why the local drives must not be formatted, with the StartError code; null = they may be. `poolSize` is the number of
+ * all drives of their pool.
+ */
 export async function formatRefusal(
-  { allowRootDrive }: Pick<DriveDeps, "allowRootDrive">,
+  { allowRootDrive, mountNotes }: Pick<DriveDeps, "allowRootDrive" | "mountNotes">,
   roots: readonly Root[],
+  poolSize: number,
 ): Promise<["NotMounted" | "WrongDrive", string] | null> {
   const own = roots.filter(({ remote = null }) => remote === null);
 
   // Data written to a mount point would be hidden by the next mount, or fill the system's disk.
-  const why = allowRootDrive ? null : await whyNotMounted(own);
+  const why = allowRootDrive ? null : await whyNotMounted(own, poolSize, mountNotes);
   if (why !== null) return ["NotMounted", why];
 
   for (const root of own) {
@@ -37,8 +44,27 @@ export async function formatRefusal(
   return null;
 }
 
-/** An error message that lists the unformatted drives on the root file system; null = the drives may be formatted. */
-export async function whyNotMounted(roots: readonly Root[]): Promise<string | null> {
+/** An error message that names the drives that seem not to be mounted; null = the drives may be formatted. */
+export async function whyNotMounted(
+  roots: readonly Root[],
+  poolSize: number,
+  notes?: MountNotes,
+): Promise<string | null> {
+  // A store of one drive is often a folder that a script has just made, so only a known mount point speaks against it.
+  const suspicion = poolSize === 1 ? null : await whyOnRoot(roots);
+  if (suspicion !== null) return suspicion;
+
+  for (const root of roots) {
+    const isInDoubt = poolSize === 1 ? root.mount !== null : root.mount === "below empty folder";
+    const point = isInDoubt ? await missingMountPoint(root, notes) : null;
+    if (point === null) continue;
+    return `${root.endpoint} is not formatted, and nothing is mounted at ${point}. Nothing was written. Mount the drive and start again. ${WHAT_TO_DO}`;
+  }
+  return null;
+}
+
+/** Why several drives look like empty mount points on the root file system; null = they do not. */
+async function whyOnRoot(roots: readonly Root[]): Promise<string | null> {
   const existing: Root[] = [];
   for (const root of roots) {
     if (root.mount !== "root") continue;
@@ -50,7 +76,7 @@ export async function whyNotMounted(roots: readonly Root[]): Promise<string | nu
   if (existing.length > 0) {
     const which = existing.map(({ endpoint }) => endpoint).join(", ");
     const explanation = `on the root file system and not formatted: ${which}. Are these drives mounted? Nothing was written`;
-    return `${explanation}. Mount them and start again. To store data there anyway, start with --allow-root-drive (or MINIO_CI_CD=1), or name directories that do not exist yet, which will be created`;
+    return `${explanation}. Mount them and start again. ${WHAT_TO_DO}, or name directories that do not exist yet, which will be created`;
   }
 
   // For example `/mnt/disk1/data`, each in its own empty directory. New sibling directories are taken to be a test
@@ -58,20 +84,11 @@ export async function whyNotMounted(roots: readonly Root[]): Promise<string | nu
   const below = roots.filter(({ mount }) => mount === "below empty folder");
   const parents = new Set(below.map(({ above }) => above));
   const hasOneEach = below.length > 1 && parents.size === below.length;
-  if (!hasOneEach && !(await namesMountPoint(below))) return null;
+  const isWhereDisksAre = below.some(({ above }) => /\/(?:mnt|media)\//.test(above));
+  if (!hasOneEach && !isWhereDisksAre) return null;
 
   const which = [...parents].join(", ");
-  return `empty directories on the root file system: ${which}. Are the drives mounted? Nothing was written. Mount them and start again. To store data there anyway, start with --allow-root-drive (or MINIO_CI_CD=1)`;
-}
-
-/** True if the empty folder above one of these drives is below `mnt` or `media`, or is listed in /etc/fstab. */
-async function namesMountPoint(roots: readonly Root[]): Promise<boolean> {
-  const [first] = roots;
-  if (first === undefined) return false;
-
-  const lines = (await readProcFile(first.disk, "/etc/fstab")).split("\n");
-  const listed = lines.map((line) => /^\s*[^#\s]\S*\s+(\S+?)\/?\s/.exec(line)?.[1]);
-  return roots.some(({ above }) => /\/(?:mnt|media)\//.test(above) || listed.includes(above));
+  return `empty directories on the root file system: ${which}. Are the drives mounted? Nothing was written. Mount them and start again. ${WHAT_TO_DO}`;
 }
 
 /**

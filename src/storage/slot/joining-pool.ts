@@ -56,7 +56,7 @@ export async function formatOwnDrives(
   reference: DriveFormat,
 ): Promise<void> {
   const empty = ownEmptyDrives(roots);
-  const refusal = await formatRefusal(options, empty);
+  const refusal = await formatRefusal(options, empty, roots.length);
   if (refusal !== null) throw new StartError(...refusal);
 
   for (const root of empty) {

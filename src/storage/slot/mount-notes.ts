@@ -6,7 +6,7 @@
  */
 import { Ignore, step } from "../../sys/disk.ts";
 import type { DriveRecord } from "./drive-identity.ts";
-import { parentOf, type SlotPlace } from "./drive-root.ts";
+import { namesIn, parentOf, type SlotPlace } from "./drive-root.ts";
 
 const NOTE_BYTES_MAX = 8192;
 
@@ -26,6 +26,16 @@ export class MountNotes {
 
     const [notedPath, mountPoint = ""] = Buffer.from(buffer.buffer, 0, results[0]).toString().split("\n");
     return notedPath === path && mountPoint !== "" ? mountPoint : null;
+  }
+
+  /** Where the disks of all drives that were ever at this path were mounted. */
+  async mountPointsOf(place: SlotPlace): Promise<string[]> {
+    const points: string[] = [];
+    for (const driveId of (await namesIn(place.disk, this.folder)) ?? []) {
+      const point = await this.recall(place, driveId);
+      if (point !== null) points.push(point);
+    }
+    return points;
   }
 
   /** Called for a drive that has been opened. */

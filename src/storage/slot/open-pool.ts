@@ -297,7 +297,7 @@ function refuseTwice(roots: readonly Root[]): void {
 // ---- a fresh pool
 
 async function refuseFresh(deps: DriveDeps & { readonly setSize: number }, roots: readonly Root[]): Promise<void> {
-  const refusal = await formatRefusal(deps, roots);
+  const refusal = await formatRefusal(deps, roots, roots.length);
   if (refusal !== null) throw new StartError(...refusal);
 
   const why = await whyNotSets(roots, deps.setSize);

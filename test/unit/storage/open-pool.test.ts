@@ -7,9 +7,10 @@ import { GroupSyncs } from "../../../src/storage/files/group-syncs.ts";
 import { SILENT_MS } from "../../../src/storage/files/while-responsive.ts";
 import type { LocalDrive } from "../../../src/storage/local/local-drive.ts";
 import { closeDrives } from "../../../src/storage/slot/close-drives.ts";
-import { inspectRoot, type RemoteSlot } from "../../../src/storage/slot/drive-root.ts";
+import { inspectRoot, parentOf, type RemoteSlot } from "../../../src/storage/slot/drive-root.ts";
 import { type DriveFormat, type FormatReading, formatAt, freshFormats } from "../../../src/storage/slot/format.ts";
 import { prepare } from "../../../src/storage/slot/fresh-pool.ts";
+import { MountNotes } from "../../../src/storage/slot/mount-notes.ts";
 import { nestedPaths } from "../../../src/storage/slot/nested-drives.ts";
 import { type OpenedPool, openPool, StartError } from "../../../src/storage/slot/open-pool.ts";
 import { type OtherNodes, tmpFormat } from "../../../src/storage/slot/use-drive.ts";
@@ -37,6 +38,7 @@ async function open(
   options: {
     paths?: readonly string[];
     allowRootDrive?: boolean;
+    home?: string;
     acceptLoss?: boolean;
     deploymentId?: string;
     clock?: SimulatedClock;
@@ -54,6 +56,7 @@ async function open(
       deploymentId: options.deploymentId ?? null,
       allowRootDrive: options.allowRootDrive ?? false,
       acceptLoss: options.acceptLoss ?? false,
+      mountNotes: options.home === undefined ? undefined : new MountNotes(options.home),
       disk,
       rng: seededRng(++opened),
       clock: options.clock ?? new SimulatedClock(),
@@ -184,17 +187,51 @@ test("folders that do not exist are made on the root file system, without a warn
   expect(opening.words).toBe("");
 });
 
+/** A machine on which no disk is mounted, with this folder. */
+async function machineWith(folder: string): Promise<SimulatedDisk> {
+  const disk = SimulatedDisk.create(codec, 1, []);
+  const files = {
+    "/etc/fstab":
+      "UUID=0 / ext4 defaults\n# /dev/sdc /srv/trial xfs\nUUID=1 /srv/listed/ ext4 nofail\nnas:/a /srv/a\\040b nfs\n",
+    "/etc/systemd/system/srv-unit.mount": "[Mount]\nWhat=/dev/sdd\nWhere=/srv/unit\n",
+    "/root/.sherd/mounted/some-id": "/tank/store\n/tank\n",
+  };
+  await disk.run([
+    ...[folder, "/etc/systemd/system", "/root/.sherd/mounted"].map((path) => step.mkdirPath(path, "/")),
+    ...Object.entries(files).map(([path, text]) => step.writeFile(path, Buffer.from(text))),
+  ]);
+  return disk;
+}
+
+test.each([
+  ["/srv/listed", "/srv/listed"],
+  ["/srv/listed/store", "/srv/listed"],
+  ["/srv/listed/deep/store", "/srv/listed"],
+  ["/srv/a b/store", "/srv/a b"],
+  ["/srv/unit/store", "/srv/unit"],
+  ["/tank/store", "/tank"],
+  ["/srv/listed-not/store", null],
+  ["/srv/trial/store", null],
+  ["/mnt/data", null],
+  ["/mnt/data/store", null],
+  ["/tmp/tmp.x1", null],
+])("the only drive %s lacks the mount point %p, whichever of its folders exist", async (path, point) => {
+  for (let existing = path; existing !== "/"; existing = parentOf(existing)) {
+    const { refused, words } = await open(await machineWith(existing), { paths: [path], home: "/root" });
+    expect(refused).toBe(point === null ? "" : "NotMounted");
+    if (point !== null) expect(words).toContain(`nothing is mounted at ${point}.`);
+  }
+});
+
 test.each([
   ["/mnt/usb", "NotMounted"],
   ["/media/anna", "NotMounted"],
   ["/srv/listed", "NotMounted"],
   ["/srv/trial", ""],
   ["/mnt", ""],
-])("the only drive below the empty folder %s gets the refusal %p", async (above, code) => {
-  const disk = SimulatedDisk.create(codec, 1, []);
-  const fstab = Buffer.from("# /dev/sdc /srv/trial xfs defaults\nUUID=1 /srv/listed/ ext4 nofail 0 2\n");
-  await disk.run([step.mkdirPath(above, "/"), step.mkdir("/etc"), step.writeFile("/etc/fstab", fstab)]);
-  expect((await open(disk, { paths: [`${above}/store`] })).refused).toBe(code);
+])("several drives below the empty folder %s get the refusal %p", async (above, code) => {
+  const paths = [`${above}/d1`, `${above}/d2`];
+  expect((await open(await machineWith(above), { paths })).refused).toBe(code);
 });
 
 test("an unreadable drive is left out with a message", async () => {
