@@ -77,6 +77,30 @@ export interface StoredMapping extends Revocable {
   readonly updatedNs: bigint;
 }
 
+/** What Silo, a fork of MinIO, adds to documents since September 2026. See `silo-revocations.ts`. */
+export interface SiloFields {
+  /** The document is a tombstone: it stands for one that was deleted. */
+  readonly isDeleted: boolean;
+  /** For a user or group: when one of its name was last deleted. GO_ZERO_TIME if none was. */
+  readonly revokedNs: bigint;
+  /** For a group: when each member was added. */
+  readonly addedNs: ReadonlyMap<string, bigint>;
+}
+
+/** The fields of Silo that outlive a change of their document. */
+const KEPT_SILO_FIELDS: readonly string[] = ["revokedBefore", "memberGrants"];
+
+/** Returns Silo's fields of any document. A damaged one has none. */
+export function decodeSiloFields(bytes: Uint8Array): SiloFields {
+  const file = objectIn(bytes);
+  const added = [...(textsByNameOf(file["memberGrants"]) ?? [])];
+  return {
+    isDeleted: file["deleted"] === true,
+    revokedNs: timeOf(file["revokedBefore"]),
+    addedNs: new Map(added.map(([member, time]) => [member, timeOf(time)])),
+  };
+}
+
 /** Decodes an identity document (docs/internals/format.md §7.4). Throws FormatError. */
 export function decodeIdentity(bytes: Uint8Array): StoredIdentity {
   const file = fileOf(bytes, "an identity");
@@ -202,15 +226,16 @@ export function encodeMapping(mapping: StoredMapping): Uint8Array {
 }
 
 /**
- * The encoded document `next`, with the fields that a later release of sherd has added to the one that it replaces.
- * Throws NewerDocumentError if that has a newer version.
+ * The encoded document `next`, with the fields that a later release of sherd, or Silo, has added to the one that it
+ * replaces. Throws NewerDocumentError if that has a newer version.
  */
 export function withLaterFields(next: Uint8Array, stored: Uint8Array, path: string): Uint8Array {
   const before = objectIn(stored);
   const newer = newerText(before);
   if (newer !== null) throw new NewerDocumentError("NewerDocument", `${path} ${newer}`);
 
-  const later = Object.entries(before).filter(([name]) => name.startsWith("sherd") && !OWN_FIELDS.includes(name));
+  const isLater = (name: string): boolean => name.startsWith("sherd") && !OWN_FIELDS.includes(name);
+  const later = Object.entries(before).filter(([name]) => isLater(name) || KEPT_SILO_FIELDS.includes(name));
   return later.length === 0 ? next : encoded({ ...objectIn(next), ...Object.fromEntries(later) });
 }
 
@@ -310,6 +335,7 @@ function textsByNameOf(value: unknown): Map<string, string> | undefined {
   return isObject(value) ? new Map(Object.entries(value).map(([name, text]) => [name, textOf(text)])) : undefined;
 }
 
-function timeOf(value: unknown): bigint {
+/** Parses a time of a document or token. GO_ZERO_TIME if it is none. */
+export function timeOf(value: unknown): bigint {
   return typeof value === "string" ? (parseRfc3339(value) ?? GO_ZERO_TIME) : GO_ZERO_TIME;
 }

@@ -13,11 +13,13 @@ import {
   decodeIdentity,
   decodeMapping,
   decodePolicy,
+  decodeSiloFields,
   type StoredGroup,
   type StoredIdentity,
   type StoredMapping,
   type StoredPolicy,
 } from "./documents.ts";
+import { SiloRevocations } from "./silo-revocations.ts";
 
 export type IdentityKind = "user" | "service" | "sts";
 /** The kind of name that a mapping attaches policies to. "sts" stands for identities of OpenID and LDAP providers. */
@@ -139,6 +141,7 @@ export class IamState {
     group: new Map(),
     sts: new Map(),
   };
+  private readonly revoked = new SiloRevocations();
   /** Called synchronously for each change of the state. */
   onChange: (name: DocumentName) => void = () => undefined;
 
@@ -154,6 +157,14 @@ export class IamState {
 
   /** Loads a document into the state. Throws FormatError if it is corrupt. */
   take(name: DocumentName, bytes: Uint8Array): void {
+    const silo = decodeSiloFields(bytes);
+    if (name.type === "group") this.revoked.note("group", name.name, silo);
+    if (name.type === "identity" && name.kind === "user") this.revoked.note("user", name.name, silo);
+    if (silo.isDeleted) {
+      this.drop(name);
+      return;
+    }
+
     switch (name.type) {
       case "identity": {
         const identity = decodeIdentity(bytes);
@@ -184,7 +195,9 @@ export class IamState {
     const knownNs = known?.updatedNs ?? GO_ZERO_TIME;
 
     // Only canned policies are known without a document. Anything else was removed, and must not be written back.
-    if (stored === null) return known === undefined || (name.type === "policy" && knownNs === GO_ZERO_TIME);
+    if (stored === null || decodeSiloFields(stored).isDeleted) {
+      return known === undefined || (name.type === "policy" && knownNs === GO_ZERO_TIME);
+    }
 
     const storedNs = writtenNs(name, stored);
     return storedNs === GO_ZERO_TIME || storedNs === knownNs;
@@ -257,7 +270,7 @@ export class IamState {
    */
   isOrphan(key: StoredIdentity): boolean {
     if (!this.known.user.has(key.parentUser)) return this.isOfBuiltinUser(key);
-    return this.isOtherUser(key.parentUser, key.userId);
+    return this.isOtherUser(key.parentUser, key.userId) || this.revoked.coversKey(key);
   }
 
   /**
@@ -309,7 +322,14 @@ export class IamState {
   }
 
   groupsOf(user: string): readonly string[] {
-    return [...(this.memberships.get(user) ?? [])].filter((group) => this.isMember(group, user)).sort();
+    return this.groupsListing(user)
+      .filter((group) => this.isMember(group, user))
+      .sort();
+  }
+
+  /** Returns the groups that list this name, also for an earlier user who had it. */
+  groupsListing(user: string): string[] {
+    return [...(this.memberships.get(user) ?? [])];
   }
 
   /** Returns the members of a group, without the names that belong to other users by now. */
@@ -318,7 +338,8 @@ export class IamState {
   }
 
   private isMember(group: string, listed: string): boolean {
-    return !this.isOtherUser(listed, this.groups.get(group)?.memberIds?.get(listed));
+    const userId = this.groups.get(group)?.memberIds?.get(listed);
+    return userId === undefined ? !this.revoked.coversMember(group, listed) : !this.isOtherUser(listed, userId);
   }
 
   setGroup(name: string, group: StoredGroup | null): void {
@@ -359,7 +380,12 @@ export class IamState {
   /** Returns the mapping of a name, unless it was made for another user of that name. */
   mappingOf(kind: MappingKind, name: string): StoredMapping | undefined {
     const mapping = this.mappings[kind].get(name);
-    return this.isOtherUser(name, mapping?.userId) ? undefined : mapping;
+    if (mapping === undefined || this.isOtherUser(name, mapping.userId)) return undefined;
+
+    const isOfSilo = mapping.revocationId === undefined;
+    return isOfSilo && this.revoked.covers(kind === "group" ? "group" : "user", name, mapping.updatedNs)
+      ? undefined
+      : mapping;
   }
 
   /** Returns the service accounts or temporary keys of a user, sorted by access key. */

@@ -176,7 +176,7 @@ function cleanupOf(change: IamChange, user: string, limit = Number.POSITIVE_INFI
     }
   }
 
-  for (const group of state.groupsOf(user)) steps.push(() => dropMembers(change, group, [user]));
+  for (const group of state.groupsListing(user)) steps.push(() => dropMembers(change, group, [user]));
   if (state.mappings.user.has(user)) {
     steps.push(() => change.putMapping("user", user, { policies: [], updatedNs: options.clock.nowNs() }));
   }

@@ -47,6 +47,7 @@ export async function addUser(call: AdminCall): Promise<AdminReply> {
 
   await call.change(async (change) => {
     call.requireNow("CreateUser", isSelf);
+    if (isSelf) call.requireNotDenied("ChangeMyPassword"); // Silo's action for this
 
     // A caller without admin permissions can change its own secret key only.
     const mayChange = call.may("CreateUser");

@@ -14,15 +14,16 @@ const named = (service: string, names: string): string[] => names.split(/\s+/).m
 const OTHER_ACTIONS: readonly string[] = [
   ...named(
     "admin",
-    `AddUserToGroup AttachUserOrGroupPolicy BandwidthMonitor CancelBatchJob ConfigUpdate ConsoleLog CreatePolicy
-    CreateServiceAccount CreateUser DataUsageInfo Decommission DeletePolicy DeleteUser DescribeBatchJob DisableGroup
-    DisableUser EnableGroup EnableUser ExportBucketMetadata ExportIAM ForceUnlock GenerateBatchJob GetBucketQuota
-    GetBucketTarget GetGroup GetPolicy GetUser Heal ImportBucketMetadata ImportIAM InspectData KMSCreateKey KMSKeyStatus
-    LicenseInfo ListBatchJobs ListGroups ListServiceAccounts ListTemporaryAccounts ListTier ListUserPolicies ListUsers
-    OBDInfo Profiling Prometheus Rebalance RemoveServiceAccount RemoveUserFromGroup ReplicationDiff ServerInfo
-    ServerTrace ServerUpdate ServiceCordon ServiceFreeze ServiceRestart ServiceStop SetBucketQuota SetBucketTarget
-    SetTier SiteReplicationAdd SiteReplicationDisable SiteReplicationInfo SiteReplicationOperation SiteReplicationRemove
-    SiteReplicationResync StartBatchJob StorageInfo TopLocksInfo UpdatePolicyAssociation UpdateServiceAccount`,
+    `AddUserToGroup AttachUserOrGroupPolicy BandwidthMonitor CancelBatchJob ChangeMyPassword ConfigUpdate ConsoleLog
+    CreatePolicy CreateServiceAccount CreateUser DataUsageInfo Decommission DeletePolicy DeleteUser DescribeBatchJob
+    DisableGroup DisableUser EnableGroup EnableUser ExportBucketMetadata ExportIAM ForceUnlock GenerateBatchJob
+    GetBucketQuota GetBucketTarget GetGroup GetPolicy GetUser Heal ImportBucketMetadata ImportIAM InspectData
+    KMSCreateKey KMSKeyStatus LicenseInfo ListBatchJobs ListGroups ListServiceAccounts ListTemporaryAccounts ListTier
+    ListUserPolicies ListUsers OBDInfo Profiling Prometheus Rebalance RemoveServiceAccount RemoveUserFromGroup
+    ReplicationDiff ServerInfo ServerTrace ServerUpdate ServiceCordon ServiceFreeze ServiceRestart ServiceStop
+    SetBucketQuota SetBucketTarget SetTier SiteReplicationAdd SiteReplicationDisable SiteReplicationInfo
+    SiteReplicationOperation SiteReplicationRemove SiteReplicationResync StartBatchJob StorageInfo TopLocksInfo
+    UpdatePolicyAssociation UpdateServiceAccount`,
   ),
   ...named(
     "kms",

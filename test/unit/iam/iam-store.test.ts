@@ -11,10 +11,10 @@ import { ConfigSeal } from "../../../src/iam/config-seal.ts";
 import { IamError } from "../../../src/iam/iam-error.ts";
 import { IamStore } from "../../../src/iam/iam-store.ts";
 import { PasswordEnvelope } from "../../../src/iam/password-envelope.ts";
-import { putPolicy, setAttached } from "../../../src/iam/policies.ts";
+import { changeAttached, putPolicy, setAttached } from "../../../src/iam/policies.ts";
 import { evaluate } from "../../../src/iam/policy/policy.ts";
 import { addSession } from "../../../src/iam/sessions.ts";
-import { addMembers, putUser, setGroupStatus } from "../../../src/iam/users.ts";
+import { addMembers, putUser, removeUser, setGroupStatus } from "../../../src/iam/users.ts";
 import { BuiltinKms } from "../../../src/kms/builtin-kms.ts";
 import { Loops } from "../../../src/observe/loops.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
@@ -183,4 +183,111 @@ test("a later release's field of a user survives a change, and its version grant
   expect(verdict(iam, "anna")).toBe("unknown");
   await expect(putUser(iam, "anna", { secretKey: "last-secret", isEnabled: true })).rejects.toThrow("has version 2");
   expect(stored()).toEqual(newer);
+});
+
+// ---- documents of Silo, MinIO's fork
+
+const [EARLIER, DELETED, LATER] = ["2025-01-01T00:00:00Z", "2025-02-01T00:00:00.5Z", "2025-03-01T00:00:00Z"];
+
+function stored(documents: Readonly<Record<string, object>>): void {
+  for (const [path, document] of Object.entries(documents)) {
+    drives.set(`config/iam/${path}`, Buffer.from(JSON.stringify(document)));
+  }
+}
+
+test("what Silo has deleted is absent, and its name can be used again", async () => {
+  const tombstone = { version: 1, deleted: true, updatedAt: DELETED };
+  const deletedPolicy = { Version: 1, deleted: true, Policy: { Version: "", Statement: null }, UpdateDate: DELETED };
+  stored({
+    "users/anna/identity.json": { ...tombstone, revokedBefore: DELETED, credentials: {} },
+    "groups/staff/members.json": { ...tombstone, revokedBefore: DELETED, status: "", members: null },
+    "policydb/users/anna.json": { ...tombstone, policy: "" },
+    "policies/all/policy.json": deletedPolicy,
+    "policies/readwrite/policy.json": deletedPolicy,
+  });
+
+  const iam = await loaded();
+  expect([iam.find("anna"), iam.state.groups.size, iam.state.policies.has("all")]).toEqual([null, 0, false]);
+
+  await withAnna(iam);
+  await putUser(iam, "ben", { secretKey: "ben-secret" });
+  await addMembers(iam, "staff", ["ben"]);
+  await setAttached(iam, { kind: "group", name: "staff" }, ["readwrite"]);
+  for (const one of [iam, await loaded()])
+    expect([verdict(one, "anna"), verdict(one, "ben")]).toEqual(["allow", "allow"]);
+});
+
+/** Anna and the group "again" were deleted and made again. What they were given at `time` is on the drives. */
+function siloGrants(
+  time: string,
+): Record<string, { readonly signer: string; readonly documents: Record<string, object> }> {
+  const user = (name: string, more = {}) => ({
+    credentials: { secretKey: `${name}-secret` },
+    updatedAt: LATER,
+    ...more,
+  });
+  const group = (member: string, more = {}) => ({ members: [member], memberGrants: { [member]: time }, ...more });
+  const mapping = (updatedAt: string) => ({ policy: "readwrite", updatedAt });
+  const anna = { "users/anna/identity.json": user("anna", { revokedBefore: DELETED }) };
+  const ben = { "users/ben/identity.json": user("ben") };
+
+  const claims = {
+    parent: "anna",
+    "sa-policy": "inherited-policy",
+    siloParentRevocation: time === LATER ? DELETED : undefined,
+  };
+  const key = { credentials: { secretKey: "key-secret", parentUser: "anna", claims }, updatedAt: LATER };
+  return {
+    "a user's policy": { signer: "anna", documents: { ...anna, "policydb/users/anna.json": mapping(time) } },
+    "a user's key": {
+      signer: "key",
+      documents: { ...anna, "policydb/users/anna.json": mapping(LATER), "service-accounts/key/identity.json": key },
+    },
+    "a user's membership": {
+      signer: "anna",
+      documents: { ...anna, "groups/again/members.json": group("anna"), "policydb/groups/again.json": mapping(LATER) },
+    },
+    "a group's member": {
+      signer: "ben",
+      documents: {
+        ...ben,
+        "groups/again/members.json": group("ben", { revokedBefore: DELETED }),
+        "policydb/groups/again.json": mapping(LATER),
+      },
+    },
+    "a group's policy": {
+      signer: "ben",
+      documents: {
+        ...ben,
+        "groups/again/members.json": group("ben", { revokedBefore: DELETED, memberGrants: { ben: LATER } }),
+        "policydb/groups/again.json": mapping(time),
+      },
+    },
+  };
+}
+
+test.each(Object.keys(siloGrants(LATER)))(
+  "%s counts only if it is from after Silo's deletion, also after changes",
+  async (what) => {
+    for (const time of [EARLIER, LATER]) {
+      const { signer = "", documents = {} } = siloGrants(time)[what] ?? {};
+      drives.clear();
+      stored(documents);
+      const iam = await loaded();
+      expect(verdict(iam, signer) === "allow").toBe(time === LATER);
+
+      for (const name of ["anna", "ben", "carl"]) await putUser(iam, name, { secretKey: `${name}-secret` });
+      await changeAttached(iam, { kind: "user", name: "anna" }, ["writeonly"], "attach");
+      await addMembers(iam, "again", ["carl"]);
+      for (const one of [iam, await loaded()]) expect(verdict(one, signer) === "allow").toBe(time === LATER);
+    }
+  },
+);
+
+test("a membership that Silo has revoked does not return when its user is removed and made again", async () => {
+  stored(siloGrants(EARLIER)["a user's membership"]?.documents ?? {});
+  const iam = await loaded();
+  await removeUser(iam, "anna");
+  await putUser(iam, "anna", { secretKey: "anna-secret" });
+  expect(verdict(await loaded(), "anna")).toBe("none");
 });
