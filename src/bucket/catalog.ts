@@ -35,8 +35,10 @@ import {
   namingOwnDocuments,
   newBucketMetadata,
   type OwnDocuments,
+  siloCorsOf,
   withDocument,
   withGeneration,
+  withoutSiloCors,
   withPolicyRevocation,
 } from "./metadata-format.ts";
 import { type NotificationRule, readStoredNotification } from "./notification.ts";
@@ -476,7 +478,9 @@ export class BucketCatalog {
     let created = GO_ZERO_TIME;
     const noteCreated = ({ metadata, storedCreated }: Bucket): BucketMetadataFile => {
       created = storedCreated;
-      return setsOwn && !namesOwnDocuments(metadata) ? namingOwnDocuments(metadata) : metadata;
+      // Silo's rules go before sherd's, which hide them. After a crash in between they must not apply again.
+      const kept = documents.get("cors")?.length === 0 ? withoutSiloCors(metadata) : metadata;
+      return setsOwn && !namesOwnDocuments(kept) ? namingOwnDocuments(kept) : kept;
     };
     await this.changeMetadata(target, noteCreated);
 
@@ -544,7 +548,9 @@ export class BucketCatalog {
     const storedCreated = stored?.created ?? GO_ZERO_TIME;
 
     const ownBytes = await this.readOwnDocuments(name, metadata);
-    const own: OwnDocuments = ownBytes === null ? new Map() : decodeOwnDocuments(ownBytes, storedCreated);
+    const own = new Map(ownBytes === null ? [] : decodeOwnDocuments(ownBytes, storedCreated));
+    const siloCors = siloCorsOf(metadata);
+    if (siloCors.length > 0 && !own.has("cors")) own.set("cors", siloCors);
 
     const versioning = parseStoredVersioning(metadata.documents.versioning);
     const { documents } = metadata;

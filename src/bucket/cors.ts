@@ -2,6 +2,7 @@
  * CORS rules of a bucket: parses the document, and finds the rule for a browser's request. Origins and headers may
  * contain one `*`, which stands for any text. Source: docs/s3.md §4.19; AWS's rules.
  */
+import { FormatError } from "../core/format-error.ts";
 import { allChildren, parseXmlDocument, textOf, type XmlContent, type XmlElement } from "../core/formats/xml.ts";
 import { DocumentError, malformed } from "./document-error.ts";
 import { storedDocument } from "./stored-document.ts";
@@ -28,9 +29,19 @@ export function parseCors(root: XmlElement): readonly CorsRule[] {
   return rules;
 }
 
-/** Parses the stored document. Returns null if there is none. */
+/**
+ * Parses the stored document. Returns null if there is none. One that is invalid here, which Silo may have stored, has
+ * no rules: it allows no origin, and leaves the bucket usable.
+ */
 export function parseStoredCors(document: Uint8Array | undefined): readonly CorsRule[] | null {
-  return document === undefined ? null : parseCors(parseXmlDocument(document, "CORSConfiguration"));
+  if (document === undefined) return null;
+
+  try {
+    return parseCors(parseXmlDocument(document, "CORSConfiguration"));
+  } catch (error) {
+    if (error instanceof DocumentError || error instanceof FormatError) return [];
+    throw error;
+  }
 }
 
 function ruleOf(element: XmlElement): CorsRule {

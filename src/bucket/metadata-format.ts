@@ -167,6 +167,27 @@ export function withPolicyRevocation(file: BucketMetadataFile, id: string): Buck
   return { ...file, unknownKeys: new Map(file.unknownKeys).set(POLICY_REVOCATION_KEY, writer.finish()) };
 }
 
+/** Keys in which Silo, a fork of MinIO, stores a bucket's CORS rules and the time of their last change. */
+export const SILO_CORS_KEYS = ["CorsConfigXML", "CorsConfigUpdatedAt"] as const;
+
+/** Returns the CORS document that Silo has stored. It is empty if there is none, or if it was deleted. */
+export function siloCorsOf(file: BucketMetadataFile): Uint8Array {
+  const stored = file.unknownKeys.get(SILO_CORS_KEYS[0]);
+  if (stored === undefined) return EMPTY;
+
+  const reader = new MsgpackReader(stored);
+  return reader.takeNil() ? EMPTY : reader.bin();
+}
+
+/** Returns the metadata without Silo's CORS document; `file` itself if it has none. */
+export function withoutSiloCors(file: BucketMetadataFile): BucketMetadataFile {
+  if (siloCorsOf(file).length === 0) return file;
+
+  const unknownKeys = new Map(file.unknownKeys);
+  for (const key of SILO_CORS_KEYS) unknownKeys.delete(key);
+  return { ...file, unknownKeys };
+}
+
 /** Returns the metadata with one own document replaced. An empty document removes it. */
 export function withOwnDocument(
   file: BucketMetadataFile,

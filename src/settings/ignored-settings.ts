@@ -2,12 +2,15 @@
  * Lists the settings stored by MinIO that have no effect in this release. Both `sherd plan` and startup report them,
  * and docs/internals/format.md §7.8 lists every field. Only names are returned, never values, which may be secrets.
  */
+import { parseStoredCors } from "../bucket/cors.ts";
 import { storedRules } from "../bucket/lifecycle-document.ts";
 import {
   type BucketMetadataFile,
   GENERATION_KEY,
   HAS_OWN_KEY,
   POLICY_REVOCATION_KEY,
+  SILO_CORS_KEYS,
+  siloCorsOf,
 } from "../bucket/metadata-format.ts";
 import { quotaOf } from "../bucket/quota.ts";
 import { parseStoredVersioning } from "../bucket/versioning.ts";
@@ -85,8 +88,11 @@ export function ignoredBucketSettings(metadata: BucketMetadataFile | null, names
     ignored.push("unreadable versioning");
   }
 
-  const ownKeys = [HAS_OWN_KEY, GENERATION_KEY, POLICY_REVOCATION_KEY];
-  const unknownKeys = [...metadata.unknownKeys.keys()].filter((key) => !ownKeys.includes(key));
+  const cors = siloCorsOf(metadata);
+  if (cors.length > 0 && parseStoredCors(cors)?.length === 0) ignored.push("invalid CORS rules (no origin is allowed)");
+
+  const readKeys = [HAS_OWN_KEY, GENERATION_KEY, POLICY_REVOCATION_KEY, ...SILO_CORS_KEYS];
+  const unknownKeys = [...metadata.unknownKeys.keys()].filter((key) => !readKeys.includes(key));
   return [...ignored, ...ignoredLifecycle(documents.lifecycle), ...unknownKeys.map((key) => `field ${key}`)];
 }
 

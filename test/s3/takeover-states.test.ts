@@ -1,7 +1,7 @@
 /**
  * Drives in states that only MinIO produces: versions in a remote tier, deletions that wait for replication, and
  * settings in old forms. The keys and values are those that MinIO 2025-01-20 writes.
- * Source: docs/internals/format.md §7.8.
+ * The CORS rules are stored as its fork Silo does. Source: docs/internals/format.md §7.8.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { encodeBucketMetadata, newBucketMetadata, withDocument } from "../../src/bucket/metadata-format.ts";
 import { loadCodec } from "../../src/codec/native.ts";
 import { NativePool } from "../../src/codec/pool.ts";
+import { MsgpackWriter } from "../../src/core/formats/msgpack.ts";
 import type { Pools } from "../../src/erasure/pools/pools.ts";
 import type { VersionChange } from "../../src/erasure/store.ts";
 import { LOG_DEFAULTS } from "../../src/storage/commit/drive-log.ts";
@@ -38,6 +39,28 @@ const CONFIG = {
   notify_nsq: { _: [{ key: "enable", value: "off" }], one: [{ key: "endpoint", value: "http://secret" }] },
 };
 
+const corsFor = (origin: string, more = ""): string =>
+  `<CORSConfiguration><CORSRule><AllowedOrigin>${origin}</AllowedOrigin><AllowedMethod>GET</AllowedMethod>${more}</CORSRule></CORSConfiguration>`;
+const SILO_CORS = {
+  "silo-replaced": corsFor("https://silo.test"),
+  "silo-removed": corsFor("https://silo.test"),
+  "silo-deleted": "",
+  "silo-odd": corsFor("https://silo.test", "<ExposeHeader>*</ExposeHeader>"),
+};
+
+function siloMetadata(name: string, cors: string): Uint8Array {
+  const document = new MsgpackWriter(256);
+  document.bin(Buffer.from(cors));
+  const time = new MsgpackWriter(16);
+  time.time(2n);
+
+  const unknownKeys = new Map([
+    ["CorsConfigXML", document.finish()],
+    ["CorsConfigUpdatedAt", time.finish()],
+  ]);
+  return encodeBucketMetadata({ ...newBucketMetadata(name, 1n), unknownKeys });
+}
+
 async function write(pools: Pools): Promise<void> {
   const change = (key: string, made: VersionChange): Promise<unknown> =>
     pools.commit({ bucket: "bucket", key, reads: "latest", signal: NO_SIGNAL, decide: () => made });
@@ -57,6 +80,10 @@ async function write(pools: Pools): Promise<void> {
   await pools.writeDocument("buckets/bucket/.metadata.bin", encodeBucketMetadata(bucket));
   const locked = { ...newBucketMetadata("locked", 1n), lockEnabled: true };
   await pools.writeDocument("buckets/locked/.metadata.bin", encodeBucketMetadata(locked));
+  for (const [name, cors] of Object.entries(SILO_CORS)) {
+    await pools.makeBucket(name);
+    await pools.writeDocument(`buckets/${name}/.metadata.bin`, siloMetadata(name, cors));
+  }
   await pools.writeDocument("config/tier-config.bin", Uint8Array.of(1, 0, 2, 0, 0x80));
   await pools.writeDocument("config/config.json", Buffer.from(JSON.stringify(CONFIG)));
 }
@@ -83,6 +110,7 @@ test("the start names the stored settings that have no effect", async () => {
   const settings = async (): Promise<unknown> => JSON.parse(await s3.logged(/stored settings/)).settings;
   expect(await settings()).toBe("storage_class standard, api root_access, notify_nsq");
   expect(await settings()).toBe('lifecycle rule "odd" (A filter has no condition Colour.)');
+  expect(await settings()).toBe("invalid CORS rules (no origin is allowed)");
 });
 
 test("a replaced drive gets the versions that have no data on the drives", async () => {
@@ -117,4 +145,34 @@ test("a version in a tier that is not configured is listed, and unavailable inst
 test("the old field LockEnabled stands for object lock and versioning", async () => {
   expect((await s3.call("GET", "/locked", { query: "object-lock" })).text).toContain(">Enabled<");
   expect((await s3.call("GET", "/locked", { query: "versioning" })).text).toContain(">Enabled<");
+});
+
+async function originsOf(bucket: string): Promise<string[]> {
+  const allowed: string[] = [];
+  for (const origin of ["https://silo.test", "https://sherd.test"]) {
+    const headers = { origin, "access-control-request-method": "GET" };
+    if ((await s3.call("OPTIONS", `/${bucket}/k`, { anonymous: true, headers })).status === 200) allowed.push(origin);
+  }
+  return allowed;
+}
+const ANY_ORIGIN = ["https://silo.test", "https://sherd.test"];
+
+test("Silo's CORS rules apply until they are replaced, and do not return when those are deleted", async () => {
+  await s3.call("PUT", "/silo-replaced", { query: "tagging", body: "<Tagging><TagSet/></Tagging>" });
+  expect((await s3.call("GET", "/silo-replaced", { query: "cors" })).text).toContain("https://silo.test");
+  expect(await originsOf("silo-replaced")).toEqual(["https://silo.test"]);
+
+  await s3.call("PUT", "/silo-replaced", { query: "cors", body: corsFor("https://sherd.test") });
+  expect(await originsOf("silo-replaced")).toEqual(["https://sherd.test"]);
+
+  for (const bucket of ["silo-replaced", "silo-removed"]) await s3.call("DELETE", `/${bucket}`, { query: "cors" });
+  for (const bucket of ["silo-replaced", "silo-removed", "silo-deleted"]) {
+    expect((await s3.call("GET", `/${bucket}`, { query: "cors" })).status).toBe(404);
+    expect(await originsOf(bucket)).toEqual(ANY_ORIGIN);
+  }
+});
+
+test("CORS rules of Silo that are invalid here allow no origin, and leave the bucket usable", async () => {
+  expect(await originsOf("silo-odd")).toEqual([]);
+  expect((await s3.call("PUT", "/silo-odd/k")).status).toBe(200);
 });
