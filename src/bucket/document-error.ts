@@ -6,6 +6,7 @@ export type DocumentErrorCode =
   | "Malformed"
   | "InvalidArgument"
   | "InvalidRequest"
+  | "NotImplemented"
   | "IllegalVersioningConfiguration"
   | "InvalidStorageClass"
   | "LifecycleWithObjectLock"

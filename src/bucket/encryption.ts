@@ -1,6 +1,6 @@
 /** Default encryption of a bucket: checks the client's document, and reads the stored one. Source: docs/s3.md §4.14. */
-import { allChildren, firstChild, textOf, type XmlElement } from "../core/formats/xml.ts";
-import { invalidElement, malformed } from "./document-error.ts";
+import { allChildren, firstChild, textOf, type XmlContent, type XmlElement } from "../core/formats/xml.ts";
+import { DocumentError, invalidElement, malformed } from "./document-error.ts";
 import { storedDocument } from "./stored-document.ts";
 
 /**
@@ -11,7 +11,7 @@ export function storedEncryption(root: XmlElement): { readonly document: Uint8Ar
   const rules = allChildren(root, "Rule");
   const [rule] = rules;
   const byDefault = rule === undefined ? undefined : firstChild(rule, "ApplyServerSideEncryptionByDefault");
-  if (rules.length !== 1 || byDefault === undefined) {
+  if (rules.length !== 1 || rule === undefined || byDefault === undefined) {
     throw malformed("An encryption configuration has one rule with a default.");
   }
 
@@ -32,9 +32,28 @@ export function storedEncryption(root: XmlElement): { readonly document: Uint8Ar
     keyId === undefined ? null : (["KMSMasterKeyID", keyId] as const),
   ];
   const document = storedDocument("ServerSideEncryptionConfiguration", [
-    ["Rule", [["ApplyServerSideEncryptionByDefault", nodes]]],
+    ["Rule", [["ApplyServerSideEncryptionByDefault", nodes], bucketKeyOf(rule), blockedTypesOf(rule)]],
   ]);
   return { document, keyId: keyId === undefined ? null : withoutArn(keyId) };
+}
+
+/** On AWS a bucket key only saves calls of the KMS. It is stored because tools wait until they read it back. */
+function bucketKeyOf(rule: XmlElement): XmlContent | null {
+  const isEnabled = textOf(rule, "BucketKeyEnabled")?.toLowerCase();
+  if (isEnabled === undefined) return null;
+  if (isEnabled !== "true" && isEnabled !== "false") throw malformed("BucketKeyEnabled must be true or false.");
+  return ["BucketKeyEnabled", isEnabled];
+}
+
+/** Accepts only a list that blocks nothing, because nothing would enforce another. */
+function blockedTypesOf(rule: XmlElement): XmlContent | null {
+  const lists = allChildren(rule, "BlockedEncryptionTypes");
+  const types = lists.flatMap((list) => allChildren(list, "EncryptionType")).map(({ text }) => text.trim());
+  if (types.some((type) => type !== "NONE")) {
+    const instead = "Deny the condition key s3:x-amz-server-side-encryption-customer-algorithm in a bucket policy.";
+    throw new DocumentError("NotImplemented", `BlockedEncryptionTypes can only be NONE. ${instead}`);
+  }
+  return types.length === 0 ? null : ["BlockedEncryptionTypes", [["EncryptionType", "NONE"]]];
 }
 
 export type BucketEncryption =

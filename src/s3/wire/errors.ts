@@ -243,6 +243,7 @@ export const DOCUMENT_ERRORS = {
   Malformed: "MalformedXML",
   InvalidArgument: "InvalidArgument",
   InvalidRequest: "InvalidRequest",
+  NotImplemented: "NotImplemented",
   IllegalVersioningConfiguration: "IllegalVersioningConfigurationException",
   InvalidStorageClass: "InvalidStorageClass",
   LifecycleWithObjectLock: "InvalidLifecycleWithObjectLock",

@@ -391,6 +391,26 @@ test("a bucket's default encryption applies to PUT, multipart and copies until i
   expect((await call("PUT", "/default/put", {}, "plain")).headers.get("x-amz-server-side-encryption")).toBeNull();
 });
 
+test("an encryption rule reads back as it was set, or is refused", async () => {
+  await s3.put("/rules", "");
+  const byDefault =
+    "<ApplyServerSideEncryptionByDefault><SSEAlgorithm>aws:kms</SSEAlgorithm></ApplyServerSideEncryptionByDefault>";
+  const set = (more: string): Promise<Answer> => {
+    const body = `<ServerSideEncryptionConfiguration><Rule>${byDefault}${more}</Rule></ServerSideEncryptionConfiguration>`;
+    return s3.call("PUT", "/rules", { query: "encryption", body });
+  };
+  const bucketKey = (text: string): string => `<BucketKeyEnabled>${text}</BucketKeyEnabled>`;
+  const blocked = (type: string): string =>
+    `<BlockedEncryptionTypes><EncryptionType>${type}</EncryptionType></BlockedEncryptionTypes>`;
+
+  for (const more of [bucketKey("true"), bucketKey("false"), bucketKey("true") + blocked("NONE"), ""]) {
+    expect((await set(more)).status).toBe(200);
+    expect((await s3.get("/rules", "encryption")).text).toContain(`<Rule>${byDefault}${more}</Rule>`);
+  }
+  expect((await set(bucketKey("perhaps"))).code).toBe("MalformedXML");
+  expect((await set(blocked("SSE-C"))).code).toBe("NotImplemented");
+});
+
 test("encryption that needs a KMS or TLS is refused without them", async () => {
   const bare = await started("bare", {});
   try {
