@@ -9,7 +9,7 @@ import { claimsOf, type JsonObject, type StoredIdentity } from "../iam/documents
 import { isOfCaller, mayGrant, type Right } from "../iam/grants.ts";
 import { parsePolicy, type Statement } from "../iam/policy/policy.ts";
 import { PolicyError } from "../iam/policy/policy-error.ts";
-import { canonicalIdOf } from "../iam/principal.ts";
+import { ACCOUNT_NUMBER, canonicalIdOf } from "../iam/principal.ts";
 import type { AdminCall } from "./call.ts";
 import { AdminError } from "./errors.ts";
 
@@ -74,6 +74,7 @@ export function requireRightsToActAs(call: AdminCall, holder: Holder, granted: B
     id,
     `CanonicalUser:${id}`,
     `arn:aws:iam:::user/${user}`,
+    `arn:aws:iam::${ACCOUNT_NUMBER}:user/${user}`,
     `arn:aws:iam:::user/${id}`,
     `arn:aws:iam::${id}:user/${user}`,
     `arn:aws:iam::${id}:root`,

@@ -89,6 +89,8 @@ export interface Identities extends Accounts {
 export const NO_OTHER_ACCOUNTS: Accounts = { accountById: () => null, accountByName: () => null };
 
 export const ROOT_ACCOUNT_ID = "02d6176db174dc93cb1b899f7c6078f08654445fe8cf1b6ce98d8855f66bdbf4";
+/** The deployment's account as tools for AWS expect one, with twelve digits. No policy that MinIO stored names it. */
+export const ACCOUNT_NUMBER = "743730000001";
 export const ROOT_DISPLAY_NAME = "minio";
 
 /** Returns the canonical id of a user's account: 64 hexadecimal digits that depend on the name only. */

@@ -6,7 +6,7 @@ import type { HeaderList } from "../http/response.ts";
 import type { HttpExchange, HttpRequest } from "../http/server.ts";
 import type { StoredIdentity } from "../iam/documents.ts";
 import { IamError, type IamErrorCode } from "../iam/iam-error.ts";
-import type { FoundIdentity } from "../iam/principal.ts";
+import { ACCOUNT_NUMBER, type FoundIdentity, type Principal, ROOT_ACCOUNT_ID } from "../iam/principal.ts";
 import { clientTokenOf } from "../iam/session-token.ts";
 import {
   assumeRole,
@@ -232,6 +232,9 @@ async function runAction(action: string, call: StsCall): Promise<readonly (XmlNo
       const from = { action, isTls: request.isTls, certificate: request.clientCertificate };
       return [credentialsOf(await assumeRoleWithCertificate(options, from, session))];
     }
+    case "GetCallerIdentity":
+      call.named(action);
+      return callerIdentityOf(signer(call).signer.principal);
     default:
       throw new StsError("InvalidParameterValue", `Unsupported action ${action.slice(0, 64)}`);
   }
@@ -274,6 +277,17 @@ function signer({ request, body, options }: StsCall): { signer: FoundIdentity; v
     signer: identity.found,
     values: new RequestValues({ request, query: new Map(), identity, region, nowMs, parameter }),
   };
+}
+
+/** Access keys and temporary credentials name their user. */
+function callerIdentityOf({ canonicalId, userName, parentUser }: Principal): XmlNode[] {
+  const user = parentUser === "" ? userName : parentUser;
+  const isRoot = canonicalId === ROOT_ACCOUNT_ID;
+  return [
+    ["Arn", `arn:aws:iam::${ACCOUNT_NUMBER}:${isRoot ? "root" : `user/${user}`}`],
+    ["UserId", isRoot ? ACCOUNT_NUMBER : user],
+    ["Account", ACCOUNT_NUMBER],
+  ];
 }
 
 function credentialsOf(identity: StoredIdentity): XmlNode {

@@ -22,7 +22,14 @@ import {
   type Reach,
 } from "../../iam/policy/policy.ts";
 import { isPublicPolicy } from "../../iam/policy/public-policy.ts";
-import { type Accounts, ANONYMOUS, isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "../../iam/principal.ts";
+import {
+  ACCOUNT_NUMBER,
+  type Accounts,
+  ANONYMOUS,
+  isUnrestricted,
+  type Principal,
+  ROOT_ACCOUNT_ID,
+} from "../../iam/principal.ts";
 import { ObjectError } from "../../object/context/errors.ts";
 import type { VersionCheck } from "../../object/context/types.ts";
 import type { RequestHeaders } from "../../object/context/user-rights.ts";
@@ -454,6 +461,7 @@ function namesOf({ kind, canonicalId, userName, parentUser }: Principal): readon
     `CanonicalUser:${canonicalId}`,
     user,
     `arn:aws:iam:::user/${user}`,
+    `arn:aws:iam::${ACCOUNT_NUMBER}:user/${user}`,
     `arn:aws:iam:::user/${canonicalId}`,
     `arn:aws:iam::${canonicalId}:user/${user}`,
     `arn:aws:iam::${canonicalId}:root`,

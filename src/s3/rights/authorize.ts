@@ -6,7 +6,7 @@
  */
 
 import type { ListedBucket } from "../../bucket/catalog.ts";
-import { isUnrestricted } from "../../iam/principal.ts";
+import { ACCOUNT_NUMBER, isUnrestricted } from "../../iam/principal.ts";
 import type { VersionCheck } from "../../object/context/types.ts";
 import { TAGGING_KEY } from "../../object/context/version-info.ts";
 import { actionsOn, denied, versionCheck, type WantedAccess } from "../auth/access.ts";
@@ -118,7 +118,7 @@ export function isAuthorized(operation: Operation, call: Call): boolean {
 async function requireExpectedOwner(call: Call, expected: string | undefined, bucket: string): Promise<void> {
   if (expected === undefined || bucket === "") return;
   const owner = await call.access.ownerOf(bucket);
-  if (owner !== null && owner !== expected) throw denied();
+  if (owner !== null && owner !== expected && expected !== ACCOUNT_NUMBER) throw denied();
 }
 
 /**

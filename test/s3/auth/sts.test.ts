@@ -130,6 +130,39 @@ test("a user who replaces its secret ends its sessions, also if it goes back to 
   }
 });
 
+test("every signer learns who it is, and policies and expected owners can use that answer", async () => {
+  const identityOf = async (client: AdminClient): Promise<string[]> => {
+    const { text } = await client.s3("POST", "/", { query: "Action=GetCallerIdentity&Version=2011-06-15" });
+    return ["Account", "Arn", "UserId"].flatMap((name) => texts(text, name));
+  };
+  const keys = await user("caller", "diagnostics");
+  const caller = new AdminClient(s3, keys.user, keys.secret);
+
+  const [account = "", arn] = await identityOf(caller);
+  expect(account).toMatch(/^\d{12}$/);
+  const expected = [account, `arn:aws:iam::${account}:user/caller`, "caller"];
+  expect(await identityOf(caller)).toEqual(expected);
+  expect(await identityOf(clientOf(await sts({ Action: "AssumeRole" }, keys)))).toEqual(expected);
+  expect(await identityOf(root)).toEqual([account, `arn:aws:iam::${account}:root`, account]);
+  expect((await sts({ Action: "GetCallerIdentity" })).status).toBe(403);
+  expect((await sts({ Action: "GetCallerIdentity" }, { ...keys, secret: "wrong" })).status).toBe(403);
+
+  await s3.call("PUT", "/callers");
+  const statement = { Effect: "Allow", Principal: { AWS: arn }, Action: "s3:*", Resource: "arn:aws:s3:::callers/*" };
+  await s3.call("PUT", "/callers", { query: "policy", body: JSON.stringify({ ...READ, Statement: [statement] }) });
+  const headers = { "x-amz-expected-bucket-owner": account };
+  expect((await caller.s3("PUT", "/callers/k", { headers })).status).toBe(200);
+});
+
+test("a Deny of Silo's action for one's own secret key holds", async () => {
+  const deny = { ...READ, Statement: [{ Effect: "Deny", Action: ["admin:ChangeMyPassword"] }] };
+  await root.call("PUT", "add-canned-policy", { query: "name=fixed-secret", plain: deny });
+  const keys = await user("fixed", "fixed-secret");
+
+  const change = { query: "accessKey=fixed", sealed: { secretKey: "another-secret", status: "enabled" } };
+  expect((await new AdminClient(s3, keys.user, keys.secret).call("PUT", "add-user", change)).status).toBe(403);
+});
+
 test("a session policy restricts rights and gives none", async () => {
   const Policy = JSON.stringify(READ);
   const ofRoot = clientOf(await sts({ Action: "AssumeRole", Policy }, KEYS));
