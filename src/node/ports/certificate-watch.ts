@@ -91,17 +91,25 @@ export async function certificatesOf(
   options: CertificateOptions,
   deps: CertificateDeps,
 ): Promise<CertificateFolder | null> {
-  const folder = folderOf(options, deps);
-  if (folder === null) return null;
+  const isDefault = options.certsDir === null && options.configDir === null;
+  const folders = foldersOf(options, deps);
 
-  try {
-    return await openCertificates(folder, options.certPassword, deps);
-  } catch (error) {
-    // The default folder may be out of reach: in a container, the home directory often belongs to root.
-    const isDefault = options.certsDir === null && options.configDir === null;
-    if (isDefault && error instanceof CertificateError && error.code === "NotReadable") return null;
-    throw error;
+  for (const folder of folders) {
+    try {
+      const certificates = await openCertificates(folder, options.certPassword, deps);
+      if (certificates !== null) return certificates;
+    } catch (error) {
+      // The default folder may be out of reach: in a container, the home directory often belongs to root.
+      if (isDefault && error instanceof CertificateError && error.code === "NotReadable") return null;
+      throw error;
+    }
   }
+
+  if (options.certPassword === null || folders.length === 0) return null;
+  throw new CertificateError(
+    "NoCertificate",
+    `a password for private keys is set, but ${folders[0]} has no certificate`,
+  );
 }
 
 /**
@@ -109,15 +117,15 @@ export async function certificatesOf(
  * trusted, because all nodes may share a self-signed one.
  */
 export function trustStoreOf(options: CertificateOptions, deps: CertificateDeps): TrustStore {
-  const folder = folderOf(options, deps);
-  const paths = folder === null ? [] : [`${folder}/CAs`, `${folder}/public.crt`];
+  const paths = foldersOf(options, deps).flatMap((folder) => [`${folder}/CAs`, `${folder}/public.crt`]);
   return new TrustStore(deps.clock, deps.systemTrust ?? {}, paths);
 }
 
-function folderOf({ certsDir, configDir }: CertificateOptions, deps: CertificateDeps): string | null {
+/** The folder that the options name, or else the default ones of MinIO and of its fork Silo. */
+function foldersOf({ certsDir, configDir }: CertificateOptions, deps: CertificateDeps): string[] {
   const named = certsDir ?? (configDir === null ? null : `${configDir}/certs`);
-  if (named !== null) return deps.absolute(named);
-  return deps.homeFolder === undefined ? null : `${deps.homeFolder}/.minio/certs`;
+  if (named !== null) return [deps.absolute(named)];
+  return deps.homeFolder === undefined ? [] : [`${deps.homeFolder}/.minio/certs`, `${deps.homeFolder}/.silo/certs`];
 }
 
 async function openCertificates(
@@ -126,12 +134,6 @@ async function openCertificates(
   deps: CertificateDeps,
 ): Promise<CertificateFolder | null> {
   const opened = await CertificateFolder.open(directory, password);
-  if (opened === null && password !== null) {
-    throw new CertificateError(
-      "NoCertificate",
-      `a password for private keys is set, but ${directory} has no certificate`,
-    );
-  }
   if (opened === null) return null;
 
   for (const message of opened.refused) deps.log.error("certificate not used", { message });
