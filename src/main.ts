@@ -27,6 +27,7 @@ import { OperatingError } from "./core/errors.ts";
 import { withEscapedControls } from "./core/formats/visible-name.ts";
 import { KmsError } from "./kms/kms.ts";
 import { bannerText, hasBanner } from "./node/banner/banner.ts";
+import { InitProgram } from "./node/init-program.ts";
 import { type Assignment, WORKER_COMMAND } from "./node/processes/messages.ts";
 import { memoryShare, processCount } from "./node/processes/process-count.ts";
 import { runWorker } from "./node/processes/run-worker.ts";
@@ -230,14 +231,18 @@ async function serve(command: OnDrives, files: Assignment["files"]): Promise<voi
   supervisor?.serving(server.url);
   await announce(server, options, log);
 
-  const why = await Promise.race([signalled.promise, server.serviceRequested]);
+  const init = new InitProgram(options, server.url, process.env, log);
+  const why = await Promise.race([signalled.promise, server.serviceRequested, init.failed]);
   log.info("stopping", { signal: why });
-  if (why !== "restart") supervisor?.stopping();
+  if (why !== "restart") {
+    supervisor?.stopping();
+    init.stop();
+  }
   const isDrained = await server.stop();
   if (!isDrained) log.warn("shutdown timeout: requests aborted");
 
   if (why === "restart") reexec(process);
-  exitFlushed(why === "drive lock lost" || why === "wrong level" ? 1 : 0);
+  exitFlushed(why === "drive lock lost" || why === "wrong level" ? 1 : init.exitCode);
 }
 
 /** Starts the server in this process, or else its workers. */
@@ -274,7 +279,11 @@ async function announce(server: RunningSherd, options: ServerOptions, log: Log):
   if (hasBanner(options)) print(bannerText(server, await server.describe(), options));
   else if (options.rootIsDefault) log.warn("default credentials in use: set SHERD_ROOT_USER and SHERD_ROOT_PASSWORD");
 
-  const { ignoredEnvironment, ignoredFlags } = options;
+  // Test harnesses wait for this text on standard error, where MinIO prints it.
+  if (hasBanner(options) && !process.stderr.isTTY) process.stderr.write(`API: ${server.url}\n`);
+
+  const { ignoredEnvironment, invalidEnvironment, ignoredFlags } = options;
+  if (invalidEnvironment.length > 0) log.warn("invalid values not used", { names: invalidEnvironment.join(" ") });
   if (ignoredEnvironment.length > 0) log.info("ignored environment variables", { names: ignoredEnvironment.join(" ") });
   if (ignoredFlags.length > 0) log.info("ignored flags", { names: ignoredFlags.join(" ") });
 }

@@ -19,6 +19,7 @@ export const CONSOLE_OPTIONS = {
   consoleAdmin: row({
     flag: null,
     env: "CONSOLE_ADMIN",
+    isOurs: true,
     schema: onOff,
     fallback: "on",
     value: null,
@@ -37,6 +38,7 @@ export const CONSOLE_OPTIONS = {
     env: "BROWSER_REDIRECT",
     schema: onOff,
     fallback: "on",
+    ifInvalid: "off",
     value: null,
     help: "redirect browsers that open the S3 port to the console",
   }),
@@ -45,6 +47,7 @@ export const CONSOLE_OPTIONS = {
     env: "BROWSER_REDIRECT_URL",
     schema: optionalUrl,
     fallback: "",
+    ifInvalid: "",
     value: "URL",
     help: "public URL of the console, as the target of that redirect",
   }),

@@ -58,7 +58,7 @@ function notExpanded(endpoint: string): string | null {
  * variable is rejected even if it is unused, because its author evidently meant a different value.
  */
 export function refuseQuotedVariables(env: Environment): void {
-  for (const name of ["SHERD_VOLUMES", ...OF_MINIO, "MINIO_OPTS"]) {
+  for (const name of ["SHERD_VOLUMES", ...OF_MINIO]) {
     const value = (env[name] ?? "").trim();
     if (value.length > 1 && /^["']/.test(value) && value.endsWith(value[0] as string)) {
       throw new UsageError(

@@ -1,14 +1,14 @@
 /**
- * Checks environment variables that no option reads. Unknown `MINIO_*` variables are logged and ignored. Those whose
- * names suggest credentials, keys, certificates or identities abort startup instead, because ignoring them could leave
- * the server unprotected.
+ * Checks environment variables that no option reads. A server often gets the whole environment of an application, so
+ * `MINIO_*` variables are logged and ignored. Two kinds abort startup: those with which MinIO protected data or access
+ * in a way that sherd lacks, and those that look like root's credentials while root has none (ADR 0029).
  */
-import { type Environment, FILE_VARIABLES, isSetByImage } from "./environment-files.ts";
+import { type Environment, FILE_VARIABLES, isSetByImage, looksLikeCredentials } from "./environment-files.ts";
 import { nearestOrHelp } from "./nearest-name.ts";
 import { UsageError } from "./usage-error.ts";
 
 /** Configuration of identity providers, which takes precedence over the stored one. `admin` checks its keys. */
-export const IDENTITY_VARIABLE = /^MINIO_IDENTITY_(?:OPENID|LDAP|TLS)_[A-Z0-9_]+$/;
+export const IDENTITY_VARIABLE = /^MINIO_IDENTITY_(?:OPENID|LDAP|TLS)_(?!STS_TRUSTED_PROXIES$)[A-Z0-9_]+$/;
 /** Configuration of event, audit and log targets, which also takes precedence over the stored one. */
 export const TARGET_VARIABLE =
   /^MINIO_(?:NOTIFY_(?:WEBHOOK|KAFKA|AMQP|NATS|MQTT|REDIS|POSTGRES|MYSQL|ELASTICSEARCH)|AUDIT_(?:WEBHOOK|KAFKA)|LOGGER_WEBHOOK)_./;
@@ -52,112 +52,76 @@ const HARMLESS: ReadonlySet<string> = new Set([
   "MINIO_ENDPOINTS",
 ]);
 
-/**
- * Prefixes of features that sherd does not have. Their secrets are for servers that MinIO connects to, and do not
- * protect MinIO itself.
- */
-const OTHER_SERVERS = new RegExp(
-  "^MINIO_(?:NOTIFY|AUDIT|LOGGER|LAMBDA|SUBNET|CALLHOME|PROMETHEUS|LOG|ETCD|BROWSER|CONSOLE|DNS|CLIENT|APACHE|" +
-    "OPERATOR)_",
-);
+/** Names that look like credentials, and are known to be those of something else than root. */
+const OF_OTHERS: readonly RegExp[] = [
+  /^MINIO_(?:NOTIFY|AUDIT|LOGGER|LAMBDA|SUBNET|PROMETHEUS|LOG|ETCD|BROWSER|CONSOLE|DNS|CLIENT|APACHE|OPERATOR|KMS)_/,
+  /^MINIO_(?:USERNAME|DAEMON_USER)$/, // user accounts in the images of MinIO and Bitnami
+  /^MINIO_SERVER_ROOT_|_OLD$/,
+];
 
-/** Variables that look like secrets but protect nothing. Images and operators set them alongside the real ones. */
-const PROTECTING_NOTHING: ReadonlySet<string> = new Set([
-  "MINIO_CONN_USER_TIMEOUT",
-  "MINIO_USERNAME", // user account in MinIO's image
-  "MINIO_DAEMON_USER", // user account in Bitnami's image
-  "MINIO_SECRETS_DIR",
-  "MINIO_FORCE_NEW_KEYS",
-  "MINIO_SERVER_ROOT_USER",
-  "MINIO_SERVER_ROOT_PASSWORD",
-  "MINIO_ROOT_USER_OLD",
-  "MINIO_ROOT_PASSWORD_OLD",
-  "MINIO_ACCESS_KEY_OLD",
-  "MINIO_SECRET_KEY_OLD",
-  "MINIO_KES_IDENTITY", // used by MinIO's operator for its KES
-  "MINIO_KMS_REPLICATE_KEYID",
-]);
-
-/** A name with one of these words is security-related. */
-const PROTECTING = new RegExp(
-  "(?:^|_)(?:ROOT|ADMIN|USER|USERNAME|LOGIN|PW|PWD|PASS|KEYS?|ACCESS|AUTH|KMS|KES|SSE|ENCRYPT|ENCRYPTION|" +
-    "TLS|SSL|HTTPS|CA|CAS|CAPATH|IDENTITY|IDP|IAM|LDAP|OPENID|OIDC|SSO|POLICY|OPA|STS_TOKEN)(?:_|$)|" +
-    "PASSW|SECRET|CRED|TOKEN|CERT|ROOT_?USER|ACCESS_?KEY",
-);
-
-const REASONS: readonly (readonly [RegExp, string])[] = [
+/** Variables that some release of MinIO obeys, with the reason why sherd must not start without obeying them. */
+const UNSUPPORTED: readonly (readonly [RegExp, string])[] = [
+  [/^MINIO_CONFIG$/, "YAML configuration is not supported; pass its settings as flags and variables"],
   [
     /^MINIO_KMS_(?:SERVER|ENCLAVE|API_KEY|SSE_KEY)$/,
     "MinIO's commercial KMS is not supported; the built-in one, KES and Vault are",
   ],
+  [/^MINIO_(?:KMS|SSE)_MASTER_KEY(?:_FILE)?$/, "this form of a master key is not supported; see SHERD_KMS_SECRET_KEY"],
+  [/^MINIO_(?:SSE_VAULT|KMS_VAULT_(?:APPROLE|NAMESPACE))(?:_|$)/, "Vault is reached with a token, and no namespace"],
   [
-    /^MINIO_(?:POLICY|IAM)_(?:PLUGIN|OPA)_/,
+    /^MINIO_(?:POLICY|IAM)_(?:PLUGIN|OPA)_URL$/,
     "external policy engines are not supported, and ignoring them would allow more access",
   ],
-  [/^MINIO_IDENTITY_PLUGIN_/, "identity plug-ins are not supported; OpenID, LDAP and client certificates are"],
-  [/^MINIO_IDENTITY_.*_FILE$/, "this variable cannot be read from a file"],
+  [/^MINIO_IDENTITY_PLUGIN_URL$/, "identity plug-ins are not supported; OpenID, LDAP and client certificates are"],
+  [/^MINIO_IDENTITY_(?:OPENID|LDAP|TLS)_.*_FILE$/, "this variable cannot be read from a file"],
+  [
+    /^MINIO_ETCD_ENDPOINTS$/,
+    "users and policies in etcd are not supported, and those on the drives may be out of date",
+  ],
 ];
 
 /**
- * Returns the sorted `MINIO_*` variables that are set but have no effect. `known` lists the names that options read.
- * Throws UsageError for an unknown security-related variable.
+ * Returns the sorted names that begin with `MINIO_`, in any case, and that are set but have no effect. `known` lists
+ * the names that options read. Throws UsageError for a variable that must not be ignored.
  */
-export function ignoredEnvironment(env: Environment, known: readonly string[]): string[] {
-  const read = new Set([...known, ...FILE_VARIABLES.map((name) => `MINIO_${name}`)]);
-  const ignored: string[] = [];
-
+export function unreadVariables(env: Environment, known: readonly string[]): string[] {
+  const unread: string[] = [];
   for (const name of Object.keys(env).sort()) {
     const value = env[name] ?? "";
-    if (value === "" || read.has(name) || HARMLESS.has(name)) continue;
-    if (!name.startsWith("MINIO_")) {
-      refuseOtherCase(name, read);
-      continue;
-    }
+    if (value === "" || !/^MINIO_/i.test(name) || known.includes(name) || HARMLESS.has(name)) continue;
 
     const isServiceLink = SERVICE_LINK.test(name) || (name.endsWith("_PORT") && value.includes("://"));
     if (isServiceLink || isSetByImage(name, value)) continue;
 
-    if (name === "MINIO_CONFIG") {
-      throw new UsageError(
-        "MINIO_CONFIG: YAML configuration is not supported; pass its settings as flags and variables",
-      );
-    }
-    if (name === "MINIO_API_ROOT_ACCESS" && /^(?:off|false|f|0|disabled?)$/i.test(value)) {
-      throw new UsageError("MINIO_API_ROOT_ACCESS: sherd cannot turn root off, so root would stay usable");
-    }
-
-    if (IDENTITY_VARIABLE.test(name) && !name.endsWith("_FILE")) continue;
-    if (TARGET_VARIABLE.test(name) || BROWSER_VARIABLE.test(name)) continue;
-    if (isProtecting(name)) throw notUnderstood(name, known);
-    ignored.push(name);
+    refuseUnsupported(name, value);
+    if (![IDENTITY_VARIABLE, TARGET_VARIABLE, BROWSER_VARIABLE].some((read) => read.test(name))) unread.push(name);
   }
-  return ignored;
+  return unread;
+}
+
+function refuseUnsupported(name: string, value: string): void {
+  const reason = UNSUPPORTED.find(([pattern]) => pattern.test(name))?.[1];
+  if (reason !== undefined) throw new UsageError(`${name}: ${reason}`);
+
+  if (name === "MINIO_API_ROOT_ACCESS" && /^(?:off|false|f|0|disabled?)$/i.test(value)) {
+    throw new UsageError("MINIO_API_ROOT_ACCESS: sherd cannot turn root off, so root would stay usable");
+  }
 }
 
 /**
- * Rejects wrong-case names such as `minio_root_password`, whose author would wrongly believe the server to be
- * protected.
+ * For a start without root credentials: refuses a variable among `unread` whose author may believe that it sets them.
+ * One that has the default as its value misleads nobody.
  */
-function refuseOtherCase(name: string, known: ReadonlySet<string>): void {
-  const upper = name.toUpperCase();
-  if (known.has(upper) && name !== upper) {
-    throw new UsageError(`${name}: environment variable names are upper case: ${upper}`);
+export function refuseCredentials(env: Environment, unread: readonly string[], byDefault: string): void {
+  for (const name of unread) {
+    if (env[name] === byDefault || !looksLikeCredentials(name)) continue;
+    if (OF_OTHERS.some((pattern) => pattern.test(name))) continue;
+
+    throw new UsageError(
+      `${name} is not a setting, so root would have the well-known default credentials; ` +
+        "set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD",
+    );
   }
-}
-
-function isProtecting(name: string): boolean {
-  if (name === "MINIO_API_ROOT_ACCESS" || PROTECTING_NOTHING.has(name) || OTHER_SERVERS.test(name)) return false;
-  return PROTECTING.test(name.slice("MINIO_".length));
-}
-
-function notUnderstood(name: string, known: readonly string[]): UsageError {
-  const reason = REASONS.find(([pattern]) => pattern.test(name))?.[1];
-  if (reason !== undefined) return new UsageError(`${name}: ${reason}`);
-
-  const names = [...known.filter((one) => one.startsWith("MINIO_")), ...FILE_VARIABLES.map((one) => `MINIO_${one}`)];
-  return new UsageError(
-    `${name} looks like a setting for credentials, keys or identities, but is unknown; ${nearestOrHelp(name, names)}`,
-  );
 }
 
 /** Refuses unknown `SHERD_*` variables. `options` are the names that options read. */
@@ -169,6 +133,11 @@ export function refuseUnknownVariables(env: Environment, options: readonly strin
   ];
 
   for (const name of Object.keys(env).sort()) {
+    const upper = name.toUpperCase();
+    if (name !== upper && known.includes(upper)) {
+      throw new UsageError(`${name}: environment variable names are upper case: ${upper}`);
+    }
+
     if (!name.startsWith("SHERD_") || known.includes(name)) continue;
     if (OWN_SERVICE.test(name) || SERVICE_LINK.test(name) || ALERT_VARIABLE.test(name)) continue;
     throw new UsageError(`unknown environment variable ${name}; ${nearestOrHelp(name, known)}`);

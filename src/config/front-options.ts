@@ -31,9 +31,19 @@ export const FRONT_OPTIONS = {
     value: "NAME[:ACCESS],…",
     help: "buckets to create at startup; :download, :upload or :public allows anonymous access",
   }),
+  initProgram: row({
+    flag: null,
+    env: "INIT_PROGRAM",
+    isOurs: true,
+    schema: optionalText,
+    fallback: "",
+    value: "FILE",
+    help: "program to run once the server serves, with root's keys in AWS's variables; its failure stops the server",
+  }),
   acceptClock: row({
     flag: "accept-clock",
     env: "ACCEPT_CLOCK",
+    isOurs: true,
     schema: onOff,
     fallback: "off",
     value: null,
@@ -61,6 +71,7 @@ export const FRONT_OPTIONS = {
   acceptLoss: row({
     flag: "accept-loss",
     env: "ACCEPT_LOSS",
+    isOurs: true,
     schema: onOff,
     fallback: "off",
     value: null,

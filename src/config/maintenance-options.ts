@@ -2,18 +2,22 @@
 import { row } from "./option-row.ts";
 import { durationMs, integerBetween, oneOf, onOff, optionalSizeBytes } from "./option-values.ts";
 
+const DAY_MS = 24 * 3_600_000;
+
 export const MAINTENANCE_OPTIONS = {
   scanSpeed: row({
     flag: "scanner-speed",
     env: "SCANNER_SPEED",
     schema: oneOf(["fastest", "fast", "default", "slow", "slowest"]),
     fallback: "default",
+    ifInvalid: "default",
     value: "SPEED",
     help: "scanner speed: fastest, fast, default, slow, slowest; throttled to a tenth under client load",
   }),
   scanIntervalMs: row({
     flag: "scanner-interval",
     env: "SCANNER_INTERVAL",
+    isOurs: true,
     schema: durationMs,
     fallback: "1h",
     value: "DURATION",
@@ -22,6 +26,7 @@ export const MAINTENANCE_OPTIONS = {
   scanGraceMs: row({
     flag: "scanner-grace",
     env: "SCANNER_GRACE",
+    isOurs: true,
     schema: durationMs,
     fallback: "24h",
     value: "DURATION",
@@ -30,6 +35,7 @@ export const MAINTENANCE_OPTIONS = {
   scrubDays: row({
     flag: "scrub-days",
     env: "SCRUB_DAYS",
+    isOurs: true,
     schema: integerBetween(0, 3650),
     fallback: "30",
     value: "N",
@@ -38,6 +44,7 @@ export const MAINTENANCE_OPTIONS = {
   scrubBytesPerSecond: row({
     flag: "scrub-bandwidth",
     env: "SCRUB_BANDWIDTH",
+    isOurs: true,
     schema: optionalSizeBytes,
     fallback: "",
     value: "SIZE",
@@ -46,6 +53,7 @@ export const MAINTENANCE_OPTIONS = {
   moveBytesPerSecond: row({
     flag: "move-bandwidth",
     env: "MOVE_BANDWIDTH",
+    isOurs: true,
     schema: optionalSizeBytes.transform((bytes) => bytes ?? 0),
     fallback: "100MiB",
     value: "SIZE",
@@ -74,8 +82,9 @@ export const MAINTENANCE_OPTIONS = {
   staleUploadMs: row({
     flag: null,
     env: "API_STALE_UPLOADS_EXPIRY",
-    schema: durationMs,
+    schema: durationMs.transform((ms) => ms || DAY_MS), // as in MinIO; 0 would remove every upload in progress
     fallback: "24h",
+    ifInvalid: "24h",
     value: "DURATION",
     help: "multipart uploads are removed after this long without a new part",
   }),

@@ -15,6 +15,11 @@ export interface OptionRow<Schema extends z.ZodType = z.ZodType> {
   readonly schema: Schema;
   /** The default, as text that `schema` parses. */
   readonly fallback: string;
+  /**
+   * For a variable with which MinIO starts whatever its value: the text that replaces a value that `schema` refuses.
+   * Such a value in a flag or `SHERD_` variable is still an error.
+   */
+  readonly ifInvalid?: string | ((text: string) => string);
   /** Placeholder for the value in the help text. Null for a switch without a value. */
   readonly value: string | null;
   readonly help: string;

@@ -5,6 +5,7 @@
 
 import { z } from "zod";
 import { type Destinations, parseDestinations } from "../core/formats/destinations.ts";
+import { parseGoDuration } from "../core/formats/go-time.ts";
 import { type IpRange, parseIpRange } from "../core/formats/ip-range.ts";
 import { sizeOf } from "../core/formats/sizes.ts";
 
@@ -112,20 +113,25 @@ export function integerBetween(min: number, max: number) {
   });
 }
 
-const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
-
-const DURATION_FORM = "a duration such as 30s, 1m30s or 500ms";
+const DURATION_FORM = "a duration such as 30s, 1m30s, 1.5h or 500ms";
+/** Go's longest duration, about 292 years. */
+const DURATION_MAX_MS = 2 ** 63 / 1e6;
+/** Four days. A timer can wait for 24 days, and some wait several times their timeout. */
+const TIMEOUT_MAX_MS = 4 * 24 * 3_600_000;
 
 function durationOf(text: string): { value: number } | null {
-  if (!/^(?:\d{1,9}(?:ms|s|m|h))+$/.test(text)) return null;
-
-  let value = 0;
-  for (const [, count, unit] of text.matchAll(/(\d+)(ms|s|m|h)/g)) value += Number(count) * (UNIT_MS[unit ?? ""] ?? 0);
-  return value < 2 ** 31 ? { value } : null;
+  const ms = parseGoDuration(text);
+  return ms === null || ms > DURATION_MAX_MS ? null : { value: Math.ceil(ms) };
 }
 
-/** A duration such as "30s", "1m30s" or "500ms". */
+/** A duration such as "30s", "1m30s" or "1.5h", in whole milliseconds. */
 export const durationMs = parsedAs(DURATION_FORM, durationOf);
+
+/** A duration for which a timer is set. A longer one than four days counts as four days. */
+export const waitMs = durationMs.transform((ms) => Math.min(ms, TIMEOUT_MAX_MS));
+
+/** Like `waitMs`, but 0 is the longest wait, because MinIO then has no timeout. */
+export const timeoutMs = waitMs.transform((ms) => ms || TIMEOUT_MAX_MS);
 
 /** A duration, or null if the text is empty. */
 export const optionalDurationMs = parsedAs<number | null>(DURATION_FORM, (text) =>
@@ -155,12 +161,21 @@ export const storageClassText = parsedAs("EC:PARITY, for example EC:2", (text) =
   text === "" || /^EC:\d{1,2}$/.test(text) ? { value: text } : null,
 );
 
+const DOMAIN = /^[a-z0-9](?:[a-z0-9._-]*[a-z0-9])?$/i;
+
+/** Leaves out the items that no request has as its host, such as an application's `http://localhost:9000`. */
+export function onlyDomains(text: string): string {
+  return itemsOf(text)
+    .filter((name) => DOMAIN.test(name))
+    .join(",");
+}
+
 /** DNS names separated by commas. None may be a suffix of another, because a host could then name two buckets. */
 export const domainList = parsedAs<readonly string[]>(
   "domain names separated by commas, none a suffix of another",
   (text) => {
     const value = itemsOf(text.toLowerCase());
-    const wellFormed = value.every((name) => /^[a-z0-9](?:[a-z0-9.-]*[a-z0-9])?$/.test(name));
+    const wellFormed = value.every((name) => DOMAIN.test(name));
     const overlapping = value.some((a, i) => value.some((b, j) => i !== j && (a === b || a.endsWith(`.${b}`))));
     return wellFormed && !overlapping ? { value } : null;
   },
@@ -190,7 +205,7 @@ export const bucketList = parsedAs<readonly { readonly name: string; readonly ac
 export const addressList = parsedAs<readonly IpRange[]>(
   "addresses and networks separated by commas, such as 10.0.0.0/8,fd00::/8",
   (text) => {
-    const value = itemsOf(text).map(parseIpRange);
+    const value = text === "none" ? [] : itemsOf(text).map(parseIpRange);
     return value.includes(null) ? null : { value: value as IpRange[] };
   },
 );

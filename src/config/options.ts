@@ -1,7 +1,7 @@
 /**
  * The table of all options. Precedence is: flag, `SHERD_*` variable, its `MINIO_*` alias, default. An empty variable
- * counts as unset. Unknown flags and `SHERD_*` variables are errors. Unknown `MINIO_*` variables are logged, or
- * rejected if they are security-related (`environment.ts`).
+ * counts as unset. Unknown flags and `SHERD_*` variables are errors. Other `MINIO_*` variables are logged, with the
+ * exceptions in `environment.ts`.
  */
 import { z } from "zod";
 import { CLUSTER_OPTIONS } from "./cluster-options.ts";
@@ -11,9 +11,10 @@ import {
   ALERT_VARIABLE,
   BROWSER_VARIABLE,
   IDENTITY_VARIABLE,
-  ignoredEnvironment,
+  refuseCredentials,
   refuseUnknownVariables,
   TARGET_VARIABLE,
+  unreadVariables,
 } from "./environment.ts";
 import type { Environment } from "./environment-files.ts";
 import { FRONT_OPTIONS } from "./front-options.ts";
@@ -27,10 +28,10 @@ import {
   credentialOfLength,
   destinationList,
   domainList,
-  durationMs,
   integerBetween,
   listenAddress,
   oneOf,
+  onlyDomains,
   onOff,
   optionalDurationMs,
   optionalSizeBytes,
@@ -39,6 +40,8 @@ import {
   sizeBetween,
   spacedWords,
   storageClassText,
+  timeoutMs,
+  waitMs,
 } from "./option-values.ts";
 import { PROTECTION_OPTIONS } from "./protection-options.ts";
 import { SFTP_OPTIONS } from "./sftp-options.ts";
@@ -57,6 +60,7 @@ const OPTIONS = {
   certsDir: row({
     flag: "certs-dir",
     env: "CERTS_DIR",
+    isOurs: true,
     schema: optionalText,
     fallback: "",
     value: "DIR",
@@ -65,6 +69,7 @@ const OPTIONS = {
   json: row({
     flag: "json",
     env: "JSON",
+    isOurs: true,
     schema: onOff,
     fallback: "off",
     value: null,
@@ -73,6 +78,7 @@ const OPTIONS = {
   quiet: row({
     flag: "quiet",
     env: "QUIET",
+    isOurs: true,
     schema: onOff,
     fallback: "off",
     value: null,
@@ -81,6 +87,7 @@ const OPTIONS = {
   debug: row({
     flag: "debug",
     env: "DEBUG",
+    isOurs: true,
     schema: onOff,
     fallback: "off",
     value: null,
@@ -89,9 +96,11 @@ const OPTIONS = {
   allowRootDrive: row({
     flag: "allow-root-drive",
     env: "ALLOW_ROOT_DRIVE",
-    aliases: ["MINIO_CI_CD"],
+    isOurs: true,
+    aliases: ["MINIO_CI_CD", "CI"],
     schema: onOff,
     fallback: "off",
+    ifInvalid: "on",
     value: null,
     help: "allow formatting directories on the root file system, which are otherwise treated as unmounted drives",
   }),
@@ -119,12 +128,14 @@ const OPTIONS = {
     env: "DOMAIN",
     schema: domainList,
     fallback: "",
+    ifInvalid: onlyDomains,
     value: "NAME,…",
     help: "domains for virtual-host-style requests (BUCKET.DOMAIN)",
   }),
   websiteDomains: row({
     flag: null,
     env: "WEBSITE_DOMAIN",
+    isOurs: true,
     schema: domainList,
     fallback: "",
     value: "NAME,…",
@@ -142,6 +153,7 @@ const OPTIONS = {
   objectOwnership: row({
     flag: null,
     env: "OBJECT_OWNERSHIP",
+    isOurs: true,
     schema: oneOf(["BucketOwnerEnforced", "BucketOwnerPreferred", "ObjectWriter"]),
     fallback: "BucketOwnerEnforced",
     value: "RULE",
@@ -150,6 +162,7 @@ const OPTIONS = {
   versionActions: row({
     flag: null,
     env: "VERSION_ACTIONS",
+    isOurs: true,
     schema: oneOf(["either", "aws"]),
     fallback: "either",
     value: "RULE",
@@ -185,6 +198,7 @@ const OPTIONS = {
   leadingSlashes: row({
     flag: null,
     env: "LEADING_SLASHES",
+    isOurs: true,
     schema: oneOf(["keep", "drop"]),
     fallback: "keep",
     value: "keep|drop",
@@ -193,6 +207,7 @@ const OPTIONS = {
   signatureV2: row({
     flag: null,
     env: "SIGNATURE_V2",
+    isOurs: true,
     schema: onOff,
     fallback: "on",
     value: "on|off",
@@ -201,6 +216,7 @@ const OPTIONS = {
   defaultChecksum: row({
     flag: null,
     env: "DEFAULT_CHECKSUM",
+    isOurs: true,
     schema: onOff,
     fallback: "on",
     value: "on|off",
@@ -235,6 +251,7 @@ const OPTIONS = {
     env: "STORAGE_CLASS_OPTIMIZE",
     schema: oneOf(["availability", "capacity"]),
     fallback: "availability",
+    ifInvalid: "availability",
     value: "availability|capacity",
     help: "extra parity: one shard per offline drive, or the minimum",
   }),
@@ -266,6 +283,7 @@ const OPTIONS = {
   codecThreads: row({
     flag: "codec-threads",
     env: "CODEC_THREADS",
+    isOurs: true,
     schema: integerBetween(0, 256),
     fallback: "0",
     value: "N",
@@ -274,6 +292,7 @@ const OPTIONS = {
   codecIsa: row({
     flag: "codec-isa",
     env: "CODEC_ISA",
+    isOurs: true,
     schema: oneOf(["auto", "portable", "avx2", "avx512", "neon"]),
     fallback: "auto",
     value: "ISA",
@@ -282,8 +301,12 @@ const OPTIONS = {
   metricsAuth: row({
     flag: null,
     env: "PROMETHEUS_AUTH_TYPE",
-    schema: oneOf(["jwt", "public"]),
+    schema: z
+      .string()
+      .toLowerCase()
+      .pipe(oneOf(["jwt", "public"])),
     fallback: "jwt",
+    ifInvalid: "jwt",
     value: "jwt|public",
     help: "whether the metrics paths need a bearer token",
   }),
@@ -316,6 +339,7 @@ const OPTIONS = {
   connectionsMax: row({
     flag: null,
     env: "CONNECTIONS_MAX",
+    isOurs: true,
     schema: integerBetween(1, 1_000_000),
     fallback: "16384",
     value: "N",
@@ -324,6 +348,8 @@ const OPTIONS = {
   trustedProxies: row({
     flag: "trusted-proxies",
     env: "TRUSTED_PROXIES",
+    isOurs: true,
+    aliases: ["MINIO_API_TRUSTED_PROXIES"], // Silo's
     schema: addressList,
     fallback: "",
     value: "ADDRESS,…",
@@ -344,23 +370,26 @@ const OPTIONS = {
   headerMs: row({
     flag: "read-header-timeout",
     env: "READ_HEADER_TIMEOUT",
-    schema: durationMs,
+    schema: timeoutMs,
     fallback: "30s",
+    ifInvalid: "30s",
     value: "DURATION",
     help: "timeout for receiving the request headers",
   }),
   idleMs: row({
     flag: "idle-timeout",
     env: "IDLE_TIMEOUT",
-    schema: durationMs,
+    schema: timeoutMs,
     fallback: "75s",
+    ifInvalid: "75s",
     value: "DURATION",
     help: "timeout for an idle keep-alive connection",
   }),
   bodyIdleMs: row({
     flag: null,
     env: "BODY_IDLE_TIMEOUT",
-    schema: durationMs,
+    isOurs: true,
+    schema: timeoutMs,
     fallback: "60s",
     value: "DURATION",
     help: "timeout for a stalled request body; a stalled response gets five times as long",
@@ -368,14 +397,16 @@ const OPTIONS = {
   drainTimeoutMs: row({
     flag: "shutdown-timeout",
     env: "SHUTDOWN_TIMEOUT",
-    schema: durationMs,
+    schema: waitMs,
     fallback: "30s",
+    ifInvalid: "30s",
     value: "DURATION",
     help: "how long SIGTERM waits for requests in flight",
   }),
   driveWaitMs: row({
     flag: "drive-wait",
     env: "DRIVE_WAIT",
+    isOurs: true,
     schema: optionalDurationMs,
     fallback: "",
     value: "DURATION",
@@ -401,7 +432,8 @@ const OPTIONS = {
   applyAfterMs: row({
     flag: "apply-after",
     env: "APPLY_AFTER",
-    schema: durationMs,
+    isOurs: true,
+    schema: waitMs,
     fallback: "1m",
     value: "DURATION",
     help: "how long a small write stays only in the commit log; if it is deleted or overwritten sooner, no file is created",
@@ -426,6 +458,8 @@ export type ServerOptions = {
   readonly rootIsDefault: boolean;
   /** `MINIO_*` variables that are set and have no effect, sorted. */
   readonly ignoredEnvironment: readonly string[];
+  /** MinIO's variables whose value was replaced by their row's `ifInvalid`. */
+  readonly invalidEnvironment: readonly string[];
   /** Flags of MinIO that were given and have no effect. */
   readonly ignoredFlags: readonly string[];
   /** The flags as they were given, for command lines that messages suggest. */
@@ -475,9 +509,15 @@ export function readOptions(given: GivenFlags, environment: Environment): Server
 
   const values: Record<string, unknown> = {};
   const sources = new Map<OptionName, string>();
+  const invalid: string[] = [];
   for (const [name, option] of OPTION_ROWS) {
     const { from, text } = sourceOf(name, given, env);
-    const parsed = option.schema.safeParse(text);
+    let parsed = option.schema.safeParse(text);
+    const { ifInvalid } = option;
+    if (!parsed.success && ifInvalid !== undefined && !/^(?:--|SHERD_)/.test(from)) {
+      parsed = option.schema.safeParse(typeof ifInvalid === "string" ? ifInvalid : ifInvalid(text));
+      invalid.push(from);
+    }
     if (!parsed.success) {
       const shown = option.secret === true ? "" : ` "${text}"`;
       throw new UsageError(`${from}${shown}: ${parsed.error.issues.map((issue) => issue.message).join("; ")}`);
@@ -496,12 +536,18 @@ export function readOptions(given: GivenFlags, environment: Environment): Server
       `the root ${have} is set, but the root ${lack} is not; set SHERD_ROOT_${lack.toUpperCase()} too`,
     );
   }
-  if (!userGiven) refuseEmptyCredentials(environment);
 
   const { rootUser, rootPassword } = OPTIONS;
+  const unread = unreadVariables(environment, names);
+  if (!userGiven) {
+    refuseEmptyCredentials(environment);
+    refuseCredentials(environment, unread, rootPassword.fallback);
+  }
+
   values["rootIsDefault"] =
     values["rootUser"] === rootUser.fallback && values["rootPassword"] === rootPassword.fallback;
-  values["ignoredEnvironment"] = ignoredEnvironment(environment, names);
+  values["ignoredEnvironment"] = unread;
+  values["invalidEnvironment"] = invalid;
   values["ignoredFlags"] = given.ignored;
   values["givenFlags"] = given.flags;
 

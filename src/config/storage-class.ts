@@ -61,7 +61,8 @@ export function checkStorageClasses(
   const { standardParity, reducedParity } = wantedClassesOf(setSize, texts);
 
   checkParity("STANDARD", standardParity, setSize);
-  checkParity("REDUCED_REDUNDANCY", reducedParity, setSize);
+  // MinIO starts on one drive with any REDUCED_REDUNDANCY, which promises little. It is lowered, with a warning.
+  if (setSize > 1) checkParity("REDUCED_REDUNDANCY", reducedParity, setSize);
   if (standardParity > 0 && reducedParity > standardParity) {
     fail(`REDUCED_REDUNDANCY EC:${reducedParity} has more parity than STANDARD EC:${standardParity}`);
   }

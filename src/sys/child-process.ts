@@ -1,4 +1,4 @@
-/** Runs a part of this program in a child process, and carries JSON messages between the two. */
+/** Starts child processes: parts of this program, with JSON messages between the two, and other programs. */
 import { existsSync, readlinkSync } from "node:fs";
 
 export interface ChildProcess {
@@ -27,6 +27,19 @@ export function spawnWorker(
   onMessage: (message: unknown) => void,
 ): ChildProcess {
   return spawn(args, { stdio: ["ignore", "inherit", "inherit", ...descriptors] }, onMessage);
+}
+
+export interface OtherProgram {
+  /** Resolves with the exit code, which is 128 plus the number of a signal that ended the program. */
+  readonly exited: Promise<number>;
+  /** Sends SIGTERM. Does nothing if the program has ended. */
+  stop(): void;
+}
+
+/** Starts another program with the output of this one. Throws if it cannot be started. */
+export function spawnProgram(file: string, env: Readonly<Record<string, string | undefined>>): OtherProgram {
+  const child = Bun.spawn([file], { env, stdio: ["ignore", "inherit", "inherit"] });
+  return { exited: child.exited, stop: () => child.kill("SIGTERM") };
 }
 
 /** The last argument of every child, by which it notices a parent that has ended during its start. */

@@ -2,7 +2,7 @@
  * The differential test (ADR 0055): `make differential`. Sends the same requests to sherd and to MinIO, and fails for
  * every difference that known-differences.ts does not explain. Each seed runs every case once, in an order, on buckets
  * and with keys of its own. SEED is the first seed, SEEDS their number; ONLY picks cases by a regular
- * expression; VERBOSE=1 prints the known differences, too.
+ * expression; VERBOSE=1 prints the known differences, too. `starts.ts` also starts both with generated settings.
  */
 
 import { Chance } from "../fuzz/fuzz.ts";
@@ -14,6 +14,7 @@ import { OBJECT_CASES } from "./object-cases.ts";
 import { widenedRights } from "./rights-matrix.ts";
 import { BUCKET_KINDS, type Case, Diverged, type Request, Sequence } from "./sequence.ts";
 import { findMinio, type Server, startMinio, startSherd } from "./servers.ts";
+import { failedStarts } from "./starts.ts";
 
 const CASES_PER_SEQUENCE = 12;
 const { SEED, SEEDS, ONLY, VERBOSE } = process.env;
@@ -97,6 +98,10 @@ if (new RegExp(ONLY ?? "").test("rights")) {
   const { lines, requests } = await widenedRights(sherd, minio);
   for (const line of lines) run.unexplained.set(line, "the matrix of rights");
   run.requests += requests;
+}
+
+if (new RegExp(ONLY ?? "").test("starts")) {
+  for (const line of await failedStarts(program, new Chance(2 * first))) run.unexplained.set(line, `seed ${first}`);
 }
 
 if (VERBOSE === "1") for (const difference of [...run.explained].sort()) console.log(`known: ${difference}`);

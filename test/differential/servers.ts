@@ -65,7 +65,7 @@ export async function startMinio(program: string, environment: Readonly<Record<s
 }
 
 /** MinIO does not print the port that it got for port 0 in every release. */
-function freePort(): number {
+export function freePort(): number {
   const listener = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data: () => undefined } });
   const { port } = listener;
   listener.stop(true);

@@ -18,7 +18,7 @@ function run(
 ): { code: number; out: string; error: string } {
   const ran = Bun.spawnSync([...PROGRAM, ...args], {
     cwd: root,
-    env: { ...process.env, ...env },
+    env: { ...process.env, CI: "", ...env },
   });
   return { code: ran.exitCode, out: ran.stdout.toString(), error: ran.stderr.toString() };
 }

@@ -77,6 +77,7 @@ export class ServerProcess implements AsyncDisposable {
         env: {
           SHERD_PROCESSES: "1", // whatever the cores of the machine, unless the run asks for more
           ...process.env,
+          CI: "", // it would allow drives on the root file system
           ...ENGINE,
           ...NO_CONSOLE,
           SHERD_ROOT_USER: USER,

@@ -80,6 +80,7 @@ export async function startServer(
       env: {
         SHERD_PROCESSES: "1", // whatever the cores of the machine, unless the run asks for more
         ...process.env,
+        CI: "", // it would allow drives on the root file system
         ...ENGINE_OPTIONS,
         MINIO_BROWSER: "off",
         SHERD_ROOT_USER: KEYS.user,

@@ -90,9 +90,10 @@ const UNIT_MS: Readonly<Record<string, number>> = { ns: 1e-6, us: 1e-3, µs: 1e-
 
 /** Parses a duration as Go writes it, such as `1m30s` or `250µs`, into milliseconds. Null if malformed or negative. */
 export function parseGoDuration(text: string): number | null {
-  if (text === "0") return 0;
+  const unsigned = text.replace(/^\+/, "");
+  if (unsigned === "0") return 0;
 
-  const parts = [...text.matchAll(/(\d{1,18}(?:\.\d{1,18})?)(ns|us|µs|ms|s|m|h)/gy)];
-  if (parts.length === 0 || parts.map(([whole]) => whole).join("") !== text) return null;
+  const parts = [...unsigned.matchAll(/(\d{1,18}(?:\.\d{0,18})?|\.\d{1,18})(ns|us|µs|ms|s|m|h)/gy)];
+  if (parts.length === 0 || parts.map(([whole]) => whole).join("") !== unsigned) return null;
   return parts.reduce((ms, [, count, unit]) => ms + Number(count) * (UNIT_MS[unit ?? ""] ?? 0), 0);
 }

@@ -84,7 +84,7 @@ export function bannerText(addresses: Addresses, store: ServedStore, options: Ba
     ["Space", `${bytesText(store.usableBytes)} usable, ${bytesText(store.freeBytes)} of it free`],
     ["Resize", store.resize && `${store.resize}; sherd status shows the progress`],
     ["Console", consoleUrl],
-    ["S3", url],
+    ["S3 API", url],
     ["Access key", options.rootUser],
     ["Secret key", options.rootIsDefault ? options.rootPassword : "(as given)"],
   ];

@@ -150,7 +150,7 @@ describe("credentials in variables", () => {
   });
 
   test("a name in small letters and a blank password are refused", () => {
-    expect(refusal({ minio_root_password: "anna-secret" })).toContain("upper case: MINIO_ROOT_PASSWORD");
+    expect(refusal({ sherd_root_password: "anna-secret" })).toContain("upper case: SHERD_ROOT_PASSWORD");
     expect(refusal({ MINIO_ROOT_USER: "anna", MINIO_ROOT_PASSWORD: " ".repeat(9) })).toContain("more than whitespace");
   });
 
@@ -158,22 +158,63 @@ describe("credentials in variables", () => {
     expect(refusal({ MINIO_ROOT_USER: "", MINIO_ROOT_PASSWORD: "" })).toContain("is set and empty");
   });
 
+  const ANNA = { MINIO_ROOT_USER: "anna", MINIO_ROOT_PASSWORD: "anna-secret" };
+
   test.each([
     "MINIO_ROOT_PASWORD",
     "MINIO_ROOTUSER",
     "MINIO_PASSWORD",
     "MINIO_USER",
+    "MINIO_ACCESS_KEY_ID",
+    "MINIO_SECRET_ACCESS_KEY",
+    "minio_root_password",
+  ])("%s stops the server only if root would have the default credentials", (name) => {
+    const said = refusal({ [name]: "a-value" });
+    expect(said).toStartWith(`${name} is not a setting`);
+    expect(said).not.toContain("a-value");
+
+    expect(options({ [name]: "a-value", ...ANNA }).ignoredEnvironment).toEqual([name]);
+    expect(options({ [name]: "minioadmin" }).ignoredEnvironment).toEqual([name]);
+  });
+
+  test.each(["MINIO_USE_SSL", "MINIO_TLS_CERT", "MINIO_ROOT_PATH", "MINIO_LDAP_SERVER", "MINIO_KEY_PREFIX"])(
+    "%s, which MinIO does not read, is ignored",
+    (name) => {
+      expect(options({ [name]: "a-value" }).ignoredEnvironment).toEqual([name]);
+    },
+  );
+
+  test.each(["MINIO_ROOT_PASSWORD_FILE", "MINIO_SECRET_KEY_FILE", "MINIO_CONFIG_ENV_FILE"])(
+    "the file of %s may be missing or empty if root has a password, and the variable is named then",
+    (name) => {
+      for (const files of [{}, { "/f": "\n" }] as Files[]) {
+        const expected = { rootPassword: "anna-secret", ignoredEnvironment: [name] };
+        expect(options({ [name]: "/f", ...ANNA }, files)).toMatchObject(expected);
+      }
+    },
+  );
+
+  test("the file of the master key may not be missing", () => {
+    expect(refusal({ MINIO_KMS_SECRET_KEY_FILE: "/gone", ...ANNA })).toContain("there is no file /gone");
+  });
+
+  test("an application's lines in a file of variables need not be clear", () => {
+    const text = 'DB_PASSWORD = x\nMINIO_BUCKET="files" # ours\nMINIO_SITE_NAME=rack';
+    const expected = { siteName: "rack", ignoredEnvironment: ["MINIO_BUCKET"] };
+    expect(options({ MINIO_CONFIG_ENV_FILE: "/e" }, { "/e": text })).toMatchObject(expected);
+  });
+
+  test.each([
     "MINIO_KMS_MASTER_KEY",
     "MINIO_KMS_SERVER",
-    "MINIO_TLS_CERT",
-    "MINIO_SSL",
-    "MINIO_CERT_PASSWORD",
+    "MINIO_KMS_VAULT_APPROLE_ID",
     "MINIO_IDENTITY_PLUGIN_URL",
     "MINIO_IDENTITY_OPENID_CLIENT_SECRET_FILE",
     "MINIO_POLICY_PLUGIN_URL",
-    "MINIO_LDAP_SERVER",
+    "MINIO_POLICY_OPA_URL",
+    "MINIO_ETCD_ENDPOINTS",
     "MINIO_CONFIG",
-  ])("the server does not start with %s, an unknown setting that protects something", (name) => {
+  ])("the server does not start with %s, a protection that it lacks", (name) => {
     const said = refusal({ [name]: "a-value", MINIO_ROOT_USER: "anna", MINIO_ROOT_PASSWORD: "anna-secret" });
     expect(said).toStartWith(name);
     expect(said).not.toContain("a-value");

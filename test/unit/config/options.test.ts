@@ -74,7 +74,6 @@ describe("commands", () => {
 
   test.each([
     [["server"], { MINIO_VOLUMES: '"/data{1...4}"' }],
-    [["server", "/data"], { MINIO_OPTS: "'--console-address :9001'" }],
     [["server", '"/data', '/more"'], {}],
     [["plan", "“/data”"], {}],
   ])("quotes that are part of a name are refused, not made into folders: %j %j", (argv, env) => {
@@ -173,6 +172,7 @@ describe("values", () => {
       configDir: null,
       certPassword: null,
       initialBuckets: [],
+      initProgram: null,
       json: false,
       quiet: false,
       debug: false,
@@ -263,6 +263,7 @@ describe("values", () => {
       dryRun: false,
       rootIsDefault: true,
       ignoredEnvironment: [],
+      invalidEnvironment: [],
       ignoredFlags: [],
       givenFlags: new Map(),
       identityEnvironment: new Map(),
@@ -322,8 +323,34 @@ describe("values", () => {
     ["1m30s", 90_000],
     ["500ms", 500],
     ["1h", 3_600_000],
+    ["1.5h", 5_400_000],
+    ["720h", 2_592_000_000],
+    ["1500us", 2],
   ])("the duration %s", (text, ms) => {
-    expect(serverOptions(["--shutdown-timeout", text]).drainTimeoutMs).toBe(ms);
+    expect(serverOptions([], { MINIO_API_STALE_UPLOADS_EXPIRY: text }).staleUploadMs).toBe(ms);
+  });
+
+  test("a timeout fits a timer, and 0 ends neither connections nor uploads at once", () => {
+    const env = { MINIO_IDLE_TIMEOUT: "0", MINIO_SHUTDOWN_TIMEOUT: "720h", MINIO_API_STALE_UPLOADS_EXPIRY: "0s" };
+    const day = 86_400_000;
+    expect(serverOptions([], env)).toMatchObject({ idleMs: 4 * day, drainTimeoutMs: 4 * day, staleUploadMs: day });
+  });
+
+  test("a value that MinIO passes over is named, and refused only under sherd's names", () => {
+    const options = serverOptions([], { MINIO_SCANNER_SPEED: "off", MINIO_DOMAIN: "s3.example.org,http://minio:9000" });
+    expect(options).toMatchObject({ scanSpeed: "default", domains: ["s3.example.org"] });
+    expect(options.invalidEnvironment).toEqual(["MINIO_DOMAIN", "MINIO_SCANNER_SPEED"]);
+    expect(refusal(["server", "./d1"], { SHERD_SCANNER_SPEED: "off" })).toContain("expected fastest");
+    expect(refusal(["server", "--scanner-speed=off", "./d1"])).toContain("expected fastest");
+  });
+
+  test("an application's variable sets no option that MinIO lacks", () => {
+    const env = { MINIO_ACCEPT_LOSS: "on", MINIO_CERTS_DIR: "./certs", MINIO_DEBUG: "verbose" };
+    expect(serverOptions([], env)).toMatchObject({
+      acceptLoss: false,
+      certsDir: null,
+      ignoredEnvironment: Object.keys(env),
+    });
   });
 
   test.each([
@@ -371,8 +398,8 @@ describe("refusals", () => {
   });
 
   test("an unknown MINIO_ variable is reported as having no effect", () => {
-    const options = serverOptions([], { MINIO_ETCD_ENDPOINTS: "e", MINIO_NOTIFY_NSQ_ENABLE_T1: "on", HOME: "/" });
-    expect(options.ignoredEnvironment).toEqual(["MINIO_ETCD_ENDPOINTS", "MINIO_NOTIFY_NSQ_ENABLE_T1"]);
+    const options = serverOptions([], { MINIO_API_LIST_QUORUM: "e", MINIO_NOTIFY_NSQ_ENABLE_T1: "on", HOME: "/" });
+    expect(options.ignoredEnvironment).toEqual(["MINIO_API_LIST_QUORUM", "MINIO_NOTIFY_NSQ_ENABLE_T1"]);
   });
 
   test("variables that Kubernetes sets for a service named sherd are ignored", () => {

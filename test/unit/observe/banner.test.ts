@@ -25,7 +25,7 @@ test("a cluster in use gets facts and no advice", () => {
     "Parity:      EC:4, each object has 12 or 4 data and 4 parity shards",
     "Space:       200 GiB usable, 150 GiB of it free",
     "Console:     http://127.0.0.1:9001",
-    "S3:          http://127.0.0.1:9000",
+    "S3 API:      http://127.0.0.1:9000",
     "Access key:  keeper",
     "Secret key:  (as given)",
     "",

@@ -70,7 +70,7 @@ function settingsPage(): string {
     "The order of precedence is: flag, `SHERD_` variable, the same name with `MINIO_`, default. An empty",
     "variable counts as unset. An unknown flag or `SHERD_` variable aborts startup and suggests the closest match.",
     "",
-    "Durations are `90s`, `5m`, `1h30m`; sizes are `64KiB`, `1GiB`; switches are `on` and `off`.",
+    "Durations are `90s`, `1.5h`, `1h30m`; sizes are `64KiB`, `1GiB`; switches are `on` and `off`.",
     "",
     "| variable | flag | default | |",
     "|---|---|---|---|",
