@@ -1,4 +1,4 @@
-# One server with four drives. SHERD_ROOT_USER and SHERD_ROOT_PASSWORD come from the environment, or from a file .env beside this one.
+# One server with four drives. The variables come from the environment, or from a file .env beside this one. Needs Compose 2.23.1.
 # On a real server each drive is a separate disk. Replace the volume with its path: /mnt/drive1:/data1
 services:
   sherd:
@@ -7,7 +7,10 @@ services:
     environment:
       SHERD_ROOT_USER: ${SHERD_ROOT_USER:?the name of the administrator}
       SHERD_ROOT_PASSWORD: ${SHERD_ROOT_PASSWORD:?at least 8 characters}
-      SHERD_BUCKETS: first
+      APP_SECRET: ${APP_SECRET:?the secret key of the user app, at least 8 characters}
+    configs:
+      - source: set-up
+        target: /docker-entrypoint-initdb.d/set-up.sh
     ports:
       - "9000:9000"
       - "9001:9001" # the web console
@@ -23,6 +26,18 @@ services:
       retries: 5
     stop_grace_period: 60s
     restart: unless-stopped
+configs:
+  set-up: # runs at every start
+    content: |
+      mc mb --ignore-existing local/uploads
+      mc ilm rule import local/uploads <<'END'
+      {"Rules": [{"ID": "tmp", "Status": "Enabled", "Filter": {"Prefix": "tmp/"}, "Expiration": {"Days": 7}}]}
+      END
+      mc admin policy create local uploads - <<'END'
+      {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:*", "Resource": "arn:aws:s3:::uploads/*"}]}
+      END
+      mc admin user add local app "$$APP_SECRET"
+      mc admin policy attach local uploads --user app
 volumes:
   drive1:
   drive2:

@@ -72,14 +72,18 @@ echo 'hosts: files dns' > "$base/etc/nsswitch.conf"
 # The client keeps its aliases in /tmp/.mc, as in MinIO's image. Files for the image of MinIO's client mount them here.
 ln -s ../tmp/.mc "$base/root/.mc"
 
-# --- The program, with the names that it has in MinIO's image.
+# --- The program, with the names that it has in the images of MinIO and Silo.
 app=$work/app
-mkdir -p "$app/data" "$app/opt/bin" "$app/usr/bin" "$app/usr/share/doc/sherd"
+mkdir -p "$app/data" "$app/opt/bin" "$app/usr/bin" "$app/usr/local/bin" "$app/usr/share/doc/sherd"
 cp "dist/sherd-linux-$arch" "$app/usr/bin/sherd"
 ln -s sherd "$app/usr/bin/minio"
 ln -s sherd "$app/usr/bin/mc"
+ln -s sherd "$app/usr/bin/mcli"
+cp "$here/mc.sh" "$app/usr/local/bin/mc"
+ln -s mc "$app/usr/local/bin/mcli"
+cp "$here/silo.sh" "$app/usr/bin/silo"
 ln -s /usr/bin/sherd "$app/opt/bin/minio"
-cp "$here/docker-entrypoint.sh" "$here/docker-healthcheck.sh" "$app/usr/bin/"
+cp "$here/docker-entrypoint.sh" "$here/docker-healthcheck.sh" "$here/docker-initdb.sh" "$app/usr/bin/"
 cp LICENSE "$app/usr/share/doc/sherd/"
 bun packaging/contents.ts licences > "$app/usr/share/doc/sherd/licences"
 bun packaging/contents.ts spdx "$arch" "$controls" > "${out%.tar}.spdx.json"
@@ -114,6 +118,7 @@ cat > "$work/config" <<JSON
 {"architecture":"$arch","os":"linux","created":"$created",
 "config":{"Env":["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
 "SSL_CERT_FILE=/etc/ssl/certs/ca-certificates.crt","MC_CONFIG_DIR=/tmp/.mc","MINIO_CONFIG_ENV_FILE=config.env",
+"SHERD_INIT_PROGRAM=/usr/bin/docker-initdb.sh",
 "MINIO_ROOT_USER_FILE=access_key","MINIO_ROOT_PASSWORD_FILE=secret_key",
 "MINIO_ACCESS_KEY_FILE=access_key","MINIO_SECRET_KEY_FILE=secret_key","MINIO_KMS_SECRET_KEY_FILE=kms_master_key"],
 "Entrypoint":["/usr/bin/docker-entrypoint.sh"],"Cmd":["server","/data"],"Volumes":{"/data":{}},

@@ -8,11 +8,11 @@
 # user cannot forge, and startup fails if the evidence is ambiguous.
 trap 'exit 143' TERM # the first process of a container ignores signals that it does not handle
 shopt -s nullglob dotglob globstar
-case ${1:-} in minio | sherd) shift ;; esac
+case ${1:-} in minio | sherd | silo) shift ;; esac
 
 # The paths in a command of the client are no drives.
 case ${1:-} in
-  mc | /usr/bin/mc) exec "$@" ;;
+  mc | mcli | /usr/bin/mc | /usr/bin/mcli) exec "$@" ;;
   client) exec /usr/bin/sherd "$@" ;;
 esac
 
@@ -30,12 +30,13 @@ if [ "$*" = "server /data" ]; then
   esac
   if [ ${#named[@]} != 0 ]; then
     set -- server --address ":${MINIO_API_PORT_NUMBER:-9000}" "${named[@]}"
-    [ "${MINIO_SCHEME:-http}" = http ] || set -- "$@" --certs-dir /certs
+    [ "${MINIO_SCHEME:-http}" = http ] || set -- "$@" --certs-dir "${MINIO_CERTS_DIR:-/certs}"
   fi
 fi
 
 drives=() missing=()
 certificates=~/.minio/certs
+[ -e "$certificates/public.crt" ] || [ ! -d ~/.silo/certs ] || certificates=~/.silo/certs
 
 # Finds the folders of drives in arguments, also those of this node in http://node{1...4}/data{1...2}.
 find_drives() {

@@ -1,9 +1,11 @@
 #!/bin/sh
-# The image's own health check. It finds the server on any port, with or without TLS.
+# The image's own health check. It finds the server on any port, with or without TLS, and fails until the scripts in
+# /docker-entrypoint-initdb.d have ended.
 #   --if-server    succeeds if no process has the argument `server`, as in a container that runs only the client
 if [ "${1:-}" = --if-server ]; then
   cat /proc/[0-9]*/cmdline 2> /dev/null | tr '\0' '\n' | grep -q '^server$' || exit 0
 fi
+/usr/bin/docker-initdb.sh --ended || exit 1
 
 port=${SHERD_ADDRESS:-${MINIO_ADDRESS:-:${MINIO_API_PORT_NUMBER:-9000}}}
 # An address in the arguments of the server counts more.

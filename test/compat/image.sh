@@ -139,7 +139,10 @@ check "... by root" served_by root 0
 check "... with its buckets" has_private_bucket root plain
 check "... until it is stopped" ends_well root
 
+. test/compat/set-ups.sh
+short_set_ups
 if [ "${SHORT:-0}" = 1 ]; then finish; exit; fi
+long_set_ups
 
 check "every tool in the image is one of busybox" run tools --entrypoint /bin/bash -- -ec \
   'for tool in /usr/bin/*; do [ ! "$tool" -ef /usr/bin/busybox ] || [ ! -L "$tool" ] || busybox --list | grep -x "${tool##*/}"; done'

@@ -54,7 +54,7 @@ const bundle = {
   },
   mounts: [
     { source: "proc", destination: "/proc", type: "proc" },
-    ...["/dev", ...flags.tmpfs].map((destination) => ({ source: "tmpfs", destination, type: "tmpfs" })),
+    ...["/dev", "/dev/shm", ...flags.tmpfs].map((destination) => ({ source: "tmpfs", destination, type: "tmpfs" })),
     ...flags.volume.map(mountOfVolume),
   ],
   linux: { namespaces: ["pid", "mount", "ipc", "uts"].map((type) => ({ type })) },
