@@ -11,6 +11,7 @@ root=$(cd "$here/../.." && pwd)
 export SHERD_COMPAT_DIR
 
 SUITES=${*:-executable aws boto3 aws-sdk minio-js minio-go rclone s3cmd restic mc pages takeover s3-tests}
+[ $# != 0 ] || [ "${SHORT:-0}" = 1 ] || SUITES="$SUITES arrow"
 scratch=$(mktemp -d "${TMPDIR:-/tmp}/sherd-compat.XXXXXX")
 sums=$scratch/sums
 trap 'stop_server; rm -rf "$scratch"' EXIT
@@ -26,7 +27,7 @@ command_of() {
     aws-sdk) echo "$node $here/clients/aws-sdk.mjs" ;;
     minio-js) echo "$node $here/clients/minio-js.mjs" ;;
     s3-tests) echo "sh $here/s3-tests/run.sh" ;;
-    pages | takeover | executable | entrypoint | image | libc | chart | kubernetes) echo "sh $here/$1.sh" ;;
+    arrow | pages | takeover | executable | entrypoint | image | libc | chart | kubernetes) echo "sh $here/$1.sh" ;;
     deb | rpm) echo "sh $here/service.sh $1" ;;
     aws | minio-go | rclone | s3cmd | restic | mc) echo "sh $here/clients/$1.sh" ;;
     *) echo "sh -c false" ;;
@@ -50,7 +51,7 @@ run_suite() {
 }
 
 needs_server() {
-  case $1 in pages | takeover | executable | s3-tests | entrypoint | image | libc | deb | rpm | chart | kubernetes) return 1 ;; esac
+  case $1 in arrow | pages | takeover | executable | s3-tests | entrypoint | image | libc | deb | rpm | chart | kubernetes) return 1 ;; esac
 }
 
 has_clients() {
