@@ -114,3 +114,18 @@ test("the canned policies and the actions of all admin operations are known", ()
   for (const document of [...CANNED_POLICIES.values(), policyOf({ Effect: "Allow", Action })])
     expect(() => policyDocument(JSON.stringify(document))).not.toThrow();
 });
+
+// This one is last, because it changes the server's rule.
+test("by MinIO's rule, an Allow that names GetObjectVersion also reads the latest version", async () => {
+  await s3.restart(undefined, { SHERD_VERSION_ACTIONS: "either" });
+  await s3.call("PUT", "/bucket/latest", { body: "content" });
+  const statusWith = async (statement: object): Promise<number> => {
+    const user = await userWith({ Effect: "Allow", Resource: BUCKETS, ...statement });
+    return (await user.s3("GET", "/bucket/latest")).status;
+  };
+
+  const ofOneVersion = { StringEquals: { "s3:versionid": "null" } };
+  expect(await statusWith({ Action: "s3:GetObjectVersion" })).toBe(200);
+  expect(await statusWith({ Action: "s3:GetObjectVersion", Condition: ofOneVersion })).toBe(403);
+  expect(await statusWith({ NotAction: "s3:GetObject" })).toBe(403);
+});

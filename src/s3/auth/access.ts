@@ -212,7 +212,16 @@ export class Access {
     const verdicts = actions.map((action) => this.verdictOn(action, wanted, subject));
     if (verdicts.includes("deny")) return "deny";
     if (verdicts.includes("allow") || wanted.unlessDenied === true) return "allow";
+    if (isPlainRead && this.readsByVersionAction(wanted, subject)) return "allow";
     return wanted.isForOwner === true && !this.isOwnersWithLists(subject) ? "allow" : "none";
+  }
+
+  /**
+   * On MinIO an Allow of GetObjectVersion also covers the latest version. The action must be
+   * spelled out, or `NotAction: s3:GetObject` would allow what it leaves out.
+   */
+  private readsByVersionAction(wanted: WantedAccess, subject: Subject): boolean {
+    return this.verdictOn("s3:GetObjectVersion", { ...wanted, needsName: true }, subject) === "allow";
   }
 
   /**
