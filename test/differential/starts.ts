@@ -91,6 +91,8 @@ export async function failedStarts(minio: string, chance: Chance): Promise<strin
     if (ofMinio !== null) lines.push(`MinIO does not start, so the table of values is wrong: ${ofMinio}`);
     else if (ofSherd !== null) lines.push(`sherd does not start where MinIO does: ${ofSherd}`);
   }
+
+  console.log(`both servers started with ${ROUNDS - lines.length} of ${ROUNDS} generated environments`);
   return lines;
 }
 
