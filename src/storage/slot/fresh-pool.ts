@@ -50,8 +50,9 @@ export async function whyNotMounted(
   poolSize: number,
   notes?: MountNotes,
 ): Promise<string | null> {
-  // A store of one drive is often a folder that a script has just made, so only a known mount point speaks against it.
-  const suspicion = poolSize === 1 ? null : await whyOnRoot(roots);
+  // A store of one drive is often a folder that a script has just made.
+  const existing = poolSize === 1 ? null : await whyOnRoot(roots);
+  const suspicion = existing ?? whyBelowEmpty(roots);
   if (suspicion !== null) return suspicion;
 
   for (const root of roots) {
@@ -78,7 +79,11 @@ async function whyOnRoot(roots: readonly Root[]): Promise<string | null> {
     const explanation = `on the root file system and not formatted: ${which}. Are these drives mounted? Nothing was written`;
     return `${explanation}. Mount them and start again. ${WHAT_TO_DO}, or name directories that do not exist yet, which will be created`;
   }
+  return null;
+}
 
+/** Why the empty folders above drives that do not exist yet look like mount points; null = they do not. */
+function whyBelowEmpty(roots: readonly Root[]): string | null {
   // For example `/mnt/disk1/data`, each in its own empty directory. New sibling directories are taken to be a test
   // setup, unless they are where disks are mounted.
   const below = roots.filter(({ mount }) => mount === "below empty folder");

@@ -213,7 +213,6 @@ test.each([
   ["/srv/listed-not/store", null],
   ["/srv/trial/store", null],
   ["/mnt/data", null],
-  ["/mnt/data/store", null],
   ["/tmp/tmp.x1", null],
 ])("the only drive %s lacks the mount point %p, whichever of its folders exist", async (path, point) => {
   for (let existing = path; existing !== "/"; existing = parentOf(existing)) {
@@ -229,9 +228,10 @@ test.each([
   ["/srv/listed", "NotMounted"],
   ["/srv/trial", ""],
   ["/mnt", ""],
-])("several drives below the empty folder %s get the refusal %p", async (above, code) => {
-  const paths = [`${above}/d1`, `${above}/d2`];
-  expect((await open(await machineWith(above), { paths })).refused).toBe(code);
+])("one drive or several below the empty folder %s get the refusal %p", async (above, code) => {
+  for (const paths of [[`${above}/store`], [`${above}/d1`, `${above}/d2`]]) {
+    expect((await open(await machineWith(above), { paths })).refused).toBe(code);
+  }
 });
 
 test("an unreadable drive is left out with a message", async () => {
