@@ -114,7 +114,7 @@ export class PinnedVersion implements VersionReader {
  * mixes inline shards with shard files if necessary.
  */
 async function openMixed(set: ErasureSet, reading: KeyReading, merged: MergedVersion): Promise<OpenedData | null> {
-  const all = reading.partial ? await readKeyWaitingForAll(set, reading.key) : reading;
+  const all = isIncomplete(reading) ? await readKeyWaitingForAll(set, reading.key) : reading;
   const again = findVersion(combine([set], [all]), merged.header.versionId)?.merged;
   if (again?.header.writeStamp !== merged.header.writeStamp) return null;
 
