@@ -163,7 +163,7 @@ export class DriveFiles {
   /** Like `copyMetaNow`, and waits for the disk. */
   async copyMeta(key: ObjectPath, into: Uint8Array): Promise<DriveOutcome<number>> {
     const path = `${this.objectDirectory(key)}/xl.meta`;
-    const { error, results } = await this.disk.run([step.readFile(path, into)], true);
+    const { error, results } = await this.disk.run([step.readFile(path, into)]);
     if (error === 0) return good(results[0] ?? -1);
     return NOTHING_TO_COPY.includes(error) ? good(-1) : bad(this.error(`read ${path}`, error));
   }
@@ -190,7 +190,8 @@ export class DriveFiles {
     // "Absent" counts only if the drive is there before and after. One task checks all of it.
     const isThere = step.stat(this.system);
     const steps = [isThere, step.readFile(path, buffer, Ignore.enoent), isThere];
-    const { error, failedStep, results } = await this.disk.run(steps, true);
+    // Not light: the cache has declined. Light tasks share a thread, so the drives would seek one after the other.
+    const { error, failedStep, results } = await this.disk.run(steps);
 
     const size = results[1] ?? 0;
     const isRead = size >= 0 && (error === 0 || failedStep === 2);
