@@ -13,6 +13,8 @@ const LEAST = { node: 256 * MIB, drives: 4, furtherDrive: 8 * MIB, cluster: 128 
 /** Memory per key and drive while the key is in the commit log, including garbage collector headroom. */
 const KEY_BYTES = 2048;
 const KEYS_MIN = 1024;
+/** As much memory as the log has bytes by default. Those alone would admit several times as many tiny keys. */
+const KEYS_MAX = 65_536;
 /** What a busy process takes without any of the budgets. */
 const BASE_BYTES = 128 * MIB;
 
@@ -97,7 +99,7 @@ export function memoryBudget(limitBytes = Number.POSITIVE_INFINITY): MemoryBudge
 
 /** The keys that the commit log of one drive may hold in memory. */
 export function loggedKeysOfDrive({ loggedKeys }: MemoryBudget, drives: number): number {
-  return Math.max(KEYS_MIN, Math.floor(loggedKeys / drives));
+  return Math.min(Math.max(KEYS_MIN, Math.floor(loggedKeys / drives)), KEYS_MAX);
 }
 
 /** The bytes of large xl.meta that one drive may keep in memory. */

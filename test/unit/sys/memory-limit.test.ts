@@ -33,7 +33,7 @@ test("budgets are shares of the limit, up to their size without one", () => {
     16, 192, 192,
   ]);
   expect(loggedKeysOfDrive(memoryBudget(256 * MIB), 4)).toBe(4096);
-  expect(loggedKeysOfDrive(memoryBudget(), 4)).toBe(Number.POSITIVE_INFINITY);
+  expect(loggedKeysOfDrive(memoryBudget(), 4)).toBe(65_536);
 });
 
 test("reads from tiers and the caches of large xl.meta shrink with the limit", () => {
