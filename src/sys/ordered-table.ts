@@ -1,7 +1,7 @@
 /**
  * OrderedTable: a file with rows of text in groups, ordered by the UTF-8 bytes of their keys, with sums per group. It
- * is meant for caches: a crash of the machine can lose the last batches, but never a part of one. Reads run on the
- * JavaScript thread and must be short. Writes are atomic batches and run elsewhere. `sqlite-tables.ts` implements it
+ * is meant for caches: a crash of the machine can lose the last batches, but never a part of what one has written. Reads run on the
+ * JavaScript thread and must be short. Writes are transactions and run elsewhere. `sqlite-tables.ts` implements it
  * with SQLite, the simulator in memory.
  */
 import { OperatingError } from "../core/errors.ts";
@@ -53,6 +53,15 @@ export interface TableBatch {
   readonly changes: readonly TableChange[];
   /** Texts by name, stored with the changes. */
   readonly notes: Readonly<Record<string, string>>;
+  /** After this many milliseconds, the rest of the batch is left out. Default: all of it is written. */
+  readonly forMs?: number;
+}
+
+/** How much of a batch was written: first the drops, then the changes in order, and with the last of them the notes. */
+export interface Written {
+  /** False: the dropped groups still have rows, and nothing else was written. */
+  readonly hasDropped: boolean;
+  readonly changes: number;
 }
 
 export interface TableRange {
@@ -81,11 +90,11 @@ export interface OrderedTable {
   /** Returns the rows of a secondary group after the key `after`, in order. */
   secondaryRange(group: string, after: string, limit: number): readonly Omit<SecondaryRow, "group">[];
   notes(): ReadonlyMap<string, string>;
-  /** Applies a batch. Batches take effect in the order of the calls. */
-  write(batch: TableBatch): Promise<void>;
+  /** Applies a batch, or at least a beginning of it. Batches take effect in the order of the calls. */
+  write(batch: TableBatch): Promise<Written>;
   /** Resolves when all earlier batches are durable. */
   sync(): Promise<void>;
-  /** Reads the whole file. Returns false if it is damaged. */
+  /** Returns false if the file is damaged. A file that is too large to be read in a few seconds is not checked. */
   check(): Promise<boolean>;
   close(): Promise<void>;
 }

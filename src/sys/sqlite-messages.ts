@@ -4,6 +4,7 @@
  */
 import { constants, Database } from "bun:sqlite";
 import { pathToFileURL } from "node:url";
+import type { Written } from "./ordered-table.ts";
 
 export type WriterCommand =
   | { readonly op: "open"; readonly path: string; readonly fresh: boolean }
@@ -25,8 +26,8 @@ export interface WriterRequest {
 
 export interface Reply {
   readonly id: number;
-  /** "opened", "absent" or "damaged" for open; "fine" or "damaged" for check; "done" for the rest. */
-  readonly result: "opened" | "absent" | "damaged" | "fine" | "done" | "failed";
+  /** Written for write; "opened" or "absent" for open; "fine" for check; "done" for the rest; or a failure. */
+  readonly result: Written | "opened" | "absent" | "damaged" | "fine" | "done" | "failed";
   readonly message: string;
 }
 

@@ -15,6 +15,7 @@ import {
   type TableRange,
   type TableRow,
   type Tables,
+  type Written,
 } from "./ordered-table.ts";
 import {
   isCorruption,
@@ -257,8 +258,10 @@ class SqliteTable implements OrderedTable {
     });
   }
 
-  async write(batch: TableBatch): Promise<void> {
-    this.requireDone(await this.writer.send({ op: "write", batch: JSON.stringify(batch) }));
+  async write(batch: TableBatch): Promise<Written> {
+    const { result, message } = await this.writer.send({ op: "write", batch: JSON.stringify(batch) });
+    if (typeof result === "string") throw new TableError("Damaged", `${this.path}: ${message}`);
+    return result;
   }
 
   async sync(): Promise<void> {

@@ -1,10 +1,12 @@
 /**
  * The worker that writes a table of `sqlite-tables.ts`, so that the JavaScript thread does not wait for transactions.
  * It is an entry point of its own and imports only the messages.
+ *
+ * Writes and cold reads of the table wait for whatever runs here. So no request may take longer as the table grows.
  */
 import type { Database, Statement } from "bun:sqlite";
 import { existsSync, readSync, rmSync } from "node:fs";
-import type { SecondaryRow, TableBatch, TableChange } from "./ordered-table.ts";
+import type { SecondaryRow, TableBatch, TableChange, Written } from "./ordered-table.ts";
 import {
   isCorruption,
   LAYOUT,
@@ -15,6 +17,11 @@ import {
   type WriterCommand,
   type WriterRequest,
 } from "./sqlite-messages.ts";
+
+/** Rows of a dropped group that one statement deletes. */
+const DROPPED_AT_ONCE = 64;
+/** A hard disk reads this many scattered pages in a few seconds. */
+const CHECKED_PAGES_MAX = 512;
 
 type RowValues = [string, string, string, string, string, string | null, string | null];
 
@@ -39,12 +46,6 @@ class SecondaryIndex {
     for (const row of fresh.values()) {
       const insert = this.db.query("insert into secondary_rows values (?1, ?2, ?3) on conflict do nothing");
       this.count(row, insert.run(row.group, row.key, row.amount).changes);
-    }
-  }
-
-  dropBelow(group: string): void {
-    for (const table of ["secondary_rows", "secondary_sums"]) {
-      this.db.run(`delete from ${table} where grp >= ? and grp < ?`, [`${group}/`, `${group}0`]);
     }
   }
 
@@ -104,26 +105,51 @@ class Writer {
     this.db.close();
   }
 
-  write(batch: TableBatch): void {
-    const index = new SecondaryIndex(this.db);
+  write(batch: TableBatch): Written {
+    const untilMs = performance.now() + (batch.forMs ?? Number.POSITIVE_INFINITY);
     for (const group of batch.dropped) {
-      this.db.run("delete from rows where grp = ?", [group]);
-      this.db.run("delete from sums where grp = ?", [group]);
-      index.dropBelow(group);
+      while (this.dropSome(group)) {
+        if (performance.now() >= untilMs) return { hasDropped: false, changes: 0 };
+      }
     }
 
+    const index = new SecondaryIndex(this.db);
     const sums = new Map<string, Map<number, number>>();
+    let changes = 0;
     for (const change of batch.changes) {
       const sum = sums.get(change.group) ?? new Map<number, number>();
       sums.set(change.group, sum);
       this.apply(change, sum, index);
+
+      changes++;
+      if (performance.now() >= untilMs) break;
     }
 
     index.writeSums();
     for (const [group, sum] of sums) {
       for (const [id, amount] of sum) if (amount !== 0) this.add.run(group, id, amount);
     }
-    for (const [name, value] of Object.entries(batch.notes)) this.note.run(name, value);
+
+    if (changes === batch.changes.length) {
+      for (const [name, value] of Object.entries(batch.notes)) this.note.run(name, value);
+    }
+    return { hasDropped: true, changes };
+  }
+
+  /** Deletes a few rows of a group, or its sums if no row is left. Returns whether there is more to delete. */
+  private dropSome(group: string): boolean {
+    const below = "grp >= ?1 || '/' and grp < ?1 || '0'";
+    for (const [table, where] of [
+      ["rows", "grp = ?1"],
+      ["secondary_rows", below],
+    ]) {
+      const some = `select grp, key from ${table} where ${where} limit ${DROPPED_AT_ONCE}`;
+      if (this.db.query(`delete from ${table} where (grp, key) in (${some})`).run(group).changes > 0) return true;
+    }
+
+    this.db.run("delete from sums where grp = ?1", [group]);
+    this.db.run(`delete from secondary_sums where ${below}`, [group]);
+    return false;
   }
 
   /** Writes one row, and adds the change of its counts to `sum`. */
@@ -214,14 +240,19 @@ function server(): (request: WriterCommand) => Reply["result"] {
     const { db } = table;
 
     if (request.op === "check") {
+      const { page_count: pages } = db.query("pragma page_count").get() as { page_count: number };
+      if (pages > CHECKED_PAGES_MAX) return "fine";
+
       const { quick_check: verdict } = db.query("pragma quick_check(1)").get() as { quick_check: string };
       return verdict === "ok" ? "fine" : "damaged";
     }
 
     if (request.op === "write") {
       const writeAtomically = db.transaction((batch: TableBatch) => table.write(batch));
-      writeAtomically(JSON.parse(request.batch));
-    } else if (request.op === "sync") {
+      return writeAtomically(JSON.parse(request.batch));
+    }
+
+    if (request.op === "sync") {
       db.run("pragma wal_checkpoint(truncate)");
     } else {
       writer = null;

@@ -5,6 +5,7 @@
  */
 import { compareKeys } from "../../src/core/key-order.ts";
 import { SortedMap } from "../../src/core/sorted-map.ts";
+import type { Clock } from "../../src/sys/clock.ts";
 import {
   type OrderedTable,
   type SecondaryGroup,
@@ -15,6 +16,7 @@ import {
   type TableRange,
   type TableRow,
   type Tables,
+  type Written,
 } from "../../src/sys/ordered-table.ts";
 import type { Rng } from "../../src/sys/rng.ts";
 
@@ -41,6 +43,8 @@ export class MemoryTables implements Tables {
   reads = 0;
   /** Reads of tables below these paths wait for it. */
   readonly hanging = new Map<string, Promise<void>>();
+  /** Set: the tables are on healthy disks and not in the cache, so that each row that is written takes a seek. */
+  cold: { readonly clock: Clock; readonly seekMs: number } | null = null;
   private readonly files = new Map<string, Content>();
   /** Paths that report "damaged" from now on. */
   readonly damaged = new Set<string>();
@@ -183,10 +187,15 @@ class MemoryTable implements OrderedTable {
     return this.content.notes;
   }
 
-  async write(batch: TableBatch): Promise<void> {
-    await Promise.resolve();
+  async write(batch: TableBatch): Promise<Written> {
+    const { cold } = this.tables;
+    const fitting = cold === null ? Infinity : Math.ceil((batch.forMs ?? Infinity) / cold.seekMs);
+    const changes = batch.changes.slice(0, fitting);
+    await cold?.clock.sleep(changes.length * cold.seekMs);
+
     this.demand();
-    this.take(batch);
+    this.take(changes.length === batch.changes.length ? batch : { ...batch, changes, notes: {} });
+    return { hasDropped: true, changes: changes.length };
   }
 
   take(batch: TableBatch): void {

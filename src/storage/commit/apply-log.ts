@@ -49,8 +49,9 @@ const KEYS_PER_TASK = 24;
 const RELOCATED_MAX = 0.5;
 /** Approximate size of a record without its images. */
 const RECORD_BYTES = 256;
-/** How long a checkpoint waits for the CommitSink. */
-const SINK_TIMEOUT_MS = 10_000;
+/** How long a checkpoint waits for a CommitSink that writes nothing. */
+const SINK_SILENT_MS = 30_000;
+const SINK_POLL_MS = 2_000;
 /** A write that stays in doubt for longer has lost its writer. */
 const SETTLE_TIMEOUT_MS = 5_000;
 /** Stuck keys whose records are rewritten together, so that they share their syncs. */
@@ -536,15 +537,23 @@ export class ApplyLog {
   }
 
   /**
-   * Waits until the CommitSink has persisted everything up to the sequence. On timeout the sink is abandoned, because
-   * it must not block freeing the log.
+   * Waits until the CommitSink has persisted everything up to the sequence. A sink that makes no progress is abandoned,
+   * because it must not block freeing the log.
    */
   private async waitForSink(sequence: number): Promise<void> {
-    const { changes, clock } = this.parts;
+    const { changes, clock, files } = this.parts;
     if (changes === null) return;
 
-    const kept = await withTimeout(clock, SINK_TIMEOUT_MS, changes.keep(sequence));
-    if (kept === null) changes.giveUp("it is too far behind the commit log");
+    const keeping = changes.keep(sequence);
+    for (let silentMs = 0; silentMs < SINK_SILENT_MS; ) {
+      const before = changes.progress;
+      if ((await withTimeout(clock, SINK_POLL_MS, keeping)) !== null) return;
+
+      silentMs = changes.progress === before ? silentMs + SINK_POLL_MS : 0;
+      // A shutdown waits only for a drive that completes tasks (`whileResponsive`), and the sink's writes are none.
+      if (silentMs === 0) await files.missing();
+    }
+    changes.giveUp(`it has written nothing for ${SINK_SILENT_MS / 1000} seconds`);
   }
 
   /** True if old records that cannot be applied hold space that is needed. */

@@ -16,13 +16,17 @@ export interface CommitSink {
   changed(sequence: number, key: ObjectPath, meta: FoundMeta, stamp: Stamp): void;
   /** The bucket is removed, with all its keys. */
   dropped(sequence: number, bucket: string): void;
-  /** Resolves when the sink has caught up; null = it is not behind. */
+  /** True if a change must wait for `backpressure`. */
+  readonly isBehind: boolean;
+  /** Resolves when the sink has room for the caller's change; null = it is not behind. */
   backpressure(): Promise<void> | null;
   /**
    * Everything up to `sequence` has been delivered and will not be replayed. Resolves when the sink has written it; the
    * next syncfs makes that durable. A sink that cannot write discards its data.
    */
   keep(sequence: number): Promise<void>;
-  /** The sink is too slow or has missed changes. Its data must no longer be used. */
+  /** Changes whenever the sink has written something. */
+  readonly progress: number;
+  /** The sink makes no progress or has missed changes. Its data must no longer be used. */
   giveUp(why: string): void;
 }

@@ -158,6 +158,10 @@ export class DriveIndex implements CommitSink {
     return this.lastSequence;
   }
 
+  get progress(): number {
+    return this.index?.batches ?? 0;
+  }
+
   async keep(sequence: number): Promise<void> {
     this.lastSequence = Math.max(this.lastSequence, sequence);
     const { index } = this;
@@ -192,11 +196,15 @@ export class DriveIndex implements CommitSink {
     this.index?.note([], BigInt(sequence));
   }
 
+  get isBehind(): boolean {
+    return this.index?.isBehind === true;
+  }
+
   backpressure(): Promise<void> | null {
     return this.index?.backpressure() ?? null;
   }
 
-  // ---- queries; null = no complete index
+  // ---- queries; null = no complete index, or one that is too far behind
 
   /** `doubts`: returns the keys in doubt at the moment of the page. */
   list(request: IndexListRequest, doubts: () => readonly string[]): Promise<IndexPage | null> {
@@ -270,12 +278,19 @@ export class DriveIndex implements CommitSink {
     }
   }
 
-  /** Reads the whole index file. Returns false if it is corrupt; it is then rebuilt. */
+  /** See `KeyIndex.check`. Returns false if the index is corrupt; it is then rebuilt. */
   async check(): Promise<boolean> {
     const { index } = this;
-    if (!this.isComplete || index === null || (await index.check())) return true;
-    if (this.index === index) this.lose(new TableError("Damaged", "its file is corrupt"));
-    return false;
+    if (!this.isComplete || index === null) return true;
+
+    try {
+      if (await index.check()) return true;
+      throw new TableError("Damaged", "its file is corrupt");
+    } catch (error) {
+      if (error instanceof TableError && this.index !== index) return true; // it was closed meanwhile
+      this.lose(error);
+      return false;
+    }
   }
 
   // ---- lifecycle
@@ -346,6 +361,7 @@ export class DriveIndex implements CommitSink {
   private lose(error: unknown): void {
     this.unusable(error);
     if (this.index === null) return;
+    this.index.admit();
     this.lost = this.index;
     this.index = null;
     this.isComplete = false;

@@ -3,11 +3,15 @@
  * on the drive and an in-memory tail of rows not yet written. Changes are added in sequence order, and the table
  * records the sequence up to which it is complete. Rows are written in batches, off the JavaScript thread.
  *
+ * A row costs a seek if its page is not in memory, so the rate of writing varies a thousandfold. A batch therefore ends
+ * after a fixed time, and the tail holds only a few batches. A slow table slows the writers.
+ *
  * Throws TableError if the table is unreadable or corrupt. The index must then be rebuilt.
  */
 import { assert } from "../../core/assert.ts";
 import { compareKeys } from "../../core/key-order.ts";
 import { SortedMap } from "../../core/sorted-map.ts";
+import { withTimeout } from "../../core/timeout.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { OrderedTable, TableChange, TableRow, Tables } from "../../sys/ordered-table.ts";
 import { type BucketUsage, usageOf } from "../drive/usage.ts";
@@ -20,8 +24,16 @@ const BATCH_ROWS_MAX = 1024;
  * written once.
  */
 const GATHER_MS = 300;
-/** Maximum rows in memory. Above it, writers wait. */
-const TAIL_ROWS_MAX = 16_384;
+/** How long a batch may take, in milliseconds. Cold reads wait for it, and then get as much time. */
+const BATCH_MS = 250;
+/** Writers wait while the tail has more rows than this many batches write, within these bounds. */
+const TAIL = { batches: 8, rowsMin: 128, rowsMax: 16_384 } as const;
+/** Writers that a batch admits even if it has written no row, because it has deleted those of a bucket. */
+const ADMITTED_MIN = 8;
+/** How long a query waits for the tail to be written, in milliseconds. Well below the deadline of a call. */
+const FLUSH_MS = 10_000;
+/** Queues, or entries of a queue, that a check reads at once. */
+const CHECKED_ROWS = 1_000;
 
 export interface IndexRange {
   readonly bucket: string;
@@ -44,7 +56,15 @@ export interface IndexSlice {
 }
 
 export class KeyIndex {
+  /** Batches written so far. While it grows, the table is slow but not hung. */
+  batches = 0;
+
   private readonly tail = new IndexTail();
+  private tailRowsMax: number = TAIL.rowsMax;
+  /** Writers that wait for room in the tail, the oldest first. */
+  private readonly waiting: (() => void)[] = [];
+  /** Reads in progress. They last only if they wait for the drive. */
+  private readonly reads = new Set<Promise<unknown>>();
   /** Dropped buckets, each with a symbol of its own: a bucket may be dropped again while the first drop is written. */
   private readonly dropped = new Map<string, symbol>();
   private noted: bigint;
@@ -72,7 +92,7 @@ export class KeyIndex {
 
   /**
    * `failed` is called once if a batch cannot be written; then nothing is written any more. `clock`: null = rounds do
-   * not wait for more rows.
+   * not wait for more rows or for reads, and queries wait for any round.
    */
   static async open(
     tables: Tables,
@@ -134,20 +154,34 @@ export class KeyIndex {
     return this.allNotes.get(name) ?? null;
   }
 
-  /**
-   * Backpressure: if too many rows are in memory, resolves when the current batch is written; null = no need to wait.
-   */
+  /** True if writers must wait. */
+  get isBehind(): boolean {
+    return this.failure === null && (this.tail.size >= this.tailRowsMax || this.waiting.length > 0);
+  }
+
+  /** Resolves when it is the caller's turn to add a row; null = no need to wait. */
   backpressure(): Promise<void> | null {
-    if (this.tail.size < TAIL_ROWS_MAX || this.failure !== null) return null;
+    if (!this.isBehind) return null;
     this.expedite();
-    return this.roundEnd();
+    return new Promise((resolve) => this.waiting.push(resolve));
+  }
+
+  /** Lets so many of the waiting writers go on. Default: all. */
+  admit(count = this.waiting.length): void {
+    for (const resume of this.waiting.splice(0, count)) resume();
   }
 
   /**
    * Runs several reads on one consistent view. `query` must be synchronous and may be restarted (OrderedTable.read).
    */
-  read<T>(query: () => T): Promise<T> {
-    return this.table.read(query);
+  async read<T>(query: () => T): Promise<T> {
+    const reading = this.table.read(query);
+    this.reads.add(reading);
+    try {
+      return await reading;
+    } finally {
+      this.reads.delete(reading);
+    }
   }
 
   range(range: IndexRange): IndexSlice {
@@ -177,24 +211,33 @@ export class KeyIndex {
     }
   }
 
-  /** The usage of these buckets together, with every change recorded so far. */
-  async usage(...buckets: readonly string[]): Promise<BucketUsage> {
-    await this.flushed();
-    return usageOf(await this.table.read(() => this.table.sums(...buckets)));
+  /** The usage of these buckets together, with every change recorded so far; null = the table is too far behind. */
+  async usage(...buckets: readonly string[]): Promise<BucketUsage | null> {
+    if (!(await this.isFlushedInTime())) return null;
+    return usageOf(await this.read(() => this.table.sums(...buckets)));
   }
 
-  /** Summaries of replication queues. Secondary rows exist only in the table, so the first page flushes the tail. */
-  async queues({ name, after, limit }: QueueRange): Promise<readonly QueueSummary[]> {
-    if (after === "") await this.flushed();
-    const groups = await this.table.read(() => this.table.secondaryGroups(name, after, limit));
+  /**
+   * Summaries of replication queues. Secondary rows exist only in the table, so the first page flushes the tail.
+   * Null = the table is too far behind.
+   */
+  async queues({ name, after, limit }: QueueRange): Promise<readonly QueueSummary[] | null> {
+    if (after === "" && !(await this.isFlushedInTime())) return null;
+    const groups = await this.read(() => this.table.secondaryGroups(name, after, limit));
     return groups.map((one) => ({ name: one.group, versions: one.rows, bytes: one.amount, first: one.firstKey }));
   }
 
-  /** Entries of one replication queue. The first page flushes the tail. */
-  async queueEntries({ name, after, limit }: QueueRange): Promise<readonly QueueEntry[]> {
-    if (after === "") await this.flushed();
-    const rows = await this.table.read(() => this.table.secondaryRange(name, after, limit));
+  /** Entries of one replication queue. The first page flushes the tail. Null = the table is too far behind. */
+  async queueEntries({ name, after, limit }: QueueRange): Promise<readonly QueueEntry[] | null> {
+    if (after === "" && !(await this.isFlushedInTime())) return null;
+    const rows = await this.read(() => this.table.secondaryRange(name, after, limit));
     return rows.map(({ key, amount }) => ({ position: key, bytes: amount }));
+  }
+
+  /** A tail that has filled while the pages were in memory takes minutes once they are not. */
+  private async isFlushedInTime(): Promise<boolean> {
+    const flushing = this.flushed();
+    return (await (this.clock === null ? flushing : withTimeout(this.clock, FLUSH_MS, flushing))) !== null;
   }
 
   dropBucket(bucket: string): void {
@@ -222,9 +265,33 @@ export class KeyIndex {
     return position;
   }
 
-  /** Reads the whole table; false = it is damaged. */
-  check(): Promise<boolean> {
-    return this.table.check();
+  /**
+   * Returns false, or throws, if the table is damaged. Of a large table it reads only the replication queues, page by
+   * page. The comparison of the drives reads the rows of the keys.
+   */
+  async check(): Promise<boolean> {
+    if (!(await this.table.check())) return false;
+
+    for (let after = ""; ; ) {
+      const queues = await this.read(() => this.table.secondaryGroups("", after, CHECKED_ROWS));
+      for (const { group } of queues) {
+        if (compareKeys(group, after) <= 0 || !(await this.isQueueInOrder(group))) return false;
+        after = group;
+      }
+      if (queues.length < CHECKED_ROWS) return true;
+    }
+  }
+
+  private async isQueueInOrder(name: string): Promise<boolean> {
+    for (let after = ""; ; ) {
+      await this.clock?.sleep(1); // pages that are in memory would otherwise all be read in one turn
+      const entries = await this.read(() => this.table.secondaryRange(name, after, CHECKED_ROWS));
+      for (const { key } of entries) {
+        if (compareKeys(key, after) <= 0) return false;
+        after = key;
+      }
+      if (entries.length < CHECKED_ROWS) return true;
+    }
   }
 
   /** Writes the pending rows, unless writing has failed, and closes the table. */
@@ -254,6 +321,7 @@ export class KeyIndex {
 
   private done(): void {
     this.writing = null;
+    this.admit();
     this.wake();
   }
 
@@ -285,35 +353,64 @@ export class KeyIndex {
     while (this.tail.size > 0 || this.dropped.size > 0 || this.notes.size > 0 || this.held < this.noted) {
       await this.gather();
       this.roundsBegun++;
-      const changes = this.tail.all();
-      const dropped = [...this.dropped];
-      const notes = [...this.notes];
-      const sequence = this.noted;
-
-      for (let at = 0; at === 0 || at < changes.length; at += BATCH_ROWS_MAX) {
-        const rows = changes.slice(at, at + BATCH_ROWS_MAX);
-        const isLast = at + BATCH_ROWS_MAX >= changes.length;
-        await this.table.write({
-          dropped: at === 0 ? dropped.map(([group]) => group) : [],
-          changes: rows,
-          notes: isLast ? { ...Object.fromEntries(notes), sequence: sequence.toString() } : {},
-        });
-
-        if (at === 0) {
-          for (const [group, mark] of dropped) {
-            if (this.dropped.get(group) === mark) this.dropped.delete(group);
-          }
-        }
-        this.tail.written(rows);
-      }
-
-      for (const [name, value] of notes) {
-        if (this.notes.get(name) === value) this.notes.delete(name);
-      }
-      this.held = sequence;
+      await this.writeRound();
       this.roundsDone++;
       this.wake();
     }
+  }
+
+  private async writeRound(): Promise<void> {
+    const changes = this.tail.all();
+    const notes = [...this.notes];
+    const sequence = this.noted;
+    let dropped = [...this.dropped];
+
+    for (let at = 0, isOver = false; !isOver; ) {
+      if (this.reads.size > 0) await this.yieldToReads();
+
+      const rows = changes.slice(at, at + BATCH_ROWS_MAX);
+      const isLast = at + rows.length === changes.length;
+      const written = await this.table.write({
+        dropped: dropped.map(([group]) => group),
+        changes: rows,
+        notes: isLast ? { ...Object.fromEntries(notes), sequence: sequence.toString() } : {},
+        forMs: BATCH_MS,
+      });
+
+      if (written.hasDropped) {
+        for (const [group, mark] of dropped) {
+          if (this.dropped.get(group) === mark) this.dropped.delete(group);
+        }
+        dropped = [];
+      }
+
+      this.onWritten(rows, written.changes);
+      at += written.changes;
+      isOver = written.hasDropped && at === changes.length;
+    }
+
+    for (const [name, value] of notes) {
+      if (this.notes.get(name) === value) this.notes.delete(name);
+    }
+    this.held = sequence;
+  }
+
+  /** A cold read fetches one page after the other. Without this pause, each of them would wait for a batch. */
+  private async yieldToReads(): Promise<void> {
+    if (this.clock !== null) await withTimeout(this.clock, BATCH_MS, Promise.allSettled(this.reads));
+  }
+
+  /** Called after a batch that has written the first `count` of the rows. */
+  private onWritten(rows: readonly TableChange[], count: number): void {
+    this.batches++;
+    this.tail.written(rows.slice(0, count));
+
+    const fitting = count < rows.length ? TAIL.batches * count : 2 * this.tailRowsMax;
+    this.tailRowsMax = Math.min(Math.max(fitting, TAIL.rowsMin), TAIL.rowsMax);
+
+    // Writers go on even while the tail is too long, or their commits would time out. At half the rate it still shrinks.
+    const room = this.tailRowsMax - this.tail.size;
+    this.admit(Math.max(room, count === 0 ? ADMITTED_MIN : Math.ceil(count / 2)));
   }
 }
 

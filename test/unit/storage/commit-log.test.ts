@@ -697,6 +697,8 @@ test("a follower gets each change in order, and after a restart those after its 
     dropped: (): void => undefined,
     backpressure: (): null => null,
     keep: (): Promise<void> => Promise.resolve(),
+    isBehind: false,
+    progress: 0,
     giveUp: (why: string): void => void heard.push(why),
     changed: (sequence: number, key: { path: string }, meta: unknown, stamp: bigint): void => {
       heard.push(`${sequence} ${key.path} ${meta === "absent" ? "gone" : "there"} ${stamp}`);

@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { PutChange } from "../../../src/storage/drive/drive.ts";
@@ -12,6 +12,7 @@ import { KeyIndex } from "../../../src/storage/index/key-index.ts";
 import { RowCache } from "../../../src/storage/index/row-cache.ts";
 import { STATUS_KEY } from "../../../src/storage/xl-meta/replication-status.ts";
 import { readMeta, XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
+import type { TableChange, TableError } from "../../../src/sys/ordered-table.ts";
 import { SqliteTables } from "../../../src/sys/sqlite-tables.ts";
 import { put } from "../../contract/changes.ts";
 import { MemoryTables } from "../../sim/memory-tables.ts";
@@ -124,7 +125,7 @@ test("listings of random keys with versions agree with a simple model, from tabl
     for (let i = 0; i < counts.length; i += 2)
       wanted.set(counts[i] as number, (wanted.get(counts[i] as number) ?? 0) + (counts[i + 1] as number));
   }
-  expect(await index.usage("b")).toEqual(usageOf(wanted));
+  expect(await index.usage("b"))?.toEqual(usageOf(wanted));
   expect(index.position()).toBe(sequence);
   await index.close();
 });
@@ -146,16 +147,16 @@ test("usage counts objects, versions, markers and bytes, and the ranges of MinIO
   put("deleted", [null, 5]);
   const usage = await index.usage("b");
   expect(usage).toMatchObject({ objects: 2, versions: 4, deleteMarkers: 1, bytes: 1023 + 2_000_000 + 70_000 + 5 });
-  expect(usage.sizes.get("LESS_THAN_1024_B")).toBe(2);
-  expect(usage.sizes.get("BETWEEN_64_KB_AND_256_KB")).toBe(1);
-  expect(usage.sizes.get("BETWEEN_1024B_AND_1_MB")).toBe(1);
-  expect(usage.sizes.get("BETWEEN_1_MB_AND_10_MB")).toBe(1);
-  expect(usage.versionCounts.get("UNVERSIONED")).toBe(1);
-  expect(usage.versionCounts.get("BETWEEN_2_AND_10")).toBe(2);
+  expect(usage?.sizes.get("LESS_THAN_1024_B")).toBe(2);
+  expect(usage?.sizes.get("BETWEEN_64_KB_AND_256_KB")).toBe(1);
+  expect(usage?.sizes.get("BETWEEN_1024B_AND_1_MB")).toBe(1);
+  expect(usage?.sizes.get("BETWEEN_1_MB_AND_10_MB")).toBe(1);
+  expect(usage?.versionCounts.get("UNVERSIONED")).toBe(1);
+  expect(usage?.versionCounts.get("BETWEEN_2_AND_10")).toBe(2);
   put("plain", [10, 20]);
-  expect((await index.usage("b")).bytes).toBe(2_000_000 + 70_000 + 5 + 30);
+  expect((await index.usage("b"))?.bytes).toBe(2_000_000 + 70_000 + 5 + 30);
   index.dropBucket("b");
-  expect({ isEmpty: index.isEmpty("b"), versions: (await index.usage("b")).versions }).toEqual({
+  expect({ isEmpty: index.isEmpty("b"), versions: (await index.usage("b"))?.versions }).toEqual({
     isEmpty: true,
     versions: 0,
   });
@@ -180,7 +181,7 @@ test("a bucket that is dropped and filled again holds what came after the drop",
   expect(listAll(index, request)).toEqual(["new"]);
   await index.flushed();
   expect(listAll(index, request)).toEqual(["new"]);
-  expect((await index.usage("b")).objects).toBe(1);
+  expect((await index.usage("b"))?.objects).toBe(1);
   await index.close();
 });
 
@@ -258,8 +259,32 @@ test("writers wait while too many rows are in memory", async () => {
   await backpressure;
   await index.flushed();
   expect(index.backpressure()).toBeNull();
-  expect((await index.usage("b")).objects).toBe(20_000);
+  expect((await index.usage("b"))?.objects).toBe(20_000);
   await index.close();
+});
+
+test("the check reads the queues of a large table page by page, and finds damage in them", async () => {
+  const path = join(folder, "queues.db");
+  const index = await KeyIndex.create(sqlite, path, failed);
+  const rowOf = (_: unknown, i: number): TableChange => {
+    const secondary = [{ group: "b/queue", key: `entry\0${i}`, amount: 1 }];
+    return { group: "b", key: `k${i}`, value: "v".repeat(900), own: "", extra: null, counts: [], secondary };
+  };
+  index.note(Array.from({ length: 2_500 }, rowOf), 1n);
+  await index.flushed();
+  expect(await index.check()).toBe(true);
+  await index.close();
+
+  const bytes = readFileSync(path);
+  for (let at = 0; at < bytes.length; at += 4096) {
+    const page = bytes.subarray(at, at + 4096);
+    if (page.includes("b/queueentry\x00999")) page.fill(0xa5, 0, 64);
+  }
+  writeFileSync(path, bytes);
+
+  const damaged = (await KeyIndex.open(sqlite, path, failed)) as KeyIndex;
+  expect(await damaged.check().catch((error: TableError) => error.code)).toBe("Damaged");
+  await damaged.close();
 });
 
 test("ranges are compared by hash, and keys that differ from the tree are found", async () => {

@@ -29,7 +29,7 @@ function write(
   changes: readonly TableChange[],
   notes = {},
   dropped: string[] = [],
-): Promise<void> {
+): Promise<unknown> {
   return table.write({ dropped, changes, notes });
 }
 function keys(table: OrderedTable, group: string): string[] {
@@ -91,6 +91,28 @@ test.each(KINDS)("%s: what was written is there when it is opened again; create 
   const third = await tables.create(path);
   expect([third.notes().get("sequence"), keys(third, "b"), third.sums("b").size]).toEqual([undefined, [], 0]);
   await third.close();
+});
+
+test("a batch that runs out of time writes a beginning, also of a drop, and its notes only at its end", async () => {
+  const table = await sqlite.create(join(folder, "short.db"));
+  const old = Array.from({ length: 200 }, (_, i) => ({
+    ...row("b", `old ${i}`, "1", [0, 1]),
+    secondary: [{ group: "b/queue", key: `${i}`, amount: 1 }],
+  }));
+  await write(table, [...old, row("b0", "other", "1")]);
+
+  const changes = [row("b", "k", "1", [0, 1]), row("b", "l", "1", [0, 1])];
+  const batch = { dropped: ["b"], changes, notes: { sequence: "2" }, forMs: 0 };
+  let written = await table.write(batch);
+  expect(written).toEqual({ hasDropped: false, changes: 0 });
+
+  while (!written.hasDropped) written = await table.write(batch);
+  expect([written.changes, keys(table, "b"), table.notes().size]).toEqual([1, ["k"], 0]);
+  expect([table.secondaryGroups("", "", 9), table.secondaryRange("b/queue", "", 9)]).toEqual([[], []]);
+
+  await table.write({ ...batch, dropped: [], changes: changes.slice(1) });
+  expect([table.sums("b").get(0), table.notes().get("sequence"), keys(table, "b0")]).toEqual([2, "2", ["other"]]);
+  await table.close();
 });
 
 test("a foreign file, an empty one and torn pages count as damaged", async () => {
