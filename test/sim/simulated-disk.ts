@@ -7,6 +7,7 @@
  */
 import type { Codec } from "../../src/codec/native.ts";
 import { sealRecords } from "../../src/storage/log/log-record.ts";
+import type { Clock } from "../../src/sys/clock.ts";
 import { type DiskResult, type DriveDisk, Errno, Ignore, Op, type SharedDisk, type Step } from "../../src/sys/disk.ts";
 import type { Rng } from "../../src/sys/rng.ts";
 import { seededRng } from "./seeded.ts";
@@ -18,8 +19,11 @@ export interface Fault {
   readonly prefix: string;
   /** Steps that it hits; none given: all, or those that write if `errno` is ENOSPC or EROFS. */
   readonly ops?: readonly number[];
-  /** A number: fails so. "hang": until lifted. "flip": reads a wrong bit. A function: each step waits for it first. */
-  readonly effect: number | "hang" | "flip" | (() => Promise<void>);
+  /**
+   * A number: fails so. "hang": until lifted. "flip": reads a wrong bit. A function: each step waits for it first. It
+   * is told how many seeks the step would take on a hard disk.
+   */
+  readonly effect: number | "hang" | "flip" | ((seeks: number) => Promise<void>);
   /** The number of matching steps before the first that fails, and how many then fail; default 0 and all. */
   readonly skip?: number;
   readonly times?: number;
@@ -88,6 +92,9 @@ const GROWING: ReadonlySet<number> = new Set([
   Op.place,
 ]);
 const NAME_CHANGES = [Op.mkdir, Op.mkdirPath, Op.writeFile, Op.place, Op.rename, Op.unlink, Op.rmdir, Op.rmdirUp];
+const SEEKING = [Op.open, Op.readFile, Op.readdir, Op.readFrame, Op.fdatasync, Op.fsync, Op.syncfs];
+/** The entries of a folder that one block holds. */
+const ENTRIES_A_SEEK = 50;
 const TOTAL_BYTES = 2 ** 40;
 
 export class SimulatedDisk implements SharedDisk {
@@ -149,6 +156,19 @@ export class SimulatedDisk implements SharedDisk {
       this.faults.delete(active);
       resolve();
     };
+  }
+  /**
+   * Makes a drive a healthy hard disk with a cold cache, until it is lifted. Reads and syncs take their seeks in turn.
+   */
+  slowDown(prefix: string, clock: Clock, seekMs: number): () => void {
+    let busyUntilMs = 0;
+    const effect = async (seeks: number): Promise<void> => {
+      for (let seek = 0; seek < seeks; seek++) {
+        busyUntilMs = Math.max(busyUntilMs, clock.elapsedMs()) + seekMs;
+        await clock.sleep(busyUntilMs - clock.elapsedMs());
+      }
+    };
+    return this.fail({ prefix, effect, ops: SEEKING });
   }
   /** Makes every change at or below a path fail with this errno until it is lifted. Reads still work. */
   refusePath(path: string, errno: number): () => void {
@@ -356,7 +376,7 @@ export class SimulatedDisk implements SharedDisk {
     if (fault?.effect === "hang") return this.stick(task, fault.lifted);
     if (typeof fault?.effect === "function" && task.waited !== task.at) {
       task.waited = task.at;
-      return this.stick(task, fault.effect());
+      return this.stick(task, fault.effect(this.seeksOf(current)));
     }
     try {
       task.results[task.at] = this.step(task, current, fault?.effect === "flip");
@@ -366,6 +386,17 @@ export class SimulatedDisk implements SharedDisk {
         if (error.errno === Errno.E2BIG) task.results[task.at] = this.lastNeed;
         return error.errno;
       }
+      throw error;
+    }
+  }
+
+  private seeksOf({ op, a }: Step): number {
+    if (op !== Op.readdir) return 1;
+    try {
+      const { files, names } = this.locate(a[0] as string);
+      return Math.max(1, Math.ceil(files.find(names).entries.size / ENTRIES_A_SEEK));
+    } catch (error) {
+      if (error instanceof FsError) return 1;
       throw error;
     }
   }
