@@ -92,7 +92,7 @@ const GROWING: ReadonlySet<number> = new Set([
   Op.place,
 ]);
 const NAME_CHANGES = [Op.mkdir, Op.mkdirPath, Op.writeFile, Op.place, Op.rename, Op.unlink, Op.rmdir, Op.rmdirUp];
-const SEEKING = [Op.open, Op.readFile, Op.readdir, Op.readFrame, Op.fdatasync, Op.fsync, Op.syncfs];
+const SEEKING = [Op.open, Op.place, Op.readFile, Op.readdir, Op.readFrame, Op.fdatasync, Op.fsync, Op.syncfs];
 /** The entries of a folder that one block holds. */
 const ENTRIES_A_SEEK = 50;
 const TOTAL_BYTES = 2 ** 40;
@@ -158,7 +158,7 @@ export class SimulatedDisk implements SharedDisk {
     };
   }
   /**
-   * Makes a drive a healthy hard disk with a cold cache, until it is lifted. Reads and syncs take their seeks in turn.
+   * Makes a drive a healthy hard disk with a cold cache, until it is lifted. Reads, applied keys and syncs take their seeks in turn.
    */
   slowDown(prefix: string, clock: Clock, seekMs: number): () => void {
     let busyUntilMs = 0;

@@ -99,6 +99,10 @@ export class ApplyLog {
   /** The value of `full` as found so far by the current pass. */
   private fullNow: DriveError | null = null;
 
+  /** How long a key has lately taken to apply, in milliseconds. */
+  keyMs = 0;
+  private lastTaskMs = 0;
+
   private isMissing = false;
   private readonly tree: TreeWrites;
   private removed = 0;
@@ -404,11 +408,13 @@ export class ApplyLog {
 
       const beganMs = clock.elapsedMs();
       const applied = await this.applySome(some);
+      const taskMs = clock.elapsedMs() - beganMs;
+      this.noteTask(taskMs);
       if (!applied.ok) return applied.error;
       if (!shouldContinue()) return null;
 
       if (isSteady) {
-        await this.pause(clock.elapsedMs() - beganMs);
+        await this.pause(taskMs);
         tasks++;
         const unsynced = tasks % TASKS_PER_SYNC === 0 ? await this.sync() : null;
         if (unsynced !== null) return unsynced;
@@ -419,6 +425,12 @@ export class ApplyLog {
     const applied = some.length > 0 ? await this.applySome(some) : good(0);
     this.becomeFull(this.fullNow);
     return applied.ok ? null : applied.error;
+  }
+
+  /** The shorter of two tasks counts, so that a single stall does not make the drive look slow. */
+  private noteTask(taskMs: number): void {
+    this.keyMs = Math.min(taskMs, this.lastTaskMs) / KEYS_PER_TASK;
+    this.lastTaskMs = taskMs;
   }
 
   private async pause(taskMs: number): Promise<void> {

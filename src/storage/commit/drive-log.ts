@@ -116,6 +116,7 @@ export class DriveLog {
       mark,
       expedite: () => this.apply.expedite(),
       keysFraction: () => Math.max((overlay.settledSize - stuck.size) / keysMax, reserve?.backlogFraction ?? 0),
+      applyMs: () => this.apply.keyMs,
       isHeldByDoubt: () => overlay.oldest()?.doubt != null,
       onFull: reserve === null ? undefined : () => reserve.spend(),
     });

@@ -24,6 +24,12 @@ const ROOM_BYTES_MIN = 64;
 /** The used fraction of the log from which appends are delayed, by up to DELAY_MAX_MS each. */
 const SLOW_FROM = 0.65;
 const DELAY_MAX_MS = 40;
+/**
+ * That is too little for a hard disk. So appends are also spaced, by up to this many times what a key takes to apply.
+ * They match the rate of applying when the log is 77 % full, and wait SPACED_MS_MAX at most.
+ */
+const SPACING_FACTOR = 8;
+const SPACED_MS_MAX = 10_000;
 /** With several writers, how long a batch waits for more records: in event-loop ticks, and at most in milliseconds. */
 const GATHER_TICKS = 5;
 const GATHER_MS_MAX = 10;
@@ -83,6 +89,8 @@ export interface CommitLogOptions {
   readonly expedite: () => void;
   /** The used fraction of what else limits the log: the memory for its keys, and the space to apply them. */
   readonly keysFraction?: () => number;
+  /** How long a key has lately taken to apply, in milliseconds. */
+  readonly applyMs?: () => number;
   /** True if the oldest record cannot be applied because it is in doubt. */
   readonly isHeldByDoubt?: () => boolean;
   /** Called when the drive has no space for another segment. Resolves when `segments` may have been capped. */
@@ -109,6 +117,8 @@ export class CommitLog {
    */
   private fullSinceMs: number | null = null;
   private wake: (() => void) | null = null;
+  /** When the delay of the last append ends. */
+  private lastTurnMs = 0;
   private readonly batchBytes: number;
   /** True if the last batch had records of several clients. */
   private isConcurrent = false;
@@ -173,9 +183,19 @@ export class CommitLog {
 
     if (over > 0) {
       this.options.expedite();
-      await this.options.clock.sleep(DELAY_MAX_MS * over * over);
+      await this.options.clock.sleep(this.takeTurn(over * over));
     }
     return await this.recorded(this.batches, record, absorb);
+  }
+
+  /** Returns how long an append must wait, in milliseconds. `pressure` is between 0 and 1. */
+  private takeTurn(pressure: number): number {
+    const { clock, applyMs } = this.options;
+    const nowMs = clock.elapsedMs();
+    const spacingMs = SPACING_FACTOR * pressure * (applyMs?.() ?? 0);
+
+    this.lastTurnMs = Math.min(Math.max(this.lastTurnMs, nowMs) + spacingMs, nowMs + SPACED_MS_MAX);
+    return Math.max(DELAY_MAX_MS * pressure, this.lastTurnMs - nowMs);
   }
 
   /**

@@ -91,9 +91,9 @@ test("a read that the cache has declined is no light task, so that the drives se
 test("an index that takes a seek for each row slows the writers, and stays in use", async () => {
   const machine = new Machine();
   const store = await machine.start(ONE_DRIVE);
-  machine.tables.cold = { clock: machine.clock, seekMs: 50 };
+  machine.tables.cold = { clock: machine.clock, seekMs: 25 };
 
-  const keys = numbered(600);
+  const keys = numbered(700);
   const writing = forEachLimit(keys, 32, async (key) => {
     await machine.clock.sleep(100);
     await putBytes(store.pools, key, BODY);
@@ -107,6 +107,20 @@ test("an index that takes a seek for each row slows the writers, and stays in us
   await machine.run(store.close());
   expect([store.states, store.warnings, machine.indexWarnings]).toEqual([[], [], []]);
   expect(machine.tables.count().rows).toBe(keys.length);
+});
+
+test("a drive that applies its log slowly slows the writers, and refuses none", async () => {
+  const machine = new Machine();
+  const store = await machine.start({ ...ONE_DRIVE, commitLog: { segmentBytes: 65_536, totalBytes: 8 * 65_536 } });
+  machine.disk.fail({ prefix: "/d1/bucket", ops: [Op.place], effect: () => machine.clock.sleep(300) });
+
+  const body = Buffer.alloc(600);
+  const writing = forEachLimit(numbered(700), 16, async (key) => {
+    await machine.clock.sleep(1_500);
+    await putBytes(store.pools, key, body);
+  });
+  await machine.run(writing);
+  expect([store.states, store.warnings]).toEqual([[], []]);
 });
 
 test("a query does not wait for a long tail of the index until its drive goes offline", async () => {
