@@ -40,7 +40,7 @@ export class SweepJob implements Job {
     if (uptimeMs < Math.min(scanGraceMs, staleUploadMs)) return;
 
     const after = pass.status.path;
-    for (const name of await namesOnAll(set, SYSTEM_BUCKET, "multipart")) {
+    for await (const name of namesOnAll(set, SYSTEM_BUCKET, "multipart")) {
       const path = `multipart/${name}`;
       if (compareKeys(path, after) <= 0) continue;
 

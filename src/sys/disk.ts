@@ -51,6 +51,7 @@ export const Op = {
   expect: 45,
   chmod: 46,
   send: 47,
+  gatherNames: 48,
   sound: 43,
   unrelatedChildren: 42,
 } as const;
@@ -205,7 +206,23 @@ export const step = {
     a: [path, byteLength(keep)],
   }),
   removeTree: (path: string, ignore = 0): Step => ({ op: Op.removeTree, flags: ignore, a: [path] }),
-  readdir: (path: string, into: Uint8Array): Step => ({ op: Op.readdir, flags: 0, a: [path, into, into.length] }),
+  /**
+   * Lists a directory and returns the bytes used. If it does not fit, fails with E2BIG and the bytes needed. With
+   * `stops` it reads no further than fits, and the result is the bytes used.
+   */
+  readdir: (path: string, into: Uint8Array, stops = false): Step => ({
+    op: Op.readdir,
+    flags: 0,
+    a: [path, into, into.length, stops ? 1 : 0],
+  }),
+  /**
+   * Adds names after `after` to a window (`name-window.ts`): those in `known`, each of which ends with a zero, and the
+   * next subdirectories of the register's directory, if it has one. Returns 0 when the window is complete.
+   */
+  gatherNames: (window: Uint8Array, after: string, known: Uint8Array, r = 0): Step => {
+    assert(known.length === 0 || known.at(-1) === 0, "the last name ends with a zero");
+    return { op: Op.gatherNames, flags: r, a: [window, window.length, after, known, known.length] };
+  },
   /**
    * Tells the file system that the subdirectories of this directory are unrelated, so that it can place them far apart.
    */

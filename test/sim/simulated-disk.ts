@@ -12,6 +12,7 @@ import { type DiskResult, type DriveDisk, Errno, Ignore, Op, type SharedDisk, ty
 import type { Rng } from "../../src/sys/rng.ts";
 import { seededRng } from "./seeded.ts";
 import { type CrashOrder, FsError, type Node, SimulatedFiles } from "./simulated-files.ts";
+import { GATHERED_ENTRIES, SimulatedWindows } from "./simulated-windows.ts";
 import { soundRecords } from "./sound-records.ts";
 
 export interface Fault {
@@ -59,6 +60,7 @@ const READ_ONLY: ReadonlySet<number> = new Set([
   Op.fstat,
   Op.stat,
   Op.readdir,
+  Op.gatherNames,
   Op.readFile,
   Op.readFrame,
   Op.encode,
@@ -92,9 +94,20 @@ const GROWING: ReadonlySet<number> = new Set([
   Op.place,
 ]);
 const NAME_CHANGES = [Op.mkdir, Op.mkdirPath, Op.writeFile, Op.place, Op.rename, Op.unlink, Op.rmdir, Op.rmdirUp];
-const SEEKING = [Op.open, Op.place, Op.readFile, Op.readdir, Op.readFrame, Op.fdatasync, Op.fsync, Op.syncfs];
+const SEEKING = [
+  Op.open,
+  Op.place,
+  Op.readFile,
+  Op.readdir,
+  Op.gatherNames,
+  Op.readFrame,
+  Op.fdatasync,
+  Op.fsync,
+  Op.syncfs,
+];
 /** The entries of a folder that one block holds. */
 const ENTRIES_A_SEEK = 50;
+const ENTRY_BYTES = 67;
 const TOTAL_BYTES = 2 ** 40;
 
 export class SimulatedDisk implements SharedDisk {
@@ -119,6 +132,7 @@ export class SimulatedDisk implements SharedDisk {
   private readonly rng: Rng;
   private readonly faults = new Set<ActiveFault>();
   private readonly descriptors = new Map<number, Descriptor>();
+  private readonly windows = new SimulatedWindows();
   private nextDescriptor = 3;
   private readonly ready: Task[] = [];
   private stuckTasks = 0;
@@ -391,10 +405,13 @@ export class SimulatedDisk implements SharedDisk {
   }
 
   private seeksOf({ op, a }: Step): number {
+    if (op === Op.gatherNames) return GATHERED_ENTRIES / ENTRIES_A_SEEK;
     if (op !== Op.readdir) return 1;
+
+    const entriesMax = a[3] === 1 ? (a[2] as number) / ENTRY_BYTES : Number.POSITIVE_INFINITY;
     try {
       const { files, names } = this.locate(a[0] as string);
-      return Math.max(1, Math.ceil(files.find(names).entries.size / ENTRIES_A_SEEK));
+      return Math.max(1, Math.ceil(Math.min(files.find(names).entries.size, entriesMax) / ENTRIES_A_SEEK));
     } catch (error) {
       if (error instanceof FsError) return 1;
       throw error;
@@ -473,6 +490,8 @@ export class SimulatedDisk implements SharedDisk {
         return soundRecords(s.a[0] as Uint8Array);
       case Op.lock:
         throw new FsError(Errno.ENOLCK); // like a network file system without locks
+      case Op.gatherNames:
+        return this.windows.gather(this.descriptors.get(task.registers[s.flags & 3] as number)?.node, s);
       case Op.place:
         return this.place(task, s);
       case Op.open:
@@ -656,7 +675,7 @@ export class SimulatedDisk implements SharedDisk {
       case Op.removeTree:
         return this.removeTree(files, names);
       case Op.readdir:
-        return this.readDirectory(files.find(names), s.a[1] as Uint8Array);
+        return this.readDirectory(files.find(names), s.a[1] as Uint8Array, s.a[3] === 1);
       case Op.syncfs:
         files.find(names);
         this.syncs++;
@@ -714,7 +733,7 @@ export class SimulatedDisk implements SharedDisk {
     return 0;
   }
 
-  private readDirectory(node: Node, into: Uint8Array): number {
+  private readDirectory(node: Node, into: Uint8Array, stops: boolean): number {
     if (!node.isDirectory) throw new FsError(Errno.ENOTDIR);
     let used = 0;
     for (const [name, child] of node.entries) {
@@ -722,6 +741,9 @@ export class SimulatedDisk implements SharedDisk {
       if (used + 3 + text.length <= into.length) {
         into.set([child.isDirectory ? 2 : 1, text.length & 255, text.length >> 8], used);
         into.set(text, used + 3);
+      } else if (stops) {
+        this.lastNeed = used;
+        throw new FsError(Errno.E2BIG);
       }
       used += 3 + text.length;
     }

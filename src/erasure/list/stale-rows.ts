@@ -117,7 +117,7 @@ export async function clearAfterDelete(set: ErasureSet, path: ObjectPath, key: s
  * key that exists.
  */
 export async function removeLeftoversBelow(set: ErasureSet, bucket: string, directory = ""): Promise<boolean> {
-  for (const name of await namesInTime(set, bucket, directory)) {
+  for await (const name of namesInTime(set, bucket, directory)) {
     const path = directory === "" ? name : `${directory}/${name}`;
     if (!(await removeLeftovers(set, { bucket, path }))) return false;
     if (!(await removeLeftoversBelow(set, bucket, path))) return false;

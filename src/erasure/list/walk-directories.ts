@@ -59,7 +59,7 @@ async function walkSome({ bucket }: WalkOptions, isLeaf: IsLeaf, open: Directory
   const found: string[] = [];
   for (let count = 0; count < LISTINGS_A_WATCH && open.length > 0; count += LISTINGS_AT_ONCE) {
     const listings = open.splice(-LISTINGS_AT_ONCE).map(async ([set, directory]) => {
-      for (const name of await namesOnQuorum(set, bucket, directory)) {
+      for await (const name of namesOnQuorum(set, bucket, directory)) {
         const path = `${directory}/${name}`;
         const key = decodeKey(path);
         found.push(key);

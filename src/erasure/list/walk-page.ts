@@ -11,26 +11,20 @@ import type { Cancellation } from "../../core/cancellation.ts";
 import { compareKeys } from "../../core/key-order.ts";
 import type { DriveOutcome, KeyState, ObjectPath } from "../../storage/drive/drive.ts";
 import { groupOf } from "../../storage/drive/index-page.ts";
-import {
-  decodeKey,
-  ESCAPED,
-  encodeKey,
-  formerPath,
-  isEscaped,
-  isWholeKey,
-  unescaped,
-} from "../../storage/drive/key-path.ts";
+import { decodeKey, ESCAPED, encodeKey, isEscaped, isWholeKey, unescaped } from "../../storage/drive/key-path.ts";
 import type { VersionSummary } from "../../storage/xl-meta/version-summary.ts";
 import { readKey } from "../protocol/read-version.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
 import { combine, isSameReading, listedVersions, locateKey, readPools } from "../read/locate.ts";
 import { isCorruptMetaError, isUnrecoverable, REMAINS } from "../repair/clear-damage.ts";
-import { namesOnQuorum } from "../set/directory-names.ts";
+import { pagesOnQuorum, smallFolderOnQuorum } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { ListedKey, ListPage, ListRequest } from "../store.ts";
+import { type Item, isInTree, itemsOf, pagesOfItems } from "./folder-items.ts";
 
 const READS_AT_ONCE = 32;
 const READ_AHEAD = 64;
+const ESCAPED_AT_ONCE = 4_096;
 /** Appended to a prefix, it sorts after every key with that prefix. */
 const AFTER_ALL = "\u{10FFFF}";
 
@@ -127,14 +121,6 @@ async function* walkKeys(options: WalkOptions, cursor: WalkCursor): AsyncGenerat
   }
 }
 
-/**
- * True if keys of the directory tree can start with the prefix. If they cannot, its directories belong to other keys.
- */
-function isInTree(prefix: string): boolean {
-  const some = `${prefix.slice(0, prefix.lastIndexOf("/") + 1)}k`;
-  return !isEscaped(encodeKey(some)) || formerPath(some) !== null;
-}
-
 function comesBefore(a: WalkedKey, b: WalkedKey): boolean {
   return compareKeys(a.key, b.key) < 0;
 }
@@ -145,14 +131,15 @@ interface DirectoryRead {
   readonly sets: readonly ErasureSet[];
   /** One reading per pool; empty = the key is unreadable. */
   readonly readings: readonly KeyReading[];
-  readonly directories: ReadonlySet<string>;
+  /** Null: too many for one listing. */
+  readonly directories: ReadonlySet<string> | null;
 }
 
 /** Yields the keys of the directory tree that start with the prefix. */
 async function* walkTree(options: WalkOptions, cursor: WalkCursor): AsyncGenerator<WalkedKey> {
   const slash = options.prefix.lastIndexOf("/");
   const directory = slash < 0 ? "" : options.prefix.slice(0, slash);
-  const names = await namesIn(options, directory);
+  const names = await smallFolderOnQuorum(options.activeSets, { bucket: options.bucket, path: directory });
 
   // The key "a/" is the directory "a__XLDIR__" in the parent. With the prefix "a/" it belongs to the listing too.
   const own = options.prefix === `${directory}/` ? encodeKey(options.prefix) : ESCAPED;
@@ -181,47 +168,33 @@ function mayHaveVersions({ merged }: KeyReading): boolean {
   return merged.versions.length + merged.undecided.length > 0;
 }
 
-interface Item {
-  readonly sort: string;
-  readonly name: string;
-  readonly below: boolean;
-}
-
+/** `names`: all that the directory has; null = they are too many, and are listed in pages. */
 async function* walkNames(
   options: WalkOptions,
   cursor: WalkCursor,
   base: string,
-  names: Iterable<string>,
+  names: Iterable<string> | null,
 ): AsyncGenerator<WalkedKey> {
-  const items: Item[] = [];
-  for (const name of names) {
-    if (name === ESCAPED) continue;
-    items.push({ sort: decodeKey(base + name), name, below: false }, { sort: `${base}${name}/`, name, below: true });
-  }
+  const folder = { bucket: options.bucket, base, prefix: options.prefix };
+  const pages = names === null ? pagesOfItems(options.activeSets, folder, cursor.after) : [itemsOf(folder, names)];
 
-  const visible = items.filter((item) =>
-    item.below ? overlaps(item.sort, options.prefix) : item.sort.startsWith(options.prefix),
-  );
-  visible.sort((a, b) => compareKeys(a.sort, b.sort) || Number(a.below) - Number(b.below));
-
-  const reads = new ReadAhead(options, base, visible, cursor);
-  for (const [i, item] of visible.entries()) {
+  for await (const items of pages) {
     options.signal.throwIfAborted();
-    if (cursor.after === base + AFTER_ALL) return;
-    if (skips(cursor, item)) continue;
+    const reads = new ReadAhead(options, base, items, cursor);
+    for (const [i, item] of items.entries()) {
+      options.signal.throwIfAborted();
+      if (cursor.after === base + AFTER_ALL) return;
+      if (skips(cursor, item)) continue;
 
-    const read = await reads.get(i);
-    if (item.below) {
-      if (read.directories.size > 0) yield* walkNames(options, cursor, item.sort, read.directories);
-      reads.drop(item.name);
-    } else if (holdsVersions(read) && wanted(cursor, item.sort)) {
-      yield walked(item.sort, read);
+      const read = await reads.get(i);
+      if (item.below) {
+        if (read.directories?.size !== 0) yield* walkNames(options, cursor, item.sort, read.directories);
+        reads.drop(item.name);
+      } else if (holdsVersions(read) && wanted(cursor, item.sort)) {
+        yield walked(item.sort, read);
+      }
     }
   }
-}
-
-function overlaps(directory: string, prefix: string): boolean {
-  return directory.startsWith(prefix) || prefix.startsWith(directory);
 }
 
 function skips(cursor: WalkCursor, item: Item): boolean {
@@ -276,6 +249,7 @@ function nothing(): void {
 
 async function readDirectory(options: WalkOptions, path: string): Promise<DirectoryRead> {
   const directories = new Set<string>();
+  let isLarge = false;
   const key: ObjectPath = { bucket: options.bucket, path };
   const own = options.setsOf(key);
   const reading = Promise.all(
@@ -284,6 +258,7 @@ async function readDirectory(options: WalkOptions, path: string): Promise<Direct
         const response = await drive.readWithChildren(key);
         if (!response.ok) return response;
         for (const name of response.value.directories) directories.add(name);
+        isLarge ||= response.value.hasMore;
         return { ok: true, value: response.value.state };
       }),
     ),
@@ -297,8 +272,10 @@ async function readDirectory(options: WalkOptions, path: string): Promise<Direct
 
   // Keys below this one may be in other sets, and only those show their directories.
   for (const set of options.activeSets) {
-    if (own.includes(set)) continue;
-    for (const name of await namesOnQuorum(set, options.bucket, path)) directories.add(name);
+    if (isLarge || own.includes(set)) continue;
+    const names = await smallFolderOnQuorum([set], key);
+    for (const name of names ?? []) directories.add(name);
+    isLarge ||= names === null;
   }
 
   for (const { metas } of readings) {
@@ -306,7 +283,7 @@ async function readDirectory(options: WalkOptions, path: string): Promise<Direct
       for (const dir of meta?.dataDirs() ?? []) directories.delete(dir);
     }
   }
-  return { sets: own, readings, directories };
+  return { sets: own, readings, directories: isLarge ? null : directories };
 }
 
 /**
@@ -324,16 +301,6 @@ async function confirmed(
   return pools.map(({ reading }) => reading);
 }
 
-async function namesIn(options: WalkOptions, directory: string): Promise<Set<string>> {
-  const names = new Set<string>();
-  await Promise.all(
-    options.activeSets.map(async (set) => {
-      for (const name of await namesOnQuorum(set, options.bucket, directory)) names.add(name);
-    }),
-  );
-  return names;
-}
-
 // ---- escaped keys
 
 interface Folder {
@@ -342,18 +309,66 @@ interface Folder {
   readonly start: string;
 }
 
+/** A key, or a folder of longer keys. */
+interface EscapedItem extends Folder {
+  readonly isKey: boolean;
+}
+
 /**
  * Yields the escaped keys. Their names are cut into directories after a fixed number of characters, so that the decoded
  * names of a directory have the order of the keys below them.
  */
 async function* walkEscaped(options: WalkOptions, cursor: WalkCursor, folder: Folder): AsyncGenerator<WalkedKey> {
-  const items = [...(await namesIn(options, folder.path))]
-    .map((name) => ({ path: `${folder.path}/${name}`, start: folder.start + unescaped(name), isKey: isWholeKey(name) }))
-    .filter(({ start, isKey }) => start.startsWith(options.prefix) || (!isKey && options.prefix.startsWith(start)))
-    .sort((a, b) => compareKeys(a.start, b.start) || Number(b.isKey) - Number(a.isKey));
+  for (let done: EscapedItem | null = null; ; ) {
+    const items = await nextEscaped(options, cursor, folder, done);
+    yield* walkEscapedItems(options, cursor, items);
+    if (items.length < ESCAPED_AT_ONCE) return;
+    done = items.at(-1) as EscapedItem;
+  }
+}
+
+/** The first items of a folder after `done`. Escaping changes the order, so this takes all pages of its names. */
+async function nextEscaped(
+  options: WalkOptions,
+  cursor: WalkCursor,
+  folder: Folder,
+  done: EscapedItem | null,
+): Promise<readonly EscapedItem[]> {
+  const { activeSets, bucket, prefix } = options;
+  const isWanted = ({ start, isKey }: EscapedItem): boolean => {
+    if (isKey) return start.startsWith(prefix) && wanted(cursor, start);
+    return (start.startsWith(prefix) || prefix.startsWith(start)) && !isBehind(cursor, start);
+  };
+
+  let first: EscapedItem[] = [];
+  for await (const { names } of pagesOnQuorum(activeSets, { bucket, path: folder.path })) {
+    options.signal.throwIfAborted();
+    const last = first[ESCAPED_AT_ONCE - 1];
+    const items = names
+      .map((name) => ({
+        path: `${folder.path}/${name}`,
+        start: folder.start + unescaped(name),
+        isKey: isWholeKey(name),
+      }))
+      .filter((item) => isWanted(item) && (done === null || compareEscaped(item, done) > 0))
+      .filter((item) => last === undefined || compareEscaped(item, last) < 0);
+    if (items.length > 0) first = [...first, ...items].sort(compareEscaped).slice(0, ESCAPED_AT_ONCE);
+  }
+  return first;
+}
+
+function compareEscaped(a: EscapedItem, b: EscapedItem): number {
+  return compareKeys(a.start, b.start) || Number(b.isKey) - Number(a.isKey);
+}
+
+async function* walkEscapedItems(
+  options: WalkOptions,
+  cursor: WalkCursor,
+  items: readonly EscapedItem[],
+): AsyncGenerator<WalkedKey> {
   for (let at = 0; at < items.length; ) {
     options.signal.throwIfAborted();
-    const item = items[at] as (typeof items)[number];
+    const item = items[at] as EscapedItem;
     if (!item.isKey) {
       at++;
       if (!isBehind(cursor, item.start)) yield* walkEscaped(options, cursor, item);

@@ -9,6 +9,7 @@ import { forEachLimit } from "../../core/map-limit.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type Drive, type DriveOutcome, nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
 import { isPoolLocal, SYSTEM_BUCKET, SYSTEM_PATHS } from "../../storage/drive/paths.ts";
+import { mergedPages } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { majorityOf } from "../set/quorum.ts";
 
@@ -54,30 +55,32 @@ class Proof {
 
   /** Searches a directory and everything below it, until something is found. */
   async search(directory: ObjectPath): Promise<void> {
-    const { bucket, path } = directory;
     if (this.found !== null || isPoolLocal(directory)) return;
 
-    const listed = path === "" ? await this.namesInBucket(bucket) : await this.namesBelowKey(directory);
+    const listed = directory.path === "" ? null : await this.namesBelowKey(directory);
+    if (listed !== null) return await this.searchBelow(directory, listed);
+    if (this.found !== null) return;
+
+    for await (const { byDrive } of mergedPages(directory, (call) => this.queryAll(call))) {
+      await this.searchBelow(directory, byDrive);
+      if (this.found !== null) return;
+    }
+  }
+
+  private async searchBelow({ bucket, path }: ObjectPath, listed: readonly (readonly string[])[]): Promise<void> {
     for (const name of this.unrefuted(listed)) {
       await this.search({ bucket, path: path === "" ? name : `${path}/${name}` });
     }
   }
 
-  private async namesInBucket(bucket: string): Promise<(readonly string[])[]> {
-    const listed = await this.queryAll(async (drive) => {
-      const entries = await drive.readDirectory(bucket, "");
-      return !entries.ok && entries.error.code === "NotFound" ? { ok: true, value: [] } : entries;
-    });
-    return listed.map((entries) => entries.filter(({ isDirectory }) => isDirectory).map(({ name }) => name));
-  }
-
-  private async namesBelowKey(key: ObjectPath): Promise<(readonly string[])[]> {
+  /** Null: a drive has too many for one listing. */
+  private async namesBelowKey(key: ObjectPath): Promise<(readonly string[])[] | null> {
     const readings = await this.queryAll((drive) => drive.readWithChildren(key));
     const without = readings.filter(
       ({ state }) => state.meta === null && state.prev === null && state.isIncomplete !== true,
     );
     if (without.length < this.majority) this.found ??= nameOf(key);
-    return readings.map(({ directories }) => directories);
+    return readings.some(({ hasMore }) => hasMore) ? null : readings.map(({ directories }) => directories);
   }
 
   /** The names that no majority is known to lack. */

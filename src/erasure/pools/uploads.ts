@@ -213,7 +213,7 @@ export class Uploads {
       };
 
       const unknown: string[] = [];
-      for (const parent of await namesInTime(set, SYSTEM_BUCKET, "multipart")) {
+      for await (const parent of namesInTime(set, SYSTEM_BUCKET, "multipart")) {
         const named = parent === exact ? guess : (this.names.get(parent) ?? null);
         if (named === null) unknown.push(parent);
         else add(parent, named);
@@ -231,7 +231,7 @@ export class Uploads {
 
   /** Reads the name of a folder from one of its uploads. */
   private async learnName(set: ErasureSet, parent: string): Promise<Named | null> {
-    for (const uploadDir of await namesInTime(set, SYSTEM_BUCKET, `multipart/${parent}`)) {
+    for await (const uploadDir of namesInTime(set, SYSTEM_BUCKET, `multipart/${parent}`)) {
       const path = `multipart/${parent}/${uploadDir}`;
       const named = await this.nameOf(set, path);
       if (named === null) continue;
@@ -243,7 +243,7 @@ export class Uploads {
 
   private async *uploadsIn(folder: Folder, pause: () => Promise<void>): AsyncGenerator<UploadState> {
     const { set, bucket, key, parent } = folder;
-    for (const uploadDir of await namesInTime(set, SYSTEM_BUCKET, `multipart/${parent}`)) {
+    for await (const uploadDir of namesInTime(set, SYSTEM_BUCKET, `multipart/${parent}`)) {
       await pause();
 
       const uploadId = encodeUploadId(this.options.deploymentId, uploadDir);

@@ -10,6 +10,7 @@ import { present } from "../../core/assert.ts";
 import type { Locks } from "../../core/locks.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type Drive, type DriveOutcome, type KeyState, nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
+import { pagesOnDrive } from "../../storage/drive/name-pages.ts";
 import { isUploadKey, SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { isUuidText, NULL_VERSION_ID } from "../../storage/xl-meta/uuid.ts";
 import { deleteMarkerSummary, type VersionSummary } from "../../storage/xl-meta/version-summary.ts";
@@ -118,11 +119,11 @@ async function removeFrom(
   { drive, state }: Remnant,
   quarantines: boolean,
 ): Promise<void> {
-  const entries = await drive.readDirectory(key.bucket, key.path);
-  if (!entries.ok && entries.error.code !== "NotFound") throw entries.error;
-  const dataDirs = (entries.ok ? entries.value : [])
-    .filter(({ name, isDirectory }) => isDirectory && isUuidText(name))
-    .map(({ name }) => name);
+  const dataDirs: string[] = [];
+  for await (const page of pagesOnDrive(drive, key)) {
+    if (!page.ok) throw page.error;
+    dataDirs.push(...page.value.names.filter(isUuidText));
+  }
 
   if (quarantines) {
     for (const dataDir of dataDirs.length === 0 ? [""] : dataDirs) {

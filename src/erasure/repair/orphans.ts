@@ -81,7 +81,7 @@ export async function removeStaleUploads(
   beforeNs: bigint,
 ): Promise<number> {
   let removed = 0;
-  for (const uploadDir of await namesOnAll(set, SYSTEM_BUCKET, folder)) {
+  for await (const uploadDir of namesOnAll(set, SYSTEM_BUCKET, folder)) {
     const initiatedNs = uploadInitiatedNs(uploadDir);
     if (initiatedNs !== null && initiatedNs >= beforeNs) continue;
 

@@ -3,6 +3,7 @@
  * at its default size. Work waits when its pool is exhausted.
  */
 import type { Log } from "../../observe/log.ts";
+import { WINDOWS_BYTES } from "../../storage/local/folder-pages.ts";
 
 const MIB = 1024 * 1024;
 /**
@@ -37,6 +38,8 @@ export interface MemoryBudget {
   /** For all drives together: the page cache of their key indexes, and the keys that only their commit logs have. */
   readonly indexCacheBytes: number;
   readonly loggedKeys: number;
+  /** For all drives together: the names of large directories that are being listed. */
+  readonly nameBytes: number;
   /** Caches for keys with many versions: their xl.meta on all drives together, and their rows of the key index. */
   readonly largeMeta: { readonly fileBytes: number; readonly rowBytes: number };
   readonly queues: QueueBudget;
@@ -84,6 +87,7 @@ export function memoryBudget(limitBytes = Number.POSITIVE_INFINITY): MemoryBudge
     bucketCacheBytes: share(8, 128),
     indexCacheBytes: limit / 64,
     loggedKeys: limit / 8 / KEY_BYTES,
+    nameBytes: limit / 32,
     largeMeta: { fileBytes: limit / 64, rowBytes: share(32, 20) },
     queues: {
       healBytes: share(128, 8),
@@ -100,6 +104,11 @@ export function memoryBudget(limitBytes = Number.POSITIVE_INFINITY): MemoryBudge
 /** The keys that the commit log of one drive may hold in memory. */
 export function loggedKeysOfDrive({ loggedKeys }: MemoryBudget, drives: number): number {
   return Math.min(Math.max(KEYS_MIN, Math.floor(loggedKeys / drives)), KEYS_MAX);
+}
+
+/** The bytes of names that one drive may keep for listings of large directories. */
+export function nameBytesOfDrive({ nameBytes }: MemoryBudget, drives: number): number {
+  return Math.min(Math.max(MIB, Math.floor(nameBytes / drives)), WINDOWS_BYTES);
 }
 
 /** The bytes of large xl.meta that one drive may keep in memory. */

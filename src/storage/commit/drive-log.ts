@@ -44,6 +44,8 @@ export interface CommitLogSettings extends LogSize {
   readonly keysMax?: number;
   /** Bytes of large xl.meta that stay in memory after their commit. */
   readonly cachedMetaBytes?: number;
+  /** Bytes for the names of large directories that are being listed (`local/folder-pages.ts`). */
+  readonly nameBytes?: number;
   /** Reserves space for startup and deletes, and scales the log to a small drive (ADR 0062). Default: no. */
   readonly reservesSpace?: boolean;
 }

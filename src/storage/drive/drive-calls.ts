@@ -14,7 +14,7 @@ export type CallPolicy =
   | "held"
   /** Returns a ShardWriter, whose calls are "held" too. */
   | "opens"
-  /** Never times out, but the drive is taken offline after three times the deadline. */
+  /** Never times out. While it lasts, a timed call checks now and then that the drive still responds. */
   | "untimed"
   /** Runs in its own thread without a timeout. Its duration says nothing about the drive's health. */
   | "aside";
@@ -48,6 +48,7 @@ export const DRIVE_CALLS = {
   usage: "timed",
   usageSum: "timed",
   readDirectory: "timed",
+  readNames: "timed",
   readWithChildren: "timed",
   removals: "timed",
 

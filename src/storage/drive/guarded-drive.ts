@@ -47,8 +47,8 @@ const FAULTY_AFTER = 8;
 const PROBE_MS = 5_000;
 const IN_FLIGHT_MAX = 1_024;
 
-/** Calls whose result is or contains a KeyState. */
-const SHOWS_STATE: ReadonlySet<CallName> = new Set(["read", "fence", "readWithChildren"]);
+/** Calls whose result is or contains a KeyState, or says likewise that the drive is incomplete. */
+const SHOWS_STATE: ReadonlySet<CallName> = new Set(["read", "fence", "readWithChildren", "readNames"]);
 
 /** Calls that wait for the commit log. A frozen file system still serves the others from memory. */
 const LOGGED: ReadonlySet<string> = new Set<CallName>(["commit", "fence", "rollBack", "rollForward", "precommit"]);
@@ -432,7 +432,13 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   }
 
   private async untimed<T>(running: Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> {
-    const stop = this.options.clock.after(3 * this.deadlineMs, () => this.setState("faulty"));
+    const probeLater = (): (() => void) =>
+      this.options.clock.after(2 * this.deadlineMs, () => {
+        stop = probeLater();
+        this.space().catch(crash);
+      });
+
+    let stop = probeLater();
     try {
       return await this.run(running);
     } finally {

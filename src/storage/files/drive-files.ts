@@ -21,7 +21,10 @@ import { ESCAPED, ESCAPED_FOLDER, escapedFolder, isEscaped, storedAs } from "../
 import { SYSTEM_BUCKET, SYSTEM_PATHS, stagePath } from "../drive/paths.ts";
 
 const META_BUFFER_BYTES = 16 * 1024;
-const DIRECTORY_BUFFER_BYTES = 64 * 1024;
+/** Bytes of entries that are listed at first. An entry takes three more than its name. */
+export const DIRECTORY_BUFFER_BYTES = 64 * 1024;
+/** Enough for the parts of any version, and for the data directories of 100,000 versions. */
+export const OBJECT_ENTRIES_BYTES = 4 * 1024 * 1024;
 const META_BYTES_MAX = 256 * 1024 * 1024;
 const POOLED_BUFFERS_MAX = 64;
 /** Listings at a time: as many as a drive gets threads. More would only hold buffers, one for each starting node. */
@@ -29,6 +32,12 @@ const LISTINGS_MAX = 48;
 const MOVE_ATTEMPTS = 4;
 const NO_DIRECTORIES: readonly NewDirectory[] = [];
 const NOTHING_TO_COPY: readonly number[] = [Errno.ENOENT, Errno.ENOTDIR, Errno.EISDIR, Errno.E2BIG];
+
+export interface SomeEntries {
+  /** In the order of the file system. */
+  readonly entries: readonly DirectoryEntry[];
+  readonly hasMore: boolean;
+}
 
 export class DriveFiles {
   private readonly buffers: Uint8Array[] = [];
@@ -87,6 +96,11 @@ export class DriveFiles {
   objectDirectory(key: ObjectPath): string {
     const { bucket, path } = storedAs(key);
     return `${this.root}/${bucket}/${path}`;
+  }
+
+  /** The directory of the keys below a path; "" = the bucket itself. */
+  keysDirectory(bucket: string, path: string): string {
+    return path === "" ? this.bucketDirectory(bucket) : this.objectDirectory({ bucket, path });
   }
 
   /** The folder above those that are created for a key, and removed when they are empty. */
@@ -228,48 +242,56 @@ export class DriveFiles {
     return bad(this.error(`read ${path}`, error));
   }
 
+  /** Lists a directory whole. Not for one that may have keys, which can be millions. */
   async readDirectory(path: string): Promise<DriveOutcome<readonly DirectoryEntry[]>> {
+    const found = await this.readSome(path, Number.POSITIVE_INFINITY);
+    return found.ok ? good(found.value.entries) : found;
+  }
+
+  /** Lists as much of a directory as fits into `bytesMax`, and reads no further. */
+  async readSome(path: string, bytesMax = DIRECTORY_BUFFER_BYTES): Promise<DriveOutcome<SomeEntries>> {
     if (!this.listings.tryAcquire(1)) await this.listings.acquire(1);
     try {
-      return await this.list(path);
+      return await this.list(path, bytesMax);
     } finally {
       this.listings.release(1);
     }
   }
 
-  private async list(path: string): Promise<DriveOutcome<readonly DirectoryEntry[]>> {
-    for (let capacity = DIRECTORY_BUFFER_BYTES; ; ) {
+  private async list(path: string, bytesMax: number): Promise<DriveOutcome<SomeEntries>> {
+    for (let capacity = DIRECTORY_BUFFER_BYTES; ; capacity = Math.min(4 * capacity, bytesMax)) {
       const isFirst = capacity === DIRECTORY_BUFFER_BYTES;
       const buffer = (isFirst ? this.directoryBuffers.pop() : undefined) ?? new Uint8Array(new ArrayBuffer(capacity));
-      const { error, results } = await this.disk.run([step.readdir(path, buffer)], true);
-      const used = results[0] ?? 0;
+      const { error, results } = await this.disk.run([step.readdir(path, buffer, true)], isFirst);
+      const hasMore = error === Errno.E2BIG;
 
       // The names are copies, so the buffer can be used again.
-      const entries = error === 0 ? parseEntries(buffer.subarray(0, used)) : null;
+      const isOver = error === 0 || (hasMore && capacity >= bytesMax);
+      const entries = isOver ? parseEntries(buffer.subarray(0, results[0])) : null;
       if (isFirst) this.directoryBuffers.push(buffer);
-      if (entries !== null) return good(entries);
+      if (entries !== null) return good({ entries, hasMore });
 
-      if (error !== Errno.E2BIG) {
+      if (!hasMore) {
         const absent = error === Errno.ENOENT ? await this.absent() : good(null);
         return absent.ok ? bad(this.error(`list ${path}`, error)) : absent;
       }
-      capacity = used * 2;
     }
   }
 
-  /** Lists a directory of keys. At the top of a bucket, includes the directory of its escaped keys. */
-  async readKeys(bucket: string, path: string): Promise<DriveOutcome<readonly DirectoryEntry[]>> {
-    const place = path === "" ? this.bucketDirectory(bucket) : this.objectDirectory({ bucket, path });
-    const found = await this.readDirectory(place);
+  /** Like `readSome`, for a directory of keys. At the top of a bucket, includes the directory of its escaped keys. */
+  async readKeys(bucket: string, path: string, bytesMax: number): Promise<DriveOutcome<SomeEntries>> {
+    const found = await this.readSome(this.keysDirectory(bucket, path), bytesMax);
     if (!found.ok) return found;
 
-    if (bucket === SYSTEM_BUCKET) return good(found.value.filter(({ name }) => name !== ESCAPED_FOLDER));
+    const { entries, hasMore } = found.value;
+    if (bucket === SYSTEM_BUCKET)
+      return good({ entries: entries.filter(({ name }) => name !== ESCAPED_FOLDER), hasMore });
     if (path !== "") return found;
 
     const { error } = await this.disk.run([step.stat(this.escapedDirectory(bucket))], true);
     if (error === Errno.ENOENT || error === Errno.ENOTDIR) return found;
     if (error !== 0) return bad(this.error(`stat the escaped keys of ${bucket}`, error));
-    return good([...found.value, { name: ESCAPED, isDirectory: true }]);
+    return good({ entries: [...entries, { name: ESCAPED, isDirectory: true }], hasMore });
   }
 
   /** Moves a data directory of a key to the trash, and removes its parents if they are empty then. */

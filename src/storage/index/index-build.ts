@@ -5,7 +5,7 @@
  */
 import { compareKeys } from "../../core/key-order.ts";
 import type { TableChange } from "../../sys/ordered-table.ts";
-import type { DriveError, DriveOutcome, KeyState, ObjectPath } from "../drive/drive.ts";
+import type { DriveError, DriveOutcome, KeyWithChildren, NamePage, ObjectPath } from "../drive/drive.ts";
 import { readMeta, versionsIn } from "../xl-meta/xl-meta.ts";
 import { indexRow } from "./index-row.ts";
 import type { RowCache } from "./row-cache.ts";
@@ -13,11 +13,9 @@ import type { RowCache } from "./row-cache.ts";
 /** The drive interface that the build reads from. */
 export interface Tree {
   buckets(): Promise<DriveOutcome<readonly string[]>>;
-  /** Names of the subdirectories; none if the directory does not exist. */
-  directories(bucket: string, path: string): Promise<DriveOutcome<readonly string[]>>;
-  readWithChildren(
-    key: ObjectPath,
-  ): Promise<DriveOutcome<{ readonly state: KeyState; readonly directories: readonly string[] }>>;
+  /** As `pagesOnDrive`. */
+  pages(folder: ObjectPath, after: string): AsyncIterable<DriveOutcome<Pick<NamePage, "names">>>;
+  readWithChildren(key: ObjectPath): Promise<DriveOutcome<KeyWithChildren>>;
 }
 
 export interface BuildOptions {
@@ -50,8 +48,19 @@ export async function buildIndex(options: BuildOptions): Promise<void> {
   for (const bucket of buckets) {
     const order = compareKeys(bucket, doneBucket);
     if (order < 0) continue;
-    const names = requireOk(await options.tree.directories(bucket, ""));
-    await walk(options, bucket, { base: "", names, done: order === 0 ? donePath.split("/").filter(Boolean) : [] });
+    const done = order === 0 ? donePath.split("/").filter(Boolean) : [];
+    await walkPages(options, { bucket, path: "" }, done);
+  }
+}
+
+/** Walks a directory of any size. */
+async function walkPages(options: BuildOptions, folder: ObjectPath, done: readonly string[]): Promise<void> {
+  const base = folder.path === "" ? "" : `${folder.path}/`;
+  await walk(options, folder.bucket, { base, names: done.slice(0, 1), done });
+
+  for await (const page of options.tree.pages(folder, done[0] ?? "")) {
+    options.signal.throwIfAborted();
+    await walk(options, folder.bucket, { base, names: requireOk(page).names, done: [] });
   }
 }
 
@@ -81,12 +90,13 @@ async function walk(options: BuildOptions, bucket: string, level: Level): Promis
     );
 
     const rows: TableChange[] = [];
-    const below: (readonly string[])[] = [];
+    // Null: too many for one listing.
+    const below: (readonly string[] | null)[] = [];
     for (const [i, readWithChildren] of results.entries()) {
-      const { state, directories } = requireOk(readWithChildren);
+      const { state, directories, hasMore } = requireOk(readWithChildren);
       const key = { bucket, path: base + (group[i] as string) };
       if (state.meta !== null) rows.push(indexRow(key, readMeta(state.meta), state.stamp, options.rowCache));
-      below.push(withoutDataDirs(directories, state.meta));
+      below.push(hasMore ? null : withoutDataDirs(directories, state.meta));
     }
 
     // The position stays at the first name of the step until everything below these names is done.
@@ -94,13 +104,12 @@ async function walk(options: BuildOptions, bucket: string, level: Level): Promis
     await options.end(rows, `${bucket}/${base}${before}`);
 
     for (const [i, directories] of below.entries()) {
-      if (directories.length === 0) continue;
+      if (directories?.length === 0) continue;
+
       const name = group[i] as string;
-      await walk(options, bucket, {
-        base: `${base}${name}/`,
-        names: directories,
-        done: name === reached ? done.slice(1) : [],
-      });
+      const doneBelow = name === reached ? done.slice(1) : [];
+      if (directories === null) await walkPages(options, { bucket, path: base + name }, doneBelow);
+      else await walk(options, bucket, { base: `${base}${name}/`, names: directories, done: doneBelow });
     }
   }
 }

@@ -16,7 +16,7 @@ import type {
 import { DriveError, type DriveOutcome, type KeyState, nameOf, type ObjectPath } from "../drive/drive.ts";
 import { decodeKey, encodeKey, formerPath } from "../drive/key-path.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
-import type { DriveFiles } from "../files/drive-files.ts";
+import { type DriveFiles, OBJECT_ENTRIES_BYTES } from "../files/drive-files.ts";
 import type { GroupSync } from "../files/group-sync.ts";
 import type { DriveIndex } from "../index/drive-index.ts";
 import { fingerprintIn, indexRow, isOfReadableFile } from "../index/index-row.ts";
@@ -30,6 +30,8 @@ import { DriveNotes } from "./drive-notes.ts";
 import { Quarantine } from "./quarantine.ts";
 
 const IO_BATCH = 32;
+/** The entries of 10,000 parts fit. A directory that is named like data may have any number of keys instead. */
+const PARTS_BYTES = 256 * 1024;
 const SEAL_NOTE = "sealed";
 
 /**
@@ -251,9 +253,10 @@ export class LocalMaintenance implements DriveMaintenance {
     if (error === Errno.ENOENT || error === Errno.ENOTDIR) return await this.files.absent();
     if (error !== 0) return bad(this.files.error("stat a data directory", error));
 
-    const entries = await this.files.readDirectory(path);
-    if (!entries.ok) return entries;
-    const onlyParts = entries.value.every((entry) => !entry.isDirectory && /^part\.\d{1,5}$/.test(entry.name));
+    const some = await this.files.readSome(path, PARTS_BYTES);
+    if (!some.ok) return some;
+    const { entries, hasMore } = some.value;
+    const onlyParts = !hasMore && entries.every((entry) => !entry.isDirectory && /^part\.\d{1,5}$/.test(entry.name));
     return good({ changedNs: statBuffer[1] ?? 0n, onlyParts });
   }
 
@@ -276,10 +279,10 @@ export class LocalMaintenance implements DriveMaintenance {
     if (state.value.meta !== null || state.value.prev !== null || this.options.isHeld(key)) return good(null);
 
     const directory = this.files.objectDirectory(key);
-    const entries = await this.files.readDirectory(directory);
-    if (!entries.ok) return entries.error.code === "NotFound" ? good(0) : entries;
+    const some = await this.files.readSome(directory, OBJECT_ENTRIES_BYTES);
+    if (!some.ok) return some.error.code === "NotFound" ? good(0) : some;
 
-    const names = entries.value.filter(({ name, isDirectory }) => isDirectory && isUuidText(name));
+    const names = some.value.entries.filter(({ name, isDirectory }) => isDirectory && isUuidText(name));
     if (!removes) return good(names.length);
 
     for (const { name } of names) {
@@ -291,10 +294,12 @@ export class LocalMaintenance implements DriveMaintenance {
 
   /** Unlinks shard files only, and never moves the directory: a key that is named by a UUID looks like one too. */
   private async removeShards(key: ObjectPath, directory: string): Promise<DriveOutcome<void>> {
-    const entries = await this.files.readDirectory(directory);
-    if (!entries.ok) return entries.error.code === "NotFound" ? good(undefined) : entries;
+    const some = await this.files.readSome(directory, OBJECT_ENTRIES_BYTES);
+    if (!some.ok) return some.error.code === "NotFound" ? good(undefined) : some;
 
-    const shards = entries.value.filter(({ name, isDirectory }) => !isDirectory && /^(?:part|sent)\.\d/.test(name));
+    const shards = some.value.entries.filter(
+      ({ name, isDirectory }) => !isDirectory && /^(?:part|sent)\.\d/.test(name),
+    );
     const steps = shards.map(({ name }) => step.unlink(`${directory}/${name}`, Ignore.enoent));
     if (steps.length > 0) steps.push(step.rmdirUp(directory, this.files.baseDirectory(key)));
 

@@ -19,7 +19,7 @@ import {
   risingSlotOf,
   SYSTEM_BUCKET,
 } from "../drive/paths.ts";
-import { DriveFiles } from "../files/drive-files.ts";
+import { DriveFiles, OBJECT_ENTRIES_BYTES } from "../files/drive-files.ts";
 import { releaseStartSpace } from "../space/ballast.ts";
 import { inspectRoot, isTopOfMount } from "./drive-root.ts";
 import { poolIdOf } from "./format.ts";
@@ -128,13 +128,13 @@ export class PlainDrive {
   }
 
   private async firstFileBelow(path: string): Promise<string | null> {
-    const entries = await this.files.readDirectory(path);
-    if (!entries.ok) return ""; // sherd can read all that is its own
+    const some = await this.files.readSome(path);
+    if (!some.ok) return ""; // sherd can read all that is its own
 
-    const file = entries.value.find(({ isDirectory }) => !isDirectory);
+    const file = some.value.entries.find(({ isDirectory }) => !isDirectory);
     if (file !== undefined) return file.name;
 
-    for (const { name } of entries.value) {
+    for (const { name } of some.value.entries) {
       const below = await this.firstFileBelow(`${path}/${name}`);
       if (below !== null) return below;
     }
@@ -213,11 +213,8 @@ export class PlainDrive {
   }
 
   private async deleteObjects(path: string, stop: AbortSignal): Promise<void> {
-    const entries = await this.listIfPossible(path);
-    for (const { name, isDirectory } of entries) {
-      if (stop.aborted) return;
-      if (isDirectory) await this.deleteObjects(`${path}/${name}`, stop);
-    }
+    const entries = await this.deleteBelow(path, stop);
+    if (entries === null) return;
 
     // No listing shows an object of the form of 2020, so no drain has moved it.
     if (entries.some(({ name }) => name === "xl.json")) return;
@@ -226,6 +223,25 @@ export class PlainDrive {
     const steps = [...files.map(({ name }) => step.unlink(`${path}/${name}`)), step.rmdir(path, Ignore.any)];
     for (let at = 0; at < steps.length; at += UNLINKS_AT_ONCE) {
       await this.disk.run(steps.slice(at, at + UNLINKS_AT_ONCE));
+    }
+  }
+
+  /** Deletes the objects in the subfolders. Returns the last listing; null = it has stopped, or too much must stay. */
+  private async deleteBelow(path: string, stop: AbortSignal): Promise<readonly DirectoryEntry[] | null> {
+    for (let before = new Set<string>(); ; ) {
+      const some = await this.files.readSome(path, OBJECT_ENTRIES_BYTES);
+      if (!some.ok) return [];
+
+      const { entries, hasMore } = some.value;
+      const fresh = entries.filter(({ name }) => !before.has(name));
+      for (const { name, isDirectory } of fresh) {
+        if (stop.aborted) return null;
+        if (isDirectory) await this.deleteObjects(`${path}/${name}`, stop);
+      }
+
+      if (!hasMore) return entries;
+      if (fresh.length === 0) return null;
+      before = new Set(entries.map(({ name }) => name));
     }
   }
 

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { moveKey } from "../../../src/erasure/move/move-key.ts";
 import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
 import { isLeafPath } from "../../../src/iam/iam-state.ts";
+import type { NameRequest } from "../../../src/storage/drive/drive.ts";
 import { ESCAPED } from "../../../src/storage/drive/key-path.ts";
 import { SYSTEM_BUCKET } from "../../../src/storage/drive/paths.ts";
 import { listRequest, putBytes } from "../simulated-store.ts";
@@ -230,7 +231,7 @@ test.each(["", "/"])(
     at.aim(1, 0);
     for (const name of ["a", "b/moved", "c", "d"]) await put(name);
     // Pool 1 is read at once, and pool 0 after the key has left it.
-    const slow = [at.in(0).disturb(2, "list", ALL, DELAYED), at.disturb(2, "readDirectory", ALL, DELAYED)];
+    const slow = [at.in(0).disturb(2, "list", ALL, DELAYED), at.disturb(2, "readNames", ALL, DELAYED)];
     const listing = at.all.store(2).pools.list(listRequest({ delimiter, limit: 2 }));
     await at.run(listing);
     at.aim(1, 1);
@@ -262,8 +263,8 @@ async function listDuringMove(
   // Escaped keys are listed first, and waiting for those would delay the walk in pool 1 too.
   const slow = at
     .in(0)
-    .disturb(2, "readDirectory", ALL, (deliver, ended, given) =>
-      given?.[1] === ESCAPED ? deliver() : DELAYED(deliver, ended),
+    .disturb(2, "readNames", ALL, (deliver, ended, given) =>
+      (given?.[0] as NameRequest | undefined)?.path === ESCAPED ? deliver() : DELAYED(deliver, ended),
     );
   const listing = at.all.store(2).pools.listDocuments(USERS, isLeaf);
   await at.run(listing);

@@ -2,14 +2,18 @@
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { forEachLimit } from "../../../src/core/map-limit.ts";
+import { walkSet } from "../../../src/erasure/repair/walk-set.ts";
 import { RowCache } from "../../../src/storage/index/row-cache.ts";
-import { Op } from "../../../src/sys/disk.ts";
+import { Op, step } from "../../../src/sys/disk.ts";
 import { NodeClock, SimulatedTime } from "../cluster/simulated-time.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
+  deleteKey,
   getBytes,
+  listRequest,
+  walked,
   mounts,
   putBytes,
   type SimulatedStore,
@@ -146,4 +150,47 @@ test("an index that writes nothing is given up", async () => {
 
   await machine.time.pass(60_000);
   expect(machine.indexWarnings).toEqual([expect.stringContaining("has written nothing for 30 seconds")]);
+});
+
+test("a directory that takes minutes to read is walked and listed, and its drive stays online", async () => {
+  const machine = new Machine();
+  const store = await machine.start(ONE_DRIVE);
+  const files = numbered(15_000).map((name) => step.writeFile(`/d1/bucket/${name}`, BODY));
+  await machine.run(machine.disk.run(files));
+  await machine.run(putBytes(store.pools, "object", BODY));
+  machine.disk.slowDown("/d1", machine.clock, 200);
+
+  const walk = walkSet(store.set, { bucket: "bucket", directory: "", after: "", pace: () => Promise.resolve() });
+  expect(await machine.run(Array.fromAsync(walk, ({ key }) => key.path))).toEqual(["object"]);
+  expect((await machine.run(walked(store.pools, listRequest()))).entries).toMatchObject([{ key: "object" }]);
+  expect(store.states).toEqual([]);
+});
+
+test("a listing does not wait until many removals are applied", async () => {
+  const machine = new Machine();
+  const store = await machine.start({ ...ONE_DRIVE, commitLog: { segmentBytes: 65_536, totalBytes: 262_144 } });
+  const keys = numbered(40);
+  for (const key of keys) await machine.run(putBytes(store.pools, key, BODY));
+  await machine.time.pass(1_000);
+
+  machine.disk.fail({ prefix: "/d1/bucket", ops: [Op.unlink, Op.rmdirUp], effect: () => machine.clock.sleep(1_000) });
+  await machine.run(Promise.all(keys.map((key) => deleteKey(store.pools, key))));
+  await machine.run(store.background.idle());
+  expect((await machine.run(walked(store.pools, listRequest()))).entries).toEqual([]);
+  expect(store.states).toEqual([]);
+});
+
+test.each([
+  ["is slow stays online", 1_000, []],
+  ["hangs goes offline", DAY_MS, ["/d1 faulty"]],
+])("a drive that %s during a call without a deadline", async (_, stepMs, states) => {
+  const machine = new Machine();
+  const store = await machine.start(ONE_DRIVE);
+  await machine.run(machine.disk.run(numbered(200).map((name) => step.mkdir(`/d1/bucket/${name}`))));
+
+  machine.disk.fail({ prefix: "/d1", effect: () => machine.clock.sleep(stepMs) });
+  const removing = store.set.each((drive) => drive.removeBucket("bucket"));
+  await machine.time.pass(300_000);
+  expect(store.states).toEqual(states);
+  expect(Bun.peek.status(removing)).toBe(states.length === 0 ? "fulfilled" : "pending");
 });

@@ -73,7 +73,11 @@ export const EVERY_CALL: Samples = {
   removals: { args: ["bucket", "session 7"], answer: { token: "session 8", paths: ["a/b"] } },
   usage: { args: ["bucket"], answer: usageOf(new Map([[0, 5]])) },
   readDirectory: { args: ["bucket", ""], answer: [{ name: "a", isDirectory: true }] },
-  readWithChildren: { args: [KEY], answer: { state, directories: ["below"] } },
+  readNames: {
+    args: [{ bucket: "bucket", path: "", after: "a", limit: 1000, token: 7 }],
+    answer: { names: ["b"], isLast: false, token: 7, isIncomplete: true },
+  },
+  readWithChildren: { args: [KEY, true], answer: { state, directories: ["below"], hasMore: false } },
   readParts: {
     args: ["multipart/p/u", D1, { first: 2, last: 9 }],
     answer: new Map([[2, { inPlace: bytes, aside: [bytes] }]]),

@@ -56,12 +56,14 @@ function indexAt(place: Place): DriveIndex {
     newIdentity: () => seededRng(warnings.length + place.inspections + 1).uuid(),
     tree: {
       buckets: () => Promise.resolve(good(["b"])),
-      directories: () => Promise.resolve(good([...place.keys])),
+      async *pages() {
+        yield await Promise.resolve(good({ names: [...place.keys] }));
+      },
       readWithChildren: ({ path }) => {
         place.inspections++;
         const meta = place.keys.has(path) ? metaOf([VERSION]).encode() : null;
         const state = { meta, stamp: 9_000_000n, prev: null, promised: 0n };
-        return Promise.resolve(good({ state, directories: [] }));
+        return Promise.resolve(good({ state, directories: [], hasMore: false }));
       },
     },
   });

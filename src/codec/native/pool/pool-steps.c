@@ -7,6 +7,7 @@
 #include "../flow/receive.h"
 #include "../flow/shard-files.h"
 #include "digest-steps.h"
+#include "folder-steps.h"
 #include "log-steps.h"
 #include "unrelated-children.h"
 
@@ -74,9 +75,6 @@ static int remove_up(const char *path, uint64_t keep) {
     return 0;
 }
 
-/* True for "." and "..". */
-static bool is_dots(const char *name) { return name[0] == '.' && (name[1] == 0 || (name[1] == '.' && name[2] == 0)); }
-
 static int remove_tree_at(int parent, const char *name) {
     if (unlinkat(parent, name, 0) == 0 || errno == ENOENT) return 0;
     if (errno != EISDIR && errno != EPERM) return errno;
@@ -99,53 +97,6 @@ static int remove_tree_at(int parent, const char *name) {
 
     if (error) return error;
     return unlinkat(parent, name, AT_REMOVEDIR) == 0 || errno == ENOENT ? 0 : errno;
-}
-
-enum entry_type { ENTRY_FILE = 1, ENTRY_FOLDER = 2, ENTRY_OTHER = 3 };
-
-static enum entry_type type_of(DIR *dir, const struct dirent *e) {
-    if (e->d_type == DT_REG) return ENTRY_FILE;
-    if (e->d_type == DT_DIR) return ENTRY_FOLDER;
-    if (e->d_type != DT_UNKNOWN) return ENTRY_OTHER;
-
-    struct stat st;
-    if (fstatat(dirfd(dir), e->d_name, &st, AT_SYMLINK_NOFOLLOW) != 0) return ENTRY_OTHER;
-    if (S_ISREG(st.st_mode)) return ENTRY_FILE;
-    return S_ISDIR(st.st_mode) ? ENTRY_FOLDER : ENTRY_OTHER;
-}
-
-static int read_directory(struct step *s) {
-    DIR *dir = opendir(path_of(s->a[0]));
-    if (!dir) return errno;
-
-    uint8_t *out = memory_of(s->a[1]);
-    uint64_t used = 0, room = s->a[2];
-    int error = 0;
-    for (;;) {
-        errno = 0;
-        struct dirent *e = readdir(dir);
-        if (!e) {
-            error = errno;
-            break;
-        }
-
-        if (is_dots(e->d_name)) continue;
-
-        const enum entry_type type = type_of(dir, e);
-        const size_t n = strlen(e->d_name);
-        if (used + 3 + n <= room) {
-            out[used] = (uint8_t)type;
-            out[used + 1] = (uint8_t)n;
-            out[used + 2] = (uint8_t)(n >> 8);
-            memcpy(out + used + 3, e->d_name, n);
-        }
-        used += 3 + n;
-    }
-
-    closedir(dir);
-    s->result = (int64_t)used;
-    if (error) return error;
-    return used > room ? E2BIG : 0;
 }
 
 static int read_file(struct step *s) {
@@ -322,6 +273,7 @@ static int run_step(struct task *t, struct step *s) {
     case STEP_RMDIR_UP: return remove_up(path_of(a[0]), a[1]);
     case STEP_REMOVE_TREE: return remove_tree_at(AT_FDCWD, path_of(a[0]));
     case STEP_READDIR: return read_directory(s);
+    case STEP_GATHER_NAMES: return gather_names(t->fd[r], s);
     case STEP_UNRELATED_CHILDREN: return mark_children_unrelated(path_of(a[0]));
     case STEP_SYNCFS: return sync_filesystem(path_of(a[0]));
     case STEP_READ_FILE: return read_file(s);

@@ -40,8 +40,11 @@ enum step_op {
     STEP_RMDIR_UP = 15,    /* removes path a0 and its parents while they are empty, never the first a1 bytes of it */
     STEP_REMOVE_TREE = 16, /* removes path a0 with everything in it */
     /* a1[a2] <- entries of folder a0: u8 type (1 file, 2 folder, 3 other), u16 LE length, name. result <- bytes; E2BIG
-       with the bytes needed if they do not fit. */
+       with the bytes needed if they do not fit. If a3 is not 0, it stops there, with the bytes that did fit. */
     STEP_READDIR = 17,
+    /* Window a0[a1] (folder-steps.h) <- the names after a2, of the C strings in a3[a4] and of the next subfolders of
+       reg, if that is open. result <- 1 if reg may have more; 0 if not, and then the window is sorted. */
+    STEP_GATHER_NAMES = 48,
     STEP_SYNCFS = 18,             /* syncfs of the file system of path a0 */
     STEP_READ_FILE = 19,          /* a1[a2] <- file a0; result <- its size; E2BIG with the size if it does not fit */
     STEP_WRITE_FILE = 20,         /* creates or replaces file a0 with a1[a2]; a3 is a set of 1 exclusive, 2 fdatasync */
