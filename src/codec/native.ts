@@ -51,6 +51,7 @@ const SYMBOLS = {
   sherd_pool_drain: { args: [P, u32], returns: u32 },
   sherd_pool_stats: { args: [P], returns: VOID },
   sherd_pool_stop: { args: [u32], returns: u32 },
+  sherd_read_ahead: { args: [u32], returns: VOID },
   sherd_large_pages: { args: [P, U], returns: VOID },
   sherd_read_cached: { args: [P, P, U, U], returns: FFIType.i64_fast },
   sherd_pread_cached: { args: [i32, P, U, U], returns: FFIType.i64_fast },
@@ -115,6 +116,7 @@ export interface CodecSymbols {
   sherd_pool_drain(ids: number, max: number): number;
   sherd_pool_stats(out: number): void;
   sherd_pool_stop(waitMs: number): number;
+  sherd_read_ahead(bytes: number): void;
   sherd_large_pages(memory: number, bytes: number): void;
   sherd_read_cached(path: number, into: number, capacity: number, rootBytes: number): Int;
   sherd_pread_cached(descriptor: number, into: number, bytes: number, offset: number): Int;

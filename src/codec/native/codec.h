@@ -115,6 +115,9 @@ SHERD_API void sherd_pool_stats(uint64_t *out8);
    may be freed and the pool started again. */
 SHERD_API uint32_t sherd_pool_stop(uint32_t wait_ms);
 
+/* shard-files.c — how much of a shard file a download asks the kernel to read after a cache miss. At first: none. */
+SHERD_API void sherd_read_ahead(uint32_t bytes);
+
 /* cached-file.c — reads from the page cache on the calling thread, and never blocks on a drive. Both return the
  * bytes read or -errno; -EAGAIN means that the read might block and belongs in the pool. sherd_read_cached reads a
  * whole file. It returns -ENOENT only while the drive, whose root is the first root_bytes of the path, is mounted.

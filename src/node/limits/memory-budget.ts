@@ -27,8 +27,11 @@ export interface MemoryBudget {
   readonly transforms: Readonly<
     Record<"readBytes" | "writeBytes" | "unpackBytes" | "tierReadBytes" | "tierWorkBytes" | "parquetBytes", number>
   >;
-  /** Flows that run at once, and links in each direction. A thread takes up to 300 KiB, a served link 1 MiB more. */
-  readonly flows: { readonly threads: number; readonly links: number };
+  /**
+   * Flows that run at once, and links in each direction. A thread takes up to 300 KiB, a served link 1 MiB more. What
+   * a cold download reads ahead in each shard file is page cache, which counts towards the limit too.
+   */
+  readonly flows: { readonly threads: number; readonly links: number; readonly readAheadBytes: number };
   /** Bodies of slow clients. */
   readonly gatheringBytes: number;
   readonly spareBytes: number;
@@ -80,7 +83,7 @@ export function memoryBudget(limitBytes = Number.POSITIVE_INFINITY): MemoryBudge
       tierWorkBytes: share(32, 48),
       parquetBytes: share(8, 512),
     },
-    flows: { threads: share(8, 512) / MIB, links: share(32, 256) / MIB },
+    flows: { threads: share(8, 512) / MIB, links: share(32, 256) / MIB, readAheadBytes: share(1, 4096) / 1024 },
     gatheringBytes: share(32, 128),
     spareBytes: share(32, 32),
     heldBytes: { signed: signedBytes, unsigned: share(8, 256), unread: share(8, 256) },
