@@ -125,6 +125,8 @@ resize: build ## real servers and nodes get more drives or fewer, under load, ki
 surroundings: build ## a real server on exFAT, with a folder of root, on read-only, missing and full disks, and with a fast clock; needs root, exfat-fuse, exfatprogs and faketime
 	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/test-summary.sh test/surroundings/surroundings.trial.ts
 
+disks: build ## a real server on XFS over a model of a hard disk, cold and with 600,000 keys: CASES="latency streams" picks some, IMAGES=DIR keeps the stores; needs root, xfsprogs, loop devices and FUSE
+	@SHERD_BIN=$(CURDIR)/dist/sherd IMAGES='$(IMAGES)' python3 test/disks/main.py $(CASES)
 upgrade: build ## real nodes roll to a build that is one version ahead, back, and finish, under load and kills: OLD=FILE rolls from that executable to dist/sherd
 	@SHERD_BIN=$(CURDIR)/dist/sherd OLD='$(OLD)' scripts/test-summary.sh test/upgrade/upgrade.trial.ts
 

@@ -18,7 +18,7 @@ jobs:
         with:
           go-version-file: test/linearizability/go.mod
           cache: false
-      - run: sudo apt-get update && sudo apt-get install -y nftables exfat-fuse exfatprogs faketime
+      - run: sudo apt-get update && sudo apt-get install -y nftables exfat-fuse exfatprogs faketime xfsprogs
       # Root, because the linearizability checker mounts file systems and creates network namespaces.
       - run: sudo env "PATH=$PATH" make nightly MINUTES=60
       - if: failure()

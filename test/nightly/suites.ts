@@ -19,6 +19,7 @@ export function allSuites(): Suite[] {
     { name: "resize", share: 1, tasks: [onceTask("resize")] },
     { name: "upgrade", share: 1, tasks: [onceTask("upgrade")] },
     { name: "surroundings", share: 1, tasks: [onceTask("surroundings")] },
+    { name: "disks", share: 3, tasks: disksTasks() },
     { name: "sim-weeks", share: 1, tasks: [WEEKS_TASK] },
     { name: "sim-planted", share: 4, tasks: [...new Set(PLANTS.map(({ by }) => by))].map(plantedTask) },
     { name: "fuzz-native", share: 1, tasks: [NATIVE_FUZZ_TASK] },
@@ -100,6 +101,24 @@ function onceTask(target: string): Task {
     runsOnce: true,
     job: () => ({ call: { target, variables: {} }, seeds: 0, replays: () => [] }),
   };
+}
+
+/** The cases of a job share a prepared store. */
+const DISK_CASES = [
+  { name: "requests", cases: "one_slow latency streams sustained" },
+  { name: "a large store", cases: "cold_index index_check flat_folder" },
+  { name: "background work", cases: "background takeover" },
+];
+
+function disksTasks(): Task[] {
+  const probe =
+    Bun.which("python3") === null ? null : Bun.spawnSync(["python3", "test/disks/main.py", "--missing"], { cwd: ROOT });
+  return DISK_CASES.map(({ name, cases }) => ({
+    name,
+    needs: probe?.stdout.toString().trim() ?? "python3",
+    runsOnce: true,
+    job: () => ({ call: { target: "disks", variables: { CASES: cases } }, seeds: 0, replays: () => [] }),
+  }));
 }
 
 const WEEKS_TASK: Task = {
