@@ -1,6 +1,6 @@
 /**
  * OrderedTable: a file with rows of text in groups, ordered by the UTF-8 bytes of their keys, with sums per group. It
- * is meant for caches: a crash of the machine can lose the last batches, but never a part of what one has written. Reads run on the
+ * is meant for caches: a crash of the machine can lose the last batches, but tears none. Reads run on the
  * JavaScript thread and must be short. Writes are transactions and run elsewhere. `sqlite-tables.ts` implements it
  * with SQLite, the simulator in memory.
  */

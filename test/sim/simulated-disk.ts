@@ -172,7 +172,7 @@ export class SimulatedDisk implements SharedDisk {
     };
   }
   /**
-   * Makes a drive a healthy hard disk with a cold cache, until it is lifted. Reads, applied keys and syncs take their seeks in turn.
+   * Makes a drive a healthy hard disk with a cold cache, until it is lifted. Steps take their seeks in turn.
    */
   slowDown(prefix: string, clock: Clock, seekMs: number): () => void {
     let busyUntilMs = 0;

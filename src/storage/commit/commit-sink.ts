@@ -18,8 +18,8 @@ export interface CommitSink {
   dropped(sequence: number, bucket: string): void;
   /** True if a change must wait for `backpressure`. */
   readonly isBehind: boolean;
-  /** Resolves when the sink has room for the caller's change; null = it is not behind. */
-  backpressure(): Promise<void> | null;
+  /** Resolves when the sink has room for the caller's change. False: that would outlast the deadline of a call. */
+  backpressure(): Promise<boolean>;
   /**
    * Everything up to `sequence` has been delivered and will not be replayed. Resolves when the sink has written it; the
    * next syncfs makes that durable. A sink that cannot write discards its data.

@@ -15,7 +15,7 @@ export class DriveListing {
   private page = NOTHING_YET;
   /** The names of the page before this index have been passed. */
   private at = 0;
-  private fetching: Promise<DriveOutcome<void>> | null = null;
+  private reading: Promise<DriveOutcome<void>> | null = null;
 
   constructor(
     private readonly drive: Pick<Drive, "readNames" | "readDirectory">,
@@ -27,11 +27,11 @@ export class DriveListing {
     this.pass(after);
     if (this.at === this.page.names.length && !this.page.isLast) {
       // A hedged reader does not wait for a slow drive, and may ask it again before it has responded.
-      this.fetching ??= this.fetch(after, limit).finally(() => {
-        this.fetching = null;
+      this.reading ??= this.readPage(after, limit).finally(() => {
+        this.reading = null;
       });
-      const fetched = await this.fetching;
-      if (!fetched.ok) return fetched;
+      const read = await this.reading;
+      if (!read.ok) return read;
       this.pass(after);
     }
 
@@ -45,7 +45,7 @@ export class DriveListing {
     while (this.at < names.length && compareKeys(names[this.at] as string, after) <= 0) this.at++;
   }
 
-  private async fetch(after: string, limit: number): Promise<DriveOutcome<void>> {
+  private async readPage(after: string, limit: number): Promise<DriveOutcome<void>> {
     const { bucket, path } = this.folder;
     const paged = await this.drive.readNames({ bucket, path, after, limit, token: this.page.token });
     const page = !paged.ok && paged.error.code === "Unsupported" ? await this.wholeDirectory() : paged;

@@ -200,8 +200,8 @@ export class DriveIndex implements CommitSink {
     return this.index?.isBehind === true;
   }
 
-  backpressure(): Promise<void> | null {
-    return this.index?.backpressure() ?? null;
+  backpressure(): Promise<boolean> {
+    return this.index?.backpressure() ?? Promise.resolve(true);
   }
 
   // ---- queries; null = no complete index, or one that is too far behind

@@ -32,6 +32,8 @@ const TAIL = { batches: 8, rowsMin: 128, rowsMax: 16_384 } as const;
 const ADMITTED_MIN = 8;
 /** How long a query waits for the tail to be written, in milliseconds. Well below the deadline of a call. */
 const FLUSH_MS = 10_000;
+/** How long a writer waits for its turn, in milliseconds. Likewise. */
+const TURN_MS = 15_000;
 /** Queues, or entries of a queue, that a check reads at once. */
 const CHECKED_ROWS = 1_000;
 
@@ -62,7 +64,7 @@ export class KeyIndex {
   private readonly tail = new IndexTail();
   private tailRowsMax: number = TAIL.rowsMax;
   /** Writers that wait for room in the tail, the oldest first. */
-  private readonly waiting: (() => void)[] = [];
+  private readonly waiting = new Set<() => void>();
   /** Reads in progress. They last only if they wait for the drive. */
   private readonly reads = new Set<Promise<unknown>>();
   /** Dropped buckets, each with a symbol of its own: a bucket may be dropped again while the first drop is written. */
@@ -92,7 +94,7 @@ export class KeyIndex {
 
   /**
    * `failed` is called once if a batch cannot be written; then nothing is written any more. `clock`: null = rounds do
-   * not wait for more rows or for reads, and queries wait for any round.
+   * not wait for more rows or for reads, and nobody stops waiting for them.
    */
   static async open(
     tables: Tables,
@@ -156,19 +158,27 @@ export class KeyIndex {
 
   /** True if writers must wait. */
   get isBehind(): boolean {
-    return this.failure === null && (this.tail.size >= this.tailRowsMax || this.waiting.length > 0);
+    return this.failure === null && (this.tail.size >= this.tailRowsMax || this.waiting.size > 0);
   }
 
-  /** Resolves when it is the caller's turn to add a row; null = no need to wait. */
-  backpressure(): Promise<void> | null {
-    if (!this.isBehind) return null;
+  /** Resolves with true when it is the caller's turn to add a row, and with false if that takes too long. */
+  async backpressure(): Promise<boolean> {
+    if (!this.isBehind) return true;
     this.expedite();
-    return new Promise((resolve) => this.waiting.push(resolve));
+
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.waiting.add(resolve);
+    const turn = await (this.clock === null ? promise : withTimeout(this.clock, TURN_MS, promise));
+    this.waiting.delete(resolve);
+    return turn !== null;
   }
 
   /** Lets so many of the waiting writers go on. Default: all. */
-  admit(count = this.waiting.length): void {
-    for (const resume of this.waiting.splice(0, count)) resume();
+  admit(count = this.waiting.size): void {
+    for (const resume of [...this.waiting].slice(0, count)) {
+      this.waiting.delete(resume);
+      resume();
+    }
   }
 
   /**
@@ -408,7 +418,7 @@ export class KeyIndex {
     const fitting = count < rows.length ? TAIL.batches * count : 2 * this.tailRowsMax;
     this.tailRowsMax = Math.min(Math.max(fitting, TAIL.rowsMin), TAIL.rowsMax);
 
-    // Writers go on even while the tail is too long, or their commits would time out. At half the rate it still shrinks.
+    // Writers go on even while the tail is too long, which can last minutes. At half the rate it still shrinks.
     const room = this.tailRowsMax - this.tail.size;
     this.admit(Math.max(room, count === 0 ? ADMITTED_MIN : Math.ceil(count / 2)));
   }

@@ -13,12 +13,12 @@ import {
   deleteKey,
   getBytes,
   listRequest,
-  walked,
   mounts,
   putBytes,
   type SimulatedStore,
   type StoreShape,
   simulatedStore,
+  walked,
 } from "../simulated-store.ts";
 
 const codec = loadCodec();
@@ -111,6 +111,21 @@ test("an index that takes a seek for each row slows the writers, and stays in us
   await machine.run(store.close());
   expect([store.states, store.warnings, machine.indexWarnings]).toEqual([[], [], []]);
   expect(machine.tables.count().rows).toBe(keys.length);
+});
+
+test("more writers than a slow index can serve in time are refused, and its drive stays online", async () => {
+  const machine = new Machine();
+  const store = await machine.start({ ...ONE_DRIVE, commitLog: { segmentBytes: 65_536, totalBytes: 16 * 65_536 } });
+  machine.tables.cold = { clock: machine.clock, seekMs: 250 };
+  const put = (key: string): Promise<void> => putBytes(store.pools, key, BODY);
+
+  const keys = numbered(340);
+  await machine.run(Promise.all(keys.slice(0, 160).map(put)));
+  await machine.time.pass(1_000);
+  const outcomes = await machine.run(Promise.allSettled(keys.slice(160).map(put)));
+
+  const codes = outcomes.map((outcome) => (outcome.status === "fulfilled" ? "ok" : outcome.reason.code));
+  expect([new Set(codes), store.states, machine.indexWarnings]).toEqual([new Set(["ok", "WriteQuorum"]), [], []]);
 });
 
 test("a drive that applies its log slowly slows the writers, and refuses none", async () => {

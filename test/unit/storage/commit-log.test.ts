@@ -695,7 +695,7 @@ test("a follower gets each change in order, and after a restart those after its 
     after: 0,
     replayFrom: (): Promise<void> => Promise.resolve(),
     dropped: (): void => undefined,
-    backpressure: (): null => null,
+    backpressure: (): Promise<boolean> => Promise.resolve(true),
     keep: (): Promise<void> => Promise.resolve(),
     isBehind: false,
     progress: 0,

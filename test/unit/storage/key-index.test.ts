@@ -254,11 +254,10 @@ test("writers wait while too many rows are in memory", async () => {
     Array.from({ length: 20_000 }, (_, i) => ({ ...rest, value, key: `k${i}` })),
     1n,
   );
-  const backpressure = index.backpressure();
-  expect(backpressure).not.toBeNull();
-  await backpressure;
+  expect(index.isBehind).toBe(true);
+  expect(await index.backpressure()).toBe(true);
   await index.flushed();
-  expect(index.backpressure()).toBeNull();
+  expect(index.isBehind).toBe(false);
   expect((await index.usage("b"))?.objects).toBe(20_000);
   await index.close();
 });

@@ -34,7 +34,10 @@ test("budgets are shares of the limit, up to their size without one", () => {
   ]);
   expect(loggedKeysOfDrive(memoryBudget(256 * MIB), 4)).toBe(4096);
   expect(loggedKeysOfDrive(memoryBudget(), 4)).toBe(65_536);
-  expect([memoryBudget(256 * MIB), memoryBudget()].map(({ flows }) => flows.readAheadBytes)).toEqual([MIB / 4, 4 * MIB]);
+  expect([memoryBudget(256 * MIB), memoryBudget()].map(({ flows }) => flows.readAheadBytes)).toEqual([
+    MIB / 4,
+    4 * MIB,
+  ]);
 });
 
 test("reads from tiers and the caches of large xl.meta shrink with the limit", () => {
