@@ -16,6 +16,12 @@ export class NameWindow {
     this.memory = Buffer.from(new ArrayBuffer(bytes - (bytes % 4)));
   }
 
+  /** Empties the window, so that it can be filled again. */
+  cleared(): this {
+    this.memory.fill(0, 0, WINDOW_AT.text);
+    return this;
+  }
+
   /** True if larger names were left out. */
   get isCut(): boolean {
     return this.memory[WINDOW_AT.ceiling] !== 0;

@@ -28,6 +28,7 @@ export class SimulatedWindows {
       const next = entries?.next();
       if (next === undefined || next.done === true) {
         write(window, [...names].filter((name) => compareKeys(name, after) > 0).sort(compareKeys));
+        this.gatherings.delete(window);
         return 0;
       }
 

@@ -79,14 +79,14 @@ export class FolderPages {
   async page(request: NameRequest): Promise<DriveOutcome<NamePage>> {
     const { files } = this.options;
     const reading = this.take(request.token);
-    if (reading === null) return await this.begin(request, 0);
+    if (reading === null) return await this.begin(request, null);
 
     const { window, directory, after, descriptor } = reading;
     const isOther = directory !== files.keysDirectory(request.bucket, request.path);
     const isSpent = descriptor === null && window.isCut && window.namesAfter(request.after, 0).isAtEnd;
     if (isOther || isSpent || compareKeys(request.after, after) < 0) {
       await this.end(reading);
-      return await this.begin(request, GROWTH * window.memory.length);
+      return await this.begin(request, isSpent ? window : null);
     }
 
     // A page needs a task in any case. Otherwise a caller could fill one turn of the event loop with pages.
@@ -100,7 +100,8 @@ export class FolderPages {
     for (const token of [...this.kept.keys()]) await this.drop(token);
   }
 
-  private async begin(request: NameRequest, wantedBytes: number): Promise<DriveOutcome<NamePage>> {
+  /** `spent`: the last window of the same walk. */
+  private async begin(request: NameRequest, spent: NameWindow | null): Promise<DriveOutcome<NamePage>> {
     const { files, clock, someNames } = this.options;
     const { bucket, path, after } = request;
     const some = await someNames(bucket, path);
@@ -113,7 +114,7 @@ export class FolderPages {
     }
     if (request.limit === 0) return stillReading(0);
 
-    const window = await this.newWindow(wantedBytes);
+    const window = await this.newWindow(spent);
     if (window === null) {
       await clock.sleep(CALL_MS);
       return stillReading(0);
@@ -197,7 +198,7 @@ export class FolderPages {
   // ---- the budget
 
   /** Leaves half of the free memory to others. Null: all of it belongs to readings in progress. */
-  private async newWindow(wantedBytes: number): Promise<NameWindow | null> {
+  private async newWindow(spent: NameWindow | null): Promise<NameWindow | null> {
     const leastBytes = this.options.budgetBytes * FIRST_SHARE;
     while (this.freeBytes < leastBytes) {
       const token = this.cheapestToEvict();
@@ -205,7 +206,12 @@ export class FolderPages {
       await this.drop(token);
     }
 
-    const window = new NameWindow(Math.floor(Math.max(leastBytes, Math.min(wantedBytes, this.freeBytes / 2))));
+    const wantedBytes = GROWTH * (spent?.memory.length ?? 0);
+    const bytes = Math.floor(Math.max(leastBytes, Math.min(wantedBytes, this.freeBytes / 2)));
+
+    // Until they are collected, spent windows would take several times the budget.
+    const fits = spent !== null && spent.memory.length <= bytes && 2 * spent.memory.length > bytes;
+    const window = fits ? spent.cleared() : new NameWindow(bytes);
     this.freeBytes -= window.memory.length;
     return window;
   }

@@ -12,6 +12,7 @@ import { FolderPages } from "../../../src/storage/local/folder-pages.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
 import { must, native, stillClock } from "../../contract/drive-makers.ts";
 import { seededRng } from "../../sim/seeded.ts";
+import { waitFor } from "../../wait-for.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-folder-pages-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -75,6 +76,18 @@ test("the pages have each subdirectory once and in order, from any name on, and 
 
   for (const at of [1, 500, all.length - 1]) expect(await namesOn(lister, all[at])).toEqual(all.slice(at + 1));
   expect(openDirectories()).toBe(0);
+});
+
+test("a walk that finds little room fills its window again and again", async () => {
+  const lister = listerWith(stillClock());
+  for (let walk = 0; walk < 61; walk++) {
+    const abandoned = new DriveListing(lister, FOLDER);
+    await waitFor("a first page", async () => must(await abandoned.next("")).names.length > 0);
+  }
+
+  const before = lister.readings();
+  expect(await namesOn(lister)).toEqual(all);
+  expect(lister.readings() - before).toBeGreaterThan(5);
 });
 
 test("more walks than have room all end", async () => {
