@@ -33,6 +33,7 @@ import {
 } from "../storage/drive/drive-calls.ts";
 import type { ShardAccess } from "../storage/drive/shard-access.ts";
 import type { WriteProgress } from "../storage/drive/stall-detector.ts";
+import { PAGE_BYTES } from "../sys/disk.ts";
 import type { CallClient, CallRequest } from "./call-client.ts";
 import { LINK_WRITES_MAX, LinkWriter } from "./flows/link-writer.ts";
 import type { PeerLanes } from "./node-calls.ts";
@@ -250,8 +251,8 @@ class RemoteMaintenance extends forwarding<DriveMaintenance>(MAINTENANCE_CALLS) 
 
 /** A file that is open on the remote node. It lives as long as the connection on which it was opened. */
 class RemoteWriter implements ShardWriter {
-  /** Writes go one after the other, and the file is closed after the last. */
-  private last: Promise<unknown> = Promise.resolve();
+  /** Resolves when all writes so far have ended. The file is closed after that. */
+  private ended: Promise<unknown> = Promise.resolve();
 
   constructor(
     private readonly drive: RemoteDrive,
@@ -261,8 +262,13 @@ class RemoteWriter implements ShardWriter {
   ) {}
 
   write(bytes: Uint8Array, offset: number): Promise<DriveOutcome<void>> {
-    const written = this.last.then(() => this.writeNow(bytes, offset));
-    this.last = written;
+    // The part of a page at the end of a file goes through the page cache. A cached page may be larger, and would be
+    // written back over what a direct write beside it has stored meanwhile.
+    const { ended } = this;
+    const isDirect = bytes.length % PAGE_BYTES === 0;
+    const written = isDirect ? this.writeNow(bytes, offset) : ended.then(() => this.writeNow(bytes, offset));
+
+    this.ended = written.then(() => ended);
     return written;
   }
 
@@ -291,7 +297,7 @@ class RemoteWriter implements ShardWriter {
   }
 
   private async finish(name: "close" | "abort"): Promise<DriveOutcome<void>> {
-    await this.last;
+    await this.ended;
     return await this.drive.send(this.lane, { ...done(name, DATA_CALL[name]), write: (to) => to.uint(this.id) });
   }
 }

@@ -68,11 +68,13 @@ interface PlaceInRun {
 }
 const ALONE: PlaceInRun = { at: 0, restBytes: 0, runBlocks: 1, isWhole: false };
 
-/** The files that take the shards of a block. `regionOf`: the memory with the frame of the drive at a position. */
+/**
+ * The files that take the shards of a block. `regionOf`: the part of `memory` with the frame of the drive at a
+ * position. A hung drive may hold `memory` beyond the call.
+ */
 interface ShardSink {
-  writeOnly(regionOf: (position: number) => Uint8Array): Promise<void>;
-  append(framesOf: (position: number) => Frames): Promise<void>;
-  takeStragglers(): Promise<void>[];
+  writeOnly(regionOf: (position: number) => Uint8Array, memory: Block): Promise<void>;
+  append(framesOf: (position: number) => Frames, memory: Block): Promise<void>;
 }
 
 /**
@@ -223,12 +225,8 @@ export class BlockInSlots {
       return this.block.bytes.subarray(start, start + lead + this.place.at + this.frameBytes);
     };
 
-    try {
-      if ((isFirst && isLast) || this.place.isWhole) await files.writeOnly(regionOf);
-      else await files.append((position) => ({ region: regionOf(position), lead, isLast }));
-    } finally {
-      for (const buffersFreed of files.takeStragglers()) this.block.holdUntil(buffersFreed);
-    }
+    if ((isFirst && isLast) || this.place.isWhole) await files.writeOnly(regionOf, this.block);
+    else await files.append((position) => ({ region: regionOf(position), lead, isLast }), this.block);
   }
 
   release(): void {

@@ -14,13 +14,14 @@ import { Digest } from "../../codec/checksum.ts";
 import { encodeInline } from "../../codec/inline-shards.ts";
 import { assert, present } from "../../core/assert.ts";
 import { type Cancellation, NEVER_ABORTED } from "../../core/cancellation.ts";
-import { good } from "../../core/fan-out.ts";
+import { good, isFulfilled } from "../../core/fan-out.ts";
+import type { Block } from "../../core/memory/block-pool.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { ByteSource } from "../../core/streams/byte-stream.ts";
-import { type Drive, DriveError, type DriveOutcome } from "../../storage/drive/drive.ts";
+import { type Drive, DriveError, type DriveOutcome, whenBuffersFreed } from "../../storage/drive/drive.ts";
 import { PAGE_BYTES, step } from "../../sys/disk.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
-import type { ErasureSet } from "../set/erasure-set.ts";
+import { type ErasureSet, isOnThisNode } from "../set/erasure-set.ts";
 import { writeQuorum } from "../set/quorum.ts";
 import { ackFloor, spareOf } from "../set/redundancy.ts";
 import { writeToDrives } from "../set/write-to-drives.ts";
@@ -29,7 +30,10 @@ import { FirstBytes } from "./first-bytes.ts";
 import { FrameAppender, type Frames } from "./frame-appender.ts";
 
 export const BLOCK_BYTES = 1024 * 1024;
-const BLOCKS_IN_FLIGHT = 2;
+/** `remote`: an append to another node takes a round trip, so several are in flight while memory is ample. */
+const BLOCKS_IN_FLIGHT = { usual: 2, remote: 10 };
+/** Memory is ample below this fraction of the write pool. The runs of other uploads must still fit (block-slots.ts). */
+const AMPLE_LENT_MAX = 0.2;
 const FIRST_BYTES = { usual: 64 * 1024, underPressure: 128 * 1024 };
 const EMPTY = new Uint8Array(0);
 const DIGEST_INLINE_BYTES = 64 * 1024;
@@ -112,7 +116,7 @@ async function stageFile(set: ErasureSet, files: ShardFiles, options: StageOptio
   let sizeBytes = 0;
   if (options.sizeBytes === 0) assert((await options.body.next()) === null, "an empty body is empty");
   else sizeBytes = await streamBlocks(set, files, { k: set.size - m, m, digest, options });
-  if (sizeBytes === 0 && options.isPart) await files.writeOnly(() => EMPTY);
+  if (sizeBytes === 0 && options.isPart) await files.writeOnly(() => EMPTY, null);
   await files.close();
   return sizeBytes;
 }
@@ -236,6 +240,13 @@ async function readToEnd(body: ByteSource): Promise<Uint8Array> {
   return content;
 }
 
+type DriveWork = (drive: Drive, position: number) => Promise<DriveOutcome<unknown>>;
+
+/** Whether the drive may still read the bytes of this write. */
+function usesBuffers(response: ReturnType<DriveWork>): boolean {
+  return !isFulfilled(response) || whenBuffersFreed(Bun.peek(response) as DriveOutcome<unknown>) !== undefined;
+}
+
 /** The shard files of one data directory on all drives of the set. */
 class ShardFiles {
   private readonly writers: (FrameAppender | null)[];
@@ -244,9 +255,11 @@ class ShardFiles {
   private readonly failed: boolean[];
   /** For each failed drive: resolves when it no longer uses the buffers that it was given. */
   private readonly bufferReleases: (Promise<void> | null)[];
-  private readonly stragglers: Promise<void>[] = [];
   private alive: number;
-  private opened = false;
+  /** Null: the files of this part have not been created. */
+  private opened: Promise<void> | null = null;
+  /** Resolves when the outcomes of all writes so far have been counted. */
+  private counted = Promise.resolve();
   private part = 1;
   /**
    * While fewer drives remain, a node that is missing heartbeats is waited for: without it the body must be re-encoded.
@@ -288,12 +301,7 @@ class ShardFiles {
 
   beginPart(number: number): void {
     this.part = number;
-    this.opened = false;
-  }
-
-  /** Returns, and forgets, the promises of drives that still use the block that was written last. */
-  takeStragglers(): Promise<void>[] {
-    return this.stragglers.splice(0);
+    this.opened = null;
   }
 
   holders(): Set<number> {
@@ -305,27 +313,49 @@ class ShardFiles {
   }
 
   /** Writes a whole part in one step for each drive. It becomes durable with the commit. */
-  async writeOnly(slotOf: (shard: number) => Uint8Array): Promise<void> {
-    this.excludeHung();
-    await this.each(async (drive, i) => await drive.stageWhole(this.op, this.options.dataDir, this.part, slotOf(i)));
+  writeOnly(slotOf: (shard: number) => Uint8Array, memory: Block | null): Promise<void> {
+    return this.send(memory, (drive, i) => drive.stageWhole(this.op, this.options.dataDir, this.part, slotOf(i)));
   }
 
-  /** Appends to every shard file. */
-  async append(framesOf: (position: number) => Frames): Promise<void> {
+  /** Appends to every shard file, in the order of the calls. Earlier appends may still be in flight. */
+  async append(framesOf: (position: number) => Frames, memory: Block): Promise<void> {
+    this.opened ??= this.open();
+    await this.opened;
+
+    await this.send(memory, (_, i) => present(this.writers[i], "a shard writer").append(framesOf(i)));
+  }
+
+  private open(): Promise<void> {
     this.excludeHung();
-    if (!this.opened) {
-      this.opened = true;
-      await this.each(async (drive, i) => {
-        const writer = await drive.stage(this.op, this.options.dataDir, this.part);
-        if (writer.ok) this.writers[i] = new FrameAppender(writer.value);
-        return writer;
-      });
+    return this.each(async (drive, i) => {
+      const writer = await drive.stage(this.op, this.options.dataDir, this.part);
+      if (writer.ok) this.writers[i] = new FrameAppender(writer.value);
+      return writer;
+    });
+  }
+
+  /**
+   * Sends a write at once, and waits for it after the writes before it. Its timeout begins only then, so a slow drive
+   * has as long for each write as if they were sent one by one. A dropped drive keeps `memory` while it uses it.
+   */
+  private async send(memory: Block | null, write: DriveWork): Promise<void> {
+    // Which drives can be spared is known only while no outcome is open.
+    if (isFulfilled(this.counted)) this.excludeHung();
+    this.check();
+
+    const responses = new Map(this.positions().map((i) => [i, write(this.set.drives[i] as Drive, i)]));
+    this.counted = after(this.counted, () => this.each((_, i) => present(responses.get(i), "a write that was sent")));
+
+    try {
+      await this.counted;
+    } finally {
+      for (const response of responses.values())
+        if (usesBuffers(response)) memory?.holdUntil(response.then(whenBuffersFreed));
     }
-    await this.each(async (_, i) => await present(this.writers[i], "a shard writer").append(framesOf(i)));
   }
 
   async close(): Promise<void> {
-    if (!this.opened) return;
+    if (this.opened === null) return;
     await this.each(async (_, i) => {
       const writer = present(this.writers[i], "a shard writer");
       this.writers[i] = null;
@@ -348,7 +378,7 @@ class ShardFiles {
     return (await this.set.drives[position]?.unstage(this.op)) ?? NOTHING_STAGED;
   }
 
-  private async each(work: (drive: Drive, position: number) => Promise<DriveOutcome<unknown>>): Promise<void> {
+  private async each(work: DriveWork): Promise<void> {
     const positions = this.positions();
     const outcomes = await writeToDrives(this.set, { positions, needed: this.quorum, wanted: this.wanted, call: work });
     for (const [at, outcome] of outcomes.entries()) if (!outcome.ok) this.fail(positions[at] as number, outcome.error);
@@ -360,7 +390,6 @@ class ShardFiles {
     this.alive--;
     this.failures.push(error);
     this.bufferReleases[position] = error.buffersFreed;
-    if (error.buffersFreed !== null) this.stragglers.push(error.buffersFreed);
   }
 
   private check(): void {
@@ -386,7 +415,8 @@ interface Coding {
 /** Stages the body block by block, and returns the number of stored bytes. */
 async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding): Promise<number> {
   const { options } = coding;
-  let written = Promise.resolve(); // appends, in the order of the blocks
+  let ready = Promise.resolve(); // all blocks so far are encoded
+  let written = Promise.resolve(); // all blocks so far are on the drives
   let hashed = Promise.resolve(); // digests, in the order of the blocks
   const inFlight: Promise<void>[] = [];
   let chunk: Uint8Array | null = null;
@@ -427,14 +457,16 @@ async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding):
       if (lane !== null) hashed = after(hashed, () => block.digest(lane));
       const encoded = block.encode(coding.m);
       const place = { isFirst: stored === 0, isLast: !options.sizeIsMax && stored + block.bytes === options.sizeBytes };
-      written = after(written, () => encoded.then(() => block.write(files, options.dist, place)));
-      inFlight.push(Promise.allSettled([hashed, encoded, written]).then(() => block.release()));
+      ready = after(ready, () => encoded);
+      const writing = after(ready, () => block.write(files, options.dist, place));
+      written = after(written, () => writing);
+      inFlight.push(Promise.allSettled([hashed, encoded, writing]).then(() => block.release()));
 
       stored += block.bytes;
       hasEnded = block.bytes < bytes;
       fileBytes += block.frameBytes;
 
-      while (inFlight.length >= BLOCKS_IN_FLIGHT + block.runBlocks - 1) await inFlight.shift();
+      while (inFlight.length >= blocksInFlight(set) + block.runBlocks - 1) await inFlight.shift();
       options.signal.throwIfAborted();
     }
 
@@ -450,6 +482,11 @@ async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding):
   await hashed;
   await written;
   return stored;
+}
+
+function blocksInFlight({ drives, resources: { blocks } }: ErasureSet): number {
+  const isAmple = blocks.lentBytes < blocks.capacityBytes * AMPLE_LENT_MAX;
+  return isAmple && !drives.every(isOnThisNode) ? BLOCKS_IN_FLIGHT.remote : BLOCKS_IN_FLIGHT.usual;
 }
 
 /** Describes a run that begins after `stored` bytes. A body of uncertain size has no runs. */

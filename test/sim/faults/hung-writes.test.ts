@@ -85,7 +85,7 @@ test("large bodies in flight wait briefly for a hung drive, and later ones not a
     };
     const first = await timed(
       clock,
-      Promise.all([put("one", LARGE), put("two", LARGE), put("whole", LARGE.subarray(9e5))]),
+      Promise.all([put("one", LARGE), put("two", LARGE), put("whole", LARGE.subarray(0, 9e5))]),
     );
     expect({ seed, first: first.ms <= A_MOMENT_MS + AT_ONCE_MS || first.ms }).toEqual({ seed, first: true });
     expect({ seed, isHanging: set.writeTimeout.isHanging(position) }).toEqual({ seed, isHanging: true });

@@ -1,5 +1,5 @@
 /**
- * A simulated cluster of any size, with one pool and four drives in each node. Unlike `cluster/simulated-cluster.ts` it
+ * A simulated cluster of any size, with one pool. Unlike `cluster/simulated-cluster.ts` it
  * has the server's own peers, frames and heartbeats, beside the store, the features and all background jobs. Only the
  * sockets with their handshake, the shard links and the console's histories are left out.
  */
@@ -46,7 +46,6 @@ import { CountedConnection, Port } from "./counted-connection.ts";
 import { SteppedTime } from "./stepped-time.ts";
 
 const PORT = 9000;
-const PATHS = ["/d1", "/d2", "/d3", "/d4"];
 const OPTIONS = readOptions(
   { flags: new Map(), ignored: [] },
   { SHERD_ROOT_USER: CREDENTIALS.accessKey, SHERD_ROOT_PASSWORD: CREDENTIALS.secretKey },
@@ -62,13 +61,13 @@ const SETTINGS = {
 export class WiredNode {
   readonly port = new Port();
   readonly peerNodes: PeerNodes;
+  readonly disk: SimulatedDisk;
   /** Null until it has started. */
   running: { readonly node: BuiltNode; readonly handler: HttpHandler } | null = null;
   private isDead = false;
   private readonly clock: NodeClock;
   private readonly rng: Rng;
   private readonly log: Log;
-  private readonly disk: SimulatedDisk;
   private readonly reconnects = new Emitter();
 
   constructor(
@@ -82,7 +81,11 @@ export class WiredNode {
     this.clock = clock;
     this.rng = seededRng(seed);
     this.log = createLog({ json: true, quiet: true, clock, write });
-    this.disk = SimulatedDisk.create(codec, seed, PATHS);
+    this.disk = SimulatedDisk.create(
+      codec,
+      seed,
+      Array.from({ length: cluster.drivesEach }, (_, i) => `/d${i + 1}`),
+    );
 
     this.peerNodes = new PeerNodes({
       clock,
@@ -208,15 +211,17 @@ export class WiredCluster {
   private constructor(
     readonly codec: Codec,
     count: number,
+    readonly drivesEach: number,
   ) {
-    this.layouts = layoutPools([`http://node{1...${count}}:${PORT}/d{1...${PATHS.length}}`]);
+    const paths = drivesEach === 1 ? "d1" : `d{1...${drivesEach}}`;
+    this.layouts = layoutPools([`http://node{1...${count}}:${PORT}/${paths}`]);
     this.endpoints = nodeEndpoints(this.pool.endpoints, PORT) as NodeEndpoints;
     this.nodes = this.endpoints.hosts.map(({ name }, i) => new WiredNode(this, name, i + 1));
   }
 
   /** Formatted, and with every node serving. */
-  static async start(codec: Codec, count: number): Promise<WiredCluster> {
-    const cluster = new WiredCluster(codec, count);
+  static async start(codec: Codec, count: number, drivesEach = 4): Promise<WiredCluster> {
+    const cluster = new WiredCluster(codec, count, drivesEach);
     await cluster.format();
     await cluster.time.finish(Promise.all(cluster.nodes.map((node) => node.start())));
     return cluster;

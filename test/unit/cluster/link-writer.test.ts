@@ -28,11 +28,11 @@ class FakeDrive {
   }
 }
 
-async function setUp(kind: "whole" | "append", linkCount = 1) {
+async function setUp(kind: "whole" | "append", linkCount = 1, slotCount = 2) {
   const peer = new FakePeer();
   const links = await peer.idleLinks(linkCount);
   const drive = new FakeDrive();
-  const slots = new Semaphore(2);
+  const slots = new Semaphore(slotCount);
   const newWriter = (): LinkWriter => new LinkWriter({ drive, number: 5, links: peer.links, slots }, FILE, kind);
   return { peer, links, link: links[0] as FakeLink, drive, slots, newWriter, writer: newWriter() };
 }
@@ -147,4 +147,39 @@ test("a drive that hangs keeps no more links than it has slots", async () => {
 
   hanging.resolve(0);
   expect(await Promise.all(writes)).toEqual(writes.map(() => WRITTEN));
+});
+
+test("overlapping appends share a lease, and ask ahead for the next, which covers those in flight", async () => {
+  const { writer, links, drive } = await setUp("append", 5, 5);
+  const written = Promise.withResolvers<number>();
+  for (const link of links) link.answer = () => written.promise;
+
+  const writes = Array.from({ length: 5 }, (_, block) => writer.write(BLOCK, block * MIB));
+  await turns();
+  expect([links.flatMap((link) => link.writes).length, drive.leases]).toEqual([5, [8 * MIB, 13 * MIB]]);
+
+  written.resolve(0);
+  expect(await Promise.all(writes)).toEqual(writes.map(() => WRITTEN));
+});
+
+test("no request for a lease outlasts the writes, so none can follow the commit", async () => {
+  const { writer, drive } = await setUp("append", 5, 5);
+  const writes = Promise.all(Array.from({ length: 5 }, (_, block) => writer.write(BLOCK, block * MIB)));
+
+  const next = Promise.withResolvers<DriveOutcome<boolean>>();
+  drive.leaseSpace = () => next.promise;
+  await turns();
+  expect(Bun.peek.status(writes)).toBe("pending");
+
+  next.resolve(good(true));
+  expect(await writes).toEqual(new Array(5).fill(WRITTEN));
+});
+
+test("appends that overlap beyond their lease are left to RPCs", async () => {
+  const { writer, links, drive } = await setUp("append", 10, 10);
+  const writes = Array.from({ length: 10 }, (_, block) => writer.write(BLOCK, block * MIB));
+
+  drive.answer = good(false);
+  const byRpc = (await Promise.all(writes)).filter((outcome) => outcome === null);
+  expect([links.flatMap((link) => link.writes).length, byRpc.length]).toEqual([8, 2]);
 });
