@@ -5,8 +5,11 @@
  * Each set queries enough drives to overlap every write quorum, and merges their entries in order. An entry on which
  * they all agree, with nothing in doubt, is current, because any later committed write would be on one of them
  * (docs/internals/protocol.md). For any other ("doubtful") entry, the key is read from the set.
+ *
+ * A set is asked only for its share of the page. If that is not enough, all sets that are short are refilled together.
  */
 
+import { present } from "../../core/assert.ts";
 import { good } from "../../core/fan-out.ts";
 import { compareKeys, endOfPrefix } from "../../core/key-order.ts";
 import type { Drive, DriveOutcome, ObjectPath } from "../../storage/drive/drive.ts";
@@ -141,7 +144,7 @@ class IndexedPage {
       let items = keys.nextNow();
       if (items === null) {
         this.request.signal.throwIfAborted(); // a page may skip most of the bucket
-        items = await keys.next();
+        items = await keys.next(count - out.length);
       }
 
       const [first] = items;
@@ -225,27 +228,48 @@ class IndexedPage {
 
 /** Merges the items of all sets into one order. An item of several sets comes once for each of them. */
 class IndexedKeys {
-  private constructor(private readonly sets: readonly SetListing[]) {}
+  /** The positions in the order that have been taken. */
+  private positions = 0;
+  private needsFill = false;
 
+  private constructor(
+    private readonly sets: readonly SetListing[],
+    private readonly limit: number,
+  ) {}
+
+  /** Keys are spread evenly over the sets of a pool, but any one pool may have the whole page. */
   static async open(sets: readonly ErasureSet[], request: IndexListRequest): Promise<IndexedKeys> {
-    return new IndexedKeys(await Promise.all(sets.map((set) => SetListing.open(set, request))));
+    const pools = Map.groupBy(sets, ({ poolIndex }) => poolIndex);
+    const opening = sets.map((set) => {
+      const expected = request.limit / present(pools.get(set.poolIndex), "the sets of a pool").length;
+      return SetListing.open(set, request, expected);
+    });
+    return new IndexedKeys(await Promise.all(opening), request.limit);
   }
 
-  /** The items of all sets at the next position in the order; empty = the end. */
-  async next(): Promise<readonly SetItem[]> {
-    for (const set of this.sets) if (set.needsFill) await set.fill();
+  /**
+   * Reads more entries, and returns the items of all sets at the next position in the order; empty = the end.
+   * `wanted`: how many more positions the caller expects to take.
+   */
+  async next(wanted: number): Promise<readonly SetItem[]> {
+    // Positions beyond the limit had nothing to show, and as many more may follow.
+    const ahead = Math.max(wanted, this.positions - this.limit);
+
+    // A set's share so far is the best guess. It is far from even if common prefixes have keys in every set.
+    await Promise.all(this.sets.map((set) => set.fill((ahead * set.taken) / this.positions)));
+    this.needsFill = false;
     return this.take();
   }
 
   /** Like `next`, without waiting. Null: a page must be read, so call `next`. */
   nextNow(): readonly SetItem[] | null {
-    for (const set of this.sets) if (set.needsFill) return null;
-    return this.take();
+    return this.needsFill ? null : this.take();
   }
 
   private take(): readonly SetItem[] {
+    this.positions++;
     if (this.sets.length === 1) {
-      const item = (this.sets[0] as SetListing).take();
+      const item = this.takeFrom(this.sets[0] as SetListing);
       return item === null ? [] : [item];
     }
 
@@ -257,13 +281,21 @@ class IndexedKeys {
     if (least === null) return [];
 
     const items: SetItem[] = [];
-    for (const set of this.sets) if (set.head()?.sort === least.sort) items.push(set.take() as SetItem);
+    for (const set of this.sets) if (set.head()?.sort === least.sort) items.push(this.takeFrom(set) as SetItem);
     return items;
+  }
+
+  private takeFrom(set: SetListing): SetItem | null {
+    const item = set.take();
+    this.needsFill ||= set.needsFill;
+    return item;
   }
 }
 
 /** Merges the entries of one set's queried drives, and checks whether they agree. */
 class SetListing {
+  /** The number of items that have been taken. */
+  taken = 0;
   /** The next item; undefined = it has not been determined yet. */
   private held: SetItem | null | undefined;
   /** True if the held item is the head of every drive. */
@@ -274,26 +306,31 @@ class SetListing {
     private readonly drives: readonly DriveEntries[],
   ) {}
 
-  /** Fetches the drives' first entries. Throws NoIndex if too few have an index. */
-  static async open(set: ErasureSet, request: IndexListRequest): Promise<SetListing> {
+  /** Fetches enough for about `expected` items. Throws NoIndex if too few drives have an index. */
+  static async open(set: ErasureSet, request: IndexListRequest, expected: number): Promise<SetListing> {
     const needed = readQuorum(set.size);
     const chosen = await queryDrives(set, {
       needed: listersOf(set),
       ofAll: false,
-      call: (drive) => new DriveEntries(drive, request).fill(),
+      call: (drive) => new DriveEntries(drive, request).fill(expected),
       extract: (outcome) => (outcome.ok ? outcome.value : null),
     });
     if (chosen.length < needed) throw new NoIndex(`${chosen.length} of ${needed} needed drives have a key index`);
     return new SetListing(set, chosen);
   }
 
-  /** Reads the pages that `head` needs. Throws NoIndex if a drive no longer has its index, SlowIndex if one hangs. */
-  async fill(): Promise<void> {
-    const exhausted = this.drives.filter(({ needsFill }) => needsFill);
-    const positions = exhausted.map(({ drive }) => this.set.drives.indexOf(drive));
+  /**
+   * Reads the pages that `head` needs, or that about `expected` more items would. Throws NoIndex if a drive no longer
+   * has its index, SlowIndex if one hangs.
+   */
+  async fill(expected: number): Promise<void> {
+    const short = this.drives.filter((entries) => entries.runsOutWithin(expected));
+    if (short.length === 0) return;
+
+    const positions = short.map(({ drive }) => this.set.drives.indexOf(drive));
     const responses = await this.set.readTimeout.wait(
       positions,
-      exhausted.map((entries) => entries.fill()),
+      short.map((entries) => entries.fill(expected)),
     );
 
     for (const response of responses) {
@@ -317,6 +354,7 @@ class SetListing {
       if (this.isSame || (head !== undefined && sortOf(head) === item.sort)) drive.step();
     }
     this.held = undefined;
+    this.taken++;
     return item;
   }
 
@@ -351,11 +389,16 @@ function sameEntry(a: IndexEntry, b: IndexEntry): boolean {
   return a.key === b.key && a.value === b.value && a.group === b.group && !b.inDoubt;
 }
 
+/** Hashing gives a set more keys than this in about one page of 10,000. */
+function withMargin(expected: number): number {
+  return Math.ceil(expected + 4 * Math.sqrt(expected)) + 1;
+}
+
 /** The entries of one drive, read a page at a time. */
 class DriveEntries {
   private entries: readonly IndexEntry[] = [];
   private at = 0;
-  private pages = 0;
+  private lastLimit = 0;
   private next: { readonly after: string; readonly inclusive: boolean } | null;
 
   constructor(
@@ -371,7 +414,11 @@ class DriveEntries {
 
   /** True if the next page must be read before `head` is known. */
   get needsFill(): boolean {
-    return this.at >= this.entries.length && this.next !== null;
+    return this.runsOutWithin(0);
+  }
+
+  runsOutWithin(steps: number): boolean {
+    return this.at + steps >= this.entries.length && this.next !== null;
   }
 
   step(): void {
@@ -379,26 +426,30 @@ class DriveEntries {
   }
 
   /**
-   * Reads pages until `head` is known; null = the drive has no index. A page may be short, or even empty, before the
-   * end.
+   * Reads a page for about `expected` entries, and more until `head` is known; null = the drive has no index. A page
+   * may be short, or even empty, before the end.
    */
-  async fill(): Promise<DriveOutcome<DriveEntries | null>> {
-    while (this.needsFill && this.next !== null) {
-      const { bucket, prefix, delimiter, allVersions } = this.request;
-      // Further pages mean that entries are hidden, such as deleted keys. Small pages would cross them slowly.
-      const limit = Math.max(this.request.limit, Math.min(this.request.limit * 4 ** this.pages, GROWN_PAGE_MAX));
-      this.pages++;
+  async fill(expected: number): Promise<DriveOutcome<DriveEntries | null>> {
+    const { bucket, prefix, delimiter, allVersions } = this.request;
+    const share = Math.min(withMargin(expected), this.request.limit);
+
+    while (this.next !== null) {
+      // Further pages may mean that entries are hidden, such as deleted keys. Small pages would cross them slowly.
+      const limit = Math.max(share, Math.min(4 * this.lastLimit, GROWN_PAGE_MAX));
+      this.lastLimit = limit;
 
       const response = await this.drive.list({ bucket, prefix, delimiter, limit, allVersions, ...this.next });
       if (!response.ok) return response;
       if (response.value === null) return good(null);
+
       this.take(response.value);
+      if (!this.needsFill) break;
     }
     return good(this);
   }
 
   private take(page: IndexPage): void {
-    this.entries = page.entries;
+    this.entries = this.head === undefined ? page.entries : this.entries.slice(this.at).concat(page.entries);
     this.at = 0;
     this.next = page.resume === null ? null : { after: page.resume, inclusive: page.resumeInclusive };
   }
