@@ -29,7 +29,10 @@ export interface ShardLinksDeps {
 }
 
 export class ShardLinks implements LinkPool {
-  /** The newest is last, and is taken first. */
+  /**
+   * The last is taken first: the one that has received most, or else the newest. Its TCP window is the widest, and a
+   * distant peer's first frame on a narrow one can take so long that the download counts the drive as hung.
+   */
   private idle: { readonly link: NativeLink; readonly sinceMs: number }[] = [];
   private readonly lent = new Set<NativeLink>();
   private dialling = 0;
@@ -110,7 +113,8 @@ export class ShardLinks implements LinkPool {
 
   private keep(link: NativeLink): void {
     const { clock } = this.deps;
-    this.idle.push({ link, sinceMs: clock.elapsedMs() });
+    const place = this.idle.findLastIndex((other) => other.link.receivedBytes <= link.receivedBytes) + 1;
+    this.idle.splice(place, 0, { link, sinceMs: clock.elapsedMs() });
     this.cancelSweep ??= clock.after(IDLE_MS, () => this.sweep());
   }
 

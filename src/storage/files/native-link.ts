@@ -76,7 +76,11 @@ export class NativeLink implements ShardLink {
 
   /** All bytes of its life, in both directions. */
   get totalBytes(): number {
-    return this.struct.get(FIELD.sentBytes) + this.struct.get(FIELD.receivedBytes);
+    return this.struct.get(FIELD.sentBytes) + this.receivedBytes;
+  }
+
+  get receivedBytes(): number {
+    return this.struct.get(FIELD.receivedBytes);
   }
 
   /** Adds the bytes since the last call to `traffic`. */

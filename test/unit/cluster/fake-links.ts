@@ -10,6 +10,7 @@ export class FakeLink implements ShardLink {
   readonly writes: LinkWrite[] = [];
   state: "open" | "shut down" | "closed" = "open";
   totalBytes = 0;
+  receivedBytes = 0;
   /** The result of each write. */
   answer: () => Promise<number> | null = () => Promise.resolve(0);
 

@@ -19,6 +19,16 @@ test("nobody waits for a link: one is dialled for the next caller, and the newes
   expect([peer.dialling, peer.dialled.inUse]).toEqual([0, 2]);
 });
 
+test("the link that has received most is lent first, in whatever order the links came back", async () => {
+  const peer = new FakePeer();
+  await peer.idleLinks(3);
+  const [first, second, third] = takeMany(peer, 3) as [FakeLink, FakeLink, FakeLink];
+
+  second.receivedBytes = 1_000_000;
+  for (const link of [first, second, third]) peer.links.give(link, true);
+  expect(peer.links.take()).toBe(second);
+});
+
 test("a peer gets 8 dials at once, and 64 links", async () => {
   const peer = new FakePeer();
   takeMany(peer, 100);
