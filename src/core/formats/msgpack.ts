@@ -404,6 +404,10 @@ export class MsgpackReader {
     return this.#lent === null ? this.bytes.subarray(from, to) : this.bytes.slice(from, to);
   }
 
+  skipBin(): void {
+    this.#take(this.#binLength());
+  }
+
   /** Returns a reader for the msgpack inside a byte string, without making a view of it. */
   binReader(): MsgpackReader {
     const length = this.#binLength();
@@ -451,6 +455,18 @@ export class MsgpackReader {
     if (tag === 0xda) return this.#u16();
     if (tag === 0xdb) return this.#u32();
     throw this.#wrong("string", tag);
+  }
+
+  /** Skips the next string, unless it is this ASCII text. Returns whether it was skipped. No string is built. */
+  skipStrUnless(text: string): boolean {
+    const start = this.offset;
+    const length = this.#strLength();
+    const at = this.#take(length);
+    if (length !== text.length) return true;
+
+    for (let index = 0; index < length; index++) if (this.bytes[at + index] !== text.charCodeAt(index)) return true;
+    this.offset = start;
+    return false;
   }
 
   /** Reads a string. If it is one of `names`, no new string is built. */

@@ -34,6 +34,7 @@ import {
   findVersion,
   hasUndecided,
   highestOf,
+  indexedById,
   type LocatedKey,
   locateKey,
   placeOf,
@@ -593,10 +594,20 @@ function leaveToNextWrite(error: unknown): void {
   if (!(error instanceof QuorumError)) throw error;
 }
 
+const SEARCHES_MAX = 8;
+
 function decisionOf(request: CommitRequest, located: LocatedKey | null): VersionChange | null {
   const named = typeof request.reads === "string" ? undefined : request.reads.versionId;
-  const versionOf = (versionId: string, withPurged?: boolean): StoredVersion | null =>
-    withPurged === true ? entryIn(located, versionId) : versionIn(located, versionId);
+
+  // A DeleteObjects looks up a thousand versions, and a search for each would be quadratic.
+  let searched = located;
+  let lookups = 0;
+  const versionOf = (versionId: string, withPurged?: boolean): StoredVersion | null => {
+    lookups++;
+    if (lookups === SEARCHES_MAX && located !== null) searched = indexedById(located);
+    return withPurged === true ? entryIn(searched, versionId) : versionIn(searched, versionId);
+  };
+
   versionOf.all = (): readonly StoredVersion[] => (located === null ? [] : entriesIn(located));
   return request.decide(versionIn(located, named), versionOf);
 }

@@ -8,11 +8,12 @@ import { assert } from "../../core/assert.ts";
 import type { ObjectPath, Stamp } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import { formerPath, pathOf } from "../../storage/drive/key-path.ts";
+import { UUID_BYTES } from "../../storage/xl-meta/uuid.ts";
 import { changedAt } from "../../storage/xl-meta/version-stamp.ts";
 import { isHidden, isPurged } from "../../storage/xl-meta/version-state.ts";
 import { summarize, type VersionSummary } from "../../storage/xl-meta/version-summary.ts";
 import { decodedVersion } from "../../storage/xl-meta/xl-meta-container.ts";
-import { compareHeaders, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
+import { compareHeaders, sameId, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import type { AnyVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { MergedVersion } from "../protocol/merge-versions.ts";
 import { type PoolReading, readKey } from "../protocol/read-version.ts";
@@ -34,6 +35,8 @@ export interface LocatedKey {
   readonly pools: readonly PoolReading[];
   /** The versions that clients may see, newest first, one for each id. */
   readonly versions: readonly PlacedVersion[];
+  /** See `indexedById`. */
+  readonly byId?: ReadonlyMap<string, PlacedVersion>;
   /** Tombstones, which no client sees. No id is both here and in `versions`. */
   readonly purged: readonly PlacedVersion[];
 }
@@ -95,17 +98,31 @@ export function combine(sets: readonly ErasureSet[], readings: readonly KeyReadi
   const [set] = sets;
   const [reading] = readings;
   const isUsual = set !== undefined && reading !== undefined && sets.length === 1;
-  return isUsual && reading.merged.versions.length <= 1 ? located(set, reading) : combineAll(sets, readings);
+  return isUsual ? located(set, reading) : combineAll(sets, readings);
 }
 
-/** The fast path for one pool with at most one version. */
+/** The fast path for one pool in which every version is visible. */
 function located(set: ErasureSet, reading: KeyReading): LocatedKey {
-  const [merged] = reading.merged.versions;
+  const { versions } = reading.merged;
+  const [merged] = versions;
   if (merged === undefined) return { pools: [{ set, reading }], versions: NO_VERSIONS, purged: NO_VERSIONS };
-  if (hiddenIds(reading).size > 0) return combineAll([set], [reading]);
+  if (hiddenIds(reading).size > 0 || mayRepeatAnId(versions)) return combineAll([set], [reading]);
 
-  const placed = { set, reading, merged };
-  return { pools: [placed], versions: [placed], purged: NO_VERSIONS };
+  const placed = versions.map((one) => ({ set, reading, merged: one }));
+  return { pools: [placed[0] as PlacedVersion], versions: placed, purged: NO_VERSIONS };
+}
+
+/** Compares six bytes of each id, as numbers: the texts of all ids would be half of the cost of a read. */
+function mayRepeatAnId(versions: readonly MergedVersion[]): boolean {
+  if (versions.length === 1) return false;
+
+  const seen = new Set<number>();
+  for (const { header } of versions) {
+    let number = 0;
+    for (let at = UUID_BYTES - 6; at < UUID_BYTES; at++) number = 256 * number + (header.id[at] as number);
+    seen.add(number);
+  }
+  return seen.size < versions.length;
 }
 
 function combineAll(sets: readonly ErasureSet[], readings: readonly KeyReading[]): LocatedKey {
@@ -145,7 +162,7 @@ function hiddenIds({ merged, metas }: KeyReading): ReadonlySet<string> {
   for (const [i, { header, holders }] of merged.versions.entries()) {
     const meta = metas[holders[0] ?? -1];
     const likely = meta?.versions[i];
-    const version = likely?.header.versionId === header.versionId ? likely : meta?.find(header.versionId);
+    const version = likely !== undefined && sameId(likely.header, header) ? likely : meta?.find(header.versionId);
     if (version === undefined || !isHidden(version)) continue;
     hidden ??= new Set();
     hidden.add(header.versionId);
@@ -182,6 +199,11 @@ export function findVersion(located: LocatedKey, versionId: string | undefined):
 
   const { set, reading, merged } = picked.version;
   return { set, reading, merged, isLatest: picked.version === located.versions[0] };
+}
+
+/** The same key, for a caller that looks up many of its versions. */
+export function indexedById(located: LocatedKey): LocatedKey {
+  return { ...located, byId: new Map(located.versions.map((placed) => [placed.merged.header.versionId, placed])) };
 }
 
 /** True if some version is undecided because a drive did not respond. */
@@ -230,7 +252,8 @@ export function versionIn(located: LocatedKey | null, versionId: string | undefi
 export function entryIn(located: LocatedKey | null, versionId: string): StoredVersion | null {
   const purged = located?.purged.find(({ merged }) => merged.header.versionId === versionId);
   if (located === null || purged === undefined) return versionIn(located, versionId);
-  findVersion({ ...located, versions: [purged] }, versionId); // throws if a later write of the id may be committed
+  // Throws if a later write of the id may be committed.
+  findVersion({ pools: located.pools, versions: [purged], purged: NO_VERSIONS }, versionId);
   return storedIn(located, { ...purged, isLatest: false });
 }
 

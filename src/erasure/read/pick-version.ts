@@ -8,6 +8,8 @@ interface WithHeader {
 interface Known<V> {
   /** Committed versions that clients may see, newest first. */
   readonly versions: readonly V[];
+  /** The same versions, if they were indexed. */
+  readonly byId?: ReadonlyMap<string, V>;
   /** For each pool, the versions for which too few drives responded to determine whether they are committed. */
   readonly pools: readonly { readonly reading: { readonly merged: { readonly undecided: readonly XlHeader[] } } }[];
 }
@@ -20,7 +22,7 @@ export type Picked<V> =
 
 /** The version with this id, or the latest one without an id. */
 export function pickVersion<V extends WithHeader>(known: Known<V>, versionId: string | undefined): Picked<V> {
-  const version = versionId === undefined ? known.versions[0] : withId(known.versions, versionId);
+  const version = versionId === undefined ? known.versions[0] : withId(known, versionId);
 
   for (const { reading } of known.pools) {
     for (const header of reading.merged.undecided) {
@@ -37,6 +39,7 @@ function supersedes(one: XlHeader, other: XlHeader): boolean {
   return one.versionId === other.versionId ? one.writeStamp > other.writeStamp : one.modTime > other.modTime;
 }
 
-function withId<V extends WithHeader>(versions: readonly V[], versionId: string): V | undefined {
-  return versions.find((version) => version.merged.header.versionId === versionId);
+function withId<V extends WithHeader>({ versions, byId }: Known<V>, versionId: string): V | undefined {
+  if (byId !== undefined) return byId.get(versionId);
+  return versions.find((version) => version.merged.header.hasId(versionId));
 }

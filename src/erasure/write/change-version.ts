@@ -172,7 +172,7 @@ export async function changeOld(
 ): Promise<Committed> {
   const { key, located, above, background } = at;
   const { versionId } = change;
-  const shown = located && placedEntries(located).find(({ merged }) => merged.header.versionId === versionId);
+  const shown = located && placedEntries(located).find(({ merged }) => merged.header.hasId(versionId));
   if (shown == null) return { versionId, modTimeNs: 0n, stamp: 0n };
 
   const { set, reading, merged } = shown;

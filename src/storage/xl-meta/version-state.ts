@@ -24,9 +24,7 @@ export function isPurged(body: AnyVersion): boolean {
 /** True if no client may see the version: a free version, or a purged one. Decodes only bodies that may be purged. */
 export function isHidden(version: XlVersion): boolean {
   if (version.header.isFreeVersion) return true;
-  const { body } = version;
-  const mayBePurged =
-    version.decoded != null || Buffer.from(body.buffer, body.byteOffset, body.length).includes(PURGE_MARK);
+  const mayBePurged = version.decoded != null || Buffer.prototype.includes.call(version.body, PURGE_MARK);
   return mayBePurged && isPurged(decodedVersion(version));
 }
 

@@ -174,18 +174,21 @@ export function writeContainer(versions: readonly XlVersion[], inline: InlineSec
 // ---- inline data
 
 const SECTION_VERSION = 1;
+/** A request looks up one entry a few times, and parsing costs as much as many searches. */
+const SEARCHES_MAX = 8;
 /** The key in buckets without versioning. */
 const NULL_KEY = knownKeys(NULL_VERSION_ID);
 
 /**
  * The inline data at the end of the file: a map from version id to this drive's shard with its hashes. It is parsed
- * when it is first used, and written back unchanged if nothing was changed. Values are views of the file's bytes. If
- * the section is damaged, the entries before the damage are used.
+ * when it is changed or searched often, and written back unchanged if nothing was changed. Values are views of the
+ * file's bytes. If the section is damaged, the entries before the damage are used.
  */
 export class InlineSection {
   readonly #file: Uint8Array;
   readonly #start: number;
   #entries: Map<string, Uint8Array> | null = null;
+  #searches = 0;
   #isChanged = false;
 
   /** The section reaches from `start`, after the checksum, to the end of the file. It may be empty. */
@@ -204,12 +207,22 @@ export class InlineSection {
     return this.#file.length - this.#start;
   }
 
-  get(key: string): Uint8Array | undefined {
-    return this.#entries === null && this.#rawBytes === 0 ? undefined : this.#parsed().get(key);
+  /** The section without the changes that were made to it. */
+  asRead(): InlineSection {
+    return new InlineSection(this.#file, this.#start);
   }
 
-  keys(): readonly string[] {
-    return [...this.#parsed().keys()];
+  /** True if the file has no section, and nothing was added. */
+  get isBlank(): boolean {
+    return this.#rawBytes === 0 && !this.#isChanged;
+  }
+
+  get(key: string): Uint8Array | undefined {
+    if (this.isBlank) return undefined;
+
+    this.#searches++;
+    const isSearched = this.#entries === null && this.#searches <= SEARCHES_MAX;
+    return isSearched ? parseEntries(this.#file, this.#start, key).get(key) : this.#parsed().get(key);
   }
 
   set(key: string, value: Uint8Array): void {
@@ -256,7 +269,8 @@ export class InlineSection {
   }
 }
 
-function parseEntries(file: Uint8Array, start: number): Map<string, Uint8Array> {
+/** `only`: the entries of all other keys are skipped. */
+function parseEntries(file: Uint8Array, start: number, only?: string): Map<string, Uint8Array> {
   const entries = new Map<string, Uint8Array>();
   if (file.length === start || file[start] !== SECTION_VERSION) return entries;
 
@@ -264,6 +278,11 @@ function parseEntries(file: Uint8Array, start: number): Map<string, Uint8Array> 
   try {
     const count = reader.mapHeader();
     for (let index = 0; index < count; index++) {
+      if (only !== undefined && reader.skipStrUnless(only)) {
+        reader.skipBin();
+        continue;
+      }
+
       const key = reader.strOf(NULL_KEY);
       const value = reader.bin();
       if (key !== "") entries.set(key, value);

@@ -33,6 +33,8 @@ const RESTORED = /^ongoing-request="false", expiry-date="([^"]*)"$/;
 /** The number of fields in header versions 1, 2 and 3. */
 const HEADER_LENGTHS = [0, 4, 5, 7];
 
+const HEX_DIGITS = "0123456789abcdef";
+
 export class XlHeader {
   #versionId: string | null = null;
   /** The stamp once it is known, or the encoded version to take it from. */
@@ -58,6 +60,15 @@ export class XlHeader {
   get versionId(): string {
     this.#versionId ??= versionIdText(this.id);
     return this.#versionId;
+  }
+
+  /** Whether `versionId` is this text. The first digit rules out most, and a search passes thousands. */
+  hasId(versionId: string): boolean {
+    if (this.#versionId !== null) return this.#versionId === versionId;
+
+    const digit = (this.id[0] as number) >> 4;
+    const mayHaveIt = digit === 0 || versionId.charCodeAt(0) === HEX_DIGITS.charCodeAt(digit);
+    return mayHaveIt && this.versionId === versionId;
   }
 
   /** Links the header to its version, from which `writeStamp` is read. Returns the header. */

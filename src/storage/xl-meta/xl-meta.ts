@@ -7,6 +7,7 @@
  * FormatError for bytes that cannot be decoded. Source: docs/internals/format.md §5.8, §5.9.
  */
 import { FormatError } from "../../core/format-error.ts";
+import { isUuidText, uuidBytes } from "./uuid.ts";
 import { type Container, InlineSection, readContainer, writeContainer, type XlVersion } from "./xl-meta-container.ts";
 import { compareHeaders, headerOf, sameId, type XlHeader } from "./xl-meta-header.ts";
 import { type AnyVersion, dataDirOf, decodeVersion, encodeVersion } from "./xl-meta-version.ts";
@@ -39,7 +40,11 @@ export class XlMeta {
   }
 
   static decode(bytes: Uint8Array): XlMeta {
-    return new XlMeta(readContainer(bytes));
+    const known = SHARED.get(bytes);
+    if (known === undefined) return new XlMeta(readContainer(bytes));
+
+    // A change replaces versions, and never alters one.
+    return new XlMeta({ versions: [...known.#versions], inline: known.#inline.asRead() });
   }
 
   /** Like `decode`, but once for each buffer. Callers share the result and must not change it. */
@@ -87,7 +92,7 @@ export class XlMeta {
    */
   inlineData(versionId: string): Uint8Array | undefined {
     const found = this.#inline.get(versionId);
-    if (found !== undefined || this.#inline.keys().length === 0) return found;
+    if (found !== undefined || this.#inline.isBlank) return found;
 
     const version = this.find(versionId);
     const dataDir = version === undefined ? "" : dataDirOf(version.body);
@@ -178,9 +183,13 @@ export class XlMeta {
   sharedDataDirCount(versionId: string, dataDir: string): number {
     if (this.#inline.get(versionId) !== undefined) return 0;
 
+    // A search for its bytes costs a tenth of reading a body's directory.
+    const raw = isUuidText(dataDir) ? uuidBytes(dataDir) : null;
+
     let count = 0;
     for (const { header, body } of this.#versions) {
-      if (header.type !== 1 || !header.usesDataDir || header.versionId === versionId) continue;
+      if (header.type !== 1 || !header.usesDataDir || header.hasId(versionId)) continue;
+      if (raw !== null && !Buffer.prototype.includes.call(body, raw)) continue;
       if (dataDirOf(body) === dataDir) count++;
     }
     return count;
@@ -227,7 +236,7 @@ export class XlMeta {
       }
     }
 
-    for (let at = 0; at < versions.length; at++) if (versions[at]?.header.versionId === versionId) return at;
+    for (let at = 0; at < versions.length; at++) if (versions[at]?.header.hasId(versionId) === true) return at;
     return -1;
   }
 

@@ -112,6 +112,7 @@ function headersOf(text: string): XlHeader[] {
       (name) =>
         ({
           versionId: name.slice(0, 1),
+          hasId: (versionId: string) => versionId === name.slice(0, 1),
           modTime: BigInt(name.slice(1)),
           writeStamp: BigInt(name.slice(1)),
         }) as XlHeader,
