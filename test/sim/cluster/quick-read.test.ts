@@ -4,6 +4,7 @@ import { loadCodec } from "../../../src/codec/native.ts";
 import { present } from "../../../src/core/assert.ts";
 import { good } from "../../../src/core/fan-out.ts";
 import { quickRead } from "../../../src/erasure/read/quick-read.ts";
+import { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import { KeyClients } from "./key-clients.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 import { TravellingDrive } from "./travelling-drive.ts";
@@ -44,6 +45,24 @@ test("metadata come from the fewest nodes, and a small object comes whole", asyn
   expect((await read(false))?.version.sizeBytes).toBe(900);
   expect(asked.size).toBe(2);
   expect((await read(true))?.data.inline).toHaveLength(900);
+});
+
+test("a node without a drive in the set reads quickly too", async () => {
+  const all = await SimulatedCluster.start(codec, 1, SHAPE);
+  await all.time.finish(new KeyClients(all).put({ node: 1, key: "k" }, 900));
+  await all.time.pass(1_000);
+
+  // Each node's drives as another node sees them.
+  const [first, second] = [1, 2].map((node) => present(all.store(node).pools.activeSets[0], "a set")) as [
+    ErasureSet,
+    ErasureSet,
+  ];
+  const drives = first.drives.map((drive, i) => (drive?.local === null ? drive : (second.drives[i] ?? null)));
+  const links = { hintsOf: () => present(first.hints, "hints"), contendedOf: () => null, otherPoolsOf: () => [] };
+  const set = new ErasureSet(0, 0, drives, SHAPE.parity, SHAPE.parity, first.resources, links);
+
+  const reading = quickRead([set], { bucket: "bucket", path: "k" }, undefined, true);
+  expect((await all.time.finish(Promise.resolve(reading)))?.data.inline).toHaveLength(900);
 });
 
 test("an object that no node has in memory comes whole too", async () => {

@@ -60,6 +60,12 @@ describe.each(["log", "tree"])("files in the %s", (place) => {
     expect(await copy(0, { ...KEY, path: "absent" })).toBeNull();
   });
 
+  test("are copied at once from the cache, also if their size is not known", async () => {
+    const { first, second, copy, both } = await scene(place);
+    for (const { disk } of [first, second]) disk.hasCache = true;
+    expect(copy()).toEqual(both);
+  });
+
   test("that differ in size are declined", async () => {
     expect(await (await scene(place, 90_001)).copy()).toBeNull();
   });
