@@ -223,7 +223,7 @@ async function serve(command: OnDrives, files: Assignment["files"]): Promise<voi
 
   const supervisor = supervisorOf(process.env["NOTIFY_SOCKET"] ?? "", log);
   supervisor?.starting();
-  if (processes < options.processes) log.warn("fewer drives than processes", { wanted: options.processes, processes });
+  if (processes < options.processes) log.warn("only one process runs", { wanted: options.processes });
   const starting = { ...runtime, stop: waiting.signal };
   const server = await startNode(command, files, processes, starting).catch(restartIfMistaken);
 

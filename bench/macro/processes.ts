@@ -1,7 +1,8 @@
 /**
  * One node with 1, 2, 4 and 8 processes, over TLS: the rate, the CPU time per operation, and the share of the busiest
  * thread. From the last two it computes the rate that more cores allow.
- * `bun bench/macro/processes.ts [--processes 1,2,4,8] [--drives 16] [--seconds 2] [--where DIR] BINARY`.
+ * `bun bench/macro/processes.ts [--processes 1,2,4,8] [--drives 16] [--seconds 2] [--only TEXT] [--where DIR] BINARY`.
+ * `--only` picks workloads by name. For processes without drives: `--drives 4 --processes 4,8`.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -16,6 +17,7 @@ const { values, positionals } = parseArgs({
     processes: { type: "string", default: "1,2,4,8" },
     drives: { type: "string", default: "16" },
     seconds: { type: "string", default: "2" },
+    only: { type: "string", default: "" },
     where: { type: "string", default: "/var/tmp" },
   },
 });
@@ -42,7 +44,7 @@ function put(kind: keyof typeof OBJECTS, body: Payload): Workload["call"] {
 }
 
 const WORKLOADS: readonly Workload[] = [
-  { name: "GET 4 KiB", clients: 32, warmUp: 4_000, call: get("small", SMALL) },
+  { name: "GET 4 KiB", clients: 32, warmUp: 12_000, call: get("small", SMALL) },
   { name: "GET 16 MiB", clients: 12, warmUp: 12, call: get("large", LARGE) },
   { name: "PUT 4 KiB", clients: 32, warmUp: 1_000, call: (n) => ({ method: "PUT", path: `/bench/${n}`, body: SMALL }) },
 ];
@@ -86,7 +88,7 @@ async function measure(client: Client, pid: number, processes: number, workload:
   // Either all cores are busy, or one thread is.
   const computed = CORES.map((cores) => Math.round(operations / Math.max(all / cores, busiest)));
   const cells = [Math.round(operations / seconds), ((1000 * all) / operations).toFixed(3)];
-  const share = `${Math.round((100 * busiest) / all)} %`;
+  const share = `${((1000 * busiest) / operations).toFixed(3)} ms, ${Math.round((100 * busiest) / all)} %`;
   console.log(`| ${[workload.name, processes, ...cells, share, ...computed].join(" | ")} |`);
 }
 
@@ -112,7 +114,7 @@ async function run(processes: number, cwd: string): Promise<void> {
       ...Array.from({ length: OBJECTS.large }, (_, n) => put("large", LARGE)(n)),
     ];
     await load(client, 16, Number.POSITIVE_INFINITY, () => fill.pop() ?? null);
-    for (const workload of WORKLOADS) {
+    for (const workload of WORKLOADS.filter(({ name }) => name.includes(values.only))) {
       // A client reuses its most recent connections, which are all to the process that finished last.
       client.close();
       client = connect();

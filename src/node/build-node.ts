@@ -23,6 +23,7 @@ import { openMetrics } from "./diagnostics/node-metrics.ts";
 import type { Facilities } from "./facilities.ts";
 import { buffersOf, trimLoop } from "./limits/trim-buffers.ts";
 import { Maintenance } from "./maintenance.ts";
+import { isOfThisNode } from "./store/assemble-store.ts";
 import type { OpenedStore } from "./store/open-store.ts";
 import type { PeerNodes } from "./store/peer-nodes.ts";
 import { startStandby } from "./store/start-standby.ts";
@@ -68,7 +69,7 @@ export function buildNode(options: ServerOptions, facilities: Facilities, joined
   const seal = new ConfigSeal({ codec, rng, kms: objects.transforms.kms, envelope, rootUser, rootPassword });
 
   const { serving, working, maintenance } = backgroundOf(options, facilities, joined, objects);
-  const copyGuard = new CopyGuard(options, store.localSlots);
+  const copyGuard = new CopyGuard(options, store.sets.flatMap(({ slots }) => slots).filter(isOfThisNode));
 
   const existingBuckets = existingBucketsOf(objects, { loops: store.loops, serving, stops });
   const queues = new Queues();

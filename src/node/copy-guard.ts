@@ -22,6 +22,7 @@ const CONFIRM = "If it replaces the original, start it once with --accept-copy";
 export class CopyGuard {
   private isCopy = false;
 
+  /** `slots`: those of the whole node, because a process may own no drive, and all must come to the same verdict. */
   constructor(
     private readonly options: Pick<ServerOptions, "readOnly" | "acceptCopy">,
     private readonly slots: readonly DriveSlot[],
@@ -54,7 +55,7 @@ export class CopyGuard {
     this.isCopy = hasMoved && !this.options.acceptCopy && (await reachesOutside(objects));
     if (this.isCopy) return;
 
-    const changed = known.filter(({ before, now }) => before !== now);
+    const changed = known.filter(({ slot, before, now }) => slot.remote === null && before !== now);
     await Promise.all(changed.map(({ slot, now }) => slot.guard.maintenance.writeNote(NOTE, Buffer.from(now), true)));
   }
 
@@ -68,7 +69,7 @@ export class CopyGuard {
 
 /** Null: the drive cannot be read. */
 async function placeOf(slot: DriveSlot): Promise<{ slot: DriveSlot; before: string | null; now: string } | null> {
-  const note = await slot.guard.maintenance.readNote(NOTE);
+  const note = await (slot.remote ?? slot.guard).maintenance.readNote(NOTE);
   if (!note.ok) return null;
 
   const facts = new BigUint64Array(new ArrayBuffer(32));

@@ -90,7 +90,7 @@ class Machines implements AsyncDisposable {
   }
 }
 
-test.each(["1", "2"])("one node becomes four, with %s processes each", async (processes) => {
+test.each(["1", "2", "3"])("one node becomes four, with %s processes each", async (processes) => {
   await using machines = await Machines.create();
   const { nodes } = machines;
   machines.env = { SHERD_PROCESSES: processes };

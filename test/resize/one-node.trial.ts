@@ -55,28 +55,31 @@ function drivesOf(cwd: string, count: number): string[] {
   return Array.from({ length: count }, (_, i) => `${cwd}/d${i + 1}`);
 }
 
-test.each(["1", "2"])("four drives become five under load and a kill, then eight, in %s processes", async (count) => {
-  const env = { SHERD_PROCESSES: count };
-  const cwd = await filled(FOUR);
+test.each(["1", "2", "6"])(
+  "four drives become five under load and a kill, then eight, in %s processes",
+  async (count) => {
+    const env = { SHERD_PROCESSES: count };
+    const cwd = await filled(FOUR);
 
-  await using first = await start(cwd, FIVE, FOUR, { ...env, SHERD_MOVE_BANDWIDTH: "1MiB" });
-  await using traffic = new Traffic({ through: [first.client], below: "/traffic/a", clients: 2 });
-  await logged("resize started", first);
-  await waitFor("an object to move", () => existsSync(`${cwd}/d5/kept/folder`));
-  await traffic.stop();
-  await first.kill();
+    await using first = await start(cwd, FIVE, FOUR, { ...env, SHERD_MOVE_BANDWIDTH: "1MiB" });
+    await using traffic = new Traffic({ through: [first.client], below: "/traffic/a", clients: 2 });
+    await logged("resize started", first);
+    await waitFor("an object to move", () => existsSync(`${cwd}/d5/kept/folder`));
+    await traffic.stop();
+    await first.kill();
 
-  // The note remembers the flag.
-  await using second = await start(cwd, FIVE, "", env);
-  await release(second.client);
-  await noted(`${cwd}/d5`);
-  expect(await traffic.audit([second.client])).toEqual([]);
-  await second.kill();
+    // The note remembers the flag.
+    await using second = await start(cwd, FIVE, "", env);
+    await release(second.client);
+    await noted(`${cwd}/d5`);
+    expect(await traffic.audit([second.client])).toEqual([]);
+    await second.kill();
 
-  await resize(cwd, "d{1...8}", FIVE, env);
-  expectPlain(8, ...drivesOf(cwd, 8));
-  await expectServed(cwd, "d{1...8}", FIVE, env);
-});
+    await resize(cwd, "d{1...8}", FIVE, env);
+    expectPlain(8, ...drivesOf(cwd, 8));
+    await expectServed(cwd, "d{1...8}", FIVE, env);
+  },
+);
 
 test("six drives become five, the operator's files stay, and the freed drive is taken again", async () => {
   const cwd = await filled("d{1...6}");

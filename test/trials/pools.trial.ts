@@ -52,6 +52,8 @@ class Operator implements AsyncDisposable {
   constructor(
     private readonly nodes: NodeProcesses,
     private readonly folder: string,
+    /** Of the first node; "" = as for the others. */
+    private readonly processes = "",
   ) {}
 
   argumentOf({ name, first, last }: PoolShape): string {
@@ -63,7 +65,8 @@ class Operator implements AsyncDisposable {
   }
 
   launch(node: number, pools: readonly PoolShape[]): void {
-    this.nodes.spawn(node, { endpoints: pools.map((pool) => this.argumentOf(pool)) });
+    const env = node === 1 && this.processes !== "" ? { SHERD_PROCESSES: this.processes } : {};
+    this.nodes.spawn(node, { endpoints: pools.map((pool) => this.argumentOf(pool)), env });
     if (!this.clients.has(node)) this.clients.set(node, this.nodes.client(node));
   }
   async putInService(node: number): Promise<void> {
@@ -165,6 +168,21 @@ test.each([
   expect(traffic.refused).toEqual([]);
   await each(paths, 8, async (path) => expect((await balancer.get(path)).text).toBe(path));
   tell(`${traffic.acknowledged} writes acknowledged, ${balancer.retries} retries, slowest ${traffic.slowest.ms} ms`);
+});
+
+test("a node with more processes than drives serves while it is the only one to name a new pool", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "sherd-pools-"));
+  await using operator = new Operator(await NodeProcesses.create(folder, { count: 4, drivesEach: 2 }), folder, "5");
+  const { balancer } = operator;
+  for (const node of nodesOf(OLD)) operator.launch(node, [OLD]);
+  for (const node of nodesOf(OLD)) await operator.putInService(node);
+  expect((await balancer.call("PUT", "/trial")).status).toBe(200);
+
+  await operator.roll([1], [OLD, { name: "new", first: 1, last: 4 }]);
+  await operator.stop(2);
+  const paths = pathsOf("served", 40);
+  await each(paths, 16, async (path) => expect((await balancer.put(path, path)).status).toBe(200));
+  await each(paths, 16, async (path) => expect((await balancer.get(path)).text).toBe(path));
 });
 
 test.each([0, 1])("while pool %d is offline, a user reads and overwrites the keys of the other one", async (down) => {

@@ -38,7 +38,7 @@ test("the number of processes changes node by node, and the cluster still counts
   await using trial = await Trial.start({ options: (number) => withProcesses(number === 1 ? 4 : 1) });
   const traffic = trial.traffic(ALL, 6, 20);
   for (const [number, processes] of [
-    [2, 3],
+    [2, 5], // one more than its drives
     [1, 2],
     [3, 2],
     [2, 1],

@@ -24,7 +24,7 @@ import type { Pools } from "../../erasure/pools/pools.ts";
 import { BackgroundWork } from "../../erasure/set/background-work.ts";
 import type { DamageReport, DamageSink } from "../../erasure/set/damage.ts";
 import { DigestLanes } from "../../erasure/set/digest-lanes.ts";
-import type { ErasureSet, SetResources } from "../../erasure/set/erasure-set.ts";
+import { type ErasureSet, isOnThisNode, type SetResources } from "../../erasure/set/erasure-set.ts";
 import { Stamps } from "../../erasure/set/stamps.ts";
 import type { ManagedSet } from "../../heal/drives/managed-set.ts";
 import { HealQueue } from "../../heal/heal-queue.ts";
@@ -164,6 +164,11 @@ export async function assembleStore(
   };
 }
 
+/** Whether the drive is on this node, whichever of its processes owns it. */
+export function isOfThisNode({ remote }: DriveSlot): boolean {
+  return isOnThisNode(remote);
+}
+
 /** Takes up what the drive's last run has left: its stamps, and its staged data. */
 function takeUp(drive: LocalDrive, { stamps, background }: SetResources): void {
   stamps.observe(drive.highestStamp);
@@ -259,9 +264,7 @@ async function awaitOwnPools(
   membership: PoolMembership,
   others: OtherNodes | undefined,
 ): Promise<void> {
-  const own = sets
-    .filter(({ slots }) => slots.some(({ remote }) => remote === null))
-    .map(({ set }) => pools.poolOf(set));
+  const own = sets.filter(({ slots }) => slots.some(isOfThisNode)).map(({ set }) => pools.poolOf(set));
   const mustWait = (): boolean => isFirstStart || own.every((pool) => membership.newPools.includes(pool));
   while (others !== undefined && membership.newPools.length > 0 && mustWait()) {
     await others.wait("a new pool opens when every node has been restarted with it");
