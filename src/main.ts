@@ -5,18 +5,13 @@
 
 import { resolve } from "node:path";
 import { type CommandRuntime, type OnDrives, STAT_THREADS_MAX } from "./cli/command.ts";
-import { flush } from "./cli/flush.ts";
-import { heal } from "./cli/heal.ts";
-import { importOrVerify } from "./cli/import.ts";
-import { plan } from "./cli/plan.ts";
-import { quarantine } from "./cli/quarantine.ts";
-import { repair } from "./cli/repair.ts";
-import { runClient } from "./cli/run-client.ts";
+import { parseCommandLine } from "./cli/command-line.ts";
+import { COMMANDS } from "./cli/commands.ts";
+import { runRemote } from "./cli/remote/operands.ts";
 import { ClusterError } from "./cluster/cluster.ts";
 import { ISA_NAMES, loadCodec, setParentDeathSignal } from "./codec/native.ts";
 import { NativePool } from "./codec/pool.ts";
 import { measureCodec } from "./codec/speed.ts";
-import { type Command, parseCommandLine } from "./config/command-line.ts";
 import { EndpointsError } from "./config/endpoints.ts";
 import { isUrl } from "./config/node-endpoints.ts";
 import type { ServerOptions } from "./config/options.ts";
@@ -48,10 +43,9 @@ import { cgroupCpuLimit, cgroupMemoryLimit } from "./sys/memory-limit.ts";
 import { exitFlushed, holdProcess, keepFilesPrivate, reexec, withEngineOptions } from "./sys/process-life.ts";
 import { realRng } from "./sys/rng.ts";
 import { readSettingFile } from "./sys/setting-files.ts";
+import { shellOfProcess } from "./sys/shell.ts";
 import { Supervisor } from "./sys/supervisor.ts";
 import { terminalOf } from "./sys/terminal.ts";
-
-const COMMANDS = { plan, heal, quarantine, "drive flush": flush, "drive repair": repair } as const;
 
 async function main(): Promise<void> {
   keepFilesPrivate();
@@ -82,33 +76,13 @@ async function main(): Promise<void> {
       if (command.otherDrives === null) await serve(command, files);
       else refuse(command.otherDrives);
       return;
-    case "status":
-    case "inspect":
-    case "pool":
-    case "upgrade":
-    case "lifecycle":
-    case "tier":
-    case "lost":
-    case "clock":
-    case "flush":
-    case "replicate status":
-    case "replicate failed":
-    case "replicate retry":
+    case "remote":
       holdProcess();
-      exitFlushed(await runClient(command, runtimeOf(command), print));
+      exitFlushed(await runRemote(command, shellOfProcess(process.env), print));
       return;
-    case "import":
-    case "replicate verify":
+    default:
       holdProcess();
-      exitFlushed(await importOrVerify(command, runtimeOf(command), print, interruption()));
-      return;
-    case "plan":
-    case "heal":
-    case "quarantine":
-    case "drive flush":
-    case "drive repair":
-      holdProcess();
-      exitFlushed(await COMMANDS[command.name](command, runtimeOf(command), print));
+      exitFlushed(await COMMANDS[command.name].onDrives(command, runtimeOf(command), print));
   }
 }
 
@@ -143,7 +117,7 @@ function refuse(message: string): void {
  * `drive repair` waits out a running server, which tries to open the damaged drive every second. Other commands do not
  * wait.
  */
-function driveWaitMs(name: Command["name"], drainTimeoutMs: number): number {
+function driveWaitMs(name: OnDrives["name"], drainTimeoutMs: number): number {
   if (name === "server") return drainTimeoutMs + 30_000;
   return name === "drive repair" ? 5_000 : 0;
 }
@@ -158,10 +132,7 @@ function coresOf({ cores }: ServerOptions): number {
   return cores || Math.min(coreCount(), Math.ceil(cgroupCpuLimit()));
 }
 
-function runtimeOf(
-  { options, name }: Extract<Command, { options: ServerOptions }>,
-  fields?: LogFields,
-): CommandRuntime {
+function runtimeOf({ options, name }: OnDrives, fields?: LogFields): CommandRuntime {
   const clock = realClock();
   const { columns, hasColours } = terminalOf(process);
   const progress = new Progress({ clock, columns, write: (text) => process.stderr.write(text) });
@@ -177,7 +148,6 @@ function runtimeOf(
 
   return {
     progress,
-    isTerminal: columns !== null && process.stdout.isTTY,
     clock,
     rng: realRng(),
     log,
@@ -190,13 +160,6 @@ function runtimeOf(
     refusesNew: name !== "server",
     driveWaitMs: options.driveWaitMs ?? driveWaitMs(name, options.drainTimeoutMs),
   };
-}
-
-/** Returns a signal that the first SIGINT or SIGTERM aborts. A second one ends the process. */
-function interruption(): AbortSignal {
-  const controller = new AbortController();
-  for (const signal of ["SIGTERM", "SIGINT"] as const) process.once(signal, () => controller.abort());
-  return controller.signal;
 }
 
 /** `files`: the setting files that the command line has read. */
@@ -345,7 +308,7 @@ function fail(error: unknown): void {
   process.exit(exitCodeOf(error));
 }
 
-/** Returns the exit code for an error. See EXIT_CODES in `config/commands.ts`. */
+/** Returns the exit code for an error. See EXIT_CODES in `cli/commands.ts`. */
 function exitCodeOf(error: unknown): number {
   if (error instanceof WorkerStartError) return error.exitCode;
   if (error instanceof OwnerError) return { Stopped: 0, InUse: 3, SameDriveTwice: 2 }[error.code];

@@ -14,10 +14,6 @@ async function startClient(program: string, argv: readonly string[]): Promise<vo
   const { runMc } = await import("./client/run.ts");
   const { shellOfProcess } = await import("./sys/shell.ts");
 
-  // Docker gives its proxy to every container, where it would take the health check. `mc` leaves this machine out too.
-  const { env } = process;
-  env["no_proxy"] = [env["no_proxy"] || env["NO_PROXY"] || [], "localhost", "127.0.0.1"].flat().join(",");
-
   // Every write has been waited for.
-  process.exit(await runMc(program, argv, shellOfProcess(env)));
+  process.exit(await runMc(program, argv, shellOfProcess(process.env)));
 }

@@ -13,7 +13,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { parseCommandLine } from "../../src/config/command-line.ts";
+import { parseCommandLine } from "../../src/cli/command-line.ts";
 import type { RunningSherd } from "../../src/node/server.ts";
 import { startServer } from "../../src/node/server.ts";
 import { createLog } from "../../src/observe/log.ts";

@@ -1,22 +1,25 @@
 /** Types and helpers shared by the commands that operate on drives. */
 
-import type { Command } from "../config/command-line.ts";
+import type { GivenFlags } from "../client/flags.ts";
 import { EndpointsError } from "../config/endpoints.ts";
 import { isUrl } from "../config/node-endpoints.ts";
+import type { ServerOptions } from "../config/options.ts";
 import type { Runtime } from "../node/runtime.ts";
 import type { Progress } from "../observe/progress.ts";
 import { innerSlotOf, SYSTEM_BUCKET } from "../storage/drive/paths.ts";
 import { type Disk, step } from "../sys/disk.ts";
 
-export type OnDrives = Extract<
-  Command,
-  { name: "server" | "plan" | "heal" | "quarantine" | "drive flush" | "drive repair" }
->;
+export interface OnDrives {
+  readonly name: "server" | "plan" | "heal" | "quarantine" | "drive flush" | "drive repair";
+  readonly options: ServerOptions;
+  /** The arguments as they were given, before the expansion of ellipses. */
+  readonly endpoints: readonly string[];
+  /** The command's own flags, which are no settings. */
+  readonly flags: GivenFlags;
+}
 
 export interface CommandRuntime extends Runtime {
   readonly progress: Progress;
-  /** Whether the standard output is a terminal that can be redrawn. */
-  readonly isTerminal?: boolean;
 }
 
 /** `print` writes to the standard output. Returns the exit code of the process. */

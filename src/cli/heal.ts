@@ -3,6 +3,7 @@
  * not be healed. A dry run only verifies, and exits with 1 if anything needs healing.
  */
 
+import { isOn } from "../client/flags.ts";
 import type { ServerOptions } from "../config/options.ts";
 import { usageOfBuckets } from "../erasure/list/bucket-usage.ts";
 import { checkDrives } from "../heal/drives/check-drives.ts";
@@ -12,11 +13,11 @@ import { JobTable } from "../jobs/job-table.ts";
 import { openStore } from "../node/store/open-store.ts";
 import { type CommandRuntime, type RunCommand, refuseNodes } from "./command.ts";
 
-export const heal: RunCommand = async ({ options, endpoints }, runtime) => {
+export const heal: RunCommand = async ({ options, endpoints, flags }, runtime) => {
   const { clock, log, progress } = runtime;
   refuseNodes("heal", endpoints);
 
-  if (options.dryRun) return await dryRun({ ...options, readOnly: true }, endpoints, runtime);
+  if (isOn(flags.get("dry-run")?.at(-1))) return await dryRun({ ...options, readOnly: true }, endpoints, runtime);
 
   const store = await openStore(options, endpoints, runtime);
   const { pools, sets } = store;

@@ -14,18 +14,19 @@ import { readQuarantine } from "../storage/local/quarantine.ts";
 import { type OnDrives, type RunCommand, refuseNodes, STAT_THREADS_MAX, slotsOf } from "./command.ts";
 
 export const quarantine: RunCommand = async (command, runtime, print) => {
-  const { options, endpoints } = command;
+  const { options, endpoints, flags } = command;
   refuseNodes("quarantine", endpoints);
 
-  const id = options.restore ?? options.drop;
-  if (id === null) {
+  const restored = flags.get("restore")?.at(-1);
+  const id = restored || flags.get("drop")?.at(-1);
+  if (!id) {
     const drives = await listed(command, runtime);
     print(quarantineText(drives));
     return drives.every(({ found }) => found.ok) ? 0 : 1;
   }
 
   const store = await openStore(options, endpoints, runtime);
-  const { text, failed } = await quarantineCommand(store.pools, { id, restores: options.restore !== null });
+  const { text, failed } = await quarantineCommand(store.pools, { id, restores: id === restored });
   print(text);
   await store.close();
   return failed ? 1 : 0;

@@ -3,6 +3,7 @@
  * others. Exits with 1 if a log is still corrupt, and with 3 if another process has locked a drive.
  */
 
+import { isOn } from "../client/flags.ts";
 import { loadCodec } from "../codec/native.ts";
 import { NativePool } from "../codec/pool.ts";
 import { expandArgument, hasEllipses } from "../config/endpoints.ts";
@@ -13,9 +14,10 @@ import { repairText } from "../storage/repair/repair-text.ts";
 import { DriveOwners, OwnerError } from "../storage/slot/drive-owners.ts";
 import { type RunCommand, refuseNodes, STAT_THREADS_MAX, slotsOf } from "./command.ts";
 
-export const repair: RunCommand = async ({ options, endpoints }, runtime, print) => {
+export const repair: RunCommand = async ({ endpoints, flags }, runtime, print) => {
   refuseNodes("drive repair", endpoints);
   const { clock, rng, cores, owner, driveWaitMs, absolute, progress } = runtime;
+  const isDryRun = isOn(flags.get("dry-run")?.at(-1));
   const disk = new NativePool(loadCodec(), { threads: cores, threadsMax: STAT_THREADS_MAX });
   const owners = new DriveOwners({ disk, clock, rng, identity: owner });
 
@@ -27,7 +29,7 @@ export const repair: RunCommand = async ({ options, endpoints }, runtime, print)
 
     // Check without the lock first, so that a healthy drive is reported as such even while a server uses it.
     let report = await repairLog({ ...deps, dryRun: true });
-    if (report.damage !== null && !options.dryRun) {
+    if (report.damage !== null && !isDryRun) {
       await owners.takeAll([root], driveWaitMs, (message) => print(`${message}\n`));
       report = await repairLog({ ...deps, dryRun: false });
     }

@@ -1,6 +1,5 @@
 /** Aliases name servers and their keys. They are in the variables MC_HOST_ALIAS, and in the config.json of `mc`. */
 import { join } from "node:path";
-import { aliasInEnvironment } from "../config/operands/alias-variable.ts";
 import { readSettingFile } from "../sys/setting-files.ts";
 import { replaceFile } from "../sys/user-files.ts";
 import { type Call, ClientError, type Fields, jsonIn } from "./call.ts";
@@ -15,35 +14,63 @@ export interface Alias {
   readonly path?: string;
 }
 
+export interface FoundAlias extends Alias {
+  /** Where it is set, for messages. */
+  readonly source: string;
+}
+
 const FILE_VERSION = "10";
+/** As `mc` reads it: the keys are optional and not percent-encoded, and the secret may contain `/` and `@`. */
+const MC_HOST = /^(https?:\/\/)(?:([^:]*):([^:]*)(?::(.*))?@)?([^@]+)$/s;
 /** Exists without being set. */
 export const LOCAL = { url: "http://localhost:9000", accessKey: "", secretKey: "", api: "S3v4", path: "auto" } as const;
 
-export function configFolder(call: Call): string {
+/** Aliases are saved in the first. `sherd` also finds those of `mcli`, as distributions call the client. */
+export function configFolders(call: Call): [string, ...string[]] {
   const { program, shell } = call;
-  const given = call.text("config-dir");
-  return given || shell.env["MC_CONFIG_DIR"] || join(shell.homeFolder(), program === "mcli" ? ".mcli" : ".mc");
+  const given = call.text("config-dir") || shell.env["MC_CONFIG_DIR"];
+  if (given) return [given];
+
+  const home = shell.homeFolder();
+  return program.startsWith("sherd") ? [join(home, ".mc"), join(home, ".mcli")] : [join(home, `.${program}`)];
 }
 
 export function configPath(call: Call): string {
-  return join(configFolder(call), "config.json");
+  return join(configFolders(call)[0], "config.json");
 }
 
-/** A variable comes first, and then the file is not read. */
-export function findAlias(call: Call, name: string): Alias | undefined {
-  const value = call.shell.env[`MC_HOST_${name}`] ?? "";
-  if (/^https?:\/\/[^@]+$/.test(value)) return { url: value };
+/** Like `findSetAlias`, and `local` exists without being set. */
+export function findAlias(call: Call, name: string): FoundAlias | undefined {
+  return findSetAlias(call, name) ?? (name === "local" ? { ...LOCAL, source: 'the alias "local"' } : undefined);
+}
 
-  return aliasInEnvironment(name, call.shell.env) ?? savedAliases(call).get(name);
+/** A variable comes first, and then no file is read. Throws ClientError, which repeats no secret. */
+export function findSetAlias(call: Call, name: string): FoundAlias | undefined {
+  const variable = `MC_HOST_${name}`;
+  const value = call.shell.env[variable];
+  if (value) return aliasInVariable(variable, value);
+
+  for (const path of configFolders(call).map((folder) => join(folder, "config.json"))) {
+    const alias = new Map(Object.entries(readConfig(path).aliases)).get(name);
+    if (alias !== undefined) return { ...alias, source: `the alias "${name}" in ${path}` };
+  }
+  return undefined;
+}
+
+function aliasInVariable(source: string, value: string): FoundAlias {
+  const [, scheme, accessKey = "", secretKey = "", sessionToken = "", host] = MC_HOST.exec(value) ?? [];
+  if (host === undefined) throw new ClientError(`${source} must have the form https://ACCESS_KEY:SECRET_KEY@HOST:PORT`);
+  return { url: `${scheme}${host}`, accessKey, secretKey, sessionToken, source };
 }
 
 export function savedAliases(call: Call): Map<string, Alias> {
-  return new Map([["local", LOCAL], ...Object.entries(readConfig(call).aliases)]);
+  return new Map([["local", LOCAL], ...Object.entries(readConfig(configPath(call)).aliases)]);
 }
 
 /** Null removes the alias. Fields that this client does not know are kept. */
 export async function saveAlias(call: Call, name: string, alias: Alias | null): Promise<void> {
-  const config = readConfig(call);
+  const path = configPath(call);
+  const config = readConfig(path);
   const aliases = new Map(Object.entries(config.aliases));
 
   // The token belongs to the keys that are replaced.
@@ -52,19 +79,18 @@ export async function saveAlias(call: Call, name: string, alias: Alias | null): 
   else aliases.set(name, { ...before, ...alias });
 
   const text = JSON.stringify({ ...config, aliases: Object.fromEntries(aliases) }, null, "\t");
-  const path = configPath(call);
   await replaceFile(path, [Buffer.from(`${text}\n`)], { rng: call.shell.rng, mode: 0o600 }).catch((error: Error) => {
     throw new ClientError(`cannot write ${path} (${error.message}); set MC_CONFIG_DIR, or MC_HOST_${name} instead`);
   });
 }
 
-function readConfig(call: Call): Fields & { readonly aliases: Readonly<Record<string, Alias>> } {
-  const path = configPath(call);
+function readConfig(path: string): Fields & { readonly aliases: Readonly<Record<string, Alias>> } {
   const file = readSettingFile(path);
   if (file.kind === "absent") return { version: FILE_VERSION, aliases: {} };
   if (file.kind === "unreadable") throw new ClientError(`${path} ${file.why}`);
 
   const config = jsonIn(file.text, path);
-  if (config["version"] !== FILE_VERSION) throw new ClientError(`${path} is not of version ${FILE_VERSION}`);
-  return { ...config, aliases: (config["aliases"] ?? {}) as Record<string, Alias> };
+  const { version = FILE_VERSION } = config;
+  if (version !== FILE_VERSION) throw new ClientError(`${path} is not of version ${FILE_VERSION}`);
+  return { ...config, version, aliases: (config["aliases"] ?? {}) as Record<string, Alias> };
 }

@@ -10,7 +10,7 @@ import { RemoteError } from "../remote/errors.ts";
 import { readSettingFile } from "../sys/setting-files.ts";
 import type { Shell } from "../sys/shell.ts";
 import { BrokenLink } from "../sys/user-files.ts";
-import type { FlagName } from "./flags.ts";
+import { type FlagName, type GivenFlags, isOn } from "./flags.ts";
 
 const DAY_MS = 86_400_000;
 const INPUT_BYTES_MAX = 1024 * 1024;
@@ -30,11 +30,11 @@ export class Call {
   private failures = 0;
 
   constructor(
-    /** "mc", "mcli" or "sherd client". */
+    /** "mc", "mcli", "sherd client", or "sherd" for a command such as `sherd status`. */
     readonly program: string,
     readonly shell: Shell,
     readonly operands: readonly string[],
-    private readonly flags: ReadonlyMap<FlagName, readonly string[]>,
+    private readonly flags: GivenFlags,
   ) {
     this.progress = new Progress({ clock: shell.clock, columns: shell.columns, write: shell.writeError });
   }
@@ -49,8 +49,8 @@ export class Call {
   }
 
   has(flag: FlagName): boolean {
-    const given = this.text(flag) ?? this.shell.env[SWITCH_VARIABLES[flag] ?? ""] ?? "";
-    return /^(?:1|true|on)$/i.test(given);
+    const variable = this.program === "sherd" ? undefined : SWITCH_VARIABLES[flag];
+    return isOn(this.text(flag) ?? this.shell.env[variable ?? ""]);
   }
 
   /** The last value of the flag. */
@@ -60,6 +60,15 @@ export class Call {
 
   texts(flag: FlagName): readonly string[] {
     return this.flags.get(flag) ?? [];
+  }
+
+  /** Reads a whole number that is not negative. Throws UsageError. */
+  integer(flag: FlagName): number | undefined {
+    const text = this.text(flag);
+    if (text === undefined) return undefined;
+
+    if (!/^\d{1,15}$/.test(text)) throw new UsageError(`--${flag} needs a whole number`);
+    return Number(text);
   }
 
   /** Reads a value such as `7d12h`. Throws UsageError. */

@@ -1,8 +1,8 @@
-/** Connection sends the client's requests to the server of one alias. It retries them, and learns the region. */
+/** Connection sends a command's requests to one server. It retries them, and learns the region. */
 import { join } from "node:path";
 import { delayAfter } from "../core/backoff.ts";
 import { writeElement, type XmlContent, type XmlElement } from "../core/formats/xml.ts";
-import { RemoteClient, type RemoteRequest, type WholeResponse } from "../remote/client.ts";
+import { RemoteClient, type RemoteRequest, type StreamedResponse, type WholeResponse } from "../remote/client.ts";
 import { expectedRegion } from "../remote/copy/server.ts";
 import { RemoteError } from "../remote/errors.ts";
 import { RemoteBucket } from "../remote/remote-bucket.ts";
@@ -10,8 +10,9 @@ import { connectionFailureOf } from "../sys/net/connection-failure.ts";
 import { fetchTransport } from "../sys/net/transport.ts";
 import { TrustStore } from "../sys/net/trust-store.ts";
 import type { Shell } from "../sys/shell.ts";
-import { type Alias, configFolder } from "./aliases.ts";
-import type { Call } from "./call.ts";
+import { configFolders, type FoundAlias } from "./aliases.ts";
+import { type Call, ClientError } from "./call.ts";
+import { type Expectation, explaining } from "./explaining.ts";
 
 const BACKOFF = { firstMs: 250, maxMs: 4_000 };
 /**
@@ -20,20 +21,41 @@ const BACKOFF = { firstMs: 250, maxMs: 4_000 };
  */
 const ATTEMPTS = { unknown: 6, known: 12 };
 
+export interface ConnectionOptions extends Expectation {
+  /** Files and folders of certificate authorities, besides those of the system and of the aliases' folder. */
+  readonly trusted: readonly string[];
+  /** Whether a transient failure is retried. A request for the wrong region always is. */
+  readonly retries: boolean;
+}
+
+const OF_CLIENT: ConnectionOptions = {
+  expected: "S3 server",
+  authorities: "certs/CAs in --config-dir",
+  trusted: [],
+  retries: true,
+};
+
 export class Connection {
   readonly shell: Shell;
   private client: RemoteClient;
   private hasAnswered = false;
 
+  /** Throws ClientError if the alias has no valid URL. */
   constructor(
     call: Call,
     readonly name: string,
-    readonly alias: Alias,
+    readonly alias: FoundAlias,
+    private readonly options = OF_CLIENT,
   ) {
+    if (!/^https?:$/.test(URL.parse(alias.url)?.protocol ?? "")) {
+      throw new ClientError(`${alias.source} has no valid http or https URL`);
+    }
+
     const { env, clock } = call.shell;
     const system = { file: env["SSL_CERT_FILE"], folders: env["SSL_CERT_DIR"] };
-    const trust = new TrustStore(clock, system, [join(configFolder(call), "certs/CAs")]);
-    const transport = fetchTransport(call.has("insecure") ? "insecure" : trust);
+    const ofAliases = configFolders(call).map((folder) => join(folder, "certs/CAs"));
+    const trust = new TrustStore(clock, system, [...options.trusted, ...ofAliases]);
+    const transport = explaining(fetchTransport(call.has("insecure") ? "insecure" : trust), options);
 
     const { url, accessKey = "", secretKey = "", sessionToken = "" } = alias;
     const credentials = { accessKey, secretKey, sessionToken };
@@ -71,7 +93,7 @@ export class Connection {
       return;
     }
 
-    if (!isTransient(error)) throw error;
+    if (!this.options.retries || !isTransient(error)) throw error;
     await this.shell.clock.sleep(delayAfter(BACKOFF, failures), this.shell.signal);
   }
 
@@ -79,9 +101,22 @@ export class Connection {
     return this.retry(() => this.client.call({ ...request, signal: this.shell.signal }));
   }
 
+  /** The caller disposes of the response. */
+  send(request: RemoteRequest): Promise<StreamedResponse> {
+    return this.retry(() => this.client.send({ ...request, signal: this.shell.signal }));
+  }
+
+  /** Returns the body of the response as JSON. Throws SyntaxError if it is none. */
+  async json(request: RemoteRequest): Promise<unknown> {
+    return JSON.parse((await this.call(request)).body.toString());
+  }
+
+  callXml(request: RemoteRequest, root: string): ReturnType<RemoteClient["callXml"]> {
+    return this.retry(() => this.client.callXml({ ...request, signal: this.shell.signal }, root));
+  }
+
   async xml(request: RemoteRequest, root: string): Promise<XmlElement> {
-    const { xml } = await this.retry(() => this.client.callXml({ ...request, signal: this.shell.signal }, root));
-    return xml;
+    return (await this.callXml(request, root)).xml;
   }
 
   /** Replaces a setting of a bucket, such as "versioning". */

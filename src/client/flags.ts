@@ -1,4 +1,5 @@
-/** The table of the client's flags. A command's row says which of them it takes. */
+/** The table of the flags that are no settings of the server. A command's row says which of them it takes. */
+import { UsageError } from "../config/usage-error.ts";
 
 export interface FlagRow {
   /** Other spellings. */
@@ -28,11 +29,11 @@ export const FLAGS = {
 
   recursive: { also: ["r"], help: "everything below the folder" },
   versions: { help: "all versions and delete markers" },
-  "version-id": { also: ["vid"], value: "ID", help: "this version" },
+  "version-id": { also: ["vid"], value: "ID", help: "only this version" },
   summarize: { help: "end with the number of objects and their size" },
   force: { help: "confirm that much may be removed" },
   dangerous: { help: "confirm that all buckets are meant" },
-  "dry-run": { also: ["fake"], help: "show what would be done" },
+  "dry-run": { also: ["fake"], help: "show what would be done, and change nothing" },
   "older-than": { value: "AGE", help: "only what is older, such as 7d or 1d12h" },
   "newer-than": { value: "AGE", help: "only what is newer" },
   attr: { value: "'A=1;B=2'", help: "headers and metadata of the new objects" },
@@ -71,9 +72,45 @@ export const FLAGS = {
   description: { also: ["comment"], value: "TEXT", help: "what the key is for" },
   expiry: { value: "TIME", help: "when the key ends, such as 2030-01-02 or 2030-01-02T15:04:05Z" },
   "expiry-duration": { value: "AGE", help: "how long the key lasts, such as 90d or 12h" },
+
+  // Of the commands of `sherd` itself.
+  "certs-dir": { value: "DIR", help: "also trust the certificate authorities in DIR/CAs" },
+  watch: { help: "refresh every two seconds until interrupted" },
+  accept: { help: "believe the clock, after showing what expires then" },
+  deep: { help: "also read and verify the content" },
+  follow: { help: "keep copying changes, deletes too, until interrupted" },
+  final: { help: "copy and delete until both sides are equal, then apply lifecycle rules and quotas" },
+  since: {
+    value: "TIME",
+    help: "with --final, after clients have switched: copy only versions written from this time on",
+  },
+  workers: { value: "N", help: "keys that are processed at once (default 16)" },
+  detach: { help: "start it, and do not wait for it to finish" },
+  "leave-quarantine": { help: "let it end although versions in quarantine stay on the pool's drives" },
+  rules: { value: "FILE", help: "try these rules, in S3's XML or the JSON of `mc` or the AWS CLI" },
+  at: { value: "DATE", help: "show what is due on this date instead of now" },
+  content: { help: "also download every object, and check it against its hashes" },
+  restore: { value: "ID", help: "restore this version" },
+  drop: { value: "ID", help: "delete this version permanently" },
 } as const satisfies Readonly<Record<string, FlagRow>>;
 
 export type FlagName = keyof typeof FLAGS;
 
-/** Every command takes these. */
+/** The values of each flag that was given, in their order. */
+export type GivenFlags = ReadonlyMap<FlagName, readonly string[]>;
+
+/** Every command of the client takes these. */
 export const GLOBAL_FLAGS: readonly FlagName[] = ["config-dir", "json", "quiet", "insecure", "no-color", "help"];
+
+export function isOn(text: string | undefined): boolean {
+  return /^(?:1|true|on)$/i.test(text ?? "");
+}
+
+/** `--dry-run=yes` must not count as off. Throws UsageError. */
+export function refuseOddSwitches(flags: GivenFlags): void {
+  for (const [flag, texts] of flags) {
+    const { value }: FlagRow = FLAGS[flag];
+    const isClear = texts.every((text) => isOn(text) || /^(?:0|false|off)$/i.test(text));
+    if (value === undefined && !isClear) throw new UsageError(`--${flag} is true or false`);
+  }
+}

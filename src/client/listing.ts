@@ -1,5 +1,6 @@
 /** Lists what is at a place, page by page. A listing that ends without an error is complete. */
-import { allChildren, firstChild, textOf } from "../core/formats/xml.ts";
+import { textOf } from "../core/formats/xml.ts";
+import { bucketElements } from "../remote/copy/server.ts";
 import type { ListEntry, ListPosition, RemoteListRequest, RemotePage } from "../remote/list-page.ts";
 import { type FileEntry, type FolderLinks, filesBelow, statOf } from "../sys/user-files.ts";
 import { ClientError } from "./call.ts";
@@ -11,10 +12,8 @@ export type Entry = Pick<ListEntry, "key" | "size" | "modTimeMs"> & Partial<List
 
 /** Their keys have no slash. */
 export async function bucketsOf(server: Connection): Promise<Entry[]> {
-  const xml = await server.xml({ method: "GET", path: "/" }, "ListAllMyBucketsResult");
-  if (textOf(xml, "ContinuationToken")) throw new ClientError("the server has not listed all of its buckets");
-
-  return allChildren(firstChild(xml, "Buckets") ?? xml, "Bucket").map((bucket) => ({
+  const buckets = await bucketElements(server.name, (request, root) => server.callXml(request, root));
+  return buckets.map((bucket) => ({
     key: textOf(bucket, "Name") ?? "",
     size: 0,
     modTimeMs: Date.parse(textOf(bucket, "CreationDate") ?? ""),

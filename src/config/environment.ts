@@ -24,9 +24,13 @@ export const BROWSER_VARIABLE = /^MINIO_BROWSER_(?:HSTS_(?:SECONDS|INCLUDE_SUBDO
  */
 const SERVICE_LINK = /_SERVICE_(?:HOST|PORT(?:_[A-Z0-9_]+)?)$|_PORT_\d+_(?:TCP|UDP|SCTP)(?:_(?:PROTO|PORT|ADDR))?$/;
 
-/** `SHERD_*` variables that are not options: the drives, and settings of tests. */
+/** `SHERD_*` variables that are not options: the drives, the keys of `sherd import`, and settings of tests. */
 const NOT_OPTIONS: readonly string[] = [
   "SHERD_VOLUMES",
+  "SHERD_FROM_ACCESS_KEY",
+  "SHERD_FROM_SECRET_KEY",
+  "SHERD_TO_ACCESS_KEY",
+  "SHERD_TO_SECRET_KEY",
   "SHERD_FIXTURES",
   "SHERD_SIM_SEED",
   "SHERD_FUZZ_SECONDS",

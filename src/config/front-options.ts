@@ -56,7 +56,6 @@ export const FRONT_OPTIONS = {
     schema: onOff,
     fallback: "off",
     value: null,
-    isForCommand: true,
     help: "write nothing to the drives, and change nothing elsewhere",
   }),
   acceptCopy: row({

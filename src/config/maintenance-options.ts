@@ -1,6 +1,6 @@
 /** Options for scanner, scrub and abandoned uploads. They are part of the table in `options.ts`. */
 import { row } from "./option-row.ts";
-import { durationMs, integerBetween, oneOf, onOff, optionalSizeBytes } from "./option-values.ts";
+import { durationMs, integerBetween, oneOf, optionalSizeBytes } from "./option-values.ts";
 
 const DAY_MS = 24 * 3_600_000;
 
@@ -58,26 +58,6 @@ export const MAINTENANCE_OPTIONS = {
     fallback: "100MiB",
     value: "SIZE",
     help: "bytes per second that a drain or rebalance copies from each set; 0 = no limit",
-  }),
-  leavesQuarantine: row({
-    flag: "leave-quarantine",
-    env: "LEAVE_QUARANTINE",
-    isOurs: true,
-    schema: onOff,
-    fallback: "off",
-    value: null,
-    isForCommand: true,
-    help: "let it end although versions in quarantine stay on the pool's drives",
-  }),
-  detaches: row({
-    flag: "detach",
-    env: "DETACH",
-    isOurs: true,
-    schema: onOff,
-    fallback: "off",
-    value: null,
-    isForCommand: true,
-    help: "start it, and do not wait for it to finish",
   }),
   staleUploadMs: row({
     flag: null,

@@ -10,8 +10,6 @@ export interface OptionRow<Schema extends z.ZodType = z.ZodType> {
   readonly aliases?: readonly string[];
   /** MinIO has no variable with this name, or uses it for something else. */
   readonly isOurs?: boolean;
-  /** Only the commands that name its flag accept that. It is no setting of the server, unless that names it too. */
-  readonly isForCommand?: boolean;
   readonly schema: Schema;
   /** The default, as text that `schema` parses. */
   readonly fallback: string;

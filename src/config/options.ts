@@ -6,7 +6,6 @@
 import { z } from "zod";
 import { CLUSTER_OPTIONS } from "./cluster-options.ts";
 import { CONSOLE_OPTIONS } from "./console-options.ts";
-import { DIAGNOSTIC_OPTIONS } from "./diagnostic-options.ts";
 import {
   ALERT_VARIABLE,
   BROWSER_VARIABLE,
@@ -18,9 +17,7 @@ import {
 } from "./environment.ts";
 import type { Environment } from "./environment-files.ts";
 import { FRONT_OPTIONS } from "./front-options.ts";
-import { IMPORT_OPTIONS } from "./import-options.ts";
 import { MAINTENANCE_OPTIONS } from "./maintenance-options.ts";
-import { LIFECYCLE_OPTIONS } from "./operands/lifecycle-command.ts";
 import { type OptionRow, row } from "./option-row.ts";
 import {
   addressList,
@@ -313,27 +310,6 @@ const OPTIONS = {
   ...FRONT_OPTIONS,
   ...CLUSTER_OPTIONS,
   ...MAINTENANCE_OPTIONS,
-  restore: row({
-    flag: "restore",
-    env: "RESTORE",
-    schema: optionalText,
-    fallback: "",
-    value: "ID",
-    isForCommand: true,
-    help: "restore this version",
-  }),
-  drop: row({
-    flag: "drop",
-    env: "DROP",
-    schema: optionalText,
-    fallback: "",
-    value: "ID",
-    isForCommand: true,
-    help: "delete this version permanently",
-  }),
-  ...IMPORT_OPTIONS,
-  ...DIAGNOSTIC_OPTIONS,
-  ...LIFECYCLE_OPTIONS,
   ...PROTECTION_OPTIONS,
   ...SFTP_OPTIONS,
   connectionsMax: row({
@@ -438,15 +414,6 @@ const OPTIONS = {
     value: "DURATION",
     help: "how long a small write stays only in the commit log; if it is deleted or overwritten sooner, no file is created",
   }),
-  dryRun: row({
-    flag: "dry-run",
-    env: "DRY_RUN",
-    schema: onOff,
-    fallback: "off",
-    value: null,
-    isForCommand: true,
-    help: "show the damage, and change nothing",
-  }),
 } as const;
 
 export type OptionName = keyof typeof OPTIONS;
@@ -501,6 +468,31 @@ function sourceOf(
   return { from: variable, text: env[variable] ?? "" };
 }
 
+/** `wasInvalid`: the value is the one that MinIO would take in place of the text. */
+function parsedValue(name: OptionName, { from, text }: ReturnType<typeof sourceOf>) {
+  const option: OptionRow = OPTIONS[name];
+  const { schema, ifInvalid } = option;
+  let parsed = schema.safeParse(text);
+
+  const wasInvalid = !parsed.success;
+  if (wasInvalid && ifInvalid !== undefined && !/^(?:--|SHERD_)/.test(from)) {
+    parsed = schema.safeParse(typeof ifInvalid === "string" ? ifInvalid : ifInvalid(text));
+  }
+  if (parsed.success) return { value: parsed.data, wasInvalid };
+
+  const shown = option.secret === true ? "" : ` "${text}"`;
+  throw new UsageError(`${from}${shown}: ${parsed.error.issues.map((issue) => issue.message).join("; ")}`);
+}
+
+/** Returns the value of one option, whatever is wrong with the others. Throws UsageError. */
+export function readOption<Name extends OptionName>(
+  name: Name,
+  given: GivenFlags,
+  env: Environment,
+): ServerOptions[Name] {
+  return parsedValue(name, sourceOf(name, given, withoutOldCredentials(env))).value as ServerOptions[Name];
+}
+
 /** Returns the values of all options. Throws UsageError for the first invalid one. */
 export function readOptions(given: GivenFlags, environment: Environment): ServerOptions {
   const names = OPTION_ROWS.flatMap(([, option]) => namesOf(option));
@@ -510,21 +502,13 @@ export function readOptions(given: GivenFlags, environment: Environment): Server
   const values: Record<string, unknown> = {};
   const sources = new Map<OptionName, string>();
   const invalid: string[] = [];
-  for (const [name, option] of OPTION_ROWS) {
-    const { from, text } = sourceOf(name, given, env);
-    let parsed = option.schema.safeParse(text);
-    const { ifInvalid } = option;
-    if (!parsed.success && ifInvalid !== undefined && !/^(?:--|SHERD_)/.test(from)) {
-      parsed = option.schema.safeParse(typeof ifInvalid === "string" ? ifInvalid : ifInvalid(text));
-      invalid.push(from);
-    }
-    if (!parsed.success) {
-      const shown = option.secret === true ? "" : ` "${text}"`;
-      throw new UsageError(`${from}${shown}: ${parsed.error.issues.map((issue) => issue.message).join("; ")}`);
-    }
+  for (const [name] of OPTION_ROWS) {
+    const source = sourceOf(name, given, env);
+    const { value, wasInvalid } = parsedValue(name, source);
 
-    values[name] = parsed.data;
-    sources.set(name, from);
+    values[name] = value;
+    sources.set(name, source.from);
+    if (wasInvalid) invalid.push(source.from);
   }
 
   const userGiven = sources.get("rootUser") !== "default";

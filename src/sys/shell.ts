@@ -12,6 +12,8 @@ export interface Shell {
   readonly rng: Rng;
   /** Width of the terminal on standard error, or null. */
   readonly columns: number | null;
+  /** Whether standard output is a terminal that can be redrawn. */
+  readonly canRedraw?: boolean;
   /** Reads a line from the terminal without showing it. Null if standard input is no terminal. */
   readonly ask: ((question: string) => Promise<string>) | null;
   readonly input: () => AsyncIterable<Uint8Array>;
@@ -33,8 +35,11 @@ export class Interrupted extends Error {
   }
 }
 
-/** Installs handlers for the first SIGINT and SIGTERM. A second one ends the process. */
-export function shellOfProcess(env: Shell["env"]): Shell {
+/** Installs handlers for the first SIGINT and SIGTERM. A second one ends the process. `env`: the process's own. */
+export function shellOfProcess(env: Record<string, string | undefined>): Shell {
+  // Docker gives its proxy to every container, where it would take the health check. `mc` leaves this machine out too.
+  env["no_proxy"] = [env["no_proxy"] || env["NO_PROXY"] || [], "localhost", "127.0.0.1"].flat().join(",");
+
   const controller = new AbortController();
   const { signal } = controller;
   for (const name of ["SIGINT", "SIGTERM"] as const) process.once(name, () => controller.abort(new Interrupted(name)));
@@ -56,12 +61,14 @@ export function shellOfProcess(env: Shell["env"]): Shell {
       });
     });
 
+  const { columns } = terminalOf(process);
   return {
     env,
     homeFolder: homedir,
     clock: realClock(),
     rng: realRng(),
-    columns: terminalOf(process).columns,
+    columns,
+    canRedraw: columns !== null && process.stdout.isTTY,
     ask: isatty(0) ? askUnseen : null,
     input: () => Bun.stdin.stream().pipeThrough(new TransformStream<Uint8Array, Uint8Array>(), { signal }),
     write,

@@ -3,7 +3,7 @@
  * huge result.
  */
 import { expect } from "bun:test";
-import { parseCommandLine } from "../../src/config/command-line.ts";
+import { parseCommandLine } from "../../src/cli/command-line.ts";
 import { EndpointsError, layoutPools } from "../../src/config/endpoints.ts";
 import { parseStorageClass, StorageClassError } from "../../src/config/storage-class.ts";
 import { fuzz, latin1, samplesOf } from "./fuzz.ts";

@@ -117,8 +117,24 @@ test("what the table does not name is refused by name, and no secret is repeated
 });
 
 test("an alias for the console's port is refused with that reason", async () => {
-  respond = () => new Response("<!doctype html>");
-  await refused(`alias set a http://127.0.0.1:${fake.port} key fake-secret`, "not the console's");
+  respond = (_, { pathname }) =>
+    pathname === "/-/hello"
+      ? Response.json({ s3Scheme: "http", s3Port: 9000 })
+      : new Response("<!doctype html>", { headers: { "content-type": "text/html" } });
+  await refused(
+    `alias set a http://127.0.0.1:${fake.port} key fake-secret`,
+    "give the S3 address, http://127.0.0.1:9000",
+  );
+});
+
+test("a list of buckets is followed to its last page", async () => {
+  respond = (_, { searchParams }) => {
+    const isFirst = !searchParams.has("continuation-token");
+    const bucket = `<Bucket><Name>${isFirst ? "a" : "b"}</Name><CreationDate>2020-01-01</CreationDate></Bucket>`;
+    const token = isFirst ? "<ContinuationToken>next</ContinuationToken>" : "";
+    return new Response(`<ListAllMyBucketsResult><Buckets>${bucket}</Buckets>${token}</ListAllMyBucketsResult>`);
+  };
+  expect(await ok("ls fake")).toMatch(/ a\/\n.* b\/\n$/);
 });
 
 test("an alias is tried, and saved privately beside what mc has saved", async () => {

@@ -41,7 +41,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   kms: ["core", "sys", "observe", "codec"],
   remote: ["core", "sys", "codec"],
   migration: ["core", "remote"],
-  client: ["core", "sys", "codec", "config", "observe", "iam", "remote"],
+  client: ["core", "sys", "codec", "config", "observe", "iam", "remote", "console"],
   bucket: ["core", "sys", "observe", "erasure"],
   iam: ["core", "sys", "http", "observe", "codec", "kms", "erasure", "jobs"],
   object: ["core", "sys", "observe", "codec", "kms", "erasure", "bucket"],

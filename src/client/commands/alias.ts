@@ -22,7 +22,7 @@ export async function setAlias(call: Call): Promise<void> {
 
   const [accessKey = "", secretKey = ""] = await keysOf(call, call.operands.slice(2));
   const alias = { url: url.origin, accessKey, secretKey, api, path };
-  if (call.text("api") === undefined) await tryKeys(new Connection(call, name, alias));
+  if (call.text("api") === undefined) await tryKeys(new Connection(call, name, { ...alias, source: "the alias" }));
 
   await saveAlias(call, name, alias);
   await call.say(`Added \`${name}\` successfully.`, fieldsOf(name, alias));
@@ -46,7 +46,6 @@ async function tryKeys(server: Connection): Promise<void> {
     await server.xml({ method: "GET", path: "/" }, "ListAllMyBucketsResult");
   } catch (error) {
     if (!(error instanceof RemoteError)) throw error;
-    if (error.code === "BadResponse") throw new ClientError(`${error.message}: give the S3 address, not the console's`);
     if (error.s3Code !== "AccessDenied") throw new ClientError(credentialsProblem(error) ?? error.message);
   }
 }

@@ -117,12 +117,18 @@ export async function certificatesOf(
  * trusted, because all nodes may share a self-signed one.
  */
 export function trustStoreOf(options: CertificateOptions, deps: CertificateDeps): TrustStore {
-  const paths = foldersOf(options, deps).flatMap((folder) => [`${folder}/CAs`, `${folder}/public.crt`]);
-  return new TrustStore(deps.clock, deps.systemTrust ?? {}, paths);
+  return new TrustStore(deps.clock, deps.systemTrust ?? {}, trustedPaths(options, deps));
+}
+
+type FolderOptions = Pick<CertificateOptions, "certsDir" | "configDir">;
+type FolderDeps = Pick<CertificateDeps, "absolute" | "homeFolder">;
+
+export function trustedPaths(options: FolderOptions, deps: FolderDeps): string[] {
+  return foldersOf(options, deps).flatMap((folder) => [`${folder}/CAs`, `${folder}/public.crt`]);
 }
 
 /** The folder that the options name, or else the default ones of MinIO and of its fork Silo. */
-function foldersOf({ certsDir, configDir }: CertificateOptions, deps: CertificateDeps): string[] {
+function foldersOf({ certsDir, configDir }: FolderOptions, deps: FolderDeps): string[] {
   const named = certsDir ?? (configDir === null ? null : `${configDir}/certs`);
   if (named !== null) return [deps.absolute(named)];
   return deps.homeFolder === undefined ? [] : [`${deps.homeFolder}/.minio/certs`, `${deps.homeFolder}/.silo/certs`];

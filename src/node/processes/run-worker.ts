@@ -1,7 +1,7 @@
 /** The life of one worker: it starts a server on its share of the node, and stops it when the supervisor says so. */
 
 import { once } from "node:events";
-import type { Command } from "../../config/command-line.ts";
+import type { ServerOptions } from "../../config/options.ts";
 import { crash } from "../../core/assert.ts";
 import { hasBanner } from "../banner/banner.ts";
 import type { Runtime } from "../runtime.ts";
@@ -13,7 +13,7 @@ import type { SupervisorLink } from "./supervisor-link.ts";
 
 /** Resolves when the worker may exit. Throws like `startServer`. */
 export async function runWorker(
-  { options, endpoints }: Pick<Extract<Command, { name: "server" }>, "options" | "endpoints">,
+  { options, endpoints }: { readonly options: ServerOptions; readonly endpoints: readonly string[] },
   runtime: Runtime,
   link: SupervisorLink,
   place: Assignment["place"],

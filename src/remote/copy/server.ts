@@ -1,6 +1,6 @@
 /** The servers and buckets that an import, a comparison or a batch job works on, and how their requests are retried. */
 import { OperatingError } from "../../core/errors.ts";
-import { allChildren, firstChild, textOf } from "../../core/formats/xml.ts";
+import { allChildren, firstChild, textOf, type XmlElement } from "../../core/formats/xml.ts";
 import type { RemoteClient, RemoteRequest } from "../client.ts";
 import { isRefusal, RemoteError } from "../errors.ts";
 import type { TargetKind } from "../replica.ts";
@@ -95,32 +95,37 @@ function kindOf(headers: ReadonlyMap<string, string>): TargetKind {
 
 /** Returns the names of all buckets. */
 export async function listBuckets(server: Server): Promise<string[]> {
-  const names: string[] = [];
+  const { name, client, signal } = server;
+  const buckets = await bucketElements(name, (request, root) =>
+    withRetries(server, () => client.callXml({ ...request, signal }, root)),
+  );
+  return buckets.map((bucket) => textOf(bucket, "Name") ?? "");
+}
+
+/** Returns the elements `Bucket` of all pages of ListBuckets. `name` is that of the server, for messages. */
+export async function bucketElements(
+  name: string,
+  callXml: (request: RemoteRequest, root: string) => ReturnType<RemoteClient["callXml"]>,
+): Promise<XmlElement[]> {
+  const buckets: XmlElement[] = [];
   const tokens = new Set<string | undefined>();
   let token: string | undefined;
   let bytes = 0;
 
   do {
-    const request = {
-      method: "GET",
-      path: "/",
-      query: { "continuation-token": token },
-      signal: server.signal,
-    } as const;
-    const { xml, body } = await withRetries(server, () => server.client.callXml(request, "ListAllMyBucketsResult"));
+    const request = { method: "GET", path: "/", query: { "continuation-token": token } } as const;
+    const { xml, body } = await callXml(request, "ListAllMyBucketsResult");
     bytes += body.length;
 
     if (tokens.has(token) || bytes > BUCKET_LIST_BYTES_MAX) {
-      throw new RemoteError("BadResponse", `the list of buckets of ${server.name} does not end`);
+      throw new RemoteError("BadResponse", `the list of buckets of ${name} does not end`);
     }
     tokens.add(token);
 
-    for (const bucket of allChildren(firstChild(xml, "Buckets") ?? xml, "Bucket")) {
-      names.push(textOf(bucket, "Name") ?? "");
-    }
+    for (const bucket of allChildren(firstChild(xml, "Buckets") ?? xml, "Bucket")) buckets.push(bucket);
     token = textOf(xml, "ContinuationToken");
   } while (token);
-  return names;
+  return buckets;
 }
 
 export async function hasBucket(place: Place): Promise<boolean> {

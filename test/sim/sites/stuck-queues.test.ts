@@ -1,6 +1,6 @@
 /** Slow and failing work in whole deployments: what it holds up, and what the status says of it. */
 import { expect, spyOn, test } from "bun:test";
-import { exitCodeOf, statusText } from "../../../src/cli/status.ts";
+import { exitCodeOf, statusText } from "../../../src/cli/remote/status.ts";
 import { STATUS_SUMMARY, type StatusSummary } from "../../../src/observe/status/status-summary.ts";
 import { JOURNAL_FOLDERS } from "../../../src/tiers/journal.ts";
 import type { Tiers } from "../../../src/tiers/tiers.ts";

@@ -1,10 +1,7 @@
 /** What the commands that are clients say when their operand leads to no sherd. */
 import { afterAll, expect, test } from "bun:test";
-import type { CommandRuntime } from "../../../src/cli/command.ts";
-import { runClient } from "../../../src/cli/run-client.ts";
-import { parseCommandLine } from "../../../src/config/command-line.ts";
 import { OperatingError } from "../../../src/core/errors.ts";
-import { realClock } from "../../../src/sys/clock.ts";
+import { sherd } from "./remote-command.ts";
 
 const COMMANDS = [
   "status HOST",
@@ -24,9 +21,7 @@ const host = `127.0.0.1:${server.port}`;
 afterAll(() => server.stop(true));
 
 async function failureOf(line: string, operand: string): Promise<string> {
-  const command = parseCommandLine(line.replace("HOST", operand).split(" "), {}) as Parameters<typeof runClient>[0];
-  const runtime = { clock: realClock(), absolute: (path: string) => path } as CommandRuntime;
-  const error = await runClient(command, runtime, () => undefined).catch((thrown: unknown) => thrown);
+  const error = await sherd(line.replace("HOST", operand)).catch((thrown: unknown) => thrown);
   expect(error).toBeInstanceOf(OperatingError);
   return (error as Error).message;
 }

@@ -1,13 +1,13 @@
 /** The completions of the shells: bash runs them; zsh and fish do where they are installed. */
 import { expect, test } from "bun:test";
-import { COMMANDS } from "../../../src/config/commands.ts";
-import { completionFor, SHELLS } from "../../../src/config/completion.ts";
+import { COMMANDS } from "../../../src/cli/commands.ts";
+import { completionFor, SHELLS } from "../../../src/cli/completion.ts";
 import { OPTION_ROWS } from "../../../src/config/options.ts";
 
 const rows = OPTION_ROWS.map(([, option]) => option);
 
 function inBash(...words: string[]): string[] {
-  const script = `${completionFor("bash", rows)}
+  const script = `${completionFor("bash")}
 COMP_WORDS=(sherd "$@"); COMP_CWORD=$#; _sherd; printf '%s\\n' "\${COMPREPLY[@]}"`;
   const ran = Bun.spawnSync(["bash", "--norc", "-c", script, "bash", ...words], { cwd: import.meta.dir });
   expect(ran.stderr.toString()).toBe("");
@@ -17,7 +17,7 @@ COMP_WORDS=(sherd "$@"); COMP_CWORD=$#; _sherd; printf '%s\\n' "\${COMPREPLY[@]}
 test("bash completes commands, their flags, words and folders", () => {
   expect(inBash("p")).toEqual(["plan", "pool"]);
   expect(inBash("drive", "")).toEqual(["flush", "repair"]);
-  expect(inBash("drive", "repair", "--dr")).toEqual(["--drive-wait", "--dry-run"]);
+  expect(inBash("drive", "repair", "--dr")).toEqual(["--dry-run", "--drive-wait"]);
   expect(inBash("server", "--addr")).toEqual(["--address"]);
   expect(inBash("plan", "--addr")).toEqual([""]);
   expect(inBash("completion", "")).toEqual([...SHELLS]);
@@ -26,7 +26,7 @@ test("bash completes commands, their flags, words and folders", () => {
 
 test("every script names every command and every flag", () => {
   for (const shell of SHELLS) {
-    const text = completionFor(shell, rows);
+    const text = completionFor(shell);
     for (const word of Object.keys(COMMANDS).flatMap((name) => name.split(" "))) expect(text).toContain(word);
     for (const { flag } of rows) if (flag !== null) expect(text).toContain(flag);
   }
@@ -34,6 +34,6 @@ test("every script names every command and every flag", () => {
 
 for (const shell of ["zsh", "fish"] as const)
   test.skipIf(Bun.which(shell) === null)(`${shell} reads its script (needs ${shell})`, () => {
-    const ran = Bun.spawnSync([shell, "-n", "/dev/stdin"], { stdin: Buffer.from(completionFor(shell, rows)) });
+    const ran = Bun.spawnSync([shell, "-n", "/dev/stdin"], { stdin: Buffer.from(completionFor(shell)) });
     expect([ran.exitCode, ran.stderr.toString()]).toEqual([0, ""]);
   });

@@ -1,6 +1,6 @@
 /** Settings in files, and the names that are understood or refused: no typo can leave a server unprotected. */
 import { describe, expect, test } from "bun:test";
-import { type Command, parseCommandLine } from "../../../src/config/command-line.ts";
+import { type Command, parseCommandLine } from "../../../src/cli/command-line.ts";
 import { parseEnvironmentFile, type SettingFile } from "../../../src/config/environment-files.ts";
 import type { ServerOptions } from "../../../src/config/options.ts";
 

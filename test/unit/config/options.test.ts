@@ -1,8 +1,8 @@
 /** The option table: precedence, aliases, refusals with the nearest name, the command union, help from the table. */
 import { describe, expect, test } from "bun:test";
-import { type Command, parseCommandLine } from "../../../src/config/command-line.ts";
-import { COMMANDS } from "../../../src/config/commands.ts";
-import { GROUPS } from "../../../src/config/help-text.ts";
+import { type Command, parseCommandLine } from "../../../src/cli/command-line.ts";
+import { COMMANDS, CONNECTION_FLAGS, type CommandRow } from "../../../src/cli/commands.ts";
+import { GROUPS } from "../../../src/cli/help-text.ts";
 import { editDistance, nearestName } from "../../../src/config/nearest-name.ts";
 import { OPTION_ROWS, type ServerOptions } from "../../../src/config/options.ts";
 
@@ -178,21 +178,6 @@ describe("values", () => {
       debug: false,
       allowRootDrive: false,
       acceptClock: false,
-      follow: false,
-      final: false,
-      sinceMs: null,
-      rulesFile: "",
-      tierContent: false,
-      previewAt: "",
-      deep: false,
-      watch: false,
-      accepts: false,
-      versionId: "",
-      workers: 16,
-      fromAccessKey: "",
-      fromSecretKey: "",
-      toAccessKey: "",
-      toSecretKey: "",
       readOnly: false,
       acceptCopy: false,
       acceptLoss: false,
@@ -225,12 +210,8 @@ describe("values", () => {
       scanGraceMs: 86_400_000,
       scrubDays: 30,
       scrubBytesPerSecond: null,
-      detaches: false,
-      leavesQuarantine: false,
       moveBytesPerSecond: 100 * 1024 * 1024,
       staleUploadMs: 86_400_000,
-      restore: null,
-      drop: null,
       kmsSecretKey: null,
       kmsAutoEncryption: false,
       compressionEnable: false,
@@ -260,7 +241,6 @@ describe("values", () => {
       logSizeBytes: 134_217_728,
       memoryLimitBytes: null,
       applyAfterMs: 60_000,
-      dryRun: false,
       rootIsDefault: true,
       ignoredEnvironment: [],
       invalidEnvironment: [],
@@ -460,12 +440,12 @@ describe("help", () => {
   });
 
   test("of each command has its usage, its own flags and what its exit codes mean", () => {
-    for (const [name, { failure, flags }] of Object.entries(COMMANDS)) {
+    for (const [name, { failure, flags, remote }] of Object.entries<CommandRow>(COMMANDS)) {
       const text = helpOf(...name.split(" "), "--help");
       expect(helpOf("help", ...name.split(" "))).toBe(text);
       expect(text).toMatch(new RegExp(`^Usage: sherd ${name} \\[FLAGS\\]`, "m"));
       expect(text.replace(/\s+/g, " ")).toContain(` 1 ${failure} 2 `);
-      expect(flagsIn(text)).toEqual([...flags]);
+      expect(flagsIn(text)).toEqual([...flags, ...(remote === undefined ? [] : CONNECTION_FLAGS)]);
       expect(text).not.toContain("for `sherd");
     }
     expect(helpOf("server", "--help")).toContain("SHERD_ROOT_PASSWORD");
@@ -476,12 +456,6 @@ describe("help", () => {
     expect(text).toMatch(/--json +print JSON/);
     expect(text).not.toContain("using the drives");
   });
-
-  test("names every flag that is no setting of the server", () => {
-    const named: readonly string[] = Object.values(COMMANDS).flatMap(({ flags }) => flags);
-    const ofCommands = OPTION_ROWS.flatMap(([, { flag, isForCommand }]) => (isForCommand === true ? (flag ?? []) : []));
-    expect(ofCommands.filter((flag) => !named.includes(flag))).toEqual([]);
-  });
 });
 
 test("a command refuses the flags of other commands", () => {
@@ -489,6 +463,22 @@ test("a command refuses the flags of other commands", () => {
     "sherd pool drain has no flag --dry-run; see sherd pool drain --help",
   );
   expect(refusal(["server", "--detach", "./d1"])).toStartWith("sherd server has no flag --detach");
+  expect(refusal(["status", "one", "--accept-loss"])).toStartWith("sherd status has no flag --accept-loss");
+});
+
+test("no flag of a command is a variable, and no command runs as if it were one", () => {
+  const settings = OPTION_ROWS.map(([, { flag }]) => flag);
+  const own = Object.values(COMMANDS).flatMap(({ flags }) => flags.filter((flag) => !settings.includes(flag)));
+  const variables = ["MINIO_DRY_RUN", ...own.map((flag) => `SHERD_${flag.toUpperCase().replaceAll("-", "_")}`)];
+  expect(variables).toContain("SHERD_FINAL");
+
+  for (const variable of variables) {
+    for (const line of ["pool drain one 1", "import old new", "heal ./d1", "quarantine ./d1"]) {
+      expect(refusal(line.split(" "), { [variable]: "on" })).toStartWith(`${variable} is no setting`);
+    }
+  }
+  expect(parseCommandLine(["quarantine", "./d1"], { MINIO_DROP: "id" })).toHaveProperty("flags", new Map());
+  expect(refusal(["heal", "--dry-run=yes", "./d1"])).toBe("--dry-run is true or false");
 });
 
 describe("the nearest name", () => {

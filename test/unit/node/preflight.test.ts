@@ -16,9 +16,9 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import type { OnDrives } from "../../../src/cli/command.ts";
+import { parseCommandLine } from "../../../src/cli/command-line.ts";
 import { planResize } from "../../../src/cli/plan-resize.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
-import { parseCommandLine } from "../../../src/config/command-line.ts";
 import { layoutPools } from "../../../src/config/endpoints.ts";
 import { messageOf } from "../../../src/core/message-of.ts";
 import { LAYOUT_DOCUMENT, NO_LAYOUT, withEntry, withPools } from "../../../src/erasure/pools/layout.ts";

@@ -1,6 +1,6 @@
 /** The state, headline, advice, screen and exit code of `sherd status` for each kind of trouble. */
 import { expect, test } from "bun:test";
-import { exitCodeOf, statusText } from "../../../src/cli/status.ts";
+import { exitCodeOf, statusText } from "../../../src/cli/remote/status.ts";
 import type { StatusFacts, StatusSummary } from "../../../src/observe/status/status-summary.ts";
 import { evaluateStatus } from "../../../src/observe/status/status-verdict.ts";
 

@@ -2,8 +2,8 @@
 import { describe, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { parseCommandLine } from "../../../src/cli/command-line.ts";
 import { readArguments } from "../../../src/client/arguments.ts";
-import { parseCommandLine } from "../../../src/config/command-line.ts";
 import { RETRIED_EVENTS } from "../../../src/observe/retry-log.ts";
 import type { SourceFile } from "../../tidy/source-text.ts";
 import { logEventsOf } from "./log-events.ts";
@@ -65,14 +65,11 @@ test("messages that tables of the pages explain are in the sources", () => {
   expect(missing).toEqual([]);
 });
 
-/** The aliases of `mc` that the pages use. */
-const ALIASES = Object.fromEntries(
-  ["old", "new", "one", "two"].map((name) => [`MC_HOST_${name}`, `http://a:b@${name}`]),
-);
-
 test("commands and settings that the pages name exist", () => {
   const wrong: string[] = [];
-  const settings = readFileSync(join(ROOT, "docs/reference/settings.md"), "utf8");
+  const settings = filesOf("docs/reference/{settings,commands}.md")
+    .map(({ text }) => text.replace(/\s+/g, " "))
+    .join();
   for (const { path, text } of forUsers) {
     for (const [name] of text.matchAll(/\bSHERD_[A-Z0-9_]*[A-Z0-9]\b/g))
       if (!settings.includes(name) && !/_FILE$/.test(name)) wrong.push(`${path}: ${name}`);
@@ -86,7 +83,7 @@ test("commands and settings that the pages name exist", () => {
         continue;
       }
 
-      const command = parseCommandLine(words, ALIASES);
+      const command = parseCommandLine(words, {});
       if (command.name === "error") wrong.push(`${path}: sherd ${typed}: ${command.message}`);
     }
   }

@@ -4,9 +4,9 @@
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { parseCommandLine } from "../../../src/config/command-line.ts";
-import { COMMANDS, type CommandRow, EXIT_CODES } from "../../../src/config/commands.ts";
-import { OTHER_VARIABLES } from "../../../src/config/help-text.ts";
+import { parseCommandLine } from "../../../src/cli/command-line.ts";
+import { COMMANDS, EXIT_CODES } from "../../../src/cli/commands.ts";
+import { OTHER_VARIABLES } from "../../../src/cli/help-text.ts";
 import type { OptionRow } from "../../../src/config/option-row.ts";
 import { namesOf, OPTION_ROWS } from "../../../src/config/options.ts";
 import { KNOWN_DIFFERENCES } from "../../differential/known-differences.ts";
@@ -86,10 +86,7 @@ function settingsPage(): string {
 function settingLine(option: OptionRow): string {
   const { env, flag, value, fallback, help, isOurs } = option;
   const others = namesOf(option).filter((name) => name !== `SHERD_${env}` && name !== `MINIO_${env}`);
-  const commands = Object.entries<CommandRow>(COMMANDS).filter(([, { flags }]) => flags.includes(flag ?? ""));
-  const users = option.isForCommand === true ? commands.map(([name]) => `\`sherd ${name}\``) : [];
   const also = [
-    ...(users.length > 0 ? [`only for ${users.join(" and ")}`] : []),
     ...(isOurs === true ? ["no `MINIO_` name"] : []),
     ...(others.length > 0 ? [`also ${others.map((name) => `\`${name}\``).join(", ")}`] : []),
   ];

@@ -1,18 +1,42 @@
-/** The table of all commands. The help texts, shell completions and reference pages are generated from it. */
-import type { OptionRow } from "./option-row.ts";
+/** The table of the commands of `sherd`. Parsing, help texts, shell completions and reference pages follow from it. */
+import type { RunCommand } from "./command.ts";
+import { flush } from "./flush.ts";
+import { heal } from "./heal.ts";
+import { plan } from "./plan.ts";
+import { quarantine } from "./quarantine.ts";
+import { clock } from "./remote/clock.ts";
+import { flushServer } from "./remote/flush-server.ts";
+import { importAll, verifyAll } from "./remote/import.ts";
+import { inspect } from "./remote/inspect.ts";
+import { lifecycleStatus, previewRules, startRules } from "./remote/lifecycle.ts";
+import { lost } from "./remote/lost.ts";
+import { onOneServer, type RunRemote } from "./remote/operands.ts";
+import { pool } from "./remote/pool.ts";
+import { listFailed, retryFailed } from "./remote/replicate.ts";
+import { replicateStatus } from "./remote/replicate-status.ts";
+import { status } from "./remote/status.ts";
+import { tier } from "./remote/tier.ts";
+import { upgrade } from "./remote/upgrade.ts";
+import { repair } from "./repair.ts";
 
 export interface CommandRow {
   readonly purpose: string;
-  /** The operands as shown in the usage line. Empty if the command takes none. */
+  /** The operands as shown in the usage line. Those of a command that calls a server are checked against it. */
   readonly operands: string;
-  /** The flags shown in this command's help. `sherd help settings` has the other flags of `server`. */
+  /** Its own flags, and the settings that its help shows. A command on drives takes all settings of the server. */
   readonly flags: readonly string[];
   readonly examples: readonly string[];
   /** The meaning of exit code 1 for this command. */
   readonly failure: string;
   /** The meaning of exit code 4, for a command that has it. */
   readonly critical?: string;
+  /** Runs a command that opens drives. */
+  readonly onDrives?: RunCommand;
+  /** Runs a command that calls a server. It also takes CONNECTION_FLAGS. */
+  readonly remote?: RunRemote;
 }
+
+export const CONNECTION_FLAGS = ["config-dir", "certs-dir", "insecure"] as const;
 
 export const COMMANDS = {
   server: {
@@ -47,6 +71,7 @@ export const COMMANDS = {
     ],
     failure:
       "the drives cannot be served in their current state, or the resize would be refused; the last lines give the reason",
+    onDrives: plan,
   },
   heal: {
     purpose: "rebuild missing or corrupt data on these drives while the server is stopped",
@@ -54,6 +79,7 @@ export const COMMANDS = {
     flags: ["dry-run", "drive-wait"],
     examples: ["sherd heal /mnt/disk{1...4}", "sherd heal --dry-run /mnt/disk{1...4}"],
     failure: "some objects could not be healed, or a dry run has found damage; the log names them",
+    onDrives: heal,
   },
   client: {
     purpose: "work with buckets, objects and users; under the name mc, the executable is this command",
@@ -65,43 +91,48 @@ export const COMMANDS = {
   status: {
     purpose: "show whether all data is safe, what is being repaired, and what needs attention",
     operands: "[SERVER]",
-    flags: ["watch", "json", "certs-dir"],
+    flags: ["watch", "json"],
     examples: ["sherd status", "sherd status --watch one", "sherd status --json https://node1:9000"],
     failure: "redundancy is reduced or something needs attention, or the server could not be queried",
     critical: "reads or writes fail, or data is lost",
+    remote: onOneServer(status),
   },
   inspect: {
     purpose: "show what each drive has of a key; changes nothing",
     operands: "[SERVER/]BUCKET/KEY",
-    flags: ["deep", "version-id", "json", "certs-dir"],
+    flags: ["deep", "version-id", "json"],
     examples: ["sherd inspect photos/2024/beach.jpg", "sherd inspect --deep one/photos/2024/beach.jpg"],
     failure: "the key does not exist, a drive lacks a part of it, or the server could not be queried",
+    remote: onOneServer(inspect),
   },
   lost: {
     purpose: "ask a running server for the versions that have too few shards to be read",
     operands: "[SERVER]",
-    flags: ["json", "certs-dir"],
+    flags: ["json"],
     examples: ["sherd lost", "sherd lost one", "sherd lost --json https://node1:9000"],
     failure: "versions are lost, or the server or one of its sets could not be queried",
+    remote: onOneServer(lost),
   },
   clock: {
     purpose: "show what would expire if a server believed its clock after a jump, and let it",
     operands: "[SERVER]",
-    flags: ["accept", "certs-dir"],
+    flags: ["accept"],
     examples: ["sherd clock", "sherd clock --accept prod"],
     failure: "the clock is not believed, or the server could not be queried",
+    remote: onOneServer(clock),
   },
   flush: {
     purpose: "have a running server apply its commit logs, before its files are copied",
     operands: "[SERVER]",
-    flags: ["certs-dir"],
+    flags: [],
     examples: ["sherd flush", "sherd flush prod"],
     failure: "a drive or node has not applied its log, or the server could not be queried",
+    remote: onOneServer(flushServer),
   },
   import: {
     purpose: "copy identities, buckets and all versions from a running MinIO, or the objects of any S3 server",
     operands: "FROM TO",
-    flags: ["follow", "final", "since", "workers", "json", "certs-dir"],
+    flags: ["follow", "final", "since", "workers", "json"],
     examples: [
       "sherd import old new",
       "sherd import --follow old new",
@@ -109,121 +140,138 @@ export const COMMANDS = {
       "sherd import https://s3.eu-west-1.amazonaws.com/photos new/photos",
     ],
     failure: "something was not moved, or the command was interrupted; run it again to continue",
+    remote: importAll,
   },
   "replicate verify": {
     purpose: "compare two buckets or servers, version by version; changes nothing",
     operands: "A B",
-    flags: ["deep", "workers", "json", "certs-dir"],
+    flags: ["deep", "workers", "json"],
     examples: ["sherd replicate verify one/photos two/photos", "sherd replicate verify --deep old new"],
     failure: "there are differences, or a server could not be read",
+    remote: verifyAll,
   },
   "replicate status": {
     purpose: "show the backlog of each replication target or site, and what the last comparison with it found",
     operands: "SERVER[/BUCKET]",
-    flags: ["json", "certs-dir"],
+    flags: ["json"],
     examples: ["sherd replicate status one", "sherd replicate status one/photos"],
     failure: "a target is offline, differs, has refused versions or was not compared, or the query failed",
+    remote: onOneServer(replicateStatus),
   },
   "replicate failed": {
     purpose: "list the versions of a bucket that a replication target has refused, with the reasons",
     operands: "SERVER/BUCKET[/PREFIX]",
-    flags: ["json", "certs-dir"],
+    flags: ["json"],
     examples: ["sherd replicate failed one/photos"],
     failure: "there are failed versions, or the server could not be queried",
+    remote: onOneServer(listFailed),
   },
   "replicate retry": {
     purpose: "send the refused versions of a bucket again now, instead of within the hour",
     operands: "SERVER/BUCKET[/PREFIX]",
-    flags: ["json", "certs-dir"],
+    flags: ["json"],
     examples: ["sherd replicate retry one/photos"],
     failure: "the server could not be queried",
+    remote: onOneServer(retryFailed),
   },
   "pool status": {
     purpose: "show the pools of a running server, and the progress of a drain or a rebalance",
     operands: "SERVER",
-    flags: ["json", "certs-dir"],
+    flags: ["json"],
     examples: ["sherd pool status prod", "sherd pool status --json http://node1:9000"],
     failure: "only keys that cannot be moved are left, or the server could not be queried",
+    remote: onOneServer(pool("status")),
   },
   "pool drain": {
     purpose: "move everything out of these pools, so that they can be removed",
     operands: "SERVER POOL…",
-    flags: ["detach", "leave-quarantine", "json", "certs-dir"],
+    flags: ["detach", "leave-quarantine", "json"],
     examples: ["sherd pool drain prod 1", "sherd pool drain --detach prod 'http://node{1...4}:9000/mnt/disk{1...4}'"],
     failure: "the drain was refused or canceled, or only keys that cannot be moved are left",
+    remote: onOneServer(pool("drain")),
   },
   "pool rebalance": {
     purpose: "move objects from the fuller pools to the emptier ones",
     operands: "SERVER",
-    flags: ["detach", "json", "certs-dir"],
+    flags: ["detach", "json"],
     examples: ["sherd pool rebalance prod"],
     failure: "the rebalance was refused or canceled",
+    remote: onOneServer(pool("rebalance")),
   },
   "pool cancel": {
     purpose: "stop a drain or a rebalance, and open the pools for new objects again",
     operands: "SERVER [POOL…]",
-    flags: ["json", "certs-dir"],
+    flags: ["json"],
     examples: ["sherd pool cancel prod", "sherd pool cancel prod 2"],
     failure: "the pool is sealed already, or the server could not be queried",
+    remote: onOneServer(pool("cancel")),
   },
   "pool limit": {
     purpose: "set the bytes per second that a drain or a rebalance copies from each set; 0 = no limit",
     operands: "SERVER SIZE|default",
-    flags: ["json", "certs-dir"],
+    flags: ["json"],
     examples: ["sherd pool limit prod 400MiB", "sherd pool limit prod default"],
     failure: "the server could not be queried",
+    remote: onOneServer(pool("limit")),
   },
   "upgrade status": {
     purpose: "show the level of the store and the release of each node, and whether an upgrade can be finished",
     operands: "[SERVER]",
-    flags: ["json", "certs-dir"],
+    flags: ["json"],
     examples: ["sherd upgrade status prod", "sherd upgrade status --json http://node1:9000"],
     failure: "the server could not be queried",
+    remote: onOneServer(upgrade("status")),
   },
   "upgrade finish": {
     purpose: "raise the level of the store once every node runs the new release; after it there is no way back",
     operands: "[SERVER]",
-    flags: ["json", "certs-dir"],
+    flags: ["json"],
     examples: ["sherd upgrade finish prod"],
     failure: "a node is offline or runs an older release, or the server could not be queried; it is safe to repeat",
+    remote: onOneServer(upgrade("finish")),
   },
   "lifecycle preview": {
     purpose: "show what a bucket's lifecycle rules would remove; changes nothing",
     operands: "SERVER/BUCKET",
-    flags: ["rules", "at", "json", "certs-dir"],
+    flags: ["rules", "at", "json"],
     examples: [
       "sherd lifecycle preview prod/logs",
       "sherd lifecycle preview --rules new.json --at 2030-01-02 prod/logs",
     ],
     failure: "the rules are invalid, or the server could not be queried",
+    remote: onOneServer(previewRules),
   },
   "lifecycle status": {
     purpose: "show when each bucket's last lifecycle pass ended, what it removed, and what is still due",
     operands: "SERVER[/BUCKET]",
-    flags: ["json", "certs-dir"],
+    flags: ["json"],
     examples: ["sherd lifecycle status prod"],
     failure: "removals or transitions fail, a pass is overdue, or a bucket or the server could not be queried",
+    remote: onOneServer(lifecycleStatus),
   },
   "lifecycle start": {
     purpose: "start the lifecycle rules that a takeover has found now, instead of after a day",
     operands: "SERVER[/BUCKET]",
-    flags: ["json", "certs-dir"],
+    flags: ["json"],
     examples: ["sherd lifecycle start prod/logs"],
     failure: "the server refused, or could not be queried",
+    remote: onOneServer(startRules),
   },
   "tier verify": {
     purpose: "check that a remote tier has the data of every version that was moved there, and list its orphans",
     operands: "SERVER[/BUCKET] TIER",
-    flags: ["content", "certs-dir"],
+    flags: ["content"],
     examples: ["sherd tier verify prod WARM", "sherd tier verify --content prod/logs WARM"],
     failure: "data are missing or damaged in the tier, or the server could not be queried",
+    remote: onOneServer(tier("verify")),
   },
   "tier recall": {
     purpose: "bring the versions in a remote tier back to the drives, and delete them in the tier",
     operands: "SERVER[/BUCKET] TIER",
-    flags: ["certs-dir"],
+    flags: [],
     examples: ["sherd tier recall prod WARM", "sherd tier recall prod/logs WARM"],
     failure: "some versions are still in the tier, or a lifecycle rule still moves versions there",
+    remote: onOneServer(tier("recall")),
   },
   quarantine: {
     purpose: "list, restore or remove versions that were quarantined because too few drives have them",
@@ -231,6 +279,7 @@ export const COMMANDS = {
     flags: ["restore", "drop", "drive-wait"],
     examples: ["sherd quarantine /mnt/disk{1...4}", "sherd quarantine --restore ID /mnt/disk{1...4}"],
     failure: "a drive could not be read, or the version was not restored or removed",
+    onDrives: quarantine,
   },
   "drive flush": {
     purpose: "apply the commit logs to MinIO's layout without serving, for example after a crash",
@@ -238,6 +287,7 @@ export const COMMANDS = {
     flags: ["drive-wait"],
     examples: ["sherd drive flush /mnt/disk{1...4}"],
     failure: "a commit log could not be applied; the log names the drive",
+    onDrives: flush,
   },
   "drive repair": {
     purpose: "repair a corrupt commit log on these drives; safe while the server is running",
@@ -245,6 +295,7 @@ export const COMMANDS = {
     flags: ["dry-run", "drive-wait"],
     examples: ["sherd drive repair --dry-run /mnt/disk3", "sherd drive repair /mnt/disk3"],
     failure: "a commit log is still corrupt",
+    onDrives: repair,
   },
   codec: {
     purpose: "show the instruction set in use and benchmark the codec on this CPU",
@@ -272,8 +323,3 @@ export const EXIT_CODES = {
   3: "another process is using the drives: retry when it has exited",
   4: "`sherd status` only: reads or writes fail, or data is lost",
 } as const;
-
-/** Whether the server takes this option. */
-export function isOfServer({ flag, isForCommand }: OptionRow): boolean {
-  return isForCommand !== true || COMMANDS.server.flags.some((own) => own === flag);
-}

@@ -1,19 +1,19 @@
 /** `sherd status`: one screen that says whether the data is safe, what is being repaired, and what to do. */
 
 import { z } from "zod";
-import type { StatusCommand } from "../config/operands/diagnostic-commands.ts";
-import { buildName, versionsText } from "../core/build.ts";
-import { bytesText } from "../core/formats/bytes-text.ts";
-import { counted } from "../core/formats/counted.ts";
-import { durationText } from "../observe/progress.ts";
-import { levelLine } from "../observe/status/level-facts.ts";
-import { resizeLines } from "../observe/status/resize-facts.ts";
-import { STATUS_SUMMARY, type StatusSummary, type StoreState } from "../observe/status/status-summary.ts";
-import { setName } from "../observe/status/status-verdict.ts";
-import type { RemoteClient } from "../remote/client.ts";
-import { RemoteError } from "../remote/errors.ts";
-import type { CommandRuntime } from "./command.ts";
-import { clientOf } from "./endpoint.ts";
+import type { Call } from "../../client/call.ts";
+import type { Connection } from "../../client/connection.ts";
+import type { RemotePlace } from "../../client/places.ts";
+import { buildName, versionsText } from "../../core/build.ts";
+import { bytesText } from "../../core/formats/bytes-text.ts";
+import { counted } from "../../core/formats/counted.ts";
+import { durationText } from "../../observe/progress.ts";
+import { levelLine } from "../../observe/status/level-facts.ts";
+import { resizeLines } from "../../observe/status/resize-facts.ts";
+import { STATUS_SUMMARY, type StatusSummary, type StoreState } from "../../observe/status/status-summary.ts";
+import { setName } from "../../observe/status/status-verdict.ts";
+import { RemoteError } from "../../remote/errors.ts";
+import type { Print } from "./operands.ts";
 import { timeText } from "./time-text.ts";
 
 const WATCH_MS = 2_000;
@@ -25,62 +25,52 @@ const CRITICAL: readonly StoreState[] = ["data-lost", "no-write", "no-read"];
 const STATE_ONLY = z.strictObject({ state: z.string() });
 const LABEL_COLUMNS = 13;
 
-type Print = (text: string) => void;
-
 /** Returns the exit code: 0 if all is well, 4 if requests fail or data is lost, otherwise 1. */
-export async function status(command: StatusCommand, runtime: CommandRuntime, print: Print): Promise<number> {
-  const client = clientOf(command.server, command.options, runtime);
-  const read = (): Promise<StatusSummary> => readSummary(client, command.server.credentialsFrom);
-  if (command.options.watch) return await watch(command, runtime, read, print);
+export async function status({ server }: RemotePlace, call: Call, print: Print): Promise<number> {
+  if (call.has("watch")) return await watch(server, call, print);
 
-  const summary = await read();
-  print(`${textOf(summary, command)}\n`);
+  const summary = await readSummary(server);
+  print(`${textOf(summary, call)}\n`);
   return exitCodeOf(summary);
 }
 
 /** Throws RemoteError. */
-async function readSummary(client: RemoteClient, credentialsFrom: string): Promise<StatusSummary> {
-  const { body } = await client.call({ method: "GET", path: "/minio/admin/v3/sherd/summary" });
-  const response: unknown = JSON.parse(body.toString());
+async function readSummary(server: Connection): Promise<StatusSummary> {
+  const response = await server.json({ method: "GET", path: "/minio/admin/v3/sherd/summary" });
 
   const summary = STATUS_SUMMARY.safeParse(response).data;
   if (summary !== undefined) return summary;
 
   if (STATE_ONLY.safeParse(response).success) {
-    throw new RemoteError("BadResponse", `the key from ${credentialsFrom} needs the permission admin:ServerInfo`);
+    throw new RemoteError("BadResponse", `the key from ${server.alias.source} needs the permission admin:ServerInfo`);
   }
   throw new RemoteError("BadResponse", "the summary of the server cannot be read: it may be of another release");
 }
 
 /** Goes on while the server is offline. Without a terminal it prints only what has changed. */
-async function watch(
-  command: StatusCommand,
-  { clock, isTerminal }: CommandRuntime,
-  read: () => Promise<StatusSummary>,
-  print: Print,
-): Promise<never> {
-  const { server, options } = command;
+async function watch(server: Connection, call: Call, print: Print): Promise<never> {
+  const { clock, canRedraw, signal } = call.shell;
   const whileOffline = (error: unknown): string => {
     if (!(error instanceof RemoteError) || !error.isRetryable) throw error;
-    return options.json ? JSON.stringify({ error: error.message }) : `No status: ${error.message}`;
+    return call.has("json") ? JSON.stringify({ error: error.message }) : `No status: ${error.message}`;
   };
 
   let shown = "";
   for (;;) {
-    const text = await read().then((summary) => textOf(summary, command), whileOffline);
+    const text = await readSummary(server).then((summary) => textOf(summary, call), whileOffline);
     const head = `${server.name} at ${new Date(clock.nowMs()).toISOString().slice(0, 19)}Z`;
 
-    if (options.json) print(`${text}\n`);
-    else if (isTerminal === true) print(`${CLEAR_SCREEN}${head}\n\n${text}\n`);
+    if (call.has("json")) print(`${text}\n`);
+    else if (canRedraw === true) print(`${CLEAR_SCREEN}${head}\n\n${text}\n`);
     else if (text !== shown) print(`${head}\n${text}\n\n`);
     shown = text;
 
-    await clock.sleep(WATCH_MS);
+    await clock.sleep(WATCH_MS, signal);
   }
 }
 
-function textOf(summary: StatusSummary, { options }: StatusCommand): string {
-  return options.json ? JSON.stringify(summary) : statusText(summary);
+function textOf(summary: StatusSummary, call: Call): string {
+  return call.has("json") ? JSON.stringify(summary) : statusText(summary);
 }
 
 export function exitCodeOf({ state, problems }: StatusSummary): number {

@@ -1,12 +1,17 @@
 /** `sherd inspect`: shows what each drive has of a key. */
 
-import type { InspectCommand } from "../config/operands/diagnostic-commands.ts";
-import { bytesText } from "../core/formats/bytes-text.ts";
-import { counted } from "../core/formats/counted.ts";
-import { type DriveCopy, KEY_REPORT, type SetReport, type VersionReport } from "../observe/status/key-report-shape.ts";
-import { setName } from "../observe/status/status-verdict.ts";
-import type { CommandRuntime } from "./command.ts";
-import { clientOf } from "./endpoint.ts";
+import type { Call } from "../../client/call.ts";
+import type { RemotePlace } from "../../client/places.ts";
+import { bytesText } from "../../core/formats/bytes-text.ts";
+import { counted } from "../../core/formats/counted.ts";
+import {
+  type DriveCopy,
+  KEY_REPORT,
+  type SetReport,
+  type VersionReport,
+} from "../../observe/status/key-report-shape.ts";
+import { setName } from "../../observe/status/status-verdict.ts";
+import type { Print } from "./operands.ts";
 
 const COPY_TEXT: Readonly<Record<DriveCopy["state"], string>> = {
   ok: "ok",
@@ -18,15 +23,9 @@ const COPY_TEXT: Readonly<Record<DriveCopy["state"], string>> = {
 };
 
 /** Returns the exit code: 0 if the key exists and every drive has all of it, otherwise 1. */
-export async function inspect(
-  { object, options }: InspectCommand,
-  runtime: CommandRuntime,
-  print: (text: string) => void,
-): Promise<number> {
-  const query = { bucket: object.bucket, key: object.prefix, deep: String(options.deep), versionId: options.versionId };
-  const client = clientOf(object, options, runtime);
-  const { body } = await client.call({ method: "GET", path: "/minio/admin/v3/sherd/inspect", query });
-  const report = KEY_REPORT.parse(JSON.parse(body.toString()));
+export async function inspect({ server, bucket, key }: RemotePlace, call: Call, print: Print): Promise<number> {
+  const query = { bucket, key, deep: String(call.has("deep")), versionId: call.text("version-id") ?? "" };
+  const report = KEY_REPORT.parse(await server.json({ method: "GET", path: "/minio/admin/v3/sherd/inspect", query }));
 
   const versions = report.sets.flatMap((set) => set.versions);
   const isIntact =
@@ -36,8 +35,9 @@ export async function inspect(
 
   // The path is quoted, because a key may have control characters.
   const lines = [`${JSON.stringify(report.path)} on each drive`, ...report.sets.flatMap(setLines)];
-  if (isIntact && !options.deep) lines.push("", "Shard files were checked by size. --deep verifies their checksums.");
-  print(`${options.json ? JSON.stringify(report) : lines.join("\n")}\n`);
+  if (isIntact && !call.has("deep"))
+    lines.push("", "Shard files were checked by size. --deep verifies their checksums.");
+  print(`${call.has("json") ? JSON.stringify(report) : lines.join("\n")}\n`);
   return isIntact ? 0 : 1;
 }
 

@@ -1,15 +1,15 @@
 /** `sherd replicate status`: the backlog of each target, and what the last comparison with it found. */
 
 import { z } from "zod";
-import type { Command } from "../config/command-line.ts";
-import { counted } from "../core/formats/counted.ts";
-import { durationText } from "../observe/progress.ts";
-import { RemoteError } from "../remote/errors.ts";
-import { type ComparisonPass, type Difference, differencesIn } from "../replication/comparison/comparison-state.ts";
-import { TARGET_REPORT, type TargetReport } from "../replication/comparison/target-reports.ts";
-import type { CommandRuntime } from "./command.ts";
-import { clientOf } from "./endpoint.ts";
-import { jsonLines } from "./json-lines.ts";
+import type { Call } from "../../client/call.ts";
+import { jsonLines } from "../../client/json-lines.ts";
+import type { RemotePlace } from "../../client/places.ts";
+import { counted } from "../../core/formats/counted.ts";
+import { durationText } from "../../observe/progress.ts";
+import { RemoteError } from "../../remote/errors.ts";
+import { type ComparisonPass, type Difference, differencesIn } from "../../replication/comparison/comparison-state.ts";
+import { TARGET_REPORT, type TargetReport } from "../../replication/comparison/target-reports.ts";
+import type { Print } from "./operands.ts";
 import { timeText } from "./time-text.ts";
 
 const LINE = z.union([
@@ -30,26 +30,22 @@ const ADVICE =
   "If the target has lost data, start a resync.";
 
 /** Returns the exit code: 0 only if every target is online, was found complete, and has refused nothing. */
-export async function replicateStatus(
-  { options, server }: Extract<Command, { name: "replicate status" }>,
-  runtime: CommandRuntime,
-  print: (text: string) => void,
-): Promise<number> {
-  const request = { path: "/minio/admin/v3/replication/status", query: { bucket: server.bucket || undefined } };
-  using response = await clientOf(server, options, runtime).send({ ...request, method: "GET" });
+export async function replicateStatus({ server, bucket }: RemotePlace, call: Call, print: Print): Promise<number> {
+  const request = { path: "/minio/admin/v3/replication/status", query: { bucket: bucket || undefined } };
+  using response = await server.send({ ...request, method: "GET" });
 
   let lines = 0;
   let isConfirmed = true;
   for await (const line of jsonLines(response.body, LINE)) {
     if ("isDone" in line) {
-      if (lines === 0 && !options.json) print("Nothing is replicated.\n");
+      if (lines === 0 && !call.has("json")) print("Nothing is replicated.\n");
       return isConfirmed ? 0 : 1;
     }
 
     lines++;
     isConfirmed &&= !("error" in line) && isHealthy(line);
     const text = "error" in line ? [`${line.bucket}: cannot be read: ${line.error}`] : reportLines(line);
-    print(`${options.json ? JSON.stringify(line) : text.join("\n")}\n`);
+    print(`${call.has("json") ? JSON.stringify(line) : text.join("\n")}\n`);
   }
   throw new RemoteError("BadResponse", `${server.name} stopped early: see its log, and run the command again`);
 }

@@ -1,6 +1,6 @@
 /** Shell completions for bash, zsh and fish, generated from the option and command tables. */
-import { COMMANDS, type CommandRow, isOfServer } from "./commands.ts";
-import type { OptionRow } from "./option-row.ts";
+import { COMMANDS, type CommandRow } from "./commands.ts";
+import { flagsOf, type ShownFlag, settingFlags } from "./help-text.ts";
 
 export const SHELLS = ["bash", "zsh", "fish"] as const;
 export type Shell = (typeof SHELLS)[number];
@@ -9,21 +9,15 @@ interface Completed {
   /** One word, or two as in "drive flush". */
   readonly name: string;
   readonly purpose: string;
-  readonly flags: readonly { readonly flag: string; readonly help: string; readonly hasValue: boolean }[];
+  readonly flags: readonly ShownFlag[];
   /** Words that may follow the command, or null if it takes directories. */
   readonly words: readonly string[] | null;
 }
 
-/** Returns the completion script for `shell`. `rows` is the full option table. */
-export function completionFor(shell: Shell, rows: readonly OptionRow[]): string {
-  const flags = rows.flatMap((row) =>
-    row.flag === null
-      ? []
-      : [{ flag: row.flag, help: row.help, hasValue: row.value !== null, isServed: isOfServer(row) }],
-  );
-
+/** Returns the completion script for `shell`. */
+export function completionFor(shell: Shell): string {
   const commands = Object.entries<CommandRow>(COMMANDS).map(([name, command]): Completed => {
-    const own = flags.filter(({ flag, isServed }) => (name === "server" ? isServed : command.flags.includes(flag)));
+    const own = name === "server" ? settingFlags() : flagsOf(command);
     const words = /^\[?[A-Z]/.test(command.operands) ? null : command.operands.split("|").filter((word) => word !== "");
     return { name, purpose: command.purpose, flags: own, words };
   });
@@ -142,8 +136,8 @@ function fish(commands: readonly Completed[]): string {
   for (const { name, flags, words } of commands) {
     const seen = name.split(" ").map((word) => `__fish_seen_subcommand_from ${word}`);
     const when = `complete -c sherd -n '${seen.join("; and ")}'`;
-    for (const { flag, help, hasValue } of flags) {
-      lines.push(`${when} -l ${flag}${hasValue ? " -x" : ""} -d ${quoted(help)}`);
+    for (const { flag, help, value } of flags) {
+      lines.push(`${when} -l ${flag}${value === null ? "" : " -x"} -d ${quoted(help)}`);
     }
     if (words === null) lines.push(`${when} -a '(__fish_complete_directories)'`);
     else if (words.length > 0) lines.push(`${when} -a '${words.join(" ")}'`);

@@ -1,7 +1,9 @@
 /** The output of `sherd --help`, `sherd COMMAND --help` and `sherd help settings`, generated from the tables. */
-import { COMMANDS, type CommandName, type CommandRow, EXIT_CODES, isOfServer } from "./commands.ts";
-import type { OptionRow } from "./option-row.ts";
-import { VERSION } from "./version.ts";
+import { FLAGS, type FlagName, type FlagRow } from "../client/flags.ts";
+import type { OptionRow } from "../config/option-row.ts";
+import { OPTION_ROWS } from "../config/options.ts";
+import { VERSION } from "../config/version.ts";
+import { COMMANDS, CONNECTION_FLAGS, type CommandName, type CommandRow, EXIT_CODES } from "./commands.ts";
 
 const COLUMNS_MAX = 100;
 
@@ -25,23 +27,21 @@ const ENDPOINTS =
   "With ellipses, each argument is a pool.";
 
 const ONE_SERVER =
-  "A server is an alias of mc, HOST:PORT or a URL. " +
+  "A server is an alias of sherd client, HOST:PORT or a URL. " +
   "Without an alias, the credentials are those in SHERD_ROOT_USER and SHERD_ROOT_PASSWORD.";
 
 const TWO_SERVERS =
-  "Each operand is ALIAS[/BUCKET[/PREFIX]] with an alias of mc (its configuration or MC_HOST_ALIAS), or a URL with " +
-  "such a path. For URLs set SHERD_FROM_ACCESS_KEY and SHERD_FROM_SECRET_KEY, and the same with TO for the second.";
+  "Each operand is ALIAS[/BUCKET[/PREFIX]] with an alias of sherd client (its configuration or MC_HOST_ALIAS), or a URL with " +
+  "such a path. For URLs set SHERD_FROM_ACCESS_KEY and SHERD_FROM_SECRET_KEY, and for the second " +
+  "SHERD_TO_ACCESS_KEY and SHERD_TO_SECRET_KEY. Without them the root credentials are used.";
 
 const CREDENTIALS: readonly Row[] = [
   ["SHERD_ROOT_USER", "access key of the administrator (default minioadmin)"],
   ["SHERD_ROOT_PASSWORD", "its secret key, at least 8 characters (default minioadmin)"],
 ];
 
-/** What flags of the server mean for a command that is a client. */
-const CLIENT_HELP: Readonly<Record<string, string>> = {
-  json: "print JSON",
-  "certs-dir": "also trust the certificate authorities in DIR/CAs",
-};
+/** The client's texts name variables that these commands do not read. */
+const OWN_HELP: Readonly<Record<string, string>> = { json: "print JSON", insecure: "accept any TLS certificate" };
 
 /** The commands of each of these groups share a row, so that the list fits a screen. */
 export const GROUPS: Readonly<Record<string, string>> = {
@@ -89,12 +89,11 @@ export function groupHelp(group: string): string {
   ]);
 }
 
-/** `options`: the whole table of options. */
-export function commandHelp(name: CommandName, options: readonly OptionRow[]): string {
+export function commandHelp(name: CommandName): string {
   const command: CommandRow = COMMANDS[name];
   const { purpose, operands, examples } = command;
   const opensDrives = /ENDPOINT|DRIVE/.test(operands);
-  const flags = command.flags.map((flag) => flagRow(flag, options, opensDrives ? {} : CLIENT_HELP));
+  const flags = flagsOf(command).map((flag): Row => [flagText(flag), flag.help]);
 
   return page([
     paragraph(`sherd ${name}: ${purpose}`),
@@ -109,16 +108,34 @@ export function commandHelp(name: CommandName, options: readonly OptionRow[]): s
   ]);
 }
 
-function aboutOperands({ operands, flags }: CommandRow): string {
+function aboutOperands({ operands, flags, remote }: CommandRow): string {
   if (operands.includes("ENDPOINT")) return ENDPOINTS;
   if (flags.includes("workers")) return TWO_SERVERS;
-  return flags.includes("certs-dir") ? ONE_SERVER : "";
+  return remote === undefined ? "" : ONE_SERVER;
 }
 
-function flagRow(flag: string, options: readonly OptionRow[], otherHelp: Readonly<Record<string, string>>): Row {
-  const option = options.find((one) => one.flag === flag) as OptionRow;
-  const shownDefault = option.value === null ? "" : defaultOf(option);
-  return [flagText(option), `${otherHelp[flag] ?? option.help}${shownDefault}`];
+export interface ShownFlag {
+  readonly flag: string;
+  readonly value: string | null;
+  readonly help: string;
+}
+
+/** Returns the flags that the command's help shows. */
+export function flagsOf({ flags, remote }: CommandRow): ShownFlag[] {
+  if (remote !== undefined) return [...flags, ...CONNECTION_FLAGS].map(ownFlag);
+  return flags.map((name) => settingFlags().find(({ flag }) => flag === name) ?? ownFlag(name));
+}
+
+export function settingFlags(): ShownFlag[] {
+  return OPTION_ROWS.flatMap(([, option]) => {
+    const { flag, value, help } = option;
+    return flag === null ? [] : [{ flag, value, help: value === null ? help : help + defaultOf(option) }];
+  });
+}
+
+function ownFlag(flag: string): ShownFlag {
+  const { value, help }: FlagRow = FLAGS[flag as FlagName];
+  return { flag, value: value ?? null, help: OWN_HELP[flag] ?? help };
 }
 
 function exitCodeRows(name: CommandName): Row[] {
@@ -134,10 +151,9 @@ function exitCodeRows(name: CommandName): Row[] {
   return rows;
 }
 
-/** Returns all flags and variables of the server. `options`: the whole table of options. */
-export function settingsHelp(options: readonly OptionRow[]): string {
-  const ofServer = options.filter(isOfServer);
-  const rows = ofServer.map((option): Row => {
+/** Returns all flags and variables of the server. */
+export function settingsHelp(): string {
+  const rows = OPTION_ROWS.map(([, option]): Row => {
     const variable = `SHERD_${option.env}`;
     const name = option.flag === null ? `${variable}=${option.value ?? "on|off"}` : `${flagText(option)}, ${variable}`;
     return [name, `${option.help}${defaultOf(option)}`];
@@ -154,7 +170,7 @@ export function settingsHelp(options: readonly OptionRow[]): string {
   ]);
 }
 
-function flagText({ flag, value }: OptionRow): string {
+function flagText({ flag, value }: Pick<OptionRow, "flag" | "value">): string {
   return value === null ? `--${flag}` : `--${flag} ${value}`;
 }
 

@@ -1,18 +1,19 @@
 /** `sherd pool`: shows the pools of a running server, and starts, follows and cancels drains and rebalances. */
 
 import { z } from "zod";
-import type { PoolCommand } from "../config/operands/pool-command.ts";
-import { OperatingError } from "../core/errors.ts";
-import { bytesText } from "../core/formats/bytes-text.ts";
-import { counted } from "../core/formats/counted.ts";
-import { returnAdvice } from "../node/takeover/pool-advice.ts";
-import { numberText, progressLine, shareOf, sumOf } from "../observe/status/move-progress.ts";
-import type { MoveFacts, PoolMoveFacts } from "../observe/status/pool-facts.ts";
-import { RESIZE_FACTS, resizeLines } from "../observe/status/resize-facts.ts";
-import type { RemoteClient } from "../remote/client.ts";
-import { RemoteError } from "../remote/errors.ts";
-import type { CommandRuntime } from "./command.ts";
-import { clientOf } from "./endpoint.ts";
+import type { Call } from "../../client/call.ts";
+import type { Connection } from "../../client/connection.ts";
+import { optionalSizeBytes } from "../../config/option-values.ts";
+import { UsageError } from "../../config/usage-error.ts";
+import { OperatingError } from "../../core/errors.ts";
+import { bytesText } from "../../core/formats/bytes-text.ts";
+import { counted } from "../../core/formats/counted.ts";
+import { returnAdvice } from "../../node/takeover/pool-advice.ts";
+import { numberText, progressLine, shareOf, sumOf } from "../../observe/status/move-progress.ts";
+import type { MoveFacts, PoolMoveFacts } from "../../observe/status/pool-facts.ts";
+import { RESIZE_FACTS, resizeLines } from "../../observe/status/resize-facts.ts";
+import { RemoteError } from "../../remote/errors.ts";
+import type { Print, RunOnServer } from "./operands.ts";
 
 const POLL_MS = 500;
 /** A node that is followed may restart. The command gives up when it has not responded for this long. */
@@ -58,22 +59,16 @@ type Kind = "drain" | "rebalance";
 
 class PoolError extends OperatingError<"NoSuchPool"> {}
 
-/** Returns the exit code: 1 if a move is stuck, or was canceled while it was followed. */
-export async function pool(
-  command: PoolCommand,
-  runtime: CommandRuntime,
-  print: (text: string) => void,
-): Promise<number> {
-  const session = new Session(clientOf(command.server, command.options, runtime), command, runtime, print);
-  return await session[command.verb]();
+/** The exit code is 1 if a move is stuck, or was canceled while it was followed. */
+export function pool(verb: "status" | "drain" | "rebalance" | "cancel" | "limit"): RunOnServer {
+  return ({ server }, call, print) => new Session(server, call, print)[verb]();
 }
 
 class Session {
   constructor(
-    private readonly client: RemoteClient,
-    private readonly command: PoolCommand,
-    private readonly runtime: CommandRuntime,
-    private readonly print: (text: string) => void,
+    private readonly server: Connection,
+    private readonly call: Call,
+    private readonly print: Print,
   ) {}
 
   async status(): Promise<number> {
@@ -82,7 +77,7 @@ class Session {
 
   async drain(): Promise<number> {
     const indices = this.named(await this.read());
-    const leaves = this.command.options.leavesQuarantine ? { "leave-quarantine": "true" } : {};
+    const leaves = this.call.has("leave-quarantine") ? { "leave-quarantine": "true" } : {};
     await this.post("pools/decommission", { pool: indices.join(), "by-id": "true", ...leaves });
     return await this.follow("drain", indices);
   }
@@ -93,7 +88,7 @@ class Session {
 
     const { pools } = await this.read();
     const givers = pools.filter(({ rebalance }) => rebalance !== null).map(({ index }) => index);
-    if (givers.length === 0 && !this.command.options.json) {
+    if (givers.length === 0 && !this.call.has("json")) {
       this.print("nothing to move: no pool is more than five percentage points above the average utilization\n");
     }
     return await this.follow("rebalance", givers);
@@ -102,7 +97,7 @@ class Session {
   /** Without pools: any running drain or rebalance. */
   async cancel(): Promise<number> {
     const status = await this.read();
-    const isAll = this.command.operands.length === 0;
+    const isAll = this.call.operands.length === 1;
     const chosen = isAll ? status.pools : this.named(status).map((index) => status.pools[index] as PoolMoveFacts);
 
     if (chosen.some(({ state }) => state === "giving")) await this.post("rebalance/stop");
@@ -112,17 +107,24 @@ class Session {
   }
 
   async limit(): Promise<number> {
-    await this.post("pools/bandwidth", { bytes: this.command.operands[0] ?? "" });
+    const size = this.call.operand(1);
+    const bytes = size === "default" ? size : optionalSizeBytes.safeParse(size).data;
+    if (bytes == null) {
+      throw new UsageError('sherd pool limit needs a size per second such as 200MiB, 0 for no limit, or "default"');
+    }
+
+    await this.post("pools/bandwidth", { bytes: String(bytes) });
     this.show(await this.read());
     return 0;
   }
 
   private async follow(kind: Kind, indices: readonly number[]): Promise<number> {
-    const { clock, progress } = this.runtime;
-    if (this.command.options.detaches) return await this.status();
+    const { progress } = this.call;
+    const { clock, signal } = this.call.shell;
+    if (this.call.has("detach")) return await this.status();
 
     const printed = new Set<string>();
-    for (let lastResponseMs = clock.elapsedMs(); ; await clock.sleep(POLL_MS)) {
+    for (let lastResponseMs = clock.elapsedMs(); ; await clock.sleep(POLL_MS, signal)) {
       const status = await this.read().catch((error: unknown) => {
         const mayReturn = clock.elapsedMs() - lastResponseMs < SILENCE_MS_MAX;
         if (error instanceof RemoteError && error.isRetryable && mayReturn) return null;
@@ -138,7 +140,7 @@ class Session {
         return moves.every(({ outcome }) => outcome === "complete") ? 0 : 1;
       }
 
-      const obstacles = this.command.options.json ? [] : moves.flatMap(obstacleLines);
+      const obstacles = this.call.has("json") ? [] : moves.flatMap(obstacleLines);
       for (const line of obstacles) if (!printed.has(line)) progress.aside(() => this.print(`${line}\n`));
       for (const line of obstacles) printed.add(line);
 
@@ -148,7 +150,7 @@ class Session {
   }
 
   private show(status: Status): number {
-    const lines = this.command.options.json ? [JSON.stringify(status)] : statusLines(status);
+    const lines = this.call.has("json") ? [JSON.stringify(status)] : statusLines(status);
     this.print(`${lines.join("\n")}\n`);
 
     const isMoveStuck = status.pools.some(({ drain, rebalance }) => drain?.isStuck || rebalance?.isStuck);
@@ -157,7 +159,7 @@ class Session {
 
   /** Indices of the pools that the operands name. */
   private named({ pools }: Status): number[] {
-    return this.command.operands.map((name) => {
+    return this.call.operands.slice(1).map((name) => {
       const found =
         pools.find(({ argument }) => argument === name) ?? pools.find(({ index }) => `${index + 1}` === name);
       if (found !== undefined) return found.index;
@@ -167,12 +169,11 @@ class Session {
   }
 
   private async read(): Promise<Status> {
-    const { body } = await this.client.call({ method: "GET", path: "/minio/admin/v3/pools/moves" });
-    return STATUS.parse(JSON.parse(body.toString()));
+    return STATUS.parse(await this.server.json({ method: "GET", path: "/minio/admin/v3/pools/moves" }));
   }
 
   private async post(operation: string, query: Readonly<Record<string, string>> = {}): Promise<void> {
-    await this.client.call({ method: "POST", path: `/minio/admin/v3/${operation}`, query });
+    await this.server.call({ method: "POST", path: `/minio/admin/v3/${operation}`, query });
   }
 }
 

@@ -1,28 +1,24 @@
 /** `sherd upgrade`: shows the level of a running store and the releases of its nodes, and finishes an upgrade. */
-import type { UpgradeCommand } from "../config/operands/diagnostic-commands.ts";
-import { rangeText } from "../core/build.ts";
-import { counted } from "../core/formats/counted.ts";
-import { LEVEL_FACTS, type LevelFacts, levelLine, type NodeLevel } from "../observe/status/level-facts.ts";
-import type { CommandRuntime } from "./command.ts";
-import { clientOf } from "./endpoint.ts";
+
+import { rangeText } from "../../core/build.ts";
+import { counted } from "../../core/formats/counted.ts";
+import { LEVEL_FACTS, type LevelFacts, levelLine, type NodeLevel } from "../../observe/status/level-facts.ts";
+import type { RunOnServer } from "./operands.ts";
 
 const CALLS = {
   status: { method: "GET", path: "/minio/admin/v3/sherd/upgrade" },
   finish: { method: "POST", path: "/minio/admin/v3/sherd/upgrade/finish" },
 } as const;
 
-/** Returns the exit code. Throws RemoteError if the server refuses to finish. */
-export async function upgrade(
-  { verb, server, options }: UpgradeCommand,
-  runtime: CommandRuntime,
-  print: (text: string) => void,
-): Promise<number> {
-  const { body } = await clientOf(server, options, runtime).call(CALLS[verb]);
-  const facts = LEVEL_FACTS.parse(JSON.parse(body.toString()));
+/** The command throws RemoteError if the server refuses to finish. */
+export const upgrade =
+  (verb: keyof typeof CALLS): RunOnServer =>
+  async ({ server }, call, print) => {
+    const facts = LEVEL_FACTS.parse(await server.json(CALLS[verb]));
 
-  print(`${options.json ? JSON.stringify(facts) : upgradeText(facts)}\n`);
-  return 0;
-}
+    print(`${call.has("json") ? JSON.stringify(facts) : upgradeText(facts)}\n`);
+    return 0;
+  };
 
 export function upgradeText(facts: LevelFacts): string {
   const columns = Math.max(...facts.nodes.map(({ name }) => name.length));

@@ -1,21 +1,29 @@
 /** `sherd import` and `sherd replicate verify`: connects to both servers, runs `migration/`, and reports. */
 
-import type { Command } from "../config/command-line.ts";
-import type { RemoteOperand } from "../config/operands/remote-operand.ts";
-import { bytesText } from "../core/formats/bytes-text.ts";
-import { counted } from "../core/formats/counted.ts";
-import { Generations } from "../core/generations.ts";
-import { MigrationError } from "../migration/errors.ts";
-import { Import } from "../migration/import-run.ts";
-import { type Finding, type ImportCounts, ImportTally, type TallyListener } from "../migration/report.ts";
-import { verify } from "../migration/verify.ts";
-import { onOneLine } from "../observe/log.ts";
-import { connect, type Place, serverTimeMs } from "../remote/copy/server.ts";
-import { RemoteError } from "../remote/errors.ts";
-import type { CommandRuntime } from "./command.ts";
-import { clientOf } from "./endpoint.ts";
+import type { Call } from "../../client/call.ts";
+import type { RemotePlace } from "../../client/places.ts";
+import { UsageError } from "../../config/usage-error.ts";
+import { bytesText } from "../../core/formats/bytes-text.ts";
+import { counted } from "../../core/formats/counted.ts";
+import { parseRfc3339 } from "../../core/formats/go-time.ts";
+import { Generations } from "../../core/generations.ts";
+import { MigrationError } from "../../migration/errors.ts";
+import { Import } from "../../migration/import-run.ts";
+import { type Finding, type ImportCounts, ImportTally, type TallyListener } from "../../migration/report.ts";
+import { verify } from "../../migration/verify.ts";
+import { onOneLine } from "../../observe/log.ts";
+import { connect, type Place, serverTimeMs } from "../../remote/copy/server.ts";
+import { RemoteError } from "../../remote/errors.ts";
+import { type Print, type RemoteCommand, type RunRemote, rootKeys, serverPlaceOf, type UrlKeys } from "./operands.ts";
 
-export type TwoServers = Extract<Command, { name: "import" | "replicate verify" }>;
+interface TwoServers {
+  readonly from: RemotePlace;
+  readonly to: RemotePlace;
+  readonly options: Readonly<Record<"follow" | "final" | "deep" | "json", boolean>> & {
+    readonly sinceMs: number | null;
+    readonly workers: number;
+  };
+}
 
 /** `--final` gives up if this many passes in a row find changes. */
 const FINAL_PASSES_MAX = 3;
@@ -25,36 +33,83 @@ const PAUSE_MS = { withEvents: 30_000, withoutEvents: 5_000 };
 const COMMIT_SLACK_MS = 60_000;
 const FINDINGS_REMEMBERED = 10_000;
 
-/** Returns the exit code. `stop` interrupts the command. */
-export async function importOrVerify(
-  command: TwoServers,
-  runtime: CommandRuntime,
-  print: (text: string) => void,
-  stop: AbortSignal,
-): Promise<number> {
+export const importAll: RunRemote = (given, call, print) => {
+  const command = twoServersOf(given, call);
   const { options } = command;
-  const output = new Output(command, runtime, print);
-  const open = async (operand: RemoteOperand): Promise<Place> => {
-    const { bucket, prefix } = operand;
-    const client = clientOf(operand, options, runtime, "S3 server");
-    const server = await connect({ ...operand, client, signal: stop });
-    return { ...server, bucket, prefix };
-  };
+  const output = new Output(command, "not moved", call, print);
 
-  try {
-    const from = await open(command.from);
-    const to = await open(command.to);
-    if (command.name === "replicate verify") return await runVerify(from, to, command, output);
-
+  return withBoth(output, async (from, to) => {
     const run = new Import(from, to, { ...options, removes: options.follow || options.final });
     output.total = await run.estimateVersions();
     return await (options.follow ? follow(run, from, output) : runPasses(run, from, command, output));
+  });
+};
+
+export const verifyAll: RunRemote = (given, call, print) => {
+  const command = twoServersOf(given, call);
+  const output = new Output(command, "differs", call, print);
+  return withBoth(output, (a, b) => runVerify(a, b, command, output));
+};
+
+/** Throws UsageError. */
+export function twoServersOf(command: RemoteCommand, call: Call): TwoServers {
+  const options = optionsOf(call);
+  const from = serverPlaceOf(call.operand(0), command, call, () => keysOf("FROM", command), "S3 server");
+  const to = serverPlaceOf(call.operand(1), command, call, () => keysOf("TO", command), "S3 server");
+
+  if (from.bucket === "" && to.bucket !== "") {
+    throw new UsageError("a whole server does not fit into one bucket: name a bucket on both sides, or on neither");
+  }
+  if (to.key !== "" && to.key !== from.key) {
+    throw new UsageError("keys keep their names: give a prefix on the first side only");
+  }
+
+  const bucket = to.bucket || from.bucket;
+  const isSameServer = new URL(from.server.alias.url).origin === new URL(to.server.alias.url).origin;
+  if (isSameServer && from.bucket === bucket) throw new UsageError("both operands name the same place");
+  return { from, to: { ...to, bucket, key: from.key }, options };
+}
+
+function optionsOf(call: Call): TwoServers["options"] {
+  const switches = { follow: call.has("follow"), final: call.has("final"), deep: call.has("deep") };
+  if (switches.follow && switches.final) throw new UsageError("--follow and --final exclude each other");
+
+  const since = call.text("since") || null;
+  if (since !== null && parseRfc3339(since) === null) {
+    throw new UsageError(`--since "${since}": expected a time such as 2030-01-02T15:04:05Z`);
+  }
+  if (since !== null && !switches.final) throw new UsageError("--since needs --final");
+
+  const workers = call.integer("workers") ?? 16;
+  if (workers < 1 || workers > 64) throw new UsageError("--workers needs a number from 1 to 64");
+  return { ...switches, json: call.has("json"), sinceMs: since === null ? null : Date.parse(since), workers };
+}
+
+function keysOf(side: "FROM" | "TO", command: RemoteCommand): UrlKeys {
+  const accessKey = command.env[`SHERD_${side}_ACCESS_KEY`] ?? "";
+  const secretKey = command.env[`SHERD_${side}_SECRET_KEY`] ?? "";
+  const source = `SHERD_${side}_ACCESS_KEY and SHERD_${side}_SECRET_KEY`;
+
+  if ((accessKey === "") !== (secretKey === "")) throw new UsageError(`set both ${source}`);
+  return accessKey === "" ? { ...rootKeys(command), source } : { accessKey, secretKey, source };
+}
+
+/** Connects to both servers, and returns the exit code of `work`, or 1 after a signal. */
+async function withBoth(output: Output, work: (from: Place, to: Place) => Promise<number>): Promise<number> {
+  const { command, call } = output;
+  const { signal } = call.shell;
+  const open = async ({ server, bucket, key }: RemotePlace): Promise<Place> => {
+    const { client } = server.bucket(bucket);
+    const found = await connect({ name: server.name, client, signal, bucket, credentialsFrom: server.alias.source });
+    return { ...found, bucket, prefix: key };
+  };
+
+  try {
+    return await work(await open(command.from), await open(command.to));
   } catch (error) {
-    if (!stop.aborted) throw error;
+    if (!signal.aborted) throw error;
     output.line("interrupted", "Interrupted. Run the same command again to continue.");
     return 1;
-  } finally {
-    runtime.progress.end();
   }
 }
 
@@ -89,7 +144,7 @@ async function runPasses(run: Import, from: Place, { options, to }: TwoServers, 
     const { copied, updated, removed } = tally.counts;
     hasChanged = copied + updated + removed > 0;
     if (options.final && !hasChanged) await run.finish(tally);
-    output.line("summary", summaryOf(tally.counts, to.name), tally.counts);
+    output.line("summary", summaryOf(tally.counts, to.server.name), tally.counts);
     passes++;
   } while (options.final && hasChanged && passes < FINAL_PASSES_MAX);
 
@@ -115,7 +170,7 @@ async function runPasses(run: Import, from: Place, { options, to }: TwoServers, 
   const except = skipped > 0 ? `, except for the ${counted(skipped, "version")} skipped` : "";
   const nothingElse = skipped + onlyAtTarget === 0 ? ", and no other version" : "";
   const verdict = options.final
-    ? `Done: ${to.name} has everything that ${from.name} lists${except}${nothingElse}.`
+    ? `Done: ${to.server.name} has everything that ${from.name} lists${except}${nothingElse}.`
     : `Copied everything that was listed${except}. Run --final to also apply deletes, lifecycle rules and quotas.`;
   output.line("verdict", verdict);
   return 0;
@@ -146,7 +201,7 @@ async function follow(run: Import, from: Place, output: Output): Promise<number>
         await run.pass(tally);
         output.total = tally.counts.versions;
 
-        output.line("summary", summaryOf(tally.counts, output.command.to.name), tally.counts);
+        output.line("summary", summaryOf(tally.counts, output.command.to.server.name), tally.counts);
         if (tally.counts.problems === 0) {
           since = time;
           output.line("verdict", `Up to date: everything listed and written before ${time} is copied.`, { since });
@@ -200,24 +255,25 @@ class Output implements TallyListener {
 
   constructor(
     readonly command: TwoServers,
-    private readonly runtime: CommandRuntime,
-    private readonly print: (text: string) => void,
+    /** The label of a finding that is no mere note. */
+    private readonly problem: string,
+    readonly call: Call,
+    private readonly print: Print,
   ) {}
 
   newTally(): ImportTally {
-    this.runtime.progress.restart();
+    this.call.progress.restart();
     return new ImportTally(this);
   }
 
   progressed({ counts }: ImportTally): void {
     const unit = counts.bytes > 0 ? `versions, ${bytesText(counts.bytes)}` : "versions";
-    this.runtime.progress.show({ done: counts.versions, total: this.total, unit });
+    this.call.progress.show({ done: counts.versions, total: this.total, unit });
   }
 
   found(finding: Finding): void {
     const { level, subject, versionId, reason } = finding;
-    const problem = this.command.name === "import" ? "not moved" : "differs";
-    const label = level === "note" ? "note" : problem;
+    const label = level === "note" ? "note" : this.problem;
     const version = versionId === undefined || versionId === "null" ? "" : ` version ${versionId}`;
 
     // Keys, version ids and reasons come from the other server, and must not control the terminal.
@@ -227,11 +283,11 @@ class Output implements TallyListener {
     this.shown.set(text, true);
 
     const line = this.command.options.json ? JSON.stringify({ event: level, subject, versionId, reason }) : text;
-    this.runtime.progress.aside(() => this.print(`${line}\n`));
+    this.call.progress.aside(() => this.print(`${line}\n`));
   }
 
   line(event: string, message: string, fields: object = {}): void {
-    this.runtime.progress.end();
+    this.call.progress.end();
     this.print(`${this.command.options.json ? JSON.stringify({ event, message, ...fields }) : onOneLine(message)}\n`);
   }
 }

@@ -1,11 +1,13 @@
 /**
  * `sherd lost`: queries a running server for the lost versions of the whole store. Exits with 1 if there may be any.
  */
+
 import { z } from "zod";
-import type { Command } from "../config/command-line.ts";
-import { setName } from "../observe/status/status-verdict.ts";
-import type { CommandRuntime } from "./command.ts";
-import { clientOf } from "./endpoint.ts";
+import type { Call } from "../../client/call.ts";
+import type { Connection } from "../../client/connection.ts";
+import type { RemotePlace } from "../../client/places.ts";
+import { setName } from "../../observe/status/status-verdict.ts";
+import type { Print } from "./operands.ts";
 
 const PATH = "/minio/admin/v3/lost-versions";
 const text = z.string();
@@ -19,19 +21,13 @@ const PAGE = z.object({
 });
 type Page = z.infer<typeof PAGE>;
 
-type LostCommand = Extract<Command, { name: "lost" }>;
-
 /** Runs `sherd lost`, and returns its exit code. */
-export async function lost(
-  command: LostCommand,
-  runtime: CommandRuntime,
-  print: (text: string) => void,
-): Promise<number> {
-  const { json } = command.options;
+export async function lost({ server }: RemotePlace, call: Call, print: Print): Promise<number> {
+  const json = call.has("json");
   const warnings = new Set<string>();
   let count = 0;
 
-  for await (const { pool, set, readable, overflowed, versions } of pages(command, runtime)) {
+  for await (const { pool, set, readable, overflowed, versions } of pages(server)) {
     const name = setName({ pool, set });
     if (!readable) warnings.add(`${name} has no read quorum: its lost versions are unknown`);
     if (overflowed) warnings.add(`${name} has more lost versions than can be listed: see the log for the rest`);
@@ -52,12 +48,9 @@ function lineOf({ bucket, key, versionId, modTime, found }: Page["versions"][num
   return `${JSON.stringify(`${bucket}/${key}`)}  ${version}  found lost ${found}`;
 }
 
-async function* pages({ server, options }: LostCommand, runtime: CommandRuntime): AsyncGenerator<Page> {
-  const client = clientOf(server, options, runtime);
-
+async function* pages(server: Connection): AsyncGenerator<Page> {
   for (let marker = "0/"; marker !== ""; ) {
-    const { body } = await client.call({ method: "GET", path: PATH, query: { marker } });
-    const page = PAGE.parse(JSON.parse(body.toString()));
+    const page = PAGE.parse(await server.json({ method: "GET", path: PATH, query: { marker } }));
     yield page;
     marker = page.nextMarker;
   }
