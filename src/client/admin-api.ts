@@ -1,44 +1,51 @@
-/** AdminApi calls MinIO's admin API at the alias that is a command's first operand. */
+/** AdminApi calls MinIO's admin API at an alias, by default the command's first operand. */
 import type { PasswordEnvelope } from "../iam/password-envelope.ts";
-import type { RemoteRequest } from "../remote/client.ts";
-import { type Call, type Fields, jsonIn } from "./call.ts";
+import type { RemoteRequest, WholeResponse } from "../remote/client.ts";
+import { type Call, jsonIn } from "./call.ts";
 import type { Connection } from "./connection.ts";
+import { jsonLines } from "./json-lines.ts";
 import { remotePlaceOf } from "./places.ts";
 
 type Method = RemoteRequest["method"];
 type Query = NonNullable<RemoteRequest["query"]>;
 
 export class AdminApi {
-  private readonly server: Connection;
+  readonly server: Connection;
 
-  constructor(call: Call) {
-    this.server = remotePlaceOf(call, call.operand(0)).server;
+  constructor(call: Call, operand = call.operand(0)) {
+    this.server = remotePlaceOf(call, operand).server;
   }
 
-  /** Returns the body of the response. */
-  async send(method: Method, operation: string, query: Query = {}, body?: Uint8Array): Promise<Buffer> {
-    // MinIO attaches no policy without it.
-    const headers = body === undefined ? {} : { "content-type": "application/octet-stream" };
-    return (await this.server.call({ method, path: `/minio/admin/v3/${operation}`, query, headers, body })).body;
+  send(method: Method, operation: string, query: Query = {}, body?: Uint8Array): Promise<WholeResponse> {
+    return this.server.call(adminRequest(method, operation, query, body));
   }
 
-  /** Sends a body that is encrypted with the caller's secret key. */
-  async sendSealed(method: Method, operation: string, query: Query, value: Fields): Promise<Buffer> {
+  /** Sends a text, or a value as JSON, encrypted with the caller's secret key. */
+  async sendSealed(method: Method, operation: string, query: Query, value: object | string): Promise<WholeResponse> {
     const envelope = await this.envelope();
-    const body = await envelope.seal(this.server.alias.secretKey ?? "", Buffer.from(JSON.stringify(value)));
-    return await this.send(method, operation, query, body);
+    const plain = Buffer.from(typeof value === "string" ? value : JSON.stringify(value));
+    return await this.send(method, operation, query, await envelope.seal(this.server.alias.secretKey ?? "", plain));
   }
 
-  /** `T` is not checked: the client only prints what it gets. */
   async get<T>(operation: string, query: Query = {}): Promise<T> {
     return parsed(await this.send("GET", operation, query));
   }
 
   /** Like `get`, for a response that is encrypted. */
   async getSealed<T>(operation: string, query: Query = {}): Promise<T> {
-    const body = await this.send("GET", operation, query);
+    return parsed({ body: await this.getOpened(operation, query) });
+  }
+
+  async getOpened(operation: string, query: Query = {}): Promise<Buffer> {
+    const { body } = await this.send("GET", operation, query);
     const envelope = await this.envelope();
-    return parsed(await envelope.open(this.server.alias.secretKey ?? "", body));
+    return Buffer.from(await envelope.open(this.server.alias.secretKey ?? "", body));
+  }
+
+  /** Yields the values of a response that has one on each line. `T` is not checked. */
+  async *lines<T>(method: Method, operation: string, query: Query = {}): AsyncGenerator<T> {
+    using response = await this.server.send(adminRequest(method, operation, query));
+    yield* jsonLines(response.body, { parse: (value) => value as T });
   }
 
   /** Loaded on demand, so that other commands start without the codec. */
@@ -49,8 +56,14 @@ export class AdminApi {
   }
 }
 
-/** Go writes an empty list as null. */
-function parsed<T>(body: Uint8Array): T {
-  const text = Buffer.from(body).toString().trim();
+export function adminRequest(method: Method, operation: string, query: Query = {}, body?: Uint8Array): RemoteRequest {
+  // MinIO attaches no policy without it.
+  const headers = body === undefined ? {} : { "content-type": "application/octet-stream" };
+  return { method, path: `/minio/admin/v3/${operation}`, query, headers, body };
+}
+
+/** `T` is not checked: the client only prints what it gets. Go writes an empty list as null. */
+export function parsed<T>({ body }: Pick<WholeResponse, "body">): T {
+  const text = body.toString().trim();
   return jsonIn(text === "null" ? "[]" : text, "the server's response") as T;
 }

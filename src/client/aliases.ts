@@ -48,7 +48,7 @@ export function findAlias(call: Call, name: string): FoundAlias | undefined {
 export function findSetAlias(call: Call, name: string): FoundAlias | undefined {
   const variable = `MC_HOST_${name}`;
   const value = call.shell.env[variable];
-  if (value) return aliasInVariable(variable, value);
+  if (value) return aliasInUrl(variable, value);
 
   for (const path of configFolders(call).map((folder) => join(folder, "config.json"))) {
     const alias = new Map(Object.entries(readConfig(path).aliases)).get(name);
@@ -57,7 +57,8 @@ export function findSetAlias(call: Call, name: string): FoundAlias | undefined {
   return undefined;
 }
 
-function aliasInVariable(source: string, value: string): FoundAlias {
+/** Reads `https://ACCESS_KEY:SECRET_KEY@HOST`. Throws ClientError, which names only the source. */
+export function aliasInUrl(source: string, value: string): FoundAlias {
   const [, scheme, accessKey = "", secretKey = "", sessionToken = "", host] = MC_HOST.exec(value) ?? [];
   if (host === undefined) throw new ClientError(`${source} must have the form https://ACCESS_KEY:SECRET_KEY@HOST:PORT`);
   return { url: `${scheme}${host}`, accessKey, secretKey, sessionToken, source };

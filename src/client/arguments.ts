@@ -49,15 +49,15 @@ function longerName(before: string, word: string): string {
   if (name === "config" || commandsIn(name).length > 0) return name;
 
   throw new UsageError(
-    `this client has no command "${typed}"; --help lists those that it has. For others, use the console or MinIO's mc`,
+    `this client has no command "${typed}"; --help lists those that it has. The console and "sherd --help" have more`,
   );
 }
 
 function flagNamed(typed: string, name: string): Flag<FlagName> {
   const command = COMMAND_TABLE.get(name);
   for (const flag of [...(command?.flags ?? []), ...GLOBAL_FLAGS]) {
-    const { also = [], value }: FlagRow = FLAGS[flag];
-    if ([flag, ...also].includes(typed.replace(/^--?/, ""))) return { name: flag, value: value ?? null };
+    const { spelled = flag, also = [], value }: FlagRow = FLAGS[flag];
+    if ([spelled, ...also].includes(typed.replace(/^--?/, ""))) return { name: flag, value: value ?? null };
   }
 
   if (!typed.startsWith("--") && command?.operands.includes("SECRET") === true) {

@@ -2,6 +2,7 @@
 
 import { UsageError } from "../config/usage-error.ts";
 import { parseGoDuration } from "../core/formats/go-time.ts";
+import { sizeOf } from "../core/formats/sizes.ts";
 import { parseStrictJson, RepeatedNameError } from "../core/formats/strict-json.ts";
 import { withEscapedControls, withVisibleControls } from "../core/formats/visible-name.ts";
 import { messageOf } from "../core/message-of.ts";
@@ -60,6 +61,34 @@ export class Call {
 
   texts(flag: FlagName): readonly string[] {
     return this.flags.get(flag) ?? [];
+  }
+
+  /** Throws UsageError if the flag is missing. */
+  required(flag: FlagName): string {
+    const text = this.text(flag);
+    if (!text) throw new UsageError(`this command needs --${flag}`);
+    return text;
+  }
+
+  /** Reads a value such as `10MiB`. Throws UsageError. */
+  bytes(flag: FlagName): number | undefined {
+    const text = this.text(flag);
+    const bytes = text === undefined ? undefined : sizeOf(text);
+    if (bytes === null) throw new UsageError(`--${flag} needs a size such as 10MiB`);
+    return bytes;
+  }
+
+  /** Returns the time of --rewind: an age, or a date. One without a zone is local. Throws UsageError. */
+  rewindMs(): number | undefined {
+    const text = this.text("rewind");
+    if (text === undefined) return undefined;
+
+    const [, year, month, day, time = "T00:00"] = /^(\d{4})[.-](\d\d)[.-](\d\d)(T.+)?$/.exec(text) ?? [];
+    if (year === undefined) return this.shell.clock.nowMs() - (this.durationMs("rewind") ?? 0);
+
+    const ms = Date.parse(`${year}-${month}-${day}${time}`);
+    if (Number.isNaN(ms)) throw new UsageError("--rewind needs an age such as 7d, or a time such as 2030.01.02T15:04");
+    return ms;
   }
 
   /** Reads a whole number that is not negative. Throws UsageError. */

@@ -1,4 +1,5 @@
 /** The table of the client's commands. Parsing and --help follow from it, and what it does not name is refused. */
+
 import type { Call } from "./call.ts";
 import {
   addKey,
@@ -11,16 +12,25 @@ import {
 } from "./commands/access-keys.ts";
 import { listAliases, removeAlias, setAlias } from "./commands/alias.ts";
 import { getAccess, getPolicy, listAccess, setAccess, setPolicy } from "./commands/anonymous.ts";
+import * as batch from "./commands/batch.ts";
+import * as settings from "./commands/bucket-settings.ts";
 import { makeBuckets, removeBuckets, setVersioning, versioningInfo } from "./commands/buckets.ts";
+import * as config from "./commands/config.ts";
 import { cat, copy, pipe } from "./commands/copy.ts";
 import { addEvent, listEvents, removeEvents } from "./commands/events.ts";
-import { ready, serverInfo } from "./commands/health.ts";
+import { ping, ready, serverInfo, service, speedTest, topLocks } from "./commands/health.ts";
 import { addRule, exportRules, importRules, listRules, removeRules } from "./commands/lifecycle.ts";
 import { list, stat } from "./commands/list.ts";
+import { logs, trace, watch } from "./commands/live.ts";
 import { mirror } from "./commands/mirror.ts";
 import * as policies from "./commands/policies.ts";
 import { scrapeConfig } from "./commands/prometheus.ts";
 import { remove } from "./commands/remove.ts";
+import * as replication from "./commands/replication.ts";
+import { find, sql } from "./commands/search.ts";
+import { shareDownload, shareUpload } from "./commands/share.ts";
+import * as sites from "./commands/sites.ts";
+import * as tiers from "./commands/tiers.ts";
 import * as users from "./commands/users.ts";
 import type { FlagName } from "./flags.ts";
 
@@ -61,25 +71,50 @@ const RULE: readonly FlagName[] = [
   "transition-tier",
   "noncurrent-transition-days",
   "noncurrent-transition-tier",
+  "abort-upload-days",
 ];
+const VERSION: readonly FlagName[] = ["version-id", "rewind"];
+const COPY: readonly FlagName[] = ["recursive", "preserve", ...VERSION, ...AGE, ...NEW_OBJECT];
+const SEARCH: readonly FlagName[] = ["name-pattern", "path-pattern", "ignore", "regex", "larger", "smaller", ...AGE];
+const REPLICA: readonly FlagName[] = [
+  "id",
+  "remote-bucket",
+  "replicate",
+  "priority",
+  "tags",
+  "storage-class",
+  "bandwidth",
+];
+const NEW_REPLICA: readonly FlagName[] = [...REPLICA, "region", "disable", "disable-proxy"];
+const TIER_KEYS: readonly FlagName[] = ["access-key", "secret-key"];
+const TIER: readonly FlagName[] = ["endpoint", "bucket", "prefix", "region", "storage-class", "force", ...TIER_KEYS];
+const TRACE: readonly FlagName[] = ["call", "errors", "verbose", "response-duration", "path-pattern", "method"];
+const HOLDER: readonly FlagName[] = ["user", "group"];
+
+/** For a function that serves several commands. */
+function withVerb<Verb>(run: (call: Call, verb: Verb) => Promise<void>, verb: NoInfer<Verb>): ClientCommand["run"] {
+  return (call) => run(call, verb);
+}
 
 export const COMMAND_TABLE: ReadonlyMap<string, ClientCommand> = new Map([
   row("alias set ALIAS URL [ACCESS_KEY] [SECRET_KEY]", "give a server and its keys a name", setAlias, ["api", "path"]),
   row("alias ls [ALIAS]", "show aliases with their keys", listAliases),
   row("alias rm ALIAS", "forget an alias", removeAlias),
   row("ready ALIAS", "wait until the server takes writes", ready, ["cluster-read", "maintenance"]),
+  row("ping ALIAS", "ask again and again whether the server runs", ping, ["count", "error-count", "exit", "interval"]),
 
   row("mb TARGET…", "make buckets", makeBuckets, ["ignore-existing", "region", "with-lock", "with-versioning"]),
   row("rb TARGET…", "remove buckets", removeBuckets, ["force", "dangerous"]),
-  row("ls [TARGET…]", "list buckets, objects or files", list, ["recursive", "versions", "summarize"]),
-  row("stat TARGET…", "show the metadata of objects or buckets", stat, ["version-id"]),
-  row("cp SOURCE… TARGET", "copy files and objects", copy, ["recursive", "version-id", ...AGE, ...NEW_OBJECT]),
-  row("cat TARGET…", "print objects", cat, ["version-id"]),
+  row("ls [TARGET…]", "list buckets, objects or files", list, ["recursive", "versions", "rewind", "summarize"]),
+  row("stat TARGET…", "show the metadata of objects or buckets", stat, VERSION),
+  row("cp SOURCE… TARGET", "copy files and objects", copy, COPY),
+  row("cat TARGET…", "print objects", cat, VERSION),
   row("pipe TARGET", "store standard input as an object", pipe, NEW_OBJECT),
   row("mirror SOURCE TARGET", "copy what a folder lacks", mirror, [
     "overwrite",
     "remove",
     "exclude",
+    "preserve",
     "dry-run",
     ...AGE,
   ]),
@@ -93,15 +128,53 @@ export const COMMAND_TABLE: ReadonlyMap<string, ClientCommand> = new Map([
     ...AGE,
   ]),
 
+  row("find TARGET", "list what is below a folder and matches", find, SEARCH),
+  row("sql TARGET…", "run an SQL statement over CSV, JSON or Parquet", sql, ["query"]),
+  row("share download TARGET…", "print links that need no keys", shareDownload, ["expire", "recursive", "version-id"]),
+  row("share upload TARGET…", "print a command of curl that needs no keys", shareUpload, [
+    "expire",
+    "recursive",
+    "content-type",
+  ]),
+  row("watch TARGET", "show events as they happen", watch, EVENT),
+
   row("anonymous set PERMISSION TARGET", "allow anyone: private, download, upload or public", setAccess, ["recursive"]),
   row("anonymous get TARGET", "show what anyone may do", getAccess),
   row("anonymous ls TARGET", "list the prefixes that are open to anyone", listAccess),
   row("anonymous set-json FILE TARGET", "replace the policy of a bucket", setPolicy),
   row("anonymous get-json TARGET", "print the policy of a bucket", getPolicy),
+  row("anonymous block TARGET", "let no policy or ACL make a bucket public", settings.blockPublicAccess),
+  row("anonymous unblock TARGET", "remove that block", withVerb(settings.clearSetting, "publicAccessBlock")),
 
-  row("version enable TARGET", "keep the versions of a bucket's objects", (call) => setVersioning(call, "enable")),
-  row("version suspend TARGET", "make no further versions", (call) => setVersioning(call, "suspend")),
+  row("version enable TARGET", "keep the versions of a bucket's objects", withVerb(setVersioning, "enable")),
+  row("version suspend TARGET", "make no further versions", withVerb(setVersioning, "suspend")),
   row("version info TARGET", "show whether a bucket keeps versions", versioningInfo),
+
+  row("quota set TARGET", "limit the size of a bucket", settings.setQuota, ["size"]),
+  row("quota info TARGET", "show the limit", settings.quotaInfo),
+  row("quota clear TARGET", "remove the limit", (call) => settings.putQuota(call, 0)),
+  row(
+    "tag set TARGET TAGS",
+    "replace the tags of a bucket or object by 'A=1&B=2'",
+    withVerb(settings.changeTags, "set"),
+    ["version-id"],
+  ),
+  row("tag ls TARGET", "show the tags", settings.listTags, ["version-id"]),
+  row("tag rm TARGET", "remove the tags", withVerb(settings.changeTags, "remove"), ["version-id"]),
+  row("encrypt set TYPE [KEY] TARGET", "encrypt new objects: sse-s3, or sse-kms with a key", settings.setEncryption),
+  row("encrypt info TARGET", "show how new objects are encrypted", settings.encryptionInfo),
+  row("encrypt clear TARGET", "stop encrypting new objects", withVerb(settings.clearSetting, "encryption")),
+  row(
+    "retention set MODE VALIDITY TARGET",
+    "lock new versions, as in: governance 30d",
+    withVerb(settings.retention, "set"),
+    ["default"],
+  ),
+  row("retention info TARGET", "show how new versions are locked", withVerb(settings.retention, "info"), ["default"]),
+  row("retention clear TARGET", "stop locking new versions", withVerb(settings.retention, "clear"), ["default"]),
+  row("cors set TARGET FILE", "replace the CORS rules by S3's XML", settings.setCors),
+  row("cors get TARGET", "print the CORS rules", settings.getCors),
+  row("cors rm TARGET", "remove the CORS rules", withVerb(settings.clearSetting, "cors")),
 
   row("ilm rule add TARGET", "add a lifecycle rule", addRule, RULE),
   row("ilm rule ls TARGET", "list the lifecycle rules", listRules),
@@ -109,33 +182,121 @@ export const COMMAND_TABLE: ReadonlyMap<string, ClientCommand> = new Map([
   row("ilm rule export TARGET", "print the rules as JSON", exportRules),
   row("ilm rule import TARGET", "replace the rules by the JSON on standard input", importRules),
 
+  row("ilm tier add TYPE ALIAS TIER", "add a remote tier of the type minio or s3", tiers.add, TIER),
+  row("ilm tier ls ALIAS", "list the tiers", tiers.list),
+  row("ilm tier info ALIAS [TIER]", "show how much each tier has", tiers.info),
+  row("ilm tier check ALIAS TIER", "write, read and delete an object there", withVerb(tiers.change, "check")),
+  row("ilm tier update ALIAS TIER", "replace the keys of a tier", withVerb(tiers.change, "update"), TIER_KEYS),
+  row("ilm tier rm ALIAS TIER", "remove a tier that is empty", withVerb(tiers.change, "rm"), ["force", "dangerous"]),
+  row("ilm restore TARGET", "bring a copy of an object back from its tier", tiers.restore, ["days", "version-id"]),
+
+  row("replicate add TARGET", "replicate a bucket or prefix to another server", replication.add, NEW_REPLICA),
+  row("replicate update TARGET", "change a rule, or its target", replication.update, [...REPLICA, "state"]),
+  row("replicate ls TARGET", "list the replication rules", replication.list),
+  row("replicate rm TARGET", "remove one rule, or all", replication.remove, ["id", "all", "force"]),
+  row("replicate backlog TARGET", "list the versions that have not arrived", replication.backlog, ["full"]),
+  row("replicate resync start TARGET", "send all that a target lacks", withVerb(replication.resync, "start"), [
+    "remote-bucket",
+  ]),
+  row("replicate resync status TARGET", "show how far that is", withVerb(replication.resync, "status"), [
+    "remote-bucket",
+  ]),
+
+  row(
+    "batch generate ALIAS TYPE",
+    "print a definition: expire, keyrotate or replicate",
+    withVerb(batch.printYaml, "generate"),
+  ),
+  row("batch start ALIAS FILE", "start a job", batch.start),
+  row("batch ls ALIAS", "list the jobs", batch.list, ["type"]),
+  row("batch status ALIAS ID", "follow a job until it ends", batch.status),
+  row("batch describe ALIAS ID", "print the definition of a job", withVerb(batch.printYaml, "describe")),
+  row("batch cancel ALIAS ID", "stop a job", batch.cancel),
+
   row("event add TARGET ARN", "send a bucket's events to a target", addEvent, [...EVENT, "ignore-existing"]),
   row("event ls TARGET [ARN]", "list where events are sent", listEvents),
   row("event rm TARGET [ARN]", "stop sending events", removeEvents, [...EVENT, "force"]),
 
   row("admin info ALIAS", "show nodes, drives and usage", serverInfo),
   row("admin prometheus generate ALIAS", "print a scrape configuration, with a token of the alias", scrapeConfig),
+  row("admin service restart ALIAS", "restart all nodes", withVerb(service, "restart"), ["wait", "dry-run"]),
+  row("admin service stop ALIAS", "stop all nodes", withVerb(service, "stop")),
+  row("admin trace ALIAS", "show requests as they end", trace, TRACE),
+  row("admin logs ALIAS [NODE]", "show the log, and follow it", logs, ["last"]),
+  row("admin kms key status ALIAS [KEY]", "test a key of the KMS", config.kmsKeyStatus),
+  row("support top locks ALIAS", "list the oldest locks between nodes", topLocks, ["count", "dev"]),
+  row("support perf drive ALIAS", "measure the drives", withVerb(speedTest, "drive"), ["filesize", "serial", "dev"]),
+  row("support perf net ALIAS", "measure the network between the nodes", withVerb(speedTest, "net"), [
+    "duration",
+    "dev",
+  ]),
+  row("support perf object ALIAS", "measure PUT and GET", withVerb(speedTest, "object"), [
+    "duration",
+    "size",
+    "concurrent",
+    "dev",
+  ]),
+
+  row(
+    "admin config set ALIAS [SUBSYSTEM] [KEY=VALUE…]",
+    "change settings; without values, list the keys",
+    config.setConfig,
+  ),
+  row("admin config get ALIAS SUBSYSTEM…", "show settings", config.getConfig),
+  row("admin config reset ALIAS SUBSYSTEM [KEY…]", "go back to the defaults, or remove a target", config.resetConfig),
+  row("admin config export ALIAS", "print all settings, with their secrets", config.exportConfig),
+  row("admin config import ALIAS", "replace all settings by standard input", config.importConfig),
+  row("admin config history ALIAS", "list the last changes", config.configHistory, ["count", "clear"]),
+  row("admin config restore ALIAS ID", "make one of them again", config.restoreConfig),
+  row(
+    "admin cluster iam export ALIAS",
+    "save users, groups, policies and keys",
+    withVerb(config.exportArchive, "iam"),
+    ["output"],
+  ),
+  row("admin cluster iam import ALIAS FILE", "add those of such a file", config.importIdentities),
+  row("admin cluster bucket export TARGET", "save the settings of buckets", withVerb(config.exportArchive, "bucket"), [
+    "output",
+  ]),
+  row("admin cluster bucket import TARGET FILE", "make the buckets of such a file", config.importBuckets),
+
+  row("admin replicate add ALIAS ALIAS…", "join sites, which then share everything", sites.add, [
+    "replicate-ilm-expiry",
+  ]),
+  row("admin replicate info ALIAS", "list the sites", sites.info),
+  row("admin replicate status ALIAS", "show whether the sites are in sync", sites.status),
+  row("admin replicate update ALIAS", "change a site", sites.update, [
+    "deployment-id",
+    "endpoint",
+    "bucket-bandwidth",
+    "enable-ilm-expiry-replication",
+    "disable-ilm-expiry-replication",
+  ]),
+  row("admin replicate rm ALIAS [SITE…]", "remove sites; they keep their data", sites.remove, ["all", "force"]),
+  row("admin replicate resync start ALIAS SITE", "send all that a site lacks", withVerb(sites.resync, "start")),
+  row("admin replicate resync status ALIAS SITE", "show how far that is", sites.resyncStatus),
+  row("admin replicate resync cancel ALIAS SITE", "stop it", withVerb(sites.resync, "cancel")),
 
   row("admin user add ALIAS USER [SECRET_KEY]", "add a user, or change the secret", users.addUser),
   row("admin user ls ALIAS", "list users", users.listUsers),
   row("admin user info ALIAS USER", "show a user", users.userInfo),
-  row("admin user enable ALIAS USER", "let a user in again", (call) => users.setUser(call, "enabled")),
-  row("admin user disable ALIAS USER", "lock a user out", (call) => users.setUser(call, "disabled")),
+  row("admin user enable ALIAS USER", "let a user in again", withVerb(users.setUser, "enabled")),
+  row("admin user disable ALIAS USER", "lock a user out", withVerb(users.setUser, "disabled")),
   row("admin user rm ALIAS USER", "remove a user", users.removeUser),
 
   row("admin group add ALIAS GROUP USER…", "add users to a group, which may be new", users.addMembers),
   row("admin group ls ALIAS", "list groups", users.listGroups),
   row("admin group info ALIAS GROUP", "show a group", users.groupInfo),
-  row("admin group enable ALIAS GROUP", "let a group's policies count", (call) => users.setGroup(call, "enabled")),
-  row("admin group disable ALIAS GROUP", "suspend a group's policies", (call) => users.setGroup(call, "disabled")),
+  row("admin group enable ALIAS GROUP", "let a group's policies count", withVerb(users.setGroup, "enabled")),
+  row("admin group disable ALIAS GROUP", "suspend a group's policies", withVerb(users.setGroup, "disabled")),
   row("admin group rm ALIAS GROUP [USER…]", "remove members, or an empty group", users.removeMembers),
 
   row("admin policy create ALIAS POLICY FILE", "add or replace a policy", policies.create),
   row("admin policy ls ALIAS", "list policies", policies.list),
   row("admin policy info ALIAS POLICY", "print a policy", policies.info),
   row("admin policy rm ALIAS POLICY", "remove a policy", policies.remove),
-  row("admin policy attach ALIAS POLICY…", "give policies to a user or group", policies.attach, ["user", "group"]),
-  row("admin policy detach ALIAS POLICY…", "take policies away", policies.detach, ["user", "group"]),
+  row("admin policy attach ALIAS POLICY…", "give policies to a user or group", policies.attach, HOLDER),
+  row("admin policy detach ALIAS POLICY…", "take policies away", policies.detach, HOLDER),
   row("admin policy set ALIAS POLICIES HOLDER", "replace the policies of user=NAME or group=NAME", policies.replace),
   row("admin policy entities ALIAS", "show who has which policy", policies.entities, ["user", "group", "policy"]),
 
@@ -143,16 +304,31 @@ export const COMMAND_TABLE: ReadonlyMap<string, ClientCommand> = new Map([
   row("admin accesskey ls ALIAS [USER…]", "list the access keys of users", listKeysOfUsers, ["all"]),
   row("admin accesskey info ALIAS KEY…", "show access keys", keyInfo),
   row("admin accesskey edit ALIAS KEY", "change an access key", editKey, KEY),
-  row("admin accesskey enable ALIAS KEY", "let a key in again", (call) => setKey(call, "on")),
-  row("admin accesskey disable ALIAS KEY", "lock a key out", (call) => setKey(call, "off")),
+  row("admin accesskey enable ALIAS KEY", "let a key in again", withVerb(setKey, "on")),
+  row("admin accesskey disable ALIAS KEY", "lock a key out", withVerb(setKey, "off")),
   row("admin accesskey rm ALIAS KEY", "remove an access key", removeKey),
+
+  row(
+    "idp ldap policy attach ALIAS POLICY…",
+    "give policies to a user or group of LDAP",
+    withVerb(policies.attach, "ldap"),
+    HOLDER,
+  ),
+  row("idp ldap policy detach ALIAS POLICY…", "take them away", withVerb(policies.detach, "ldap"), HOLDER),
+  row("idp ldap accesskey create ALIAS [USER]", "make an access key for a user of LDAP", withVerb(addKey, "ldap"), [
+    "access-key",
+    ...KEY,
+  ]),
+  row("idp ldap accesskey ls ALIAS [USER…]", "list the access keys of such users", withVerb(listKeysOfUsers, "ldap"), [
+    "all",
+  ]),
 
   row("admin user svcacct add ALIAS USER", "as accesskey create", addKey, ["access-key", ...KEY]),
   row("admin user svcacct ls ALIAS USER", "list the access keys of a user", listKeysOfUser),
   row("admin user svcacct info ALIAS KEY", "as accesskey info", keyInfo),
   row("admin user svcacct edit ALIAS KEY", "as accesskey edit", editKey, KEY),
-  row("admin user svcacct enable ALIAS KEY", "as accesskey enable", (call) => setKey(call, "on")),
-  row("admin user svcacct disable ALIAS KEY", "as accesskey disable", (call) => setKey(call, "off")),
+  row("admin user svcacct enable ALIAS KEY", "as accesskey enable", withVerb(setKey, "on")),
+  row("admin user svcacct disable ALIAS KEY", "as accesskey disable", withVerb(setKey, "off")),
   row("admin user svcacct rm ALIAS KEY", "as accesskey rm", removeKey),
 ]);
 
@@ -161,12 +337,16 @@ export const SAME_WORDS: ReadonlyMap<string, string> = new Map([
   ["remove", "rm"],
 ]);
 
-/** Spellings of earlier releases of `mc`. Scripts still have them, because they pin its image. */
+/** Other names, mostly of earlier releases of `mc`. Scripts still have them, because they pin its image. */
 export const OLD_BEGINNINGS: ReadonlyMap<string, string> = new Map([
   ["config host", "alias"],
   ["alias add", "alias set"],
   ["policy", "anonymous"],
   ["admin policy add", "admin policy create"],
   ["admin user svcacct set", "admin user svcacct edit"],
+  ...["info", "edit", "enable", "disable", "rm"].map(
+    (verb) => [`idp ldap accesskey ${verb}`, `admin accesskey ${verb}`] as const,
+  ),
+  ["ilm tier edit", "ilm tier update"],
   ...["add", "ls", "rm", "export", "import"].map((verb) => [`ilm ${verb}`, `ilm rule ${verb}`] as const),
 ]);

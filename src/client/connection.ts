@@ -37,6 +37,8 @@ const OF_CLIENT: ConnectionOptions = {
 
 export class Connection {
   readonly shell: Shell;
+  /** What requests are signed for. A response may change it. */
+  region: string;
   private client: RemoteClient;
   private hasAnswered = false;
 
@@ -59,7 +61,8 @@ export class Connection {
 
     const { url, accessKey = "", secretKey = "", sessionToken = "" } = alias;
     const credentials = { accessKey, secretKey, sessionToken };
-    this.client = new RemoteClient({ origin: url, region: env["MC_REGION"] ?? "", credentials }, { transport, clock });
+    this.region = env["MC_REGION"] || "us-east-1";
+    this.client = new RemoteClient({ origin: url, region: this.region, credentials }, { transport, clock });
     this.shell = call.shell;
   }
 
@@ -89,6 +92,7 @@ export class Connection {
 
     const region = error.status === 400 && failures === 1 ? expectedRegion(error) : undefined;
     if (region !== undefined) {
+      this.region = region;
       this.client = this.client.inRegion(region);
       return;
     }
@@ -99,6 +103,15 @@ export class Connection {
 
   call(request: RemoteRequest): Promise<WholeResponse> {
     return this.retry(() => this.client.call({ ...request, signal: this.shell.signal }));
+  }
+
+  /** Like `call`, for a request that must not take effect twice. */
+  callOnce(request: RemoteRequest): Promise<WholeResponse> {
+    const giveUpIfInDoubt = (error: unknown): never => {
+      if (!(error instanceof RemoteError && mayHaveTakenEffect(error))) throw error;
+      throw new ClientError(`${error.message}; the request may have been carried out`);
+    };
+    return this.retry(() => this.client.call({ ...request, signal: this.shell.signal }).catch(giveUpIfInDoubt));
   }
 
   /** The caller disposes of the response. */
@@ -119,6 +132,15 @@ export class Connection {
     return (await this.callXml(request, root)).xml;
   }
 
+  /** Reads a setting of a bucket, such as "versioning". */
+  setting(bucket: string, setting: string, root: string): Promise<XmlElement> {
+    return this.xml({ method: "GET", bucket, query: { [setting]: "" } }, root);
+  }
+
+  async removeSetting(bucket: string, setting: string): Promise<void> {
+    await this.call({ method: "DELETE", bucket, query: { [setting]: "" } });
+  }
+
   /** Replaces a setting of a bucket, such as "versioning". */
   async putSetting(bucket: string, setting: string, document: XmlContent | string): Promise<void> {
     const body = Buffer.from(typeof document === "string" ? document : writeElement(document));
@@ -131,6 +153,11 @@ function isTransient(error: RemoteError): boolean {
   if (error.code === "Unreachable") return !["untrusted", "tls"].includes(connectionFailureOf(error.cause).kind);
   if (error.status === 400) return ["RequestTimeout", "IncompleteBody"].includes(error.s3Code);
   return error.isRetryable && error.status !== 403 && error.status !== 507;
+}
+
+function mayHaveTakenEffect({ code, cause, status }: RemoteError): boolean {
+  if (code === "Unreachable") return ["closed", "other"].includes(connectionFailureOf(cause).kind);
+  return code === "Timeout" || (status >= 500 && status !== 501);
 }
 
 export function md5Header(body: Uint8Array): Record<string, string> {

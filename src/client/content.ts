@@ -31,7 +31,7 @@ export interface OpenObject extends Content, Disposable {
 }
 
 /** Begins to read an object. After a broken connection it goes on where it was, if the object is still the same. */
-export async function openObject({ server, bucket, key }: RemotePlace, versionId?: string): Promise<OpenObject> {
+export async function openObject({ server, bucket, key, versionId }: RemotePlace): Promise<OpenObject> {
   const { signal } = server.shell;
   const get = (headers: Headers) => server.retry(() => server.bucket(bucket).get(key, { versionId, headers, signal }));
 

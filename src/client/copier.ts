@@ -1,4 +1,5 @@
 /** Copier copies single files and objects for `cp` and `mirror`, and reports them and their progress. */
+
 import { UsageError } from "../config/usage-error.ts";
 import { bytesText } from "../core/formats/bytes-text.ts";
 import { counted } from "../core/formats/counted.ts";
@@ -6,8 +7,9 @@ import { encodeS3 } from "../core/sigv4.ts";
 import { durationText } from "../observe/progress.ts";
 import { headerValue } from "../remote/client.ts";
 import { mediaTypeOf } from "../sys/media-type.ts";
-import { readPieces, replaceFile } from "../sys/user-files.ts";
+import { readPieces, replaceFile, setAttributes, statOf } from "../sys/user-files.ts";
 import { type Call, ClientError } from "./call.ts";
+import { tagsOf } from "./commands/bucket-settings.ts";
 import { type Headers, openObject, upload } from "./content.ts";
 import { type LocalPlace, nameOf, type Place, type RemotePlace } from "./places.ts";
 
@@ -18,6 +20,8 @@ const SERVER_COPY_BYTES_MAX = 5 * 1024 ** 3;
 const SERVER_COPY_TIMEOUT_MS = 15 * 60_000;
 /** The headers that are stored with an object. */
 const STORED_HEADER = /^(?:cache-control|content-(?:type|encoding|disposition|language)|expires|x-amz-meta-.*)$/;
+/** Where `mc` keeps the attributes of a file, as `name:value/name:value`. A time is SECONDS#NANOSECONDS. */
+const ATTRIBUTES = "x-amz-meta-mc-attrs";
 
 export class Copier {
   private readonly headers: Headers;
@@ -73,17 +77,24 @@ export class Copier {
     }
     if (to.kind === "local") throw new ClientError("neither side is an alias");
 
-    const headers = { "content-type": mediaTypeOf(from.path), ...this.headers };
+    const attributes = this.call.has("preserve") ? await attributesHeader(from) : {};
+    const headers = { "content-type": mediaTypeOf(from.path), ...attributes, ...this.headers };
     await upload(to, { size, pieces: readPieces(from.path) }, headers, this.advance);
   }
 
   private async download(from: RemotePlace, to: LocalPlace): Promise<void> {
-    using object = await openObject(from, this.call.text("version-id"));
+    using object = await openObject(from);
     await replaceFile(to.path, this.counting(object.pieces), { rng: this.call.shell.rng });
+    if (!this.call.has("preserve")) return;
+
+    const attributes = object.headers.get(ATTRIBUTES) ?? "";
+    const [, seconds, nanoseconds = "0"] = /\bmtime:(\d{1,11})(?:#(\d{1,9}))?/.exec(attributes) ?? [];
+    const mode = Number(/\bmode:(\d+)/.exec(attributes)?.[1]);
+    await setAttributes(to.path, mode, Number(seconds) * 1000 + Number(nanoseconds) / 1e6);
   }
 
   private async copyObject(from: RemotePlace, to: RemotePlace, size: number): Promise<void> {
-    const versionId = this.call.text("version-id");
+    const { versionId } = from;
     const isPlain = Object.keys(this.headers).length === 0;
 
     if (from.server.name === to.server.name && isPlain && size <= SERVER_COPY_BYTES_MAX) {
@@ -97,9 +108,11 @@ export class Copier {
       return this.advance(size);
     }
 
-    using object = await openObject(from, versionId);
+    using object = await openObject(from);
     const stored = Object.fromEntries([...object.headers].filter(([name]) => STORED_HEADER.test(name)));
-    await upload(to, object, { ...stored, ...this.headers }, this.advance);
+    const hasTags = this.call.has("preserve") && object.headers.has("x-amz-tagging-count");
+    const tags = hasTags ? { "x-amz-tagging": new URLSearchParams(await tagsOf(from)).toString() } : {};
+    await upload(to, object, { ...stored, ...tags, ...this.headers }, this.advance);
   }
 
   private async *counting(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
@@ -128,6 +141,15 @@ export class Copier {
   private rate(): number {
     return (this.doneBytes * 1000) / this.elapsedMs();
   }
+}
+
+async function attributesHeader({ path }: LocalPlace): Promise<Headers> {
+  const found = await statOf(path);
+  if (found === null) return {};
+
+  const time = (ms: number): string => `${Math.floor(ms / 1000)}#${Math.floor(ms % 1000) * 1e6}`;
+  const { atimeMs, gid, mode, mtimeMs, uid } = found;
+  return { [ATTRIBUTES]: `atime:${time(atimeMs)}/gid:${gid}/mode:${mode}/mtime:${time(mtimeMs)}/uid:${uid}` };
 }
 
 /** Returns the headers that --attr, --tags and --storage-class ask for. Throws UsageError. */

@@ -26,10 +26,40 @@ export async function eachBucket(place: RemotePlace): Promise<RemotePlace[]> {
   return (await bucketsOf(place.server)).map(({ key }) => ({ ...place, bucket: key }));
 }
 
-export async function* pagesOf(
-  { server, bucket }: RemotePlace,
-  request: RemoteListRequest,
-): AsyncGenerator<RemotePage> {
+export function pagesOf(place: RemotePlace, request: RemoteListRequest): AsyncGenerator<RemotePage> {
+  return place.atMs === undefined ? presentPages(place, request) : pastPages(place, request, place.atMs);
+}
+
+/** A key's versions come newest first, so the first that is old enough was the current one. */
+async function* pastPages(place: RemotePlace, request: RemoteListRequest, atMs: number): AsyncGenerator<RemotePage> {
+  let decidedKey: string | undefined;
+
+  for await (const page of presentPages(place, { ...request, scope: "versions", keysMax: undefined })) {
+    const entries: ListEntry[] = [];
+    for (const entry of page.entries) {
+      if (Number.isNaN(entry.modTimeMs)) throw new ClientError("the server does not tell the age of a version");
+      if (entry.modTimeMs > atMs) continue;
+
+      if (request.scope === "versions" || (entry.key !== decidedKey && !entry.isMarker)) entries.push(entry);
+      decidedKey = entry.key;
+    }
+    yield { ...page, entries };
+  }
+}
+
+/** Returns the object with the version that it had at the place's time, or null if it had none. */
+export async function pastObject(place: RemotePlace): Promise<RemotePlace | null> {
+  if (place.atMs === undefined) return place;
+
+  // The key itself comes before all others that begin with it.
+  for await (const { entries } of pagesOf(place, { scope: "current", prefix: place.key, delimiter: "/" })) {
+    const [first] = entries;
+    if (first !== undefined) return first.key === place.key ? { ...place, versionId: first.versionId } : null;
+  }
+  return null;
+}
+
+async function* presentPages({ server, bucket }: RemotePlace, request: RemoteListRequest): AsyncGenerator<RemotePage> {
   const { signal } = server.shell;
   let position: ListPosition | undefined;
 

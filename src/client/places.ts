@@ -16,6 +16,10 @@ export interface RemotePlace {
   /** Empty for the whole server. */
   readonly bucket: string;
   readonly key: string;
+  /** The version that is meant. Default: the current one. */
+  readonly versionId?: string | undefined;
+  /** Listings show the place as it was at this time. */
+  readonly atMs?: number | undefined;
 }
 
 export type Place = LocalPlace | RemotePlace;
@@ -34,6 +38,15 @@ export function placeOf(call: Call, operand: string): Place {
   // `rm -r s/$UNSET/logs` must not mean the whole server.
   if (bucket === "" && segments.length > 0) throw new ClientError("the name of the bucket is empty");
   return { kind: "remote", server: new Connection(call, name, alias), bucket, key: segments.join("/") };
+}
+
+/** Returns a place to read from, with the version that --version-id or --rewind asks for. */
+export function asAsked<P extends Place>(call: Call, place: P): P {
+  const version = { versionId: call.text("version-id"), atMs: call.rewindMs() };
+  if (version.atMs !== undefined && (place.kind === "local" || version.versionId !== undefined)) {
+    throw new ClientError("--rewind needs an alias, and excludes --version-id");
+  }
+  return place.kind === "local" ? place : { ...place, ...version };
 }
 
 export function remotePlaceOf(call: Call, operand: string): RemotePlace {

@@ -47,7 +47,7 @@ function helpOf(program: string, { name, command }: Arguments): string[] {
     "sherd's client for S3 servers. A TARGET is ALIAS/BUCKET[/KEY]. Each command has its own --help.",
     "",
     "Commands:",
-    ...commandsIn(name === "config" ? "alias" : name).map(([whole, { purpose }]) => `  ${whole.padEnd(28)}${purpose}`),
+    ...commandsIn(name === "config" ? "alias" : name).map(([whole, { purpose }]) => `  ${whole.padEnd(30)} ${purpose}`),
     "",
     "Flags:",
     ...GLOBAL_FLAGS.map(flagLine),
@@ -55,7 +55,7 @@ function helpOf(program: string, { name, command }: Arguments): string[] {
 }
 
 function flagLine(flag: FlagName): string {
-  const { also = [], value = "", help }: FlagRow = FLAGS[flag];
+  const { spelled = flag, also = [], value = "", help }: FlagRow = FLAGS[flag];
   const letters = also.filter((one) => one.length === 1).map((one) => `-${one}`);
-  return `  ${`${[...letters, `--${flag}`].join(", ")} ${value}`.padEnd(35)}${help}`;
+  return `  ${`${[...letters, `--${spelled}`].join(", ")} ${value}`.padEnd(34)} ${help}`;
 }

@@ -69,8 +69,8 @@ export type Resource = { readonly bucket: string; readonly key?: string } | { re
 
 export type RemoteRequest = Resource & {
   readonly method: "GET" | "HEAD" | "PUT" | "POST" | "DELETE";
-  /** Parameters that are undefined are left out. */
-  readonly query?: Readonly<Record<string, string | undefined>>;
+  /** Parameters that are undefined are left out, and a list repeats its parameter. */
+  readonly query?: Readonly<Record<string, string | readonly string[] | undefined>>;
   readonly headers?: Readonly<Record<string, string>>;
   /** Bytes are covered by the signature. A streamed body is not: protect it by Content-MD5 or a checksum. */
   readonly body?: Uint8Array | StreamedBody | undefined;
@@ -138,7 +138,7 @@ export class RemoteClient {
   async send(request: RemoteRequest): Promise<StreamedResponse> {
     const { method } = request;
     const path = pathOf(request);
-    const query = Object.entries(request.query ?? {}).filter((pair): pair is [string, string] => pair[1] !== undefined);
+    const query = pairsOf(request);
 
     const given = request.body ?? null;
     const isSmall = given !== null && !(given instanceof Uint8Array) && given.length <= COLLECTED_BYTES_MAX;
@@ -349,6 +349,15 @@ class Attempt {
     this.cancelTimer?.();
     this.cancelTimer = null;
   }
+}
+
+function pairsOf({ query = {} }: RemoteRequest): [string, string][] {
+  const pairs: [string, string][] = [];
+  for (const [name, value] of Object.entries(query)) {
+    if (typeof value === "string") pairs.push([name, value]);
+    else for (const one of value ?? []) pairs.push([name, one]);
+  }
+  return pairs;
 }
 
 function payloadHashOf(body: Uint8Array | StreamedBody | null): string {

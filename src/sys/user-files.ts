@@ -1,6 +1,6 @@
 /** The files that a user gives to the client. All functions throw the errors of `node:fs`, which name the path. */
 import type { Dirent, Stats } from "node:fs";
-import { mkdir, open, readdir, rename, rm, stat, unlink } from "node:fs/promises";
+import { chmod, mkdir, open, readdir, rename, rm, stat, unlink, utimes } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { compareKeys } from "../core/key-order.ts";
 import type { Rng } from "./rng.ts";
@@ -127,4 +127,18 @@ export async function replaceFile(
 
 export async function removeFile(path: string): Promise<void> {
   await unlink(path);
+}
+
+/** Also makes the folders above it. It may exist. */
+export async function makeFolder(path: string): Promise<void> {
+  await mkdir(path, { recursive: true });
+}
+
+/** Sets the permissions and the time of the last change of a regular file. What is NaN stays as it is. */
+export async function setAttributes(path: string, mode: number, modTimeMs: number): Promise<void> {
+  const found = await statOf(path);
+  if (found?.isFile() !== true) return;
+
+  if (!Number.isNaN(mode)) await chmod(path, mode & 0o777);
+  if (!Number.isNaN(modTimeMs)) await utimes(path, found.atime, new Date(modTimeMs));
 }

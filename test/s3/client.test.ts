@@ -19,6 +19,7 @@ import { realClock } from "../../src/sys/clock.ts";
 import { realRng } from "../../src/sys/rng.ts";
 import { Interrupted, type Shell } from "../../src/sys/shell.ts";
 import { PROGRAM } from "../process/program.ts";
+import { startLdapServer } from "./ldap-server.ts";
 import { KEYS, type S3Server, startServer } from "./server.ts";
 
 const home = mkdtempSync(join(tmpdir(), "sherd-client-"));
@@ -99,7 +100,7 @@ function page(keys: readonly string[], rest = ""): Response {
 }
 
 test("what the table does not name is refused by name, and no secret is repeated", async () => {
-  await refused("admin trace s", '"admin trace"');
+  await refused("admin heal s", '"admin heal"');
   await refused("mirror --watch a s/b", "--watch");
   await refused("mb", "usage: mb");
   await refused("mb typo/bucket", 'no alias "typo"');
@@ -404,4 +405,86 @@ test("no command prints a control character of a key", async () => {
 
   expect(JSON.parse(listed).key).toBe(key);
   for (const output of [inspected, listed]) expect(output).toContain("a\\u007f\\u009b\\u202eb");
+});
+
+test("--rewind decides each key once, also across pages, and copies the version of that time", async () => {
+  const entry = (kind: string, key: string, id: string, year: number): string =>
+    `<${kind}><Key>${key}</Key><VersionId>${id}</VersionId><Size>1</Size><LastModified>${year}-01-01</LastModified></${kind}>`;
+  const first = [entry("Version", "a", "a3", 2023), entry("Version", "a", "a2", 2021)].join("");
+  const second = [
+    entry("Version", "a", "a1", 2020),
+    entry("DeleteMarker", "b", "b2", 2021),
+    entry("Version", "b", "b1", 2020),
+    entry("Version", "c", "c1", 2023),
+  ].join("");
+  const more = "<IsTruncated>true</IsTruncated><NextKeyMarker>a</NextKeyMarker>";
+
+  respond = (_, { searchParams }) => {
+    if (!searchParams.has("versions")) return new Response(searchParams.get("versionId"));
+    return new Response(
+      `<ListVersionsResult>${searchParams.has("key-marker") ? second : first + more}</ListVersionsResult>`,
+    );
+  };
+  await ok("cp -r --rewind 2022.06.01 fake/bucket ~/rewound");
+  expect([readdirSync(join(home, "rewound")), read("rewound/a")]).toEqual([["a"], "a2"]);
+});
+
+test("a job is not started again if the server may have started it", async () => {
+  let starts = 0;
+  respond = () => {
+    starts++;
+    return new Response("", { status: 504 });
+  };
+  await refused("batch start fake -", "may have been carried out", "expire: {}");
+  expect(starts).toBe(1);
+});
+
+test("a shared link is signed for the server's region, and an export keeps the earlier one", async () => {
+  await ok("mb s/shared");
+  await ok("pipe s/shared/a+b", "content");
+  const { share } = JSON.parse(await ok("share download --json s/shared/a+b")) as { share: string };
+  expect(await (await fetch(share)).text()).toBe("content");
+
+  write({ "exports/iam.zip": "earlier" });
+  await ok("admin cluster iam export s -o ~/exports/iam.zip");
+  const [latest = "", earlier = ""] = readdirSync(join(home, "exports")).sort();
+  expect([read(`exports/${latest}`).slice(0, 2), read(`exports/${earlier}`)]).toEqual(["PK", "earlier"]);
+  expect(statSync(join(home, "exports", latest)).mode & 0o777).toBe(0o600);
+});
+
+test("it sets what the console can and mc cannot", async () => {
+  await ok("mb s/blocked");
+  await ok("anonymous block s/blocked");
+  await refused("anonymous set download s/blocked", "403");
+  await ok("anonymous unblock s/blocked");
+  await ok("anonymous set download s/blocked");
+
+  await ok("ilm rule add --abort-upload-days 3 s/blocked");
+  expect(await ok("ilm rule ls s/blocked")).toContain('"DaysAfterInitiation":3');
+});
+
+test("a user of LDAP gets a policy and an access key", async () => {
+  const ldap = await startLdapServer([
+    { dn: "cn=lookup", password: "password", attributes: {} },
+    { dn: "uid=alice,ou=people", password: "password", attributes: { uid: ["alice"] } },
+  ]);
+  const other = await startServer({
+    MINIO_IDENTITY_LDAP_SERVER_ADDR: ldap.address,
+    MINIO_IDENTITY_LDAP_SERVER_INSECURE: "on",
+    MINIO_IDENTITY_LDAP_LOOKUP_BIND_DN: "cn=lookup",
+    MINIO_IDENTITY_LDAP_LOOKUP_BIND_PASSWORD: "password",
+    MINIO_IDENTITY_LDAP_USER_DN_SEARCH_BASE_DN: "ou=people",
+    MINIO_IDENTITY_LDAP_USER_DN_SEARCH_FILTER: "(uid=%s)",
+  });
+
+  try {
+    await ok(`alias set ldap http://127.0.0.1:${other.port} ${KEYS.user} ${KEYS.secret}`);
+    await ok("idp ldap policy attach ldap readwrite --user alice");
+    await ok("idp ldap accesskey create ldap alice --access-key alices-key");
+    await ok("idp ldap accesskey disable ldap alices-key");
+    for (const who of ["--all", "alice"])
+      expect(await ok(`idp ldap accesskey list ldap ${who}`)).toContain("alices-key");
+  } finally {
+    await Promise.all([other.stop(), ldap.stop()]);
+  }
 });

@@ -1,9 +1,12 @@
-/** The commands `admin accesskey …`, and the same under their older name `admin user svcacct …`. */
+/** The commands `admin accesskey …`, also as `idp ldap accesskey …` and the older `admin user svcacct …`. */
+
 import { UsageError } from "../../config/usage-error.ts";
 import { isRefusal } from "../../remote/errors.ts";
 import { AdminApi } from "../admin-api.ts";
 import { type Call, jsonIn } from "../call.ts";
+import type { Provider } from "./policies.ts";
 
+const PATHS = { builtin: "", ldap: "idp/ldap/" };
 const NEVER = "1970-01-01T00:00:00Z";
 
 interface ListedKey {
@@ -27,14 +30,14 @@ interface KeyInfo {
 }
 
 /** The client makes the keys, so that a request that is repeated cannot leave a second one behind. */
-export async function addKey(call: Call): Promise<void> {
+export async function addKey(call: Call, provider: Provider = "builtin"): Promise<void> {
   const random = (bytes: number): Buffer => Buffer.from(call.shell.rng.fill(new Uint8Array(bytes)));
   const accessKey = call.text("access-key") || random(10).toString("hex").toUpperCase();
   const secretKey = call.text("secret-key") || random(20).toString("hex");
 
   const { policy, name, description, expiration } = await settingsOf(call);
   const request = { targetUser: call.operand(1), accessKey, secretKey, policy, name, description, expiration };
-  await new AdminApi(call).sendSealed("PUT", "add-service-account", {}, request);
+  await new AdminApi(call).sendSealed("PUT", `${PATHS[provider]}add-service-account`, {}, request);
 
   const lines = [`Access Key: ${accessKey}`, `Secret Key: ${secretKey}`, `Expiration: ${expiryText(expiration)}`];
   const fields = { accessKey, secretKey, accountStatus: "enabled", name, description, expiration: expiration ?? NEVER };
@@ -120,8 +123,8 @@ export async function listKeysOfUser(call: Call): Promise<void> {
   }
 }
 
-export async function listKeysOfUsers(call: Call): Promise<void> {
-  for (const [user, { serviceAccounts, stsKeys }] of await keysOfUsers(call)) {
+export async function listKeysOfUsers(call: Call, provider: Provider = "builtin"): Promise<void> {
+  for (const [user, { serviceAccounts, stsKeys }] of await keysOfUsers(call, provider)) {
     const keys = [...(serviceAccounts ?? []), ...(stsKeys ?? [])];
     const lines = keys.map(({ accessKey, expiration }) => `  ${accessKey}, expires: ${expiryText(expiration)}`);
     await call.say([`User: ${user}`, ...lines], { user, stsKeys, svcaccs: serviceAccounts });
@@ -129,15 +132,18 @@ export async function listKeysOfUsers(call: Call): Promise<void> {
 }
 
 /** Without names, these are all users, or only the caller if it may not see others. */
-async function keysOfUsers(call: Call): Promise<[string, KeysOfUser][]> {
+async function keysOfUsers(call: Call, provider: Provider): Promise<[string, KeysOfUser][]> {
   const api = new AdminApi(call);
-  const ask = async (query: Readonly<Record<string, string>>): Promise<[string, KeysOfUser][]> =>
+  const ask = async (query: Readonly<Record<string, string | string[]>>): Promise<[string, KeysOfUser][]> =>
     Object.entries(
-      await api.getSealed<Record<string, KeysOfUser>>("list-access-keys-bulk", { listType: "all", ...query }),
+      await api.getSealed<Record<string, KeysOfUser>>(`${PATHS[provider]}list-access-keys-bulk`, {
+        listType: "all",
+        ...query,
+      }),
     );
 
   const names = call.operands.slice(1);
-  if (names.length > 0) return (await Promise.all(names.map((users) => ask({ users })))).flat();
+  if (names.length > 0) return await ask({ [provider === "ldap" ? "userDNs" : "users"]: names });
 
   try {
     return await ask({ all: "true" });

@@ -1,15 +1,27 @@
 /** The commands `mb`, `rb` and `version`. */
+
 import { UsageError } from "../../config/usage-error.ts";
 import { textOf, writeElement } from "../../core/formats/xml.ts";
+import { makeFolder } from "../../sys/user-files.ts";
 import { type Call, ClientError } from "../call.ts";
 import { unless } from "../connection.ts";
 import { eachBucket } from "../listing.ts";
-import { bucketOf, folderPrefix, nameOf, placeInBucket, type RemotePlace, remotePlaceOf } from "../places.ts";
+import { bucketOf, folderPrefix, nameOf, placeInBucket, placeOf, type RemotePlace, remotePlaceOf } from "../places.ts";
 import { entriesToRemove, removeAll } from "./remove.ts";
 
 /** With a key, the operand is a folder, and its bucket may exist. */
 export async function makeBuckets(call: Call): Promise<void> {
   await call.forEachOperand(async (operand) => {
+    const created = (): Promise<void> =>
+      call.say(`Bucket created successfully \`${operand}\`.`, { bucket: operand, region: "" });
+
+    // A folder on a server's only drive is a bucket. A name with a slash is more likely a mistyped alias.
+    if (!operand.includes("/") && placeOf(call, operand).kind === "local") {
+      if (call.has("with-lock") || call.has("with-versioning")) throw new ClientError("a local folder has no versions");
+      await makeFolder(operand);
+      return await created();
+    }
+
     const place = placeInBucket(call, operand);
     const { server, bucket, key } = place;
     const mayExist = call.has("ignore-existing") || key !== "";
@@ -19,7 +31,7 @@ export async function makeBuckets(call: Call): Promise<void> {
 
     if (key !== "") await server.call({ method: "PUT", bucket, key: folderPrefix(key), body: new Uint8Array(0) });
     if (call.has("with-versioning")) await putVersioning(place, "Enabled");
-    await call.say(`Bucket created successfully \`${operand}\`.`, { bucket: operand, region: "" });
+    await created();
   });
 }
 
@@ -73,7 +85,7 @@ export async function versioningInfo(call: Call): Promise<void> {
 
 /** "Enabled", "Suspended" or empty. */
 async function versioningOf({ server, bucket }: RemotePlace): Promise<string> {
-  const xml = await server.xml({ method: "GET", bucket, query: { versioning: "" } }, "VersioningConfiguration");
+  const xml = await server.setting(bucket, "versioning", "VersioningConfiguration");
   return textOf(xml, "Status") ?? "";
 }
 

@@ -8,8 +8,8 @@ import { readPieces, statOf } from "../../sys/user-files.ts";
 import { type Call, ClientError } from "../call.ts";
 import { openObject, upload } from "../content.ts";
 import { Copier, FILES_AT_ONCE, headersOfFlags } from "../copier.ts";
-import { isFolder, walk } from "../listing.ts";
-import { below, folderPrefix, isInside, nameOf, type Place, placeInBucket, placeOf } from "../places.ts";
+import { isFolder, pastObject, walk } from "../listing.ts";
+import { asAsked, below, folderPrefix, isInside, nameOf, type Place, placeInBucket, placeOf } from "../places.ts";
 import { headOf } from "./list.ts";
 
 /** One file or object to copy. */
@@ -29,7 +29,10 @@ export async function copy(call: Call): Promise<void> {
   const target = placeOf(call, typedTarget);
   if (call.has("recursive") && call.text("version-id") !== undefined)
     throw new UsageError("--version-id is for one object");
-  for (const operand of operands) checkSides(placeOf(call, operand), target, call.has("recursive"));
+
+  // A rewound listing does not find the copies, so a folder can be restored in place.
+  const findsCopies = call.has("recursive") && (call.rewindMs() ?? Number.POSITIVE_INFINITY) > call.shell.clock.nowMs();
+  for (const operand of operands) checkSides(placeOf(call, operand), target, findsCopies);
 
   const isIntoFolder = call.has("recursive") || typedTarget.endsWith("/") || (await isTargetFolder(target));
   if (operands.length > 1 && !isIntoFolder) throw new UsageError("the target of several sources must end with /");
@@ -75,8 +78,8 @@ async function isTargetFolder(target: Place): Promise<boolean> {
 
 /** A folder is copied with its name, and only its content if the operand ends with a slash. */
 async function* sourcesOf(call: Call, operand: string): AsyncGenerator<Source> {
-  const place = placeOf(call, operand);
-  const single = await singleSource(call, place);
+  const place = asAsked(call, placeOf(call, operand));
+  const single = await singleSource(place);
   if (single !== null) yield single;
   if (single !== null && !call.has("recursive")) return;
 
@@ -88,13 +91,15 @@ async function* sourcesOf(call: Call, operand: string): AsyncGenerator<Source> {
 
   const isContent = operand.endsWith("/") || (place.kind === "remote" && place.key === "");
   const above = isContent ? "" : `${basename(nameOf(place))}/`;
-  for await (const { key, size, modTimeMs, problem } of walk(place, "follow")) {
+  for await (const { key, versionId, size, modTimeMs, problem } of walk(place, "follow")) {
     // A folder that cannot be read has a slash at its end.
-    yield { place: below(place, key.replace(/\/$/, "")), key: above + key, size, modTimeMs, problem };
+    const file = below(place, key.replace(/\/$/, ""));
+    const isPast = file.kind === "remote" && file.atMs !== undefined;
+    yield { place: isPast ? { ...file, versionId } : file, key: above + key, size, modTimeMs, problem };
   }
 }
 
-async function singleSource(call: Call, place: Place): Promise<Source | null> {
+async function singleSource(place: Place): Promise<Source | null> {
   const key = basename(nameOf(place));
 
   if (place.kind === "local") {
@@ -103,13 +108,15 @@ async function singleSource(call: Call, place: Place): Promise<Source | null> {
     return { place, key, size: found.isFile() ? found.size : null, modTimeMs: found.mtimeMs };
   }
 
-  const object = place.key === folderPrefix(place.key) ? null : await headOf(place, call.text("version-id"));
-  return object && { place, key, size: object.size, modTimeMs: object.modTimeMs };
+  const object = place.key === folderPrefix(place.key) ? null : await headOf(place);
+  return (
+    object && { place: { ...place, versionId: object.versionId }, key, size: object.size, modTimeMs: object.modTimeMs }
+  );
 }
 
 export async function cat(call: Call): Promise<void> {
   for (const operand of call.operands) {
-    const place = placeOf(call, operand);
+    const place = asAsked(call, placeOf(call, operand));
     if (place.kind === "local") {
       for await (const piece of readPieces(place.path)) await call.shell.write(piece);
       continue;
@@ -117,7 +124,10 @@ export async function cat(call: Call): Promise<void> {
 
     if (place.key === "") throw new ClientError(`${operand} is not an object: give ALIAS/BUCKET/KEY`);
 
-    using object = await openObject(place, call.text("version-id"));
+    const version = await pastObject(place);
+    if (version === null) throw new ClientError(`${operand} did not exist at that time`);
+
+    using object = await openObject(version);
     for await (const piece of object.pieces) await call.shell.write(piece);
   }
 }

@@ -64,7 +64,7 @@ function eventWords(call: Call): string[] {
   return (call.text("event") ?? "put,delete,get").split(",");
 }
 
-function ruleOfFlags(call: Call): EventRule {
+export function ruleOfFlags(call: Call): EventRule {
   const event = eventWords(call).flatMap((word) => {
     const names = EVENTS.get(word);
     if (names === undefined) throw new UsageError(`--event has no "${word}", only ${[...EVENTS.keys()].join(", ")}`);

@@ -1,10 +1,8 @@
 /** The commands `ilm rule …`. Rules are JSON for the user and XML for the server, with the same names. */
 import { UsageError } from "../../config/usage-error.ts";
-import { sizeOf } from "../../core/formats/sizes.ts";
 import { allChildren, contentOf, textOf, type XmlContent, type XmlElement } from "../../core/formats/xml.ts";
 import { type Call, ClientError, type Fields, jsonIn } from "../call.ts";
 import { unless } from "../connection.ts";
-import type { FlagName } from "../flags.ts";
 import { bucketOf, placeInBucket, type RemotePlace } from "../places.ts";
 
 const NUMBERS =
@@ -44,52 +42,42 @@ export async function addRule(call: Call): Promise<void> {
 }
 
 function actionsOf(call: Call): Record<string, Fields> {
-  const count = (flag: FlagName): string | undefined => {
-    const text = call.text(flag);
-    if (text === undefined || /^\d+$/.test(text)) return text;
-    throw new UsageError(`--${flag} needs a whole number`);
-  };
-
   return {
-    Expiration: { Days: count("expire-days"), ExpiredObjectDeleteMarker: call.has("expire-delete-marker") },
-    Transition: { Days: count("transition-days"), StorageClass: call.text("transition-tier")?.toUpperCase() },
+    Expiration: { Days: call.integer("expire-days"), ExpiredObjectDeleteMarker: call.has("expire-delete-marker") },
+    Transition: { Days: call.integer("transition-days"), StorageClass: call.text("transition-tier")?.toUpperCase() },
+    AbortIncompleteMultipartUpload: { DaysAfterInitiation: call.integer("abort-upload-days") },
     NoncurrentVersionExpiration: {
-      NoncurrentDays: count("noncurrent-expire-days"),
-      NewerNoncurrentVersions: count("noncurrent-expire-newer"),
+      NoncurrentDays: call.integer("noncurrent-expire-days"),
+      NewerNoncurrentVersions: call.integer("noncurrent-expire-newer"),
     },
     NoncurrentVersionTransition: {
-      NoncurrentDays: count("noncurrent-transition-days"),
+      NoncurrentDays: call.integer("noncurrent-transition-days"),
       StorageClass: call.text("noncurrent-transition-tier")?.toUpperCase(),
     },
   };
 }
 
 function filterOf(call: Call, { key }: RemotePlace): Fields {
-  const size = (flag: FlagName): number | undefined => {
-    const text = call.text(flag);
-    const bytes = text === undefined ? undefined : sizeOf(text);
-    if (bytes === null) throw new UsageError(`--${flag} needs a size such as 10MiB`);
-
-    // Servers read a limit of 0 as none, so the rule would take every object.
-    if (bytes === 0 && flag === "size-lt")
-      throw new UsageError("--size-lt 0 matches nothing; empty objects are below 1");
-    return bytes;
-  };
+  // Servers read a limit of 0 as none, so the rule would take every object.
+  if (call.bytes("size-lt") === 0) throw new UsageError("--size-lt 0 matches nothing; empty objects are below 1");
 
   const conditions = {
     Prefix: call.text("prefix") ?? key,
-    Tags: (call.text("tags") ?? "").split("&").filter(Boolean).map(tagOf),
-    ObjectSizeLessThan: size("size-lt"),
-    ObjectSizeGreaterThan: size("size-gt"),
+    Tags: tagsOfRule(call),
+    ObjectSizeLessThan: call.bytes("size-lt"),
+    ObjectSizeGreaterThan: call.bytes("size-gt"),
   };
   return elementsOf("And", conditions).length > 1 ? { And: conditions } : conditions;
 }
 
 /** Unlike the tags of `cp`, those of a rule are not percent-encoded in `mc`. */
-function tagOf(pair: string): Fields {
-  const [Key, ...rest] = pair.split("=");
-  if (Key === "") throw new UsageError("--tags has a tag without a key");
-  return { Key, Value: rest.join("=") };
+export function tagsOfRule(call: Call): { Key: string; Value: string }[] {
+  const pairs = (call.text("tags") ?? "").split("&").filter(Boolean);
+  return pairs.map((pair) => {
+    const [Key = "", ...rest] = pair.split("=");
+    if (Key === "") throw new UsageError("--tags has a tag without a key");
+    return { Key, Value: rest.join("=") };
+  });
 }
 
 export async function listRules(call: Call): Promise<void> {
@@ -137,13 +125,13 @@ export async function removeRules(call: Call): Promise<void> {
 }
 
 async function rulesOf({ server, bucket }: RemotePlace): Promise<XmlElement[]> {
-  const request = server.xml({ method: "GET", bucket, query: { lifecycle: "" } }, "LifecycleConfiguration");
+  const request = server.setting(bucket, "lifecycle", "LifecycleConfiguration");
   const xml = await unless("NoSuchLifecycleConfiguration", request);
   return xml === null ? [] : allChildren(xml, "Rule");
 }
 
 async function putRules({ server, bucket }: RemotePlace, rules: readonly XmlContent[]): Promise<void> {
-  if (rules.length === 0) await server.call({ method: "DELETE", bucket, query: { lifecycle: "" } });
+  if (rules.length === 0) await server.removeSetting(bucket, "lifecycle");
   else await server.putSetting(bucket, "lifecycle", ["LifecycleConfiguration", rules]);
 }
 

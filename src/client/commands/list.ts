@@ -3,8 +3,18 @@ import { basename } from "node:path";
 import { bytesText } from "../../core/formats/bytes-text.ts";
 import { entriesIn, statOf } from "../../sys/user-files.ts";
 import { type Call, ClientError } from "../call.ts";
-import { bucketsOf, type Entry, eachBucket, hasKeys, isFolder, pagesOf, plainEtag, walk } from "../listing.ts";
-import { folderPrefix, type LocalPlace, placeInBucket, placeOf, type RemotePlace } from "../places.ts";
+import {
+  bucketsOf,
+  type Entry,
+  eachBucket,
+  hasKeys,
+  isFolder,
+  pagesOf,
+  pastObject,
+  plainEtag,
+  walk,
+} from "../listing.ts";
+import { asAsked, folderPrefix, type LocalPlace, placeInBucket, placeOf, type RemotePlace } from "../places.ts";
 
 /** The headers that `stat` shows as metadata. */
 const SHOWN_HEADER =
@@ -16,7 +26,7 @@ export async function list(call: Call): Promise<void> {
 }
 
 async function listPlace(call: Call, operand: string): Promise<void> {
-  const place = placeOf(call, operand);
+  const place = asAsked(call, placeOf(call, operand));
   const scope = call.has("versions") ? "versions" : "current";
 
   // A name that is a folder means its content. Any other is the beginning of keys.
@@ -92,7 +102,7 @@ async function* byKey(entries: AsyncIterable<Entry>): AsyncGenerator<Entry[]> {
 
 async function show(call: Call, entry: Entry, url: string, versionOrdinal: number): Promise<void> {
   const { key, size, modTimeMs, isMarker, storageClass } = entry;
-  const versionId = call.has("versions") ? entry.versionId : undefined;
+  const versionId = call.has("versions") || call.text("rewind") ? entry.versionId : undefined;
 
   const version = versionId && `${versionId} v${versionOrdinal} ${isMarker === true ? "DEL" : "PUT"}`;
   const columns = [`[${timeText(modTimeMs)}]`, sizeText(size).padStart(6), storageClass, version, key];
@@ -120,28 +130,34 @@ function timeText(ms: number): string {
   return `${new Date(ms || 0).toISOString().slice(0, 19).replace("T", " ")} UTC`;
 }
 
-export interface ObjectHead extends Entry {
+export interface ObjectHead extends Pick<Entry, "key" | "size" | "modTimeMs"> {
+  /** Undefined if the current version was asked for. */
+  readonly versionId: string | undefined;
   readonly headers: ReadonlyMap<string, string>;
 }
 
 /** Returns null if there is no such object. */
-export async function headOf({ server, bucket, key }: RemotePlace, versionId?: string): Promise<ObjectHead | null> {
+export async function headOf(place: RemotePlace): Promise<ObjectHead | null> {
+  const object = await pastObject(place);
+  if (object === null) return null;
+
+  const { server, bucket, key, versionId } = object;
   const { signal } = server.shell;
   const headers = await server.retry(() => server.bucket(bucket).head(key, { versionId, signal }));
   if (headers === null) return null;
 
   const modTimeMs = Date.parse(headers.get("last-modified") ?? "");
-  return { key, size: Number(headers.get("content-length")), modTimeMs, headers };
+  return { key, versionId, size: Number(headers.get("content-length")), modTimeMs, headers };
 }
 
 export async function stat(call: Call): Promise<void> {
   await call.forEachOperand(async (operand) => {
-    const place = placeInBucket(call, operand);
+    const place = asAsked(call, placeInBucket(call, operand));
     if (place.key === "") return await statBucket(call, place);
 
-    const object = await headOf(place, call.text("version-id"));
+    const object = await headOf(place);
     if (object !== null) return await statObject(call, object);
-    if (call.text("version-id") !== undefined || !(await isFolder(place))) {
+    if (place.versionId !== undefined || !(await isFolder(place))) {
       throw new ClientError("the object does not exist");
     }
 

@@ -12,6 +12,9 @@ interface Entities {
   readonly policyMappings?: readonly { readonly policy: string; readonly users: Names; readonly groups: Names }[];
 }
 
+/** Who keeps the users: the server, or a directory. */
+export type Provider = "builtin" | "ldap";
+
 export async function create(call: Call): Promise<void> {
   const name = call.operand(1);
   const document = Buffer.from(await call.document(call.operand(2)));
@@ -41,27 +44,27 @@ function fieldsOf(policy: string, policyInfo: Fields = { PolicyName: "", Policy:
   return { policy, policyInfo, isGroup: false };
 }
 
-export async function attach(call: Call): Promise<void> {
-  const { policies, holder, text } = await change(call, "attach");
+export async function attach(call: Call, provider: Provider = "builtin"): Promise<void> {
+  const { policies, holder, text } = await change(call, "attach", provider);
   await call.say([`Attached Policies: [${policies.join(" ")}]`, `To ${text}`], {
     policiesAttached: policies,
     ...holder,
   });
 }
 
-export async function detach(call: Call): Promise<void> {
-  const { policies, holder, text } = await change(call, "detach");
+export async function detach(call: Call, provider: Provider = "builtin"): Promise<void> {
+  const { policies, holder, text } = await change(call, "detach", provider);
   const lines = [`Detached Policies: [${policies.join(" ")}]`, `From ${text}`];
   await call.say(lines, { policiesDetached: policies, ...holder });
 }
 
 /** A change that is in effect already succeeds, so that a script can run again. */
-async function change(call: Call, verb: "attach" | "detach") {
+async function change(call: Call, verb: "attach" | "detach", provider: Provider) {
   const holder = { user: call.text("user"), group: call.text("group") };
   if (call.texts("user").length + call.texts("group").length !== 1) throw new UsageError("give one --user or --group");
 
   const policies = call.operands.slice(1);
-  const request = new AdminApi(call).sendSealed("POST", `idp/builtin/policy/${verb}`, {}, { policies, ...holder });
+  const request = new AdminApi(call).sendSealed("POST", `idp/${provider}/policy/${verb}`, {}, { policies, ...holder });
   await unless("XMinioAdminPolicyChangeAlreadyApplied", request);
 
   return { policies, holder, text: holder.user === undefined ? `Group: ${holder.group}` : `User: ${holder.user}` };

@@ -37,7 +37,7 @@ async function removeObject(call: Call, place: RemotePlace): Promise<void> {
   // A delete marker has no head, and can be removed all the same.
   try {
     if (versionId === undefined || hasAge) {
-      const object = await headOf(place, versionId);
+      const object = await headOf({ ...place, versionId });
       if (object === null) throw new ClientError("the object does not exist; a folder needs --recursive");
       if (!call.ageFilter()(object)) return;
     }
