@@ -1,7 +1,7 @@
 /**
  * The commands of the pages for users work as printed. Each page is one bash session on a folder of its own. Blocks
  * marked `sh` are run. Those marked `bash` need the reader's own machine, with disks or systemd. Blocks with clients
- * are run by `make compat`, which installs them.
+ * are run by `make compat`, which installs them. `mc` is always sherd's own client.
  */
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -26,8 +26,6 @@ const FURTHER_PAGES = [
   "docs/operations/monitoring.md",
   "docs/operations/status.md",
 ];
-/** Their `mc` is sherd's own client. */
-const OWN_CLIENT_PAGES = ["docs/first-steps.md", "docs/lifecycle.md", "docs/operations/monitoring.md", "docs/sftp.md"];
 /** What the pages assume. */
 const HAS_TOOLS = ["bash", "curl", "openssl"].every((name) => Bun.which(name) !== null);
 
@@ -59,7 +57,7 @@ sherd() {
 # Pages stop the server before they delete its drives. A running server would create files while rm empties them.
 rm() { case "$*" in *data*) stop ;; esac; command rm "$@"; }
 make() { if [ "$1" = run ]; then sherd server './data{1...4}'; fi; }
-mc() { "\${MC[@]}" --config-dir "$PWD/mc" "$@"; }
+mc() { "\${SHERD[@]}" client --config-dir "$PWD/mc" "$@"; }
 `;
 
 /** Drives of MinIO for the page that needs them, under the names that it gives them. */
@@ -72,8 +70,7 @@ ${LEFT_OUT.includes("mc") ? "" : "mc alias set store $URL root-s4 root-secret-s4
 
 function scriptOf(page: string): string {
   const text = readFileSync(join(ROOT, page), "utf8");
-  const hasOwnClient = OWN_CLIENT_PAGES.includes(page);
-  const leftOut = LEFT_OUT.filter((client) => client !== "mc" || !hasOwnClient);
+  const leftOut = LEFT_OUT.filter((client) => client !== "mc" || page !== "docs/first-steps.md");
   const blocks = [...text.matchAll(/^```sh\n(.*?)^```/gms)]
     .map(([, block = ""]) => block)
     .filter((block) => !leftOut.some((client) => new RegExp(`\\b${client} `).test(block)))
@@ -84,10 +81,9 @@ function scriptOf(page: string): string {
     .map((block) => block.replaceAll(/^sherd status .*/gm, "$& || [ $? = 1 ]"));
   const isStarted = /^(?:sherd server|make run)/m.test(blocks.join(""));
   const sherd = PROGRAM.map((word) => `"${word}"`).join(" ");
-  const mc = hasOwnClient ? `${sherd} client` : '"${SHERD_COMPAT_MC:-}"';
   const alias = leftOut.includes("mc") ? "" : "mc alias set sherd $URL minioadmin minioadmin";
   const first = page.includes("migrate") ? MINIO : isStarted ? "" : `make run; ${alias}`;
-  return [`SHERD=(${sherd})`, `MC=(${mc})`, PREAMBLE, first, ...blocks].join("\n");
+  return [`SHERD=(${sherd})`, PREAMBLE, first, ...blocks].join("\n");
 }
 
 test

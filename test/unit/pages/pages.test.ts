@@ -78,16 +78,57 @@ test("commands and settings that the pages name exist", () => {
       const words = [...typed.replace(/;.*/, "").matchAll(/'([^']*)'|(\S+)/g)].map(
         ([, quoted, plain]) => quoted ?? plain ?? "",
       );
-      if (words[0] === "client") {
-        expect(readArguments(words.slice(1)).command).toBeDefined();
-        continue;
-      }
+      if (words[0] === "client") continue;
 
       const command = parseCommandLine(words, {});
       if (command.name === "error") wrong.push(`${path}: sherd ${typed}: ${command.message}`);
     }
   }
   expect(wrong).toEqual([]);
+});
+
+/** They say what the server answers to MinIO's client. */
+const ABOUT_MINIOS_CLIENT = ["docs/admin.md", "docs/compatibility.md"];
+
+/** Returns why the client refuses the commands of a page. Only those in a block must have all their operands. */
+function clientRefusalsIn(page: string): string[] {
+  const parts = page.replaceAll("\\\n", " ").split(/^ *```.*$/m);
+
+  return parts.flatMap((part, index) => {
+    const isBlock = index % 2 === 1;
+    const lines = isBlock ? part.split("\n") : (part.match(/`[^`]*`/g) ?? []);
+
+    return lines.flatMap((line) => {
+      const plain = line.replace(/ #.*/, "").replace(/'[^']*'|"(?:\$\([^)]*\))?[^"(]*"/g, "TEXT");
+      const calls = [...plain.matchAll(/(?<![\w.-]|minio\/)(?:mc|sherd client)\s+([a-z-][^|;&<>()`]*)/g)];
+
+      return calls.flatMap(([, typed = ""]) => {
+        try {
+          readArguments([...(isBlock ? [] : ["--help"]), ...typed.trim().split(/\s+/)]);
+          return [];
+        } catch (error) {
+          return [`mc ${typed.trim()}: ${(error as Error).message}`];
+        }
+      });
+    });
+  });
+}
+
+test("the client has every command and flag of `mc` that a guide uses", () => {
+  const guides = pages.filter(
+    ({ path }) => /^README|^docs\/(?!internals)/.test(path) && !ABOUT_MINIOS_CLIENT.includes(path),
+  );
+  const refusals = guides.flatMap(({ path, text }) => clientRefusalsIn(text).map((why) => `${path}: ${why}`));
+  expect(refusals).toEqual([]);
+});
+
+test.each([
+  "Run `mc admin\nheal one`.",
+  "`sherd client mirror --watch`",
+  "```bash\nid=$(mc batch start one job.yaml \\\n  --nothing | cat)\n```",
+  "```sh\nmc mb one/a && mc rb\n```",
+])("that check finds the fault in %j", (page) => {
+  expect(clientRefusalsIn(page)).toHaveLength(1);
 });
 
 test("links lead to pages that are there", () => {
