@@ -1,4 +1,4 @@
-/** The commands `share download` and `share upload`. The client signs with the alias's keys; the server stores nothing. */
+/** The commands `share download` and `share upload`. The client signs, and the server stores nothing. */
 import { UsageError } from "../../config/usage-error.ts";
 import {
   canonicalQuery,
