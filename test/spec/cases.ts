@@ -53,7 +53,7 @@ export const FAULTY: readonly string[] = [
   "2+1 without=only_keepers_are_against fences=2 prompt=second first=remove-if second=put-if slot=1",
   "2+1 without=gone_is_beyond_help fences=2 prompt=second first=patch second=put slot=3",
   "2+1 without=late_settle_is_not_clean fences=2 late=1 slow=fence prompt=second first=remove-if second=put slot=3",
-  "2+2 without=rival_first fences=1 late=1 first=remove-if second=put-if slot=1",
+  "2+1 without=rival_first fences=1 first=remove-if second=put-if slot=1",
   "2+1 without=target_has_nothing_newer fences=1 prompt=first first=patch second=patch slot=1",
   "2+1 without=commit_needs_precommit F=3 fences=2 prompt=second first=put second=put slot=3",
   "2+1 without=abort_voters_remember form=paxos fences=2 forgets=1 prompt=second first=patch second=put slot=3",
