@@ -80,7 +80,11 @@ async function main(): Promise<void> {
       holdProcess();
       exitFlushed(await runRemote(command, shellOfProcess(process.env), print));
       return;
-    default:
+    case "plan":
+    case "heal":
+    case "quarantine":
+    case "drive flush":
+    case "drive repair":
       holdProcess();
       exitFlushed(await COMMANDS[command.name].onDrives(command, runtimeOf(command), print));
   }

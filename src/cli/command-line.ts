@@ -9,7 +9,7 @@ import { type GivenFlags, OPTION_ROWS, type OptionName, readOptions, type Server
 import { SFTP_SEPARATOR } from "../config/sftp-options.ts";
 import { UsageError } from "../config/usage-error.ts";
 import type { OnDrives } from "./command.ts";
-import { COMMANDS, CONNECTION_FLAGS, type CommandName, type CommandRow } from "./commands.ts";
+import { COMMANDS, CONNECTION_FLAGS, type CommandName, type CommandRow, callsServer } from "./commands.ts";
 import { completionFor, SHELLS } from "./completion.ts";
 import { commandHelp, GROUPS, groupHelp, settingsHelp, shortHelp } from "./help-text.ts";
 import type { RemoteCommand } from "./remote/operands.ts";
@@ -161,6 +161,16 @@ function readCommand(argv: readonly string[], ofProcess: Environment, read: Read
   const settings = settingsIn(flags);
   const env = withSettingFiles(ofProcess, read);
 
+  if (callsServer(name)) {
+    refuseFlagVariables(env);
+    const { operands: usage, examples, remote: run } = COMMANDS[name];
+    const misuse = `sherd ${name} takes ${usage}: for example ${examples[0]}`;
+    if (!fitsUsage(usage, operands.length)) throw new UsageError(misuse);
+
+    const own = ownFlagsIn(flags, (flag) => Object.hasOwn(FLAGS, flag));
+    return { name: "remote", run, usage, misuse, operands, flags: own, settings, env };
+  }
+
   switch (name) {
     case "server": {
       refuseQuotedVariables(env);
@@ -190,15 +200,6 @@ function readCommand(argv: readonly string[], ofProcess: Environment, read: Read
     case "client":
       // start.ts runs the client if this is the first argument.
       throw new UsageError("the flags of sherd client follow the word client");
-    default: {
-      refuseFlagVariables(env);
-      const { operands: usage, examples, remote: run } = COMMANDS[name];
-      const misuse = `sherd ${name} takes ${usage}: for example ${examples[0]}`;
-      if (!fitsUsage(usage, operands.length)) throw new UsageError(misuse);
-
-      const own = ownFlagsIn(flags, (flag) => Object.hasOwn(FLAGS, flag));
-      return { name: "remote", run, usage, misuse, operands, flags: own, settings, env };
-    }
   }
 }
 

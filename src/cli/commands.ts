@@ -315,6 +315,14 @@ export const COMMANDS = {
 
 export type CommandName = keyof typeof COMMANDS;
 
+type RemoteName = {
+  [Name in CommandName]: (typeof COMMANDS)[Name] extends { readonly remote: RunRemote } ? Name : never;
+}[CommandName];
+
+export function callsServer(name: CommandName): name is RemoteName {
+  return "remote" in COMMANDS[name];
+}
+
 /** Exit codes of all commands. */
 export const EXIT_CODES = {
   0: "success",

@@ -231,7 +231,9 @@ export class FolderPages {
     if (this.isClosed) return await this.end(reading);
 
     const { clock } = this.options;
-    const cancelExpiry = clock.after(KEPT_MS, () => this.drop(reading.token).catch(crash));
+    const cancelExpiry = clock.after(KEPT_MS, () => {
+      this.drop(reading.token).catch(crash);
+    });
     this.kept.set(reading.token, { reading, sinceMs: clock.elapsedMs(), cancelExpiry });
   }
 
