@@ -8,9 +8,9 @@
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
+import { VERSION } from "#app/config/version.ts";
 import { SELF_CONTAINED } from "../scripts/compile.ts";
 import { licencesOf, packagesIn } from "../scripts/licences.ts";
-import { VERSION } from "../src/config/version.ts";
 
 const ROOT = resolve(import.meta.dir, "..");
 
@@ -56,7 +56,7 @@ interface Part {
 
 /** Returns the names of the npm packages whose code or fonts are in the executable, sorted. */
 async function bundledPackages(): Promise<string[]> {
-  const entrypoints = ["src/start.ts", "src/sys/sqlite-writer.ts"].map((path) => resolve(ROOT, path));
+  const entrypoints = ["src/start.ts", "src/base/sys/sqlite-writer.ts"].map((path) => resolve(ROOT, path));
   const { metafile } = await Bun.build({
     entrypoints,
     target: "bun",
@@ -64,7 +64,7 @@ async function bundledPackages(): Promise<string[]> {
     loader: { ".so": "file" },
     plugins: [SELF_CONTAINED],
   });
-  const web = await Bun.build({ entrypoints: [resolve(ROOT, "src/console/web/main.ts")], metafile: true });
+  const web = await Bun.build({ entrypoints: [resolve(ROOT, "src/api/console/web/main.ts")], metafile: true });
   return packagesIn({ ...metafile?.inputs, ...web.metafile?.inputs });
 }
 

@@ -1,6 +1,6 @@
 #!/bin/sh
-# dist/sherd: Bun, the program, the console and the codec library in one file. The library is embedded by an import in src/codec; a worker is
-# an entry point of its own (src/sys/sqlite-tables.ts names it).
+# dist/sherd: Bun, the program, the console and the codec library in one file. The library is embedded by an import in src/base/codec; a worker is
+# an entry point of its own (src/base/sys/sqlite-tables.ts names it).
 #   build.sh           dist/sherd, for this machine
 #   build.sh TARGET    dist/sherd-linux-TARGET for amd64, arm64, amd64-musl or arm64-musl, whichever this machine is. It starts on
 #                      every processor of that architecture, also those without AVX2. The same sources and compiler give the same bytes.

@@ -16,7 +16,7 @@ gate() {
 gate biome biome check --error-on-warnings --colors=off .
 gate oxlint oxlint --type-aware --deny-warnings src test bench packaging
 gate tsc tsc --noEmit -p .
-gate tsc-console tsc --noEmit -p src/console/web
+gate tsc-console tsc --noEmit -p src/api/console/web
 gate tidy bun test --timeout 600000 --only-failures test/tidy.test.ts
 wait
 

@@ -27,11 +27,11 @@ build() { # NAME COMPILER FLAGS…: the library's objects and the tests, in $wor
   name=$1 cc=$2
   shift 2
   mkdir "$work/$name"
-  for source in src/codec/native/*.c src/codec/native/*/*.c test/codec-native/*.c test/codec-native/fuzz/*.c; do
+  for source in src/base/codec/native/*.c src/base/codec/native/*/*.c test/codec-native/*.c test/codec-native/fuzz/*.c; do
     echo "$source"
   done | xargs -P 4 -I{} sh -c 'cc=$1 out=$2 source=$3; shift 3; exec $cc "$@" -c "$source" -o "$out/$(basename "$source" .c).o"' \
     build "$cc" "$work/$name" {} $FLAGS "$@" || return 1
-  objects=$(for source in src/codec/native/*.c src/codec/native/*/*.c; do echo "$work/$name/$(basename "$source" .c).o"; done)
+  objects=$(for source in src/base/codec/native/*.c src/base/codec/native/*/*.c; do echo "$work/$name/$(basename "$source" .c).o"; done)
   for target in $FUZZED; do
     $cc $FLAGS "$@" "$work/$name/fuzz-main.o" "$work/$name/$target-fuzz.o" $objects -o "$work/$name/$target-fuzz" || return 1
   done

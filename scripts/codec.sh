@@ -4,7 +4,7 @@ set -eu
 cd "$(dirname "$0")/.."
 
 library=${OUT:-build/libsherd-codec.so}
-if [ ! -e "$library" ] || [ -n "$(find src/codec/native -newer "$library" -type f | head -n 1)" ]; then
+if [ ! -e "$library" ] || [ -n "$(find src/base/codec/native -newer "$library" -type f | head -n 1)" ]; then
   echo "build: the native codec" >&2
-  sh src/codec/native/build.sh
+  sh src/base/codec/native/build.sh
 fi

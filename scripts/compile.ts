@@ -30,8 +30,8 @@ if (import.meta.main) {
   });
   const { entry = "src/start.ts", target, runtime = "", bytecode = false } = values;
   await Bun.build({
-    // src/sys/sqlite-tables.ts names the worker by its path below src.
-    entrypoints: [entry, "src/sys/sqlite-writer.ts"],
+    // src/base/sys/sqlite-tables.ts names the worker by its path below src.
+    entrypoints: [entry, "src/base/sys/sqlite-writer.ts"],
     root: "src",
     compile: {
       outfile: positionals[0] ?? "dist/sherd",

@@ -1,5 +1,5 @@
 /**
- * Builds `build/console.zip` from `src/console/web`: scripts in chunks, one stylesheet, fonts and pictures. Each member
+ * Builds `build/console.zip` from `src/api/console/web`: scripts in chunks, one stylesheet, fonts and pictures. Each member
  * is compressed with Brotli, and all names but `index.html` contain a hash or a version. The same sources give the same
  * bytes.
  */
@@ -12,7 +12,7 @@ import { zipSync } from "fflate";
 import { licencesOf, packagesIn } from "./licences.ts";
 
 const ROOT = resolve(import.meta.dir, "..");
-const WEB = join(ROOT, "src/console/web");
+const WEB = join(ROOT, "src/api/console/web");
 const FONTS = join(ROOT, "node_modules/@fontsource-variable");
 const PDFJS = join(ROOT, "node_modules/pdfjs-dist");
 /** The worker of pdf.js loads its decoders for scanned pages by these names. */

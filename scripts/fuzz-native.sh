@@ -22,7 +22,7 @@ esac
 mkdir -p "$work/objects" "$work/tmp"
 # The flags are unquoted, so that they split into words.
 # shellcheck disable=SC2086
-for source in src/codec/native/*.c src/codec/native/*/*.c; do echo "$source"; done |
+for source in src/base/codec/native/*.c src/base/codec/native/*/*.c; do echo "$source"; done |
   xargs -P 4 -I{} sh -c 'cc=$1 out=$2 source=$3; shift 3; exec $cc "$@" -c "$source" -o "$out/$(basename "$source" .c).o"' \
     build "${CC:-gcc}" "$work/objects" {} $flags -fsanitize-coverage=trace-pc,trace-cmp || exit 2
 

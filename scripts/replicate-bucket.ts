@@ -1,13 +1,13 @@
 /** Sets up bucket replication as `mc replicate add` does, for `make run SITES=2`, the trials and the benchmark. */
 import { createHash } from "node:crypto";
-import { loadCodec } from "../src/codec/native.ts";
-import { PasswordEnvelope } from "../src/iam/password-envelope.ts";
-import { RemoteClient, type RemoteRequest } from "../src/remote/client.ts";
-import { RemoteError } from "../src/remote/errors.ts";
-import { realClock } from "../src/sys/clock.ts";
-import { fetchTransport } from "../src/sys/net/transport.ts";
-import { TrustStore } from "../src/sys/net/trust-store.ts";
-import { realRng } from "../src/sys/rng.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { RemoteClient, type RemoteRequest } from "#base/remote/client.ts";
+import { RemoteError } from "#base/remote/errors.ts";
+import { realClock } from "#base/sys/clock.ts";
+import { fetchTransport } from "#base/sys/net/transport.ts";
+import { TrustStore } from "#base/sys/net/trust-store.ts";
+import { realRng } from "#base/sys/rng.ts";
+import { PasswordEnvelope } from "#domain/iam/password-envelope.ts";
 
 export interface Site {
   readonly url: string;

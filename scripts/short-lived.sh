@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs a command with options of Bun's engine for processes that end within seconds, as those of `make test` do.
-# Servers of tests inherit them, except for those that sherd chooses itself (src/sys/process-life.ts).
+# Servers of tests inherit them, except for those that sherd chooses itself (src/base/sys/process-life.ts).
 set -eu
 
 # The optimizing compilers begin ten times later: most of what they compile would hardly run any more.

@@ -11,8 +11,8 @@ else if (process.argv[2] === "client") await startClient("sherd client", process
 else await import("./main.ts");
 
 async function startClient(program: string, argv: readonly string[]): Promise<void> {
-  const { runMc } = await import("./client/run.ts");
-  const { shellOfProcess } = await import("./sys/shell.ts");
+  const { runMc } = await import("#app/client/run.ts");
+  const { shellOfProcess } = await import("#base/sys/shell.ts");
 
   // Every write has been waited for.
   process.exit(await runMc(program, argv, shellOfProcess(process.env)));

@@ -1,6 +1,6 @@
 /** The system documents of a store, in memory. */
-import type { DocumentStore } from "../src/core/formats/document-type.ts";
-import { QuorumError } from "../src/core/quorum-error.ts";
+import type { DocumentStore } from "#base/core/formats/document-type.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
 
 export class MemoryDocuments extends Map<string, Uint8Array> implements DocumentStore {
   isOffline = false;

@@ -12,7 +12,7 @@ import { importCycles, includeCycles } from "./tidy/import-cycles.ts";
 import { FOLDER_FILES_MAX, LAYERS } from "./tidy/layers.ts";
 import { checkWidth, LINE_COLUMNS_MAX } from "./tidy/line-width.ts";
 import { checkRealTime } from "./tidy/real-time.ts";
-import { evaluate, formatViolation, IMPORT_TABLE } from "./tidy/rules.ts";
+import { evaluate, folderOf, formatViolation, GROUPS, IMPORT_TABLE, targetOf } from "./tidy/rules.ts";
 import { maskSource, type SourceFile } from "./tidy/source-text.ts";
 
 const ROOT = resolve(import.meta.dir, "..");
@@ -35,11 +35,11 @@ test("the source tree keeps every house rule", () => {
 
 test("jobs and the admin API reach objects only with a verdict", () => {
   const imports = ["write-version", "patch-version", "replica/put-replica"].map(
-    (name) => `import { any as other } from "../object/${name}.ts";`,
+    (name) => `import { any as other } from "#domain/object/${name}.ts";`,
   );
   for (const code of [...imports, "ctx.store.list(r);", "pools.commit(r);", "renamed.openKey(bucket, key);"]) {
-    expect(planted("src/batch/a.ts", code)).toEqual(["object without a verdict@2"]);
-    expect(planted("src/batch/owner.ts", code)).toEqual([]);
+    expect(planted("src/features/batch/a.ts", code)).toEqual(["object without a verdict@2"]);
+    expect(planted("src/features/batch/owner.ts", code)).toEqual([]);
   }
 });
 
@@ -55,11 +55,11 @@ describe("stored JSON", () => {
     "documents.write(path, Buffer.from(JSON.stringify(state)));",
     "drive.writeNote(name, encoder.encode(JSON.stringify(state)), false);",
   ])("is refused without a type: %s", (code) => {
-    expect(planted("src/heal/a.ts", code)).toEqual(["private document@2"]);
+    expect(planted("src/store/heal/a.ts", code)).toEqual(["private document@2"]);
   });
 
   test("is not seen in a file that stores nothing", () => {
-    expect(planted("src/heal/a.ts", "JSON.parse(body);")).toEqual([]);
+    expect(planted("src/store/heal/a.ts", "JSON.parse(body);")).toEqual([]);
   });
 });
 
@@ -73,7 +73,7 @@ test("no imports form a cycle, not even imports of types", () => {
 });
 
 test("no includes of the C code form a cycle, between modules or between folders", () => {
-  expect(includeCycles(filesOf("src/codec/native/**/*.{c,h,inc}"), "src/codec/native")).toEqual([]);
+  expect(includeCycles(filesOf("src/base/codec/native/**/*.{c,h,inc}"), "src/base/codec/native")).toEqual([]);
 
   const modules = [
     { path: "c/x/a.c", text: '#include "a.h"\n#include "b.h"' },
@@ -90,7 +90,7 @@ test("no includes of the C code form a cycle, between modules or between folders
 
 describe("the console's forms", () => {
   test("are each submitted by a browser test, with good and with bad input", () => {
-    const violations = checkForms(filesOf("src/console/web/**/*.tsx"), filesOf("test/console/*.ts"));
+    const violations = checkForms(filesOf("src/api/console/web/**/*.tsx"), filesOf("test/console/*.ts"));
     expect(violations.map(formatViolation)).toEqual([]);
   });
 
@@ -115,21 +115,32 @@ test("every file of src is used by another one", () => {
   const files = filesOf("src/**/*.{ts,tsx}").filter(({ path }) => !path.endsWith(".d.ts"));
   const named = new Set(
     files.flatMap(({ path, text }) =>
-      [...text.matchAll(/"(\.[^"]*\.tsx?)"/g)].map(([, to = ""]) => posix.join(dirname(path), to)),
+      [...text.matchAll(/"([.#][^"]*\.tsx?)"/g)].map(([, to = ""]) => targetOf(path, to)),
     ),
   );
   const unused = files.map(({ path }) => path).filter((path) => !named.has(path));
-  expect(unused).toEqual(["src/console/web/main.ts", "src/start.ts"]);
+  expect(unused).toEqual(["src/api/console/web/main.ts", "src/start.ts"]);
 });
 
 test("every folder of src has a row in the import table, and rows name folders that have rows", () => {
-  const folders = new Set(filesOf("src/*/**/*.ts").map((file) => file.path.split("/")[1] as string));
+  const folders = new Set(filesOf("src/*/**/*.ts").map((file) => folderOf(file.path)));
   expect([...folders].filter((folder) => IMPORT_TABLE[folder] === undefined)).toEqual([]);
   expect(
     Object.values(IMPORT_TABLE)
       .flat()
       .filter((to) => to !== "any" && IMPORT_TABLE[to] === undefined),
   ).toEqual([]);
+});
+
+test("src has six groups, and the import table lets none import a higher one", () => {
+  const paths = filesOf("src/*/**/*.ts").map(({ path }) => path);
+  const heights = new Map(paths.map((path) => [folderOf(path), GROUPS.indexOf(path.split("/")[1] as string)]));
+  expect([...heights].filter(([, height]) => height < 0)).toEqual([]);
+
+  for (const [folder, height] of heights) {
+    const higher = IMPORT_TABLE[folder]?.filter((to) => (heights.get(to) ?? GROUPS.length - 1) > height);
+    expect([folder, higher]).toEqual([folder, []]);
+  }
 });
 
 test("a folder with layers has no others, and none of them is crowded", () => {
@@ -154,65 +165,72 @@ test("docs/internals/layers.md shows the import table that is enforced", () => {
 
 describe("imports", () => {
   test.each([
-    ["src/s3/a.ts", 'import { x } from "../erasure/x.ts";'],
-    ["src/s3/a.ts", 'import type { X } from "../storage/x.ts";'],
-    ["src/s3/deep/a.ts", 'import { type X } from "../../cluster/x.ts";'],
-    ["src/core/a.ts", 'import "../sys/clock.ts";'],
-    ["src/erasure/a.ts", 'type X = import("../cluster/peers.ts").Peer;'],
-    ["src/codec/a.ts", 'const x = await import("../sys/clock.ts");'],
-    ["src/object/a.ts", 'import {\n  options,\n} from "../config/options.ts";'],
-    ["src/storage/a.ts", 'import { start } from "../node/server.ts";'],
-    ["src/storage/a.ts", 'import { x } from "../../test/x.ts";'],
-    ["src/newborn/a.ts", 'import { x } from "../core/x.ts";'],
+    ["src/api/s3/a.ts", 'import { x } from "#store/erasure/x.ts";'],
+    ["src/api/s3/a.ts", 'import type { X } from "#store/storage/x.ts";'],
+    ["src/api/s3/deep/a.ts", 'import { type X } from "#store/cluster/x.ts";'],
+    ["src/base/core/a.ts", 'import "#base/sys/clock.ts";'],
+    ["src/store/erasure/a.ts", 'type X = import("#store/cluster/peers.ts").Peer;'],
+    ["src/base/codec/a.ts", 'const x = await import("#base/sys/clock.ts");'],
+    ["src/domain/object/a.ts", 'import {\n  options,\n} from "#app/config/options.ts";'],
+    ["src/store/storage/a.ts", 'import { start } from "#app/node/server.ts";'],
+    ["src/store/storage/a.ts", 'import { x } from "../../../test/x.ts";'],
+    ["src/api/newborn/a.ts", 'import { x } from "#base/core/x.ts";'],
   ])("in %s is refused: %s", (path, code) => {
     expect(planted(path, code).map((finding) => finding.split("@")[0] as string)).toEqual(["import table"]);
   });
 
   test.each([
-    ["src/storage/xl-meta/a.ts", 'import type { X } from "../drive/x.ts";'],
-    ["src/object/coding/a.ts", 'import { x } from "../x.ts";'],
-    ["src/object/context/a.ts", 'import { x } from "../archive/x.ts";'],
-    ["src/select/values/a.ts", 'import { x } from "../x.ts";'],
+    ["src/store/storage/xl-meta/a.ts", 'import type { X } from "../drive/x.ts";'],
+    ["src/domain/object/coding/a.ts", 'import { x } from "../x.ts";'],
+    ["src/domain/object/context/a.ts", 'import { x } from "../archive/x.ts";'],
+    ["src/domain/select/values/a.ts", 'import { x } from "../x.ts";'],
   ])("of a later layer in %s is refused: %s", (path, code) => {
     expect(planted(path, code)).toEqual(["layer@2"]);
   });
 
   test.each([
-    ["src/storage/slot/a.ts", 'import { x } from "../drive/x.ts";'],
-    ["src/select/a.ts", 'import { x } from "./values/x.ts";'],
-    ["src/s3/a.ts", 'import { x } from "../object/x.ts";'],
-    ["src/s3/a.ts", 'import { x } from "./b.ts";'],
-    ["src/main.ts", 'import { x } from "./node/server.ts";'],
-    ["src/node/server.ts", 'import { x } from "../config/options.ts";'],
-    ["src/s3/a.ts", '// import { x } from "../erasure/x.ts";'],
-    ["src/s3/a.ts", "const text = 'import { x } from \"../erasure/x.ts\"';"],
+    ["src/store/storage/slot/a.ts", 'import { x } from "../drive/x.ts";'],
+    ["src/domain/select/a.ts", 'import { x } from "./values/x.ts";'],
+    ["src/api/s3/a.ts", 'import { x } from "#domain/object/x.ts";'],
+    ["src/api/s3/a.ts", 'import { x } from "./b.ts";'],
+    ["src/main.ts", 'import { x } from "#app/node/server.ts";'],
+    ["src/app/node/server.ts", 'import { x } from "#app/config/options.ts";'],
+    ["src/api/s3/a.ts", '// import { x } from "#store/erasure/x.ts";'],
+    ["src/api/s3/a.ts", "const text = 'import { x } from \"#store/erasure/x.ts\"';"],
   ])("in %s is accepted: %s", (path, code) => {
     expect(planted(path, code)).toEqual([]);
   });
 
+  test("that leave their folder begin with the group", () => {
+    expect(planted("src/base/sys/a.ts", 'import { x } from "../core/x.ts";')).toEqual(["import form@2"]);
+  });
+
   test("a failure names file, line and the allowed alternative", () => {
-    const [violation] = evaluate({ path: "src/s3/a.ts", text: '/** A. */\n\nimport { x } from "../erasure/x.ts";\n' });
+    const [violation] = evaluate({
+      path: "src/api/s3/a.ts",
+      text: '/** A. */\n\nimport { x } from "#store/erasure/x.ts";\n',
+    });
     expect(violation && formatViolation(violation)).toBe(
-      "src/s3/a.ts:3: [import table] s3 must not import erasure (src/erasure/x.ts); s3 may import core, sys, http, observe, codec, bucket, object, select, iam, replication, events, feature",
+      "src/api/s3/a.ts:3: [import table] s3 must not import erasure (src/store/erasure/x.ts); s3 may import core, sys, http, observe, codec, bucket, object, select, iam, replication, events, features",
     );
   });
 
   test.each([
-    ["src/storage/a.ts", 'import { dlopen } from "bun:ffi";'],
-    ["src/codec/pool.ts", 'import type { Pointer } from "bun:ffi";'],
-    ["src/storage/a.ts", 'import { open } from "node:fs/promises";'],
-    ["src/storage/a.ts", 'import { readFileSync } from "fs";'],
-    ["src/s3/a.ts", 'import { createServer } from "node:http";'],
-    ["src/heal/a.ts", 'import { setTimeout } from "node:timers/promises";'],
-    ["src/core/a.ts", 'import { file } from "bun";'],
+    ["src/store/storage/a.ts", 'import { dlopen } from "bun:ffi";'],
+    ["src/base/codec/pool.ts", 'import type { Pointer } from "bun:ffi";'],
+    ["src/store/storage/a.ts", 'import { open } from "node:fs/promises";'],
+    ["src/store/storage/a.ts", 'import { readFileSync } from "fs";'],
+    ["src/api/s3/a.ts", 'import { createServer } from "node:http";'],
+    ["src/store/heal/a.ts", 'import { setTimeout } from "node:timers/promises";'],
+    ["src/base/core/a.ts", 'import { file } from "bun";'],
   ])("of a banned module in %s is refused: %s", (path, code) => {
     expect(planted(path, code)).toEqual(["banned module@2"]);
   });
 
   test("of native code are accepted in the one file that owns them", () => {
-    expect(planted("src/codec/native.ts", 'import { dlopen } from "bun:ffi";')).toEqual([]);
+    expect(planted("src/base/codec/native.ts", 'import { dlopen } from "bun:ffi";')).toEqual([]);
     expect(
-      planted("src/codec/native.ts", 'import path from "../../build/libsherd-codec.so" with { type: "file" };'),
+      planted("src/base/codec/native.ts", 'import path from "../../../build/libsherd-codec.so" with { type: "file" };'),
     ).toEqual([]);
   });
 });
@@ -259,7 +277,7 @@ describe("calls", () => {
     ["void promise", "void f();"],
     ["void promise", "const g = (): void => void f();"],
   ])("%s: %s", (rule, code) => {
-    expect(planted("src/storage/a.ts", code)).toEqual([`${rule}@2`]);
+    expect(planted("src/store/storage/a.ts", code)).toEqual([`${rule}@2`]);
   });
 
   test.each([
@@ -274,17 +292,17 @@ describe("calls", () => {
     "const f: () => void = work;",
     "try { f(); } catch (error) { throw wrap(error); }",
   ])("are accepted: %s", (code) => {
-    expect(planted("src/storage/a.ts", code)).toEqual([]);
+    expect(planted("src/store/storage/a.ts", code)).toEqual([]);
   });
 
   test("inside the code of a template literal are seen", () => {
-    expect(planted("src/storage/a.ts", "const text = `${`${Date.now()}`} Date.now()`;")).toEqual(["time@2"]);
+    expect(planted("src/store/storage/a.ts", "const text = `${`${Date.now()}`} Date.now()`;")).toEqual(["time@2"]);
   });
 
-  test("of the outside world are accepted in src/sys, and the environment in main.ts", () => {
-    expect(planted("src/sys/clock.ts", "export const now = (): number => Date.now();")).toEqual([]);
+  test("of the outside world are accepted in src/base/sys, and the environment in main.ts", () => {
+    expect(planted("src/base/sys/clock.ts", "export const now = (): number => Date.now();")).toEqual([]);
     expect(planted("src/main.ts", "const env = process.env;")).toEqual([]);
-    expect(planted("src/sys/clock.ts", "const env = process.env;")).toEqual(["environment@2"]);
+    expect(planted("src/base/sys/clock.ts", "const env = process.env;")).toEqual(["environment@2"]);
   });
 });
 
@@ -304,7 +322,7 @@ describe("mechanisms", () => {
     ["private log limit", "if (nowMs < this.nextLogMs) return;"],
     ["private log limit", "  private isLogged = false;"],
   ])("%s: %s", (rule, code) => {
-    expect(planted("src/heal/a.ts", code).map((found) => found.split("@")[0])).toEqual([rule]);
+    expect(planted("src/store/heal/a.ts", code).map((found) => found.split("@")[0])).toEqual([rule]);
   });
 
   test.each([
@@ -313,7 +331,7 @@ describe("mechanisms", () => {
     "const mask = 2 ** bits - 1;",
     "await Promise.race([work, stopped]);",
   ])("allowed: %s", (code) => {
-    expect(planted("src/heal/a.ts", code)).toEqual([]);
+    expect(planted("src/store/heal/a.ts", code)).toEqual([]);
   });
 });
 
@@ -326,7 +344,7 @@ describe("regular expressions", () => {
     ["/:\\d+$/.test(text)", 0],
     ["/(?<!0)0+$/.test(text)", 0],
   ])("%s: %i of quadratic time", (code, count) => {
-    expect(planted("src/s3/a.ts", code)).toEqual(new Array(count).fill("regular expression@2"));
+    expect(planted("src/api/s3/a.ts", code)).toEqual(new Array(count).fill("regular expression@2"));
   });
 });
 
@@ -334,13 +352,13 @@ describe("shape", () => {
   const statements = (count: number): string => "  step();\n".repeat(count);
 
   test("a file over 600 lines is refused, one of 600 accepted", () => {
-    expect(planted("src/core/a.ts", statements(600))).toEqual([]);
-    expect(planted("src/core/a.ts", statements(601))).toEqual(["file size@601"]);
+    expect(planted("src/base/core/a.ts", statements(600))).toEqual([]);
+    expect(planted("src/base/core/a.ts", statements(601))).toEqual(["file size@601"]);
   });
 
   test("blank lines and comments count towards no limit", () => {
     const paragraphs = "  // Why.\n  step();\n\n".repeat(68);
-    expect(planted("src/core/a.ts", `function f(): void {\n${paragraphs}}\n`.repeat(8))).toEqual([]);
+    expect(planted("src/base/core/a.ts", `function f(): void {\n${paragraphs}}\n`.repeat(8))).toEqual([]);
   });
 
   test.each([
@@ -351,30 +369,30 @@ describe("shape", () => {
     ],
     ["an arrow function", (body: string) => `const f = async (a: number) => {\n${body}};\n`],
   ])("%s over 70 lines is refused, one of 70 accepted", (_, wrap) => {
-    expect(planted("src/core/a.ts", wrap(statements(68)))).toEqual([]);
-    expect(planted("src/core/a.ts", wrap(statements(69))).map((finding) => finding.split("@")[0] as string)).toEqual([
-      "function size",
-    ]);
+    expect(planted("src/base/core/a.ts", wrap(statements(68)))).toEqual([]);
+    expect(
+      planted("src/base/core/a.ts", wrap(statements(69))).map((finding) => finding.split("@")[0] as string),
+    ).toEqual(["function size"]);
   });
 
   test("a long table, class or loop is not a function", () => {
-    expect(planted("src/core/a.ts", `const TABLE = {\n${"  a: 1,\n".repeat(100)}};\n`)).toEqual([]);
-    expect(planted("src/core/a.ts", `class A {\n${"  a = 1;\n".repeat(100)}}\n`)).toEqual([]);
-    expect(planted("src/core/a.ts", `for (const x of list) {\n${statements(100)}}\n`)).toEqual([]);
+    expect(planted("src/base/core/a.ts", `const TABLE = {\n${"  a: 1,\n".repeat(100)}};\n`)).toEqual([]);
+    expect(planted("src/base/core/a.ts", `class A {\n${"  a = 1;\n".repeat(100)}}\n`)).toEqual([]);
+    expect(planted("src/base/core/a.ts", `for (const x of list) {\n${statements(100)}}\n`)).toEqual([]);
   });
 
   test("a file without a header is refused, TypeScript and C", () => {
     const rules = (path: string, text: string): string[] => evaluate({ path, text }).map((v) => v.rule);
-    expect(rules("src/core/a.ts", "export const a = 1;\n")).toEqual(["header"]);
-    expect(rules("src/core/a.ts", "// Not a doc comment.\n")).toEqual(["header"]);
-    expect(rules("src/codec/native/a.c", "#include <stdio.h>\n")).toEqual(["header"]);
-    expect(rules("src/codec/native/a.c", "/* Owns a. */\n")).toEqual([]);
+    expect(rules("src/base/core/a.ts", "export const a = 1;\n")).toEqual(["header"]);
+    expect(rules("src/base/core/a.ts", "// Not a doc comment.\n")).toEqual(["header"]);
+    expect(rules("src/base/codec/native/a.c", "#include <stdio.h>\n")).toEqual(["header"]);
+    expect(rules("src/base/codec/native/a.c", "/* Owns a. */\n")).toEqual([]);
   });
 
   test("names that say nothing, and names that are not kebab-case, are refused", () => {
-    expect(planted("src/core/utils.ts", "")).toEqual(["file name@1"]);
-    expect(planted("src/core/string-helpers.ts", "")).toEqual(["file name@1"]);
-    expect(planted("src/core/blockPool.ts", "")).toEqual(["file name@1"]);
+    expect(planted("src/base/core/utils.ts", "")).toEqual(["file name@1"]);
+    expect(planted("src/base/core/string-helpers.ts", "")).toEqual(["file name@1"]);
+    expect(planted("src/base/core/blockPool.ts", "")).toEqual(["file name@1"]);
   });
 });
 
@@ -462,8 +480,8 @@ test("every file and folder that the documents name exists", () => {
     for (const [, linked] of text.matchAll(/\]\(([\w./-]+)\)/g)) {
       if (!existsSync(resolve(ROOT, dirname(path), linked as string))) missing.push(`${path}: ${linked}`);
     }
-    // ARCHITECTURE.md names files of src by their folder: `s3/pipeline.ts`.
-    const folders = Object.keys(IMPORT_TABLE).join("|");
+    // ARCHITECTURE.md names files of src by their group: `api/s3/pipeline.ts`.
+    const folders = [...GROUPS, ...Object.keys(IMPORT_TABLE)].join("|");
     for (const [, named] of text.matchAll(new RegExp(`\`((?:${folders})/[\\w./-]+\\.ts|main\\.ts)\``, "g"))) {
       if (!existsSync(resolve(ROOT, "src", named as string))) missing.push(`${path}: src/${named}`);
     }

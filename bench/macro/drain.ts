@@ -6,7 +6,7 @@
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { forEachLimit } from "../../src/core/map-limit.ts";
+import { forEachLimit } from "#base/core/map-limit.ts";
 import { type Call, Client, Payload } from "./load.ts";
 import { type StartedServer, serve, usageOf } from "./server-process.ts";
 

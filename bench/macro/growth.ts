@@ -2,7 +2,7 @@
  * The table of docs/cluster.md: what the nodes of a simulated cluster send, by its size. The arguments are numbers of
  * nodes.
  */
-import { loadCodec } from "../../src/codec/native.ts";
+import { loadCodec } from "#base/codec/native.ts";
 import { type Sent, Traffic } from "../../test/sim/growth/traffic.ts";
 import { WiredCluster } from "../../test/sim/growth/wired-cluster.ts";
 

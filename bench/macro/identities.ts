@@ -7,7 +7,7 @@
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { zipped } from "../../src/admin/zip-archive.ts";
+import { zipped } from "#api/admin/zip-archive.ts";
 import { type Call, Client, Payload, runLoad } from "./load.ts";
 import { freePort, usageOf } from "./server-process.ts";
 

@@ -2,11 +2,12 @@
  * Key indexes of many keys, written directly to drives that a server formatted. The objects themselves do not exist.
  * Startup and listings do not notice that; reads and heals would.
  */
-import { indexRow } from "../../src/storage/index/index-row.ts";
-import { KeyIndex } from "../../src/storage/index/key-index.ts";
-import { RowCache } from "../../src/storage/index/row-cache.ts";
-import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
-import { SqliteTables } from "../../src/sys/sqlite-tables.ts";
+
+import { SqliteTables } from "#base/sys/sqlite-tables.ts";
+import { indexRow } from "#store/storage/index/index-row.ts";
+import { KeyIndex } from "#store/storage/index/key-index.ts";
+import { RowCache } from "#store/storage/index/row-cache.ts";
+import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 
 export const PREFIXES = 100;
 const ROWS_AT_ONCE = 8_192;

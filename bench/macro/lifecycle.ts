@@ -6,7 +6,7 @@
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { forEachLimit } from "../../src/core/map-limit.ts";
+import { forEachLimit } from "#base/core/map-limit.ts";
 import { S3Client } from "../../test/process/s3-client.ts";
 import { callAt } from "../../test/s3/server.ts";
 import { writeIndexes } from "./indexed-drives.ts";

@@ -6,8 +6,8 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
-import { decodeVersion } from "../../src/storage/xl-meta/xl-meta-version.ts";
+import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
+import { decodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
 import { type Call, Client, Payload, runLoad } from "./load.ts";
 import { type StartedServer, serve, usageOf } from "./server-process.ts";
 

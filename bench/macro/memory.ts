@@ -8,7 +8,7 @@
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { STATUS_SUMMARY } from "../../src/observe/status/status-summary.ts";
+import { STATUS_SUMMARY } from "#base/observe/status/status-summary.ts";
 import { BUCKETS, DeadTargets, demand, FAILURES, TIERED_OBJECTS } from "./dead-targets.ts";
 import { type Call, Client, Payload, runLoad } from "./load.ts";
 import { serve, usageOf } from "./server-process.ts";

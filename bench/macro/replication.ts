@@ -7,9 +7,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { forEachLimit } from "#base/core/map-limit.ts";
+import { STATUS_KEY } from "#store/storage/xl-meta/replication-status.ts";
 import { makeVersionedBucket, replicateBucket, type Site } from "../../scripts/replicate-bucket.ts";
-import { forEachLimit } from "../../src/core/map-limit.ts";
-import { STATUS_KEY } from "../../src/storage/xl-meta/replication-status.ts";
 import { S3Client } from "../../test/process/s3-client.ts";
 import { writeIndexes } from "./indexed-drives.ts";
 import { Client, Payload } from "./load.ts";

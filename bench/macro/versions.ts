@@ -8,11 +8,11 @@ import { createHash } from "node:crypto";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { present } from "../../src/core/assert.ts";
-import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
-import { decodedVersion, InlineSection, writeContainer } from "../../src/storage/xl-meta/xl-meta-container.ts";
-import { headerOf } from "../../src/storage/xl-meta/xl-meta-header.ts";
-import { encodeVersion } from "../../src/storage/xl-meta/xl-meta-version.ts";
+import { present } from "#base/core/assert.ts";
+import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
+import { decodedVersion, InlineSection, writeContainer } from "#store/storage/xl-meta/xl-meta-container.ts";
+import { headerOf } from "#store/storage/xl-meta/xl-meta-header.ts";
+import { encodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
 import { S3Client } from "../../test/process/s3-client.ts";
 import { serve, usageOf } from "./server-process.ts";
 

@@ -4,11 +4,11 @@
  * on a quiet machine.
  */
 import { bench, do_not_optimize, run } from "mitata";
-import { DIGEST, Digest } from "../../src/codec/checksum.ts";
-import { StreamKey, sealedSize } from "../../src/codec/dare.ts";
-import { type Codec, ISA_NAMES, loadCodec } from "../../src/codec/native.ts";
-import { NativePool } from "../../src/codec/pool.ts";
-import { s2Room, step } from "../../src/sys/disk.ts";
+import { DIGEST, Digest } from "#base/codec/checksum.ts";
+import { StreamKey, sealedSize } from "#base/codec/dare.ts";
+import { type Codec, ISA_NAMES, loadCodec } from "#base/codec/native.ts";
+import { NativePool } from "#base/codec/pool.ts";
+import { s2Room, step } from "#base/sys/disk.ts";
 
 const MIB = 1024 * 1024;
 const HASH_BYTES = 32;

@@ -5,15 +5,15 @@
  */
 import { once } from "node:events";
 import { type AddressInfo, createServer, connect as dial, type Socket } from "node:net";
-import { DriveService } from "../../src/cluster/drive-service.ts";
-import { RemoteNode } from "../../src/cluster/remote-node.ts";
-import { good } from "../../src/core/fan-out.ts";
-import { SpareBuffers } from "../../src/core/memory/spare-buffers.ts";
-import { SocketConnection } from "../../src/http/socket-connection.ts";
-import { StreamSocket } from "../../src/http/stream-socket.ts";
-import type { Change, CommitTerms, Drive, KeyState } from "../../src/storage/drive/drive.ts";
-import { encodeObjectVersion } from "../../src/storage/xl-meta/xl-meta-version.ts";
-import { realClock } from "../../src/sys/clock.ts";
+import { good } from "#base/core/fan-out.ts";
+import { SpareBuffers } from "#base/core/memory/spare-buffers.ts";
+import { SocketConnection } from "#base/http/socket-connection.ts";
+import { StreamSocket } from "#base/http/stream-socket.ts";
+import { realClock } from "#base/sys/clock.ts";
+import { DriveService } from "#store/cluster/drive-service.ts";
+import { RemoteNode } from "#store/cluster/remote-node.ts";
+import type { Change, CommitTerms, Drive, KeyState } from "#store/storage/drive/drive.ts";
+import { encodeObjectVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
 
 const ROUNDS = 5;
 const STAMP = 1_797_900_000_123_456_789n;

@@ -1,8 +1,9 @@
 /** What the encryption between nodes costs: CPU time of sender and receiver together, for one write. */
-import { SealedConnection } from "../../src/cluster/sealed-connection.ts";
-import { loadCodec } from "../../src/codec/native.ts";
-import { NativeRecordCiphers } from "../../src/codec/record-cipher.ts";
-import type { Connection, ConnectionEnd } from "../../src/sys/connection.ts";
+
+import { loadCodec } from "#base/codec/native.ts";
+import { NativeRecordCiphers } from "#base/codec/record-cipher.ts";
+import type { Connection, ConnectionEnd } from "#base/sys/connection.ts";
+import { SealedConnection } from "#store/cluster/sealed-connection.ts";
 
 const ciphers = new NativeRecordCiphers(loadCodec());
 const key = new Uint8Array(32);

@@ -2,8 +2,8 @@
 import assert from "node:assert";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { messageOf } from "#base/core/message-of.ts";
 import type { Site } from "../../scripts/replicate-bucket.ts";
-import { messageOf } from "../../src/core/message-of.ts";
 import { type Answer, type Call, Client } from "../macro/load.ts";
 import { freePort, usageOf } from "../macro/server-process.ts";
 import { mainThreadSecondsOf, type Profile, profileBy, profileOf } from "./profile.ts";

@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { availableParallelism, cpus } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { messageOf } from "../../src/core/message-of.ts";
+import { messageOf } from "#base/core/message-of.ts";
 import { Deployment, makeCertificate, type Setup } from "./deployment.ts";
 import { PARTS, profileBy } from "./profile.ts";
 import { chartOf, profileTableOf, type Ratios, shareText, tableOf } from "./report.ts";

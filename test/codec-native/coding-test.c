@@ -1,9 +1,9 @@
 /* coding-test.c — Reed-Solomon and HighwayHash on every ISA of this CPU, compared with a byte-wise definition
    written here and with the portable isa. Lengths are 0..257 and random ones; data begins at odd addresses and ends
    at a guard page. */
-#include "../../src/codec/native/codec.h"
-#include "../../src/codec/native/cpu.h"
-#include "../../src/codec/native/coding/galois.h"
+#include "../../src/base/codec/native/codec.h"
+#include "../../src/base/codec/native/cpu.h"
+#include "../../src/base/codec/native/coding/galois.h"
 #include "check.h"
 
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 /* crypto-test.c — AES-256-GCM, ChaCha20-Poly1305, DARE and S2 on every ISA, compared with the portable ISA, which
    the TypeScript tests compare with published values: all short lengths, at guard pages, in place, and damaged. */
-#include "../../src/codec/native/cipher/aead.h"
-#include "../../src/codec/native/codec.h"
-#include "../../src/codec/native/cpu.h"
+#include "../../src/base/codec/native/cipher/aead.h"
+#include "../../src/base/codec/native/codec.h"
+#include "../../src/base/codec/native/cpu.h"
 #include "check.h"
 
 #include <string.h>
@@ -20,7 +20,7 @@ static void find_isas(void) {
         if (sherd_init(isa) == isa) isas[isa_count++] = isa;
 }
 
-/* src/codec/dare.ts lays out the same fields. */
+/* src/base/codec/dare.ts lays out the same fields. */
 static void stream_of(uint64_t memory[7], uint32_t cipher) {
     uint8_t *bytes = (uint8_t *)memory;
     memset(memory, 0, SHERD_STREAM_BYTES);

@@ -1,9 +1,9 @@
 /* digest-test.c — every digest on every ISA, compared with the portable ISA, which the self-test and the
    TypeScript tests compare with published values: all short lengths at guard pages, any chunks, and many streams at
    once. */
-#include "../../src/codec/native/codec.h"
-#include "../../src/codec/native/cpu.h"
-#include "../../src/codec/native/hash/digests.h"
+#include "../../src/base/codec/native/codec.h"
+#include "../../src/base/codec/native/cpu.h"
+#include "../../src/base/codec/native/hash/digests.h"
 #include "check.h"
 
 #include <string.h>

@@ -1,11 +1,11 @@
 /* flow-test.c — the flows as JavaScript runs them, on the pool's threads and over socket pairs: downloads, links and
    received bodies. No test leaves a descriptor open. */
 #define _GNU_SOURCE
-#include "../../src/codec/native/flow/download.h"
-#include "../../src/codec/native/flow/receive.h"
-#include "../../src/codec/native/flow/shard-files.h"
-#include "../../src/codec/native/hash/digests.h"
-#include "../../src/codec/native/pool/task.h"
+#include "../../src/base/codec/native/flow/download.h"
+#include "../../src/base/codec/native/flow/receive.h"
+#include "../../src/base/codec/native/flow/shard-files.h"
+#include "../../src/base/codec/native/hash/digests.h"
+#include "../../src/base/codec/native/pool/task.h"
 #include "check.h"
 
 #include <dirent.h>
@@ -283,7 +283,7 @@ static void plan_download(const char *places, uint64_t from, uint64_t to) {
     }
 }
 
-/* Exactly as much as `turnBytesOf` in src/storage/drive/flows.ts, so that AddressSanitizer sees a byte more. */
+/* Exactly as much as `turnBytesOf` in src/store/storage/drive/flows.ts, so that AddressSanitizer sees a byte more. */
 static uint8_t *turn_memory(uint64_t blocks) {
     uint64_t bytes = (blocks - 1) * part.block_bytes + part.k * shard_bytes_of(smaller(part.block_bytes, part.bytes));
     for (uint32_t i = 0; i < download.source_count; i++) {

@@ -1,7 +1,7 @@
 /* meta-compare-test.c — sherd_compare_metas on xl.meta files that lie between guard pages: whole, cut, and damaged
  * at every byte. A damaged file gets a matching checksum, so that the code behind the checksum runs too. */
-#include "../../src/codec/native/codec.h"
-#include "../../src/codec/native/hash/digests.h"
+#include "../../src/base/codec/native/codec.h"
+#include "../../src/base/codec/native/hash/digests.h"
 #include "check.h"
 
 #include <string.h>

@@ -2,9 +2,9 @@
    errors, workers stuck in system calls, and stop; then every file step in a folder of its own. Every wait is
    bounded. */
 #define _GNU_SOURCE
-#include "../../src/codec/native/pool/task.h"
-#include "../../src/codec/native/codec.h"
-#include "../../src/codec/native/flow/shard-files.h"
+#include "../../src/base/codec/native/pool/task.h"
+#include "../../src/base/codec/native/codec.h"
+#include "../../src/base/codec/native/flow/shard-files.h"
 #include "check.h"
 
 #include <dirent.h>

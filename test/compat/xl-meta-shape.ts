@@ -6,8 +6,8 @@
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
-import { decodeVersion } from "../../src/storage/xl-meta/xl-meta-version.ts";
+import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
+import { decodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
 
 const UUID = /[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}/g;
 const TIME = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[.\dZ:+-]*/g;

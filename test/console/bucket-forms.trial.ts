@@ -2,12 +2,12 @@
 import { expect, test } from "bun:test";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { identityOfApiKey } from "../../src/kms/kes-api-key.ts";
+import { identityOfApiKey } from "#domain/kms/kes-api-key.ts";
 import { SECRET, ServerProcess, USER } from "../process/server-process.ts";
 import { AdminClient } from "../s3/admin-client.ts";
 import { callAt, md5Header, type Options } from "../s3/server.ts";
-import { leftAfter, rulesOf } from "../unit/console/ageing.ts";
-import { Keys, kesOverTls } from "../unit/kms/kes-server.ts";
+import { leftAfter, rulesOf } from "../unit/api/console/ageing.ts";
+import { Keys, kesOverTls } from "../unit/domain/kms/kes-server.ts";
 import { waitFor } from "../wait-for.ts";
 import { isClosed, isMarked } from "./form-states.ts";
 import { accepts, form, refuses } from "./forms.ts";

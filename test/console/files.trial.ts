@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page, Request } from "playwright-core";
-import { forEachLimit } from "../../src/core/map-limit.ts";
+import { forEachLimit } from "#base/core/map-limit.ts";
 import { texts } from "../s3/server.ts";
 import { waitFor } from "../wait-for.ts";
 import { accepts, refuses } from "./forms.ts";

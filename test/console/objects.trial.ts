@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
-import { SIGNED_HOST } from "../../src/console/protocol.ts";
+import { SIGNED_HOST } from "#api/console/protocol.ts";
 import { SECRET, USER } from "../process/server-process.ts";
 import { requestOf, texts } from "../s3/server.ts";
 import { waitFor } from "../wait-for.ts";

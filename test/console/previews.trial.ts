@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { crc32, deflateSync } from "node:zlib";
 import type { Page } from "playwright-core";
-import { parquetFixture } from "../unit/select/run-parquet.ts";
+import { parquetFixture } from "../unit/domain/select/run-parquet.ts";
 import { waitFor } from "../wait-for.ts";
 import { button, inspect, link, sees, targetOf, useConsole } from "./harness.ts";
 

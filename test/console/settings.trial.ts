@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import type { Locator, Page } from "playwright-core";
-import { CONFIG_FORMS } from "../../src/console/web/pages/settings/config-forms.ts";
+import { CONFIG_FORMS } from "#api/console/web/pages/settings/config-forms.ts";
 import { Collector } from "../s3/collector.ts";
 import { startLdapServer } from "../s3/ldap-server.ts";
 import { md5Header } from "../s3/server.ts";

@@ -1,7 +1,7 @@
 /** What takes the space of a folder and of a bucket, unfinished uploads, and emptying a bucket. */
 import { expect, test } from "bun:test";
 import type { Page } from "playwright-core";
-import { forEachLimit } from "../../src/core/map-limit.ts";
+import { forEachLimit } from "#base/core/map-limit.ts";
 import { md5Header, texts } from "../s3/server.ts";
 import { waitFor } from "../wait-for.ts";
 import { accepts, refuses } from "./forms.ts";

@@ -3,9 +3,10 @@
  * reads return.
  */
 
-import { framedFileBytes } from "../../src/codec/bitrot.ts";
-import { loadCodec } from "../../src/codec/native.ts";
-import { FrameAppender } from "../../src/erasure/shards/frame-appender.ts";
+import { framedFileBytes } from "#base/codec/bitrot.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { PAGE_BYTES } from "#base/sys/disk.ts";
+import { FrameAppender } from "#store/erasure/shards/frame-appender.ts";
 import type {
   Change,
   CommitResponse,
@@ -15,11 +16,10 @@ import type {
   KeyState,
   ObjectPath,
   Stamp,
-} from "../../src/storage/drive/drive.ts";
-import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
-import { headerOf } from "../../src/storage/xl-meta/xl-meta-header.ts";
-import { encodeDeleteMarker, encodeObjectVersionTemplate } from "../../src/storage/xl-meta/xl-meta-version.ts";
-import { PAGE_BYTES } from "../../src/sys/disk.ts";
+} from "#store/storage/drive/drive.ts";
+import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
+import { headerOf } from "#store/storage/xl-meta/xl-meta-header.ts";
+import { encodeDeleteMarker, encodeObjectVersionTemplate } from "#store/storage/xl-meta/xl-meta-version.ts";
 import { must } from "./drive-makers.ts";
 
 const codec = loadCodec();

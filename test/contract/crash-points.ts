@@ -4,10 +4,10 @@
  * that a test can show that it finds a planted bug.
  */
 
-import { loadCodec } from "../../src/codec/native.ts";
-import type { Drive } from "../../src/storage/drive/drive.ts";
-import { GroupSync } from "../../src/storage/files/group-sync.ts";
-import { LocalDrive } from "../../src/storage/local/local-drive.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
+import { GroupSync } from "#store/storage/files/group-sync.ts";
+import { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { seededRng } from "../sim/seeded.ts";
 import { SimulatedDisk } from "../sim/simulated-disk.ts";
 import type { CrashOrder } from "../sim/simulated-files.ts";

@@ -1,8 +1,8 @@
 /** Shard files, staging, uploads, directories, buckets and space: what every single drive does with data. */
 import { describe, expect, test } from "bun:test";
-import { FrameAppender } from "../../src/erasure/shards/frame-appender.ts";
-import type { Drive, PartAttempts } from "../../src/storage/drive/drive.ts";
-import { decodePartMeta, encodePartMeta } from "../../src/storage/xl-meta/part-meta.ts";
+import { FrameAppender } from "#store/erasure/shards/frame-appender.ts";
+import type { Drive, PartAttempts } from "#store/storage/drive/drive.ts";
+import { decodePartMeta, encodePartMeta } from "#store/storage/xl-meta/part-meta.ts";
 import {
   append,
   commit,

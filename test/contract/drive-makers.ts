@@ -6,21 +6,21 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { DriveService } from "../../src/cluster/drive-service.ts";
-import { RemoteNode } from "../../src/cluster/remote-node.ts";
-import { loadCodec } from "../../src/codec/native.ts";
-import { NativePool } from "../../src/codec/pool.ts";
-import { SpareBuffers } from "../../src/core/memory/spare-buffers.ts";
-import type { Drive, DriveOutcome } from "../../src/storage/drive/drive.ts";
-import { GuardedDrive } from "../../src/storage/drive/guarded-drive.ts";
-import { GroupSync } from "../../src/storage/files/group-sync.ts";
-import { LocalDrive } from "../../src/storage/local/local-drive.ts";
-import { type Clock, realClock } from "../../src/sys/clock.ts";
-import type { Disk } from "../../src/sys/disk.ts";
-import { realRng } from "../../src/sys/rng.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { NativePool } from "#base/codec/pool.ts";
+import { SpareBuffers } from "#base/core/memory/spare-buffers.ts";
+import { type Clock, realClock } from "#base/sys/clock.ts";
+import type { Disk } from "#base/sys/disk.ts";
+import { realRng } from "#base/sys/rng.ts";
+import { DriveService } from "#store/cluster/drive-service.ts";
+import { RemoteNode } from "#store/cluster/remote-node.ts";
+import type { Drive, DriveOutcome } from "#store/storage/drive/drive.ts";
+import { GuardedDrive } from "#store/storage/drive/guarded-drive.ts";
+import { GroupSync } from "#store/storage/files/group-sync.ts";
+import { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { seededRng } from "../sim/seeded.ts";
 import { SimulatedDisk } from "../sim/simulated-disk.ts";
-import { MemoryConnection } from "../unit/cluster/memory-connection.ts";
+import { MemoryConnection } from "../unit/store/cluster/memory-connection.ts";
 
 /** One empty drive, and ways for a test to tamper with it. Dispose it. */
 export interface DriveUnderTest extends Disposable {

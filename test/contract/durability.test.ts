@@ -4,9 +4,9 @@
  * order of fsyncs.
  */
 import { describe, expect, test } from "bun:test";
-import type { Change, Drive } from "../../src/storage/drive/drive.ts";
-import { GroupSync } from "../../src/storage/files/group-sync.ts";
-import { decodePartMeta, encodePartMeta } from "../../src/storage/xl-meta/part-meta.ts";
+import type { Change, Drive } from "#store/storage/drive/drive.ts";
+import { GroupSync } from "#store/storage/files/group-sync.ts";
+import { decodePartMeta, encodePartMeta } from "#store/storage/xl-meta/part-meta.ts";
 import { IS_DEEP } from "../sim/depth.ts";
 import type { CrashOrder } from "../sim/simulated-files.ts";
 import { commit, frame, KEY, put, remove, settled, shardFile, shown, stage, tags } from "./changes.ts";

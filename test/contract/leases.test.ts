@@ -1,11 +1,11 @@
 /** Leases of space for writes over links: how much a drive grants, and when it takes it back. In simulated time. */
 import { expect, test } from "bun:test";
-import type { Drive } from "../../src/storage/drive/drive.ts";
-import { WAIT_MS } from "../../src/storage/drive/wait-limits.ts";
-import { GroupSync } from "../../src/storage/files/group-sync.ts";
-import { SpaceLedger } from "../../src/storage/files/space-ledger.ts";
-import { LocalDrive } from "../../src/storage/local/local-drive.ts";
-import { MIB } from "../../src/storage/space/space-rule.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
+import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
+import { GroupSync } from "#store/storage/files/group-sync.ts";
+import { SpaceLedger } from "#store/storage/files/space-ledger.ts";
+import { LocalDrive } from "#store/storage/local/local-drive.ts";
+import { MIB } from "#store/storage/space/space-rule.ts";
 import { ROOT, simulatedDisk } from "../sim/one-drive.ts";
 import { SimulatedClock, seededRng } from "../sim/seeded.ts";
 import { commit, put, shardFile } from "./changes.ts";

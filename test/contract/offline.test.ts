@@ -5,9 +5,9 @@ import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { GroupSync } from "../../src/storage/files/group-sync.ts";
-import { LocalDrive } from "../../src/storage/local/local-drive.ts";
-import { realRng } from "../../src/sys/rng.ts";
+import { realRng } from "#base/sys/rng.ts";
+import { GroupSync } from "#store/storage/files/group-sync.ts";
+import { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { erase, keyOf, tagAt, write } from "../sim/one-drive.ts";
 import { must, native, SMALL_LOG, stillClock } from "./drive-makers.ts";
 

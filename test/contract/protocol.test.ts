@@ -8,8 +8,8 @@ import {
   type DriveOutcome,
   PRECOMMITTED,
   type Stamp,
-} from "../../src/storage/drive/drive.ts";
-import { LocalDrive } from "../../src/storage/local/local-drive.ts";
+} from "#store/storage/drive/drive.ts";
+import { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { turns } from "../sim/seeded.ts";
 import { commit, KEY, marker, NO_CHANGES, put, remove, said, settled, shown, tags, terms } from "./changes.ts";
 import { DRIVE_MAKERS, must } from "./drive-makers.ts";

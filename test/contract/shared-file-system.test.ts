@@ -1,10 +1,10 @@
 /** Two drives on one file system, as the two slots of a resize are, share its free space. */
 import { expect, test } from "bun:test";
-import { DriveFiles } from "../../src/storage/files/drive-files.ts";
-import { GroupSync } from "../../src/storage/files/group-sync.ts";
-import { SpaceLedger } from "../../src/storage/files/space-ledger.ts";
-import { LocalDrive } from "../../src/storage/local/local-drive.ts";
-import { MIB } from "../../src/storage/space/space-rule.ts";
+import { DriveFiles } from "#store/storage/files/drive-files.ts";
+import { GroupSync } from "#store/storage/files/group-sync.ts";
+import { SpaceLedger } from "#store/storage/files/space-ledger.ts";
+import { LocalDrive } from "#store/storage/local/local-drive.ts";
+import { MIB } from "#store/storage/space/space-rule.ts";
 import { NodeClock, SimulatedTime } from "../sim/cluster/simulated-time.ts";
 import { erase, must, ROOT, simulatedDisk, write } from "../sim/one-drive.ts";
 import { seededRng } from "../sim/seeded.ts";

@@ -3,7 +3,7 @@
  * and paths in JSON. Values that each server chooses for itself (ids, tokens, times) are compared by their role.
  */
 import { createHash } from "node:crypto";
-import { readXml, type XmlElement } from "../../src/core/formats/xml-reader.ts";
+import { readXml, type XmlElement } from "#base/core/formats/xml-reader.ts";
 import type { Answer } from "../s3/server.ts";
 
 export interface Received extends Answer {

@@ -4,11 +4,12 @@
  * which are allowed change nothing that matters. Conditions that MinIO judges more strictly must be named by
  * `sherd plan`.
  */
-import { differingConditions } from "../../src/iam/policy/lost-rights.ts";
-import { S3_ACTION_NAMES } from "../../src/iam/policy/s3-actions.ts";
-import { compiledOrDenied } from "../../src/iam/principals.ts";
-import type { Operation } from "../../src/s3/call/operation.ts";
-import { OPERATIONS } from "../../src/s3/operations.ts";
+
+import type { Operation } from "#api/s3/call/operation.ts";
+import { OPERATIONS } from "#api/s3/operations.ts";
+import { differingConditions } from "#domain/iam/policy/lost-rights.ts";
+import { S3_ACTION_NAMES } from "#domain/iam/policy/s3-actions.ts";
+import { compiledOrDenied } from "#domain/iam/principals.ts";
 import { AdminClient } from "../s3/admin-client.ts";
 import { md5Header, type Options } from "../s3/server.ts";
 import type { Server } from "./servers.ts";

@@ -1,13 +1,13 @@
 /** Damaged policies and access control lists: each is parsed or refused, and a parsed one answers at once. */
 import { expect } from "bun:test";
-import { decodeAcl, encodeAcl } from "../../src/bucket/acl.ts";
-import { minioReads } from "../../src/iam/policy/minio-policy.ts";
-import { evaluate, parsePolicy } from "../../src/iam/policy/policy.ts";
-import { PolicyError } from "../../src/iam/policy/policy-error.ts";
-import { isPublicPolicy } from "../../src/iam/policy/public-policy.ts";
-import { ROOT_ACCOUNT_ID } from "../../src/iam/principal.ts";
-import { aclDocument, aclFromDocument, aclFromHeaders } from "../../src/s3/rights/acl-document.ts";
-import { WireError } from "../../src/s3/wire/wire-error.ts";
+import { aclDocument, aclFromDocument, aclFromHeaders } from "#api/s3/rights/acl-document.ts";
+import { WireError } from "#api/s3/wire/wire-error.ts";
+import { decodeAcl, encodeAcl } from "#domain/bucket/acl.ts";
+import { minioReads } from "#domain/iam/policy/minio-policy.ts";
+import { evaluate, parsePolicy } from "#domain/iam/policy/policy.ts";
+import { PolicyError } from "#domain/iam/policy/policy-error.ts";
+import { isPublicPolicy } from "#domain/iam/policy/public-policy.ts";
+import { ROOT_ACCOUNT_ID } from "#domain/iam/principal.ts";
 import { fuzz, latin1 } from "./fuzz.ts";
 import { rootOnly } from "./root-only.ts";
 

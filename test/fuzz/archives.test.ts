@@ -1,8 +1,8 @@
 /** Tar archives, damaged in every way and cut anywhere: members or a WireError, never more bytes than came. */
 import { expect } from "bun:test";
-import type { ByteSource } from "../../src/core/streams/byte-stream.ts";
-import { TarReader } from "../../src/s3/wire/tar.ts";
-import { WireError } from "../../src/s3/wire/wire-error.ts";
+import { TarReader } from "#api/s3/wire/tar.ts";
+import { WireError } from "#api/s3/wire/wire-error.ts";
+import type { ByteSource } from "#base/core/streams/byte-stream.ts";
 import { tarOf } from "../s3/tar-writer.ts";
 import { type Chance, fuzz } from "./fuzz.ts";
 

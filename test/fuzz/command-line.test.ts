@@ -3,9 +3,9 @@
  * huge result.
  */
 import { expect } from "bun:test";
-import { parseCommandLine } from "../../src/cli/command-line.ts";
-import { EndpointsError, layoutPools } from "../../src/config/endpoints.ts";
-import { parseStorageClass, StorageClassError } from "../../src/config/storage-class.ts";
+import { parseCommandLine } from "#app/cli/command-line.ts";
+import { EndpointsError, layoutPools } from "#app/config/endpoints.ts";
+import { parseStorageClass, StorageClassError } from "#app/config/storage-class.ts";
 import { fuzz, latin1, samplesOf } from "./fuzz.ts";
 
 fuzz("endpoints with ellipses", {

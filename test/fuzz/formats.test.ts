@@ -1,24 +1,24 @@
 /** Damaged files of drives: each decoder gives a value that can be encoded again, or a FormatError. */
 
 import { expect } from "bun:test";
-import { DocumentError } from "../../src/bucket/document-error.ts";
-import { decodeBucketMetadata, encodeBucketMetadata } from "../../src/bucket/metadata-format.ts";
-import { defaultRetention } from "../../src/bucket/object-lock.ts";
-import { parseStoredVersioning, storedVersioning } from "../../src/bucket/versioning.ts";
-import { ChecksumError, decodeChecksumRecords, encodeChecksumRecords } from "../../src/codec/checksum.ts";
-import { FormatError } from "../../src/core/format-error.ts";
-import { formatRfc3339, parseRfc3339 } from "../../src/core/formats/go-time.ts";
-import { MsgpackReader } from "../../src/core/formats/msgpack.ts";
-import { decodePoolMeta, encodePoolMeta } from "../../src/erasure/pools/pool-meta.ts";
-import { decodeRecord, RecordWriter, sealRecords } from "../../src/storage/log/log-record.ts";
-import { parseFormat, serializeFormat } from "../../src/storage/slot/format.ts";
-import { decodePartMeta, encodePartMeta } from "../../src/storage/xl-meta/part-meta.ts";
-import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
-import { signatureOf } from "../../src/storage/xl-meta/xl-meta-header.ts";
-import { dataDirOf, decodeVersion, encodeVersion } from "../../src/storage/xl-meta/xl-meta-version.ts";
+import { ChecksumError, decodeChecksumRecords, encodeChecksumRecords } from "#base/codec/checksum.ts";
+import { FormatError } from "#base/core/format-error.ts";
+import { formatRfc3339, parseRfc3339 } from "#base/core/formats/go-time.ts";
+import { MsgpackReader } from "#base/core/formats/msgpack.ts";
+import { DocumentError } from "#domain/bucket/document-error.ts";
+import { decodeBucketMetadata, encodeBucketMetadata } from "#domain/bucket/metadata-format.ts";
+import { defaultRetention } from "#domain/bucket/object-lock.ts";
+import { parseStoredVersioning, storedVersioning } from "#domain/bucket/versioning.ts";
+import { decodePoolMeta, encodePoolMeta } from "#store/erasure/pools/pool-meta.ts";
+import { decodeRecord, RecordWriter, sealRecords } from "#store/storage/log/log-record.ts";
+import { parseFormat, serializeFormat } from "#store/storage/slot/format.ts";
+import { decodePartMeta, encodePartMeta } from "#store/storage/xl-meta/part-meta.ts";
+import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
+import { signatureOf } from "#store/storage/xl-meta/xl-meta-header.ts";
+import { dataDirOf, decodeVersion, encodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
 import { takeoverSets } from "../fixtures.ts";
-import { takeoverDocuments, takeoverFiles } from "../unit/storage/takeover-drives.ts";
-import { fixture, hasSamples } from "../unit/storage/xl-meta-fixtures.ts";
+import { takeoverDocuments, takeoverFiles } from "../unit/store/storage/takeover-drives.ts";
+import { fixture, hasSamples } from "../unit/store/storage/xl-meta-fixtures.ts";
 import { fuzz, samplesOf } from "./fuzz.ts";
 
 const SAMPLE_BYTES_MAX = 32 * 1024;

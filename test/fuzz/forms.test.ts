@@ -3,12 +3,12 @@
  * than came.
  */
 import { expect } from "bun:test";
-import type { ByteSource } from "../../src/core/streams/byte-stream.ts";
-import { parsePostPolicy, requireAllowed } from "../../src/s3/auth/post-policy.ts";
-import { claimV2, signaturesV2, uncoveredParameter } from "../../src/s3/auth/sigv2.ts";
-import { formBoundary, openForm } from "../../src/s3/wire/form-data.ts";
-import { parseQuery } from "../../src/s3/wire/query.ts";
-import { WireError } from "../../src/s3/wire/wire-error.ts";
+import { parsePostPolicy, requireAllowed } from "#api/s3/auth/post-policy.ts";
+import { claimV2, signaturesV2, uncoveredParameter } from "#api/s3/auth/sigv2.ts";
+import { formBoundary, openForm } from "#api/s3/wire/form-data.ts";
+import { parseQuery } from "#api/s3/wire/query.ts";
+import { WireError } from "#api/s3/wire/wire-error.ts";
+import type { ByteSource } from "#base/core/streams/byte-stream.ts";
 import { type Chance, fuzz, latin1, samplesOf } from "./fuzz.ts";
 
 const part = (name: string, value: string, more = ""): string =>

@@ -1,7 +1,7 @@
 /** The fuzzer itself: it finds what is planted, repeats itself, and stays within its bounds. */
 import { expect, test } from "bun:test";
-import { FormatError } from "../../src/core/format-error.ts";
-import { threadCpuMs } from "../../src/sys/machine.ts";
+import { FormatError } from "#base/core/format-error.ts";
+import { threadCpuMs } from "#base/sys/machine.ts";
 import { attempt, Chance, samplesOf, type Target } from "./fuzz.ts";
 
 const ROUNDS = 5_000;

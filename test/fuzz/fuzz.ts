@@ -5,7 +5,7 @@
  * memory, or needs more CPU time or memory than the size of its input allows. The failure prints seed, round and input.
  */
 import { test } from "bun:test";
-import { threadCpuMs } from "../../src/sys/machine.ts";
+import { threadCpuMs } from "#base/sys/machine.ts";
 
 const IS_TIMED = process.env["SHERD_FUZZ_SECONDS"] !== undefined;
 /** `make test` tries the same inputs on every machine. */

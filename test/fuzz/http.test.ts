@@ -1,7 +1,7 @@
 /** Damaged heads and chunks of HTTP requests: what is read does not depend on where the network cuts the bytes. */
 import { expect } from "bun:test";
-import { ChunkedFraming } from "../../src/http/framing.ts";
-import { HeadParser } from "../../src/http/head.ts";
+import { ChunkedFraming } from "#base/http/framing.ts";
+import { HeadParser } from "#base/http/head.ts";
 import { fuzz, latin1, samplesOf } from "./fuzz.ts";
 
 /** Returns the head and its length, "refused", or null if it is incomplete. */

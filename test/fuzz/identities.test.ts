@@ -2,9 +2,11 @@
  * Damaged identities from drives, clients and providers: documents, sealed payloads, tokens, forms, configuration text.
  */
 import { expect } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { FormatError } from "../../src/core/format-error.ts";
-import { ConfigSeal } from "../../src/iam/config-seal.ts";
+import { formOf } from "#api/s3/sts.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { FormatError } from "#base/core/format-error.ts";
+import { realRng } from "#base/sys/rng.ts";
+import { ConfigSeal } from "#domain/iam/config-seal.ts";
 import {
   decodeGroup,
   decodeIdentity,
@@ -15,19 +17,17 @@ import {
   encodeMapping,
   encodePolicy,
   tokenClaims,
-} from "../../src/iam/documents.ts";
-import { documentName } from "../../src/iam/iam-state.ts";
-import { normalDn } from "../../src/iam/ldap.ts";
-import { PasswordEnvelope, SealError } from "../../src/iam/password-envelope.ts";
-import { compiledOrDenied, inlineDocument, isEmptyPolicy } from "../../src/iam/principals.ts";
-import { isSignedBy, signToken } from "../../src/iam/session-token.ts";
-import { StsError } from "../../src/iam/sts.ts";
-import { BuiltinKms } from "../../src/kms/builtin-kms.ts";
-import { KmsError } from "../../src/kms/kms.ts";
-import { formOf } from "../../src/s3/sts.ts";
-import { parseConfigText } from "../../src/settings/config-text.ts";
-import { SettingsError } from "../../src/settings/errors.ts";
-import { realRng } from "../../src/sys/rng.ts";
+} from "#domain/iam/documents.ts";
+import { documentName } from "#domain/iam/iam-state.ts";
+import { normalDn } from "#domain/iam/ldap.ts";
+import { PasswordEnvelope, SealError } from "#domain/iam/password-envelope.ts";
+import { compiledOrDenied, inlineDocument, isEmptyPolicy } from "#domain/iam/principals.ts";
+import { isSignedBy, signToken } from "#domain/iam/session-token.ts";
+import { StsError } from "#domain/iam/sts.ts";
+import { BuiltinKms } from "#domain/kms/builtin-kms.ts";
+import { KmsError } from "#domain/kms/kms.ts";
+import { parseConfigText } from "#features/settings/config-text.ts";
+import { SettingsError } from "#features/settings/errors.ts";
 import { fuzz, latin1, samplesOf } from "./fuzz.ts";
 
 const JSON_WORDS = [

@@ -1,8 +1,8 @@
 /** Damaged Parquet files for S3 Select: each gives a response or a SelectError, and frees its memory. */
 import { expect } from "bun:test";
-import { Semaphore } from "../../src/core/semaphore.ts";
-import { SelectError } from "../../src/select/values/errors.ts";
-import { Disconnected, MIB, parquetFixture, runParquet } from "../unit/select/run-parquet.ts";
+import { Semaphore } from "#base/core/semaphore.ts";
+import { SelectError } from "#domain/select/values/errors.ts";
+import { Disconnected, MIB, parquetFixture, runParquet } from "../unit/domain/select/run-parquet.ts";
 import { type Chance, fuzz } from "./fuzz.ts";
 
 const IS_TIMED = process.env["SHERD_FUZZ_SECONDS"] !== undefined;

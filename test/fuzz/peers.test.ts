@@ -4,22 +4,22 @@
  * the decoders.
  */
 import { expect } from "bun:test";
-import { CallClient } from "../../src/cluster/call-client.ts";
-import { DriveService } from "../../src/cluster/drive-service.ts";
-import { heartbeat, hello, NO_FACTS } from "../../src/cluster/hello.ts";
-import { NODE_CALL } from "../../src/cluster/node-calls.ts";
-import { PLAIN_CALLS, type PlainCallName } from "../../src/cluster/wire/call-shapes.ts";
-import { DATA_CALL } from "../../src/cluster/wire/data-calls.ts";
-import { checkOf, FRAME, HEAD_BYTES } from "../../src/cluster/wire/frame.ts";
-import { FrameReader } from "../../src/cluster/wire/frame-reader.ts";
-import type { Shape } from "../../src/cluster/wire/shape.ts";
-import { FormatError } from "../../src/core/format-error.ts";
-import { MsgpackWriter } from "../../src/core/formats/msgpack.ts";
-import { SpareBuffers } from "../../src/core/memory/spare-buffers.ts";
-import type { Drive } from "../../src/storage/drive/drive.ts";
-import type { Connection, ConnectionEnd } from "../../src/sys/connection.ts";
+import { FormatError } from "#base/core/format-error.ts";
+import { MsgpackWriter } from "#base/core/formats/msgpack.ts";
+import { SpareBuffers } from "#base/core/memory/spare-buffers.ts";
+import type { Connection, ConnectionEnd } from "#base/sys/connection.ts";
+import { CallClient } from "#store/cluster/call-client.ts";
+import { DriveService } from "#store/cluster/drive-service.ts";
+import { heartbeat, hello, NO_FACTS } from "#store/cluster/hello.ts";
+import { NODE_CALL } from "#store/cluster/node-calls.ts";
+import { PLAIN_CALLS, type PlainCallName } from "#store/cluster/wire/call-shapes.ts";
+import { DATA_CALL } from "#store/cluster/wire/data-calls.ts";
+import { checkOf, FRAME, HEAD_BYTES } from "#store/cluster/wire/frame.ts";
+import { FrameReader } from "#store/cluster/wire/frame-reader.ts";
+import type { Shape } from "#store/cluster/wire/shape.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
 import { must, openSimulated, simulatedDriveDisk, stillClock } from "../contract/drive-makers.ts";
-import { EVERY_CALL } from "../unit/cluster/every-call.ts";
+import { EVERY_CALL } from "../unit/store/cluster/every-call.ts";
 import { fuzz } from "./fuzz.ts";
 
 const spareBuffers = new SpareBuffers();

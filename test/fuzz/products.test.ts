@@ -1,18 +1,18 @@
 /** Inputs whose cost is a product: rules times versions, aliases times text. And what other servers respond. */
 import { expect, test } from "bun:test";
 import { zipSync } from "fflate";
-import { AdminError } from "../../src/admin/errors.ts";
-import { unzipped } from "../../src/admin/zip-archive.ts";
-import { BatchError, definitionOf, describe, readYaml } from "../../src/batch/definition.ts";
-import { TEMPLATES } from "../../src/batch/templates.ts";
-import type { LifecycleRule } from "../../src/bucket/lifecycle.ts";
-import { planKey } from "../../src/bucket/lifecycle-plan.ts";
-import { targetsOf } from "../../src/bucket/notification.ts";
-import { matchRules, type ReplicationRule } from "../../src/bucket/replication-rules.ts";
-import { sourceOf } from "../../src/core/streams/byte-stream.ts";
-import { RemoteError } from "../../src/remote/errors.ts";
-import { realClock } from "../../src/sys/clock.ts";
-import { TierClient } from "../../src/tiers/tier-client.ts";
+import { AdminError } from "#api/admin/errors.ts";
+import { unzipped } from "#api/admin/zip-archive.ts";
+import { sourceOf } from "#base/core/streams/byte-stream.ts";
+import { RemoteError } from "#base/remote/errors.ts";
+import { realClock } from "#base/sys/clock.ts";
+import type { LifecycleRule } from "#domain/bucket/lifecycle.ts";
+import { planKey } from "#domain/bucket/lifecycle-plan.ts";
+import { targetsOf } from "#domain/bucket/notification.ts";
+import { matchRules, type ReplicationRule } from "#domain/bucket/replication-rules.ts";
+import { BatchError, definitionOf, describe, readYaml } from "#features/batch/definition.ts";
+import { TEMPLATES } from "#features/batch/templates.ts";
+import { TierClient } from "#features/tiers/tier-client.ts";
 import { attempt, Chance, fuzz, samplesOf } from "./fuzz.ts";
 
 const many = <T>(count: number, make: (at: number) => T): T[] => Array.from({ length: count }, (_, at) => make(at));

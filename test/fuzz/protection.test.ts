@@ -2,25 +2,25 @@
  * Damaged encrypted and compressed content, and damaged metadata of it: the read gives the right bytes, or is refused.
  */
 import { expect } from "bun:test";
-import { defaultEncryption } from "../../src/bucket/encryption.ts";
-import { openStream, sealStream } from "../../src/codec/dare.ts";
-import { loadCodec } from "../../src/codec/native.ts";
-import { NativePool } from "../../src/codec/pool.ts";
-import { readIndex, S2_STREAM_START } from "../../src/codec/s2.ts";
-import { SlowSenders } from "../../src/core/memory/slow-senders.ts";
-import { DigestLanes } from "../../src/erasure/set/digest-lanes.ts";
-import { BuiltinKms } from "../../src/kms/builtin-kms.ts";
-import { KmsError } from "../../src/kms/kms.ts";
-import { openDocument, sealDocument } from "../../src/kms/sealed-document.ts";
-import { DECOMPRESS_BYTES, DecompressSink } from "../../src/object/coding/decompress-sink.ts";
-import { DECRYPT_BYTES_MAX, DecryptSink } from "../../src/object/coding/decrypt-sink.ts";
-import { storedRange } from "../../src/object/coding/seek-points.ts";
-import { ObjectError } from "../../src/object/context/errors.ts";
-import { kmsContext, newObjectKey, openObjectKey } from "../../src/object/context/object-key.ts";
-import { newTransforms } from "../../src/object/context/transforms.ts";
-import { realClock } from "../../src/sys/clock.ts";
-import { s2Room, step } from "../../src/sys/disk.ts";
-import { realRng } from "../../src/sys/rng.ts";
+import { openStream, sealStream } from "#base/codec/dare.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { NativePool } from "#base/codec/pool.ts";
+import { readIndex, S2_STREAM_START } from "#base/codec/s2.ts";
+import { SlowSenders } from "#base/core/memory/slow-senders.ts";
+import { realClock } from "#base/sys/clock.ts";
+import { s2Room, step } from "#base/sys/disk.ts";
+import { realRng } from "#base/sys/rng.ts";
+import { defaultEncryption } from "#domain/bucket/encryption.ts";
+import { BuiltinKms } from "#domain/kms/builtin-kms.ts";
+import { KmsError } from "#domain/kms/kms.ts";
+import { openDocument, sealDocument } from "#domain/kms/sealed-document.ts";
+import { DECOMPRESS_BYTES, DecompressSink } from "#domain/object/coding/decompress-sink.ts";
+import { DECRYPT_BYTES_MAX, DecryptSink } from "#domain/object/coding/decrypt-sink.ts";
+import { storedRange } from "#domain/object/coding/seek-points.ts";
+import { ObjectError } from "#domain/object/context/errors.ts";
+import { kmsContext, newObjectKey, openObjectKey } from "#domain/object/context/object-key.ts";
+import { newTransforms } from "#domain/object/context/transforms.ts";
+import { DigestLanes } from "#store/erasure/set/digest-lanes.ts";
 import { fuzz, samplesOf } from "./fuzz.ts";
 
 const codec = loadCodec();

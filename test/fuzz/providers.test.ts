@@ -1,8 +1,8 @@
 /** Damaged tokens, and damaged answers of an OpenID provider: each gives the true subject or a ProviderError. */
 import { expect } from "bun:test";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
-import { OpenIdProviders, ProviderError } from "../../src/iam/openid.ts";
-import { realClock } from "../../src/sys/clock.ts";
+import { realClock } from "#base/sys/clock.ts";
+import { OpenIdProviders, ProviderError } from "#domain/iam/openid.ts";
 import { fuzz, latin1, samplesOf } from "./fuzz.ts";
 
 const { publicKey, privateKey } = await generateKeyPair("ES256");

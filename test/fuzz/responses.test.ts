@@ -3,12 +3,12 @@
  * error.
  */
 import { expect } from "bun:test";
-import { KesKms } from "../../src/kms/kes-kms.ts";
-import { type Kms, KmsError } from "../../src/kms/kms.ts";
-import { VaultKms } from "../../src/kms/vault-kms.ts";
-import { isShown, olderVersions, parseIndexed } from "../../src/storage/index/index-row.ts";
-import type { HttpCall } from "../../src/sys/net/http-client.ts";
-import { realRng } from "../../src/sys/rng.ts";
+import type { HttpCall } from "#base/sys/net/http-client.ts";
+import { realRng } from "#base/sys/rng.ts";
+import { KesKms } from "#domain/kms/kes-kms.ts";
+import { type Kms, KmsError } from "#domain/kms/kms.ts";
+import { VaultKms } from "#domain/kms/vault-kms.ts";
+import { isShown, olderVersions, parseIndexed } from "#store/storage/index/index-row.ts";
 import { type Chance, fuzz, samplesOf } from "./fuzz.ts";
 
 const KEY = Buffer.alloc(32, 7).toString("base64");

@@ -5,7 +5,7 @@ import {
   ROOT_ACCOUNT_ID,
   ROOT_DISPLAY_NAME,
   rootPrincipal,
-} from "../../src/iam/principal.ts";
+} from "#domain/iam/principal.ts";
 
 export function rootOnly(user: string, secretKey: string): Identities {
   const found: FoundIdentity = { secretKey, sessionToken: null, principal: rootPrincipal(user) };

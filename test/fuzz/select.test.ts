@@ -3,11 +3,11 @@
  * pieces.
  */
 import { expect } from "bun:test";
-import { compileStatement } from "../../src/select/compile.ts";
-import { parseSelect } from "../../src/select/syntax/parser.ts";
-import { SelectError } from "../../src/select/values/errors.ts";
-import { ANY_COLUMNS } from "../../src/select/values/row.ts";
-import { csvWith, DOCUMENT, type How, JSON_OUT, runSelect } from "../unit/select/run-select.ts";
+import { compileStatement } from "#domain/select/compile.ts";
+import { parseSelect } from "#domain/select/syntax/parser.ts";
+import { SelectError } from "#domain/select/values/errors.ts";
+import { ANY_COLUMNS } from "#domain/select/values/row.ts";
+import { csvWith, DOCUMENT, type How, JSON_OUT, runSelect } from "../unit/domain/select/run-select.ts";
 import { type Chance, fuzz, samplesOf } from "./fuzz.ts";
 
 const STATEMENTS = [

@@ -1,15 +1,15 @@
 /** Documents of buckets, damaged in every way: rules or a refusal, and what is stored reads back as the same. */
 import { expect } from "bun:test";
-import { matchCors, parseCors, parseStoredCors, storedCors } from "../../src/bucket/cors.ts";
-import { DocumentError } from "../../src/bucket/document-error.ts";
-import { expiryOf } from "../../src/bucket/lifecycle.ts";
-import { storedLifecycle, storedRules } from "../../src/bucket/lifecycle-document.ts";
-import { storedNotification } from "../../src/bucket/notification.ts";
-import { parseLockConfiguration, storedLockConfiguration } from "../../src/bucket/object-lock.ts";
-import { storedReplication } from "../../src/bucket/replication.ts";
-import { parseWebsite, storedWebsite } from "../../src/bucket/website.ts";
-import { FormatError } from "../../src/core/format-error.ts";
-import { parseXmlDocument } from "../../src/core/formats/xml.ts";
+import { FormatError } from "#base/core/format-error.ts";
+import { parseXmlDocument } from "#base/core/formats/xml.ts";
+import { matchCors, parseCors, parseStoredCors, storedCors } from "#domain/bucket/cors.ts";
+import { DocumentError } from "#domain/bucket/document-error.ts";
+import { expiryOf } from "#domain/bucket/lifecycle.ts";
+import { storedLifecycle, storedRules } from "#domain/bucket/lifecycle-document.ts";
+import { storedNotification } from "#domain/bucket/notification.ts";
+import { parseLockConfiguration, storedLockConfiguration } from "#domain/bucket/object-lock.ts";
+import { storedReplication } from "#domain/bucket/replication.ts";
+import { parseWebsite, storedWebsite } from "#domain/bucket/website.ts";
 import { fuzz, samplesOf } from "./fuzz.ts";
 
 const errors = [FormatError, DocumentError];

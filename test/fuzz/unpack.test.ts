@@ -3,11 +3,11 @@
  * granted.
  */
 import { expect } from "bun:test";
-import { FormatError } from "../../src/core/format-error.ts";
-import { ByteReader } from "../../src/core/streams/byte-reader.ts";
-import type { ByteSource } from "../../src/core/streams/byte-stream.ts";
-import { BZIP2_MEMORY_BYTES, decodeBzip2 } from "../../src/object/archive/bzip2-blocks.ts";
-import { decodeLz4, LZ4_MEMORY_BYTES } from "../../src/object/archive/lz4-frames.ts";
+import { FormatError } from "#base/core/format-error.ts";
+import { ByteReader } from "#base/core/streams/byte-reader.ts";
+import type { ByteSource } from "#base/core/streams/byte-stream.ts";
+import { BZIP2_MEMORY_BYTES, decodeBzip2 } from "#domain/object/archive/bzip2-blocks.ts";
+import { decodeLz4, LZ4_MEMORY_BYTES } from "#domain/object/archive/lz4-frames.ts";
 import { COMPRESSED } from "../s3/compressed-archives.ts";
 import { type Chance, fuzz } from "./fuzz.ts";
 

@@ -1,10 +1,6 @@
 /** Damaged requests: each parser gives a value or a WireError, and no damaged request passes as signed. */
 import { expect } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { EMPTY_SHA256, hmacHex, sha256Hex, UNSIGNED_PAYLOAD } from "../../src/core/sigv4.ts";
-import { type ByteSource, sourceOf } from "../../src/core/streams/byte-stream.ts";
-import type { HttpRequest } from "../../src/http/server.ts";
-import { type AuthOptions, authenticate, type ChunkSigner } from "../../src/s3/auth/authenticate.ts";
+import { type AuthOptions, authenticate, type ChunkSigner } from "#api/s3/auth/authenticate.ts";
 import {
   canonicalPath,
   canonicalRequest,
@@ -12,9 +8,9 @@ import {
   parseIsoBasic,
   SigningKeys,
   signRequest,
-} from "../../src/s3/auth/sigv4.ts";
-import { ChunkedReader } from "../../src/s3/call/aws-chunked.ts";
-import type { Call } from "../../src/s3/call/call.ts";
+} from "#api/s3/auth/sigv4.ts";
+import { ChunkedReader } from "#api/s3/call/aws-chunked.ts";
+import type { Call } from "#api/s3/call/call.ts";
 import {
   checkTags,
   conditionsFrom,
@@ -26,12 +22,16 @@ import {
   taggingFrom,
   toWire,
   versionIdFrom,
-} from "../../src/s3/call/headers.ts";
-import { announcedTrailers, contentMd5 } from "../../src/s3/call/request-body.ts";
-import { decodeTags } from "../../src/s3/wire/header-text.ts";
-import { parseQuery } from "../../src/s3/wire/query.ts";
-import { WireError } from "../../src/s3/wire/wire-error.ts";
-import { child, childText, parseXml, type XmlElement, type XmlNode, xmlDocument } from "../../src/s3/wire/xml.ts";
+} from "#api/s3/call/headers.ts";
+import { announcedTrailers, contentMd5 } from "#api/s3/call/request-body.ts";
+import { decodeTags } from "#api/s3/wire/header-text.ts";
+import { parseQuery } from "#api/s3/wire/query.ts";
+import { WireError } from "#api/s3/wire/wire-error.ts";
+import { child, childText, parseXml, type XmlElement, type XmlNode, xmlDocument } from "#api/s3/wire/xml.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { EMPTY_SHA256, hmacHex, sha256Hex, UNSIGNED_PAYLOAD } from "#base/core/sigv4.ts";
+import { type ByteSource, sourceOf } from "#base/core/streams/byte-stream.ts";
+import type { HttpRequest } from "#base/http/server.ts";
 import { type Chance, fuzz, latin1, samplesOf } from "./fuzz.ts";
 import { rootOnly } from "./root-only.ts";
 

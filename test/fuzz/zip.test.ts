@@ -3,12 +3,12 @@
  * longer than declared.
  */
 import { expect } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import type { ByteSink } from "../../src/core/streams/byte-stream.ts";
-import { type Archive, findMember, listMembers, openMember } from "../../src/object/archive/zip-archive.ts";
-import type { ObjectContext } from "../../src/object/context/context.ts";
-import { ObjectError } from "../../src/object/context/errors.ts";
-import type { VersionInfo } from "../../src/object/context/types.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import type { ByteSink } from "#base/core/streams/byte-stream.ts";
+import { type Archive, findMember, listMembers, openMember } from "#domain/object/archive/zip-archive.ts";
+import type { ObjectContext } from "#domain/object/context/context.ts";
+import { ObjectError } from "#domain/object/context/errors.ts";
+import type { VersionInfo } from "#domain/object/context/types.ts";
 import { zipOf } from "../s3/zip-writer.ts";
 import { type Chance, fuzz } from "./fuzz.ts";
 

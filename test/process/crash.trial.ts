@@ -6,7 +6,7 @@ import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
+import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { IS_LONG } from "../long-form.ts";
 import { CRASHING_PROGRAM } from "./program.ts";
 import type { S3Client } from "./s3-client.ts";

@@ -2,8 +2,8 @@
  * The entry point for crash tests: a server that kills itself with SIGKILL before a step of its own drive I/O.
  * CRASH_BEFORE=n names the step, counted over all drives from SIGUSR2 on. The earlier steps of the same task are done.
  */
-import { NativePool } from "../../src/codec/pool.ts";
-import { Op } from "../../src/sys/disk.ts";
+import { NativePool } from "#base/codec/pool.ts";
+import { Op } from "#base/sys/disk.ts";
 
 type Run = NativePool["run"];
 /** Steps that change what is on a drive, or that make a change durable; dying before any other shows nothing new. */

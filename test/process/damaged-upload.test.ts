@@ -3,7 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { uploadParent } from "../../src/storage/drive/paths.ts";
+import { uploadParent } from "#store/storage/drive/paths.ts";
 import { ServerProcess } from "./server-process.ts";
 
 const cwd = mkdtempSync(join(tmpdir(), "sherd-damaged-upload-"));

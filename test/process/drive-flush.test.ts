@@ -4,7 +4,7 @@ import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { crc32c } from "../../src/storage/log/log-record.ts";
+import { crc32c } from "#store/storage/log/log-record.ts";
 import { PROGRAM } from "./program.ts";
 import { ServerProcess } from "./server-process.ts";
 

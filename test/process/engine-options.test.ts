@@ -3,7 +3,7 @@ import { expect, spyOn, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ENGINE_OPTIONS, withEngineOptions } from "../../src/sys/process-life.ts";
+import { ENGINE_OPTIONS, withEngineOptions } from "#base/sys/process-life.ts";
 import { FROM_SOURCES, PROGRAM } from "./program.ts";
 import { ServerProcess } from "./server-process.ts";
 

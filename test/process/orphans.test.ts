@@ -4,7 +4,7 @@ import { generateKeyPairSync } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parentFlag } from "../../src/sys/child-process.ts";
+import { parentFlag } from "#base/sys/child-process.ts";
 import { waitFor } from "../wait-for.ts";
 import { PROGRAM } from "./program.ts";
 import { isRunning, ServerProcess } from "./server-process.ts";

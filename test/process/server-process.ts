@@ -3,7 +3,7 @@
  * process, but does not remove the folders.
  */
 import { existsSync, readFileSync } from "node:fs";
-import { ENGINE_OPTIONS } from "../../src/sys/process-life.ts";
+import { ENGINE_OPTIONS } from "#base/sys/process-life.ts";
 import { PROGRAM } from "./program.ts";
 import { S3Client } from "./s3-client.ts";
 

@@ -1,4 +1,4 @@
-/** The refusals of a resize that need real file systems or several nodes. test/unit/node has the others. */
+/** The refusals of a resize that need real file systems or several nodes. test/unit/app/node has the others. */
 import { afterAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";

@@ -1,8 +1,8 @@
 /** A client of the admin API: signs as the SDK does (empty region), seals and opens payloads with its own secret. */
 import { randomBytes } from "node:crypto";
-import { loadCodec } from "../../src/codec/native.ts";
-import { PasswordEnvelope } from "../../src/iam/password-envelope.ts";
-import { realRng } from "../../src/sys/rng.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { realRng } from "#base/sys/rng.ts";
+import { PasswordEnvelope } from "#domain/iam/password-envelope.ts";
 import { type Answer, KEYS, type Options, type S3Server } from "./server.ts";
 import type { Keys } from "./signer.ts";
 

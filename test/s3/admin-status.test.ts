@@ -2,10 +2,10 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, renameSync, rmSync, statfsSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { VERSION } from "../../src/config/version.ts";
-import { LEVELS, WIRE_VERSIONS } from "../../src/core/versions.ts";
-import type { KeyReport } from "../../src/observe/status/key-report-shape.ts";
-import type { DriveDetails, StatusSummary } from "../../src/observe/status/status-summary.ts";
+import { VERSION } from "#app/config/version.ts";
+import { LEVELS, WIRE_VERSIONS } from "#base/core/versions.ts";
+import type { KeyReport } from "#base/observe/status/key-report-shape.ts";
+import type { DriveDetails, StatusSummary } from "#base/observe/status/status-summary.ts";
 import { PROGRAM } from "../process/program.ts";
 import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";

@@ -1,6 +1,6 @@
 /** Batch jobs through the admin API that `mc batch` uses. The server is its own remote side. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { TEMPLATES } from "../../src/batch/templates.ts";
+import { TEMPLATES } from "#features/batch/templates.ts";
 import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
 import { enableVersioning, KEYS, type S3Server, startServer, texts } from "./server.ts";

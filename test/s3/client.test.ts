@@ -13,11 +13,11 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { COMMAND_TABLE } from "../../src/client/command-table.ts";
-import { runMc } from "../../src/client/run.ts";
-import { realClock } from "../../src/sys/clock.ts";
-import { realRng } from "../../src/sys/rng.ts";
-import { Interrupted, type Shell } from "../../src/sys/shell.ts";
+import { COMMAND_TABLE } from "#app/client/command-table.ts";
+import { runMc } from "#app/client/run.ts";
+import { realClock } from "#base/sys/clock.ts";
+import { realRng } from "#base/sys/rng.ts";
+import { Interrupted, type Shell } from "#base/sys/shell.ts";
 import { PROGRAM } from "../process/program.ts";
 import { startLdapServer } from "./ldap-server.ts";
 import { KEYS, type S3Server, startServer } from "./server.ts";

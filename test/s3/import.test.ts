@@ -4,15 +4,15 @@
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
+import { BucketSync } from "#app/migration/bucket-sync.ts";
+import { ImportTally } from "#app/migration/report.ts";
+import { RemoteClient } from "#base/remote/client.ts";
+import { connect, type Place } from "#base/remote/copy/server.ts";
+import { uploadSlots } from "#base/remote/copy/version-copy.ts";
+import { realClock } from "#base/sys/clock.ts";
+import { fetchTransport } from "#base/sys/net/transport.ts";
+import { TrustStore } from "#base/sys/net/trust-store.ts";
 import { makeVersionedBucket, replicateBucket } from "../../scripts/replicate-bucket.ts";
-import { BucketSync } from "../../src/migration/bucket-sync.ts";
-import { ImportTally } from "../../src/migration/report.ts";
-import { RemoteClient } from "../../src/remote/client.ts";
-import { connect, type Place } from "../../src/remote/copy/server.ts";
-import { uploadSlots } from "../../src/remote/copy/version-copy.ts";
-import { realClock } from "../../src/sys/clock.ts";
-import { fetchTransport } from "../../src/sys/net/transport.ts";
-import { TrustStore } from "../../src/sys/net/trust-store.ts";
 import { findMinio, type Server, startMinio, startSherd } from "../differential/servers.ts";
 import { PROGRAM } from "../process/program.ts";
 import { waitFor } from "../wait-for.ts";

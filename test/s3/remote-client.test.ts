@@ -1,13 +1,13 @@
-/** The client of `src/remote` against a real server, and against servers that misbehave. */
+/** The client of `src/base/remote` against a real server, and against servers that misbehave. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createServer, type Socket } from "node:net";
 import { inspect } from "node:util";
-import type { ByteSink } from "../../src/core/streams/byte-stream.ts";
-import { headerValue, RemoteClient } from "../../src/remote/client.ts";
-import { RemoteError } from "../../src/remote/errors.ts";
-import { realClock } from "../../src/sys/clock.ts";
-import { fetchTransport } from "../../src/sys/net/transport.ts";
-import { TrustStore } from "../../src/sys/net/trust-store.ts";
+import type { ByteSink } from "#base/core/streams/byte-stream.ts";
+import { headerValue, RemoteClient } from "#base/remote/client.ts";
+import { RemoteError } from "#base/remote/errors.ts";
+import { realClock } from "#base/sys/clock.ts";
+import { fetchTransport } from "#base/sys/net/transport.ts";
+import { TrustStore } from "#base/sys/net/trust-store.ts";
 import { KEYS, type S3Server, startServer } from "./server.ts";
 
 const bucket = "remote";

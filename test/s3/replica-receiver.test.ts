@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { displacedId } from "../../src/object/context/null-versions.ts";
+import { displacedId } from "#domain/object/context/null-versions.ts";
 import RECORDED from "../fixtures/replication/from-minio.json";
 import { ServerProcess } from "../process/server-process.ts";
 import { AdminClient } from "./admin-client.ts";

@@ -1,7 +1,7 @@
 /** Replication between two buckets of a real server, and what is reported to operators. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { unzipped } from "#api/admin/zip-archive.ts";
 import { makeVersionedBucket, replicateBucket } from "../../scripts/replicate-bucket.ts";
-import { unzipped } from "../../src/admin/zip-archive.ts";
 import { PROGRAM } from "../process/program.ts";
 import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";

@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ENGINE_OPTIONS } from "../../src/sys/process-life.ts";
+import { ENGINE_OPTIONS } from "#base/sys/process-life.ts";
 import { FROM_SOURCES, PROGRAM } from "../process/program.ts";
 import { exchange, type RawAnswer } from "./raw-http.ts";
 import { amzDate, type ChunkedForm, chunkedBody, type Keys, sha256, sign } from "./signer.ts";

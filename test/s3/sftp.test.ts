@@ -4,7 +4,7 @@ import { generateKeyPairSync, sign } from "node:crypto";
 import { mkdtempSync, readdirSync, readFileSync, readlinkSync, realpathSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Authorities } from "../../src/sftp/certificates.ts";
+import { Authorities } from "#api/sftp/certificates.ts";
 import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
 import { type LdapServer, startLdapServer } from "./ldap-server.ts";

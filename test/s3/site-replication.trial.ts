@@ -1,7 +1,7 @@
 /** Site replication between three servers with different root credentials, through the admin API that mc uses. */
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { PEER_CALLS } from "../../src/sites/peer-protocol.ts";
+import { PEER_CALLS } from "#features/sites/peer-protocol.ts";
 import { IS_LONG } from "../long-form.ts";
 import { PROGRAM } from "../process/program.ts";
 import { waitFor } from "../wait-for.ts";

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { fixturePath } from "../fixtures.ts";
 import { IS_LONG } from "../long-form.ts";
 import { PROGRAM } from "../process/program.ts";
-import { parquetFixture, parquetRequest } from "../unit/select/run-parquet.ts";
+import { parquetFixture, parquetRequest } from "../unit/domain/select/run-parquet.ts";
 import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
 import {

@@ -2,7 +2,7 @@
  * Makes up a script while it is played. Each run allows only a few kinds of request and of fault (swarm testing), so
  * that these meet each other often. Some runs vary a known script, because a fault is seldom the only one of its kind.
  */
-import type { Rng } from "../../src/sys/rng.ts";
+import type { Rng } from "#base/sys/rng.ts";
 import { seededRng } from "../sim/seeded.ts";
 import type { CallKind } from "./memory-drive.ts";
 import { Play } from "./play.ts";

@@ -2,13 +2,13 @@
  * Ghosts are readers that see some of the drives, all at one instant, and leave no trace. They let a bad state fail at
  * once, whether or not a client happens to look.
  */
-import { QuorumError } from "../../src/core/quorum-error.ts";
-import { markedVersion } from "../../src/erasure/protocol/pool-mark.ts";
-import { type KeyReading, reconcileKey } from "../../src/erasure/protocol/reconcile-key.ts";
-import { combine, type LocatedKey } from "../../src/erasure/read/locate.ts";
-import { pickVersion } from "../../src/erasure/read/pick-version.ts";
-import type { ErasureSet } from "../../src/erasure/set/erasure-set.ts";
-import type { KeyState } from "../../src/storage/drive/drive.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { markedVersion } from "#store/erasure/protocol/pool-mark.ts";
+import { type KeyReading, reconcileKey } from "#store/erasure/protocol/reconcile-key.ts";
+import { combine, type LocatedKey } from "#store/erasure/read/locate.ts";
+import { pickVersion } from "#store/erasure/read/pick-version.ts";
+import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
+import type { KeyState } from "#store/storage/drive/drive.ts";
 import { KEY } from "./memory-drive.ts";
 import { type Copy, decode, describeState, versionIdOf } from "./views.ts";
 import type { World } from "./world.ts";

@@ -1,6 +1,6 @@
 /** What writers and readers take for granted. A lemma breaks several turns before a client can notice. */
-import { majorityOf } from "../../src/erasure/set/quorum.ts";
-import type { KeyState, Stamp } from "../../src/storage/drive/drive.ts";
+import { majorityOf } from "#store/erasure/set/quorum.ts";
+import type { KeyState, Stamp } from "#store/storage/drive/drive.ts";
 import type { Sighting } from "./ghosts.ts";
 import { decode } from "./views.ts";
 import type { World } from "./world.ts";

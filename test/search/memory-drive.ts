@@ -1,6 +1,6 @@
 /** A drive with one key: the real KeyWrites, Overlay and KeyMemory, over a log and a tree that are only variables. */
-import { good } from "../../src/core/fan-out.ts";
-import { KeyWrites, type KeyWritesParts } from "../../src/storage/commit/key-writes.ts";
+import { good } from "#base/core/fan-out.ts";
+import { KeyWrites, type KeyWritesParts } from "#store/storage/commit/key-writes.ts";
 import {
   type DriveOutcome,
   type FenceResponse,
@@ -8,9 +8,9 @@ import {
   nameOf,
   type SingleVersion,
   type Stamp,
-} from "../../src/storage/drive/drive.ts";
-import { KeyMemory, later } from "../../src/storage/drive/key-memory.ts";
-import { type Doubt, type Image, Overlay } from "../../src/storage/log/overlay.ts";
+} from "#store/storage/drive/drive.ts";
+import { KeyMemory, later } from "#store/storage/drive/key-memory.ts";
+import { type Doubt, type Image, Overlay } from "#store/storage/log/overlay.ts";
 
 export const KEY = { bucket: "bucket", path: "key" };
 const NAME = nameOf(KEY);

@@ -3,17 +3,17 @@
  * has no cluster locks, no heal queue and no replay of hints.
  */
 import { drainMicrotasks } from "bun:jsc";
-import { loadCodec } from "../../src/codec/native.ts";
-import { good } from "../../src/core/fan-out.ts";
-import { Pools } from "../../src/erasure/pools/pools.ts";
-import { HintStore } from "../../src/erasure/repair/hint-store.ts";
-import { BackgroundWork } from "../../src/erasure/set/background-work.ts";
-import { ErasureSet, type SetLinks, type SetResources } from "../../src/erasure/set/erasure-set.ts";
-import { Stamps } from "../../src/erasure/set/stamps.ts";
-import type { LogFields } from "../../src/observe/log.ts";
-import type { Drive, DriveOutcome } from "../../src/storage/drive/drive.ts";
-import type { Clock } from "../../src/sys/clock.ts";
-import type { Rng } from "../../src/sys/rng.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { good } from "#base/core/fan-out.ts";
+import type { LogFields } from "#base/observe/log.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import type { Rng } from "#base/sys/rng.ts";
+import { Pools } from "#store/erasure/pools/pools.ts";
+import { HintStore } from "#store/erasure/repair/hint-store.ts";
+import { BackgroundWork } from "#store/erasure/set/background-work.ts";
+import { ErasureSet, type SetLinks, type SetResources } from "#store/erasure/set/erasure-set.ts";
+import { Stamps } from "#store/erasure/set/stamps.ts";
+import type { Drive, DriveOutcome } from "#store/storage/drive/drive.ts";
 import { CALLS, type CallKind } from "./memory-drive.ts";
 import type { World } from "./world.ts";
 

@@ -1,8 +1,8 @@
 /** Plays the turns of a script on the code that ships, and judges what clients and ghosts have seen. */
 import { drainMicrotasks } from "bun:jsc";
-import { bad } from "../../src/core/fan-out.ts";
-import { QuorumError } from "../../src/core/quorum-error.ts";
-import { DriveError, type DriveOutcome, type KeyState } from "../../src/storage/drive/drive.ts";
+import { bad } from "#base/core/fan-out.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { DriveError, type DriveOutcome, type KeyState } from "#store/storage/drive/drive.ts";
 import { canBe, type KeyOperation, NOTHING } from "../sim/cluster/key-history.ts";
 import { Ghosts, locateOnAll, type Sighting } from "./ghosts.ts";
 import { Lemmas } from "./lemmas.ts";

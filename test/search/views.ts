@@ -1,9 +1,9 @@
 /** What a drive holds, in the terms of a script: short ids, numbers for contents, and a text for traces. */
-import { type KeyState, PRECOMMITTED, type Stamp, UNKNOWN_BASIS } from "../../src/storage/drive/drive.ts";
-import { later } from "../../src/storage/drive/key-memory.ts";
-import { changedAt } from "../../src/storage/xl-meta/version-stamp.ts";
-import { versionsIn } from "../../src/storage/xl-meta/xl-meta.ts";
-import { decodedVersion, type XlVersion } from "../../src/storage/xl-meta/xl-meta-container.ts";
+import { type KeyState, PRECOMMITTED, type Stamp, UNKNOWN_BASIS } from "#store/storage/drive/drive.ts";
+import { later } from "#store/storage/drive/key-memory.ts";
+import { changedAt } from "#store/storage/xl-meta/version-stamp.ts";
+import { versionsIn } from "#store/storage/xl-meta/xl-meta.ts";
+import { decodedVersion, type XlVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import { NOTHING, type Seen } from "../sim/cluster/key-history.ts";
 
 /** One drive's copy of a version. */

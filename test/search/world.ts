@@ -1,9 +1,9 @@
 /** What the nodes of a run share: the drives, the time, and the first problem that was found. */
-import { EVIDENCE_MS } from "../../src/erasure/protocol/write-outcome.ts";
-import { majorityOf, versionQuorum } from "../../src/erasure/set/quorum.ts";
-import type { Stamp } from "../../src/storage/drive/drive.ts";
-import { versionsIn } from "../../src/storage/xl-meta/xl-meta.ts";
-import type { XlHeader } from "../../src/storage/xl-meta/xl-meta-header.ts";
+import { EVIDENCE_MS } from "#store/erasure/protocol/write-outcome.ts";
+import { majorityOf, versionQuorum } from "#store/erasure/set/quorum.ts";
+import type { Stamp } from "#store/storage/drive/drive.ts";
+import { versionsIn } from "#store/storage/xl-meta/xl-meta.ts";
+import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
 import { MemoryDrive } from "./memory-drive.ts";
 import { type Shape, sizeOf, type Upset } from "./script.ts";
 import { type Copy, decode } from "./views.ts";

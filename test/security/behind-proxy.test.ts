@@ -2,10 +2,10 @@
 import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import { loadCodec } from "../../src/codec/native.ts";
-import { type IpRange, parseIpRange } from "../../src/core/formats/ip-range.ts";
-import { PROXY_HEADERS, type ProxyHeader } from "../../src/http/forwarded.ts";
-import { type RunningServer, startHttpServer } from "../../src/http/server.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { type IpRange, parseIpRange } from "#base/core/formats/ip-range.ts";
+import { PROXY_HEADERS, type ProxyHeader } from "#base/http/forwarded.ts";
+import { type RunningServer, startHttpServer } from "#base/http/server.ts";
 
 const CONNECTIONS_MAX = 20;
 

@@ -97,7 +97,7 @@ plugin({
   },
 });
 
-const { ConnectionResponder } = await import("../../src/http/response.ts");
+const { ConnectionResponder } = await import("#base/http/response.ts");
 const { start } = ConnectionResponder.prototype;
 ConnectionResponder.prototype.start = function (status, headers, length) {
   const withSteps = [...headers];

@@ -6,8 +6,8 @@
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
-import { ADMIN_OPERATIONS, KMS_OPERATIONS } from "../../src/admin/operations.ts";
-import { OPERATIONS } from "../../src/s3/operations.ts";
+import { ADMIN_OPERATIONS, KMS_OPERATIONS } from "#api/admin/operations.ts";
+import { OPERATIONS } from "#api/s3/operations.ts";
 import { IS_LONG } from "../long-form.ts";
 import { AdminClient } from "../s3/admin-client.ts";
 import { type Answer, KEYS, ONE_PROCESS, type Options, type S3Server, startServer } from "../s3/server.ts";

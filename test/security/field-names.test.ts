@@ -3,7 +3,7 @@
  * that changes identities is spelt in other cases in turn. The identities must end up as with the usual spelling.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { policyOf } from "../../src/iam/policy/grant-policy.ts";
+import { policyOf } from "#domain/iam/policy/grant-policy.ts";
 import { AdminClient } from "../s3/admin-client.ts";
 import { type S3Server, startServer } from "../s3/server.ts";
 import { zipOf } from "../s3/zip-writer.ts";

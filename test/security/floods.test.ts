@@ -5,8 +5,8 @@
 import { afterEach, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import { PortListener } from "../../src/http/listener.ts";
-import { bareServer, codec, nextTurn, talk } from "../unit/http/bare-server.ts";
+import { PortListener } from "#base/http/listener.ts";
+import { bareServer, codec, nextTurn, talk } from "../unit/base/http/bare-server.ts";
 import { Tally } from "./tally.ts";
 
 const GET = "GET /flood HTTP/1.1\r\nHost: a\r\n\r\n";

@@ -5,9 +5,9 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { createHmac } from "node:crypto";
-import { ADMIN_OPERATIONS, KMS_OPERATIONS } from "../../src/admin/operations.ts";
-import { unzipped } from "../../src/admin/zip-archive.ts";
-import { OPERATIONS } from "../../src/s3/operations.ts";
+import { ADMIN_OPERATIONS, KMS_OPERATIONS } from "#api/admin/operations.ts";
+import { unzipped } from "#api/admin/zip-archive.ts";
+import { OPERATIONS } from "#api/s3/operations.ts";
 import { AdminClient, sealedWith } from "../s3/admin-client.ts";
 import {
   beginUpload,

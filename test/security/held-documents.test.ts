@@ -6,9 +6,9 @@ import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
-import { readText } from "../../src/core/streams/read-whole.ts";
+import { readText } from "#base/core/streams/read-whole.ts";
 import { ONE_PROCESS, requestOf, type S3Server, startServer } from "../s3/server.ts";
-import { bareServer, nextTurn } from "../unit/http/bare-server.ts";
+import { bareServer, nextTurn } from "../unit/base/http/bare-server.ts";
 import { Tally } from "./tally.ts";
 
 const FORM = { "content-type": "multipart/form-data; boundary=b" };

@@ -1,15 +1,15 @@
 /** `sherd import` from a server that lies: what it can make the importer write, hold in memory and print. */
 import { expect, test } from "bun:test";
 import { zipSync } from "fflate";
-import { sourceOf } from "../../src/core/streams/byte-stream.ts";
-import { copyIdentities } from "../../src/migration/identities.ts";
-import { ImportTally } from "../../src/migration/report.ts";
-import { RemoteClient } from "../../src/remote/client.ts";
-import { listKey, listKeys } from "../../src/remote/copy/listing.ts";
-import { listBuckets, type Place } from "../../src/remote/copy/server.ts";
-import { partsOf } from "../../src/remote/copy/version-details.ts";
-import { realClock } from "../../src/sys/clock.ts";
-import type { Transport } from "../../src/sys/net/transport.ts";
+import { copyIdentities } from "#app/migration/identities.ts";
+import { ImportTally } from "#app/migration/report.ts";
+import { sourceOf } from "#base/core/streams/byte-stream.ts";
+import { RemoteClient } from "#base/remote/client.ts";
+import { listKey, listKeys } from "#base/remote/copy/listing.ts";
+import { listBuckets, type Place } from "#base/remote/copy/server.ts";
+import { partsOf } from "#base/remote/copy/version-details.ts";
+import { realClock } from "#base/sys/clock.ts";
+import type { Transport } from "#base/sys/net/transport.ts";
 
 /** A source that gives `respond(n)` to its n-th request. It gives up where the importer would go on for ever. */
 function sourceWith(respond: (count: number) => string | Uint8Array, prefix = ""): Place {

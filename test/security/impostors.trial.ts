@@ -8,11 +8,11 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { dialNode } from "../../src/cluster/node-connections.ts";
-import { clusterKey } from "../../src/cluster/proof.ts";
-import { RemoteNode } from "../../src/cluster/remote-node.ts";
+import { dialNode } from "#store/cluster/node-connections.ts";
+import { clusterKey } from "#store/cluster/proof.ts";
+import { RemoteNode } from "#store/cluster/remote-node.ts";
 import { NodeProcesses } from "../process/node-processes.ts";
-import { peerOptions } from "../unit/cluster/peer-options.ts";
+import { peerOptions } from "../unit/store/cluster/peer-options.ts";
 import { waitFor } from "../wait-for.ts";
 import { Relay } from "./relay.ts";
 

@@ -5,7 +5,7 @@
  */
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { OPERATIONS } from "../../src/s3/operations.ts";
+import { OPERATIONS } from "#api/s3/operations.ts";
 import { IS_LONG } from "../long-form.ts";
 import { AdminClient } from "../s3/admin-client.ts";
 import {

@@ -1,7 +1,7 @@
 /** Signing in with a directory account, by spellings of a name and by accounts that the directory refuses. */
 import { afterAll, expect, test } from "bun:test";
-import { ldapDirectory } from "../../src/sys/net/ldap-directory.ts";
-import type { TrustStore } from "../../src/sys/net/trust-store.ts";
+import { ldapDirectory } from "#base/sys/net/ldap-directory.ts";
+import type { TrustStore } from "#base/sys/net/trust-store.ts";
 import { startLdapServer } from "../s3/ldap-server.ts";
 
 const INTERNS = "cn=interns,ou=groups";

@@ -3,7 +3,7 @@
  * server keeps running.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { OPERATIONS } from "../../src/s3/operations.ts";
+import { OPERATIONS } from "#api/s3/operations.ts";
 import { Chance } from "../fuzz/fuzz.ts";
 import { IS_LONG } from "../long-form.ts";
 import { type S3Server, startServer } from "../s3/server.ts";

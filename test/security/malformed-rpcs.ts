@@ -3,18 +3,18 @@
  * call is covered automatically: each value that a sample writes is replaced in turn by each invalid value of its type.
  */
 
-import { NODE_CALL } from "../../src/cluster/node-calls.ts";
-import { PLAIN_CALLS, type PlainCallName } from "../../src/cluster/wire/call-shapes.ts";
-import { DATA_CALL, framesRequest, stagedFile } from "../../src/cluster/wire/data-calls.ts";
-import { objectPath } from "../../src/cluster/wire/name-shapes.ts";
-import { count, list, nanoseconds, type Shape } from "../../src/cluster/wire/shape.ts";
-import { FormatError } from "../../src/core/format-error.ts";
-import { MsgpackReader, MsgpackWriter } from "../../src/core/formats/msgpack.ts";
-import type { PutChange } from "../../src/storage/drive/drive.ts";
-import { InlineSection, writeContainer } from "../../src/storage/xl-meta/xl-meta-container.ts";
-import { headerOf } from "../../src/storage/xl-meta/xl-meta-header.ts";
-import { parseXlJson } from "../../src/storage/xl-meta/xl-meta-legacy.ts";
-import { decodeVersion, encodeVersion } from "../../src/storage/xl-meta/xl-meta-version.ts";
+import { FormatError } from "#base/core/format-error.ts";
+import { MsgpackReader, MsgpackWriter } from "#base/core/formats/msgpack.ts";
+import { NODE_CALL } from "#store/cluster/node-calls.ts";
+import { PLAIN_CALLS, type PlainCallName } from "#store/cluster/wire/call-shapes.ts";
+import { DATA_CALL, framesRequest, stagedFile } from "#store/cluster/wire/data-calls.ts";
+import { objectPath } from "#store/cluster/wire/name-shapes.ts";
+import { count, list, nanoseconds, type Shape } from "#store/cluster/wire/shape.ts";
+import type { PutChange } from "#store/storage/drive/drive.ts";
+import { InlineSection, writeContainer } from "#store/storage/xl-meta/xl-meta-container.ts";
+import { headerOf } from "#store/storage/xl-meta/xl-meta-header.ts";
+import { parseXlJson } from "#store/storage/xl-meta/xl-meta-legacy.ts";
+import { decodeVersion, encodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
 import { put } from "../contract/changes.ts";
 
 export const D1 = "d1111111-1111-4111-8111-111111111111";

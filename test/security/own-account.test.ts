@@ -1,7 +1,7 @@
 /** That it is the caller's own account skips neither the policy of its key nor a Deny. A link ends with its maker. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { ADMIN_OPERATIONS } from "../../src/admin/operations.ts";
-import { policyOf } from "../../src/iam/policy/grant-policy.ts";
+import { ADMIN_OPERATIONS } from "#api/admin/operations.ts";
+import { policyOf } from "#domain/iam/policy/grant-policy.ts";
 import { AdminClient } from "../s3/admin-client.ts";
 import { type S3Server, startServer, texts } from "../s3/server.ts";
 

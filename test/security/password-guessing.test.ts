@@ -2,7 +2,7 @@
  * Password guessing: attempts are limited by name and by address, and nobody is locked out by the attempts of others.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { LoginLimiter } from "../../src/iam/login-limiter.ts";
+import { LoginLimiter } from "#domain/iam/login-limiter.ts";
 import { type LdapServer, startLdapServer } from "../s3/ldap-server.ts";
 import { type Answer, ONE_PROCESS, type S3Server, startServer } from "../s3/server.ts";
 

@@ -1,5 +1,5 @@
 /** Preloaded into a server: whenever a verdict has read a version, the test at VERDICT_HOOK has its turn. */
-import { AccessFacts } from "../../src/s3/auth/access-facts.ts";
+import { AccessFacts } from "#api/s3/auth/access-facts.ts";
 
 const { version } = AccessFacts.prototype;
 AccessFacts.prototype.version = async function (at) {

@@ -1,8 +1,8 @@
 /** Policies do what they say: each operation requires its own action, and what can match nothing is refused. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { ADMIN_OPERATIONS } from "../../src/admin/operations.ts";
-import { CANNED_POLICIES } from "../../src/iam/canned-policies.ts";
-import { policyDocument } from "../../src/iam/policies.ts";
+import { ADMIN_OPERATIONS } from "#api/admin/operations.ts";
+import { CANNED_POLICIES } from "#domain/iam/canned-policies.ts";
+import { policyDocument } from "#domain/iam/policies.ts";
 import { AdminClient, type AdminOptions } from "../s3/admin-client.ts";
 import { enableVersioning, type S3Server, startServer } from "../s3/server.ts";
 import { zipOf } from "../s3/zip-writer.ts";

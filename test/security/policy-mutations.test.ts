@@ -3,8 +3,8 @@
  * wrapped in turn, and the result is sent by every way in. It must be refused, or give no more than the policy did.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { policyOf } from "../../src/iam/policy/grant-policy.ts";
-import { compiledOrDenied, inlineDocument, isEmptyPolicy } from "../../src/iam/principals.ts";
+import { policyOf } from "#domain/iam/policy/grant-policy.ts";
+import { compiledOrDenied, inlineDocument, isEmptyPolicy } from "#domain/iam/principals.ts";
 import { AdminClient } from "../s3/admin-client.ts";
 import { enableVersioning, KEYS, type S3Server, startServer, texts } from "../s3/server.ts";
 import { zipOf } from "../s3/zip-writer.ts";

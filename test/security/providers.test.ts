@@ -1,11 +1,11 @@
 /** Attacks by a client or an identity provider on the requests that the server sends to other services. */
 import { expect, test } from "bun:test";
-import { hmacHex } from "../../src/core/sigv4.ts";
-import { fetchJson } from "../../src/sys/net/fetch-json.ts";
-import { plainHttpCall } from "../../src/sys/net/http-client.ts";
-import { filterOf } from "../../src/sys/net/ldap-directory.ts";
-import { TrustStore } from "../../src/sys/net/trust-store.ts";
-import { bareServer } from "../unit/http/bare-server.ts";
+import { hmacHex } from "#base/core/sigv4.ts";
+import { fetchJson } from "#base/sys/net/fetch-json.ts";
+import { plainHttpCall } from "#base/sys/net/http-client.ts";
+import { filterOf } from "#base/sys/net/ldap-directory.ts";
+import { TrustStore } from "#base/sys/net/trust-store.ts";
+import { bareServer } from "../unit/base/http/bare-server.ts";
 
 test.each([
   ["a$'$`$&$$", "a$'$`$&$$"],

@@ -5,7 +5,7 @@
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createServer } from "node:net";
-import { zipped } from "../../src/admin/zip-archive.ts";
+import { zipped } from "#api/admin/zip-archive.ts";
 import { AdminClient } from "../s3/admin-client.ts";
 import { enableVersioning, KEYS, type S3Server, startServer } from "../s3/server.ts";
 import { tarOf } from "../s3/tar-writer.ts";

@@ -3,12 +3,12 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { dialNode } from "../../src/cluster/node-connections.ts";
-import { clusterKey } from "../../src/cluster/proof.ts";
-import { RemoteNode } from "../../src/cluster/remote-node.ts";
+import { dialNode } from "#store/cluster/node-connections.ts";
+import { clusterKey } from "#store/cluster/proof.ts";
+import { RemoteNode } from "#store/cluster/remote-node.ts";
 import { NodeProcesses } from "../process/node-processes.ts";
 import { SECRET, USER } from "../process/server-process.ts";
-import { peerOptions } from "../unit/cluster/peer-options.ts";
+import { peerOptions } from "../unit/store/cluster/peer-options.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-intruder-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));

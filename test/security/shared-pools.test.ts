@@ -11,50 +11,54 @@ const POOL = /(?:\b(\w+)(?: =|:) )?\bnew (?:Semaphore|BlockPool|\w+Shares|TurnBu
 
 /** The beginning of a row → its pools. */
 const ROWS: Readonly<Record<string, readonly string[]>> = {
-  "connections to the S3 port": ["http/server.ts shares", "http/tls-acceptor.ts shares"],
-  "time of the thread": ["http/server.ts budget", "http/server.ts sending"],
+  "connections to the S3 port": ["base/http/server.ts shares", "base/http/tls-acceptor.ts shares"],
+  "time of the thread": ["base/http/server.ts budget", "base/http/server.ts sending"],
   "buffers of reads": [
-    "node/store/assemble-store.ts blocks",
-    "node/store/assemble-store.ts readBlocks",
-    "object/context/transforms.ts readBlocks",
-    "object/context/transforms.ts writeBlocks",
-    "core/memory/slow-senders.ts gathering",
+    "app/node/store/assemble-store.ts blocks",
+    "app/node/store/assemble-store.ts readBlocks",
+    "domain/object/context/transforms.ts readBlocks",
+    "domain/object/context/transforms.ts writeBlocks",
+    "base/core/memory/slow-senders.ts gathering",
   ],
-  decoders: ["object/context/transforms.ts unpackBlocks"],
-  "footers and pages": ["object/context/transforms.ts parquetMemory"],
-  "held bodies": ["http/server.ts signed", "http/server.ts unsigned", "http/server.ts unread"],
-  "reads from tiers": ["object/context/transforms.ts tierReadBlocks"],
-  "lookups of read-through": ["replication/read-through.ts lookups"],
-  "zip downloads": ["object/context/transforms.ts zipMemory"],
-  "batch jobs": ["batch/batch-jobs.ts creating"],
-  "SFTP connections before": ["sftp/ssh/admission.ts byNetwork", "sftp/ssh/admission.ts handshakes"],
-  "SFTP connections |": ["sftp/ssh/admission.ts byUser"],
-  "SFTP uploads": ["sftp/child.ts shares"],
-  "downloads of restores": ["object/context/transforms.ts tierWorkBlocks"],
+  decoders: ["domain/object/context/transforms.ts unpackBlocks"],
+  "footers and pages": ["domain/object/context/transforms.ts parquetMemory"],
+  "held bodies": ["base/http/server.ts signed", "base/http/server.ts unsigned", "base/http/server.ts unread"],
+  "reads from tiers": ["domain/object/context/transforms.ts tierReadBlocks"],
+  "lookups of read-through": ["features/replication/read-through.ts lookups"],
+  "zip downloads": ["domain/object/context/transforms.ts zipMemory"],
+  "batch jobs": ["features/batch/batch-jobs.ts creating"],
+  "SFTP connections before": ["api/sftp/ssh/admission.ts byNetwork", "api/sftp/ssh/admission.ts handshakes"],
+  "SFTP connections |": ["api/sftp/ssh/admission.ts byUser"],
+  "SFTP uploads": ["api/sftp/child.ts shares"],
+  "downloads of restores": ["domain/object/context/transforms.ts tierWorkBlocks"],
   "replication to one server": ["keys", "versionsOfKeys", "largeBodies", "largeBodies", "queues"].map(
     (name) => `replication/replication-link.ts ${name}`,
   ),
-  "key derivations": ["iam/password-envelope.ts slots"],
+  "key derivations": ["domain/iam/password-envelope.ts slots"],
 };
 
 /** Parts of the pools above. */
-const PARTS = ["core/semaphore.ts waiting", "core/memory/block-pool.ts budget", "http/turn-budget.ts waiting"];
+const PARTS = [
+  "base/core/semaphore.ts waiting",
+  "base/core/memory/block-pool.ts budget",
+  "base/http/turn-budget.ts waiting",
+];
 
 /** Background work takes these, or a step that waits only for drives, nodes or a server that the operator has named. */
 const OF_THE_SERVER = [
-  "cluster/remote-drive.ts linkSlots",
-  "cluster/remote-drive.ts window",
-  "codec/pool.ts keptFiles",
-  "move/move-jobs.ts streams",
-  "move/move-pacer.ts queue",
-  "move/mover.ts files",
-  "move/mover.ts roomTurn",
-  "remote/copy/version-copy.ts unnamed",
-  "replication/replicator.ts cleanupSlots",
-  "storage/files/drive-files.ts listings",
-  "storage/files/native-link.ts dialled",
-  "storage/files/native-link.ts served",
-  "sys/net/http-client.ts slots",
+  "store/cluster/remote-drive.ts linkSlots",
+  "store/cluster/remote-drive.ts window",
+  "base/codec/pool.ts keptFiles",
+  "store/move/move-jobs.ts streams",
+  "store/move/move-pacer.ts queue",
+  "store/move/mover.ts files",
+  "store/move/mover.ts roomTurn",
+  "base/remote/copy/version-copy.ts unnamed",
+  "features/replication/replicator.ts cleanupSlots",
+  "store/storage/files/drive-files.ts listings",
+  "store/storage/files/native-link.ts dialled",
+  "store/storage/files/native-link.ts served",
+  "base/sys/net/http-client.ts slots",
 ];
 
 const textOf = (path: string): string => readFileSync(join(ROOT, path), "utf8");

@@ -1,8 +1,8 @@
 /** Short links as a way in: what they reach, what they send to a browser, when they end, and what is recorded. */
 import { beforeAll, expect, test } from "bun:test";
-import { newBucketMetadata, withGeneration } from "../../src/bucket/metadata-format.ts";
-import { accessKeyOfLink, type ShortLink } from "../../src/iam/shared-link.ts";
-import { isSharedBucket } from "../../src/links/handler.ts";
+import { isSharedBucket } from "#api/links/handler.ts";
+import { newBucketMetadata, withGeneration } from "#domain/bucket/metadata-format.ts";
+import { accessKeyOfLink, type ShortLink } from "#domain/iam/shared-link.ts";
 import { IS_LONG } from "../long-form.ts";
 import { AdminClient } from "../s3/admin-client.ts";
 import type { Collector } from "../s3/collector.ts";

@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect } from "node:net";
-import { zipped } from "../../src/admin/zip-archive.ts";
+import { zipped } from "#api/admin/zip-archive.ts";
 import { IS_LONG } from "../long-form.ts";
 import { AdminClient, type AdminOptions } from "../s3/admin-client.ts";
 import { AdminStream } from "../s3/admin-stream.ts";

@@ -6,11 +6,11 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { rmSync } from "node:fs";
 import { connect } from "node:net";
-import type { HttpHandler } from "../../src/http/server.ts";
-import { OPERATIONS } from "../../src/s3/operations.ts";
+import { OPERATIONS } from "#api/s3/operations.ts";
+import type { HttpHandler } from "#base/http/server.ts";
 import { shardFiles } from "../s3/drive-files.ts";
 import { type S3Server, startServer } from "../s3/server.ts";
-import { bareServer, talk } from "../unit/http/bare-server.ts";
+import { bareServer, talk } from "../unit/base/http/bare-server.ts";
 
 const GET = "GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
 const utf8 = (text: string): string => Buffer.from(text).toString("latin1");

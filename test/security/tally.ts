@@ -1,5 +1,5 @@
 /** Tally counts events in total, and the maximum in one turn of the event loop. */
-import { nextTurn } from "../unit/http/bare-server.ts";
+import { nextTurn } from "../unit/base/http/bare-server.ts";
 
 export class Tally {
   all = 0;

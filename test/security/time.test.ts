@@ -3,9 +3,9 @@
  * and steps are counted; nothing is timed.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { readXml } from "../../src/core/formats/xml-reader.ts";
-import { sourceOf } from "../../src/core/streams/byte-stream.ts";
-import { TarReader } from "../../src/s3/wire/tar.ts";
+import { TarReader } from "#api/s3/wire/tar.ts";
+import { readXml } from "#base/core/formats/xml-reader.ts";
+import { sourceOf } from "#base/core/streams/byte-stream.ts";
 import { type S3Server, startServer } from "../s3/server.ts";
 import { tarOf } from "../s3/tar-writer.ts";
 import { stepsOf } from "./counted-text.ts";

@@ -6,9 +6,9 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect as connectTls, type TLSSocket } from "node:tls";
-import type { SocketCalls } from "../../src/http/socket.ts";
-import { CertificateFolder } from "../../src/http/tls.ts";
-import { bareServer, codec, nextTurn } from "../unit/http/bare-server.ts";
+import type { SocketCalls } from "#base/http/socket.ts";
+import { CertificateFolder } from "#base/http/tls.ts";
+import { bareServer, codec, nextTurn } from "../unit/base/http/bare-server.ts";
 import { Tally } from "./tally.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-tls-floods-"));

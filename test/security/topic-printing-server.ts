@@ -1,6 +1,6 @@
 /** A server that logs a sample request for each RpcTopic that it handles, so that a test knows their shapes. */
 import { z } from "zod";
-import { RpcTopic } from "../../src/core/rpc-topic.ts";
+import { RpcTopic } from "#base/core/rpc-topic.ts";
 
 function sampleOf(schema: z.core.JSONSchema._JSONSchema | undefined): unknown {
   if (typeof schema !== "object") return null;

@@ -5,11 +5,11 @@ import { createServer as createPlainServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createServer } from "node:tls";
-import { dialUpgrade } from "../../src/http/upgrade.ts";
-import { fetchJson } from "../../src/sys/net/fetch-json.ts";
-import { openHttpClient, plainHttpCall } from "../../src/sys/net/http-client.ts";
-import { ldapDirectory } from "../../src/sys/net/ldap-directory.ts";
-import { TrustStore } from "../../src/sys/net/trust-store.ts";
+import { dialUpgrade } from "#base/http/upgrade.ts";
+import { fetchJson } from "#base/sys/net/fetch-json.ts";
+import { openHttpClient, plainHttpCall } from "#base/sys/net/http-client.ts";
+import { ldapDirectory } from "#base/sys/net/ldap-directory.ts";
+import { TrustStore } from "#base/sys/net/trust-store.ts";
 import { NodeProcesses } from "../process/node-processes.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-trust-"));

@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { crc32 } from "node:zlib";
-import { OPERATIONS } from "../../src/s3/operations.ts";
+import { OPERATIONS } from "#api/s3/operations.ts";
 import { beginUpload, md5Header, type Options, requestOf, type S3Server, startServer, texts } from "../s3/server.ts";
 import { tarOf } from "../s3/tar-writer.ts";
 

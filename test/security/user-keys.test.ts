@@ -3,21 +3,21 @@
  * theirs.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { NO_PEERS } from "../../src/core/peers.ts";
-import { ChangeRegister } from "../../src/erasure/pools/change-register.ts";
-import { ConfigDocuments, type SystemDocuments } from "../../src/iam/config-documents.ts";
-import { ConfigSeal } from "../../src/iam/config-seal.ts";
-import type { StoredIdentity } from "../../src/iam/documents.ts";
-import { IDENTITIES_MAX, KEYS_OF_USER_MAX } from "../../src/iam/iam-change.ts";
-import { IamStore } from "../../src/iam/iam-store.ts";
-import { PasswordEnvelope } from "../../src/iam/password-envelope.ts";
-import { addServiceAccount } from "../../src/iam/service-accounts.ts";
-import { addSession } from "../../src/iam/sessions.ts";
-import { putUser } from "../../src/iam/users.ts";
-import { Loops } from "../../src/observe/loops.ts";
-import { realClock } from "../../src/sys/clock.ts";
-import { realRng } from "../../src/sys/rng.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { NO_PEERS } from "#base/core/peers.ts";
+import { Loops } from "#base/observe/loops.ts";
+import { realClock } from "#base/sys/clock.ts";
+import { realRng } from "#base/sys/rng.ts";
+import { ConfigDocuments, type SystemDocuments } from "#domain/iam/config-documents.ts";
+import { ConfigSeal } from "#domain/iam/config-seal.ts";
+import type { StoredIdentity } from "#domain/iam/documents.ts";
+import { IDENTITIES_MAX, KEYS_OF_USER_MAX } from "#domain/iam/iam-change.ts";
+import { IamStore } from "#domain/iam/iam-store.ts";
+import { PasswordEnvelope } from "#domain/iam/password-envelope.ts";
+import { addServiceAccount } from "#domain/iam/service-accounts.ts";
+import { addSession } from "#domain/iam/sessions.ts";
+import { putUser } from "#domain/iam/users.ts";
+import { ChangeRegister } from "#store/erasure/pools/change-register.ts";
 
 const clock = realClock();
 const rng = realRng();

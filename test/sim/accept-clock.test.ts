@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
-import { TimeKeeper } from "../../src/node/store/time-keeper.ts";
-import { createLog } from "../../src/observe/log.ts";
-import { Loops } from "../../src/observe/loops.ts";
-import { realClock } from "../../src/sys/clock.ts";
-import { Errno } from "../../src/sys/disk.ts";
+import { TimeKeeper } from "#app/node/store/time-keeper.ts";
+import { createLog } from "#base/observe/log.ts";
+import { Loops } from "#base/observe/loops.ts";
+import { realClock } from "#base/sys/clock.ts";
+import { Errno } from "#base/sys/disk.ts";
 import { codec } from "./managed-store.ts";
 import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";

@@ -5,14 +5,14 @@
  * seed, SHERD_SIM_SEEDS sets how many are run (`make sim SEED=… SEEDS=…`).
  */
 import { describe, expect, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { QuorumError } from "../../src/core/quorum-error.ts";
-import { sourceOf } from "../../src/core/streams/byte-stream.ts";
-import type { Pools } from "../../src/erasure/pools/pools.ts";
-import { healKey } from "../../src/erasure/repair/heal-version.ts";
-import { DriveError } from "../../src/storage/drive/drive.ts";
-import { Errno, Op } from "../../src/sys/disk.ts";
-import type { Rng } from "../../src/sys/rng.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { sourceOf } from "#base/core/streams/byte-stream.ts";
+import { Errno, Op } from "#base/sys/disk.ts";
+import type { Rng } from "#base/sys/rng.ts";
+import type { Pools } from "#store/erasure/pools/pools.ts";
+import { healKey } from "#store/erasure/repair/heal-version.ts";
+import { DriveError } from "#store/storage/drive/drive.ts";
 import { IS_DEEP } from "./depth.ts";
 import { describeHistory, isLinearizable, type Operation } from "./linearizable.ts";
 import { HastyClock, type SimulatedClock, seededRng, seedsToRun } from "./seeded.ts";

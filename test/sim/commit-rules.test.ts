@@ -3,16 +3,16 @@
  * events that breaks without it: P3, P4 and P5 of test/sim/README.md.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { bad } from "../../src/core/fan-out.ts";
-import type { Locks } from "../../src/core/locks.ts";
-import { processLocks } from "../../src/core/process-locks.ts";
-import { QuorumError } from "../../src/core/quorum-error.ts";
-import { resolveDoubt } from "../../src/erasure/protocol/resolve-doubt.ts";
-import { healKey } from "../../src/erasure/repair/heal-version.ts";
-import { type Drive, DriveError, type LocalAccess } from "../../src/storage/drive/drive.ts";
-import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
-import { realClock } from "../../src/sys/clock.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { bad } from "#base/core/fan-out.ts";
+import type { Locks } from "#base/core/locks.ts";
+import { processLocks } from "#base/core/process-locks.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { realClock } from "#base/sys/clock.ts";
+import { resolveDoubt } from "#store/erasure/protocol/resolve-doubt.ts";
+import { healKey } from "#store/erasure/repair/heal-version.ts";
+import { type Drive, DriveError, type LocalAccess } from "#store/storage/drive/drive.ts";
+import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { seededRng, turns } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { DRIVES, getBytes, putBytes, type SimulatedStore, simulatedStore } from "./simulated-store.ts";

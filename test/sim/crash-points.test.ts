@@ -7,8 +7,8 @@
  * CRASH_STRIDE=1 tries every step (`make crash-points`), the default every 17th.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { Op } from "../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { Op } from "#base/sys/disk.ts";
 import { IS_LONG } from "../long-form.ts";
 import { SimulatedClock, seededRng, seedsToRun } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";

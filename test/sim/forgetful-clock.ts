@@ -2,7 +2,7 @@
  * The real clock, with timers that a test can drop. A timer keeps its store and the whole simulated disk in memory, so
  * a test that makes hundreds of stores drops the timers of those that it has left.
  */
-import { type Clock, realClock } from "../../src/sys/clock.ts";
+import { type Clock, realClock } from "#base/sys/clock.ts";
 
 export interface ForgetfulClock extends Clock {
   /** No timer that was set until now runs. */

@@ -1,10 +1,10 @@
 /** Members of an archive keep their times: a version may be older than the one that it replaces, or as old. */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { bad } from "../../src/core/fan-out.ts";
-import { sourceOf } from "../../src/core/streams/byte-stream.ts";
-import type { Pools } from "../../src/erasure/pools/pools.ts";
-import { DriveError, type DriveOutcome } from "../../src/storage/drive/drive.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { bad } from "#base/core/fan-out.ts";
+import { sourceOf } from "#base/core/streams/byte-stream.ts";
+import type { Pools } from "#store/erasure/pools/pools.ts";
+import { DriveError, type DriveOutcome } from "#store/storage/drive/drive.ts";
 import { HastyClock, seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import {

@@ -1,10 +1,10 @@
 /** The level of a single node and of its drives (ADR 0146). */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { present } from "../../src/core/assert.ts";
-import type { VersionRange } from "../../src/core/versions.ts";
-import { POOL_META_PATH } from "../../src/erasure/pools/pool-meta.ts";
-import { Errno, step } from "../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { present } from "#base/core/assert.ts";
+import type { VersionRange } from "#base/core/versions.ts";
+import { Errno, step } from "#base/sys/disk.ts";
+import { POOL_META_PATH } from "#store/erasure/pools/pool-meta.ts";
 import { rejectionOf } from "./rejection-of.ts";
 import { type Machine, newMachine, type ResizingNode, startNode, untilDrained } from "./resizing-node.ts";
 

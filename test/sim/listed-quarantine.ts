@@ -1,6 +1,6 @@
 /** Versions in quarantine on any drive of a set, each once, with the positions that have a part. */
-import type { ErasureSet } from "../../src/erasure/set/erasure-set.ts";
-import type { QuarantinedVersion } from "../../src/storage/drive/drive.ts";
+import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
+import type { QuarantinedVersion } from "#store/storage/drive/drive.ts";
 
 export interface ListedVersion {
   readonly version: QuarantinedVersion;

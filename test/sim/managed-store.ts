@@ -1,15 +1,15 @@
 /** A simulated store with a hint store and hint replay, as in a server, and helpers that check what drives lack. */
 
-import { loadCodec } from "../../src/codec/native.ts";
-import type { HintStore } from "../../src/erasure/repair/hint-store.ts";
-import { inspectKey } from "../../src/erasure/repair/inspect-key.ts";
-import { HealJobs, type HealSettings } from "../../src/heal/heal-jobs.ts";
-import { JobTable } from "../../src/jobs/job-table.ts";
-import type { TaskRunnerDeps } from "../../src/jobs/task-runner.ts";
-import { createLog } from "../../src/observe/log.ts";
-import { Loops } from "../../src/observe/loops.ts";
-import type { IndexOptions } from "../../src/storage/index/drive-index.ts";
-import { type Clock, realClock } from "../../src/sys/clock.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { createLog } from "#base/observe/log.ts";
+import { Loops } from "#base/observe/loops.ts";
+import { type Clock, realClock } from "#base/sys/clock.ts";
+import type { HintStore } from "#store/erasure/repair/hint-store.ts";
+import { inspectKey } from "#store/erasure/repair/inspect-key.ts";
+import { HealJobs, type HealSettings } from "#store/heal/heal-jobs.ts";
+import { JobTable } from "#store/jobs/job-table.ts";
+import type { TaskRunnerDeps } from "#store/jobs/task-runner.ts";
+import type { IndexOptions } from "#store/storage/index/drive-index.ts";
 import { seededRng } from "./seeded.ts";
 import type { SimulatedDisk } from "./simulated-disk.ts";
 import { type SimulatedStore, simulatedStore } from "./simulated-store.ts";

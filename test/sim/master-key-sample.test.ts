@@ -1,10 +1,10 @@
 /** The first start with a master key tries it on a sample of the objects, which must not hold that start up. */
 import { expect, spyOn, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { QuorumError } from "../../src/core/quorum-error.ts";
-import { BuiltinKms } from "../../src/kms/builtin-kms.ts";
-import type { BuiltNode } from "../../src/node/build-node.ts";
-import { MasterKeys } from "../../src/node/master-keys.ts";
+import type { BuiltNode } from "#app/node/build-node.ts";
+import { MasterKeys } from "#app/node/master-keys.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { BuiltinKms } from "#domain/kms/builtin-kms.ts";
 import { SimulatedCluster } from "./cluster/simulated-cluster.ts";
 
 const SHAPE = { nodes: 1, drivesEach: 2, parity: 1, inlineBytesMax: 4096, hasMaintenance: false };

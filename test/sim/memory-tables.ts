@@ -3,9 +3,9 @@
  * the later ones, as SQLite's write-ahead log has chained checksums; or the table before it was rebuilt; or none. Tests
  * can damage tables.
  */
-import { compareKeys } from "../../src/core/key-order.ts";
-import { SortedMap } from "../../src/core/sorted-map.ts";
-import type { Clock } from "../../src/sys/clock.ts";
+import { compareKeys } from "#base/core/key-order.ts";
+import { SortedMap } from "#base/core/sorted-map.ts";
+import type { Clock } from "#base/sys/clock.ts";
 import {
   type OrderedTable,
   type SecondaryGroup,
@@ -17,8 +17,8 @@ import {
   type TableRow,
   type Tables,
   type Written,
-} from "../../src/sys/ordered-table.ts";
-import type { Rng } from "../../src/sys/rng.ts";
+} from "#base/sys/ordered-table.ts";
+import type { Rng } from "#base/sys/rng.ts";
 
 interface Content {
   groups: Map<string, SortedMap<TableChange>>;

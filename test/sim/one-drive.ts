@@ -1,14 +1,14 @@
 /** One drive on the simulated disk, as tests of its commit log use it: versions told apart by a tag, small segments. */
-import { loadCodec } from "../../src/codec/native.ts";
-import type { CommitSink } from "../../src/storage/commit/commit-sink.ts";
-import type { CommitLogSettings } from "../../src/storage/commit/drive-log.ts";
-import type { Change, CommitTerms, Drive, DriveOutcome, ObjectPath, Stamp } from "../../src/storage/drive/drive.ts";
-import { GroupSync } from "../../src/storage/files/group-sync.ts";
-import { LocalDrive } from "../../src/storage/local/local-drive.ts";
-import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
-import { headerOf } from "../../src/storage/xl-meta/xl-meta-header.ts";
-import { encodeObjectVersionTemplate } from "../../src/storage/xl-meta/xl-meta-version.ts";
-import type { Clock } from "../../src/sys/clock.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import type { CommitSink } from "#store/storage/commit/commit-sink.ts";
+import type { CommitLogSettings } from "#store/storage/commit/drive-log.ts";
+import type { Change, CommitTerms, Drive, DriveOutcome, ObjectPath, Stamp } from "#store/storage/drive/drive.ts";
+import { GroupSync } from "#store/storage/files/group-sync.ts";
+import { LocalDrive } from "#store/storage/local/local-drive.ts";
+import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
+import { headerOf } from "#store/storage/xl-meta/xl-meta-header.ts";
+import { encodeObjectVersionTemplate } from "#store/storage/xl-meta/xl-meta-version.ts";
 import { SimulatedClock, seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 

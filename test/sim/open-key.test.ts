@@ -1,10 +1,10 @@
 /** `openKey` pins a key's data. A pin that stayed would keep the space of replaced versions until a restart. */
 import { expect, spyOn, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { QuorumError } from "../../src/core/quorum-error.ts";
-import type { ErasureSet } from "../../src/erasure/set/erasure-set.ts";
-import type { KeyHold } from "../../src/storage/drive/drive.ts";
-import { realClock } from "../../src/sys/clock.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { realClock } from "#base/sys/clock.ts";
+import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
+import type { KeyHold } from "#store/storage/drive/drive.ts";
 import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { DRIVES, putBytes, simulatedStore } from "./simulated-store.ts";

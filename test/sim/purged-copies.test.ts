@@ -1,9 +1,9 @@
 /** A version whose purge is marked in one pool does not come back from a copy in another one. */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { readKey } from "../../src/erasure/protocol/read-version.ts";
-import { combine } from "../../src/erasure/read/locate.ts";
-import { realClock } from "../../src/sys/clock.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { realClock } from "#base/sys/clock.ts";
+import { readKey } from "#store/erasure/protocol/read-version.ts";
+import { combine } from "#store/erasure/read/locate.ts";
 import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { DRIVES, NO_SIGNAL, putBytes, type SimulatedStore, simulatedStore } from "./simulated-store.ts";

@@ -1,11 +1,11 @@
 /** Synchronous fast-path reads return the same as full reads, and leave unusual cases to them. */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { bad } from "../../src/core/fan-out.ts";
-import { quickRead } from "../../src/erasure/read/quick-read.ts";
-import { type Drive, DriveError } from "../../src/storage/drive/drive.ts";
-import { GuardedDrive } from "../../src/storage/drive/guarded-drive.ts";
-import { realClock } from "../../src/sys/clock.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { bad } from "#base/core/fan-out.ts";
+import { realClock } from "#base/sys/clock.ts";
+import { quickRead } from "#store/erasure/read/quick-read.ts";
+import { type Drive, DriveError } from "#store/storage/drive/drive.ts";
+import { GuardedDrive } from "#store/storage/drive/guarded-drive.ts";
 import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { DRIVES, deleteKey, getBytes, putBytes, type SimulatedStore, simulatedStore } from "./simulated-store.ts";

@@ -3,16 +3,16 @@
  * new state. When the drives are back, no key is refused any more.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { processLocks } from "../../src/core/process-locks.ts";
-import { QuorumError } from "../../src/core/quorum-error.ts";
-import { sourceOf } from "../../src/core/streams/byte-stream.ts";
-import { Pools } from "../../src/erasure/pools/pools.ts";
-import { resolveDoubt } from "../../src/erasure/protocol/resolve-doubt.ts";
-import { healKey } from "../../src/erasure/repair/heal-version.ts";
-import { stampOf } from "../../src/storage/xl-meta/xl-meta.ts";
-import { type Clock, realClock } from "../../src/sys/clock.ts";
-import { Errno, Op } from "../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { processLocks } from "#base/core/process-locks.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { sourceOf } from "#base/core/streams/byte-stream.ts";
+import { type Clock, realClock } from "#base/sys/clock.ts";
+import { Errno, Op } from "#base/sys/disk.ts";
+import { Pools } from "#store/erasure/pools/pools.ts";
+import { resolveDoubt } from "#store/erasure/protocol/resolve-doubt.ts";
+import { healKey } from "#store/erasure/repair/heal-version.ts";
+import { stampOf } from "#store/storage/xl-meta/xl-meta.ts";
 import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import {

@@ -6,8 +6,8 @@
  * CRASH_STRIDE=1 tries every step (`make crash-points`), the default every 29th.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { step } from "../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { step } from "#base/sys/disk.ts";
 import { type Machine, newMachine, startNode, untilDrained } from "./resizing-node.ts";
 import { seedsToRun } from "./seeded.ts";
 import type { SimulatedDisk } from "./simulated-disk.ts";

@@ -1,9 +1,9 @@
 /** Resizes of a single node at moments, and with drives, that real servers meet only by chance. */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { present } from "../../src/core/assert.ts";
-import { sealPool } from "../../src/erasure/move/layout-changes.ts";
-import { Errno } from "../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { present } from "#base/core/assert.ts";
+import { Errno } from "#base/sys/disk.ts";
+import { sealPool } from "#store/erasure/move/layout-changes.ts";
 import { type Machine, newMachine, type ResizingNode, startNode, untilDrained } from "./resizing-node.ts";
 import { getBytes, mounts, putBytes } from "./simulated-store.ts";
 

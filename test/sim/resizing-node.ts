@@ -1,13 +1,14 @@
 /** A single node on a simulated disk that starts like a server: from its arguments, its flag and its drives' notes. */
-import type { Codec } from "../../src/codec/native.ts";
-import { Maintenance } from "../../src/node/maintenance.ts";
-import { type AssembledStore, assembleStore } from "../../src/node/store/assemble-store.ts";
-import { makeDrivesPlain } from "../../src/node/store/resize-keeper.ts";
-import type { StoreDeps } from "../../src/node/store/store-deps.ts";
-import { findShape } from "../../src/node/store/store-shape.ts";
-import { createLog } from "../../src/observe/log.ts";
-import { Loops } from "../../src/observe/loops.ts";
-import { driveOf } from "../../src/storage/drive/paths.ts";
+
+import { Maintenance } from "#app/node/maintenance.ts";
+import { type AssembledStore, assembleStore } from "#app/node/store/assemble-store.ts";
+import { makeDrivesPlain } from "#app/node/store/resize-keeper.ts";
+import type { StoreDeps } from "#app/node/store/store-deps.ts";
+import { findShape } from "#app/node/store/store-shape.ts";
+import type { Codec } from "#base/codec/native.ts";
+import { createLog } from "#base/observe/log.ts";
+import { Loops } from "#base/observe/loops.ts";
+import { driveOf } from "#store/storage/drive/paths.ts";
 import { NodeClock, SimulatedTime } from "./cluster/simulated-time.ts";
 import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";

@@ -1,6 +1,6 @@
 /** Randomness and time of the simulator: a seeded Rng, and a Clock whose timers run only when a test advances it. */
-import type { Clock } from "../../src/sys/clock.ts";
-import type { Rng } from "../../src/sys/rng.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import type { Rng } from "#base/sys/rng.ts";
 
 /**
  * Returns the seeds of a test that must pass with any seed. By default they are 1 to `count`, and those that once

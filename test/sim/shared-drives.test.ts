@@ -1,11 +1,11 @@
 /** A drain into a pool of another shape on the same small drives: parity, room, and what it leaves to clients. */
 import { expect, test } from "bun:test";
-import { present } from "../../src/core/assert.ts";
-import type { Pool } from "../../src/erasure/pools/pool-layout.ts";
-import { StoreSpace, storeParity } from "../../src/erasure/pools/set-space.ts";
-import type { Maintenance } from "../../src/node/maintenance.ts";
-import { RowCache } from "../../src/storage/index/row-cache.ts";
-import type { DriveDeps } from "../../src/storage/slot/use-drive.ts";
+import type { Maintenance } from "#app/node/maintenance.ts";
+import { present } from "#base/core/assert.ts";
+import type { Pool } from "#store/erasure/pools/pool-layout.ts";
+import { StoreSpace, storeParity } from "#store/erasure/pools/set-space.ts";
+import { RowCache } from "#store/storage/index/row-cache.ts";
+import type { DriveDeps } from "#store/storage/slot/use-drive.ts";
 import { maintenanceOf } from "./cluster/simulated-cluster.ts";
 import { NodeClock, SimulatedTime } from "./cluster/simulated-time.ts";
 import { IS_DEEP } from "./depth.ts";

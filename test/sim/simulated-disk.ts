@@ -5,11 +5,11 @@
  * the world before the n-th step that changes or syncs something, and `afterCrash` gives the disk that a restarted
  * process finds. The codec runs coding and hashing steps at once.
  */
-import type { Codec } from "../../src/codec/native.ts";
-import { sealRecords } from "../../src/storage/log/log-record.ts";
-import type { Clock } from "../../src/sys/clock.ts";
-import { type DiskResult, type DriveDisk, Errno, Ignore, Op, type SharedDisk, type Step } from "../../src/sys/disk.ts";
-import type { Rng } from "../../src/sys/rng.ts";
+import type { Codec } from "#base/codec/native.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import { type DiskResult, type DriveDisk, Errno, Ignore, Op, type SharedDisk, type Step } from "#base/sys/disk.ts";
+import type { Rng } from "#base/sys/rng.ts";
+import { sealRecords } from "#store/storage/log/log-record.ts";
 import { seededRng } from "./seeded.ts";
 import { type CrashOrder, FsError, type Node, SimulatedFiles } from "./simulated-files.ts";
 import { GATHERED_ENTRIES, SimulatedWindows } from "./simulated-windows.ts";

@@ -1,18 +1,18 @@
 /** What `buildNode` needs of a process, for a simulated one. */
 import { createHash } from "node:crypto";
-import type { Codec } from "../../src/codec/native.ts";
-import { Stops } from "../../src/core/stops.ts";
-import { PasswordEnvelope } from "../../src/iam/password-envelope.ts";
-import type { Facilities } from "../../src/node/facilities.ts";
-import { memoryBudget } from "../../src/node/limits/memory-budget.ts";
-import type { Runtime } from "../../src/node/runtime.ts";
-import type { RunningCodec } from "../../src/node/store/open-store.ts";
-import { Observers } from "../../src/observe/live/observers.ts";
-import type { Log } from "../../src/observe/log.ts";
-import { LongTurns } from "../../src/observe/long-turns.ts";
-import type { RetryLog } from "../../src/observe/retry-log.ts";
-import type { Clock } from "../../src/sys/clock.ts";
-import { TrustStore } from "../../src/sys/net/trust-store.ts";
+import type { Facilities } from "#app/node/facilities.ts";
+import { memoryBudget } from "#app/node/limits/memory-budget.ts";
+import type { Runtime } from "#app/node/runtime.ts";
+import type { RunningCodec } from "#app/node/store/open-store.ts";
+import type { Codec } from "#base/codec/native.ts";
+import { Stops } from "#base/core/stops.ts";
+import { Observers } from "#base/observe/live/observers.ts";
+import type { Log } from "#base/observe/log.ts";
+import { LongTurns } from "#base/observe/long-turns.ts";
+import type { RetryLog } from "#base/observe/retry-log.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import { TrustStore } from "#base/sys/net/trust-store.ts";
+import { PasswordEnvelope } from "#domain/iam/password-envelope.ts";
 import type { SimulatedDisk } from "./simulated-disk.ts";
 
 const SALT_BYTES = 32;

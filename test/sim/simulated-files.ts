@@ -3,8 +3,8 @@
  * entry in a journal, every unsynced write a list of sectors. `crash` keeps a seeded part of both. A rename is atomic:
  * it happened or it did not. Paths are split by the caller.
  */
-import { Errno } from "../../src/sys/disk.ts";
-import type { Rng } from "../../src/sys/rng.ts";
+import { Errno } from "#base/sys/disk.ts";
+import type { Rng } from "#base/sys/rng.ts";
 
 export const SECTOR_BYTES = 512;
 const BLOCK_BYTES = 4096;

@@ -3,11 +3,11 @@
  * a thread of the codec, it awaits one read at a time, cannot be interrupted in it, and says nothing about why it
  * failed.
  */
-import { HASH_BYTES } from "../../src/codec/bitrot.ts";
-import type { Codec } from "../../src/codec/native.ts";
-import { assert } from "../../src/core/assert.ts";
-import type { SentOnLoan, SocketLoan } from "../../src/core/streams/byte-stream.ts";
-import { whenBuffersFreed } from "../../src/storage/drive/drive.ts";
+import { HASH_BYTES } from "#base/codec/bitrot.ts";
+import type { Codec } from "#base/codec/native.ts";
+import { assert } from "#base/core/assert.ts";
+import type { SentOnLoan, SocketLoan } from "#base/core/streams/byte-stream.ts";
+import { whenBuffersFreed } from "#store/storage/drive/drive.ts";
 import {
   type AwaitedRead,
   type Download,
@@ -16,7 +16,7 @@ import {
   NOTHING_SENT,
   type TurnResult,
   turnBytesOf,
-} from "../../src/storage/drive/flows.ts";
+} from "#store/storage/drive/flows.ts";
 
 export class SimulatedFlows implements Flows {
   /** Downloads so far, and those that were not closed. */

@@ -1,7 +1,7 @@
 /** The step `gatherNames` on folders in memory. It leaves a window as `codec/native/pool/folder-steps.c` does. */
-import { compareKeys } from "../../src/core/key-order.ts";
-import type { Step } from "../../src/sys/disk.ts";
-import { WINDOW_AT } from "../../src/sys/name-window.ts";
+import { compareKeys } from "#base/core/key-order.ts";
+import type { Step } from "#base/sys/disk.ts";
+import { WINDOW_AT } from "#base/sys/name-window.ts";
 import type { Node } from "./simulated-files.ts";
 
 /** The entries that one step reads. */

@@ -3,10 +3,10 @@
  * between any two steps. The ledger and the merge are the real ones; the drives and the network are maps.
  */
 import { expect, test } from "bun:test";
-import { ALL_SHARDS, RecordLedger } from "../../src/sites/ledger.ts";
-import { RecordSync } from "../../src/sites/record-sync.ts";
-import { areEqual, hashesOf, type RecordSource, shardOf } from "../../src/sites/records.ts";
-import type { Clock } from "../../src/sys/clock.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import { ALL_SHARDS, RecordLedger } from "#features/sites/ledger.ts";
+import { RecordSync } from "#features/sites/record-sync.ts";
+import { areEqual, hashesOf, type RecordSource, shardOf } from "#features/sites/records.ts";
 import { seededRng } from "./seeded.ts";
 
 const SUBJECTS = ["s/a", "s/b"];

@@ -1,5 +1,5 @@
 /** The simulated disk's implementation of `step.sound`, which verifies the checksums of log records. */
-import { crc32c, HEADER_BYTES, paddedLength } from "../../src/storage/log/log-record.ts";
+import { crc32c, HEADER_BYTES, paddedLength } from "#store/storage/log/log-record.ts";
 
 /** The offset of the first invalid record in `bytes`, or of the first with a wrong checksum. */
 export function soundRecords(bytes: Uint8Array): number {

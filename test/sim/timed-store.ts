@@ -1,9 +1,9 @@
 /** A store of one node on simulated drives and virtual time, which a test can restart with some drives emptied. */
-import type { PoolLayout } from "../../src/config/endpoints.ts";
-import { readViews } from "../../src/erasure/repair/walk-set.ts";
-import type { ErasureSet } from "../../src/erasure/set/erasure-set.ts";
-import type { IndexOptions } from "../../src/storage/index/drive-index.ts";
-import { step } from "../../src/sys/disk.ts";
+import type { PoolLayout } from "#app/config/endpoints.ts";
+import { step } from "#base/sys/disk.ts";
+import { readViews } from "#store/erasure/repair/walk-set.ts";
+import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
+import type { IndexOptions } from "#store/storage/index/drive-index.ts";
 import { NodeClock, SimulatedTime } from "./cluster/simulated-time.ts";
 import { codec } from "./managed-store.ts";
 import { seededRng } from "./seeded.ts";

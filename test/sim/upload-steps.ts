@@ -1,8 +1,8 @@
 /** The steps of a multipart upload on a simulated store, each of which may fail alone. */
 import { createHash } from "node:crypto";
-import { sourceOf } from "../../src/core/streams/byte-stream.ts";
-import type { Pools } from "../../src/erasure/pools/pools.ts";
-import type { CompleteRequest, UploadState } from "../../src/erasure/store.ts";
+import { sourceOf } from "#base/core/streams/byte-stream.ts";
+import type { Pools } from "#store/erasure/pools/pools.ts";
+import type { CompleteRequest, UploadState } from "#store/erasure/store.ts";
 import { NO_SIGNAL } from "./simulated-store.ts";
 
 /** Its upload id. */

@@ -9,7 +9,7 @@ import { lineAt, type SourceFile } from "./source-text.ts";
 const NAMED_FORM = /<(\w*(?:Form|Dialog|Card|List))(?:<[^>]*>)?\s+name=("[^"]*"|\{[^}]*\})/g;
 const SUBMISSION = /\b(accepts|refuses)\(\s*\w+,\s*"([^"]+)"/g;
 /** Only this file may render the element itself, so that no form is without a name. */
-const FORM_COMPONENT = "src/console/web/ui/dialog.tsx";
+const FORM_COMPONENT = "src/api/console/web/ui/dialog.tsx";
 
 interface FormSite {
   readonly path: string;

@@ -1,12 +1,12 @@
 /** Finds cycles among the imports of TypeScript files, and among the includes of C files. Type-only imports count. */
 import { posix } from "node:path";
-import { importsOf } from "./rules.ts";
+import { importsOf, targetOf } from "./rules.ts";
 import type { SourceFile } from "./source-text.ts";
 
 /** Returns one line for each import that closes a cycle, such as "a.ts → b.ts → a.ts". */
 export function importCycles(files: readonly SourceFile[]): string[] {
   const targetsOf = (file: SourceFile): string[] =>
-    importsOf(file).map(({ specifier }) => posix.join(posix.dirname(file.path), specifier));
+    importsOf(file).flatMap(({ specifier }) => targetOf(file.path, specifier) ?? []);
   return cyclesOf(new Map(files.map((file) => [file.path, new Set(targetsOf(file))])));
 }
 

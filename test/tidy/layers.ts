@@ -7,11 +7,11 @@ import { posix } from "node:path";
 export const FOLDER_FILES_MAX = 25;
 
 export const LAYERS: Readonly<Record<string, readonly string[]>> = {
-  "src/storage": ["xl-meta", "drive", "files", "log", "space", "commit", "index", "local", "repair", "slot"],
-  "src/erasure": [".", "set", "shards", "protocol", "read", "write", "repair", "list", "pools", "level", "move"],
-  "src/object": ["context", "coding", "archive", ".", "replica"],
-  "src/select": ["values", "syntax", "formats", "parquet", "."],
-  "src/s3": ["wire", "auth", "call", "rights", "operations", "."],
+  "src/store/storage": ["xl-meta", "drive", "files", "log", "space", "commit", "index", "local", "repair", "slot"],
+  "src/store/erasure": [".", "set", "shards", "protocol", "read", "write", "repair", "list", "pools", "level", "move"],
+  "src/domain/object": ["context", "coding", "archive", ".", "replica"],
+  "src/domain/select": ["values", "syntax", "formats", "parquet", "."],
+  "src/api/s3": ["wire", "auth", "call", "rights", "operations", "."],
 };
 
 /** The layers of `target` that a file at `path` may import from, when `target` is not in one of them; else null. */

@@ -1,5 +1,5 @@
 /**
- * The house rules that no off-the-shelf tool checks completely: who may import whom, what only `src/sys` may call,
+ * The house rules that no off-the-shelf tool checks completely: who may import whom, what only `src/base/sys` may call,
  * sizes, headers, swallowed errors. Each rule is a function from a source file to violations. `tidy.test.ts` runs them
  * on the tree. docs/internals/layers.md has the same table of imports: change it there first.
  */
@@ -18,16 +18,22 @@ export interface Violation {
 export const FILE_LINES_MAX = 600;
 export const FUNCTION_LINES_MAX = 70;
 
-const ACTING_FOR_USERS = ["src/admin/", "src/batch/", "src/console/", "src/sftp/"];
+const ACTING_FOR_USERS = ["src/api/admin/", "src/features/batch/", "src/api/console/", "src/api/sftp/"];
 /** A speed test uses objects of its own, and the browser has only the S3 API. */
-const WITH_VERDICT = ["src/batch/owner.ts", "src/admin/speed/", "src/console/web/"];
+const WITH_VERDICT = ["src/features/batch/owner.ts", "src/api/admin/speed/", "src/api/console/web/"];
 const ASK_FOR_VERDICT =
-  "reach a user's objects through the S3 port, or like src/batch/owner.ts, with a verdict for each";
+  "reach a user's objects through the S3 port, or like src/features/batch/owner.ts, with a verdict for each";
 /** The parts of `object/` that reach no object. A new file there is an operation until it is listed here. */
 const NO_OPERATION =
-  /^src\/object\/(?:context\/|coding\/sealed-targets|(?:audit|buckets|object-lock|sent-objects)\.ts)/;
+  /^src\/domain\/object\/(?:context\/|coding\/sealed-targets|(?:audit|buckets|object-lock|sent-objects)\.ts)/;
 
-/** Folder of `src` → the folders that it may import besides itself. Type-only imports count. */
+/** The folders of `src`, from the lowest. Each imports only those before it. */
+export const GROUPS = ["base", "store", "domain", "features", "api", "app"];
+
+/**
+ * A folder of a group → the folders that it may import besides itself. Type-only imports count. "features" stands for
+ * the one file that is directly in that group.
+ */
 export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   core: [],
   sys: ["core"],
@@ -46,12 +52,12 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   iam: ["core", "sys", "http", "observe", "codec", "kms", "erasure", "jobs"],
   object: ["core", "sys", "observe", "codec", "kms", "erasure", "bucket"],
   select: ["core", "sys", "codec", "object"],
-  settings: ["core", "sys", "bucket", "iam", "feature"],
+  settings: ["core", "sys", "bucket", "iam", "features"],
   jobs: ["core", "sys", "http", "observe", "storage", "erasure"],
-  feature: ["core", "sys", "observe", "codec", "erasure", "iam", "object", "jobs"],
+  features: ["core", "sys", "observe", "codec", "erasure", "iam", "object", "jobs"],
   move: ["core", "sys", "observe", "storage", "erasure", "jobs"],
   heal: ["core", "sys", "observe", "storage", "erasure", "jobs"],
-  lifecycle: ["core", "sys", "observe", "erasure", "jobs", "bucket", "object", "feature"],
+  lifecycle: ["core", "sys", "observe", "erasure", "jobs", "bucket", "object", "features"],
   replication: [
     "core",
     "sys",
@@ -63,13 +69,13 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
     "bucket",
     "object",
     "remote",
-    "feature",
+    "features",
   ],
-  tiers: ["core", "sys", "observe", "codec", "storage", "erasure", "jobs", "bucket", "object", "remote", "feature"],
-  batch: ["core", "sys", "http", "observe", "erasure", "jobs", "bucket", "iam", "object", "remote", "feature"],
-  sftp: ["core", "sys", "http", "observe", "iam", "remote", "feature"],
-  sites: ["core", "sys", "observe", "erasure", "bucket", "iam", "object", "remote", "replication", "feature"],
-  events: ["core", "sys", "observe", "codec", "erasure", "bucket", "object", "settings", "feature"],
+  tiers: ["core", "sys", "observe", "codec", "storage", "erasure", "jobs", "bucket", "object", "remote", "features"],
+  batch: ["core", "sys", "http", "observe", "erasure", "jobs", "bucket", "iam", "object", "remote", "features"],
+  sftp: ["core", "sys", "http", "observe", "iam", "remote", "features"],
+  sites: ["core", "sys", "observe", "erasure", "bucket", "iam", "object", "remote", "replication", "features"],
+  events: ["core", "sys", "observe", "codec", "erasure", "bucket", "object", "settings", "features"],
   s3: [
     "core",
     "sys",
@@ -82,9 +88,9 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
     "iam",
     "replication",
     "events",
-    "feature",
+    "features",
   ],
-  alerts: ["core", "sys", "observe", "settings", "feature"],
+  alerts: ["core", "sys", "observe", "settings", "features"],
   links: ["core", "http", "observe", "bucket", "iam"],
   admin: [
     "core",
@@ -108,7 +114,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
     "sites",
     "events",
     "alerts",
-    "feature",
+    "features",
   ],
   console: ["core", "sys", "http", "observe", "iam"],
   /** Puts the parts together: it imports anything, and only `cli` and `main.ts` import it. */
@@ -119,7 +125,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
 /** They import anything, and nothing else imports them. */
 const ROOTS = ["src/start.ts", "src/main.ts"];
 /** Runs in a browser tab: there is one instance, and no simulator. */
-const WEB = "src/console/web/";
+const WEB = "src/api/console/web/";
 
 interface Ban {
   readonly rule: string;
@@ -139,72 +145,72 @@ const BANNED_CALLS: readonly Ban[] = [
     rule: "time",
     pattern:
       /\bDate\.now\b|\bnew Date\s*\(\s*\)|(?<!new )(?<![.\w])Date\s*\(|\bperformance\.now\b|\bBun\.nanoseconds\b|(?<![.\w])(?:setTimeout|setInterval|setImmediate|clearTimeout|clearInterval)\s*\(|\bBun\.sleep(?:Sync)?\b|\bAbortSignal\.timeout\b/g,
-    allowed: ["src/sys/", "src/http/", WEB],
-    instead: "take a clock (src/sys/clock.ts) as an argument",
+    allowed: ["src/base/sys/", "src/base/http/", WEB],
+    instead: "take a clock (src/base/sys/clock.ts) as an argument",
   },
   {
     rule: "chance",
     pattern:
       /\bMath\.random\b|\brandomUUID(?:v7)?\b|\brandomUUIDv7\b|\bgetRandomValues\b|\brandomBytes\b|\brandomFill(?:Sync)?\b/g,
-    allowed: ["src/sys/", "src/http/", WEB],
-    instead: "take a random source (src/sys/rng.ts) as an argument",
+    allowed: ["src/base/sys/", "src/base/http/", WEB],
+    instead: "take a random source (src/base/sys/rng.ts) as an argument",
   },
   {
     rule: "outside world",
     pattern:
       /(?<![.\w])fetch\s*\(|\bBun\.(?:file|write|serve|listen|connect|udpSocket|spawn|spawnSync|stdin|stdout|stderr|mmap|dns|\$|redis|sql|s3|S3Client|openInEditor)(?!\w)|\bnew (?:WebSocket|Worker|XMLHttpRequest)\b/g,
-    allowed: ["src/sys/", "src/http/", WEB],
-    instead: "take it as an argument from who builds the server (src/node/server.ts)",
+    allowed: ["src/base/sys/", "src/base/http/", WEB],
+    instead: "take it as an argument from who builds the server (src/app/node/server.ts)",
   },
   {
     rule: "environment",
     pattern: /\bprocess\.(?:env|argv|execArgv)\b|\bBun\.(?:env|argv)\b|\bimport\.meta\.env\b/g,
     allowed: ROOTS,
-    instead: "only src/main.ts reads argv and the environment; add a row to src/config/options.ts",
+    instead: "only src/main.ts reads argv and the environment; add a row to src/app/config/options.ts",
   },
   {
     rule: "process",
     pattern: /(?<![.\w])process\.(?!env\b|argv\b|execArgv\b)\w+/g,
-    allowed: [...ROOTS, "src/sys/", "src/http/", "src/codec/native.ts"],
-    instead: "the process is seen by src/main.ts and src/sys only",
+    allowed: [...ROOTS, "src/base/sys/", "src/base/http/", "src/base/codec/native.ts"],
+    instead: "the process is seen by src/main.ts and src/base/sys only",
   },
   {
     rule: "version change",
     pattern: /\bstore\.(?:commit|completeUpload|clearDamage)\s*\(/g,
     // The tier configuration is a system document, which Store.changeDocument cannot encrypt as MinIO does.
-    allowed: ["src/object/write-version.ts", "src/tiers/tier-config.ts"],
-    instead: "a version comes, changes and goes through src/object/write-version.ts only",
+    allowed: ["src/domain/object/write-version.ts", "src/features/tiers/tier-config.ts"],
+    instead: "a version comes, changes and goes through src/domain/object/write-version.ts only",
   },
   {
     rule: "version without its verdict",
     pattern: /\bstore\s*\.(?:read(?:All)?Versions?|open(?:Version|Key))\s*\(/g,
-    within: ["src/object/", "src/s3/", "src/select/", "src/links/"],
+    within: ["src/domain/object/", "src/api/s3/", "src/domain/select/", "src/api/links/"],
     allowed: [
-      "src/object/get-object.ts",
+      "src/domain/object/get-object.ts",
       // These read for a verdict, or ask for one on what they have read.
-      "src/s3/auth/access-facts.ts",
-      "src/object/coding/listed-metadata.ts",
+      "src/api/s3/auth/access-facts.ts",
+      "src/domain/object/coding/listed-metadata.ts",
       // An ETag for a listing or a condition, and content that stays in its key.
-      "src/object/coding/listed-etags.ts",
-      "src/object/context/known-etag.ts",
-      "src/object/displace-null.ts",
+      "src/domain/object/coding/listed-etags.ts",
+      "src/domain/object/context/known-etag.ts",
+      "src/domain/object/displace-null.ts",
       // Lifecycle rules act for no user.
-      "src/object/expire-key.ts",
+      "src/domain/object/expire-key.ts",
     ],
-    instead: "readChecked or openChecked (src/object/get-object.ts)",
+    instead: "readChecked or openChecked (src/domain/object/get-object.ts)",
   },
   {
     rule: "decoder without a budget",
     pattern: /\b(?:create(?:Zstd|Brotli)Decompress|zstdDecompress(?:Sync)?|DecompressionStream)\b/g,
-    allowed: ["src/object/coding/decoders.ts", WEB],
-    instead: "decoded (src/object/coding/decoders.ts), which limits the window and counts it",
+    allowed: ["src/domain/object/coding/decoders.ts", WEB],
+    instead: "decoded (src/domain/object/coding/decoders.ts), which limits the window and counts it",
   },
   {
     rule: "own verdict",
     pattern: /\bprincipalNames\s*:/g,
     // The admin API and STS evaluate only their own actions. The console's verdicts merely grey out buttons.
-    allowed: ["src/iam/", "src/s3/auth/access.ts", "src/admin/call.ts", WEB],
-    instead: "ask Access (src/s3/auth/access.ts), or UserRights outside of the S3 API",
+    allowed: ["src/domain/iam/", "src/api/s3/auth/access.ts", "src/api/admin/call.ts", WEB],
+    instead: "ask Access (src/api/s3/auth/access.ts), or UserRights outside of the S3 API",
   },
   {
     rule: "object without a verdict",
@@ -221,15 +227,19 @@ const BANNED_CALLS: readonly Ban[] = [
     ifFileHas:
       /\.(?:read|write|change)Document\(|\.(?:read|write)Note\(|\b(?:documents|notes)\.(?:read|write|change)\(/,
     // The configuration and a bucket's targets are in MinIO's formats.
-    allowed: ["src/core/formats/document-type.ts", "src/settings/config-store.ts", "src/sites/minio-sites.ts"],
-    instead: "declare what is stored with documentType (src/core/formats/document-type.ts)",
+    allowed: [
+      "src/base/core/formats/document-type.ts",
+      "src/features/settings/config-store.ts",
+      "src/features/sites/minio-sites.ts",
+    ],
+    instead: "declare what is stored with documentType (src/base/core/formats/document-type.ts)",
   },
   {
     rule: "job of the first set",
     pattern: /\bactiveSets(?:\[0\]|\.at\(0\))\s*[!=]==|[!=]==\s*(?:\w+\.)*activeSets(?:\[0\]|\.at\(0\))(?![?.])/g,
     // It runs no job: a report shows the usage of the store as that of the first set.
-    allowed: ["src/admin/cluster-info.ts"],
-    instead: "work that belongs to no set is a task: see addTasks and addPeriodic in src/jobs/job-table.ts",
+    allowed: ["src/api/admin/cluster-info.ts"],
+    instead: "work that belongs to no set is a task: see addTasks and addPeriodic in src/store/jobs/job-table.ts",
   },
   {
     rule: "tuple in place of statements",
@@ -247,7 +257,7 @@ const BANNED_CALLS: readonly Ban[] = [
     rule: "mutable module state",
     pattern: /^(?:export\s+)?(?:let|var)\s/gm,
     allowed: [WEB],
-    instead: "keep state in an object that src/node builds: several nodes run in one process in tests",
+    instead: "keep state in an object that src/app/node builds: several nodes run in one process in tests",
   },
   {
     rule: "default export",
@@ -292,56 +302,56 @@ const PRIVATE_MECHANISMS: readonly Ban[] = [
     rule: "private loop",
     pattern: new RegExp(`${WHILE_NOT_STOPPED.source}|${REARMING_METHOD.source}`, "gm"),
     allowed: [
-      "src/observe/loops.ts",
+      "src/base/observe/loops.ts",
       // Deadlines and heartbeats of the data path, and work that ends with its drive or connection.
-      "src/core/deadline-watch.ts",
-      "src/storage/",
-      "src/cluster/",
-      "src/erasure/protocol/",
-      "src/erasure/shards/",
+      "src/base/core/deadline-watch.ts",
+      "src/store/storage/",
+      "src/store/cluster/",
+      "src/store/erasure/protocol/",
+      "src/store/erasure/shards/",
       // They last as long as one client.
-      "src/observe/live/feed.ts",
-      "src/s3/call/early-response.ts",
+      "src/base/observe/live/feed.ts",
+      "src/api/s3/call/early-response.ts",
       // Queues.
-      "src/sys/targets/delivery.ts",
-      "src/sftp/ssh/admission.ts",
+      "src/base/sys/targets/delivery.ts",
+      "src/api/sftp/ssh/admission.ts",
       // They watch a child process.
-      "src/node/processes/",
-      "src/sftp/service.ts",
+      "src/app/node/processes/",
+      "src/api/sftp/service.ts",
       // It measures its own timer.
-      "src/observe/event-loop-lag.ts",
+      "src/base/observe/event-loop-lag.ts",
       WEB,
     ],
-    instead: "add a loop to Loops (src/observe/loops.ts), which shows it in the metrics and the status",
+    instead: "add a loop to Loops (src/base/observe/loops.ts), which shows it in the metrics and the status",
   },
   {
     rule: "private backoff",
     pattern:
       /\b2 \*\* \(?[\w.]*(?:[aA]ttempt|[tT]ries|[fF]ail|[pP]asses|[rR]epeats)\w*|(?<![\w.])([\w.]+Ms) =[^;]*\b2 \* \1\b/g,
     allowed: [
-      "src/core/backoff.ts",
-      "src/erasure/protocol/contention.ts", // a random pause within a request
+      "src/base/core/backoff.ts",
+      "src/store/erasure/protocol/contention.ts", // a random pause within a request
       WEB,
     ],
-    instead: "count the failures, and ask delayAfter (src/core/backoff.ts)",
+    instead: "count the failures, and ask delayAfter (src/base/core/backoff.ts)",
   },
   {
     rule: "private timeout",
     pattern: /\bPromise\.race\((?:(?<=\.after\((?:.*\n){1,4}.*)|(?=.*\.sleep\())/g,
     allowed: [
-      "src/core/timeout.ts",
-      "src/core/rpc-topic.ts", // one timer for the calls to all peers
+      "src/base/core/timeout.ts",
+      "src/base/core/rpc-topic.ts", // one timer for the calls to all peers
       WEB,
     ],
-    instead: "use withTimeout (src/core/timeout.ts)",
+    instead: "use withTimeout (src/base/core/timeout.ts)",
   },
   {
     rule: "private log limit",
     pattern: /\bnext\w*LogMs\b|\bprivate (?:isLogged|hasLogged|hasWarned|isDropping)\b/g,
     allowed: [
-      "src/cluster/clock-difference.ts", // the state of a hysteresis, without a clock
+      "src/store/cluster/clock-difference.ts", // the state of a hysteresis, without a clock
     ],
-    instead: "ask a LogLimiter (src/observe/log-limiter.ts)",
+    instead: "ask a LogLimiter (src/base/observe/log-limiter.ts)",
   },
 ];
 
@@ -354,31 +364,31 @@ interface ModuleBan {
 const BANNED_MODULES: readonly ModuleBan[] = [
   {
     pattern: /^bun:ffi$/,
-    allowed: ["src/codec/native.ts"],
-    instead: "src/codec/native.ts is the only door to native code",
+    allowed: ["src/base/codec/native.ts"],
+    instead: "src/base/codec/native.ts is the only door to native code",
   },
   {
     pattern: /^(?:node:)?(?:fs|fs\/promises)$/,
     // native.ts reads the library that is embedded in the executable, once, at start.
-    allowed: ["src/sys/", "src/http/", "src/codec/native.ts"],
-    instead: "take a Disk (src/sys/disk.ts) as an argument",
+    allowed: ["src/base/sys/", "src/base/http/", "src/base/codec/native.ts"],
+    instead: "take a Disk (src/base/sys/disk.ts) as an argument",
   },
   {
     pattern:
       /^(?:node:)?(?:net|http|https|http2|tls|dns|dgram|child_process|cluster|os|process|readline|worker_threads|timers)(?:\/.*)?$/,
     // Like the HTTP server, the SSH server owns its sockets.
-    allowed: ["src/sys/", "src/http/", "src/sftp/ssh/"],
-    instead: "take it as an argument from who builds the server (src/node/server.ts)",
+    allowed: ["src/base/sys/", "src/base/http/", "src/api/sftp/ssh/"],
+    instead: "take it as an argument from who builds the server (src/app/node/server.ts)",
   },
   {
     pattern: /^bun:sqlite$/,
-    allowed: ["src/sys/", "src/http/"],
-    instead: "take a Tables (src/sys/ordered-table.ts) as an argument",
+    allowed: ["src/base/sys/", "src/base/http/"],
+    instead: "take a Tables (src/base/sys/ordered-table.ts) as an argument",
   },
   {
     pattern: /^bun$/,
-    allowed: ["src/sys/", "src/http/"],
-    instead: "use the global Bun for what is pure; I/O belongs to src/sys",
+    allowed: ["src/base/sys/", "src/base/http/"],
+    instead: "use the global Bun for what is pure; I/O belongs to src/base/sys",
   },
 ];
 
@@ -400,10 +410,15 @@ export function importsOf(file: SourceFile, masked = maskSource(file.text)): Imp
   return sites;
 }
 
-/** "src/s3/xml/a.ts" → "s3"; a file directly in src → "". */
-function folderOf(path: string): string {
-  const parts = path.split("/");
-  return parts.length > 2 ? (parts[1] as string) : "";
+/** "src/api/s3/xml/a.ts" → "s3"; "src/features/node.ts" → "features"; a file directly in src → "". */
+export function folderOf(path: string): string {
+  return posix.dirname(path).split("/").slice(1, 3).at(-1) ?? "";
+}
+
+/** The file that the one at `path` means by `specifier`, or null for a package. */
+export function targetOf(path: string, specifier: string): string | null {
+  if (specifier.startsWith("#")) return `src/${specifier.slice(1)}`;
+  return specifier.startsWith(".") ? posix.join(posix.dirname(path), specifier) : null;
 }
 
 const listed = (prefixes: readonly string[], path: string): boolean =>
@@ -411,16 +426,17 @@ const listed = (prefixes: readonly string[], path: string): boolean =>
 
 function checkImport(file: SourceFile, site: ImportSite): Violation | null {
   const fail = (rule: string, message: string): Violation => ({ rule, path: file.path, line: site.line, message });
-  if (!site.specifier.startsWith(".")) {
+  const target = targetOf(file.path, site.specifier);
+  if (target === null) {
     const ban = BANNED_MODULES.find((row) => row.pattern.test(site.specifier));
     if (ban === undefined || listed(ban.allowed, file.path)) return null;
     return fail("banned module", `${site.specifier} is not imported here: ${ban.instead}`);
   }
-  const target = posix.normalize(posix.join(posix.dirname(file.path), site.specifier));
+
   if (!target.startsWith("src/")) {
     // The codec library and the console are build products; everything else outside src is not part of the program.
-    if (file.path === "src/codec/native.ts" && target.startsWith("build/")) return null;
-    if (file.path === "src/sys/console-archive.ts" && target === "build/console.zip") return null;
+    if (file.path === "src/base/codec/native.ts" && target.startsWith("build/")) return null;
+    if (file.path === "src/base/sys/console-archive.ts" && target === "build/console.zip") return null;
 
     return fail("import table", `${target} is outside src; a file of src imports src only`);
   }
@@ -429,17 +445,19 @@ function checkImport(file: SourceFile, site: ImportSite): Violation | null {
     return fail("import table", `nothing imports ${target}; pass what is needed as an argument`);
 
   const needsVerdict = listed(ACTING_FOR_USERS, file.path) && !listed(WITH_VERDICT, file.path);
-  if (needsVerdict && target.startsWith("src/object/") && !NO_OPERATION.test(target))
+  if (needsVerdict && target.startsWith("src/domain/object/") && !NO_OPERATION.test(target))
     return fail("object without a verdict", ASK_FOR_VERDICT);
 
   const from = folderOf(file.path);
   const to = folderOf(target);
   if (from === to && from !== "") return checkLayer(target, file.path, fail);
+  if (!site.specifier.startsWith("#")) return fail("import form", `write #${target.slice("src/".length)}`);
+
   const allowed = IMPORT_TABLE[from];
-  if (allowed === undefined) return fail("import table", `src/${from} has no row in the import table`);
+  if (allowed === undefined) return fail("import table", `${from} has no row in the import table`);
   if (allowed.includes(to) || allowed.includes("any")) return null;
   const may = allowed.length === 0 ? "nothing but itself" : allowed.join(", ");
-  const hint = to === "config" ? "; declare the option that is needed, src/node passes it" : "";
+  const hint = to === "config" ? "; declare the option that is needed, src/app/node passes it" : "";
   return fail("import table", `${from} must not import ${to} (${target}); ${from} may import ${may}${hint}`);
 }
 
@@ -541,7 +559,7 @@ function checkRegularExpressions(file: SourceFile): Violation[] {
     rule: "regular expression",
     path: file.path,
     line: lineAt(file.text, match.index),
-    message: `"${match[0]}" takes quadratic time: trim ends with src/core/formats/trim.ts`,
+    message: `"${match[0]}" takes quadratic time: trim ends with src/base/core/formats/trim.ts`,
   }));
 }
 

@@ -1,15 +1,15 @@
 /** Queries each drive for its state of some keys, as a node would. Unlike a GET, this triggers no read repair. */
 
-import { type DialOptions, dialNode, isSilence } from "../../src/cluster/node-connections.ts";
-import { clusterKey } from "../../src/cluster/proof.ts";
-import { RemoteNode } from "../../src/cluster/remote-node.ts";
-import type { UpgradeTarget } from "../../src/http/upgrade.ts";
-import type { Drive } from "../../src/storage/drive/drive.ts";
-import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
-import { decodeVersion } from "../../src/storage/xl-meta/xl-meta-version.ts";
+import type { UpgradeTarget } from "#base/http/upgrade.ts";
+import { type DialOptions, dialNode, isSilence } from "#store/cluster/node-connections.ts";
+import { clusterKey } from "#store/cluster/proof.ts";
+import { RemoteNode } from "#store/cluster/remote-node.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
+import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
+import { decodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
 import type { NodeProcesses } from "../process/node-processes.ts";
 import { SECRET, USER } from "../process/server-process.ts";
-import { peerOptions } from "../unit/cluster/peer-options.ts";
+import { peerOptions } from "../unit/store/cluster/peer-options.ts";
 import { waitFor } from "../wait-for.ts";
 
 const CENSUS_SECRET = "the secret of the census";

@@ -1,6 +1,6 @@
 /** A pool is drained under load while a node is killed every few seconds. DRAIN_OBJECTS=n sets the size. */
 import { expect, test } from "bun:test";
-import type { PoolMoveFacts } from "../../src/observe/status/pool-facts.ts";
+import type { PoolMoveFacts } from "#base/observe/status/pool-facts.ts";
 import type { NodeProcesses } from "../process/node-processes.ts";
 import { randomOf } from "../process/traffic.ts";
 import { waitFor } from "../wait-for.ts";

@@ -1,12 +1,12 @@
 /** The entry point of a node in a trial. It has the faults that the file FAULTS names, and rereads it at SIGUSR2. */
 import { readFileSync } from "node:fs";
-import { FrameReader } from "../../src/cluster/wire/frame-reader.ts";
-import { NativePool } from "../../src/codec/pool.ts";
-import { bad } from "../../src/core/fan-out.ts";
-import { KeyWrites } from "../../src/storage/commit/key-writes.ts";
-import { DriveError } from "../../src/storage/drive/drive.ts";
-import { LocalDrive } from "../../src/storage/local/local-drive.ts";
-import { Errno, Op, type Step } from "../../src/sys/disk.ts";
+import { NativePool } from "#base/codec/pool.ts";
+import { bad } from "#base/core/fan-out.ts";
+import { Errno, Op, type Step } from "#base/sys/disk.ts";
+import { FrameReader } from "#store/cluster/wire/frame-reader.ts";
+import { KeyWrites } from "#store/storage/commit/key-writes.ts";
+import { DriveError } from "#store/storage/drive/drive.ts";
+import { LocalDrive } from "#store/storage/local/local-drive.ts";
 
 export interface Faults {
   readonly clockAheadMs?: number;

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { VERSION } from "../../src/config/version.ts";
+import { VERSION } from "#app/config/version.ts";
 
 const ROOT = join(import.meta.dir, "../..");
 

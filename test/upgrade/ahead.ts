@@ -4,7 +4,7 @@
  */
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { LEVELS, WIRE_VERSIONS } from "../../src/core/versions.ts";
+import { LEVELS, WIRE_VERSIONS } from "#base/core/versions.ts";
 
 export const ROOT = join(import.meta.dir, "../..");
 export const AHEAD_LEVEL = LEVELS.highest + 1;
@@ -35,14 +35,14 @@ function before(file: string, find: string, added: string): Edit {
 }
 
 const VERSIONS: readonly Edit[] = [
-  { file: "src/config/version.ts", find: "  version: VERSION,", replace: '  version: VERSION + "+ahead",' },
+  { file: "src/app/config/version.ts", find: "  version: VERSION,", replace: '  version: VERSION + "+ahead",' },
   {
-    file: "src/core/versions.ts",
+    file: "src/base/core/versions.ts",
     find: `WIRE_VERSIONS: VersionRange = { lowest: ${WIRE_VERSIONS.lowest}, highest: ${WIRE_VERSIONS.highest} }`,
     replace: `WIRE_VERSIONS: VersionRange = { lowest: ${WIRE_VERSIONS.highest}, highest: ${WIRE} }`,
   },
   {
-    file: "src/core/versions.ts",
+    file: "src/base/core/versions.ts",
     find: `LEVELS: VersionRange = { lowest: ${LEVELS.lowest}, highest: ${LEVELS.highest} }`,
     replace: `LEVELS: VersionRange = { lowest: ${LEVELS.lowest}, highest: ${AHEAD_LEVEL} }`,
   },
@@ -50,19 +50,19 @@ const VERSIONS: readonly Edit[] = [
 
 /** Every read of a key on a peer tries `readAhead` first. */
 const CALL: readonly Edit[] = [
-  after("src/storage/drive/drive-calls.ts", '  read: "timed",\n', '  readAhead: "timed",\n'),
+  after("src/store/storage/drive/drive-calls.ts", '  read: "timed",\n', '  readAhead: "timed",\n'),
   before(
-    "src/cluster/wire/call-shapes.ts",
+    "src/store/cluster/wire/call-shapes.ts",
     "  read: { number: 1,",
     `  readAhead: { number: 200, since: ${WIRE}, args: [objectPath], response: keyState },\n`,
   ),
   after(
-    "src/storage/local/local-drive.ts",
+    "src/store/storage/local/local-drive.ts",
     "  // ---- the commit protocol\n",
     `readAhead(key) { ${say("call served")}; return this.read(key); }\n`,
   ),
   before(
-    "src/cluster/remote-drive.ts",
+    "src/store/cluster/remote-drive.ts",
     "  get id(): string {\n",
     `async read(key) {
       const response = await this.readAhead(key);
@@ -75,9 +75,13 @@ const CALL: readonly Edit[] = [
 
 /** The facts of a hello, which other members follow. */
 const MEMBER: readonly Edit[] = [
-  before("src/cluster/hello.ts", "export interface DriveStatus {", 'import { shape, since } from "./wire/shape.ts";\n'),
   before(
-    "src/cluster/hello.ts",
+    "src/store/cluster/hello.ts",
+    "export interface DriveStatus {",
+    'import { shape, since } from "./wire/shape.ts";\n',
+  ),
+  before(
+    "src/store/cluster/hello.ts",
     "  },\n  DEFAULT_FACTS,\n",
     `ahead: since(${WIRE}, shape((to) => to.uint(7), (from) => from.uint() === 7 && ${say("member read")}), false),\n`,
   ),
@@ -85,10 +89,10 @@ const MEMBER: readonly Edit[] = [
 
 /** From its level on, a drive writes all commits with the new type. */
 const RECORD: readonly Edit[] = [
-  after("src/storage/local/local-drive.ts", "    const log = await DriveLog.open({\n", "level,\n"),
-  after("src/storage/commit/drive-log.ts", "    const log = new CommitLog({\n", "level: options.level,\n"),
+  after("src/store/storage/local/local-drive.ts", "    const log = await DriveLog.open({\n", "level,\n"),
+  after("src/store/storage/commit/drive-log.ts", "    const log = new CommitLog({\n", "level: options.level,\n"),
   after(
-    "src/storage/log/commit-log.ts",
+    "src/store/storage/log/commit-log.ts",
     "    const { padded, images } = batch.writer.write(record, offset);\n",
     `if (record.type === "commit" && this.options.level.current >= ${AHEAD_LEVEL}) {
       batch.bytes[offset + 20] = ${RECORD_TYPE};
@@ -96,7 +100,7 @@ const RECORD: readonly Edit[] = [
     }\n`,
   ),
   after(
-    "src/storage/log/log-record.ts",
+    "src/store/storage/log/log-record.ts",
     "    if (type === TYPE.commit) return this.commit();\n",
     `if (type === ${RECORD_TYPE}) { ${say("record replayed")}; return this.commit(); }\n`,
   ),

@@ -6,7 +6,7 @@ import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { LEVEL_FACTS, type LevelFacts } from "../../src/observe/status/level-facts.ts";
+import { LEVEL_FACTS, type LevelFacts } from "#base/observe/status/level-facts.ts";
 import { NodeProcesses } from "../process/node-processes.ts";
 import { PROGRAM } from "../process/program.ts";
 import { type Answer, type CallOptions, S3Client } from "../process/s3-client.ts";

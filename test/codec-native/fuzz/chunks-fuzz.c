@@ -1,9 +1,9 @@
 /* chunks-fuzz.c — receives any bytes from a socket as aws-chunked, and compares with a decoder that sees them all at
    once. Each byte is decoded, handed back as a header, or left in the socket, and none beyond the body is taken. */
 #define _GNU_SOURCE
-#include "../../../src/codec/native/codec.h"
-#include "../../../src/codec/native/flow/receive.h"
-#include "../../../src/codec/native/hash/digests.h"
+#include "../../../src/base/codec/native/codec.h"
+#include "../../../src/base/codec/native/flow/receive.h"
+#include "../../../src/base/codec/native/hash/digests.h"
 #include "fuzz.h"
 
 #include <sys/socket.h>

@@ -1,7 +1,7 @@
 /* dare-fuzz.c — opens packages of encrypted streams, damaged ones and some with valid tags: only the owner of the
    key can make those, and they reach the code behind the tag. Sealing the plaintext of a package again gives the
    same bytes. */
-#include "../../../src/codec/native/codec.h"
+#include "../../../src/base/codec/native/codec.h"
 #include "fuzz.h"
 
 #define HEADER 16
@@ -10,7 +10,7 @@
 #define PACKAGES_MAX 3
 #define SEALED_MAX (PACKAGES_MAX * (PAYLOAD_MAX + HEADER + TAG))
 
-/* src/codec/dare.ts lays out the same fields. */
+/* src/base/codec/dare.ts lays out the same fields. */
 struct stream {
     uint32_t cipher, known;
     uint8_t key[32], nonce[12];

@@ -1,7 +1,7 @@
 /* link-request-fuzz.c — requests of a link with any sizes and names. One that is accepted fits into the server's
    memory, and names only shard files below a root: staged ones if it writes. */
 #define _GNU_SOURCE
-#include "../../../src/codec/native/flow/link-request.h"
+#include "../../../src/base/codec/native/flow/link-request.h"
 #include "fuzz.h"
 
 static const char ROOTS[] = "/first\0/second\0/third";

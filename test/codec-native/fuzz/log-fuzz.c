@@ -1,5 +1,5 @@
 /* log-fuzz.c — damaged segments of a commit log: sealing the records that are valid finds the same records. */
-#include "../../../src/codec/native/pool/log-steps.h"
+#include "../../../src/base/codec/native/pool/log-steps.h"
 #include "fuzz.h"
 
 #define RECORD_HEADER 24

@@ -1,7 +1,7 @@
 /* meta-compare-fuzz.c — sherd_compare_metas on the xl.meta files of several drives: one file from the input, changed a
    little for each drive, with valid checksums if the input says so. Everything found lies within the files. */
-#include "../../../src/codec/native/codec.h"
-#include "../../../src/codec/native/hash/digests.h"
+#include "../../../src/base/codec/native/codec.h"
+#include "../../../src/base/codec/native/hash/digests.h"
 #include "fuzz.h"
 
 #define FILES_MAX 4

@@ -1,5 +1,5 @@
 /* s2-fuzz.c — decompresses damaged blocks of S2, and compresses any bytes, which decompression gives back. */
-#include "../../../src/codec/native/codec.h"
+#include "../../../src/base/codec/native/codec.h"
 #include "fuzz.h"
 
 #define ROOM_MAX (4u << 20)

@@ -1,6 +1,6 @@
 /* shards-fuzz.c — blocks of every shape and size on every ISA: the hashes identify the damaged slots, which are
  * rebuilt from the others. Digests do not depend on where a client's bytes are cut. */
-#include "../../../src/codec/native/codec.h"
+#include "../../../src/base/codec/native/codec.h"
 #include "fuzz.h"
 
 #define ISAS 5

@@ -2,7 +2,7 @@
    damaged index demand. It reads from memory what the layer below reads. The target stands in for SQLite with the
    part of its interface that the extension uses. */
 #define _GNU_SOURCE
-#include "../../../src/codec/native/codec.h"
+#include "../../../src/base/codec/native/codec.h"
 #include "fuzz.h"
 
 #include <fcntl.h>

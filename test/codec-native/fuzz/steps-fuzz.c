@@ -2,8 +2,8 @@
    memory exactly as long as the lengths say. No task leaves a descriptor open. The target works in a folder of its
    own below TMPDIR. */
 #define _GNU_SOURCE
-#include "../../../src/codec/native/codec.h"
-#include "../../../src/codec/native/pool/pool-steps.h"
+#include "../../../src/base/codec/native/codec.h"
+#include "../../../src/base/codec/native/pool/pool-steps.h"
 #include "fuzz.h"
 
 #include <fcntl.h>

@@ -4,10 +4,10 @@
  * the environment of run.sh.
  */
 import { createHash } from "node:crypto";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { PasswordEnvelope } from "../../../src/iam/password-envelope.ts";
-import { canonicalIdOf } from "../../../src/iam/principal.ts";
-import { realRng } from "../../../src/sys/rng.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { realRng } from "#base/sys/rng.ts";
+import { PasswordEnvelope } from "#domain/iam/password-envelope.ts";
+import { canonicalIdOf } from "#domain/iam/principal.ts";
 import { S3Client } from "../../process/s3-client.ts";
 
 const [address, file] = Bun.argv.slice(2) as [string, string];

@@ -1,6 +1,6 @@
 /** Users under the rules of access: one account, unless the server's option makes accounts of them. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { canonicalIdOf } from "../../../src/iam/principal.ts";
+import { canonicalIdOf } from "#domain/iam/principal.ts";
 import { AdminClient } from "../admin-client.ts";
 import { type Answer, type S3Server, startServer, texts } from "../server.ts";
 

@@ -3,8 +3,8 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { identityOfApiKey } from "../../../src/kms/kes-api-key.ts";
-import { Keys, kesOverTls } from "../../unit/kms/kes-server.ts";
+import { identityOfApiKey } from "#domain/kms/kes-api-key.ts";
+import { Keys, kesOverTls } from "../../unit/domain/kms/kes-server.ts";
 import { startServer } from "../server.ts";
 
 const API_KEY = "kes:v1:ABuhW1PU/dL1VL41trsQJzYYFMV5FfAcoF7NHu1U9ckk";

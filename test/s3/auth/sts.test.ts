@@ -4,8 +4,8 @@
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
-import { type OpenIdConfig, OpenIdProviders, openIdConfig, type ProviderError } from "../../../src/iam/openid.ts";
-import { realClock } from "../../../src/sys/clock.ts";
+import { realClock } from "#base/sys/clock.ts";
+import { type OpenIdConfig, OpenIdProviders, openIdConfig, type ProviderError } from "#domain/iam/openid.ts";
 import { waitFor } from "../../wait-for.ts";
 import { AdminClient } from "../admin-client.ts";
 import { type LdapEntry, type LdapServer, startLdapServer } from "../ldap-server.ts";

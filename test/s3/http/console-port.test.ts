@@ -4,7 +4,7 @@ import { createHmac } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { CONSOLE_HEADER, SESSION_PROOF_TEXT, SIGNED_HOST } from "../../../src/console/protocol.ts";
+import { CONSOLE_HEADER, SESSION_PROOF_TEXT, SIGNED_HOST } from "#api/console/protocol.ts";
 import { SECRET, ServerProcess, USER } from "../../process/server-process.ts";
 import { waitFor } from "../../wait-for.ts";
 import { AdminClient, sealedWith } from "../admin-client.ts";

@@ -3,7 +3,7 @@
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect } from "node:net";
-import { bareServer, talk } from "../../unit/http/bare-server.ts";
+import { bareServer, talk } from "../../unit/base/http/bare-server.ts";
 import { waitFor } from "../../wait-for.ts";
 import { requestOf, type S3Server, startServer } from "../server.ts";
 

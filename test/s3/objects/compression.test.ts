@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { statSync } from "node:fs";
 import { IS_LONG } from "../../long-form.ts";
-import { craft, dataPage, parquetRequest, uint32 } from "../../unit/select/run-parquet.ts";
+import { craft, dataPage, parquetRequest, uint32 } from "../../unit/domain/select/run-parquet.ts";
 import { shardFiles } from "../drive-files.ts";
 import { type S3Server, startServer } from "../server.ts";
 

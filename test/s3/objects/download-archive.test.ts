@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { unzipSync } from "fflate";
-import { ZipWriter } from "../../../src/s3/wire/zip-writer.ts";
+import { ZipWriter } from "#api/s3/wire/zip-writer.ts";
 import { AdminClient } from "../admin-client.ts";
 import { type Options, type S3Server, startServer } from "../server.ts";
 import { sha256 } from "../signer.ts";

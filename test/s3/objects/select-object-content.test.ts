@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { crc32, gzipSync, zstdCompressSync } from "node:zlib";
-import { craft, dataPage, parquetFixture, uint32 } from "../../unit/select/run-parquet.ts";
+import { craft, dataPage, parquetFixture, uint32 } from "../../unit/domain/select/run-parquet.ts";
 import { ARCHIVE, COMPRESSED } from "../compressed-archives.ts";
 import { type Answer, type S3Server, startServer } from "../server.ts";
 

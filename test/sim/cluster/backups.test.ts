@@ -1,9 +1,9 @@
 /** Copies of a cluster's drives: the flush before one is made, and a node that starts on an old one. */
 import { expect, spyOn, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { present } from "../../../src/core/assert.ts";
-import { good } from "../../../src/core/fan-out.ts";
-import { logFlusher } from "../../../src/node/store/flush-logs.ts";
+import { logFlusher } from "#app/node/store/flush-logs.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { present } from "#base/core/assert.ts";
+import { good } from "#base/core/fan-out.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
 const SHAPE = { nodes: 2, drivesEach: 2, parity: 2, inlineBytesMax: 4096, hasMaintenance: false };

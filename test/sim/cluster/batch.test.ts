@@ -1,12 +1,12 @@
 /** An expire job on four simulated nodes with two pools outlives its node, and spares what is written meanwhile. */
 import { expect, test } from "bun:test";
-import { openBatch } from "../../../src/batch/open.ts";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { ConfigDocuments } from "../../../src/iam/config-documents.ts";
-import { rootPrincipal } from "../../../src/iam/principal.ts";
-import { Maintenance } from "../../../src/node/maintenance.ts";
-import { CommitHooks } from "../../../src/object/context/commit-hooks.ts";
-import { createLog } from "../../../src/observe/log.ts";
+import { Maintenance } from "#app/node/maintenance.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { createLog } from "#base/observe/log.ts";
+import { ConfigDocuments } from "#domain/iam/config-documents.ts";
+import { rootPrincipal } from "#domain/iam/principal.ts";
+import { CommitHooks } from "#domain/object/context/commit-hooks.ts";
+import { openBatch } from "#features/batch/open.ts";
 import { seededRng } from "../seeded.ts";
 import { putBytes } from "../simulated-store.ts";
 import { featureNodeOf } from "./feature-node.ts";

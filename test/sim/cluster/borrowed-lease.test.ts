@@ -3,12 +3,12 @@
  * drives, and frozen nodes. A node whose lease is good knows every revocation that has been acknowledged (ADR 0046).
  */
 import { expect, test } from "bun:test";
-import { bad, good } from "../../../src/core/fan-out.ts";
-import type { Peer, Peers, PeerTopic } from "../../../src/core/peers.ts";
-import { QuorumError } from "../../../src/core/quorum-error.ts";
-import { ChangeRegister } from "../../../src/erasure/pools/change-register.ts";
-import type { DocumentChange } from "../../../src/erasure/store.ts";
-import { Loops } from "../../../src/observe/loops.ts";
+import { bad, good } from "#base/core/fan-out.ts";
+import type { Peer, Peers, PeerTopic } from "#base/core/peers.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { Loops } from "#base/observe/loops.ts";
+import { ChangeRegister } from "#store/erasure/pools/change-register.ts";
+import type { DocumentChange } from "#store/erasure/store.ts";
 import { IS_DEEP } from "../depth.ts";
 import { seededRng, seedsToRun } from "../seeded.ts";
 import { NodeClock, SimulatedTime } from "./simulated-time.ts";

@@ -4,14 +4,14 @@
  * arrive late.
  */
 import { expect, test } from "bun:test";
-import type { Bucket } from "../../../src/bucket/catalog.ts";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { QuorumError } from "../../../src/core/quorum-error.ts";
-import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
-import { CommitHooks } from "../../../src/object/context/commit-hooks.ts";
-import type { ObjectContext } from "../../../src/object/context/context.ts";
-import { ObjectError } from "../../../src/object/context/errors.ts";
-import { VersionWrite } from "../../../src/object/write-version.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { sourceOf } from "#base/core/streams/byte-stream.ts";
+import type { Bucket } from "#domain/bucket/catalog.ts";
+import { CommitHooks } from "#domain/object/context/commit-hooks.ts";
+import type { ObjectContext } from "#domain/object/context/context.ts";
+import { ObjectError } from "#domain/object/context/errors.ts";
+import { VersionWrite } from "#domain/object/write-version.ts";
 import { hasOrder } from "../linearizable.ts";
 import { seedsToRun } from "../seeded.ts";
 import { listRequest, NO_SIGNAL } from "../simulated-store.ts";

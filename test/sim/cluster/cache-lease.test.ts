@@ -1,11 +1,11 @@
 /** Nodes borrow the lease of their caches from one that polls the change register, and miss no change (ADR 0046). */
 import { expect, test } from "bun:test";
-import { bad, good, type Outcome } from "../../../src/core/fan-out.ts";
-import { PEER_TOPIC, type Peer, type Peers, type PeerTopic } from "../../../src/core/peers.ts";
-import { QuorumError } from "../../../src/core/quorum-error.ts";
-import { ChangeRegister } from "../../../src/erasure/pools/change-register.ts";
-import type { DocumentChange } from "../../../src/erasure/store.ts";
-import { Loops } from "../../../src/observe/loops.ts";
+import { bad, good, type Outcome } from "#base/core/fan-out.ts";
+import { PEER_TOPIC, type Peer, type Peers, type PeerTopic } from "#base/core/peers.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { Loops } from "#base/observe/loops.ts";
+import { ChangeRegister } from "#store/erasure/pools/change-register.ts";
+import type { DocumentChange } from "#store/erasure/store.ts";
 import { NodeClock, SimulatedTime } from "./simulated-time.ts";
 
 const SILENT = { info: () => undefined, warn: () => undefined, error: () => undefined, debug: () => undefined };

@@ -1,9 +1,9 @@
 /** Drives catch up, whatever the nodes that write do meanwhile. */
 import { expect, spyOn, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { healDrives } from "../../../src/heal/drives/drive-healer.ts";
-import { type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
-import { Op } from "../../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { Op } from "#base/sys/disk.ts";
+import { healDrives } from "#store/heal/drives/drive-healer.ts";
+import { type Drive, DriveError } from "#store/storage/drive/drive.ts";
 import { KeyClients } from "./key-clients.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 

@@ -3,12 +3,12 @@
  * and of the state after the faults.
  */
 
-import type { Codec } from "../../../src/codec/native.ts";
-import { LEASE_MS } from "../../../src/core/locks.ts";
-import { holdsNothing, markedVersion } from "../../../src/erasure/protocol/pool-mark.ts";
-import { readPools } from "../../../src/erasure/read/locate.ts";
-import { nameOf, type ObjectPath } from "../../../src/storage/drive/drive.ts";
-import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
+import type { Codec } from "#base/codec/native.ts";
+import { LEASE_MS } from "#base/core/locks.ts";
+import { holdsNothing, markedVersion } from "#store/erasure/protocol/pool-mark.ts";
+import { readPools } from "#store/erasure/read/locate.ts";
+import { nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
+import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { listRequest } from "../simulated-store.ts";
 import { delayCalls, type FaultName, Trouble } from "./faults.ts";
 import { type Doing, KeyClients } from "./key-clients.ts";

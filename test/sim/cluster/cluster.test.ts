@@ -6,7 +6,7 @@
  * operator who drains pools; MOVING=movers or MOVING=operator runs only those.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
+import { loadCodec } from "#base/codec/native.ts";
 import { IS_DEEP } from "../depth.ts";
 import { seedsToRun } from "../seeded.ts";
 import { type Layout, type RunPlan, runCluster } from "./cluster-run.ts";

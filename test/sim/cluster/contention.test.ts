@@ -2,9 +2,9 @@
  * While all nodes are up, contention on a key costs time but never fails a write (docs/internals/special-cases.md §5).
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { healKey } from "../../../src/erasure/repair/heal-version.ts";
-import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { healKey } from "#store/erasure/repair/heal-version.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
 import { listRequest } from "../simulated-store.ts";
 import { KeyClients } from "./key-clients.ts";
 import { DELAYED, key, PATH, Race, REFUSED, UNANSWERED } from "./race.ts";

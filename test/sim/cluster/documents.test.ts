@@ -1,6 +1,6 @@
 /** Documents that several nodes change at once: no change is lost, and none is made twice. */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
+import { loadCodec } from "#base/codec/native.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
 const codec = loadCodec();

@@ -1,7 +1,8 @@
 /** The faults of a simulated cluster. Each begins at a random time and ends later. */
-import type { Drive, LocalAccess } from "../../../src/storage/drive/drive.ts";
-import type { AnyCalls, CallName } from "../../../src/storage/drive/drive-calls.ts";
-import { Errno } from "../../../src/sys/disk.ts";
+
+import { Errno } from "#base/sys/disk.ts";
+import type { Drive, LocalAccess } from "#store/storage/drive/drive.ts";
+import type { AnyCalls, CallName } from "#store/storage/drive/drive-calls.ts";
 import type { SimulatedCluster, SimulatedNode } from "./simulated-cluster.ts";
 
 /** Keyed by the names that FAULTS accepts. Each injects the fault and returns the function that ends it. */

@@ -1,9 +1,9 @@
 /** A Node on a simulated process, for tests that open single features. `sites/deployment.ts` builds a whole one. */
-import { Stops } from "../../../src/core/stops.ts";
-import type { Node } from "../../../src/feature/node.ts";
-import { Observers } from "../../../src/observe/live/observers.ts";
-import { Metrics } from "../../../src/observe/metrics/metrics.ts";
-import { Queues } from "../../../src/observe/status/queues.ts";
+import { Stops } from "#base/core/stops.ts";
+import { Observers } from "#base/observe/live/observers.ts";
+import { Metrics } from "#base/observe/metrics/metrics.ts";
+import { Queues } from "#base/observe/status/queues.ts";
+import type { Node } from "#features/node.ts";
 import type { NodeProcess } from "./simulated-cluster.ts";
 
 /** It has the store and the registries. `more` has what else the feature needs. */

@@ -3,9 +3,9 @@
  * node for its spare shards.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { healKey } from "../../../src/erasure/repair/heal-version.ts";
-import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { healKey } from "#store/erasure/repair/heal-version.ts";
+import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { getBytes, putBytes } from "../simulated-store.ts";
 import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
 import { KeyClients } from "./key-clients.ts";

@@ -1,24 +1,24 @@
 /** Healing in a cluster: the status that each node reports, admin heals, and readiness. */
 
 import { expect, spyOn, test } from "bun:test";
-import { AdminCall, type AdminRequest } from "../../../src/admin/call.ts";
-import type { AdminContext } from "../../../src/admin/context.ts";
-import type { AdminError } from "../../../src/admin/errors.ts";
-import { heal } from "../../../src/admin/heal-operations.ts";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { bad } from "../../../src/core/fan-out.ts";
-import { PEER_TOPIC } from "../../../src/core/peers.ts";
-import type { Hint } from "../../../src/erasure/repair/hint-queue.ts";
-import type { HintStore } from "../../../src/erasure/repair/hint-store.ts";
-import type { ComparisonJob } from "../../../src/heal/comparison.ts";
-import { type HealStatus, healStatus } from "../../../src/heal/heal-status.ts";
-import type { ReplayJob } from "../../../src/heal/hints/hint-replay.ts";
-import type { HttpExchange } from "../../../src/http/server.ts";
-import type { Maintenance } from "../../../src/node/maintenance.ts";
-import { healthRoute } from "../../../src/node/ports/probe-routes.ts";
-import { type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
-import { FOREIGN_NOTE } from "../../../src/storage/local/foreign-mark.ts";
-import { Errno, step } from "../../../src/sys/disk.ts";
+import { AdminCall, type AdminRequest } from "#api/admin/call.ts";
+import type { AdminContext } from "#api/admin/context.ts";
+import type { AdminError } from "#api/admin/errors.ts";
+import { heal } from "#api/admin/heal-operations.ts";
+import type { Maintenance } from "#app/node/maintenance.ts";
+import { healthRoute } from "#app/node/ports/probe-routes.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { bad } from "#base/core/fan-out.ts";
+import { PEER_TOPIC } from "#base/core/peers.ts";
+import type { HttpExchange } from "#base/http/server.ts";
+import { Errno, step } from "#base/sys/disk.ts";
+import type { Hint } from "#store/erasure/repair/hint-queue.ts";
+import type { HintStore } from "#store/erasure/repair/hint-store.ts";
+import type { ComparisonJob } from "#store/heal/comparison.ts";
+import { type HealStatus, healStatus } from "#store/heal/heal-status.ts";
+import type { ReplayJob } from "#store/heal/hints/hint-replay.ts";
+import { type Drive, DriveError } from "#store/storage/drive/drive.ts";
+import { FOREIGN_NOTE } from "#store/storage/local/foreign-mark.ts";
 import { KeyClients } from "./key-clients.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 

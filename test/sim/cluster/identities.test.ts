@@ -3,12 +3,12 @@
  * nothing, and a partitioned node serves only root after five seconds.
  */
 import { expect, test } from "bun:test";
-import { BATCH } from "../../../src/iam/iam-change.ts";
-import type { IamStore } from "../../../src/iam/iam-store.ts";
-import { putPolicy, removePolicy, setAttached } from "../../../src/iam/policies.ts";
-import { addServiceAccount, updateServiceAccount } from "../../../src/iam/service-accounts.ts";
-import { addSession } from "../../../src/iam/sessions.ts";
-import { addMembers, putUser, removeUser, setGroupStatus, setUserStatus } from "../../../src/iam/users.ts";
+import { BATCH } from "#domain/iam/iam-change.ts";
+import type { IamStore } from "#domain/iam/iam-store.ts";
+import { putPolicy, removePolicy, setAttached } from "#domain/iam/policies.ts";
+import { addServiceAccount, updateServiceAccount } from "#domain/iam/service-accounts.ts";
+import { addSession } from "#domain/iam/sessions.ts";
+import { addMembers, putUser, removeUser, setGroupStatus, setUserStatus } from "#domain/iam/users.ts";
 import { identityCluster } from "./identity-cluster.ts";
 
 const ANNA = { secretKey: "anna-secret", isEnabled: true };

@@ -1,10 +1,10 @@
 /** Four simulated nodes, each with its IamStore. */
-import { loadCodec } from "../../../src/codec/native.ts";
-import { ConfigDocuments } from "../../../src/iam/config-documents.ts";
-import { ConfigSeal } from "../../../src/iam/config-seal.ts";
-import { IamStore } from "../../../src/iam/iam-store.ts";
-import { PasswordEnvelope } from "../../../src/iam/password-envelope.ts";
-import { createLog } from "../../../src/observe/log.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { createLog } from "#base/observe/log.ts";
+import { ConfigDocuments } from "#domain/iam/config-documents.ts";
+import { ConfigSeal } from "#domain/iam/config-seal.ts";
+import { IamStore } from "#domain/iam/iam-store.ts";
+import { PasswordEnvelope } from "#domain/iam/password-envelope.ts";
 import { seededRng } from "../seeded.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 

@@ -2,11 +2,11 @@
  * What clients do to keys through any node of a simulated cluster: each operation goes into the history of its key,
  * with the response.
  */
-import { QuorumError } from "../../../src/core/quorum-error.ts";
-import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
-import type { Pools } from "../../../src/erasure/pools/pools.ts";
-import type { CommitRequest, Committed, Staged, StoredVersion, VersionChange } from "../../../src/erasure/store.ts";
-import { tombstoneOf } from "../../../src/object/context/replication-meta.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { sourceOf } from "#base/core/streams/byte-stream.ts";
+import { tombstoneOf } from "#domain/object/context/replication-meta.ts";
+import type { Pools } from "#store/erasure/pools/pools.ts";
+import type { CommitRequest, Committed, Staged, StoredVersion, VersionChange } from "#store/erasure/store.ts";
 import { NO_SIGNAL } from "../simulated-store.ts";
 import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
 import { type Action, type Content, type KeyOperation, NOBODYS, NOTHING, type Seen } from "./key-history.ts";

@@ -1,8 +1,8 @@
 /** The level of a cluster rises only when every node keeps older builds out (ADR 0146). */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import type { VersionRange } from "../../../src/core/versions.ts";
-import { levelLine } from "../../../src/observe/status/level-facts.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import type { VersionRange } from "#base/core/versions.ts";
+import { levelLine } from "#base/observe/status/level-facts.ts";
 import { rejectionOf } from "../rejection-of.ts";
 import { seedsToRun } from "../seeded.ts";
 import { type ClusterShape, SimulatedCluster } from "./simulated-cluster.ts";

@@ -1,8 +1,8 @@
 /** Listings while nodes are offline. */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import type { ManagedSet } from "../../../src/heal/drives/managed-set.ts";
-import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import type { ManagedSet } from "#store/heal/drives/managed-set.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
 import { listRequest, NO_SIGNAL, putBytes } from "../simulated-store.ts";
 import { KeyClients } from "./key-clients.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";

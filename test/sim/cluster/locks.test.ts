@@ -1,10 +1,10 @@
 /** Locks between nodes: who gets them, when they end, and what takes them (ADR 0044). */
 import { expect, spyOn, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { LEASE_MS, type LockClaim, STANDING_LEASE_MS } from "../../../src/core/locks.ts";
-import { PEER_TOPIC, type Peer } from "../../../src/core/peers.ts";
-import { encodeMessage } from "../../../src/core/rpc-topic.ts";
-import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { LEASE_MS, type LockClaim, STANDING_LEASE_MS } from "#base/core/locks.ts";
+import { PEER_TOPIC, type Peer } from "#base/core/peers.ts";
+import { encodeMessage } from "#base/core/rpc-topic.ts";
+import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { Trouble } from "./faults.ts";
 import { KeyClients } from "./key-clients.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";

@@ -2,7 +2,7 @@
  * Metadata changes that race with other requests, or that drives have missed (docs/internals/special-cases.md §3, §4).
  */
 import { expect, test } from "bun:test";
-import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
+import { resolveDoubt } from "#store/erasure/protocol/resolve-doubt.ts";
 import { DELAYED, key, LOST, PATH, Race, REFUSED } from "./race.ts";
 
 function lastSeen(at: Race): unknown {

@@ -3,15 +3,15 @@
  * whose other holders are on that node (ADR 0050). Four nodes with two drives each.
  */
 import { expect, spyOn, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { bad } from "../../../src/core/fan-out.ts";
-import { NO_PEERS } from "../../../src/core/peers.ts";
-import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
-import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
-import type { StoredVersion, VersionChange } from "../../../src/erasure/store.ts";
-import { RemovalReplay } from "../../../src/heal/hints/removal-replay.ts";
-import type { Maintenance } from "../../../src/node/maintenance.ts";
-import { type CommitTerms, type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
+import type { Maintenance } from "#app/node/maintenance.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { bad } from "#base/core/fan-out.ts";
+import { NO_PEERS } from "#base/core/peers.ts";
+import { resolveDoubt } from "#store/erasure/protocol/resolve-doubt.ts";
+import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
+import type { StoredVersion, VersionChange } from "#store/erasure/store.ts";
+import { RemovalReplay } from "#store/heal/hints/removal-replay.ts";
+import { type CommitTerms, type Drive, DriveError } from "#store/storage/drive/drive.ts";
 import { rejectionOf } from "../rejection-of.ts";
 import { getBytes, listRequest, putBytes } from "../simulated-store.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";

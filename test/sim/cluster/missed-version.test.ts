@@ -1,6 +1,6 @@
 /** A drive has missed a version and a node is dead. A writer that needs that drive does not wait for the heal queue. */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
+import { loadCodec } from "#base/codec/native.ts";
 import { putBytes, tagKey, tagOf } from "../simulated-store.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 

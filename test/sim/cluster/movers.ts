@@ -1,11 +1,11 @@
 /** Moves keys between pools during a cluster run, and checks that no client notices. */
-import { QuorumError } from "../../../src/core/quorum-error.ts";
-import { LayoutChangeError, startDrain } from "../../../src/erasure/move/layout-changes.ts";
-import { moveKey } from "../../../src/erasure/move/move-key.ts";
-import { markKey } from "../../../src/erasure/pools/mark-key.ts";
-import type { Pool } from "../../../src/erasure/pools/pool-layout.ts";
-import { readKey } from "../../../src/erasure/protocol/read-version.ts";
-import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { LayoutChangeError, startDrain } from "#store/erasure/move/layout-changes.ts";
+import { moveKey } from "#store/erasure/move/move-key.ts";
+import { markKey } from "#store/erasure/pools/mark-key.ts";
+import type { Pool } from "#store/erasure/pools/pool-layout.ts";
+import { readKey } from "#store/erasure/protocol/read-version.ts";
+import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { listRequest } from "../simulated-store.ts";
 import type { KeyClients } from "./key-clients.ts";
 import type { NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";

@@ -1,12 +1,12 @@
 /** Keys move between pools (docs/internals/special-cases.md §7): random runs, and each race as one order of calls. */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { type MoveControl, moveKey } from "../../../src/erasure/move/move-key.ts";
-import { sealAndProve } from "../../../src/erasure/move/prove-empty.ts";
-import { rewriteVersion } from "../../../src/erasure/move/rewrite-version.ts";
-import type { Drive } from "../../../src/storage/drive/drive.ts";
-import { NULL_VERSION_ID } from "../../../src/storage/xl-meta/uuid.ts";
-import { TRANSITION_STATUS_KEY } from "../../../src/storage/xl-meta/xl-meta-header.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { type MoveControl, moveKey } from "#store/erasure/move/move-key.ts";
+import { sealAndProve } from "#store/erasure/move/prove-empty.ts";
+import { rewriteVersion } from "#store/erasure/move/rewrite-version.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
+import { NULL_VERSION_ID } from "#store/storage/xl-meta/uuid.ts";
+import { TRANSITION_STATUS_KEY } from "#store/storage/xl-meta/xl-meta-header.ts";
 import { IS_DEEP } from "../depth.ts";
 import { rejectionOf } from "../rejection-of.ts";
 import { NO_SIGNAL, putBytes } from "../simulated-store.ts";

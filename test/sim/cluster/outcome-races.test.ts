@@ -1,7 +1,7 @@
 /** Races in which a writer that missed its quorum could mistake what became of its write. */
 import { test } from "bun:test";
-import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
-import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { resolveDoubt } from "#store/erasure/protocol/resolve-doubt.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
 import { DELAYED, key, LOST, PATH, Race, REFUSED } from "./race.ts";
 
 test("of two PUTs with If-None-Match, one that was rolled back is not acknowledged", async () => {

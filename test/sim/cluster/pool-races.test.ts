@@ -1,11 +1,11 @@
 /** Races between pools, each as one order of calls (docs/internals/special-cases.md §6). */
 import { expect, test } from "bun:test";
-import { moveKey } from "../../../src/erasure/move/move-key.ts";
-import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
-import { isLeafPath } from "../../../src/iam/iam-state.ts";
-import type { NameRequest } from "../../../src/storage/drive/drive.ts";
-import { ESCAPED } from "../../../src/storage/drive/key-path.ts";
-import { SYSTEM_BUCKET } from "../../../src/storage/drive/paths.ts";
+import { isLeafPath } from "#domain/iam/iam-state.ts";
+import { moveKey } from "#store/erasure/move/move-key.ts";
+import { resolveDoubt } from "#store/erasure/protocol/resolve-doubt.ts";
+import type { NameRequest } from "#store/storage/drive/drive.ts";
+import { ESCAPED } from "#store/storage/drive/key-path.ts";
+import { SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
 import { listRequest, putBytes } from "../simulated-store.ts";
 import { DELAYED, key, LOST, PATH, Race, REFUSED, UNANSWERED } from "./race.ts";
 import { ALL, TwoPools } from "./two-pools.ts";

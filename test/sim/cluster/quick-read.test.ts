@@ -1,10 +1,10 @@
 /** The fast read path in a cluster: which nodes it queries, and which cases it leaves to the full quorum read. */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { present } from "../../../src/core/assert.ts";
-import { good } from "../../../src/core/fan-out.ts";
-import { quickRead } from "../../../src/erasure/read/quick-read.ts";
-import { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { present } from "#base/core/assert.ts";
+import { good } from "#base/core/fan-out.ts";
+import { quickRead } from "#store/erasure/read/quick-read.ts";
+import { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { KeyClients } from "./key-clients.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 import { TravellingDrive } from "./travelling-drive.ts";

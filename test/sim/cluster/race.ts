@@ -1,12 +1,12 @@
 /** Race: a simulated cluster in which a test refuses or delays single calls. No lock and no healer runs. */
 import { expect } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { bad } from "../../../src/core/fan-out.ts";
-import { DriveTimeouts } from "../../../src/erasure/set/drive-timeouts.ts";
-import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
-import { type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
-import { type AnyCalls, type CallName, DRIVE_CALLS } from "../../../src/storage/drive/drive-calls.ts";
-import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { bad } from "#base/core/fan-out.ts";
+import { DriveTimeouts } from "#store/erasure/set/drive-timeouts.ts";
+import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
+import { type Drive, DriveError } from "#store/storage/drive/drive.ts";
+import { type AnyCalls, type CallName, DRIVE_CALLS } from "#store/storage/drive/drive-calls.ts";
+import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import { KeyClients } from "./key-clients.ts";
 import { canBe, describe } from "./key-history.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";

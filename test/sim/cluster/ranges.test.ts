@@ -1,13 +1,13 @@
 /** Large objects on remote drives: written in runs of blocks, read by flows or by the shards that a range touches. */
 import { expect, spyOn, test } from "bun:test";
 import { randomBytes } from "node:crypto";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { present } from "../../../src/core/assert.ts";
-import { good } from "../../../src/core/fan-out.ts";
-import { messageOf } from "../../../src/core/message-of.ts";
-import { stageShards } from "../../../src/erasure/shards/write-shards.ts";
-import type { Drive, ShardWriter } from "../../../src/storage/drive/drive.ts";
-import { PAGE_BYTES } from "../../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { present } from "#base/core/assert.ts";
+import { good } from "#base/core/fan-out.ts";
+import { messageOf } from "#base/core/message-of.ts";
+import { PAGE_BYTES } from "#base/sys/disk.ts";
+import { stageShards } from "#store/erasure/shards/write-shards.ts";
+import type { Drive, ShardWriter } from "#store/storage/drive/drive.ts";
 import { putBytes } from "../simulated-store.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 

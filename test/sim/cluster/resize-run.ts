@@ -2,10 +2,11 @@
  * One seeded resize of a simulated cluster, with the clients, the faults and the checks of cluster-run.ts. Afterwards
  * the drives must be plain, and every version must be listed once and have the redundancy of the wanted shape.
  */
-import type { Codec } from "../../../src/codec/native.ts";
-import { defaultParity } from "../../../src/config/storage-class.ts";
-import { healKey } from "../../../src/erasure/repair/heal-version.ts";
-import { RESIZE_FOLDER } from "../../../src/storage/drive/paths.ts";
+
+import { defaultParity } from "#app/config/storage-class.ts";
+import type { Codec } from "#base/codec/native.ts";
+import { healKey } from "#store/erasure/repair/heal-version.ts";
+import { RESIZE_FOLDER } from "#store/storage/drive/paths.ts";
 import { listRequest } from "../simulated-store.ts";
 import { KEYS, Run, type Verdict } from "./cluster-run.ts";
 import { FAULT_NAMES, LOCAL_FAULT_NAMES, Trouble } from "./faults.ts";

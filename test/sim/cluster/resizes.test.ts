@@ -3,9 +3,9 @@
  * runs more of them: SEED=n replays one run, and SEEDS=n sets how many there are.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { innerSlotOf } from "../../../src/storage/drive/paths.ts";
-import { Op } from "../../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { Op } from "#base/sys/disk.ts";
+import { innerSlotOf } from "#store/storage/drive/paths.ts";
 import { IS_DEEP } from "../depth.ts";
 import { seedsToRun } from "../seeded.ts";
 import { ResizeOperator } from "./resize-operator.ts";

@@ -3,17 +3,18 @@
  * drives. Every machine has the drives /d1, /d2 and so on, each a file system that holds both slots of a resize. A
  * supervisor restarts a process that has crashed or was refused.
  */
-import type { Codec } from "../../../src/codec/native.ts";
-import { layoutPools, type PoolLayout } from "../../../src/config/endpoints.ts";
-import { nodeEndpoints } from "../../../src/config/node-endpoints.ts";
-import { crash } from "../../../src/core/assert.ts";
-import { OperatingError } from "../../../src/core/errors.ts";
-import { type AssembledStore, assembleStore } from "../../../src/node/store/assemble-store.ts";
-import { makeDrivesPlain } from "../../../src/node/store/resize-keeper.ts";
-import type { StoreDeps } from "../../../src/node/store/store-deps.ts";
-import { findShape } from "../../../src/node/store/store-shape.ts";
-import { driveOf } from "../../../src/storage/drive/paths.ts";
-import { freshFormats } from "../../../src/storage/slot/format.ts";
+
+import { layoutPools, type PoolLayout } from "#app/config/endpoints.ts";
+import { nodeEndpoints } from "#app/config/node-endpoints.ts";
+import { type AssembledStore, assembleStore } from "#app/node/store/assemble-store.ts";
+import { makeDrivesPlain } from "#app/node/store/resize-keeper.ts";
+import type { StoreDeps } from "#app/node/store/store-deps.ts";
+import { findShape } from "#app/node/store/store-shape.ts";
+import type { Codec } from "#base/codec/native.ts";
+import { crash } from "#base/core/assert.ts";
+import { OperatingError } from "#base/core/errors.ts";
+import { driveOf } from "#store/storage/drive/paths.ts";
+import { freshFormats } from "#store/storage/slot/format.ts";
 import { type ClusterShape, SimulatedCluster, SimulatedNode } from "./simulated-cluster.ts";
 import { hostName, nodeOfHost, SimulatedHosts } from "./simulated-hosts.ts";
 

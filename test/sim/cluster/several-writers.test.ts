@@ -3,15 +3,15 @@
  * Random runs find more (cluster.test.ts).
  */
 import { describe, expect, test } from "bun:test";
-import type { BucketCatalog } from "../../../src/bucket/catalog.ts";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { good } from "../../../src/core/fan-out.ts";
-import { Contention } from "../../../src/erasure/protocol/contention.ts";
-import { healKey } from "../../../src/erasure/repair/heal-version.ts";
-import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
-import type { Drive, ObjectPath } from "../../../src/storage/drive/drive.ts";
-import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
-import { Op } from "../../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { good } from "#base/core/fan-out.ts";
+import { Op } from "#base/sys/disk.ts";
+import type { BucketCatalog } from "#domain/bucket/catalog.ts";
+import { Contention } from "#store/erasure/protocol/contention.ts";
+import { healKey } from "#store/erasure/repair/heal-version.ts";
+import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
+import type { Drive, ObjectPath } from "#store/storage/drive/drive.ts";
+import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { must } from "../../contract/drive-makers.ts";
 import { KeyClients } from "./key-clients.ts";
 import { canBe, type KeyOperation } from "./key-history.ts";

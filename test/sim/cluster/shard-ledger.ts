@@ -2,10 +2,10 @@
  * ShardLedger: which drives have accepted which version. It watches the drives themselves, so it checks the invariant
  * "spare shards at the acknowledgement" without trusting the coordinator's count.
  */
-import type { Change, Drive, LocalAccess, ObjectPath } from "../../../src/storage/drive/drive.ts";
-import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
-import { headerOf } from "../../../src/storage/xl-meta/xl-meta-header.ts";
-import { decodeVersion } from "../../../src/storage/xl-meta/xl-meta-version.ts";
+import type { Change, Drive, LocalAccess, ObjectPath } from "#store/storage/drive/drive.ts";
+import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
+import { headerOf } from "#store/storage/xl-meta/xl-meta-header.ts";
+import { decodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
 import type { Content } from "./key-history.ts";
 
 /** One erasure coding of a content. */

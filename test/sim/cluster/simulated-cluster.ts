@@ -4,25 +4,25 @@
  * dies with its memory; its drives stay.
  */
 
-import { BucketCatalog } from "../../../src/bucket/catalog.ts";
-import type { Codec } from "../../../src/codec/native.ts";
-import type { PoolLayout } from "../../../src/config/endpoints.ts";
-import { isFulfilled } from "../../../src/core/fan-out.ts";
-import { NO_PEERS } from "../../../src/core/peers.ts";
-import { QuorumError } from "../../../src/core/quorum-error.ts";
-import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
-import { Maintenance } from "../../../src/node/maintenance.ts";
-import { type AssembledStore, assembleStore } from "../../../src/node/store/assemble-store.ts";
-import type { StoreDeps, StoreSettings } from "../../../src/node/store/store-deps.ts";
-import { createLog } from "../../../src/observe/log.ts";
-import { Loops } from "../../../src/observe/loops.ts";
-import { LOG_DEFAULTS } from "../../../src/storage/commit/drive-log.ts";
-import type { Drive } from "../../../src/storage/drive/drive.ts";
-import { RowCache } from "../../../src/storage/index/row-cache.ts";
-import { inspectRoot, type RemoteSlot } from "../../../src/storage/slot/drive-root.ts";
-import { type DriveFormat, freshFormats } from "../../../src/storage/slot/format.ts";
-import { prepareFormat, takeFormat, tmpFormat } from "../../../src/storage/slot/use-drive.ts";
-import type { Rng } from "../../../src/sys/rng.ts";
+import type { PoolLayout } from "#app/config/endpoints.ts";
+import { Maintenance } from "#app/node/maintenance.ts";
+import { type AssembledStore, assembleStore } from "#app/node/store/assemble-store.ts";
+import type { StoreDeps, StoreSettings } from "#app/node/store/store-deps.ts";
+import type { Codec } from "#base/codec/native.ts";
+import { isFulfilled } from "#base/core/fan-out.ts";
+import { NO_PEERS } from "#base/core/peers.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { createLog } from "#base/observe/log.ts";
+import { Loops } from "#base/observe/loops.ts";
+import type { Rng } from "#base/sys/rng.ts";
+import { BucketCatalog } from "#domain/bucket/catalog.ts";
+import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
+import { LOG_DEFAULTS } from "#store/storage/commit/drive-log.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
+import { RowCache } from "#store/storage/index/row-cache.ts";
+import { inspectRoot, type RemoteSlot } from "#store/storage/slot/drive-root.ts";
+import { type DriveFormat, freshFormats } from "#store/storage/slot/format.ts";
+import { prepareFormat, takeFormat, tmpFormat } from "#store/storage/slot/use-drive.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";

@@ -2,19 +2,20 @@
  * SimulatedHosts stands in for PeerNodes: the hosts in the arguments of one process, over the simulated network. As
  * there, each process may name other pools and hosts, finds a drive by its id, and refuses a peer by its facts.
  */
-import { NO_FACTS, type NodeFacts } from "../../../src/cluster/hello.ts";
-import { matchPools, refusalOf } from "../../../src/cluster/node-facts.ts";
-import type { PoolLayout } from "../../../src/config/endpoints.ts";
-import type { NodeEndpoints } from "../../../src/config/node-endpoints.ts";
-import { readOptions } from "../../../src/config/options.ts";
-import { bad, good, type Outcome } from "../../../src/core/fan-out.ts";
-import type { Peer, Peers, PeerTopic } from "../../../src/core/peers.ts";
-import { factsOf } from "../../../src/node/store/find-peers.ts";
-import type { ClusterHosts } from "../../../src/node/store/store-deps.ts";
-import type { Drive } from "../../../src/storage/drive/drive.ts";
-import { inspectRoot, type RemoteSlot } from "../../../src/storage/slot/drive-root.ts";
-import type { FormatReading } from "../../../src/storage/slot/format.ts";
-import type { OtherNodes } from "../../../src/storage/slot/use-drive.ts";
+
+import type { PoolLayout } from "#app/config/endpoints.ts";
+import type { NodeEndpoints } from "#app/config/node-endpoints.ts";
+import { readOptions } from "#app/config/options.ts";
+import { factsOf } from "#app/node/store/find-peers.ts";
+import type { ClusterHosts } from "#app/node/store/store-deps.ts";
+import { bad, good, type Outcome } from "#base/core/fan-out.ts";
+import type { Peer, Peers, PeerTopic } from "#base/core/peers.ts";
+import { NO_FACTS, type NodeFacts } from "#store/cluster/hello.ts";
+import { matchPools, refusalOf } from "#store/cluster/node-facts.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
+import { inspectRoot, type RemoteSlot } from "#store/storage/slot/drive-root.ts";
+import type { FormatReading } from "#store/storage/slot/format.ts";
+import type { OtherNodes } from "#store/storage/slot/use-drive.ts";
 import type { SimulatedDisk } from "../simulated-disk.ts";
 import type { Caller, SimulatedNetwork, Undelivered } from "./simulated-network.ts";
 import type { NodeClock } from "./simulated-time.ts";

@@ -3,7 +3,7 @@
  * arrive in order, with a delay. If a direction is cut or a process is frozen they wait, and after SILENT_MS the
  * connection is closed. Messages that were in flight may still arrive, even if their sender is dead.
  */
-import type { Rng } from "../../../src/sys/rng.ts";
+import type { Rng } from "#base/sys/rng.ts";
 import type { SimulatedTime } from "./simulated-time.ts";
 
 /** A connection without a byte for so long is closed. */

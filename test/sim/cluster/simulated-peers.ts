@@ -1,6 +1,6 @@
 /** The RPCs between the nodes of a simulated cluster, other than drive calls. */
-import { bad, good, type Outcome } from "../../../src/core/fan-out.ts";
-import type { Peer, Peers, PeerTopic } from "../../../src/core/peers.ts";
+import { bad, good, type Outcome } from "#base/core/fan-out.ts";
+import type { Peer, Peers, PeerTopic } from "#base/core/peers.ts";
 import type { SimulatedNetwork } from "./simulated-network.ts";
 
 type Answerer = Parameters<Peers["handle"]>[1];

@@ -3,7 +3,7 @@
  * everything that it woke before the following one. Each process of a node sees that time through a clock of its own,
  * which may be wrong, stop or end.
  */
-import type { Clock } from "../../../src/sys/clock.ts";
+import type { Clock } from "#base/sys/clock.ts";
 import { turns } from "../seeded.ts";
 
 export const START_MS = 1_700_000_000_000;

@@ -3,15 +3,15 @@
  * drives each and 6 + 2: without one node, no shard is spare.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { bad, good } from "../../../src/core/fan-out.ts";
-import type { Pools } from "../../../src/erasure/pools/pools.ts";
-import { readKey } from "../../../src/erasure/protocol/read-version.ts";
-import { healKey } from "../../../src/erasure/repair/heal-version.ts";
-import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
-import type { StoredVersion, UploadState } from "../../../src/erasure/store.ts";
-import { type Drive, DriveError, type ObjectPath } from "../../../src/storage/drive/drive.ts";
-import { Errno } from "../../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { bad, good } from "#base/core/fan-out.ts";
+import { Errno } from "#base/sys/disk.ts";
+import type { Pools } from "#store/erasure/pools/pools.ts";
+import { readKey } from "#store/erasure/protocol/read-version.ts";
+import { healKey } from "#store/erasure/repair/heal-version.ts";
+import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
+import type { StoredVersion, UploadState } from "#store/erasure/store.ts";
+import { type Drive, DriveError, type ObjectPath } from "#store/storage/drive/drive.ts";
 import { rejectionOf } from "../rejection-of.ts";
 import { deleteKey, getBytes, listRequest, putBytes } from "../simulated-store.ts";
 import { beginUpload, completeUpload, putOfUpload, sendPart } from "../upload-steps.ts";

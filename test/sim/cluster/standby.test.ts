@@ -1,16 +1,16 @@
 /** A node that starts while a set or a pool is offline knows its users, and honors every revocation (ADR 0046). */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { bad } from "../../../src/core/fan-out.ts";
-import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
-import { identityPath } from "../../../src/iam/iam-state.ts";
-import { setAttached } from "../../../src/iam/policies.ts";
-import { addMembers, putUser, setGroupStatus, setUserStatus } from "../../../src/iam/users.ts";
-import { startStandby } from "../../../src/node/store/start-standby.ts";
-import { createLog } from "../../../src/observe/log.ts";
-import { type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
-import { DRIVE_CALLS } from "../../../src/storage/drive/drive-calls.ts";
-import { SYSTEM_BUCKET } from "../../../src/storage/drive/paths.ts";
+import { startStandby } from "#app/node/store/start-standby.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { bad } from "#base/core/fan-out.ts";
+import { createLog } from "#base/observe/log.ts";
+import { identityPath } from "#domain/iam/iam-state.ts";
+import { setAttached } from "#domain/iam/policies.ts";
+import { addMembers, putUser, setGroupStatus, setUserStatus } from "#domain/iam/users.ts";
+import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
+import { type Drive, DriveError } from "#store/storage/drive/drive.ts";
+import { DRIVE_CALLS } from "#store/storage/drive/drive-calls.ts";
+import { SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
 import { IdentityCluster, iamOf } from "./identity-cluster.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 

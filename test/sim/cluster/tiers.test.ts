@@ -3,17 +3,17 @@
  */
 
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { NO_PEERS } from "../../../src/core/peers.ts";
-import type { ByteSink } from "../../../src/core/streams/byte-stream.ts";
-import { putLifecycle } from "../../../src/object/buckets.ts";
-import { CommitHooks } from "../../../src/object/context/commit-hooks.ts";
-import type { ObjectContext } from "../../../src/object/context/context.ts";
-import { type RemoteData, remoteDataOf } from "../../../src/object/context/remote-data.ts";
-import { RemoteError } from "../../../src/remote/errors.ts";
-import { JOURNAL_FOLDERS } from "../../../src/tiers/journal.ts";
-import type { TierRegistry } from "../../../src/tiers/tier-registry.ts";
-import { TierWork } from "../../../src/tiers/tier-work.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { NO_PEERS } from "#base/core/peers.ts";
+import type { ByteSink } from "#base/core/streams/byte-stream.ts";
+import { RemoteError } from "#base/remote/errors.ts";
+import { putLifecycle } from "#domain/object/buckets.ts";
+import { CommitHooks } from "#domain/object/context/commit-hooks.ts";
+import type { ObjectContext } from "#domain/object/context/context.ts";
+import { type RemoteData, remoteDataOf } from "#domain/object/context/remote-data.ts";
+import { JOURNAL_FOLDERS } from "#features/tiers/journal.ts";
+import type { TierRegistry } from "#features/tiers/tier-registry.ts";
+import { TierWork } from "#features/tiers/tier-work.ts";
 import { seededRng } from "../seeded.ts";
 import { putBytes } from "../simulated-store.ts";
 import { type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";

@@ -3,9 +3,9 @@
  * drive-calls.ts, and travel as plain data over the simulated network. The drive's own node guards it.
  */
 
-import { bad, good } from "../../../src/core/fan-out.ts";
-import { CallerHolds } from "../../../src/storage/drive/caller-holds.ts";
-import type { DriveMaintenance } from "../../../src/storage/drive/drive.ts";
+import { bad, good } from "#base/core/fan-out.ts";
+import { CallerHolds } from "#store/storage/drive/caller-holds.ts";
+import type { DriveMaintenance } from "#store/storage/drive/drive.ts";
 import {
   type Change,
   type Drive,
@@ -20,7 +20,7 @@ import {
   type ShardFrame,
   type ShardWriter,
   type Stamp,
-} from "../../../src/storage/drive/drive.ts";
+} from "#store/storage/drive/drive.ts";
 import {
   type AnyCalls,
   type CallName,
@@ -28,8 +28,8 @@ import {
   DRIVE_CALLS,
   forwarding,
   MAINTENANCE_CALLS,
-} from "../../../src/storage/drive/drive-calls.ts";
-import { COPY_BYTES_MAX } from "../../../src/storage/local/meta-copier.ts";
+} from "#store/storage/drive/drive-calls.ts";
+import { COPY_BYTES_MAX } from "#store/storage/local/meta-copier.ts";
 import type { Caller, Undelivered } from "./simulated-network.ts";
 
 type Arguments = [unknown, unknown, unknown, unknown];

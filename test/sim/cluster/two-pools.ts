@@ -1,8 +1,8 @@
 /** A Race with two pools. */
 import { expect } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { readPools } from "../../../src/erasure/read/locate.ts";
-import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { readPools } from "#store/erasure/read/locate.ts";
+import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { PATH, Race, REFUSED } from "./race.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 

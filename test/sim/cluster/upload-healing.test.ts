@@ -1,10 +1,10 @@
 /** Open uploads get their full redundancy back like objects, and the maintenance check waits for that. */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { healKey } from "../../../src/erasure/repair/heal-version.ts";
-import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
-import type { Drive } from "../../../src/storage/drive/drive.ts";
-import { decodeUploadId, SYSTEM_BUCKET, uploadPath } from "../../../src/storage/drive/paths.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { healKey } from "#store/erasure/repair/heal-version.ts";
+import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
+import { decodeUploadId, SYSTEM_BUCKET, uploadPath } from "#store/storage/drive/paths.ts";
 import { getBytes } from "../simulated-store.ts";
 import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";

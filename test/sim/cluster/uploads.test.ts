@@ -3,12 +3,12 @@
  * newest attempt that was acknowledged.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { bad } from "../../../src/core/fan-out.ts";
-import type { Pools } from "../../../src/erasure/pools/pools.ts";
-import type { UploadRef } from "../../../src/erasure/store.ts";
-import { DriveError } from "../../../src/storage/drive/drive.ts";
-import { Errno, Op } from "../../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { bad } from "#base/core/fan-out.ts";
+import { Errno, Op } from "#base/sys/disk.ts";
+import type { Pools } from "#store/erasure/pools/pools.ts";
+import type { UploadRef } from "#store/erasure/store.ts";
+import { DriveError } from "#store/storage/drive/drive.ts";
 import { getBytes } from "../simulated-store.ts";
 import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";

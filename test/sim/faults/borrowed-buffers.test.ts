@@ -2,9 +2,9 @@
  * The pieces of a body are borrowed: their memory is invalid once the next one is requested, whatever their array type.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import type { ByteSource } from "../../../src/core/streams/byte-stream.ts";
-import { realClock } from "../../../src/sys/clock.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import type { ByteSource } from "#base/core/streams/byte-stream.ts";
+import { realClock } from "#base/sys/clock.ts";
 import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, getBytes, NO_SIGNAL, simulatedStore } from "../simulated-store.ts";

@@ -4,10 +4,10 @@
  * faults every key is intact on every drive, and no request holds a buffer.
  */
 import { describe, expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { QuorumError } from "../../../src/core/quorum-error.ts";
-import { healKey } from "../../../src/erasure/repair/heal-version.ts";
-import { Errno, Op } from "../../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { Errno, Op } from "#base/sys/disk.ts";
+import { healKey } from "#store/erasure/repair/heal-version.ts";
 import { IS_DEEP } from "../depth.ts";
 import { SimulatedClock, seededRng, timed } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";

@@ -1,9 +1,9 @@
 /** A simulated store on small drives, with clients that fill it and remember what was acknowledged. */
-import { QuorumError } from "../../../src/core/quorum-error.ts";
-import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
-import type { Pools } from "../../../src/erasure/pools/pools.ts";
-import type { VersionChange } from "../../../src/erasure/store.ts";
-import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { sourceOf } from "#base/core/streams/byte-stream.ts";
+import type { Pools } from "#store/erasure/pools/pools.ts";
+import type { VersionChange } from "#store/erasure/store.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
 import { type ClusterShape, SimulatedCluster } from "../cluster/simulated-cluster.ts";
 import { codec } from "../managed-store.ts";
 import type { SimulatedFiles } from "../simulated-files.ts";

@@ -3,15 +3,15 @@
  * fault and hands back, and that they leave nothing open.
  */
 import { expect, spyOn, test } from "bun:test";
-import { HASH_BYTES } from "../../../src/codec/bitrot.ts";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { present } from "../../../src/core/assert.ts";
-import { messageOf } from "../../../src/core/message-of.ts";
-import { QuorumError } from "../../../src/core/quorum-error.ts";
-import type { ByteSink } from "../../../src/core/streams/byte-stream.ts";
-import { type Download, NOTHING_SENT } from "../../../src/storage/drive/flows.ts";
-import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
-import { Errno, Op } from "../../../src/sys/disk.ts";
+import { HASH_BYTES } from "#base/codec/bitrot.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { present } from "#base/core/assert.ts";
+import { messageOf } from "#base/core/message-of.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import type { ByteSink } from "#base/core/streams/byte-stream.ts";
+import { Errno, Op } from "#base/sys/disk.ts";
+import { type Download, NOTHING_SENT } from "#store/storage/drive/flows.ts";
+import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import { SimulatedClock, seededRng, timed } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import type { SimulatedFlows } from "../simulated-flows.ts";

@@ -1,7 +1,7 @@
 /** A full store always lets its users delete, and takes writes again afterwards (ADR 0062). No delete is retried. */
 import { expect, spyOn, test } from "bun:test";
-import { good } from "../../../src/core/fan-out.ts";
-import { Errno } from "../../../src/sys/disk.ts";
+import { good } from "#base/core/fan-out.ts";
+import { Errno } from "#base/sys/disk.ts";
 import { IS_LONG } from "../../long-form.ts";
 import { seededRng, seedsToRun } from "../seeded.ts";
 import { doubtsOn, listRequest } from "../simulated-store.ts";

@@ -3,10 +3,10 @@
  * one of them ends soon after the stall, whichever of the two comes first in the set.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import type { Pools } from "../../../src/erasure/pools/pools.ts";
-import { callDrives } from "../../../src/erasure/set/write-to-drives.ts";
-import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import type { Pools } from "#store/erasure/pools/pools.ts";
+import { callDrives } from "#store/erasure/set/write-to-drives.ts";
+import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import { timed } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, deleteKey, getBytes, guardedStore, putBytes } from "../simulated-store.ts";

@@ -1,8 +1,8 @@
 /** Hung drives pin the buffers that they were given. Requests that do not need those drives still get memory. */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
-import { Op } from "../../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { Op } from "#base/sys/disk.ts";
+import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import { SimulatedClock, seededRng, timed } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { getBytes, mounts, putBytes, simulatedStore } from "../simulated-store.ts";

@@ -4,11 +4,11 @@
  * intact, whichever drive missed which step.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { healKey } from "../../../src/erasure/repair/heal-version.ts";
-import type { CommittedWrite, HintSink } from "../../../src/erasure/set/damage.ts";
-import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
-import { Errno, Op } from "../../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { Errno, Op } from "#base/sys/disk.ts";
+import { healKey } from "#store/erasure/repair/heal-version.ts";
+import type { CommittedWrite, HintSink } from "#store/erasure/set/damage.ts";
+import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import { IS_DEEP } from "../depth.ts";
 import { type SimulatedClock, timed } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";

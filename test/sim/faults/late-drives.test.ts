@@ -4,13 +4,13 @@
  * they cost.
  */
 import { describe, expect, spyOn, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { healKey } from "../../../src/erasure/repair/heal-version.ts";
-import type { CommittedWrite, HintSink } from "../../../src/erasure/set/damage.ts";
-import type { Drive } from "../../../src/storage/drive/drive.ts";
-import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
-import type { LocalDrive } from "../../../src/storage/local/local-drive.ts";
-import { Op } from "../../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { Op } from "#base/sys/disk.ts";
+import { healKey } from "#store/erasure/repair/heal-version.ts";
+import type { CommittedWrite, HintSink } from "#store/erasure/set/damage.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
+import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
+import type { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { SimulatedClock, seededRng, timed } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {

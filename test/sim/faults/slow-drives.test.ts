@@ -1,10 +1,10 @@
 /** Slow is not failed: hard disks with a cold cache make requests wait, and stay in use with their indexes. */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { forEachLimit } from "../../../src/core/map-limit.ts";
-import { walkSet } from "../../../src/erasure/repair/walk-set.ts";
-import { RowCache } from "../../../src/storage/index/row-cache.ts";
-import { Op, step } from "../../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { forEachLimit } from "#base/core/map-limit.ts";
+import { Op, step } from "#base/sys/disk.ts";
+import { walkSet } from "#store/erasure/repair/walk-set.ts";
+import { RowCache } from "#store/storage/index/row-cache.ts";
 import { NodeClock, SimulatedTime } from "../cluster/simulated-time.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { seededRng } from "../seeded.ts";

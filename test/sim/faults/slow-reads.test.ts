@@ -5,14 +5,14 @@
  */
 import { expect, test } from "bun:test";
 import { randomUUID } from "node:crypto";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { QuorumError } from "../../../src/core/quorum-error.ts";
-import { healKey } from "../../../src/erasure/repair/heal-version.ts";
-import type { GuardedDrive } from "../../../src/storage/drive/guarded-drive.ts";
-import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
-import { RowCache } from "../../../src/storage/index/row-cache.ts";
-import { realClock } from "../../../src/sys/clock.ts";
-import { Errno, Op } from "../../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { realClock } from "#base/sys/clock.ts";
+import { Errno, Op } from "#base/sys/disk.ts";
+import { healKey } from "#store/erasure/repair/heal-version.ts";
+import type { GuardedDrive } from "#store/storage/drive/guarded-drive.ts";
+import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
+import { RowCache } from "#store/storage/index/row-cache.ts";
 import { IS_DEEP } from "../depth.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { SimulatedClock, seededRng, timed } from "../seeded.ts";

@@ -1,6 +1,7 @@
 /** A connection in memory that delivers after a millisecond, and counts the frames that are sent on it. */
-import { FRAME, HEAD_BYTES } from "../../../src/cluster/wire/frame.ts";
-import type { Connection, ConnectionEnd } from "../../../src/sys/connection.ts";
+
+import type { Connection, ConnectionEnd } from "#base/sys/connection.ts";
+import { FRAME, HEAD_BYTES } from "#store/cluster/wire/frame.ts";
 import type { SimulatedTime } from "../cluster/simulated-time.ts";
 
 /** One node's part of the network. The counts are of what it has sent. */

@@ -1,6 +1,6 @@
 /** What an idle node sends. `make bench-growth` counts larger clusters, and requests too. */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
+import { loadCodec } from "#base/codec/native.ts";
 import { Traffic } from "./traffic.ts";
 import { WiredCluster, type WiredNode } from "./wired-cluster.ts";
 

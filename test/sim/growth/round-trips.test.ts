@@ -1,10 +1,10 @@
 /** A large upload to other nodes has several appends in flight, as far as memory and the drives allow. */
 import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { present } from "../../../src/core/assert.ts";
-import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
-import { Op } from "../../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { present } from "#base/core/assert.ts";
+import { Op } from "#base/sys/disk.ts";
+import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import { getBytes, putBytes } from "../simulated-store.ts";
 import { WiredCluster, type WiredNode } from "./wired-cluster.ts";
 

@@ -1,9 +1,9 @@
 /** What a node reports about itself and its drives while peers stall for a moment, as on a busy machine. */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import type { BuiltNode } from "../../../src/node/build-node.ts";
-import { startTakeoverNotice } from "../../../src/node/takeover/takeover-notice.ts";
-import type { ConfigStore } from "../../../src/settings/config-store.ts";
+import type { BuiltNode } from "#app/node/build-node.ts";
+import { startTakeoverNotice } from "#app/node/takeover/takeover-notice.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import type { ConfigStore } from "#features/settings/config-store.ts";
 import { WiredCluster, type WiredNode } from "./wired-cluster.ts";
 
 async function offlineDrives(node: WiredNode): Promise<number> {

@@ -2,7 +2,7 @@
  * Counts what the nodes of a WiredCluster send to each other. A message is a frame, so a call and its response are two.
  * Several may share a packet.
  */
-import type { RemoteRequest } from "../../../src/remote/client.ts";
+import type { RemoteRequest } from "#base/remote/client.ts";
 import { seededRng } from "../seeded.ts";
 import { InstantEnvelope } from "../simulated-facilities.ts";
 import { CREDENTIALS } from "../sites/site.ts";

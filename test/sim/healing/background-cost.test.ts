@@ -1,9 +1,9 @@
 /** What background work costs slow drives that are healthy: reads for each key and round, and the share of the time. */
 import { expect, test } from "bun:test";
-import { good } from "../../../src/core/fan-out.ts";
-import type { Drive } from "../../../src/storage/drive/drive.ts";
-import { RowCache } from "../../../src/storage/index/row-cache.ts";
-import { Errno, Op, step } from "../../../src/sys/disk.ts";
+import { good } from "#base/core/fan-out.ts";
+import { Errno, Op, step } from "#base/sys/disk.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
+import { RowCache } from "#store/storage/index/row-cache.ts";
 import { signal, unlike, upkeepOf } from "../managed-store.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { DRIVES, putBytes } from "../simulated-store.ts";

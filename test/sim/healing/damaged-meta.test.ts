@@ -1,9 +1,9 @@
 /** A drive misreads an xl.meta, once or always: no write and no heal loses anything that it may hold (ADR 0018). */
 import { expect, test } from "bun:test";
-import { isCorruptMetaError } from "../../../src/erasure/repair/clear-damage.ts";
-import { healDrives } from "../../../src/heal/drives/drive-healer.ts";
-import type { Drive } from "../../../src/storage/drive/drive.ts";
-import { Errno } from "../../../src/sys/disk.ts";
+import { Errno } from "#base/sys/disk.ts";
+import { isCorruptMetaError } from "#store/erasure/repair/clear-damage.ts";
+import { healDrives } from "#store/heal/drives/drive-healer.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
 import { listQuarantine } from "../listed-quarantine.ts";
 import { codec, keysWithHints, type ManagedStore, managedStore, signal, unlike } from "../managed-store.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";

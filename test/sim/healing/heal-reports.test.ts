@@ -1,9 +1,9 @@
 /** A heal reports to the heal queue what it could not repair, and nothing else. */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { healKey } from "../../../src/erasure/repair/heal-version.ts";
-import { realClock } from "../../../src/sys/clock.ts";
-import { Errno } from "../../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { realClock } from "#base/sys/clock.ts";
+import { Errno } from "#base/sys/disk.ts";
+import { healKey } from "#store/erasure/repair/heal-version.ts";
 import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, putBytes, simulatedStore } from "../simulated-store.ts";

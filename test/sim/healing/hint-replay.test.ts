@@ -1,10 +1,10 @@
 /** Drives go offline and return under writes. Hint replay alone brings them up to date. */
 import { expect, test } from "bun:test";
-import { processLocks } from "../../../src/core/process-locks.ts";
-import { readKey } from "../../../src/erasure/protocol/read-version.ts";
-import { healKey } from "../../../src/erasure/repair/heal-version.ts";
-import type { ComparisonJob } from "../../../src/heal/comparison.ts";
-import { Errno, step } from "../../../src/sys/disk.ts";
+import { processLocks } from "#base/core/process-locks.ts";
+import { Errno, step } from "#base/sys/disk.ts";
+import { readKey } from "#store/erasure/protocol/read-version.ts";
+import { healKey } from "#store/erasure/repair/heal-version.ts";
+import type { ComparisonJob } from "#store/heal/comparison.ts";
 import {
   codec,
   type ManagedStore as Kept,

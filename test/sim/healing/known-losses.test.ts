@@ -3,13 +3,13 @@
  * can be repeated, and an upload that was completed is gone. Numbers in the names are those of test/sim/README.md.
  */
 import { describe, expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { present } from "../../../src/core/assert.ts";
-import { QuorumError } from "../../../src/core/quorum-error.ts";
-import { type ByteSource, sourceOf } from "../../../src/core/streams/byte-stream.ts";
-import { healKey } from "../../../src/erasure/repair/heal-version.ts";
-import type { Clock } from "../../../src/sys/clock.ts";
-import { Errno, Op, step } from "../../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { present } from "#base/core/assert.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { type ByteSource, sourceOf } from "#base/core/streams/byte-stream.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import { Errno, Op, step } from "#base/sys/disk.ts";
+import { healKey } from "#store/erasure/repair/heal-version.ts";
 import { IS_DEEP } from "../depth.ts";
 import { forgetfulClock } from "../forgetful-clock.ts";
 import { seededRng } from "../seeded.ts";

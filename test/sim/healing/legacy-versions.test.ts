@@ -1,15 +1,15 @@
 /** Versions that MinIO converted from xl.json (V1Obj) are healed like any other. */
 import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
-import { processLocks } from "../../../src/core/process-locks.ts";
-import { readKey } from "../../../src/erasure/protocol/read-version.ts";
-import { healKey } from "../../../src/erasure/repair/heal-version.ts";
-import type { Drive } from "../../../src/storage/drive/drive.ts";
-import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
-import { decodedVersion, type XlVersion } from "../../../src/storage/xl-meta/xl-meta-container.ts";
-import { parseXlJson } from "../../../src/storage/xl-meta/xl-meta-legacy.ts";
-import type { ObjectVersion } from "../../../src/storage/xl-meta/xl-meta-version.ts";
-import { Errno, step } from "../../../src/sys/disk.ts";
+import { processLocks } from "#base/core/process-locks.ts";
+import { Errno, step } from "#base/sys/disk.ts";
+import { readKey } from "#store/erasure/protocol/read-version.ts";
+import { healKey } from "#store/erasure/repair/heal-version.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
+import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
+import { decodedVersion, type XlVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
+import { parseXlJson } from "#store/storage/xl-meta/xl-meta-legacy.ts";
+import type { ObjectVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
 import { codec, type ManagedStore, managedStore } from "../managed-store.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, getBytes, putBytes, tagKey } from "../simulated-store.ts";

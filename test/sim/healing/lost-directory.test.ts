@@ -1,8 +1,8 @@
 /** A directory on the root file system is rebuilt there when it is lost. A drive that was mounted never is. */
 import { expect, test } from "bun:test";
-import type { DriveSlot } from "../../../src/storage/slot/drive-slot.ts";
-import type { DriveDeps } from "../../../src/storage/slot/use-drive.ts";
-import { step } from "../../../src/sys/disk.ts";
+import { step } from "#base/sys/disk.ts";
+import type { DriveSlot } from "#store/storage/slot/drive-slot.ts";
+import type { DriveDeps } from "#store/storage/slot/use-drive.ts";
 import { codec } from "../managed-store.ts";
 import { SimulatedClock, seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";

@@ -1,11 +1,11 @@
 /** Lost versions are recorded by whatever finds them, listed over all sets, and leave the list when they should. */
 import { expect, test } from "bun:test";
-import { AdminCall, type AdminRequest } from "../../../src/admin/call.ts";
-import type { AdminContext } from "../../../src/admin/context.ts";
-import { listLostVersions } from "../../../src/admin/lost-operations.ts";
-import { recordLost } from "../../../src/heal/lost-records.ts";
-import { repairKey } from "../../../src/heal/repair-key.ts";
-import { step } from "../../../src/sys/disk.ts";
+import { AdminCall, type AdminRequest } from "#api/admin/call.ts";
+import type { AdminContext } from "#api/admin/context.ts";
+import { listLostVersions } from "#api/admin/lost-operations.ts";
+import { step } from "#base/sys/disk.ts";
+import { recordLost } from "#store/heal/lost-records.ts";
+import { repairKey } from "#store/heal/repair-key.ts";
 import { listQuarantine } from "../listed-quarantine.ts";
 import { quietLog, signal, upkeepOf } from "../managed-store.ts";
 import { deleteKey, getBytes, mounts, putBytes } from "../simulated-store.ts";

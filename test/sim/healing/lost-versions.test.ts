@@ -1,11 +1,11 @@
 /** A committed version with fewer than k shards is lost, not absent: it is listed, and reading it says so. */
 import { expect, test } from "bun:test";
-import { recheckPrefix } from "../../../src/erasure/list/stale-rows.ts";
-import { readKey } from "../../../src/erasure/protocol/read-version.ts";
-import { reconcileKey } from "../../../src/erasure/protocol/reconcile-key.ts";
-import { healKey } from "../../../src/erasure/repair/heal-version.ts";
-import type { IndexOptions } from "../../../src/storage/index/drive-index.ts";
-import { RowCache } from "../../../src/storage/index/row-cache.ts";
+import { recheckPrefix } from "#store/erasure/list/stale-rows.ts";
+import { readKey } from "#store/erasure/protocol/read-version.ts";
+import { reconcileKey } from "#store/erasure/protocol/reconcile-key.ts";
+import { healKey } from "#store/erasure/repair/heal-version.ts";
+import type { IndexOptions } from "#store/storage/index/drive-index.ts";
+import { RowCache } from "#store/storage/index/row-cache.ts";
 import { clock, codec } from "../managed-store.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { seededRng } from "../seeded.ts";

@@ -3,12 +3,12 @@
  * it.
  */
 import { expect, test } from "bun:test";
-import { healKey } from "../../../src/erasure/repair/heal-version.ts";
-import { healDrives } from "../../../src/heal/drives/drive-healer.ts";
-import { HealQueue } from "../../../src/heal/heal-queue.ts";
-import type { LocalDrive } from "../../../src/storage/local/local-drive.ts";
-import { unmarkRebuild } from "../../../src/storage/repair/rebuild-mark.ts";
-import { Errno } from "../../../src/sys/disk.ts";
+import { Errno } from "#base/sys/disk.ts";
+import { healKey } from "#store/erasure/repair/heal-version.ts";
+import { healDrives } from "#store/heal/drives/drive-healer.ts";
+import { HealQueue } from "#store/heal/heal-queue.ts";
+import type { LocalDrive } from "#store/storage/local/local-drive.ts";
+import { unmarkRebuild } from "#store/storage/repair/rebuild-mark.ts";
 import {
   clock,
   codec,

@@ -3,11 +3,11 @@
  * drive missed, whichever other drive fails, and even if the process crashes in between.
  */
 import { expect, test } from "bun:test";
-import { QuorumError } from "../../../src/core/quorum-error.ts";
-import { DriveWatch } from "../../../src/heal/drives/drive-watch.ts";
-import { Loops } from "../../../src/observe/loops.ts";
-import type { DriveSlot } from "../../../src/storage/slot/drive-slot.ts";
-import { Errno } from "../../../src/sys/disk.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { Loops } from "#base/observe/loops.ts";
+import { Errno } from "#base/sys/disk.ts";
+import { DriveWatch } from "#store/heal/drives/drive-watch.ts";
+import type { DriveSlot } from "#store/storage/slot/drive-slot.ts";
 import { codec, type ManagedStore, managedStore, quietLog, signal, unlike } from "../managed-store.ts";
 import { SimulatedClock, seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";

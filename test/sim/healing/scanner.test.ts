@@ -1,16 +1,16 @@
 /** Scanner, scrub and quarantine on simulated drives: they repair what is damaged and leave the rest alone. */
 import { expect, spyOn, test } from "bun:test";
-import { good } from "../../../src/core/fan-out.ts";
-import { recheckRow } from "../../../src/erasure/list/stale-rows.ts";
-import { healKey } from "../../../src/erasure/repair/heal-version.ts";
-import { restoreQuarantined } from "../../../src/erasure/repair/quarantine-version.ts";
-import type { HealJobs, ScannerTotals } from "../../../src/heal/heal-jobs.ts";
-import { HealQueue } from "../../../src/heal/heal-queue.ts";
-import { quarantineText } from "../../../src/heal/quarantine-report.ts";
-import type { Drive, LocalAccess } from "../../../src/storage/drive/drive.ts";
-import { RowCache } from "../../../src/storage/index/row-cache.ts";
-import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
-import { Errno, Ignore, step } from "../../../src/sys/disk.ts";
+import { good } from "#base/core/fan-out.ts";
+import { Errno, Ignore, step } from "#base/sys/disk.ts";
+import { recheckRow } from "#store/erasure/list/stale-rows.ts";
+import { healKey } from "#store/erasure/repair/heal-version.ts";
+import { restoreQuarantined } from "#store/erasure/repair/quarantine-version.ts";
+import type { HealJobs, ScannerTotals } from "#store/heal/heal-jobs.ts";
+import { HealQueue } from "#store/heal/heal-queue.ts";
+import { quarantineText } from "#store/heal/quarantine-report.ts";
+import type { Drive, LocalAccess } from "#store/storage/drive/drive.ts";
+import { RowCache } from "#store/storage/index/row-cache.ts";
+import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { listQuarantine } from "../listed-quarantine.ts";
 import { clock, codec, type ManagedStore, managedStore, quietLog, signal, unlike, upkeepOf } from "../managed-store.ts";
 import { MemoryTables } from "../memory-tables.ts";

@@ -4,13 +4,13 @@
  */
 import type { Plant } from "./plants.ts";
 
-const RULES = "src/storage/commit/commit-rules.ts";
-const MEMORY = "src/storage/drive/key-memory.ts";
-const BASIS = "src/erasure/protocol/basis.ts";
-const DOUBTS = "src/erasure/protocol/doubts.ts";
-const RESOLVE = "src/erasure/protocol/resolve-doubt.ts";
-const OTHER_POOLS = "src/erasure/protocol/other-pools.ts";
-const OUTCOME = "src/erasure/protocol/write-outcome.ts";
+const RULES = "src/store/storage/commit/commit-rules.ts";
+const MEMORY = "src/store/storage/drive/key-memory.ts";
+const BASIS = "src/store/erasure/protocol/basis.ts";
+const DOUBTS = "src/store/erasure/protocol/doubts.ts";
+const RESOLVE = "src/store/erasure/protocol/resolve-doubt.ts";
+const OTHER_POOLS = "src/store/erasure/protocol/other-pools.ts";
+const OUTCOME = "src/store/erasure/protocol/write-outcome.ts";
 
 const EDITS: readonly Omit<Plant, "by">[] = [
   {
@@ -57,7 +57,7 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   },
   {
     name: "promises-not-covered",
-    file: "src/erasure/protocol/send-commit.ts",
+    file: "src/store/erasure/protocol/send-commit.ts",
     find: "reading.isGuess === true ? null : state.promised",
     replace: "null",
     test: "a condition does not hold on drives that have forgotten a change",
@@ -100,14 +100,14 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   },
   {
     name: "reader-counts-roll-forward",
-    file: "src/erasure/protocol/tally.ts",
+    file: "src/store/erasure/protocol/tally.ts",
     find: " && basis !== UNKNOWN_BASIS",
     replace: "",
     test: "undercuts",
   },
   {
     name: "help-patches-one",
-    file: "src/erasure/protocol/roll-forward.ts",
+    file: "src/store/erasure/protocol/roll-forward.ts",
     find: '{ kind: "patch-versions", patches }',
     replace: '{ kind: "patch-versions", patches: patches.slice(0, 1) }',
     test: "a roll-forward patches every version",
@@ -128,7 +128,7 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   },
   {
     name: "writer-helps-from-few",
-    file: "src/erasure/protocol/resolve-doubt.ts",
+    file: "src/store/erasure/protocol/resolve-doubt.ts",
     find: "const areFew = holders < readQuorum(set.size);",
     replace: "const areFew = holders < readQuorum(set.size) && writer === undefined;",
     test: "a writer does not roll forward what the other pool has not seen",
@@ -157,7 +157,7 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   },
   {
     name: "moved-is-removed",
-    file: "src/erasure/pools/pools.ts",
+    file: "src/store/erasure/pools/pools.ts",
     find: " === true && !hasSeveralPools",
     replace: " === true",
     test: "its version has moved",
@@ -192,70 +192,70 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   },
   {
     name: "restored-needs-one-look",
-    file: "src/erasure/protocol/read-version.ts",
+    file: "src/store/erasure/protocol/read-version.ts",
     find: "if (states.some(isRestored)) return true;",
     replace: "",
     test: "on which it was rolled back",
   },
   {
     name: "few-stamps-need-one-look",
-    file: "src/erasure/protocol/read-version.ts",
+    file: "src/store/erasure/protocol/read-version.ts",
     find: "if (2 * shown < set.size) return true;",
     replace: "",
     test: "if few drives show the newest stamp",
   },
   {
     name: "few-holders-need-one-look",
-    file: "src/erasure/protocol/read-version.ts",
+    file: "src/store/erasure/protocol/read-version.ts",
     find: "merged.versions.some(({ holders }) => holders.length < majorityOf(set.size))",
     replace: "false",
     test: "if few drives show the newest metadata",
   },
   {
     name: "restored-agrees",
-    file: "src/erasure/protocol/reconcile-key.ts",
+    file: "src/store/erasure/protocol/reconcile-key.ts",
     find: " || state.isRestored === true",
     replace: "",
     test: "on which it was rolled back",
   },
   {
     name: "removal-ignores-drives-behind",
-    file: "src/erasure/protocol/send-commit.ts",
+    file: "src/store/erasure/protocol/send-commit.ts",
     find: "isRemoval(plan) && reading.merged.differing.includes(position)",
     replace: "false",
     test: "one that was behind when it lost it",
   },
   {
     name: "forwarded-removal-is-not-behind",
-    file: "src/storage/commit/key-writes.ts",
+    file: "src/store/storage/commit/key-writes.ts",
     find: "isBehind: isDelete(change)",
     replace: "isBehind: false",
     test: "one on which its removal was rolled forward",
   },
   {
     name: "put-in-doubt-is-against-removal",
-    file: "src/erasure/protocol/doubts.ts",
+    file: "src/store/erasure/protocol/doubts.ts",
     find: "isAgainstRemoval(own, removed, stamp)",
     replace: "isAgainstRemoval([...own, ...versionsOf(state.meta)], removed, stamp)",
     test: "with an older put that it has in doubt",
   },
   {
     name: "old-responses-count",
-    file: "src/erasure/protocol/send-commit.ts",
+    file: "src/store/erasure/protocol/send-commit.ts",
     find: 'counted === "committed" && isOld',
     replace: "false",
     test: "a frozen writer",
   },
   {
     name: "replaced-votes-against",
-    file: "src/erasure/protocol/merge-versions.ts",
+    file: "src/store/erasure/protocol/merge-versions.ts",
     find: "isRebuilding === true || ",
     replace: "",
     test: "against a version that it lacks",
   },
   {
     name: "replaced-fills-quorum",
-    file: "src/erasure/protocol/reconcile-key.ts",
+    file: "src/store/erasure/protocol/reconcile-key.ts",
     find: "mayHideNewer || ",
     replace: "",
     test: "does not complete a read quorum",
@@ -277,7 +277,7 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   },
   {
     name: "rebuild-passes-over",
-    file: "src/erasure/repair/heal-version.ts",
+    file: "src/store/erasure/repair/heal-version.ts",
     find: " || isPassedOver(i)",
     replace: "",
     test: "a rebuild does not pass over",
@@ -347,7 +347,7 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   },
   {
     name: "old-rollback-counts",
-    file: "src/erasure/protocol/commit-version.ts",
+    file: "src/store/erasure/protocol/commit-version.ts",
     find: " && set.clock.elapsedMs() - proposal.sentMs < EVIDENCE_MS",
     replace: "",
     test: "does not take its write back",

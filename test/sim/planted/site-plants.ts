@@ -1,13 +1,13 @@
 /** Bugs in the rules by which sites converge, for the simulator of several sites. MinIO has several of them. */
 import type { Plant } from "./plants.ts";
 
-const META = "src/object/context/replication-meta.ts";
-const RULES = "src/object/context/replica-rules.ts";
-const CHANGES = "src/object/replica/replica-changes.ts";
-const DISPLACE = "src/object/displace-null.ts";
-const LATE = "src/replication/late-versions.ts";
-const SCAN = "src/replication/backfill-scan.ts";
-const MARKING = "src/replication/marking.ts";
+const META = "src/domain/object/context/replication-meta.ts";
+const RULES = "src/domain/object/context/replica-rules.ts";
+const CHANGES = "src/domain/object/replica/replica-changes.ts";
+const DISPLACE = "src/domain/object/displace-null.ts";
+const LATE = "src/features/replication/late-versions.ts";
+const SCAN = "src/features/replication/backfill-scan.ts";
+const MARKING = "src/features/replication/marking.ts";
 
 function plant(name: string, file: string, find: string, replace: string, test: string): Plant {
   return { name: `sites: ${name}`, file, find, replace, by: "test/sim/sites/convergence.test.ts", test };
@@ -35,53 +35,64 @@ function policyPlant(name: string, file: string, find: string, replace: string):
 }
 
 export const SITE_PLANTS: readonly Plant[] = [
-  policyPlant("the later policy of a bucket wins", "src/object/buckets.ts", 'revokes ? ctx.rng.uuid() : ""', '""'),
+  policyPlant(
+    "the later policy of a bucket wins",
+    "src/domain/object/buckets.ts",
+    'revokes ? ctx.rng.uuid() : ""',
+    '""',
+  ),
   policyPlant(
     "a concurrent change keeps a bucket's policy out",
-    "src/sites/bucket-records.ts",
+    "src/features/sites/bucket-records.ts",
     "bucket !== null && overrides !== undefined",
     "false",
   ),
   revocationPlant(
     "the last writer wins over a revocation",
-    "src/sites/records.ts",
+    "src/features/sites/records.ts",
     "if (revokedMsOf(one) !== revokedMsOf(other)) return revokedMsOf(one) > revokedMsOf(other);",
     "",
   ),
   revocationPlant(
     "a user's own change counts as a revocation",
-    "src/iam/iam-change.ts",
+    "src/domain/iam/iam-change.ts",
     "(isOwnChange || !takesAway)",
     "!takesAway",
   ),
   revocationPlant(
     "a concurrent change keeps a revocation out",
-    "src/sites/iam-records.ts",
+    "src/features/sites/iam-records.ts",
     "!isOverridden && !areEqual",
     "!areEqual",
   ),
   plant(
     "COMPLETED is recorded without comparing",
-    "src/replication/delivery.ts",
+    "src/features/replication/delivery.ts",
     "if (!isStillDue(version, sentVersion, arn)) return;",
     "",
     "while its version is being sent",
   ),
   plant(
     "a put that finds its version there loses the settings",
-    "src/remote/replica-target.ts",
+    "src/base/remote/replica-target.ts",
     "const result = await this.put(replica, content, options);",
     "const none = { tags: null, retention: null, legalHold: null };\n const result = await this.put({ ...replica, settings: none }, content, options);\n if (result) return result;",
     "a late put",
   ),
   plant(
     "a new version may be older than a replica",
-    "src/erasure/write/change-version.ts",
+    "src/store/erasure/write/change-version.ts",
     "return modTimeNs !== undefined && modTimeNs > above ? modTimeNs : above;",
     "return above;",
     "is the latest",
   ),
-  plant("times from the future are accepted", "src/s3/call/replica.ts", "aheadNs <= AHEAD_NS_MAX", "true", "far ahead"),
+  plant(
+    "times from the future are accepted",
+    "src/api/s3/call/replica.ts",
+    "aheadNs <= AHEAD_NS_MAX",
+    "true",
+    "far ahead",
+  ),
   plant(
     "a changed setting takes the clock's time",
     META,
@@ -105,7 +116,7 @@ export const SITE_PLANTS: readonly Plant[] = [
   ),
   plant(
     "a tombstone has no grace period",
-    "src/replication/queue-handlers.ts",
+    "src/features/replication/queue-handlers.ts",
     "TOMBSTONE_GRACE_NS = 3_600_000_000_000n",
     "TOMBSTONE_GRACE_NS = 0n",
     "a late copy",
@@ -133,7 +144,7 @@ export const SITE_PLANTS: readonly Plant[] = [
   ),
   plant(
     "a refused purge is never retried",
-    "src/replication/marks.ts",
+    "src/features/replication/marks.ts",
     "+ RETRY_FAILED_NS <= nowNs",
     "< 0n",
     "fails against",
@@ -186,19 +197,19 @@ export const SITE_PLANTS: readonly Plant[] = [
   fieldPlant("a lone marker is removed at once", LATE, "if (!isClientMarker(version)) return false;", "return false;"),
   fieldPlant(
     "a removal ignores the versions of other sites",
-    "src/sites/bucket-removals.ts",
+    "src/features/sites/bucket-removals.ts",
     'answer.kind === "answered" && answer.hasData',
     "false",
   ),
   fieldPlant(
     "a bucket is only its name",
-    "src/sites/site-group.ts",
+    "src/features/sites/site-group.ts",
     "return generationAfter(await this.recordsOf(name));",
     "return 0;",
   ),
   fieldPlant(
     "a revocation is a change like any other",
-    "src/sites/records.ts",
+    "src/features/sites/records.ts",
     "revokedMsOf(one) !== revokedMsOf(other)",
     "false",
   ),
@@ -212,7 +223,7 @@ export const SITE_PLANTS: readonly Plant[] = [
   lifecyclePlant("the purge of lifecycle's marker is sent", MARKING, " || isExpiryMarker(version)", "", "an edit"),
   lifecyclePlant(
     "an expiry hides a newer version",
-    "src/object/lift-expiry.ts",
+    "src/domain/object/lift-expiry.ts",
     "hasHadLifecycle &&",
     "false &&",
     "newer",

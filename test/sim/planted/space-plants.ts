@@ -2,12 +2,12 @@
 import type { Plant } from "./plants.ts";
 
 const by = "test/sim/faults/full-drives.test.ts";
-const RULE = "src/storage/space/space-rule.ts";
+const RULE = "src/store/storage/space/space-rule.ts";
 
 export const SPACE_PLANTS: readonly Plant[] = [
   {
     name: "space: shards are appended without a claim",
-    file: "src/storage/files/direct-writer.ts",
+    file: "src/store/storage/files/direct-writer.ts",
     find: "this.deps.claiming(bytes.length, write)",
     replace: "write()",
     by,
@@ -15,7 +15,7 @@ export const SPACE_PLANTS: readonly Plant[] = [
   },
   {
     name: "space: drives of one file system count apart",
-    file: "src/storage/slot/use-drive.ts",
+    file: "src/store/storage/slot/use-drive.ts",
     find: "ledger: syncs.ledgerOf(root.device),",
     replace: "",
     by,
@@ -39,7 +39,7 @@ export const SPACE_PLANTS: readonly Plant[] = [
   },
   {
     name: "space: a commit never gives way to those in doubt",
-    file: "src/storage/commit/drive-log.ts",
+    file: "src/store/storage/commit/drive-log.ts",
     find: "overlay.oldest()?.doubt != null",
     replace: "false",
     by,
@@ -47,7 +47,7 @@ export const SPACE_PLANTS: readonly Plant[] = [
   },
   {
     name: "space: a write in doubt pins the images after it",
-    file: "src/storage/commit/apply-log.ts",
+    file: "src/store/storage/commit/apply-log.ts",
     find: " + images.fileBytesWithout(overlay.doubts())",
     replace: "",
     by,

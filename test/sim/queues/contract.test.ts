@@ -1,7 +1,7 @@
 /** What every queue promises (ADR 0060), in simulated time. `make sim` runs it with 100,000 items. */
 import { afterEach, describe, expect, mock, test } from "bun:test";
-import { isStuck } from "../../../src/core/queue-state.ts";
-import type { TargetQueue } from "../../../src/events/target-queue.ts";
+import { isStuck } from "#base/core/queue-state.ts";
+import type { TargetQueue } from "#features/events/target-queue.ts";
 import { IS_LONG } from "../../long-form.ts";
 import { NodeClock } from "../cluster/simulated-time.ts";
 import { DELIVERIES, EVENTS_IN_BATCHES, EVENTS_SINGLY, LOG_IN_MEMORY, LOG_WITH_SPOOL } from "./deliveries.ts";

@@ -1,13 +1,14 @@
 /** The users of Delivery. Each is the class that ships, on documents and files in memory. */
-import { newRecord } from "../../../src/batch/job-store.ts";
-import { RunningJob } from "../../../src/batch/running-job.ts";
-import { NO_PEERS } from "../../../src/core/peers.ts";
-import type { JournalEntry, JournalStore } from "../../../src/events/journal.ts";
-import { TargetQueue } from "../../../src/events/target-queue.ts";
-import { Loops } from "../../../src/observe/loops.ts";
-import { LogTarget } from "../../../src/observe/targets/log-target.ts";
-import type { Spool, SpoolFile } from "../../../src/sys/targets/spool.ts";
-import { TargetLink } from "../../../src/sys/targets/target-link.ts";
+
+import { NO_PEERS } from "#base/core/peers.ts";
+import { Loops } from "#base/observe/loops.ts";
+import { LogTarget } from "#base/observe/targets/log-target.ts";
+import type { Spool, SpoolFile } from "#base/sys/targets/spool.ts";
+import { TargetLink } from "#base/sys/targets/target-link.ts";
+import { newRecord } from "#features/batch/job-store.ts";
+import { RunningJob } from "#features/batch/running-job.ts";
+import type { JournalEntry, JournalStore } from "#features/events/journal.ts";
+import { TargetQueue } from "#features/events/target-queue.ts";
 import { seededRng } from "../seeded.ts";
 import { type Subject, silentLog } from "./subject.ts";
 

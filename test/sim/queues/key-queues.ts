@@ -1,13 +1,13 @@
 /** The users of KeyQueue. Each is the class that ships; only the work on one key is the world's. */
 import { spyOn } from "bun:test";
-import { present } from "../../../src/core/assert.ts";
-import { KeyQueue } from "../../../src/core/key-queue.ts";
-import { HealQueue } from "../../../src/heal/heal-queue.ts";
-import type { PeriodicWork } from "../../../src/jobs/periodic-task.ts";
-import { RecentKeys } from "../../../src/lifecycle/recent-keys.ts";
-import { ChangeFeed } from "../../../src/migration/change-feed.ts";
-import type { Clock } from "../../../src/sys/clock.ts";
-import { Tiers } from "../../../src/tiers/tiers.ts";
+import { ChangeFeed } from "#app/migration/change-feed.ts";
+import { present } from "#base/core/assert.ts";
+import { KeyQueue } from "#base/core/key-queue.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import { RecentKeys } from "#features/lifecycle/recent-keys.ts";
+import { Tiers } from "#features/tiers/tiers.ts";
+import { HealQueue } from "#store/heal/heal-queue.ts";
+import type { PeriodicWork } from "#store/jobs/periodic-task.ts";
 import { seededRng } from "../seeded.ts";
 import { type Queue, type Subject, silentLog, type World } from "./subject.ts";
 

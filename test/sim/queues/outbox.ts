@@ -3,16 +3,16 @@
  * the sending of one key is the world's. test/sim/sites/stuck-queues.test.ts has the whole of it, with fewer items.
  */
 import { spyOn } from "bun:test";
-import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
-import * as index from "../../../src/erasure/list/outbox-queues.ts";
-import { Loops } from "../../../src/observe/loops.ts";
-import { RemoteError } from "../../../src/remote/errors.ts";
-import * as delivery from "../../../src/replication/delivery.ts";
-import { OutboxHandler } from "../../../src/replication/queue-handlers.ts";
-import { QueueWorker } from "../../../src/replication/queue-worker.ts";
-import { ReplicationLink, ServerSlots } from "../../../src/replication/replication-link.ts";
-import { type QueueEntry, queuePosition } from "../../../src/storage/xl-meta/outbox-queue.ts";
-import type { Clock } from "../../../src/sys/clock.ts";
+import { sourceOf } from "#base/core/streams/byte-stream.ts";
+import { Loops } from "#base/observe/loops.ts";
+import { RemoteError } from "#base/remote/errors.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import * as delivery from "#features/replication/delivery.ts";
+import { OutboxHandler } from "#features/replication/queue-handlers.ts";
+import { QueueWorker } from "#features/replication/queue-worker.ts";
+import { ReplicationLink, ServerSlots } from "#features/replication/replication-link.ts";
+import * as index from "#store/erasure/list/outbox-queues.ts";
+import { type QueueEntry, queuePosition } from "#store/storage/xl-meta/outbox-queue.ts";
 import { type Queue, type Subject, silentLog, type World } from "./subject.ts";
 
 const PAGE_ROWS = 250;

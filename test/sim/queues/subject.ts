@@ -1,8 +1,8 @@
 /** What the contract of queues needs to know about each queue, and the world in which they run. */
-import type { QueueState } from "../../../src/core/queue-state.ts";
-import { createLog, type Log } from "../../../src/observe/log.ts";
-import type { Clock } from "../../../src/sys/clock.ts";
-import { MessageRejected } from "../../../src/sys/targets/connection.ts";
+import type { QueueState } from "#base/core/queue-state.ts";
+import { createLog, type Log } from "#base/observe/log.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import { MessageRejected } from "#base/sys/targets/connection.ts";
 import { NodeClock, SimulatedTime } from "../cluster/simulated-time.ts";
 
 /** Shorter than every timeout. */

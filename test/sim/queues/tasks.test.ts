@@ -1,7 +1,7 @@
 /** The runner of jobs that belong to no set. It needs no drives, so the sets here are only names. */
 import { expect, test } from "bun:test";
-import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
-import type { TaskJob, TaskPass } from "../../../src/jobs/task.ts";
+import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
+import type { TaskJob, TaskPass } from "#store/jobs/task.ts";
 import { NodeClock, SimulatedTime } from "../cluster/simulated-time.ts";
 import { jobTableOf } from "../managed-store.ts";
 

@@ -1,6 +1,6 @@
 /** How the slots and the memory of a KeyQueue are shared: between buckets, and between new keys and retries. */
 import { describe, expect, test } from "bun:test";
-import { KeyQueue } from "../../../src/core/key-queue.ts";
+import { KeyQueue } from "#base/core/key-queue.ts";
 import { NodeClock } from "../cluster/simulated-time.ts";
 import { startTiers } from "./key-queues.ts";
 import { SLOW_MS, World } from "./subject.ts";

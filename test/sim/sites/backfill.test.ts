@@ -1,6 +1,6 @@
 /** The backfill as a background job: its throttle, and its lease. */
 import { expect, spyOn, test } from "bun:test";
-import { Throttle } from "../../../src/jobs/throttle.ts";
+import { Throttle } from "#store/jobs/throttle.ts";
 import { BUCKET, type Site } from "./site.ts";
 import { FOUR_NODES, Sites, type SitesPlan } from "./sites.ts";
 

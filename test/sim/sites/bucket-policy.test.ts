@@ -1,6 +1,6 @@
 /** An administrator's change of a bucket's policy holds against the user whom it locks out. */
 import { expect, spyOn, test } from "bun:test";
-import { BucketRecords } from "../../../src/sites/bucket-records.ts";
+import { BucketRecords } from "#features/sites/bucket-records.ts";
 import { IS_DEEP } from "../depth.ts";
 import type { Deployment } from "./deployment.ts";
 import { unlessRefused } from "./group-run.ts";

@@ -1,13 +1,13 @@
 /** The comparison of a bucket with its targets: what it finds, what it repairs, and what it leaves alone. */
 import { expect, test } from "bun:test";
-import { AdminCall } from "../../../src/admin/call.ts";
-import { replicationStatus } from "../../../src/admin/replication-operations.ts";
-import { expireKey } from "../../../src/object/expire-key.ts";
-import { addComparisons } from "../../../src/replication/comparison/comparison-job.ts";
-import { RANGE_QUERY } from "../../../src/replication/comparison/key-range.ts";
-import { type TargetReport, targetReports } from "../../../src/replication/comparison/target-reports.ts";
-import { editMarks } from "../../../src/replication/marks.ts";
-import { startResync } from "../../../src/replication/resync.ts";
+import { AdminCall } from "#api/admin/call.ts";
+import { replicationStatus } from "#api/admin/replication-operations.ts";
+import { expireKey } from "#domain/object/expire-key.ts";
+import { addComparisons } from "#features/replication/comparison/comparison-job.ts";
+import { RANGE_QUERY } from "#features/replication/comparison/key-range.ts";
+import { type TargetReport, targetReports } from "#features/replication/comparison/target-reports.ts";
+import { editMarks } from "#features/replication/marks.ts";
+import { startResync } from "#features/replication/resync.ts";
 import { IS_LONG } from "../../long-form.ts";
 import { jobTableOf } from "../managed-store.ts";
 import { BUCKET, type RuleOptions, type Site } from "./site.ts";

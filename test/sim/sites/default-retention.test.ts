@@ -1,6 +1,6 @@
 /** The default retention of a replication target. */
 import { expect, test } from "bun:test";
-import { retentionOf } from "../../../src/bucket/object-lock.ts";
+import { retentionOf } from "#domain/bucket/object-lock.ts";
 import type { Site } from "./site.ts";
 import { HOUR_MS, Sites } from "./sites.ts";
 

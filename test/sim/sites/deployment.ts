@@ -2,17 +2,17 @@
  * A simulated site whose nodes are built by the server's own `buildNode`, `openFeatures` and `frontOf`: with
  * lifecycle, tiers, identities, site replication and all background jobs. Its operator uses the admin API.
  */
-import { readOptions } from "../../../src/config/options.ts";
-import { CautiousTime } from "../../../src/core/cautious-time.ts";
-import { allChildren, textOf } from "../../../src/core/formats/xml.ts";
-import { type BuiltNode, buildNode } from "../../../src/node/build-node.ts";
-import type { Facilities } from "../../../src/node/facilities.ts";
-import { type Features, openFeatures } from "../../../src/node/features.ts";
-import { type AdminExtras, frontOf } from "../../../src/node/ports/front.ts";
-import type { OpenedStore } from "../../../src/node/store/open-store.ts";
-import { createLog } from "../../../src/observe/log.ts";
-import { RemoteClient, type RemoteRequest, type WholeResponse } from "../../../src/remote/client.ts";
-import { isRefusal } from "../../../src/remote/errors.ts";
+import { readOptions } from "#app/config/options.ts";
+import { type BuiltNode, buildNode } from "#app/node/build-node.ts";
+import type { Facilities } from "#app/node/facilities.ts";
+import { type Features, openFeatures } from "#app/node/features.ts";
+import { type AdminExtras, frontOf } from "#app/node/ports/front.ts";
+import type { OpenedStore } from "#app/node/store/open-store.ts";
+import { CautiousTime } from "#base/core/cautious-time.ts";
+import { allChildren, textOf } from "#base/core/formats/xml.ts";
+import { createLog } from "#base/observe/log.ts";
+import { RemoteClient, type RemoteRequest, type WholeResponse } from "#base/remote/client.ts";
+import { isRefusal } from "#base/remote/errors.ts";
 import type { NodeProcess, SimulatedNode } from "../cluster/simulated-cluster.ts";
 import { InstantEnvelope, simulatedFacilities } from "../simulated-facilities.ts";
 import { BUCKET, CREDENTIALS, type Server, Site } from "./site.ts";

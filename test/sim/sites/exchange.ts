@@ -1,8 +1,8 @@
 /** Serves one request with an HTTP handler, without a socket. */
-import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
-import type { HeaderList, HttpResponder } from "../../../src/http/response.ts";
-import type { HttpHandler } from "../../../src/http/server.ts";
-import type { TransportRequest } from "../../../src/sys/net/transport.ts";
+import { sourceOf } from "#base/core/streams/byte-stream.ts";
+import type { HeaderList, HttpResponder } from "#base/http/response.ts";
+import type { HttpHandler } from "#base/http/server.ts";
+import type { TransportRequest } from "#base/sys/net/transport.ts";
 
 export interface WireRequest {
   readonly method: string;

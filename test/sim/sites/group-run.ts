@@ -3,9 +3,9 @@
  * oracle knows. `actions.ts` changes it step by step. At the end all faults stop, and the promises must hold.
  */
 import { expect } from "bun:test";
-import { RemoteError } from "../../../src/remote/errors.ts";
-import { groupStatus } from "../../../src/sites/site-status.ts";
-import type { Rng } from "../../../src/sys/rng.ts";
+import { RemoteError } from "#base/remote/errors.ts";
+import type { Rng } from "#base/sys/rng.ts";
+import { groupStatus } from "#features/sites/site-status.ts";
 import type { ClusterShape } from "../cluster/simulated-cluster.ts";
 import { seededRng } from "../seeded.ts";
 import type { SimulatedDisk } from "../simulated-disk.ts";

@@ -1,7 +1,7 @@
 /** Finds what a site at rest still stores without an owner. Unlike the oracle, it reads the drives. */
-import { remoteDataOf } from "../../../src/object/context/remote-data.ts";
-import { hasOutstanding } from "../../../src/replication/marks.ts";
-import { JOURNAL_FOLDERS } from "../../../src/tiers/journal.ts";
+import { remoteDataOf } from "#domain/object/context/remote-data.ts";
+import { hasOutstanding } from "#features/replication/marks.ts";
+import { JOURNAL_FOLDERS } from "#features/tiers/journal.ts";
 import type { Deployment } from "./deployment.ts";
 import { BUCKET } from "./site.ts";
 import type { TierHost } from "./tier-host.ts";

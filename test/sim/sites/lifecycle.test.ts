@@ -1,7 +1,7 @@
 /** Lifecycle together with replication: one schedule for each promise of docs/between-sites.md. */
 import { describe, expect, test } from "bun:test";
-import { ZERO_ID } from "../../../src/object/context/null-versions.ts";
-import { startResync } from "../../../src/replication/resync.ts";
+import { ZERO_ID } from "#domain/object/context/null-versions.ts";
+import { startResync } from "#features/replication/resync.ts";
 import { md5Header } from "../../s3/server.ts";
 import type { Deployment } from "./deployment.ts";
 import { BUCKET } from "./site.ts";

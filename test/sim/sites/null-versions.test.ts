@@ -1,6 +1,6 @@
 /** Sites that each have an object from before versioning under the same key. None of them may be lost (ADR 0078). */
 import { expect, test } from "bun:test";
-import { displacedId } from "../../../src/object/context/null-versions.ts";
+import { displacedId } from "#domain/object/context/null-versions.ts";
 import type { Site } from "./site.ts";
 import { asMinio } from "./site-network.ts";
 import { Sites, type SitesPlan } from "./sites.ts";

@@ -3,10 +3,10 @@
  * differ. The checks use none of the sites' rules, except that of several versions of a folder the newest counts.
  */
 import { expect } from "bun:test";
-import type { StoredVersion } from "../../../src/erasure/store.ts";
-import { settingOf } from "../../../src/object/context/replication-meta.ts";
-import { RemoteError } from "../../../src/remote/errors.ts";
-import type { Rng } from "../../../src/sys/rng.ts";
+import { RemoteError } from "#base/remote/errors.ts";
+import type { Rng } from "#base/sys/rng.ts";
+import { settingOf } from "#domain/object/context/replication-meta.ts";
+import type { StoredVersion } from "#store/erasure/store.ts";
 import { seededRng } from "../seeded.ts";
 import type { Site } from "./site.ts";
 import { FOUR_NODES, HOUR_MS, Sites } from "./sites.ts";

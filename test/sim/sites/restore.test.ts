@@ -1,6 +1,6 @@
 /** Sites that come back from a backup, or with empty drives. */
 import { expect, test } from "bun:test";
-import { messageOf } from "../../../src/core/message-of.ts";
+import { messageOf } from "#base/core/message-of.ts";
 import { IS_DEEP } from "../depth.ts";
 import { World } from "./world.ts";
 

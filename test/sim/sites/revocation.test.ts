@@ -3,28 +3,28 @@
  * while the party that loses it keeps changing the same document at the others, also in the middle of their pulls.
  */
 import { describe, expect, test } from "bun:test";
-import { NO_PEERS } from "../../../src/core/peers.ts";
-import { ChangeRegister } from "../../../src/erasure/pools/change-register.ts";
-import type { ConfigDocuments } from "../../../src/iam/config-documents.ts";
-import type { IamWriter } from "../../../src/iam/iam-change.ts";
-import { IamError } from "../../../src/iam/iam-error.ts";
-import { type IamState, identityPath } from "../../../src/iam/iam-state.ts";
-import { IamStore } from "../../../src/iam/iam-store.ts";
-import { changeAttached, putPolicy, setAttached } from "../../../src/iam/policies.ts";
-import { addServiceAccount, removeServiceAccount, updateServiceAccount } from "../../../src/iam/service-accounts.ts";
-import { addMembers, putUser, removeMembers, removeUser, setUserStatus } from "../../../src/iam/users.ts";
-import { Loops } from "../../../src/observe/loops.ts";
-import { IamRecords } from "../../../src/sites/iam-records.ts";
-import { ALL_SHARDS, RecordLedger } from "../../../src/sites/ledger.ts";
-import { RecordSync } from "../../../src/sites/record-sync.ts";
+import { NO_PEERS } from "#base/core/peers.ts";
+import { Loops } from "#base/observe/loops.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import type { ConfigDocuments } from "#domain/iam/config-documents.ts";
+import type { IamWriter } from "#domain/iam/iam-change.ts";
+import { IamError } from "#domain/iam/iam-error.ts";
+import { type IamState, identityPath } from "#domain/iam/iam-state.ts";
+import { IamStore } from "#domain/iam/iam-store.ts";
+import { changeAttached, putPolicy, setAttached } from "#domain/iam/policies.ts";
+import { addServiceAccount, removeServiceAccount, updateServiceAccount } from "#domain/iam/service-accounts.ts";
+import { addMembers, putUser, removeMembers, removeUser, setUserStatus } from "#domain/iam/users.ts";
+import { IamRecords } from "#features/sites/iam-records.ts";
+import { ALL_SHARDS, RecordLedger } from "#features/sites/ledger.ts";
+import { RecordSync } from "#features/sites/record-sync.ts";
 import {
   digestOf,
   dropOldestRemovals,
   OLD_REMOVALS_KEPT,
   type SubjectState,
   shardOf,
-} from "../../../src/sites/records.ts";
-import type { Clock } from "../../../src/sys/clock.ts";
+} from "#features/sites/records.ts";
+import { ChangeRegister } from "#store/erasure/pools/change-register.ts";
 import { seededRng, seedsToRun } from "../seeded.ts";
 
 const SILENT = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };

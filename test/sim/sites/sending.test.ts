@@ -2,11 +2,11 @@
 
 import { expect, spyOn, test } from "bun:test";
 import { createHash } from "node:crypto";
-import { present } from "../../../src/core/assert.ts";
-import { listBacklog } from "../../../src/replication/backlog.ts";
-import { BucketReplicationApi } from "../../../src/replication/bucket-api.ts";
-import { resyncStatus, startResync } from "../../../src/replication/resync.ts";
-import { PURGE_STATUS_KEY, STATUS_KEY } from "../../../src/storage/xl-meta/replication-status.ts";
+import { present } from "#base/core/assert.ts";
+import { listBacklog } from "#features/replication/backlog.ts";
+import { BucketReplicationApi } from "#features/replication/bucket-api.ts";
+import { resyncStatus, startResync } from "#features/replication/resync.ts";
+import { PURGE_STATUS_KEY, STATUS_KEY } from "#store/storage/xl-meta/replication-status.ts";
 import { rejectionOf } from "../rejection-of.ts";
 import { NO_SIGNAL } from "../simulated-store.ts";
 import { errorResponse } from "./exchange.ts";

@@ -1,6 +1,6 @@
 /** The network between simulated sites. A request that its sender has abandoned can still arrive. */
-import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
-import type { Transport, TransportResponse } from "../../../src/sys/net/transport.ts";
+import { sourceOf } from "#base/core/streams/byte-stream.ts";
+import type { Transport, TransportResponse } from "#base/sys/net/transport.ts";
 import type { SimulatedTime } from "../cluster/simulated-time.ts";
 import { collected, type WireRequest, type WireResponse } from "./exchange.ts";
 

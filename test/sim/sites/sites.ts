@@ -1,6 +1,6 @@
 /** Several sites in one simulated time, each with a versioned bucket that has object lock. */
 import { expect } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
+import { loadCodec } from "#base/codec/native.ts";
 import { type ClusterShape, SimulatedCluster } from "../cluster/simulated-cluster.ts";
 import { SimulatedTime } from "../cluster/simulated-time.ts";
 import { Site } from "./site.ts";

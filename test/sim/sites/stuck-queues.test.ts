@@ -1,9 +1,9 @@
 /** Slow and failing work in whole deployments: what it holds up, and what the status says of it. */
 import { expect, spyOn, test } from "bun:test";
-import { exitCodeOf, statusText } from "../../../src/cli/remote/status.ts";
-import { STATUS_SUMMARY, type StatusSummary } from "../../../src/observe/status/status-summary.ts";
-import { JOURNAL_FOLDERS } from "../../../src/tiers/journal.ts";
-import type { Tiers } from "../../../src/tiers/tiers.ts";
+import { exitCodeOf, statusText } from "#app/cli/remote/status.ts";
+import { STATUS_SUMMARY, type StatusSummary } from "#base/observe/status/status-summary.ts";
+import { JOURNAL_FOLDERS } from "#features/tiers/journal.ts";
+import type { Tiers } from "#features/tiers/tiers.ts";
 import { IS_LONG } from "../../long-form.ts";
 import { md5Header } from "../../s3/server.ts";
 import { type Deployment, TIER } from "./deployment.ts";

@@ -1,10 +1,10 @@
 /** Stores that have data are joined: those that MinIO had joined, and unrelated ones. */
 import { expect, test } from "bun:test";
-import { encodeIdentity } from "../../../src/iam/documents.ts";
-import { identityPath } from "../../../src/iam/iam-state.ts";
-import { addServiceAccount } from "../../../src/iam/service-accounts.ts";
-import { NO_IDENTITY, putUser } from "../../../src/iam/users.ts";
-import { MINIO_SITE_KEY, MINIO_STATE_PATH } from "../../../src/sites/minio-state.ts";
+import { encodeIdentity } from "#domain/iam/documents.ts";
+import { identityPath } from "#domain/iam/iam-state.ts";
+import { addServiceAccount } from "#domain/iam/service-accounts.ts";
+import { NO_IDENTITY, putUser } from "#domain/iam/users.ts";
+import { MINIO_SITE_KEY, MINIO_STATE_PATH } from "#features/sites/minio-state.ts";
 import { IS_LONG } from "../../long-form.ts";
 import type { Deployment } from "./deployment.ts";
 import { BUCKET, CREDENTIALS } from "./site.ts";

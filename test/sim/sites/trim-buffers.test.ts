@@ -1,8 +1,8 @@
 /** A node gives back the buffers that a burst has left in its pools. */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { BlockPool } from "../../../src/core/memory/block-pool.ts";
-import type { SpareBuffers } from "../../../src/core/memory/spare-buffers.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { BlockPool } from "#base/core/memory/block-pool.ts";
+import type { SpareBuffers } from "#base/core/memory/spare-buffers.ts";
 import { WiredCluster, type WiredNode } from "../growth/wired-cluster.ts";
 import { World } from "./world.ts";
 

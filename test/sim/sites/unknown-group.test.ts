@@ -2,11 +2,11 @@
  * Changes whose bucket or group is not what it was: a list of sites that cannot be read, a bucket that is made again.
  */
 import { expect, test } from "bun:test";
-import { Emitter } from "../../../src/core/emitter.ts";
-import { QuorumError } from "../../../src/core/quorum-error.ts";
-import { VersionWrite } from "../../../src/object/write-version.ts";
-import type { SiteDeps } from "../../../src/sites/site-group.ts";
-import { SiteReplication } from "../../../src/sites/site-replication.ts";
+import { Emitter } from "#base/core/emitter.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { VersionWrite } from "#domain/object/write-version.ts";
+import type { SiteDeps } from "#features/sites/site-group.ts";
+import { SiteReplication } from "#features/sites/site-replication.ts";
 import { rejectionOf } from "../rejection-of.ts";
 import { BUCKET } from "./site.ts";
 import { Sites } from "./sites.ts";

@@ -1,5 +1,5 @@
 /** Whole deployments in one simulated time, with a network and a tier between them. */
-import { loadCodec } from "../../../src/codec/native.ts";
+import { loadCodec } from "#base/codec/native.ts";
 import { type ClusterShape, SimulatedCluster } from "../cluster/simulated-cluster.ts";
 import { SimulatedTime } from "../cluster/simulated-time.ts";
 import { Deployment } from "./deployment.ts";

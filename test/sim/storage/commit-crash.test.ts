@@ -3,9 +3,9 @@
  * new state.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { QuorumError } from "../../../src/core/quorum-error.ts";
-import { Errno } from "../../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { Errno } from "#base/sys/disk.ts";
 import { IS_DEEP } from "../depth.ts";
 import { forgetfulClock } from "../forgetful-clock.ts";
 import { seededRng } from "../seeded.ts";

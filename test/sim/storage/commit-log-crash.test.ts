@@ -4,13 +4,13 @@
  * has to catch bugs planted in the order of writes and syncs.
  */
 import { expect, test } from "bun:test";
-import { isFulfilled } from "../../../src/core/fan-out.ts";
-import { FormatError } from "../../../src/core/format-error.ts";
-import { DriveError } from "../../../src/storage/drive/drive.ts";
-import { later } from "../../../src/storage/drive/key-memory.ts";
-import type { LocalDrive } from "../../../src/storage/local/local-drive.ts";
-import { LogSegments } from "../../../src/storage/log/log-segments.ts";
-import { type Disk, Errno, Op, type Step } from "../../../src/sys/disk.ts";
+import { isFulfilled } from "#base/core/fan-out.ts";
+import { FormatError } from "#base/core/format-error.ts";
+import { type Disk, Errno, Op, type Step } from "#base/sys/disk.ts";
+import { DriveError } from "#store/storage/drive/drive.ts";
+import { later } from "#store/storage/drive/key-memory.ts";
+import type { LocalDrive } from "#store/storage/local/local-drive.ts";
+import { LogSegments } from "#store/storage/log/log-segments.ts";
 import { IS_DEEP } from "../depth.ts";
 import { DELETE, keyOf, must, openDrive, put, ROOT, simulatedDisk, tagOf, terms } from "../one-drive.ts";
 import { SimulatedClock, seededRng } from "../seeded.ts";

@@ -3,11 +3,11 @@
  * MinIO has stored keys of such names.
  */
 import { expect, test } from "bun:test";
-import { healDrives } from "../../../src/heal/drives/drive-healer.ts";
-import { encodeKey } from "../../../src/storage/drive/key-path.ts";
-import { RowCache } from "../../../src/storage/index/row-cache.ts";
-import type { Clock } from "../../../src/sys/clock.ts";
-import { Errno, step } from "../../../src/sys/disk.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import { Errno, step } from "#base/sys/disk.ts";
+import { healDrives } from "#store/heal/drives/drive-healer.ts";
+import { encodeKey } from "#store/storage/drive/key-path.ts";
+import { RowCache } from "#store/storage/index/row-cache.ts";
 import { clock, codec, type ManagedStore, managedStore, signal, unlike } from "../managed-store.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { SimulatedClock } from "../seeded.ts";

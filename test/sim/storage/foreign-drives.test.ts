@@ -1,7 +1,7 @@
 /** Drives that MinIO has used are compared and healed; drives that only sherd has used are not. */
 import { expect, test } from "bun:test";
-import { RowCache } from "../../../src/storage/index/row-cache.ts";
-import { step } from "../../../src/sys/disk.ts";
+import { step } from "#base/sys/disk.ts";
+import { RowCache } from "#store/storage/index/row-cache.ts";
 import { clock, codec, type ManagedStore, managedStore, signal, unlike } from "../managed-store.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";

@@ -3,14 +3,14 @@
  * and after foreign servers.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import type { Pools } from "../../../src/erasure/pools/pools.ts";
-import type { ListRequest } from "../../../src/erasure/store.ts";
-import type { IndexOptions } from "../../../src/storage/index/drive-index.ts";
-import { RowCache } from "../../../src/storage/index/row-cache.ts";
-import { type Clock, realClock } from "../../../src/sys/clock.ts";
-import { Errno, step } from "../../../src/sys/disk.ts";
-import { randomKey } from "../../unit/storage/index-model.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { type Clock, realClock } from "#base/sys/clock.ts";
+import { Errno, step } from "#base/sys/disk.ts";
+import type { Pools } from "#store/erasure/pools/pools.ts";
+import type { ListRequest } from "#store/erasure/store.ts";
+import type { IndexOptions } from "#store/storage/index/drive-index.ts";
+import { RowCache } from "#store/storage/index/row-cache.ts";
+import { randomKey } from "../../unit/store/storage/index-model.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";

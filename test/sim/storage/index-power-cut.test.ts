@@ -4,13 +4,13 @@
  * lost are reported to it again.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { QuorumError } from "../../../src/core/quorum-error.ts";
-import type { Pools } from "../../../src/erasure/pools/pools.ts";
-import { KeyIndex } from "../../../src/storage/index/key-index.ts";
-import { RowCache } from "../../../src/storage/index/row-cache.ts";
-import type { Clock } from "../../../src/sys/clock.ts";
-import { Op } from "../../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import { Op } from "#base/sys/disk.ts";
+import type { Pools } from "#store/erasure/pools/pools.ts";
+import { KeyIndex } from "#store/storage/index/key-index.ts";
+import { RowCache } from "#store/storage/index/row-cache.ts";
 import { IS_DEEP } from "../depth.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { SimulatedClock, seededRng, turns } from "../seeded.ts";

@@ -1,16 +1,16 @@
 /** Walks, listings and index builds over directories that the drives list in pages. */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { bad } from "../../../src/core/fan-out.ts";
-import { compareKeys } from "../../../src/core/key-order.ts";
-import { sealAndProve } from "../../../src/erasure/move/prove-empty.ts";
-import { walkSet } from "../../../src/erasure/repair/walk-set.ts";
-import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
-import type { ListPage, ListRequest } from "../../../src/erasure/store.ts";
-import { type Drive, DriveError, type NameRequest } from "../../../src/storage/drive/drive.ts";
-import { RowCache } from "../../../src/storage/index/row-cache.ts";
-import { type Clock, realClock } from "../../../src/sys/clock.ts";
-import { step } from "../../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { bad } from "#base/core/fan-out.ts";
+import { compareKeys } from "#base/core/key-order.ts";
+import { type Clock, realClock } from "#base/sys/clock.ts";
+import { step } from "#base/sys/disk.ts";
+import { sealAndProve } from "#store/erasure/move/prove-empty.ts";
+import { walkSet } from "#store/erasure/repair/walk-set.ts";
+import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
+import type { ListPage, ListRequest } from "#store/erasure/store.ts";
+import { type Drive, DriveError, type NameRequest } from "#store/storage/drive/drive.ts";
+import { RowCache } from "#store/storage/index/row-cache.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { seededRng, seedsToRun } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";

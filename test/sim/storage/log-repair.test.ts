@@ -4,14 +4,14 @@
  * after the rebuild every drive has all its shards.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { healKey } from "../../../src/erasure/repair/heal-version.ts";
-import { healDrives } from "../../../src/heal/drives/drive-healer.ts";
-import type { Drive } from "../../../src/storage/drive/drive.ts";
-import { isMarkedForRebuild, markRebuild, unmarkRebuild } from "../../../src/storage/repair/rebuild-mark.ts";
-import { repairLog } from "../../../src/storage/repair/repair-log.ts";
-import { Errno } from "../../../src/sys/disk.ts";
-import type { Rng } from "../../../src/sys/rng.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { Errno } from "#base/sys/disk.ts";
+import type { Rng } from "#base/sys/rng.ts";
+import { healKey } from "#store/erasure/repair/heal-version.ts";
+import { healDrives } from "#store/heal/drives/drive-healer.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
+import { isMarkedForRebuild, markRebuild, unmarkRebuild } from "#store/storage/repair/rebuild-mark.ts";
+import { repairLog } from "#store/storage/repair/repair-log.ts";
 import { IS_DEEP } from "../depth.ts";
 import { SimulatedClock, seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";

@@ -1,11 +1,11 @@
 /** A listing over many sets moves little more than its page, in few rounds, and lists what a walk lists. */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { present } from "../../../src/core/assert.ts";
-import type { ListRequest } from "../../../src/erasure/store.ts";
-import type { Drive } from "../../../src/storage/drive/drive.ts";
-import { RowCache } from "../../../src/storage/index/row-cache.ts";
-import { realClock } from "../../../src/sys/clock.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { present } from "#base/core/assert.ts";
+import { realClock } from "#base/sys/clock.ts";
+import type { ListRequest } from "#store/erasure/store.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
+import { RowCache } from "#store/storage/index/row-cache.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { seededRng, turns } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";

@@ -1,10 +1,10 @@
 /** One path of a drive fails for good, with each errno. Its keys can be read and deleted, and stop no other key. */
 
 import { expect, test } from "bun:test";
-import { STUCK_RETRY_MS } from "../../../src/storage/commit/stuck-keys.ts";
-import type { Change, Drive } from "../../../src/storage/drive/drive.ts";
-import { errnoText } from "../../../src/storage/drive/errno-text.ts";
-import { Errno, step } from "../../../src/sys/disk.ts";
+import { Errno, step } from "#base/sys/disk.ts";
+import { STUCK_RETRY_MS } from "#store/storage/commit/stuck-keys.ts";
+import type { Change, Drive } from "#store/storage/drive/drive.ts";
+import { errnoText } from "#store/storage/drive/errno-text.ts";
 import { waitFor } from "../../wait-for.ts";
 import { DELETE, erase, keyOf, must, openDrive, put, ROOT, simulatedDisk, tagAt, terms, write } from "../one-drive.ts";
 import { SimulatedClock } from "../seeded.ts";

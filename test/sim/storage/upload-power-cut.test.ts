@@ -1,7 +1,7 @@
 /** Power is lost while the rest of a completed upload is removed: every drive has the object's data in its place. */
 import { expect, test } from "bun:test";
-import { inspectKey } from "../../../src/erasure/repair/inspect-key.ts";
-import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { inspectKey } from "#store/erasure/repair/inspect-key.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
 import { IS_DEEP } from "../depth.ts";
 import { forgetfulClock } from "../forgetful-clock.ts";
 import { codec } from "../managed-store.ts";

@@ -3,7 +3,7 @@
  * overwritten, deleted on the next day, or left to lifecycle and the scanner. No name of those comes back.
  */
 import { expect } from "bun:test";
-import type { RemoteRequest, WholeResponse } from "../../../src/remote/client.ts";
+import type { RemoteRequest, WholeResponse } from "#base/remote/client.ts";
 import { md5Header } from "../../s3/server.ts";
 import { notificationRule } from "../../s3/webhook-receiver.ts";
 import { TIER, type User } from "../sites/deployment.ts";

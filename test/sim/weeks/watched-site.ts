@@ -1,8 +1,8 @@
 /** A simulated deployment that also keeps histories and sends events, and whose parts can be counted. */
-import type { BuiltNode } from "../../../src/node/build-node.ts";
-import { openHistory } from "../../../src/node/diagnostics/history.ts";
-import { type Features, openFeatures } from "../../../src/node/features.ts";
-import type { TargetType } from "../../../src/sys/targets/target-types.ts";
+import type { BuiltNode } from "#app/node/build-node.ts";
+import { openHistory } from "#app/node/diagnostics/history.ts";
+import { type Features, openFeatures } from "#app/node/features.ts";
+import type { TargetType } from "#base/sys/targets/target-types.ts";
 import type { SimulatedNode } from "../cluster/simulated-cluster.ts";
 import { Deployment } from "../sites/deployment.ts";
 import { serve, type WireRequest, type WireResponse } from "../sites/exchange.ts";

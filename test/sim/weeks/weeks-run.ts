@@ -4,8 +4,8 @@
  * suspended: their clocks jump, and every timer that has expired fires once.
  */
 import { heapStats } from "bun:jsc";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { Errno } from "../../../src/sys/disk.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { Errno } from "#base/sys/disk.ts";
 import { type ClusterShape, SimulatedCluster } from "../cluster/simulated-cluster.ts";
 import { SimulatedTime } from "../cluster/simulated-time.ts";
 import { SiteNetwork } from "../sites/site-network.ts";

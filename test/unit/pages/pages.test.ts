@@ -2,9 +2,9 @@
 import { describe, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { parseCommandLine } from "../../../src/cli/command-line.ts";
-import { readArguments } from "../../../src/client/arguments.ts";
-import { RETRIED_EVENTS } from "../../../src/observe/retry-log.ts";
+import { parseCommandLine } from "#app/cli/command-line.ts";
+import { readArguments } from "#app/client/arguments.ts";
+import { RETRIED_EVENTS } from "#base/observe/retry-log.ts";
 import type { SourceFile } from "../../tidy/source-text.ts";
 import { logEventsOf } from "./log-events.ts";
 import { ROOT, referencePages } from "./reference.ts";

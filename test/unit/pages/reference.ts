@@ -4,13 +4,13 @@
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { parseCommandLine } from "../../../src/cli/command-line.ts";
-import { COMMANDS, EXIT_CODES } from "../../../src/cli/commands.ts";
-import { OTHER_VARIABLES } from "../../../src/cli/help-text.ts";
-import type { OptionRow } from "../../../src/config/option-row.ts";
-import { namesOf, OPTION_ROWS } from "../../../src/config/options.ts";
+import { parseCommandLine } from "#app/cli/command-line.ts";
+import { COMMANDS, EXIT_CODES } from "#app/cli/commands.ts";
+import { OTHER_VARIABLES } from "#app/cli/help-text.ts";
+import type { OptionRow } from "#app/config/option-row.ts";
+import { namesOf, OPTION_ROWS } from "#app/config/options.ts";
 import { KNOWN_DIFFERENCES } from "../../differential/known-differences.ts";
-import { setUp } from "../observe/metric-samples.ts";
+import { setUp } from "../base/observe/metric-samples.ts";
 
 export const ROOT = join(import.meta.dir, "../../..");
 

@@ -1,0 +1,269 @@
+/**
+ * Admin API: exports all identities to a zip archive and imports them, to move them between deployments. Identities
+ * that cannot be imported are reported by name, and the others are imported. Source: docs/admin.md §3.3.
+ */
+
+import { formatRfc3339 } from "#base/core/formats/go-time.ts";
+import { parseStrictJson } from "#base/core/formats/strict-json.ts";
+import { Pace } from "#base/core/pace.ts";
+import { claimsOf, isObject, type JsonObject, policyNames } from "#domain/iam/documents.ts";
+import type { IamChange } from "#domain/iam/iam-change.ts";
+import { IamError } from "#domain/iam/iam-error.ts";
+import type { MappingKind } from "#domain/iam/iam-state.ts";
+import { policyDocument, putAttached, requirePolicies } from "#domain/iam/policies.ts";
+import { inlineDocument } from "#domain/iam/principals.ts";
+import { isOfOldSecret } from "#domain/iam/secret-binding.ts";
+import { addServiceAccount, inlinePolicy, updateServiceAccount } from "#domain/iam/service-accounts.ts";
+import { addMembers, putUser, removeKeysOfOldSecrets, setGroupStatus } from "#domain/iam/users.ts";
+import { MINIO_SITE_KEY } from "#features/sites/minio-state.ts";
+import { type AdminCall, type AdminReply, emptyReply, fieldsIn, jsonReply, textField, textsField } from "../call.ts";
+import { AdminError } from "../errors.ts";
+import { jsonObjectOf } from "../long-json.ts";
+import {
+  type BucketStatements,
+  bucketStatements,
+  holderOf,
+  requireEverything,
+  requireGroupRights,
+  requireRightsInPolicies,
+  requireRightsToActAs,
+} from "../rights.ts";
+import { ARCHIVE_BYTES_MAX, unzipped, zipped } from "../zip-archive.ts";
+import { expiryFrom } from "./access-keys.ts";
+import { requireAttachingNotDenied, storePolicy } from "./policy-attachment.ts";
+import { isEnabledFrom } from "./users.ts";
+
+const FOLDER = "iam-assets/";
+const DERIVED: ReadonlySet<string> = new Set(["accessKey", "parent", "exp", "sa-policy", "sessionPolicy"]);
+const RESTRICTIONS = ["sessionPolicy", "expiration", "status"];
+const MAPPING_FILES: readonly (readonly [file: string, kind: MappingKind, result: string])[] = [
+  ["user_mappings.json", "user", "userPolicies"],
+  ["group_mappings.json", "group", "groupPolicies"],
+  ["stsuser_mappings.json", "sts", "stsPolicies"],
+];
+
+/** Exports all identities. The archive contains the secret keys of all users, so the caller needs all permissions. */
+export async function exportIam(call: AdminCall): Promise<AdminReply> {
+  requireEverything(call);
+  const { state } = call.context.iam;
+
+  // Snapshot all entries synchronously, so that the files are consistent. Serializing them may then yield.
+  const writers = new Map<string, () => Promise<string>>();
+  const put = <T>(name: string, entries: Iterable<readonly [string, T]>, shown: (value: T) => unknown): void => {
+    const taken = [...entries];
+    writers.set(FOLDER + name, () => jsonObjectOf(call, taken, shown));
+  };
+
+  put("policies.json", state.policies, ({ document }) => document);
+  put("users.json", state.identities.user, ({ secretKey, isEnabled }) => ({
+    secretKey,
+    status: isEnabled ? "enabled" : "disabled",
+  }));
+
+  const groups = Array.from(
+    state.groups,
+    ([name, group]) => [name, { ...group, members: state.membersOf(name) }] as const,
+  );
+  put("groups.json", groups, (group) => ({
+    version: 1,
+    status: group.isEnabled ? "enabled" : "disabled",
+    members: group.members,
+    updatedAt: formatRfc3339(group.updatedNs),
+  }));
+
+  // An import would revive ended links. The key of MinIO's site replication belongs to this deployment.
+  const accounts = [...state.identities.service].filter(
+    ([name, key]) => name !== MINIO_SITE_KEY && !isOfOldSecret(state, key),
+  );
+  put("svcaccts.json", accounts, (account) => {
+    const claims = claimsOf(account);
+    return {
+      parent: account.parentUser,
+      accessKey: account.accessKey,
+      secretKey: account.secretKey,
+      groups: account.groups.length === 0 ? null : account.groups,
+      claims,
+      sessionPolicy: inlineDocument(claims),
+      status: account.isEnabled ? "on" : "off",
+      name: account.name,
+      description: account.description,
+      expiration: account.expiresNs === null ? "1970-01-01T00:00:00Z" : formatRfc3339(account.expiresNs),
+    };
+  });
+
+  for (const [file, kind] of MAPPING_FILES) {
+    const mappings = [...state.mappings[kind]].filter(([name]) => state.mappingOf(kind, name) !== undefined);
+    put(file, mappings, ({ policies, updatedNs }) => ({
+      version: 1,
+      policy: policies.join(","),
+      updatedAt: formatRfc3339(updatedNs),
+    }));
+  }
+
+  const files = new Map<string, string>();
+  for (const [name, write] of writers) files.set(name, await write());
+  return { status: 200, headers: [["Content-Type", "application/zip"]], body: zipped(files) };
+}
+
+interface Outcome {
+  readonly added: Record<string, string[]>;
+  readonly failed: Record<string, { name: string; error: string }[]>;
+}
+
+export async function importIam(call: AdminCall): Promise<AdminReply> {
+  const { failed } = await imported(call);
+  const [first] = Object.values(failed).flat();
+  if (first !== undefined) throw new AdminError("InvalidRequest", `${first.name}: ${first.error}`);
+  return emptyReply();
+}
+
+export async function importIamV2(call: AdminCall): Promise<AdminReply> {
+  const { added, failed } = await imported(call);
+  const named = Object.entries(failed).map(([what, list]) => [what, list.map(({ name, error }) => ({ name, error }))]);
+  return jsonReply({ skipped: {}, removed: {}, added, failed: Object.fromEntries(named) });
+}
+
+async function imported(call: AdminCall): Promise<Outcome> {
+  const files = unzipped(await call.body(ARCHIVE_BYTES_MAX));
+  const outcome: Outcome = { added: {}, failed: {} };
+  const pace = new Pace(call.node.clock);
+
+  const each = async (
+    file: string,
+    result: string,
+    take: (name: string, value: unknown) => Promise<unknown>,
+  ): Promise<void> => {
+    for (const [name, value] of entriesOf(files.get(FOLDER + file))) {
+      await pace.pause(); // rejected entries would otherwise never yield
+      try {
+        await take(name, value);
+        outcome.added[result] ??= [];
+        outcome.added[result].push(name);
+      } catch (error) {
+        const isRefused = error instanceof AdminError && error.code === "AccessDenied";
+        if (isRefused || !(error instanceof IamError || error instanceof AdminError)) throw error;
+
+        outcome.failed[result] ??= [];
+        outcome.failed[result].push({ name, error: error.message });
+      }
+    }
+  };
+
+  const granted = await bucketStatements(call);
+  await each("policies.json", "policies", (name, value) =>
+    storePolicy(call, name, policyDocument(JSON.stringify(value))),
+  );
+
+  await each("users.json", "users", async (name, value) => {
+    const isKnown = call.context.iam.state.identities.user.has(name);
+    await call.change((change) => importUser({ call, change, granted }, name, fieldsIn(value)));
+    if (isKnown) await removeKeysOfOldSecrets(call.writer, name);
+  });
+
+  await each("groups.json", "groups", (name, value) =>
+    call.change((change) => importGroup({ call, change, granted }, name, fieldsIn(value))),
+  );
+
+  await each("svcaccts.json", "serviceAccounts", (name, value) =>
+    call.change((change) => importServiceAccount({ call, change, granted }, name, fieldsIn(value, RESTRICTIONS))),
+  );
+
+  for (const [file, kind, result] of MAPPING_FILES) {
+    await each(file, result, (name, value) =>
+      call.change(async (change) => {
+        const policies = policyNames(textField(fieldsIn(value), "policy"));
+        requireAttachingNotDenied(call);
+        requireRightsInPolicies(call, [...policies, ...change.state.mapped(kind, name)]);
+
+        requirePolicies(change.state, policies);
+        await putAttached(change, { kind, name }, policies);
+      }),
+    );
+  }
+  return outcome;
+}
+
+/** The change in which one entry of the archive is imported. */
+interface Importing {
+  readonly call: AdminCall;
+  readonly change: IamChange;
+  readonly granted: BucketStatements;
+}
+
+async function importUser({ call, change, granted }: Importing, name: string, value: JsonObject): Promise<void> {
+  const isEnabled = isEnabledIn(value);
+  call.requireNotDenied("CreateUser");
+  if (change.state.identities.user.get(name)?.isEnabled === !isEnabled) {
+    call.requireNotDenied(isEnabled ? "EnableUser" : "DisableUser");
+  }
+
+  requireRightsToActAs(call, { user: name }, granted);
+  await putUser(change, name, { secretKey: String(value["secretKey"] ?? ""), isEnabled });
+}
+
+async function importGroup({ call, change, granted }: Importing, name: string, value: JsonObject): Promise<void> {
+  const members = textsField(value, "members");
+  const isDisabled = !isEnabledIn(value);
+
+  call.requireNotDenied("AddUserToGroup");
+  if (isDisabled) call.requireNotDenied("DisableGroup");
+  requireGroupRights(call, name, [...members, ...(change.state.groups.get(name)?.members ?? [])], granted);
+
+  await addMembers(change, name, members);
+  if (isDisabled) await setGroupStatus(change, name, false);
+}
+
+async function importServiceAccount(
+  { call, change, granted }: Importing,
+  accessKey: string,
+  value: JsonObject,
+): Promise<void> {
+  const text = (name: string): string => textField(value, name);
+  const isEnabled = isEnabledIn(value);
+  const groups = textsField(value, "groups");
+  const given = isObject(value["claims"]) ? value["claims"] : {};
+
+  requireRightsToActAs(call, { user: text("parent"), groups, claims: given }, granted);
+  const known = change.state.identities.service.get(accessKey);
+  call.requireNotDenied(known === undefined ? "CreateServiceAccount" : "UpdateServiceAccount");
+  if (known !== undefined) requireRightsToActAs(call, holderOf(known), granted);
+
+  const fields = {
+    secretKey: text("secretKey"),
+    name: text("name"),
+    description: text("description"),
+    inlinePolicy: inlinePolicy(value["sessionPolicy"] ?? claimedPolicy(given)),
+    expiresNs: expiryFrom(text("expiration")),
+  };
+
+  if (known !== undefined && known.parentUser === text("parent")) {
+    await updateServiceAccount(change, accessKey, { ...fields, isEnabled });
+    return;
+  }
+
+  if (text("parent") === "") throw new IamError("InvalidArgument", "A service account needs a parent.");
+  const claims = Object.fromEntries(Object.entries(given).filter(([name]) => !DERIVED.has(name)));
+  await addServiceAccount(change, { ...fields, parent: text("parent"), groups, claims, accessKey });
+  if (!isEnabled) await updateServiceAccount(change, accessKey, { isEnabled: false });
+}
+
+function isEnabledIn(entry: JsonObject): boolean {
+  return isEnabledFrom(textField(entry, "status") || "enabled");
+}
+
+/** The claims of an exported key repeat its policy. */
+function claimedPolicy(claims: JsonObject): JsonObject | null {
+  return claims["sa-policy"] === "inherited-policy" ? null : inlineDocument(claims);
+}
+
+function entriesOf(file: Uint8Array | undefined): readonly (readonly [string, unknown])[] {
+  if (file === undefined || file.length === 0) return [];
+
+  try {
+    const value = parseStrictJson(Buffer.from(file).toString("utf8"));
+    if (isObject(value)) return Object.entries(value);
+  } catch (cause) {
+    throw new AdminError("InvalidRequest", "A file of the archive is not JSON, or repeats a name.", {}, { cause });
+  }
+  throw new AdminError("InvalidRequest", "A file of the archive is not a JSON object.");
+}

@@ -1,0 +1,94 @@
+/** Checks the text of a policy with the server's own parser, and locates statements and mistakes in it. */
+import { type PolicyKind, parsePolicy } from "#domain/iam/policy/policy.ts";
+import { PolicyError } from "#domain/iam/policy/policy-error.ts";
+import { ACTION_NAMES, lintPolicy } from "#domain/iam/policy/policy-lint.ts";
+
+export interface Span {
+  readonly from: number;
+  readonly to: number;
+}
+
+export interface Mistake extends Span {
+  readonly message: string;
+  /** The text that was probably meant. */
+  readonly fix?: string;
+}
+
+/** Returns a document as the editor shows it. A list with one string stays on one line. */
+export function policyText(document: unknown): string {
+  return JSON.stringify(document, null, 2).replace(/\[\n +(".*")\n +\]/g, "[$1]");
+}
+
+/** Returns the line of an offset, from 1. */
+export function lineAt(text: string, offset: number): number {
+  return text.slice(0, offset).split("\n").length;
+}
+
+/** Returns where each statement is in valid JSON. */
+export function statementSpans(text: string): Span[] {
+  const spans: Span[] = [];
+  let [depth, from, isInside] = [0, 0, false];
+  for (const { 0: token, index } of text.matchAll(/"(?:[^"\\]|\\.)*"\s*:?|[{}]/g)) {
+    if (depth === 1 && token.endsWith(":")) isInside = token.startsWith('"Statement"');
+    if (token === "{" && ++depth === 2) from = index;
+    if (token === "}" && depth-- === 2 && isInside) spans.push({ from, to: index + 1 });
+  }
+  return spans;
+}
+
+function problemOf(json: string, kind: PolicyKind): string | null {
+  try {
+    lintPolicy(parsePolicy(json, kind));
+    return null;
+  } catch (error) {
+    return error instanceof PolicyError ? error.message : null; // whatever else fails here, the server checks
+  }
+}
+
+/** Returns the reasons for which the server would refuse the policy: the first one of each statement. */
+export function mistakesIn(text: string, kind: PolicyKind = "identity"): Mistake[] {
+  try {
+    JSON.parse(text);
+  } catch (error) {
+    const { message } = error as SyntaxError;
+    const from = Math.min(text.length, Number(/position (\d+)/.exec(message)?.[1] ?? 0));
+    return [
+      {
+        from,
+        to: Math.min(text.length, from + 1),
+        message: `This is not valid JSON: ${message.replace(/ in JSON at.*/s, "")}`,
+      },
+    ];
+  }
+  const ofWhole = problemOf(text, kind);
+  if (ofWhole === null) return [];
+  const found = statementSpans(text).flatMap((span): Mistake[] => {
+    const statement = text.slice(span.from, span.to);
+    const message = problemOf(`{"Version":"2012-10-17","Statement":[${statement}]}`, kind);
+    if (message === null) return [];
+    const [quoted = "{", word = ""] = /"(.*)"/.exec(message) ?? [];
+    const from = span.from + Math.max(0, statement.toLowerCase().indexOf(quoted.toLowerCase()));
+    const at = { from, to: from + quoted.length };
+    if (word === "" || !message.includes("invalid action")) return [{ ...at, message }];
+    return [{ ...at, message: `There is no action ${word}.`, fix: JSON.stringify(nearestAction(word)) }];
+  });
+  return found.length > 0 ? found : [{ from: 0, to: 1, message: ofWhole }];
+}
+
+/** Returns the shortest action that begins with `word`, or else the one with the least edit distance. */
+function nearestAction(word: string): string {
+  const typed = word.toLowerCase();
+  const cost = (name: string): number => (name.startsWith(typed) ? name.length - 1000 : editDistance(typed, name));
+  return ACTION_NAMES.reduce((best, name) => (cost(name.toLowerCase()) < cost(best.toLowerCase()) ? name : best));
+}
+
+function editDistance(a: string, b: string): number {
+  let row = Array.from({ length: b.length + 1 }, (_, j) => j);
+  for (let i = 0; i < a.length; i++) {
+    const next = [i + 1];
+    for (let j = 0; j < b.length; j++)
+      next.push(Math.min(next[j]! + 1, row[j + 1]! + 1, row[j]! + Number(a[i] !== b[j])));
+    row = next;
+  }
+  return row[b.length]!;
+}

@@ -1,0 +1,64 @@
+/** Numbers, sizes, times and names as the console shows them. */
+import { withVisibleControls } from "#base/core/formats/visible-name.ts";
+
+const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
+const LOCALE = "en-GB";
+const NUMBER = new Intl.NumberFormat(LOCALE);
+const CLOCK = new Intl.DateTimeFormat(LOCALE, { timeStyle: "short" });
+const CLOCK_WITH_SECONDS = new Intl.DateTimeFormat(LOCALE, { timeStyle: "medium" });
+const DAY = new Intl.DateTimeFormat(LOCALE, { day: "numeric", month: "short" });
+const DATE = new Intl.DateTimeFormat(LOCALE, { dateStyle: "medium" });
+
+/** 1234567 is "1.18 MiB": IEC units, three digits. */
+export function formatBytes(bytes: number): string {
+  let [value, unit] = [bytes, 0];
+  for (; Math.abs(value) >= 999.5 && unit < UNITS.length - 1; unit++) value /= 1024;
+  const decimals = unit === 0 || Math.abs(value) >= 99.95 ? 0 : Math.abs(value) >= 9.995 ? 1 : 2;
+  return `${value.toFixed(decimals)} ${UNITS[unit]}`;
+}
+
+/** 1234 is "1,234". */
+export function formatCount(count: number): string {
+  return NUMBER.format(count);
+}
+
+/** "1 bucket", "1,200 buckets". */
+export function plural(count: number, one: string, many = `${one}s`): string {
+  return `${formatCount(count)} ${count === 1 ? one : many}`;
+}
+
+/** "Today, 11:04", "16 Dec, 09:15", or "3 Mar 2021", in the browser's time zone. */
+export function formatTime(timeMs: number): string {
+  const [time, now] = [new Date(timeMs), new Date()];
+  const midnight = (date: Date): number => new Date(date).setHours(0, 0, 0, 0);
+  const days = Math.round((midnight(time) - midnight(now)) / 86_400_000);
+  const near = ["Yesterday", "Today", "Tomorrow"][days + 1];
+  if (near === undefined && Math.abs(days) > 180) return DATE.format(time);
+  return `${near ?? DAY.format(time)}, ${CLOCK.format(time)}`;
+}
+
+/** Like `formatTime`, with the time of day to the second: "Today, 11:04:31", "3 Mar 2021, 09:15:00". */
+export function formatExactTime(timeMs: number): string {
+  const [day] = formatTime(timeMs).split(", ");
+  return `${day}, ${CLOCK_WITH_SECONDS.format(timeMs)}`;
+}
+
+/** A time inside a sentence: "today at 11:04", "16 Dec at 09:15". */
+export function formatMoment(timeMs: number): string {
+  return formatTime(timeMs)
+    .replace(/^[TY]/, (first) => first.toLowerCase())
+    .replace(", ", " at ");
+}
+
+/** "40 seconds", "5 minutes", "3 hours", "41 days". */
+export function formatDuration(ms: number): string {
+  const seconds = Math.max(0, Math.round(ms / 1000));
+  if (seconds < 90) return plural(seconds, "second");
+  if (seconds < 5400) return plural(Math.round(seconds / 60), "minute");
+  return seconds < 129_600 ? plural(Math.round(seconds / 3600), "hour") : plural(Math.round(seconds / 86_400), "day");
+}
+
+/** Makes control characters and direction marks visible, so that a name cannot pose as another one. */
+export function visibleName(name: string): string {
+  return withVisibleControls(name);
+}

@@ -1,0 +1,146 @@
+/**
+ * AccessFacts looks up what authorization needs: a bucket's settings and compiled policy, and the ACL and tags of a
+ * version. The server has one. Settings are cached as long as the bucket's metadata document that they were parsed
+ * from.
+ */
+
+import type { Log } from "#base/observe/log.ts";
+import { LogLimiter, ONCE } from "#base/observe/log-limiter.ts";
+import { type AccessSettings, accessSettings, type Ownership } from "#domain/bucket/access-settings.ts";
+import { ACL_KEY, type Acl, ANONYMOUS_ID, byAccount, decodeAcl } from "#domain/bucket/acl.ts";
+import type { Bucket } from "#domain/bucket/catalog.ts";
+import type { BucketMetadataFile } from "#domain/bucket/metadata-format.ts";
+import type { Policy } from "#domain/iam/policy/policy.ts";
+import { PolicyCache } from "#domain/iam/policy/policy-cache.ts";
+import { PolicyError } from "#domain/iam/policy/policy-error.ts";
+import { type Accounts, type Identities, NO_OTHER_ACCOUNTS, ROOT_ACCOUNT_ID } from "#domain/iam/principal.ts";
+import type { ObjectContext } from "#domain/object/context/context.ts";
+import type { VersionInfo } from "#domain/object/context/types.ts";
+import { TAGGING_KEY } from "#domain/object/context/version-info.ts";
+
+const DENY_ALL = '{"Statement":[{"Effect":"Deny","Principal":"*","Action":"*","Resource":"*"}]}';
+
+/** What policies and ACLs see of a version. */
+export interface VersionAccess {
+  readonly metaUsr: ReadonlyMap<string, string>;
+  readonly metaSys: ReadonlyMap<string, Uint8Array>;
+}
+
+/** Returns what policies and ACLs see of an opened version. */
+export function accessOf({ tagging, internal }: VersionInfo): VersionAccess {
+  return { metaUsr: new Map([[TAGGING_KEY, tagging]]), metaSys: internal };
+}
+
+/** Where a wildcard grants the actions of replication: nowhere, in buckets without object lock, or everywhere. */
+type ReplicationWildcard = "off" | "unlocked" | "on";
+
+export interface AccessOptions {
+  readonly objectOwnership: Ownership;
+  readonly versionActions: "either" | "aws";
+  /** Default: "unlocked". */
+  readonly replicationWildcard?: ReplicationWildcard;
+}
+
+/** What a bucket's metadata says about access. */
+interface BucketAccess {
+  readonly settings: AccessSettings;
+  readonly policies: readonly Policy[];
+}
+
+export class AccessFacts {
+  private readonly policies = new PolicyCache();
+  private readonly known = new WeakMap<BucketMetadataFile, BucketAccess>();
+
+  /** Whether each user is an account of its own. Otherwise all users belong to root's account. */
+  readonly hasAccounts: boolean;
+  /** The accounts that can be grantees in access control lists. */
+  readonly accounts: Accounts;
+  readonly defaultOwnership: Ownership;
+  /** Whether a request that names a version needs the action for versions, as on AWS. */
+  readonly needsVersionActions: boolean;
+  readonly replicationWildcard: ReplicationWildcard;
+  private readonly ignoredLists: LogLimiter;
+
+  constructor(
+    private readonly objects: ObjectContext,
+    identities: Identities,
+    { objectOwnership: defaultOwnership, versionActions, replicationWildcard = "unlocked" }: AccessOptions,
+    private readonly log: Log,
+    /** Whether a peer in site replication signs with this access key. */
+    readonly isSiteKey: (accessKey: string) => boolean = () => false,
+  ) {
+    this.defaultOwnership = defaultOwnership;
+    this.needsVersionActions = versionActions === "aws";
+    this.replicationWildcard = replicationWildcard;
+    this.hasAccounts = defaultOwnership === "ObjectWriter";
+    this.accounts = this.hasAccounts ? identities : NO_OTHER_ACCOUNTS;
+    this.ignoredLists = new LogLimiter(objects.clock, ONCE);
+  }
+
+  /** Returns the account of a canonical id, as it is stored or shown. */
+  accountOf = (id: string): string => (this.hasAccounts || id === ANONYMOUS_ID ? id : ROOT_ACCOUNT_ID);
+
+  /** Logs a warning, once per process, when a client sends a canned ACL for a bucket without ACLs. */
+  listIgnored(bucket: string, canned: string): void {
+    if (!this.ignoredLists.shouldLog()) return;
+
+    this.log.warn("x-amz-acl ignored: ACLs are disabled for this bucket", {
+      bucket,
+      acl: canned,
+      hint: "a bucket policy opens a bucket to everybody; ownership controls of a bucket turn its lists on. Told once.",
+    });
+  }
+
+  async bucket(name: string): Promise<Bucket | null> {
+    return await this.objects.buckets.get(name);
+  }
+
+  settings(bucket: Bucket): AccessSettings {
+    return this.of(bucket).settings;
+  }
+
+  /** Returns the bucket's policy, or an empty array. */
+  policyOf(bucket: Bucket): readonly Policy[] {
+    return this.of(bucket).policies;
+  }
+
+  /** Returns null if there is no such version or if it is a delete marker. `versionId` is as the client wrote it. */
+  async version(at: {
+    readonly bucket: string;
+    readonly key: string;
+    readonly versionId?: string | undefined;
+  }): Promise<VersionAccess | null> {
+    const version = await this.objects.store.readVersion(at.bucket, at.key, at.versionId?.toLowerCase() || undefined);
+    return version === null || version.isDeleteMarker ? null : version;
+  }
+
+  aclOf({ metaSys }: VersionAccess, bucketOwner: string): Acl {
+    return byAccount(decodeAcl(metaSys.get(ACL_KEY), bucketOwner), this.accountOf);
+  }
+
+  /** Compiles a policy. An invalid one may have contained denials, so it denies everything to everyone but root. */
+  private compiled(document: string): Policy {
+    try {
+      return this.policies.get(document, "resource");
+    } catch (error) {
+      if (error instanceof PolicyError) return this.policies.get(DENY_ALL, "resource");
+      throw error;
+    }
+  }
+
+  private of({ metadata }: Bucket): BucketAccess {
+    const known = this.known.get(metadata);
+    if (known !== undefined) return known;
+
+    const document = metadata.own.get("ownPolicy") ?? metadata.documents.policy;
+    const policies = document.length === 0 ? [] : [this.compiled(Buffer.from(document).toString())];
+
+    const stored = accessSettings(metadata, ROOT_ACCOUNT_ID);
+    const { accountOf } = this;
+    const settings = { ...stored, owner: accountOf(stored.owner), acl: byAccount(stored.acl, accountOf) };
+
+    const parsed = { settings, policies };
+    this.known.set(metadata, parsed);
+    return parsed;
+  }
+}

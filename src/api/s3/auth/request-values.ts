@@ -1,0 +1,242 @@
+/**
+ * RequestValues provides the values of a request for conditions and variables of policies. Values are computed when a
+ * policy asks for them. Keys: docs/s3.md §4.15.
+ */
+
+import type { HttpRequest } from "#base/http/server.ts";
+import type { ConditionValues } from "#domain/iam/policy/policy-text.ts";
+import type { Principal } from "#domain/iam/principal.ts";
+import type { RequestHeaders } from "#domain/object/context/user-rights.ts";
+import { decodeTags, tagsOfHeader } from "../wire/header-text.ts";
+import type { Identity } from "./authenticate.ts";
+
+export interface RequestFacts {
+  readonly request: Pick<HttpRequest, "headers" | "remoteAddress" | "isTls">;
+  readonly query: ReadonlyMap<string, string>;
+  readonly identity: Pick<Identity, "principal" | "authType" | "signatureVersion" | "signedAtMs">;
+  readonly region: string;
+  readonly nowMs: () => number;
+  /** Returns a header's value. Presigned URLs can have it in the query. */
+  readonly parameter: (name: string) => string | undefined;
+}
+
+type Values = readonly string[] | undefined;
+
+const PAYLOAD_HASH = "x-amz-content-sha256";
+const DAY_MS = 86_400_000;
+const EXISTING_TAG = "s3:existingobjecttag/";
+const REQUEST_TAG = "s3:requestobjecttag/";
+
+const NO_TAGS: ReadonlyMap<string, string> = new Map();
+
+export class RequestValues implements ConditionValues {
+  /** Values that were computed already, by condition key. null until a policy asks for the first one. */
+  private found: Map<string, Values> | null = null;
+  private existingTags = NO_TAGS;
+  private requestTags: ReadonlyMap<string, string> | null = null;
+  private copySource: string | undefined = undefined;
+  /** Object lock headers that are replaced by values of the body. */
+  private lock: ReadonlyMap<string, string> | null = null;
+  /** The version in question, if the query does not name it. */
+  private versionId: string | undefined = undefined;
+  /** The headers of an equal request, which replace those of the real one. */
+  private headers: RequestHeaders | null = null;
+
+  constructor(private readonly facts: RequestFacts) {}
+
+  /** Returns values for the same request and an object with these tags. */
+  withExistingTags(tagging: string): RequestValues {
+    const values = this.again(this.facts);
+    values.existingTags = new Map(decodeTags(tagging));
+    return values;
+  }
+
+  /** Returns values for the same request and this version, for example that of a copy's source. "" names none. */
+  withVersion(versionId: string): RequestValues {
+    const values = this.again(this.facts);
+    values.versionId = versionId;
+    return values;
+  }
+
+  /** Returns values for the same request as if it listed this prefix. */
+  withPrefix(prefix: string): RequestValues {
+    return this.again({ ...this.facts, query: new Map([["prefix", prefix]]) });
+  }
+
+  /**
+   * Returns values for another request of the same client, which has these headers and no query. What a client adds to
+   * a request on many objects has no effect on each of them, so it must not satisfy a condition either.
+   */
+  withHeaders(headers: RequestHeaders): RequestValues {
+    const parameter = (name: string): string | undefined =>
+      name === PAYLOAD_HASH ? this.facts.parameter(name) : headers[name];
+
+    const values = new RequestValues({ ...this.facts, query: new Map(), parameter });
+    values.headers = headers;
+    values.copySource = headers["x-amz-copy-source"];
+    return values;
+  }
+
+  /** Returns values for the same request, whose caller's groups or claims may have changed. */
+  withPrincipal(principal: Principal): RequestValues {
+    return this.again({ ...this.facts, identity: { ...this.facts.identity, principal } });
+  }
+
+  private again(facts: RequestFacts): RequestValues {
+    const values = new RequestValues(facts);
+    values.existingTags = this.existingTags;
+    values.requestTags = this.requestTags;
+    values.copySource = this.copySource;
+    values.lock = this.lock;
+    values.versionId = this.versionId;
+    values.headers = this.headers;
+    return values;
+  }
+
+  /** Sets the source of a copy as "bucket/key". */
+  setCopySource(source: string): void {
+    this.copySource = source;
+    this.found = null;
+  }
+
+  /** Sets tags that came in the body or in a form's field instead of the header. */
+  setRequestTags(tags: readonly (readonly [string, string])[]): void {
+    this.requestTags = new Map(tags);
+    this.found = null;
+  }
+
+  /**
+   * Sets object lock values that came in the body. The keys are the names of the corresponding headers,
+   * `x-amz-object-lock-…`.
+   */
+  setLock(lock: ReadonlyMap<string, string>): void {
+    this.lock = lock;
+    this.found = null;
+  }
+
+  get(key: string): Values {
+    this.found ??= new Map();
+    if (this.found.has(key)) return this.found.get(key);
+
+    const values = this.find(key);
+    this.found.set(key, values);
+    return values;
+  }
+
+  private find(key: string): Values {
+    if (key.startsWith(EXISTING_TAG)) return one(this.existingTags.get(key.slice(EXISTING_TAG.length)));
+    if (key.startsWith(REQUEST_TAG)) return one(this.tagsOfRequest().get(key.slice(REQUEST_TAG.length)));
+    if (key.startsWith("aws:")) return this.global(key.slice("aws:".length));
+    if (key.startsWith("s3:")) return this.ofS3(key.slice("s3:".length));
+
+    const claim = this.facts.identity.principal.claims.get(key);
+    return typeof claim === "string" ? [claim] : claim;
+  }
+
+  private global(name: string): Values {
+    const { request, identity, region, nowMs } = this.facts;
+    const { principal } = identity;
+    const user = principal.parentUser === "" ? principal.userName : principal.parentUser;
+
+    switch (name) {
+      case "username":
+      case "userid":
+        return one(user === "" ? undefined : user);
+      case "groups":
+        return principal.groups.length === 0 ? undefined : principal.groups;
+      case "principaltype":
+        return [PRINCIPAL_TYPES[principal.kind]];
+      case "principalarn":
+        return one(user === "" ? undefined : `arn:aws:iam:::user/${user}`);
+      case "principalaccount":
+        return one(principal.canonicalId === "" ? undefined : principal.canonicalId);
+      case "sourceip":
+        return [request.remoteAddress];
+      case "securetransport":
+        return [String(request.isTls)];
+      case "useragent":
+        return one(request.headers.get("user-agent"));
+      case "referer":
+        return one(request.headers.get("referer"));
+      case "currenttime":
+        return [new Date(nowMs()).toISOString()];
+      case "epochtime":
+        return [String(Math.floor(nowMs() / 1000))];
+      case "requestedregion":
+        return one(region === "" ? undefined : region);
+      default:
+        return undefined;
+    }
+  }
+
+  private ofS3(name: string): Values {
+    const { query, identity, region, nowMs, parameter } = this.facts;
+    switch (name) {
+      case "prefix":
+      case "delimiter":
+      case "max-keys":
+        return one(query.get(name));
+      case "versionid":
+        return one((this.versionId ?? query.get("versionId"))?.toLowerCase() || undefined);
+      case "signatureversion":
+        return one(identity.signatureVersion === "" ? undefined : identity.signatureVersion);
+      case "signatureage":
+        return identity.signedAtMs === null ? undefined : [String(Math.max(0, nowMs() - identity.signedAtMs))];
+      case "authtype":
+        return one(identity.authType === "" ? undefined : identity.authType);
+      case "requestobjecttagkeys": {
+        const keys = [...this.tagsOfRequest().keys()];
+        return keys.length === 0 ? undefined : keys;
+      }
+      case "object-lock-mode":
+      case "object-lock-legal-hold":
+        return one(this.lockValue(`x-amz-${name}`)?.toUpperCase()); // as it is stored
+      case "object-lock-retain-until-date":
+        return one(this.lockValue(`x-amz-${name}`));
+      case "object-lock-remaining-retention-days":
+        return daysUntil(this.lockValue("x-amz-object-lock-retain-until-date"), nowMs());
+      case "locationconstraint":
+        return one(region === "" ? undefined : region); // buckets are made in no other
+      case "if-match":
+        return one(this.header(name));
+      case "if-none-match":
+        // With an ETag that no object has, the header would pass a write-once policy and still let the write replace.
+        return this.header(name) === "*" ? ["*"] : undefined;
+      case "x-amz-copy-source":
+        return one(this.copySource);
+      default:
+        return name.startsWith("x-amz-") ? one(parameter(name)) : undefined;
+    }
+  }
+
+  private header(name: string): string | undefined {
+    return this.headers === null ? this.facts.request.headers.get(name) : this.headers[name];
+  }
+
+  private lockValue(header: string): string | undefined {
+    // A replica clears a lock by empty headers.
+    return (this.lock === null ? this.facts.parameter(header) : this.lock.get(header)) || undefined;
+  }
+
+  private tagsOfRequest(): ReadonlyMap<string, string> {
+    this.requestTags ??= new Map(tagsOfHeader(this.facts.parameter("x-amz-tagging") ?? ""));
+    return this.requestTags;
+  }
+}
+
+const PRINCIPAL_TYPES: Readonly<Record<Principal["kind"], string>> = {
+  anonymous: "Anonymous",
+  root: "Account",
+  user: "User",
+  "service-account": "User",
+  sts: "AssumedRole",
+};
+
+function one(value: string | undefined): Values {
+  return value === undefined ? undefined : [value];
+}
+
+function daysUntil(date: string | undefined, nowMs: number): Values {
+  const ms = date === undefined ? Number.NaN : Date.parse(date);
+  return Number.isNaN(ms) ? undefined : [String(Math.max(0, Math.ceil((ms - nowMs) / DAY_MS)))];
+}

@@ -1,0 +1,261 @@
+/**
+ * ChunkedReader decodes bodies in the aws-chunked encoding: `hexlen[;chunk-signature=…] CRLF data CRLF`, repeated, then
+ * a chunk of length zero and trailers. It verifies the signatures of chunks and trailers. A chunk's data can be passed
+ * on before its signature is verified, so the caller must discard all data if `next` throws. Throws WireError.
+ *
+ * `receive` lets a flow decode and hash the usual chunks (codec/native/flow/receive.h). Their signatures are still
+ * verified here. Source: docs/s3.md §2.7.
+ */
+import { DIGEST, Digest } from "#base/codec/checksum.ts";
+import { ChunkState, type EndedChunk } from "#base/codec/chunk-state.ts";
+import type { Codec } from "#base/codec/native.ts";
+import { EMPTY_SHA256, hmacHex, sha256Hex } from "#base/core/sigv4.ts";
+import type { ByteSource, Scatter } from "#base/core/streams/byte-stream.ts";
+import type { ChunkSigner } from "../auth/authenticate.ts";
+import { sameSignature } from "../auth/sigv4.ts";
+import { S3_ERRORS } from "../wire/errors.ts";
+import { WireError } from "../wire/wire-error.ts";
+
+const CR = 13;
+const LF = 10;
+const LINE_BYTES_MAX = 4096;
+const TRAILER_BYTES_MAX = 16 * 1024;
+const CHUNK_BYTES_MAX = 16 * 1024 * 1024;
+const TRAILING_LINE_END_BYTES_MAX = 4;
+/** A one-byte chunk costs as much as a large one, so yield to other requests after this many chunks. */
+const CHUNKS_AT_ONCE = 64;
+
+export interface ChunkedOptions {
+  readonly source: ByteSource;
+  readonly codec: Codec;
+  readonly signer: ChunkSigner | null;
+  readonly trailer: boolean;
+  /** Names from the header `x-amz-trailer`, in lower case. */
+  readonly announced: readonly string[];
+  /** Called between chunks. */
+  readonly pause: () => Promise<void>;
+}
+
+export class ChunkedReader implements ByteSource {
+  /** Trailers by name, complete after the last byte of the body. */
+  readonly trailers = new Map<string, string>();
+  private pending: Uint8Array | null = null;
+  private left = 0; // unread payload bytes of the current chunk
+  /** Of the current chunk. Null if chunks are not signed. */
+  private readonly hash: Digest | null;
+  private handedOver: ChunkState | null = null;
+  private signature = "";
+  private previous: string;
+  private state: "header" | "data" | "end" = "header";
+  private chunks = 0;
+  /** Whether the last line ended with CRLF. Chunks require it, trailers do not. */
+  private isCrlf = true;
+
+  constructor(private readonly options: ChunkedOptions) {
+    this.previous = options.signer?.seed ?? "";
+    this.hash = options.signer === null ? null : new Digest(options.codec, DIGEST.sha256);
+  }
+
+  async next(): Promise<Uint8Array | null> {
+    for (;;) {
+      if (this.state === "end") return null;
+      if (this.state === "header") await this.header();
+      if (this.state !== "data") continue;
+
+      const chunk = this.pending ?? (await this.options.source.next());
+      if (chunk === null) throw cutShort();
+
+      const take = Math.min(chunk.length, this.left);
+      const bytes = take === chunk.length ? chunk : chunk.subarray(0, take);
+      this.pending = take === chunk.length ? null : chunk.subarray(take);
+      this.left -= take;
+      this.hash?.update(bytes);
+
+      if (this.left === 0) {
+        this.checkChunk();
+        this.state = "header";
+      }
+      return bytes;
+    }
+  }
+
+  receive(into: Scatter, from: number): Promise<number> | null {
+    const { source } = this.options;
+    if (source.receive === undefined || this.pending !== null || this.chunks === 0 || this.state === "end") return null;
+
+    this.handedOver ??= new ChunkState(this.hash);
+    const chunks = this.handedOver;
+    chunks.handOver({ leftBytes: this.left, signature: this.signature });
+
+    const receiving = source.receive(into, from, chunks);
+    if (receiving === null) return null;
+    return receiving.then((bytes) => {
+      this.takeBack(chunks);
+      return bytes;
+    });
+  }
+
+  private takeBack({ ended, open, unparsed }: ChunkState): void {
+    for (const chunk of ended) this.checkSignature(chunk);
+
+    this.left = open.leftBytes;
+    this.signature = open.signature;
+    this.state = open.leftBytes > 0 ? "data" : "header";
+    this.pending = unparsed;
+  }
+
+  private async header(): Promise<void> {
+    if (this.chunks > 0) {
+      // The data of the previous chunk ends with CRLF.
+      const rest = await this.line(2);
+      if (rest !== "" || !this.isCrlf) throw cutShort();
+    }
+
+    this.chunks++;
+    if (this.chunks % CHUNKS_AT_ONCE === 0) await this.options.pause();
+
+    const line = await this.line(LINE_BYTES_MAX);
+    if (!this.isCrlf) throw cutShort();
+    const match = /^([0-9a-fA-F]{1,16})(?:;chunk-signature=([0-9a-f]{64}))?(?:;.*)?$/.exec(line);
+    if (match === null) throw cutShort();
+
+    const bytes = Number.parseInt(match[1] as string, 16);
+    if (bytes > CHUNK_BYTES_MAX) throw new WireError("BadRequest", "A chunk is larger than 16 MiB.");
+    const { signer } = this.options;
+    if (signer !== null && match[2] === undefined) throw cutShort();
+
+    this.signature = match[2] ?? "";
+    this.hash?.reset();
+    if (bytes > 0) {
+      this.left = bytes;
+      this.state = "data";
+      return;
+    }
+
+    this.checkChunk();
+    await this.trailer();
+    this.state = "end";
+    await this.requireEnd();
+  }
+
+  /** Throws if anything follows the last chunk, except for a few line ends: minio-go sends one too many. */
+  private async requireEnd(): Promise<void> {
+    let bytes = 0;
+    let rest = this.pending ?? (await this.options.source.next());
+    this.pending = null;
+
+    for (; rest !== null; rest = await this.options.source.next()) {
+      bytes += rest.length;
+      if (bytes > TRAILING_LINE_END_BYTES_MAX || rest.some((byte) => byte !== CR && byte !== LF)) {
+        throw new WireError("ExcessData", "More data provided than indicated content length.");
+      }
+    }
+  }
+
+  private checkChunk(): void {
+    if (this.hash === null) return;
+    this.checkSignature({ sha256: this.hash.final().sha256.toHex(), signature: this.signature });
+  }
+
+  private checkSignature({ sha256, signature }: EndedChunk): void {
+    const signer = this.options.signer as ChunkSigner;
+    const wanted = hmacHex(
+      signer.key,
+      `AWS4-HMAC-SHA256-PAYLOAD\n${signer.date}\n${signer.scope}\n${this.previous}\n${EMPTY_SHA256}\n${sha256}`,
+    );
+
+    if (!sameSignature(wanted, signature)) {
+      throw new WireError("SignatureDoesNotMatch", "A chunk's signature does not match.");
+    }
+    this.previous = wanted;
+  }
+
+  private async trailer(): Promise<void> {
+    const { signer, announced } = this.options;
+    if (!this.options.trailer) {
+      const end = await this.line(2, true);
+      if (end !== "" && end !== null) throw cutShort();
+      return;
+    }
+
+    let canonical = "";
+    let signature: string | null = null;
+    let hadEmptyLine = false;
+    let bytes = 0;
+    for (;;) {
+      const line = await this.line(LINE_BYTES_MAX, true);
+      if (line === null) throw cutShort();
+
+      if (line === "") {
+        // minio-go sends an empty line between the trailers and their signature.
+        if (signer === null || signature !== null || hadEmptyLine) break;
+        hadEmptyLine = true;
+        continue;
+      }
+
+      bytes += line.length;
+      const colon = line.indexOf(":");
+      if (colon < 0 || bytes > TRAILER_BYTES_MAX) throw malformedTrailer();
+
+      const name = line.slice(0, colon).trim().toLowerCase();
+      const value = line.slice(colon + 1).trim();
+      if (name === "x-amz-trailer-signature") {
+        signature = value;
+        continue;
+      }
+
+      if (!announced.includes(name)) throw malformedTrailer();
+      this.trailers.set(name, value);
+      canonical += `${name}:${value}\n`;
+    }
+
+    if (announced.some((name) => !this.trailers.has(name))) throw malformedTrailer();
+    if (signer === null) return;
+
+    const wanted = hmacHex(
+      signer.key,
+      `AWS4-HMAC-SHA256-TRAILER\n${signer.date}\n${signer.scope}\n${this.previous}\n${sha256Hex(canonical)}`,
+    );
+    if (signature === null || !sameSignature(wanted, signature)) {
+      throw new WireError("SignatureDoesNotMatch", "The trailer's signature does not match.");
+    }
+  }
+
+  /** Reads a line and returns it without its CRLF or LF. With `atEnd`, returns null if the body ends here. */
+  private async line(max: number): Promise<string>;
+  private async line(max: number, atEnd: true): Promise<string | null>;
+  private async line(max: number, atEnd = false): Promise<string | null> {
+    const pieces: Uint8Array[] = [];
+    let length = 0;
+
+    for (;;) {
+      const chunk = this.pending ?? (await this.options.source.next());
+      this.pending = null;
+      if (chunk === null) {
+        if (atEnd && length === 0) return null;
+        throw cutShort();
+      }
+
+      const end = chunk.indexOf(LF);
+      const piece = end < 0 ? chunk : chunk.subarray(0, end);
+      length += piece.length;
+      if (length > max) throw cutShort();
+      pieces.push(new Uint8Array(piece)); // a copy, unlike slice() of a Buffer: the source reuses it
+      if (end < 0) continue;
+
+      this.pending = end + 1 < chunk.length ? chunk.subarray(end + 1) : null;
+      const text = Buffer.concat(pieces).toString("latin1");
+      this.isCrlf = text.endsWith("\r");
+      return this.isCrlf ? text.slice(0, -1) : text;
+    }
+  }
+}
+
+/** Returns the error for a body that ends too early, or whose chunks are not where they should be. */
+function cutShort(): WireError {
+  return new WireError("IncompleteBody", "The request body terminated unexpectedly");
+}
+
+function malformedTrailer(): WireError {
+  return new WireError("MalformedTrailerError", S3_ERRORS.MalformedTrailerError.message);
+}

@@ -1,0 +1,133 @@
+/**
+ * GetObject, HeadObject and ListObjectsV2 for members of a zip archive. Source: docs/s3.md §4.21.
+ */
+
+import { escapeXml } from "#base/core/formats/xml.ts";
+import type { Header } from "#base/http/response.ts";
+import { findMember, type ListedMember, listMembers, openMember } from "#domain/object/archive/zip-archive.ts";
+import { pressureAware } from "#domain/object/coding/pressure-aware-content.ts";
+import { bucketOf } from "#domain/object/context/context.ts";
+import { ObjectError } from "#domain/object/context/errors.ts";
+import type { OpenedObject } from "#domain/object/context/types.ts";
+import { openObject } from "#domain/object/get-object.ts";
+import type { RequestedArchive } from "../call/archive-key.ts";
+import { type Call, pausesOf } from "../call/call.ts";
+import { readingKeyFrom } from "../call/encryption-headers.ts";
+import { conditionsFrom, httpDate, isoDate, refuseUnsupported, versionIdFrom } from "../call/headers.ts";
+import { contentTypeOf } from "../wire/content-types.ts";
+import { WireError } from "../wire/wire-error.ts";
+import { publishAccess, recordRead } from "./event-operations.ts";
+
+/**
+ * Serves GET or HEAD of a member. Modification time, version and conditions are those of the archive. Members have no
+ * ETag.
+ */
+export async function serveMember(
+  call: Call,
+  { archive, inner }: RequestedArchive,
+  deps: { readonly withBody: boolean; readonly overrideHeaders: (headers: Header[]) => void },
+): Promise<null> {
+  refuseUnsupported(call);
+  if (call.query.has("partNumber")) {
+    throw new WireError("InvalidPartNumber", "Members of an archive have no part numbers.");
+  }
+  if (call.request.headers.has("range")) {
+    throw new WireError("InvalidRange", "Ranges of archive members are not supported.");
+  }
+
+  await using opened = await openObject(call.objects, {
+    bucket: call.bucket,
+    key: archive,
+    versionId: versionIdFrom(call.query.get("versionId")),
+    customerKey: readingKeyFrom(call),
+    conditions: conditionsFrom(call),
+  });
+
+  const stored = pressureAware(opened, call.objects.transforms, call.signal);
+  const member = await findMember(stored, inner, pausesOf(call), call.objects.transforms.members);
+  if (member === null) throw new ObjectError("NoSuchKey", "The specified key does not exist.");
+  publishAccess(call, deps.withBody ? "Get" : "Head", opened.info);
+
+  const headers: Header[] = [
+    ["Last-Modified", httpDate(opened.info.modTimeNs)],
+    ["Content-Type", contentTypeOf(inner)],
+  ];
+  deps.overrideHeaders(headers);
+  headers.push(...call.commonHeaders);
+
+  if (!deps.withBody) {
+    call.response.start(200, headers, member.sizeBytes);
+    await call.response.end();
+    return null;
+  }
+
+  const budget = { pool: call.objects.transforms.unpackBlocks, client: call.signal.client };
+  await using content = await openMember(call.objects, stored, member, budget);
+  const sink = call.response.start(200, headers, member.sizeBytes);
+  for (let chunk = await content.next(); chunk !== null; chunk = await content.next()) await sink.write(chunk);
+  await call.response.end();
+  return null;
+}
+
+export interface MemberPage {
+  readonly xml: string;
+  readonly count: number;
+  readonly isTruncated: boolean;
+  /** Name after which the next page begins. */
+  readonly nextAfter: string;
+}
+
+/** Lists members of an archive. As in MinIO, the listing is empty if the archive does not exist. */
+export async function memberPage(
+  call: Call,
+  { archive, inner }: RequestedArchive,
+  how: {
+    readonly delimiter: string;
+    readonly after: string;
+    readonly maxKeys: number;
+    readonly encode: (text: string) => string;
+    readonly ownerXml: string;
+  },
+): Promise<MemberPage> {
+  await bucketOf(call.objects, call.bucket);
+  await using opened = await openForListing(call, archive);
+  if (opened === null) return { xml: "", count: 0, isTruncated: false, nextAfter: "" };
+  recordRead(call, opened.info);
+
+  const below = `${archive}/`;
+  const request = { prefix: inner, delimiter: how.delimiter, after: memberAfter(how.after, below), limit: how.maxKeys };
+  const stored = pressureAware(opened, call.objects.transforms, call.signal);
+  const { members, isTruncated } = await listMembers(stored, request, pausesOf(call));
+
+  const modified = isoDate(opened.info.modTimeNs);
+  const nameXml = ({ name }: ListedMember): string => escapeXml(how.encode(below + name));
+  const objects = members.filter((member) => member.sizeBytes !== null);
+  const prefixes = members.filter((member) => member.sizeBytes === null);
+  const xml = objects.map(
+    (member) =>
+      `<Contents><Key>${nameXml(member)}</Key><LastModified>${modified}</LastModified><ETag></ETag><Size>${member.sizeBytes}</Size>${how.ownerXml}<StorageClass>STANDARD</StorageClass></Contents>`,
+  );
+  xml.push(...prefixes.map((member) => `<CommonPrefixes><Prefix>${nameXml(member)}</Prefix></CommonPrefixes>`));
+
+  const last = members.at(-1)?.name ?? "";
+  return { xml: xml.join(""), count: members.length, isTruncated, nextAfter: below + last };
+}
+
+/** Sorts after every name. */
+const AFTER_ALL = "\u{10ffff}".repeat(4);
+
+/** Translates a marker of the bucket's listing to one within the archive, whose members' keys begin with `below`. */
+function memberAfter(after: string, below: string): string {
+  if (after.startsWith(below)) return after.slice(below.length);
+  return after < below ? "" : AFTER_ALL;
+}
+
+async function openForListing(call: Call, archive: string): Promise<OpenedObject | null> {
+  const request = { bucket: call.bucket, key: archive, conditions: {} };
+  try {
+    return await openObject(call.objects, { ...request, customerKey: readingKeyFrom(call) });
+  } catch (error) {
+    if (error instanceof ObjectError && (error.code === "NoSuchKey" || error.code === "DeleteMarker")) return null;
+    throw error;
+  }
+}

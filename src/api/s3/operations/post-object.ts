@@ -1,0 +1,289 @@
+/**
+ * PostObject, an upload by an HTML form. `asPut` converts the form to a PUT request: its fields become headers, and its
+ * signed policy replaces the signature. That request is then authorized like any other. Source: docs/s3.md §2.9.
+ */
+import { present } from "#base/core/assert.ts";
+import type { ByteSource } from "#base/core/streams/byte-stream.ts";
+import { HeldSource, readWhole } from "#base/core/streams/read-whole.ts";
+import type { HttpRequest } from "#base/http/server.ts";
+import { putObject as put } from "#domain/object/put-object.ts";
+import { authenticateForm } from "../auth/authenticate.ts";
+import { type PostPolicy, parsePostPolicy, requireAllowed } from "../auth/post-policy.ts";
+import { type Call, type PostedForm, type RawBody, reply, type S3Reply, xmlReply } from "../call/call.ts";
+import { encryptionHeaders } from "../call/encryption-headers.ts";
+import {
+  checksumHeaders,
+  checkTags,
+  conditionsFrom,
+  encodeTags,
+  newMetadata,
+  quoted,
+  withoutLeadingSlashes,
+} from "../call/headers.ts";
+import { declaredChecksum, requestBody } from "../call/request-body.ts";
+import type { CallDeps } from "../call/request-call.ts";
+import { S3_ERRORS } from "../wire/errors.ts";
+import { BEFORE_FILE_BYTES_MAX, type Form, formBoundary, openForm } from "../wire/form-data.ts";
+import { invalidArgument, WireError } from "../wire/wire-error.ts";
+import { type XmlNode, xmlDocument } from "../wire/xml.ts";
+import { aclOfNewVersion } from "./acl-operations.ts";
+import { tagsFrom } from "./bucket-operations.ts";
+import { expirationHeader } from "./lifecycle-operations.ts";
+
+/** Smaller files are read into memory to determine their size. For larger ones only an upper bound is known. */
+const MEASURED_BYTES_MAX = 1024 * 1024;
+const TAGS_MAX = 10;
+const FORM_HEADERS: ReadonlySet<string> = new Set([
+  "content-type",
+  "cache-control",
+  "content-disposition",
+  "content-encoding",
+  "content-language",
+  "expires",
+  "content-md5",
+]);
+
+/** Longest `key` field in characters. It can contain `${filename}` many times. */
+const KEY_FIELD_MAX = 2048;
+
+/**
+ * Converts a form to a PUT request. Reads the body up to the file. As on AWS, the signature is checked first, then the
+ * policy, then the size of the file.
+ */
+export async function asPut(
+  request: HttpRequest,
+  bucket: string,
+  { dropsLeadingSlashes, auth }: Pick<CallDeps, "dropsLeadingSlashes" | "auth">,
+): Promise<PostedForm> {
+  const type = request.headers.get("content-type");
+  const boundary = formBoundary(type);
+  if (boundary === null) throw notAForm(type ?? "");
+  if (request.headers.has("authorization")) {
+    throw new WireError("InvalidRequest", "A form is authenticated by its policy alone.");
+  }
+  const length = request.headers.get("content-length");
+  if (length === undefined || !/^\d{1,15}$/.test(length)) {
+    throw new WireError("MissingContentLength", "You must provide the Content-Length HTTP header.");
+  }
+
+  const body = new FormBody(request);
+  const form = await openForm(body, boundary);
+  body.part = "measured file";
+
+  const key = keyOf(form, dropsLeadingSlashes);
+  if ((form.fields.get("bucket") ?? bucket) !== bucket) {
+    throw new WireError("AccessDenied", "The form is for another bucket.");
+  }
+
+  const fields = new Map([...form.fields, ["key", key], ["bucket", bucket]]);
+  await request.signal.turnToParse?.(form.bytesBefore); // the signature, the policy and the tags come next
+  const identity = authenticateForm(fields, auth);
+  if (request.needsSignedForm === true && identity.found === null) {
+    throw new WireError("AccessDenied", "This address accepts signed forms only.");
+  }
+
+  const policyText = fields.get("policy");
+  const policy = policyText === undefined ? null : parsePostPolicy(policyText);
+  if (policy !== null) requireAllowed(policy, fields, auth.nowMs());
+
+  const headers = headersOf(request.headers, fields);
+  const file = await measured(form, Number(length), policy);
+  body.part = "streamed file";
+  return { request: requestOf(request, headers, file), key, fields, identity, file };
+}
+
+/** Returns the key that the form names, with the file's name in place of `${filename}`. */
+function keyOf(form: Form, dropsLeadingSlashes: boolean): string {
+  const named = form.fields.get("key") ?? "";
+  if (named.length > KEY_FIELD_MAX) throw new WireError("KeyTooLongError", S3_ERRORS.KeyTooLongError.message);
+
+  const name = named.replace(/\$\{filename\}/g, () => form.fileName);
+  const key = dropsLeadingSlashes ? withoutLeadingSlashes(name) : name;
+  if (key === "") {
+    throw invalidArgument(
+      "Bucket POST must contain a field named 'key'.  If it is specified, please check the order of the fields.",
+      "key",
+      "",
+    );
+  }
+
+  // Such a key satisfies a policy's prefix, but a client that mirrors the prefix would write it outside its directory.
+  if (key.split("/").includes("..")) throw invalidArgument("The key of a form must not contain '..'.", "key", key);
+  return key;
+}
+
+/** The body of a form. It needs no authentication, so its memory and parsing are charged to the client's shares. */
+class FormBody implements ByteSource {
+  /** What is being read. Only a streamed file is not kept in memory. */
+  part: "fields" | "measured file" | "streamed file" = "fields";
+  private readonly held: HeldSource;
+
+  constructor(private readonly request: HttpRequest) {
+    this.held = new HeldSource(request.body, request.signal);
+  }
+
+  async next(): Promise<Uint8Array | null> {
+    const { request, held, part } = this;
+    const source = part === "streamed file" ? request.body : held;
+    const piece = await source.next();
+
+    // Any piece may complete the fields, which are then all parsed.
+    if (part === "fields") await request.signal.turnToParse?.(Math.min(held.heldBytes, BEFORE_FILE_BYTES_MAX));
+    return piece;
+  }
+}
+
+/** Returns the error for a POST to a bucket whose content is not a form. */
+function notAForm(type: string): WireError {
+  const code = /^multipart\/form-data\b/i.test(type) ? "MalformedPOSTRequest" : "MethodNotAllowed";
+  return new WireError(code, S3_ERRORS[code].message);
+}
+
+/** Returns the file with its size or an upper bound. Forms have no header for the size. */
+async function measured(form: Form, bodyBytes: number, policy: PostPolicy | null): Promise<RawBody> {
+  const bytesMax = bodyBytes - form.bytesBefore - form.bytesAfterMin;
+  if (bytesMax < 0) throw new WireError("IncompleteBody", "The body of your POST request ends before the form does.");
+  if (bytesMax > MEASURED_BYTES_MAX) return { sizeBytes: bytesMax, sizeIsMax: true, ...withinRange(form.file, policy) };
+
+  const content = present(await readWhole(withinRange(form.file, policy), bodyBytes), "a file within its form");
+  let isGiven = content.length === 0;
+  return {
+    sizeBytes: content.length,
+    sizeIsMax: false,
+    next() {
+      const given = isGiven ? null : content;
+      isGiven = true;
+      return Promise.resolve(given);
+    },
+  };
+}
+
+/** Checks the policy's content-length-range while the file is read. Throws EntityTooLarge or EntityTooSmall. */
+function withinRange(file: ByteSource, policy: PostPolicy | null): ByteSource {
+  const range = policy?.size ?? null;
+  if (range === null) return { next: () => file.next() };
+
+  let bytes = 0;
+  return {
+    async next() {
+      const chunk = await file.next();
+      bytes += chunk?.length ?? 0;
+      if (bytes > range.max) {
+        throw new WireError("EntityTooLarge", S3_ERRORS.EntityTooLarge.message, {
+          proposedSize: bytes,
+          maxSizeAllowed: range.max,
+        });
+      }
+      if (chunk === null && bytes < range.min) {
+        throw new WireError("EntityTooSmall", S3_ERRORS.EntityTooSmall.message, {
+          proposedSize: bytes,
+          minSizeAllowed: range.min,
+        });
+      }
+      return chunk;
+    },
+  };
+}
+
+/**
+ * Returns the headers of the PUT request: those of the form's request that do not describe its body, and the fields
+ * that correspond to headers.
+ */
+function headersOf(own: ReadonlyMap<string, string>, fields: ReadonlyMap<string, string>): Map<string, string> {
+  const headers = new Map<string, string>();
+  for (const [name, value] of own) {
+    if (!name.startsWith("x-amz-") && !name.startsWith("x-minio-") && !FORM_HEADERS.has(name)) headers.set(name, value);
+  }
+
+  for (const [name, value] of fields) {
+    if (!FORM_HEADERS.has(name) && !name.startsWith("x-amz-") && !name.startsWith("x-minio-meta-")) continue;
+    // biome-ignore lint/suspicious/noControlCharactersInRegex: the expression finds control characters
+    if (/[\u0000-\u0008\u000a-\u001f\u007f]/.test(value)) {
+      throw invalidArgument(`The field ${name} contains characters that are not allowed in headers.`, name);
+    }
+    headers.set(name, Buffer.from(value, "utf8").toString("latin1"));
+  }
+
+  const acl = fields.get("acl");
+  if (acl !== undefined) headers.set("x-amz-acl", acl);
+
+  const tagging = fields.get("tagging");
+  if (tagging !== undefined) {
+    const tags = tagsFrom(Buffer.from(tagging));
+    checkTags(tags, TAGS_MAX);
+    headers.set("x-amz-tagging", encodeTags(tags));
+  }
+  return headers;
+}
+
+function requestOf(own: HttpRequest, headers: ReadonlyMap<string, string>, body: ByteSource): HttpRequest {
+  return {
+    method: own.method,
+    rawPath: own.rawPath,
+    rawQuery: own.rawQuery,
+    isTls: own.isTls,
+    headers,
+    body,
+    get remoteAddress() {
+      return own.remoteAddress;
+    },
+    get clientCertificate() {
+      return own.clientCertificate;
+    },
+    get signal() {
+      return own.signal;
+    },
+  };
+}
+
+export async function postObject(call: Call): Promise<S3Reply> {
+  const { form } = call;
+  if (form === null) {
+    throw new WireError("MethodNotAllowed", "The specified method is not allowed against this resource.");
+  }
+
+  const result = await put(call.objects, {
+    bucket: call.bucket,
+    key: call.key,
+    by: call,
+    body: requestBody(call, declaredChecksum(call), form.file),
+    conditions: conditionsFrom(call),
+    ...newMetadata(call),
+    internal: await aclOfNewVersion(call),
+  });
+
+  const host = call.request.headers.get("host") ?? "";
+  const path = call.key.split("/").map(encodeURIComponent).join("/");
+  const location = `${call.request.isTls ? "https" : "http"}://${host}/${call.bucket}/${path}`;
+  const headers = {
+    ETag: quoted(result.etag),
+    "x-amz-version-id": result.versionId,
+    "x-amz-expiration": expirationHeader(result.expiry),
+    ...checksumHeaders(result.checksum),
+    ...encryptionHeaders(result.encryption),
+  };
+
+  const target = redirectOf(form.fields);
+  if (target !== null) {
+    const query = `bucket=${call.bucket}&key=${encodeURIComponent(call.key)}&etag=${encodeURIComponent(quoted(result.etag))}`;
+    return reply(303, { ...headers, Location: `${target}${target.includes("?") ? "&" : "?"}${query}` });
+  }
+
+  const status = form.fields.get("success_action_status");
+  if (status !== "201") return reply(status === "200" ? 200 : 204, { ...headers, Location: location });
+
+  const elements: XmlNode[] = [
+    ["Location", location],
+    ["Bucket", call.bucket],
+    ["Key", call.key],
+    ["ETag", quoted(result.etag)],
+  ];
+  const document = xmlDocument("PostResponse", elements, null); // AWS's only document without a namespace
+  return xmlReply(201, document, { ...headers, Location: location });
+}
+
+/** Returns the URL to which the browser is redirected. Invalid URLs are ignored. */
+function redirectOf(fields: ReadonlyMap<string, string>): string | null {
+  const target = fields.get("success_action_redirect") ?? fields.get("redirect") ?? "";
+  return /^https?:\/\/[\x21-\x7e]{1,4096}$/.test(target) ? target : null;
+}

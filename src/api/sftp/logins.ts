@@ -1,0 +1,47 @@
+/** Decides an SFTP login in the server's process, and returns the keys with which the session calls the S3 API. */
+import { createHash, timingSafeEqual } from "node:crypto";
+import type { Credentials } from "#base/remote/client.ts";
+import { clientTokenOf } from "#domain/iam/session-token.ts";
+import { assumeRoleWithLdapIdentity, type StsDeps } from "#domain/iam/sts.ts";
+import type { Authorities } from "./certificates.ts";
+import type { Login } from "./messages.ts";
+
+/** An LDAP user's session, and so the connection, works for a day. */
+const LDAP_SESSION = { duration: "86400", policy: "", tokenRevokeType: "sftp" };
+
+/**
+ * As in MinIO, a name that ends with `=ldap` or `=svc` selects the LDAP server or the access keys. Otherwise an access
+ * key of that name comes first. Returns null if the login is refused. Throws IamError and StsError.
+ */
+export async function logIn(
+  deps: StsDeps & { readonly authorities: Authorities | null },
+  { user, proof, address }: Login,
+): Promise<Credentials | null> {
+  const { iam, providers, loginLimiter, authorities } = deps;
+  const suffix = /=(?:ldap|svc)$/.exec(user)?.[0] ?? "";
+  const name = user.slice(0, user.length - suffix.length);
+  const found = suffix === "=ldap" ? null : iam.find(name);
+
+  if (found === null && suffix !== "=svc" && providers.ldap !== null && "password" in proof) {
+    const request = { action: "SFTP", name, password: proof.password, address };
+    const session = await assumeRoleWithLdapIdentity(deps, request, LDAP_SESSION);
+    return { accessKey: session.accessKey, secretKey: session.secretKey, sessionToken: clientTokenOf(session) };
+  }
+
+  const attempt = loginLimiter.beginWithKey(name, address);
+  if (attempt === null) return null;
+
+  // An authority that signs logins to machines often certifies the name "root" or "admin". That must not reach ours.
+  const isProven =
+    "password" in proof
+      ? isSame(proof.password, found?.secretKey ?? "")
+      : found?.principal.kind !== "root" && authorities?.admit(name, proof, iam.options.clock.nowMs()) === true;
+  if (!isProven || found === null || found.sessionToken !== null) return null;
+
+  attempt.refund();
+  return { accessKey: name, secretKey: found.secretKey, sessionToken: "" };
+}
+
+function isSame(a: string, b: string): boolean {
+  return timingSafeEqual(createHash("sha256").update(a).digest(), createHash("sha256").update(b).digest());
+}

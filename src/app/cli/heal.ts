@@ -1,0 +1,72 @@
+/**
+ * `sherd heal`: replays the writes that drives missed, then verifies and heals every key. Exits with 1 if a key could
+ * not be healed. A dry run only verifies, and exits with 1 if anything needs healing.
+ */
+
+import { isOn } from "#app/client/flags.ts";
+import type { ServerOptions } from "#app/config/options.ts";
+import { openStore } from "#app/node/store/open-store.ts";
+import { usageOfBuckets } from "#store/erasure/list/bucket-usage.ts";
+import { checkDrives } from "#store/heal/drives/check-drives.ts";
+import { type HealProgress, healDrives, RebuildLog } from "#store/heal/drives/drive-healer.ts";
+import { HealJobs } from "#store/heal/heal-jobs.ts";
+import { JobTable } from "#store/jobs/job-table.ts";
+import { type CommandRuntime, type RunCommand, refuseNodes } from "./command.ts";
+
+export const heal: RunCommand = async ({ options, endpoints, flags }, runtime) => {
+  const { clock, log, progress } = runtime;
+  refuseNodes("heal", endpoints);
+
+  if (isOn(flags.get("dry-run")?.at(-1))) return await dryRun({ ...options, readOnly: true }, endpoints, runtime);
+
+  const store = await openStore(options, endpoints, runtime);
+  const { pools, sets } = store;
+  const { signal } = new AbortController();
+
+  const jobs = new JobTable({
+    pools,
+    lease: () => signal,
+    load: { inFlight: 0, begun: 0 },
+    eventLoopLag: () => 0,
+    clockOf: () => clock,
+    loops: store.loops,
+    log,
+  });
+  const { replay, comparison } = new HealJobs(jobs, { sets, locks: pools.locks, log, settings: options });
+  // A set that fails here fails in the walk below too, which reports it.
+  for (const runner of [replay, comparison]) await Promise.allSettled([runner.round(signal)]);
+
+  // Complete key indexes give the object count for the progress bar.
+  const usage = await usageOfBuckets(pools);
+  const isCounted = usage.length > 0 && usage.length === (await pools.listBuckets()).length;
+  const total = isCounted ? usage.reduce((sum, { objects }) => sum + objects, 0) : null;
+
+  progress.restart();
+  const lines = new RebuildLog(log, clock, { what: "all drives" });
+  const onProgress = (at: HealProgress): void => {
+    if (options.json) lines.progress(at);
+    else progress.show({ done: at.keys, total, unit: "objects" });
+  };
+  const done = await healDrives(pools, { deep: true, signal, log, onProgress });
+  progress.end();
+  lines.end(done);
+
+  if (done.failed === 0) for (const set of sets) await set.markRebuilt();
+  await store.close();
+  return done.failed + done.lost === 0 ? 0 : 1;
+};
+
+async function dryRun(options: ServerOptions, endpoints: readonly string[], runtime: CommandRuntime): Promise<number> {
+  const { log, progress } = runtime;
+  const store = await openStore(options, endpoints, runtime);
+
+  const onKey = (done: number): void => {
+    if (!options.json) progress.show({ done, total: null, unit: "objects" });
+  };
+  const checked = await checkDrives(store.pools.activeSets, { log, signal: new AbortController().signal, onKey });
+  progress.end();
+  log.info("dry run finished", { ...checked });
+
+  await store.close();
+  return checked.damaged + checked.unchecked + checked.offlineDrives === 0 ? 0 : 1;
+}

@@ -1,0 +1,70 @@
+/** AdminApi calls MinIO's admin API at an alias, by default the command's first operand. */
+
+import type { RemoteRequest, WholeResponse } from "#base/remote/client.ts";
+import type { PasswordEnvelope } from "#domain/iam/password-envelope.ts";
+import { type Call, jsonIn } from "./call.ts";
+import type { Connection } from "./connection.ts";
+import { jsonLines } from "./json-lines.ts";
+import { remotePlaceOf } from "./places.ts";
+
+type Method = RemoteRequest["method"];
+type Query = NonNullable<RemoteRequest["query"]>;
+
+export class AdminApi {
+  readonly server: Connection;
+
+  constructor(call: Call, operand = call.operand(0)) {
+    this.server = remotePlaceOf(call, operand).server;
+  }
+
+  send(method: Method, operation: string, query: Query = {}, body?: Uint8Array): Promise<WholeResponse> {
+    return this.server.call(adminRequest(method, operation, query, body));
+  }
+
+  /** Sends a text, or a value as JSON, encrypted with the caller's secret key. */
+  async sendSealed(method: Method, operation: string, query: Query, value: object | string): Promise<WholeResponse> {
+    const envelope = await this.envelope();
+    const plain = Buffer.from(typeof value === "string" ? value : JSON.stringify(value));
+    return await this.send(method, operation, query, await envelope.seal(this.server.alias.secretKey ?? "", plain));
+  }
+
+  async get<T>(operation: string, query: Query = {}): Promise<T> {
+    return parsed(await this.send("GET", operation, query));
+  }
+
+  /** Like `get`, for a response that is encrypted. */
+  async getSealed<T>(operation: string, query: Query = {}): Promise<T> {
+    return parsed({ body: await this.getOpened(operation, query) });
+  }
+
+  async getOpened(operation: string, query: Query = {}): Promise<Buffer> {
+    const { body } = await this.send("GET", operation, query);
+    const envelope = await this.envelope();
+    return Buffer.from(await envelope.open(this.server.alias.secretKey ?? "", body));
+  }
+
+  /** Yields the values of a response that has one on each line. `T` is not checked. */
+  async *lines<T>(method: Method, operation: string, query: Query = {}): AsyncGenerator<T> {
+    using response = await this.server.send(adminRequest(method, operation, query));
+    yield* jsonLines(response.body, { parse: (value) => value as T });
+  }
+
+  /** Loaded on demand, so that other commands start without the codec. */
+  private async envelope(): Promise<PasswordEnvelope> {
+    const { loadCodec } = await import("#base/codec/native.ts");
+    const { PasswordEnvelope } = await import("#domain/iam/password-envelope.ts");
+    return new PasswordEnvelope(loadCodec(), this.server.shell.rng);
+  }
+}
+
+export function adminRequest(method: Method, operation: string, query: Query = {}, body?: Uint8Array): RemoteRequest {
+  // MinIO attaches no policy without it.
+  const headers = body === undefined ? {} : { "content-type": "application/octet-stream" };
+  return { method, path: `/minio/admin/v3/${operation}`, query, headers, body };
+}
+
+/** `T` is not checked: the client only prints what it gets. Go writes an empty list as null. */
+export function parsed<T>({ body }: Pick<WholeResponse, "body">): T {
+  const text = body.toString().trim();
+  return jsonIn(text === "null" ? "[]" : text, "the server's response") as T;
+}

@@ -1,0 +1,147 @@
+/** The commands `cp`, `cat` and `pipe`. */
+import { basename } from "node:path";
+import { UsageError } from "#app/config/usage-error.ts";
+import { forEachLimit } from "#base/core/map-limit.ts";
+import { isRefusal } from "#base/remote/errors.ts";
+import { mediaTypeOf } from "#base/sys/media-type.ts";
+import { readPieces, statOf } from "#base/sys/user-files.ts";
+import { type Call, ClientError } from "../call.ts";
+import { openObject, upload } from "../content.ts";
+import { Copier, FILES_AT_ONCE, headersOfFlags } from "../copier.ts";
+import { isFolder, pastObject, walk } from "../listing.ts";
+import { asAsked, below, folderPrefix, isInside, nameOf, type Place, placeInBucket, placeOf } from "../places.ts";
+import { headOf } from "./list.ts";
+
+/** One file or object to copy. */
+interface Source {
+  readonly place: Place;
+  /** Its name below a target that is a folder. */
+  readonly key: string;
+  /** Null for a device or a pipe. */
+  readonly size: number | null;
+  readonly modTimeMs: number;
+  readonly problem?: Error | undefined;
+}
+
+export async function copy(call: Call): Promise<void> {
+  const operands = call.operands.slice(0, -1);
+  const typedTarget = call.operand(operands.length);
+  const target = placeOf(call, typedTarget);
+  if (call.has("recursive") && call.text("version-id") !== undefined)
+    throw new UsageError("--version-id is for one object");
+
+  // A rewound listing does not find the copies, so a folder can be restored in place.
+  const findsCopies = call.has("recursive") && (call.rewindMs() ?? Number.POSITIVE_INFINITY) > call.shell.clock.nowMs();
+  for (const operand of operands) checkSides(placeOf(call, operand), target, findsCopies);
+
+  const isIntoFolder = call.has("recursive") || typedTarget.endsWith("/") || (await isTargetFolder(target));
+  if (operands.length > 1 && !isIntoFolder) throw new UsageError("the target of several sources must end with /");
+
+  const copier = new Copier(call);
+  const isOfAge = call.ageFilter();
+  async function* sources(): AsyncGenerator<Source> {
+    for (const operand of operands) {
+      for await (const source of sourcesOf(call, operand)) {
+        if (source.problem !== undefined || isOfAge(source)) yield source;
+      }
+    }
+  }
+
+  if (copier.showsProgress) for await (const { size } of sources()) copier.expect(size ?? 0);
+
+  await forEachLimit(sources(), FILES_AT_ONCE, ({ place, key, size, problem }) => {
+    if (problem !== undefined) return call.leaveOut(nameOf(place), problem);
+    return call.attempt(nameOf(place), () => copier.copy(place, isIntoFolder ? below(target, key) : target, size));
+  });
+  await copier.finish();
+}
+
+/** With a mistyped alias, `mc` copies to a folder of that name, and a backup seems to have worked. */
+export function checkSides(from: Place, to: Place, isRecursive: boolean): void {
+  if (from.kind === "local" && to.kind === "local") {
+    throw new ClientError('neither source nor target begins with an alias; see "alias ls"');
+  }
+
+  // The listing would find the copies and never end, or --remove would remove the source.
+  if (isRecursive && isInside(to, from)) throw new ClientError("one of the folders is inside of the other");
+}
+
+/** Whoever may only write cannot list. */
+async function isTargetFolder(target: Place): Promise<boolean> {
+  try {
+    return await isFolder(target);
+  } catch (error) {
+    if (isRefusal(error, 403)) return false;
+    throw error;
+  }
+}
+
+/** A folder is copied with its name, and only its content if the operand ends with a slash. */
+async function* sourcesOf(call: Call, operand: string): AsyncGenerator<Source> {
+  const place = asAsked(call, placeOf(call, operand));
+  const single = await singleSource(place);
+  if (single !== null) yield single;
+  if (single !== null && !call.has("recursive")) return;
+
+  if (!(await isFolder(place))) {
+    if (single === null) throw new ClientError(`${operand} does not exist`);
+    return;
+  }
+  if (!call.has("recursive")) throw new ClientError(`${operand} is a folder: give --recursive`);
+
+  const isContent = operand.endsWith("/") || (place.kind === "remote" && place.key === "");
+  const above = isContent ? "" : `${basename(nameOf(place))}/`;
+  for await (const { key, versionId, size, modTimeMs, problem } of walk(place, "follow")) {
+    // A folder that cannot be read has a slash at its end.
+    const file = below(place, key.replace(/\/$/, ""));
+    const isPast = file.kind === "remote" && file.atMs !== undefined;
+    yield { place: isPast ? { ...file, versionId } : file, key: above + key, size, modTimeMs, problem };
+  }
+}
+
+async function singleSource(place: Place): Promise<Source | null> {
+  const key = basename(nameOf(place));
+
+  if (place.kind === "local") {
+    const found = await statOf(place.path);
+    if (found === null || found.isDirectory()) return null;
+    return { place, key, size: found.isFile() ? found.size : null, modTimeMs: found.mtimeMs };
+  }
+
+  const object = place.key === folderPrefix(place.key) ? null : await headOf(place);
+  return (
+    object && { place: { ...place, versionId: object.versionId }, key, size: object.size, modTimeMs: object.modTimeMs }
+  );
+}
+
+export async function cat(call: Call): Promise<void> {
+  for (const operand of call.operands) {
+    const place = asAsked(call, placeOf(call, operand));
+    if (place.kind === "local") {
+      for await (const piece of readPieces(place.path)) await call.shell.write(piece);
+      continue;
+    }
+
+    if (place.key === "") throw new ClientError(`${operand} is not an object: give ALIAS/BUCKET/KEY`);
+
+    const version = await pastObject(place);
+    if (version === null) throw new ClientError(`${operand} did not exist at that time`);
+
+    using object = await openObject(version);
+    for await (const piece of object.pieces) await call.shell.write(piece);
+  }
+}
+
+export async function pipe(call: Call): Promise<void> {
+  const target = call.operand(0);
+  const place = placeInBucket(call, target);
+  if (place.key === "") throw new ClientError(`${target} is not an object: give ALIAS/BUCKET/KEY`);
+
+  const headers = { "content-type": mediaTypeOf(place.key), ...headersOfFlags(call) };
+
+  let size = 0;
+  await upload(place, { size: null, pieces: call.shell.input() }, headers, (bytes) => {
+    size += bytes;
+  });
+  await call.say(`${size} bytes -> \`${target}\``, { target, size });
+}

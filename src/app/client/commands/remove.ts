@@ -1,0 +1,124 @@
+/** The command `rm`. */
+import { UsageError } from "#app/config/usage-error.ts";
+import { mapLimit } from "#base/core/map-limit.ts";
+import { isRefusal } from "#base/remote/errors.ts";
+import type { ListScope } from "#base/remote/list-page.ts";
+import { type Call, ClientError, type Fields } from "../call.ts";
+import { type Entry, eachBucket, hasKeys, pagesOf } from "../listing.ts";
+import { folderPrefix, nameOf, type RemotePlace, remotePlaceOf } from "../places.ts";
+import { headOf } from "./list.ts";
+
+const BATCH_ENTRIES = 256;
+const REMOVALS_AT_ONCE = 16;
+
+type Removal = Pick<Entry, "key" | "versionId">;
+type Report = (line: string, fields: Fields) => Promise<void>;
+
+export async function remove(call: Call): Promise<void> {
+  const isMany = call.has("recursive") || call.has("versions");
+  if (isMany && !call.has("force")) throw new UsageError("--recursive and --versions need --force");
+  if (isMany && call.text("version-id") !== undefined) throw new UsageError("--version-id is for one version");
+  if (call.text("version-id") === "") throw new UsageError("--version-id is empty");
+
+  await call.forEachOperand(async (operand) => {
+    const named = remotePlaceOf(call, operand);
+    if (named.key === "" && !call.has("recursive")) throw new UsageError("name an object, or give --recursive");
+    if (named.bucket === "" && !call.has("dangerous")) throw new UsageError("emptying all buckets needs --dangerous");
+
+    if (!isMany) return await removeObject(call, named);
+    for (const place of await eachBucket(named)) await removeListed(call, place);
+  });
+}
+
+async function removeObject(call: Call, place: RemotePlace): Promise<void> {
+  const versionId = call.text("version-id");
+  const hasAge = (call.text("older-than") ?? call.text("newer-than")) !== undefined;
+
+  // A delete marker has no head, and can be removed all the same.
+  try {
+    if (versionId === undefined || hasAge) {
+      const object = await headOf({ ...place, versionId });
+      if (object === null) throw new ClientError("the object does not exist; a folder needs --recursive");
+      if (!call.ageFilter()(object)) return;
+    }
+  } catch (error) {
+    // Nor has an object with SSE-C, for a caller without its key.
+    if (hasAge || !isRefusal(error, 400)) throw error;
+  }
+
+  const removal = versionId === undefined ? { key: place.key } : { key: place.key, versionId };
+  await removeAll(call, place, [removal], (line, fields) => call.say(line, fields));
+}
+
+async function removeListed(call: Call, place: RemotePlace): Promise<void> {
+  const scope = call.has("versions") ? "versions" : "current";
+  const isOfAge = call.ageFilter();
+  let isFound = false;
+
+  async function* chosen(): AsyncGenerator<Entry> {
+    for await (const entry of entriesToRemove(place, scope, call.has("recursive"))) {
+      isFound = true;
+      if (isOfAge(entry)) yield entry;
+    }
+  }
+  await removeAll(call, place, chosen(), (line, fields) => call.say(line, fields));
+
+  // `mc` would remove logs-old/ for `logs`. A script that means that must not seem to have worked.
+  if (!isFound && place.key !== folderPrefix(place.key) && (await hasKeys(place, place.key, scope))) {
+    throw new ClientError("no object or folder has this name; keys that only begin with it are not removed");
+  }
+}
+
+/** Yields the object of exactly this key, and what is in the folder of this name. Only "versions" have ids. */
+export async function* entriesToRemove(
+  place: RemotePlace,
+  scope: ListScope,
+  isRecursive: boolean,
+): AsyncGenerator<Entry> {
+  const folder = folderPrefix(place.key);
+
+  for await (const { entries } of pagesOf(place, { scope, prefix: place.key })) {
+    for (const entry of entries) {
+      const { key, size, modTimeMs } = entry;
+      const isMeant = key === place.key || (isRecursive && key.startsWith(folder));
+      if (isMeant) yield scope === "versions" ? entry : { key, size, modTimeMs };
+    }
+  }
+}
+
+/** Removes keys or versions of the place's bucket. One that fails is reported, and does not stop the others. */
+export async function removeAll(
+  call: Call,
+  place: RemotePlace,
+  removals: AsyncIterable<Removal> | Iterable<Removal>,
+  report: Report | null,
+): Promise<void> {
+  const batch: Removal[] = [];
+  const flush = async (): Promise<void> => {
+    await mapLimit(batch.splice(0), REMOVALS_AT_ONCE, (removal) => {
+      const object = { ...place, key: removal.key };
+      return call.attempt(nameOf(object), () => removeOne(call, object, removal, report));
+    });
+  };
+
+  // The latest entry stays until the next has come: a listing of versions continues from it.
+  for await (const removal of removals) {
+    if (batch.length === BATCH_ENTRIES) await flush();
+    batch.push(removal);
+  }
+  await flush();
+}
+
+async function removeOne(call: Call, place: RemotePlace, { versionId }: Removal, report: Report | null): Promise<void> {
+  const { server, bucket, key } = place;
+  const dryRun = call.has("dry-run");
+  const response = dryRun ? null : await server.call({ method: "DELETE", bucket, key, query: { versionId } });
+
+  const deleteMarker = response?.headers.get("x-amz-delete-marker") === "true";
+  const versionID = versionId ?? response?.headers.get("x-amz-version-id") ?? "";
+  const verb = deleteMarker && versionId === undefined ? "Created delete marker" : "Removed";
+  const version = versionID === "" ? "" : ` (versionId=${versionID})`;
+
+  const line = `${dryRun ? "Would remove" : verb} \`${nameOf(place)}\`${version}.`;
+  await report?.(line, { key: nameOf(place), deleteMarker, versionID, modTime: null, dryRun });
+}

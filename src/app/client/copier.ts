@@ -1,0 +1,174 @@
+/** Copier copies single files and objects for `cp` and `mirror`, and reports them and their progress. */
+
+import { UsageError } from "#app/config/usage-error.ts";
+import { bytesText } from "#base/core/formats/bytes-text.ts";
+import { counted } from "#base/core/formats/counted.ts";
+import { encodeS3 } from "#base/core/sigv4.ts";
+import { durationText } from "#base/observe/progress.ts";
+import { headerValue } from "#base/remote/client.ts";
+import { mediaTypeOf } from "#base/sys/media-type.ts";
+import { readPieces, replaceFile, setAttributes, statOf } from "#base/sys/user-files.ts";
+import { type Call, ClientError } from "./call.ts";
+import { tagsOf } from "./commands/bucket-settings.ts";
+import { type Headers, openObject, upload } from "./content.ts";
+import { type LocalPlace, nameOf, type Place, type RemotePlace } from "./places.ts";
+
+export const FILES_AT_ONCE = 4;
+/** S3's limit for CopyObject. */
+const SERVER_COPY_BYTES_MAX = 5 * 1024 ** 3;
+/** A server may be silent while it copies. */
+const SERVER_COPY_TIMEOUT_MS = 15 * 60_000;
+/** The headers that are stored with an object. */
+const STORED_HEADER = /^(?:cache-control|content-(?:type|encoding|disposition|language)|expires|x-amz-meta-.*)$/;
+/** Where `mc` keeps the attributes of a file, as `name:value/name:value`. A time is SECONDS#NANOSECONDS. */
+const ATTRIBUTES = "x-amz-meta-mc-attrs";
+
+export class Copier {
+  private readonly headers: Headers;
+  private readonly startedMs: number;
+  private count = 0;
+  private knownBytes = 0;
+  private doneBytes = 0;
+
+  constructor(private readonly call: Call) {
+    this.headers = headersOfFlags(call);
+    this.startedMs = call.shell.clock.elapsedMs();
+  }
+
+  get showsProgress(): boolean {
+    const { call } = this;
+    return call.shell.columns !== null && !call.has("quiet") && !call.has("json");
+  }
+
+  /** Adds to the total of the progress bar. */
+  expect(bytes: number): void {
+    this.knownBytes += bytes;
+  }
+
+  /** `size` is null for a device or a pipe. */
+  async copy(from: Place, to: Place, size: number | null): Promise<void> {
+    const { call } = this;
+    if (to.kind === "remote" && to.key === "") {
+      throw new ClientError(`${nameOf(to)} would be a bucket; the target must be ALIAS/BUCKET/KEY`);
+    }
+    if (!call.has("dry-run")) await this.transfer(from, to, size);
+
+    this.count++;
+    const source = nameOf(from);
+    const target = nameOf(to);
+    const fields = { source, target, size: size ?? 0, totalCount: this.count, totalSize: this.knownBytes };
+    await call.say(`\`${source}\` -> \`${target}\``, fields);
+  }
+
+  /** Prints the sum, unless something has failed. */
+  async finish(): Promise<void> {
+    if (this.call.hasFailed) return;
+
+    const { doneBytes } = this;
+    const text = `${counted(this.count, "file")}, ${bytesText(doneBytes)}, ${bytesText(Math.round(this.rate()))}/s`;
+    const duration = Math.round(this.elapsedMs() * 1e6);
+    const fields = { total: doneBytes, transferred: doneBytes, duration, speed: this.rate() };
+    await this.call.say(this.showsProgress ? text : [], fields);
+  }
+
+  private async transfer(from: Place, to: Place, size: number | null): Promise<void> {
+    if (from.kind === "remote") {
+      return await (to.kind === "local" ? this.download(from, to) : this.copyObject(from, to, size ?? 0));
+    }
+    if (to.kind === "local") throw new ClientError("neither side is an alias");
+
+    const attributes = this.call.has("preserve") ? await attributesHeader(from) : {};
+    const headers = { "content-type": mediaTypeOf(from.path), ...attributes, ...this.headers };
+    await upload(to, { size, pieces: readPieces(from.path) }, headers, this.advance);
+  }
+
+  private async download(from: RemotePlace, to: LocalPlace): Promise<void> {
+    using object = await openObject(from);
+    await replaceFile(to.path, this.counting(object.pieces), { rng: this.call.shell.rng });
+    if (!this.call.has("preserve")) return;
+
+    const attributes = object.headers.get(ATTRIBUTES) ?? "";
+    const [, seconds, nanoseconds = "0"] = /\bmtime:(\d{1,11})(?:#(\d{1,9}))?/.exec(attributes) ?? [];
+    const mode = Number(/\bmode:(\d+)/.exec(attributes)?.[1]);
+    await setAttributes(to.path, mode, Number(seconds) * 1000 + Number(nanoseconds) / 1e6);
+  }
+
+  private async copyObject(from: RemotePlace, to: RemotePlace, size: number): Promise<void> {
+    const { versionId } = from;
+    const isPlain = Object.keys(this.headers).length === 0;
+
+    if (from.server.name === to.server.name && isPlain && size <= SERVER_COPY_BYTES_MAX) {
+      const version = versionId === undefined ? "" : `?versionId=${encodeS3(versionId, false)}`;
+      const headers = { "x-amz-copy-source": `/${encodeS3(`${from.bucket}/${from.key}`, true)}${version}` };
+      const { bucket, key } = to;
+      await to.server.xml(
+        { method: "PUT", bucket, key, headers, timeoutMs: SERVER_COPY_TIMEOUT_MS },
+        "CopyObjectResult",
+      );
+      return this.advance(size);
+    }
+
+    using object = await openObject(from);
+    const stored = Object.fromEntries([...object.headers].filter(([name]) => STORED_HEADER.test(name)));
+    const hasTags = this.call.has("preserve") && object.headers.has("x-amz-tagging-count");
+    const tags = hasTags ? { "x-amz-tagging": new URLSearchParams(await tagsOf(from)).toString() } : {};
+    await upload(to, object, { ...stored, ...tags, ...this.headers }, this.advance);
+  }
+
+  private async *counting(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const piece of pieces) {
+      yield piece;
+      this.advance(piece.length);
+    }
+  }
+
+  private readonly advance = (bytes: number): void => {
+    this.doneBytes += bytes;
+    if (!this.showsProgress || this.doneBytes === 0) return;
+
+    const done = this.doneBytes;
+    const total = Math.max(done, this.knownBytes);
+    const left = durationText((total - done) / this.rate());
+    const text = `${bytesText(done)} of ${bytesText(total)}, ${bytesText(Math.round(this.rate()))}/s, ${left} left`;
+    this.call.progress.show({ done, total, unit: "bytes", text });
+  };
+
+  private elapsedMs(): number {
+    return Math.max(1, this.call.shell.clock.elapsedMs() - this.startedMs);
+  }
+
+  /** In bytes per second. */
+  private rate(): number {
+    return (this.doneBytes * 1000) / this.elapsedMs();
+  }
+}
+
+async function attributesHeader({ path }: LocalPlace): Promise<Headers> {
+  const found = await statOf(path);
+  if (found === null) return {};
+
+  const time = (ms: number): string => `${Math.floor(ms / 1000)}#${Math.floor(ms % 1000) * 1e6}`;
+  const { atimeMs, gid, mode, mtimeMs, uid } = found;
+  return { [ATTRIBUTES]: `atime:${time(atimeMs)}/gid:${gid}/mode:${mode}/mtime:${time(mtimeMs)}/uid:${uid}` };
+}
+
+/** Returns the headers that --attr, --tags and --storage-class ask for. Throws UsageError. */
+export function headersOfFlags(call: Call): Headers {
+  const headers = new Map<string, string>();
+
+  // A value in quotes may contain semicolons.
+  for (const pair of call.text("attr")?.match(/(?:"[^"]*"|'[^']*'|[^;])+/g) ?? []) {
+    const [, typed, value = ""] = /^\s*([\w-]+)=(.*)$/s.exec(pair) ?? [];
+    if (typed === undefined) throw new UsageError("--attr needs pairs such as 'Cache-Control=max-age=60;Owner=me'");
+
+    const name = typed.toLowerCase();
+    const isHeader = STORED_HEADER.test(name) || name.startsWith("x-amz-");
+    headers.set(isHeader ? name : `x-amz-meta-${name}`, headerValue(value.replace(/^(["'])(.*)\1$/s, "$2")));
+  }
+
+  const tags = call.text("tags");
+  const storageClass = call.text("storage-class");
+  if (tags) headers.set("x-amz-tagging", new URLSearchParams(tags).toString());
+  if (storageClass) headers.set("x-amz-storage-class", storageClass.toUpperCase());
+  return Object.fromEntries(headers);
+}

@@ -1,0 +1,110 @@
+/** Lists what is at a place, page by page. A listing that ends without an error is complete. */
+import { textOf } from "#base/core/formats/xml.ts";
+import { bucketElements } from "#base/remote/copy/server.ts";
+import type { ListEntry, ListPosition, RemoteListRequest, RemotePage } from "#base/remote/list-page.ts";
+import { type FileEntry, type FolderLinks, filesBelow, statOf } from "#base/sys/user-files.ts";
+import { ClientError } from "./call.ts";
+import type { Connection } from "./connection.ts";
+import { folderPrefix, type Place, type RemotePlace } from "./places.ts";
+
+/** A file, an object, a version, or with a slash at its end a folder. */
+export type Entry = Pick<ListEntry, "key" | "size" | "modTimeMs"> & Partial<ListEntry> & Pick<FileEntry, "problem">;
+
+/** Their keys have no slash. */
+export async function bucketsOf(server: Connection): Promise<Entry[]> {
+  const buckets = await bucketElements(server.name, (request, root) => server.callXml(request, root));
+  return buckets.map((bucket) => ({
+    key: textOf(bucket, "Name") ?? "",
+    size: 0,
+    modTimeMs: Date.parse(textOf(bucket, "CreationDate") ?? ""),
+  }));
+}
+
+/** The place itself, or each bucket if it is a whole server. */
+export async function eachBucket(place: RemotePlace): Promise<RemotePlace[]> {
+  if (place.bucket !== "") return [place];
+  return (await bucketsOf(place.server)).map(({ key }) => ({ ...place, bucket: key }));
+}
+
+export function pagesOf(place: RemotePlace, request: RemoteListRequest): AsyncGenerator<RemotePage> {
+  return place.atMs === undefined ? presentPages(place, request) : pastPages(place, request, place.atMs);
+}
+
+/** A key's versions come newest first, so the first that is old enough was the current one. */
+async function* pastPages(place: RemotePlace, request: RemoteListRequest, atMs: number): AsyncGenerator<RemotePage> {
+  let decidedKey: string | undefined;
+
+  for await (const page of presentPages(place, { ...request, scope: "versions", keysMax: undefined })) {
+    const entries: ListEntry[] = [];
+    for (const entry of page.entries) {
+      if (Number.isNaN(entry.modTimeMs)) throw new ClientError("the server does not tell the age of a version");
+      if (entry.modTimeMs > atMs) continue;
+
+      if (request.scope === "versions" || (entry.key !== decidedKey && !entry.isMarker)) entries.push(entry);
+      decidedKey = entry.key;
+    }
+    yield { ...page, entries };
+  }
+}
+
+/** Returns the object with the version that it had at the place's time, or null if it had none. */
+export async function pastObject(place: RemotePlace): Promise<RemotePlace | null> {
+  if (place.atMs === undefined) return place;
+
+  // The key itself comes before all others that begin with it.
+  for await (const { entries } of pagesOf(place, { scope: "current", prefix: place.key, delimiter: "/" })) {
+    const [first] = entries;
+    if (first !== undefined) return first.key === place.key ? { ...place, versionId: first.versionId } : null;
+  }
+  return null;
+}
+
+async function* presentPages({ server, bucket }: RemotePlace, request: RemoteListRequest): AsyncGenerator<RemotePage> {
+  const { signal } = server.shell;
+  let position: ListPosition | undefined;
+
+  do {
+    const next = { ...request, encodesKeys: true, position };
+    const page = await server.retry(() => server.bucket(bucket).list(next, { signal }));
+    if (page.isTruncated && (page.next === undefined || Bun.deepEquals(page.next, position))) {
+      throw new ClientError(`the listing of ${bucket} breaks off`);
+    }
+
+    yield page;
+    position = page.isTruncated ? page.next : undefined;
+  } while (position !== undefined);
+}
+
+/** Whether any key begins with the prefix. */
+export async function hasKeys(place: RemotePlace, prefix: string, scope: RemoteListRequest["scope"]): Promise<boolean> {
+  for await (const { entries } of pagesOf(place, { scope, prefix, keysMax: 1 })) {
+    if (entries.length > 0) return true;
+  }
+  return false;
+}
+
+/** A server and a bucket count as folders without being asked. */
+export async function isFolder(place: Place): Promise<boolean> {
+  if (place.kind === "local") return (await statOf(place.path))?.isDirectory() === true;
+  return place.key === "" || (await hasKeys(place, folderPrefix(place.key), "current"));
+}
+
+/** Yields the files or objects below a folder, with keys relative to it. Keys that end with a slash are left out. */
+export async function* walk(folder: Place, links: FolderLinks): AsyncGenerator<Entry> {
+  if (folder.kind === "local") return yield* filesBelow(folder.path, links);
+
+  const prefix = folderPrefix(folder.key);
+  for (const place of await eachBucket(folder)) {
+    const above = folder.bucket === "" ? `${place.bucket}/` : "";
+
+    for await (const { entries } of pagesOf(place, { scope: "current", prefix })) {
+      for (const entry of entries) {
+        if (!entry.key.endsWith("/")) yield { ...entry, key: above + entry.key.slice(prefix.length) };
+      }
+    }
+  }
+}
+
+export function plainEtag(etag: string | undefined): string {
+  return etag?.replaceAll('"', "") ?? "";
+}

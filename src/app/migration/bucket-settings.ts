@@ -1,0 +1,129 @@
+/** Creates a bucket at the target of an import and copies its settings, each by its own S3 operation. */
+import { createHash } from "node:crypto";
+import type { RemoteRequest } from "#base/remote/client.ts";
+import { fetchBody, hasBucket, type Place } from "#base/remote/copy/server.ts";
+import { isRefusal, RemoteError } from "#base/remote/errors.ts";
+import type { ImportTally } from "./report.ts";
+
+/**
+ * "late" settings act on objects, so they wait for the end of the move: lifecycle rules would delete what is then
+ * copied again, a quota could refuse the copy, and notifications would announce it.
+ */
+export type Stage = "early" | "late";
+
+interface BucketSetting {
+  /** The sub-resource of S3, except for "quota". */
+  readonly name: string;
+  readonly stage: Stage;
+  /**
+   * Servers return a document also for a setting that was never made. Only a document that matches counts as
+   * configured.
+   */
+  readonly isSet: RegExp;
+}
+
+const VERSIONING: BucketSetting = { name: "versioning", stage: "early", isSet: /<Status>/ };
+const OBJECT_LOCK: BucketSetting = { name: "object-lock", stage: "early", isSet: /<ObjectLockEnabled>/ };
+const POLICY: BucketSetting = { name: "policy", stage: "early", isSet: /"Statement"/ };
+const REPLICATION: BucketSetting = { name: "replication", stage: "late", isSet: /<Rule>/ };
+
+/** Those that are copied, in the order in which they are applied: object lock needs versioning. */
+const SETTINGS: readonly BucketSetting[] = [
+  VERSIONING,
+  OBJECT_LOCK,
+  { name: "encryption", stage: "early", isSet: /<Rule>/ },
+  { name: "tagging", stage: "early", isSet: /<Tag>/ },
+  { name: "cors", stage: "early", isSet: /<CORSRule>/ },
+  { name: "website", stage: "early", isSet: /<(?:IndexDocument|RedirectAllRequestsTo)>/ },
+  POLICY,
+  { name: "lifecycle", stage: "late", isSet: /<Rule>/ },
+  { name: "quota", stage: "late", isSet: /"(?:quota|size)":\s*[1-9]/ },
+  { name: "notification", stage: "late", isSet: /<Event>/ },
+];
+
+/** Creates the bucket unless it exists, and returns whether it did. Throws RemoteError. */
+export async function createBucket(from: Place, to: Place): Promise<boolean> {
+  if (await hasBucket(to)) return false;
+
+  const hasLock = from.kind !== "s3" && (await read(from, OBJECT_LOCK)) !== null;
+  const headers = hasLock ? { "x-amz-bucket-object-lock-enabled": "true" } : {};
+  await fetchBody(to, { method: "PUT", bucket: to.bucket, headers }).catch((error: unknown) => {
+    if (!isRefusal(error, 409) || error.s3Code !== "BucketAlreadyOwnedByYou") throw error;
+  });
+  return true;
+}
+
+/** Copies the settings of one stage. A setting that the source does not have is left at the target, with a note. */
+export async function copyBucketSettings(from: Place, to: Place, stage: Stage, tally: ImportTally): Promise<void> {
+  for (const setting of SETTINGS.filter((one) => one.stage === stage)) {
+    const subject = `${setting.name} of bucket ${from.bucket}`;
+    try {
+      const [wanted, present] = await Promise.all([read(from, setting), read(to, setting)]);
+      if (wanted !== null && !isSame(wanted, present)) await write(to, setting, wanted);
+      if (wanted === null && present !== null) tally.note(subject, `only ${to.name} has this setting`);
+    } catch (error) {
+      if (!isPermanent(error)) throw error;
+      tally.problem(subject, error.message);
+    }
+  }
+
+  if (stage !== "late") return;
+  const rules = await read(from, REPLICATION).catch(nullIfPermanent);
+  if (rules !== null) tally.note(`replication of bucket ${from.bucket}`, "its rules are not copied: set them up again");
+}
+
+/**
+ * Removes the target's bucket policy if the source has none. A bucket that was made private during the move must not
+ * stay public. A policy with a Deny is kept, because removing it would grant something. Throws RemoteError.
+ */
+export async function removeRevokedPolicy(from: Place, to: Place, tally: ImportTally): Promise<void> {
+  const present = await read(to, POLICY);
+  if (present === null || present.includes('"Deny"') || (await read(from, POLICY)) !== null) return;
+
+  await fetchBody(to, { method: "DELETE", bucket: to.bucket, query: { policy: "" } });
+  tally.note(`policy of bucket ${to.bucket}`, `removed, because ${from.name} has none`);
+}
+
+/** The only setting copied from another vendor's bucket. Copying object locks requires it. */
+export async function copyObjectLock(from: Place, to: Place): Promise<void> {
+  const wanted = await read(from, OBJECT_LOCK).catch(nullIfPermanent);
+  if (wanted === null || isSame(wanted, await read(to, OBJECT_LOCK))) return;
+
+  await write(to, VERSIONING, "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>");
+  await write(to, OBJECT_LOCK, wanted);
+}
+
+function isPermanent(error: unknown): error is RemoteError {
+  return error instanceof RemoteError && !error.isRetryable;
+}
+
+function nullIfPermanent(error: unknown): null {
+  if (isPermanent(error)) return null;
+  throw error;
+}
+
+function isSame(wanted: string, present: string | null): boolean {
+  const normalized = (text: string): string => text.replace(/<\?xml[^>]*>\s*| xmlns="[^"]*"/g, "").trim();
+  return present !== null && normalized(wanted) === normalized(present);
+}
+
+function requestOf({ bucket }: Place, { name }: BucketSetting, method: "GET" | "PUT"): RemoteRequest {
+  if (name !== "quota") return { method, bucket, query: { [name]: "" } };
+  return { method, path: `/minio/admin/v3/${method === "GET" ? "get" : "set"}-bucket-quota`, query: { bucket } };
+}
+
+async function read(place: Place, setting: BucketSetting): Promise<string | null> {
+  try {
+    const text = (await fetchBody(place, requestOf(place, setting, "GET"))).toString();
+    return setting.isSet.test(text) ? text : null;
+  } catch (error) {
+    if (isRefusal(error, 404, 405, 501)) return null;
+    throw error;
+  }
+}
+
+async function write(place: Place, setting: BucketSetting, text: string): Promise<void> {
+  const body = Buffer.from(text);
+  const headers = { "content-md5": createHash("md5").update(body).digest("base64") };
+  await fetchBody(place, { ...requestOf(place, setting, "PUT"), headers, body });
+}

@@ -1,0 +1,96 @@
+/**
+ * A copy of the drives has the original's credentials for its tiers, targets and sites. CopyGuard keeps it from
+ * deleting there what the original still needs, and a read-only server from changing anything there.
+ *
+ * Each drive has a note of where it is: its path, and the inode of its system folder. A copy by file has other inodes,
+ * and a snapshot beside the original has other paths. A store that was only moved looks the same, so it is taken for a
+ * copy only if it has something outside to delete in, and it is held back only from deleting.
+ */
+import type { ServerOptions } from "#app/config/options.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import type { Finding } from "#base/observe/status/status-summary.ts";
+import { step } from "#base/sys/disk.ts";
+import type { Transport } from "#base/sys/net/transport.ts";
+import type { ObjectContext } from "#domain/object/context/context.ts";
+import { driveOf, SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
+import type { DriveSlot } from "#store/storage/slot/drive-slot.ts";
+
+const NOTE = "place";
+const READS: readonly string[] = ["GET", "HEAD"];
+const CONFIRM = "If it replaces the original, start it once with --accept-copy";
+
+export class CopyGuard {
+  private isCopy = false;
+
+  /** `slots`: those of the whole node, because a process may own no drive, and all must come to the same verdict. */
+  constructor(
+    private readonly options: Pick<ServerOptions, "readOnly" | "acceptCopy">,
+    private readonly slots: readonly DriveSlot[],
+  ) {}
+
+  /** A refused request fails like one to a server that is offline, so its queue keeps it. */
+  guard(transport: Transport): Transport {
+    return (request) => {
+      const refusal = this.refusal(request.method);
+      return refusal === null ? transport(request) : Promise.reject(new Error(refusal));
+    };
+  }
+
+  private refusal(method: string): string | null {
+    if (this.options.readOnly) return READS.includes(method) ? null : "this server is read-only";
+    return this.isCopy && method === "DELETE"
+      ? `this store is a copy, and deletes nothing elsewhere. ${CONFIRM}`
+      : null;
+  }
+
+  /** Call it when the features are open, and before they work. */
+  async check(objects: ObjectContext): Promise<void> {
+    if (this.options.readOnly) return;
+
+    const places = await Promise.all(this.slots.map(placeOf));
+    const known = places.filter((place) => place !== null);
+    const noted = known.filter(({ before }) => before !== null);
+    const hasMoved = noted.length > 0 && noted.every(({ before, now }) => before !== now);
+
+    this.isCopy = hasMoved && !this.options.acceptCopy && (await reachesOutside(objects));
+    if (this.isCopy) return;
+
+    const changed = known.filter(({ slot, before, now }) => slot.remote === null && before !== now);
+    await Promise.all(changed.map(({ slot, now }) => slot.guard.maintenance.writeNote(NOTE, Buffer.from(now), true)));
+  }
+
+  findings(): Finding[] {
+    if (!this.isCopy) return [];
+
+    const headline = "These drives are a copy, so deletes in tiers, targets and other sites are held back.";
+    return [{ state: "safe", headline, text: headline, action: `${CONFIRM}. To try a copy, use --read-only.` }];
+  }
+}
+
+/** Null: the drive cannot be read. */
+async function placeOf(slot: DriveSlot): Promise<{ slot: DriveSlot; before: string | null; now: string } | null> {
+  const note = await (slot.remote ?? slot.guard).maintenance.readNote(NOTE);
+  if (!note.ok) return null;
+
+  const facts = new BigUint64Array(new ArrayBuffer(32));
+  const { error } = await slot.disk.run([step.stat(`${slot.path}/${SYSTEM_BUCKET}`, new Uint8Array(facts.buffer))]);
+  if (error !== 0) return null;
+
+  const before = note.value === null ? null : Buffer.from(note.value).toString();
+  return { slot, before, now: `${facts[3]} ${driveOf(slot.path)}\n` };
+}
+
+/** True also if that cannot be read. */
+async function reachesOutside({ hooks, buckets }: ObjectContext): Promise<boolean> {
+  if (hooks.tiers.mayExist || hooks.hasOtherSites()) return true;
+
+  try {
+    for await (const { settings } of buckets.list()) {
+      if (settings === null || settings.metadata.documents.replication.length > 0) return true;
+    }
+    return false;
+  } catch (error) {
+    if (error instanceof QuorumError) return true;
+    throw error;
+  }
+}

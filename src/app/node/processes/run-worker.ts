@@ -1,0 +1,37 @@
+/** The life of one worker: it starts a server on its share of the node, and stops it when the supervisor says so. */
+
+import { once } from "node:events";
+import type { ServerOptions } from "#app/config/options.ts";
+import { crash } from "#base/core/assert.ts";
+import { hasBanner } from "../banner/banner.ts";
+import type { Runtime } from "../runtime.ts";
+import { startServer } from "../server.ts";
+import { checkStore } from "../store/join-store.ts";
+import type { Assignment } from "./messages.ts";
+import { memoryShare, workerOptions } from "./process-count.ts";
+import type { SupervisorLink } from "./supervisor-link.ts";
+
+/** Resolves when the worker may exit. Throws like `startServer`. */
+export async function runWorker(
+  { options, endpoints }: { readonly options: ServerOptions; readonly endpoints: readonly string[] },
+  runtime: Runtime,
+  link: SupervisorLink,
+  place: Assignment["place"],
+): Promise<void> {
+  if (place === null) return await checkStore(options, endpoints, runtime);
+
+  const processes = place.ports.length;
+  const server = await startServer(workerOptions(options, place.index, processes, place.s3Port), endpoints, {
+    ...runtime,
+    memoryLimitBytes: memoryShare(runtime.memoryLimitBytes ?? Number.POSITIVE_INFINITY, processes),
+    worker: { place, link },
+  });
+
+  link.hangups.listen(() => server.inspectCertificates());
+  const store = hasBanner(options) ? await server.describe() : null;
+  link.send({ kind: "serving", url: server.url, consoleUrl: server.consoleUrl, store });
+  server.serviceRequested.then((reason) => link.send({ kind: "stopNode", reason }), crash);
+
+  if (!link.stop.aborted) await once(link.stop, "abort");
+  link.send({ kind: "stopped", isFinished: await server.stop() });
+}

@@ -1,0 +1,568 @@
+/**
+ * openPools: from the pools of the command line to the sets of a store. A single node needs every pool. A node of a
+ * cluster needs one pool whose pool.bin it can read: that file records which of the others are new, drained or only
+ * offline, so that a rolling restart can change the arguments (ADR 0085).
+ */
+
+import type { PoolLayout } from "#app/config/endpoints.ts";
+import { isParityLowered, storageClassesOf } from "#app/config/storage-class.ts";
+import type { Emitter } from "#base/core/emitter.ts";
+import { FIRST_LEVEL, levelRefusal } from "#base/core/level.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { LEVELS } from "#base/core/versions.ts";
+import { floorOf } from "#store/erasure/level/store-level.ts";
+import {
+  entryOf,
+  KnownLayout,
+  mayHoldKeys,
+  NO_LAYOUT,
+  type PoolEntry,
+  withPools,
+} from "#store/erasure/pools/layout.ts";
+import { singlePoolStore } from "#store/erasure/pools/layout-store.ts";
+import { numberHosts, numberLimit } from "#store/erasure/pools/node-numbers.ts";
+import type { Pool } from "#store/erasure/pools/pool-layout.ts";
+import { type Reports, readReports } from "#store/erasure/pools/pool-report.ts";
+import { Pools } from "#store/erasure/pools/pools.ts";
+import { resolveAll } from "#store/erasure/protocol/resolve-doubt.ts";
+import type { BackgroundWork } from "#store/erasure/set/background-work.ts";
+import type { SetLinks, SetResources } from "#store/erasure/set/erasure-set.ts";
+import { readQuorum } from "#store/erasure/set/quorum.ts";
+import { ManagedSet } from "#store/heal/drives/managed-set.ts";
+import { type Root, unreadable } from "#store/storage/slot/drive-root.ts";
+import { faultText } from "#store/storage/slot/empty-slot.ts";
+import { type DriveFormat, poolIdOf } from "#store/storage/slot/format.ts";
+import {
+  classifiedBy,
+  derivedFormat,
+  formatOwnDrives,
+  isDerived,
+  ownEmptyDrives,
+} from "#store/storage/slot/joining-pool.ts";
+import {
+  inspectOnce,
+  type OpenedPool,
+  openPool,
+  type SeenPool,
+  StartError,
+  type UnseenPool,
+} from "#store/storage/slot/open-pool.ts";
+import type { DriveDeps, OtherNodes } from "#store/storage/slot/use-drive.ts";
+import {
+  inspectPools,
+  missingPools,
+  newBeforeFormatted,
+  noSuchPool,
+  placesOf,
+  refuseNested,
+  refuseWithout,
+  type SeenLayout,
+} from "./seen-pools.ts";
+import type { StoreDeps, StoreSettings } from "./store-deps.ts";
+
+export interface PoolOpening extends Pick<SetLinks, "contendedOf"> {
+  readonly deps: StoreDeps;
+  readonly settings: StoreSettings;
+  readonly resources: SetResources;
+  readonly driveDeps: DriveDeps;
+  readonly background: BackgroundWork;
+  readonly reconnects: Emitter;
+}
+
+export interface OpenedPools {
+  readonly pools: Pools;
+  readonly sets: readonly ManagedSet[];
+  /** As they were before any new pool was formatted. */
+  readonly reports: Reports;
+  /** This node has found all pools of a cluster empty. */
+  readonly isFirstStart: boolean;
+}
+
+/** A pool whose drives are open. */
+interface Opened {
+  readonly layout: PoolLayout;
+  readonly format: DriveFormat;
+  readonly pool: Pool;
+  readonly managed: readonly ManagedSet[];
+}
+
+/** A pool that is not open yet, as it was last inspected. */
+interface Pending extends Omit<SeenLayout, "pool"> {
+  readonly seen: SeenPool | UnseenPool;
+}
+
+/** Throws StartError. */
+export async function openPools(layouts: readonly PoolLayout[], opening: PoolOpening): Promise<OpenedPools> {
+  const { others } = opening.deps;
+  const opener = new PoolOpener(layouts, opening);
+  const opened = others === undefined ? await opener.onSingleNode() : await opener.inCluster(others);
+  const { pools, sets, reports } = opened;
+
+  // MinIO puts versions into other pools whatever their marks say.
+  const hasMinioRun = reports.layout === null || sets.some(({ hintStore }) => hintStore.hasForeignWrites);
+  pools.layout.needsNewEra = hasMinioRun && pools.hasSeveralPools;
+  return opened;
+}
+
+/** On a cluster, work that lacks drives is tried again until enough of them are online. */
+export async function whenPossible<T>(work: () => Promise<T>, others: OtherNodes | undefined): Promise<T> {
+  for (;;) {
+    try {
+      return await work();
+    } catch (error) {
+      if (others === undefined || !(error instanceof QuorumError)) throw error;
+      await others.wait(error.message);
+    }
+  }
+}
+
+class PoolOpener {
+  /** In the order of the arguments. */
+  private opened: readonly Opened[] = [];
+  private readonly met = new Set<Opened>();
+  private isFirstStart = false;
+  /** The store over the pools that are open so far, in which a set finds the other sets of a key. */
+  private store: Pools | null = null;
+  private readonly deps: PoolOpening["deps"];
+
+  constructor(
+    private readonly layouts: readonly PoolLayout[],
+    private readonly opening: PoolOpening,
+  ) {
+    this.deps = opening.deps;
+  }
+
+  private get deploymentId(): string | null {
+    return this.opened[0]?.format.deploymentId ?? null;
+  }
+
+  private get inspectDeps(): Parameters<typeof placesOf>[1] {
+    const { deps, driveDeps } = this.opening;
+    return { native: deps.disk, deps: driveDeps, absolute: deps.absolute };
+  }
+
+  /** Opens formatted pools before new ones: a formatted pool names the pools that the deployment has. */
+  async onSingleNode(): Promise<OpenedPools> {
+    const { deps, background } = this.opening;
+    const absent = await this.absentPools();
+    const others = this.layouts.filter((layout) => !absent.some((one) => one.layout === layout));
+    const seen = await inspectPools(others, { ...this.inspectDeps, refusesNew: deps.refusesNew === true });
+    const open = async (some: readonly SeenLayout[]): Promise<void> => {
+      const opened: Opened[] = [];
+      for (const one of some) opened.push(await this.open(one, one.pool));
+      await this.awaitQuorum(opened);
+
+      // pool.bin itself may be in doubt, so writes are resolved before the layout is known.
+      this.store = new Pools({ deploymentId: this.deploymentId ?? "", background, pools: this.pools });
+      for (const one of opened) await this.recover(one);
+    };
+
+    const formatted = seen.filter(({ pool }) => pool.verdict.kind === "ready");
+    await open(formatted);
+    await refuseWithoutDrives(this.opened);
+
+    const reports = await this.readReports();
+    if (absent.length > 0) await open(absent.map((one) => this.givenUp(one, reports)));
+    if (deps.acceptLoss !== true && deps.isReadOnly !== true)
+      refuseWithout(missingPools(reports, this.pools), reports, this.layouts);
+    await open(seen.slice(formatted.length));
+    return this.result(this.pools, new KnownLayout(reports.layout ?? undefined), reports);
+  }
+
+  /** The old pools of a resize that their drives do not show. They may have been drained long ago. */
+  private async absentPools(): Promise<(Pending & { readonly seen: UnseenPool })[]> {
+    const absent: (Pending & { readonly seen: UnseenPool })[] = [];
+    for (const layout of this.layouts.filter(({ resize }) => resize?.isAdded === false)) {
+      const places = placesOf(layout, this.inspectDeps);
+      const seen = await inspectOnce(places);
+      if ("why" in seen) absent.push({ layout, places, seen });
+    }
+    return absent;
+  }
+
+  /** Throws StartError unless the absent pool is drained, or its loss is accepted. */
+  private givenUp(one: Pending & { readonly seen: UnseenPool }, reports: Reports): SeenLayout {
+    const { layout, places, seen } = one;
+    const format = this.recordedFormat(one, reports);
+    const isDrained = this.entryFor(one, reports)?.state === "drained";
+    if (format === null || !(isDrained || this.deps.acceptLoss === true)) throw noSuchPool(layout, seen.why);
+
+    return { layout, places, pool: classifiedBy(withoutDrained(one, format, reports), format) };
+  }
+
+  async inCluster(others: OtherNodes): Promise<OpenedPools> {
+    let reports = await this.tryToOpenAll();
+    while (typeof reports === "string") {
+      await others.wait(reports);
+      reports = await this.tryToOpenAll();
+    }
+
+    const pools = this.byAge(this.numbered(this.withNewOnes(reports), reports), reports);
+    // Without a layout every pool would count as open.
+    const seed = pools.some(({ isNew }) => isNew) ? withPools(NO_LAYOUT, pools, this.deps.clock.nowMs()) : NO_LAYOUT;
+    const layout = new KnownLayout(reports.layout ?? seed);
+    await this.awaitQuorum(this.opened.filter(({ pool }) => mayHoldKeys(layout.stateOf(pool))));
+
+    const result = this.result(pools, layout, reports);
+    for (const opened of this.opened) await this.recover(opened);
+    return result;
+  }
+
+  /** A node with empty drives cannot know that a resize is turned back, and which pool has had all buckets. */
+  private byAge(pools: readonly Pool[], { layout }: Reports): readonly Pool[] {
+    if (layout === null || this.layouts.every(({ resize }) => resize === undefined)) return pools;
+
+    const listed = layout.pools.flatMap((entry) => pools.filter(({ id }) => id === entry.id));
+    return [...listed, ...pools.filter((pool) => !listed.includes(pool))];
+  }
+
+  /**
+   * Opens the pools that can be opened now. Returns the reports when all are open, otherwise a description of what is
+   * missing.
+   */
+  private async tryToOpenAll(): Promise<Reports | string> {
+    const pending = await this.openFormatted();
+    const why = pending.flatMap(({ seen }) => ("why" in seen ? [seen.why] : []))[0];
+
+    if (this.opened.length === 0) {
+      if (why !== undefined) return why;
+      refuseNested(pending);
+      this.isFirstStart = true;
+      const first = pending.shift() as Pending;
+      await this.open(first, first.seen as SeenPool);
+    }
+
+    if (this.layouts.length === 1) await this.awaitQuorum(this.opened);
+    try {
+      const reports = await this.readReports();
+      // A pool that has not joined yet has no pool.bin, so a missing file implies nothing about the others.
+      const isKnown = reports.pools.length > 0 || this.opened.some(({ format }) => !isDerived(format));
+      if (!isKnown && why !== undefined) return why;
+      return (await this.openRest(pending, reports)) ?? reports;
+    } catch (error) {
+      if (!(error instanceof QuorumError)) throw error;
+      return error.message;
+    }
+  }
+
+  /** Opens the pools of which a quorum of drives shows a format, and returns the others. */
+  private async openFormatted(): Promise<Pending[]> {
+    const pending: Pending[] = [];
+    for (const layout of this.layouts.filter((one) => !this.opened.some(({ layout: open }) => open === one))) {
+      const places = placesOf(layout, this.inspectDeps);
+      const seen = await inspectOnce(places);
+      const format = formatOf(seen);
+
+      // Only the layout determines whether an empty drive belongs to a new pool, or replaces one and needs a rebuild.
+      const mayBeNew = format !== null && isDerived(format) && ownEmptyDrives(seen.roots).length > 0;
+      // The other nodes may show an earlier pool with the same argument.
+      const mayBeOther = format !== null && layout.resize?.isAdded === true && ownPoolIds(seen).length === 0;
+      const needsLayout = (mayBeNew || mayBeOther) && this.opened.length > 0;
+      if (format === null || needsLayout) pending.push({ layout, places, seen });
+      else await this.open({ layout, places }, seen as SeenPool);
+    }
+    return pending;
+  }
+
+  /** Opens new and offline pools. Returns why one of them must be waited for; null = all are open. */
+  private async openRest(pending: readonly Pending[], reports: Reports): Promise<string | null> {
+    const { acceptLoss } = this.deps;
+    const fresh: { readonly one: Pending; readonly format: DriveFormat }[] = [];
+
+    for (const one of pending) {
+      const { layout, seen } = one;
+      const recorded = this.recordedFormat(one, reports);
+      const isListed =
+        layout.resize?.isAdded === true && reports.layout !== null
+          ? this.entryFor(one, reports) !== undefined
+          : reports.pools.some(({ argument }) => argument === layout.argument);
+      const format = this.newFormat(layout, reports);
+      const hasOtherFormat = withoutDrained(one, format, reports).some(
+        ({ reading }) => reading.kind === "format" && poolIdOf(reading.format) !== poolIdOf(format),
+      );
+      const mustExist = one.places.mustExist === true;
+
+      if (recorded !== null) await this.open(one, classifiedBy(withoutDrained(one, recorded, reports), recorded));
+      else if (!mustExist && !hasOtherFormat && (!isListed || isEmpty(seen))) fresh.push({ one, format });
+      else if (mustExist && !isListed && reports.layout !== null) throw noSuchPool(layout, "this store has none");
+      else if ("why" in seen) return seen.why;
+      else await this.open(one, seen);
+    }
+
+    const missing = acceptLoss === true ? [] : missingPools(reports, this.withNewOnes(reports));
+    for (const { one } of fresh) {
+      const { layout, seen } = one;
+      const later = this.opened.find((open) => this.layouts.indexOf(open.layout) > this.layouts.indexOf(layout));
+      // Its drives may turn out to be a missing pool under a new name.
+      if ("why" in seen && (missing.length > 0 || later !== undefined)) return seen.why;
+      if (later !== undefined) throw newBeforeFormatted(layout, later.layout);
+    }
+    refuseWithout(missing, reports, this.layouts);
+
+    if (fresh.length > 0) refuseNested(this.layouts.map((layout) => ({ places: placesOf(layout, this.inspectDeps) })));
+    for (const { one, format } of fresh) {
+      await formatOwnDrives(one.places, one.seen.roots, format);
+      const formatted = { ...one, seen: await inspectOnce(one.places) };
+      await this.open(one, classifiedBy(withoutDrained(formatted, format, reports), format));
+    }
+    return null;
+  }
+
+  /** The format that the layout has for the pool. Null: it has none, or all drives are empty and must not be. */
+  private recordedFormat(one: Pending, reports: Reports): DriveFormat | null {
+    const { layout, seen } = one;
+    const entry = this.entryFor(one, reports);
+    if (entry?.format == null || entry.format.sets.flat().length !== layout.endpoints.length) return null;
+    if (isEmpty(seen) && entry.state !== "drained" && this.deps.acceptLoss !== true) return null;
+    return { ...entry.format, deploymentId: this.deploymentId ?? "", driveId: entry.id };
+  }
+
+  /** Several pools may have had the argument. All but the last one are drained. */
+  private entryFor({ layout, seen }: Pending, reports: Reports): PoolEntry | undefined {
+    const entries = reports.layout?.pools.filter(({ argument }) => argument === layout.argument) ?? [];
+    if (layout.resize === undefined) return entries.find(({ isRemoved }) => !isRemoved);
+
+    const own = entries.findLast(({ id }) => ownPoolIds(seen).includes(id));
+    return own ?? entries.findLast(({ state }) => state !== "drained" || layout.resize?.isAdded === false);
+  }
+
+  private newFormat({ argument, setCount, setSize }: PoolLayout, reports: Reports): DriveFormat {
+    const drained = reports.layout?.pools.filter(({ state }) => state === "drained") ?? [];
+    const earlier = drained.filter((entry) => entry.argument === argument);
+    return derivedFormat(
+      { deploymentId: this.deploymentId ?? "", argument, generation: earlier.length },
+      setCount,
+      setSize,
+    );
+  }
+
+  /** The open pools, with `isNew` on those that other nodes may not read. */
+  private withNewOnes({ layout, pools: listed }: Reports): readonly Pool[] {
+    return this.opened.map(({ pool, format }) => {
+      const isListed =
+        layout === null
+          ? listed.some(({ argument }) => argument === pool.argument)
+          : entryOf(layout, pool) !== undefined;
+      const isFirst = pool === this.opened[0]?.pool && listed.length === 0;
+      return { ...pool, isNew: !isListed && !isFirst && (layout !== null || isDerived(format)) };
+    });
+  }
+
+  /** Gives this node and its peers their numbers, and returns the pools with them. */
+  private numbered(pools: readonly Pool[], reports: Reports): readonly Pool[] {
+    const { deps, resources } = this.opening;
+    if (deps.hosts === undefined || deps.peers === undefined || deps.hosts.isSingleNode === true) return pools;
+
+    const hosts = this.layouts.map(({ endpoints }) => deps.hosts?.hostsOf(endpoints) ?? []);
+    const numbers = numberHosts(
+      reports.layout ?? NO_LAYOUT,
+      pools.map(({ id }, i) => ({ id, hosts: hosts[i] ?? [] })),
+    );
+
+    deps.hosts.renumber(numbers);
+    const limit = numberLimit(reports.layout ?? NO_LAYOUT, numbers.values());
+    resources.stamps.renumber(deps.peers.place.number, limit, deps.node?.processes);
+    return pools.map((pool, i) => ({ ...pool, nodes: hosts[i]?.map((host) => numbers.get(host) as number) ?? [] }));
+  }
+
+  // ---- steps shared by single-node and cluster startup
+
+  private get pools(): readonly Pool[] {
+    return this.opened.map(({ pool }) => pool);
+  }
+
+  private async open({ layout, places }: Omit<SeenLayout, "pool">, seen: SeenPool): Promise<Opened> {
+    const drives = await openPool({ ...places, deploymentId: this.deploymentId }, seen);
+    const { format } = drives;
+    const managed = setsOf(drives, this.layouts.indexOf(layout), layout, {
+      ...this.opening,
+      otherPoolsOf: (set, key) => this.store?.otherPoolsOf(set, key) ?? [],
+    });
+
+    const pool: Pool = {
+      id: poolIdOf(format),
+      argument: layout.argument,
+      format: { sets: format.sets.map((ids) => [...ids]), distribution: format.distribution },
+      startsEmpty: seen.verdict.kind === "fresh",
+      sets: managed.map(({ set }) => set),
+      placement: format.distribution,
+      isParityLowered: isParityLowered(layout.setSize, this.opening.settings.classes),
+    };
+
+    const own = managed.flatMap(({ slots }) => slots).filter(({ remote }) => remote === null);
+    const guards = own.map(({ guard }) => guard);
+    this.deps.hosts?.requireLevel(floorOf(own)); // first, so that an older build never gets to use these drives
+    this.deps.hosts?.serve(format.deploymentId, guards);
+
+    const opened = { layout, format, pool, managed };
+    this.opened = [...this.opened, opened].sort(
+      (a, b) => this.layouts.indexOf(a.layout) - this.layouts.indexOf(b.layout),
+    );
+    return opened;
+  }
+
+  private async awaitQuorum(some: readonly Opened[]): Promise<void> {
+    const sets = some.filter((opened) => !this.met.has(opened)).flatMap(({ pool }) => pool.sets);
+    for (const opened of some) this.met.add(opened);
+    if (sets.length > 0) await this.deps.awaitQuorum?.(sets);
+  }
+
+  /** Loads the hinted-handoff records, and resolves the writes that a crash left in doubt. */
+  private async recover({ managed }: Opened): Promise<void> {
+    // All sets at once, so that the calls to the drives of one node share their packets.
+    await Promise.all(managed.map(({ hintStore, slots }) => hintStore.open(this.refuseOutdated(slots))));
+
+    for (const { set } of this.deps.isReadOnly === true ? [] : managed) {
+      const { decided, waiting } = await resolveAll(set);
+      if (decided > 0 || waiting.length > 0) {
+        this.deps.log.info("in-doubt writes recovered", { decided, waiting: waiting.length });
+      }
+    }
+
+    for (const one of managed) one.trustReplacedDrives();
+  }
+
+  /**
+   * Old copies of half of a set are a quorum for what was deleted since, and would bring it back. In a cluster,
+   * the nodes that have such a copy refuse to start. Each finds that out from its own runs.
+   */
+  private refuseOutdated(slots: ManagedSet["slots"]): (outdated: readonly number[]) => void {
+    return (outdated) => {
+      if (this.deps.acceptLoss === true || outdated.length < readQuorum(slots.length)) return;
+      if (outdated.every((position) => slots[position]?.remote !== null)) return;
+
+      const which = outdated.map((position) => slots[position]?.endpoint).join(", ");
+      throw new StartError(
+        "WrongDrive",
+        `older than the other drives of the set, and would bring back deleted objects: ${which}. Put the current ` +
+          "drives back, or restore all drives from the same time. To merge both states, start once with --accept-loss",
+      );
+    };
+  }
+
+  /** Throws QuorumError if the command line names several pools, one cannot read pool.bin, and no other has it. */
+  private async readReports(): Promise<Reports> {
+    const { background, deps } = this.opening;
+    const read = (some: readonly Opened[]): Promise<Reports> =>
+      readReports(some.map(({ pool }) => singlePoolStore({ deploymentId: this.deploymentId ?? "", background }, pool)));
+
+    const reports = await read(this.opened);
+    this.refuseLevel(reports);
+    if (reports.failure === null || reports.pools.length > 0) return reports;
+    if (this.layouts.length === 1 || deps.isReadOnly === true) {
+      // A single pool cannot be drained, so a lost set need not stop the start.
+      deps.log.warn("pool.bin cannot be read", { message: reports.failure.message });
+      return reports;
+    }
+
+    // A pool that is being added may have too few drives so far.
+    const older = this.opened.filter(({ format }) => !isDerived(format));
+    const again = older.length > 0 && older.length < this.opened.length ? await read(older) : reports;
+    if (again.failure !== null) throw again.failure;
+    return again;
+  }
+
+  /** For a node whose drives and peers have not shown the level, such as one with drives that were away. */
+  private refuseLevel({ layout }: Reports): void {
+    const refusal = layout === null ? null : levelRefusal(layout.level ?? FIRST_LEVEL, this.deps.levels ?? LEVELS);
+    if (refusal !== null) throw new StartError("WrongLevel", `the store ${refusal}`);
+  }
+
+  private result(pools: readonly Pool[], layout: KnownLayout, reports: Reports): OpenedPools {
+    const { background, deps } = this.opening;
+    const drained = pools.filter((pool) => layout.stateOf(pool) === "drained");
+    if (drained.length === pools.length) {
+      throw new StartError(
+        "PoolAway",
+        "every pool of the command line is drained: name the pools that took their objects",
+      );
+    }
+    for (const { argument } of drained) {
+      const isNamed = this.layouts.some((one) => one.argument === argument && one.resize === undefined);
+      if (isNamed) deps.log.info("drained pool is still in the arguments", { pool: argument });
+    }
+
+    const { isReadOnly = false } = deps;
+    const store = new Pools({ deploymentId: this.deploymentId ?? "", background, pools, layout, isReadOnly });
+    this.store = store;
+    store.addParityAfterRollForward();
+    layout.needsNewEra = true; // until the drives have shown which server used them last
+    return {
+      pools: store,
+      sets: this.opened.flatMap(({ managed }) => managed),
+      reports,
+      isFirstStart: this.isFirstStart,
+    };
+  }
+}
+
+/** Throws StartError if there are drives, and not one of them can be used. */
+async function refuseWithoutDrives(opened: readonly Opened[]): Promise<void> {
+  const slots = opened.flatMap(({ managed }) => managed.flatMap((one) => one.slots));
+  const [first] = slots;
+  if (first === undefined || slots.some(({ drive }) => drive !== null)) return;
+
+  const fault = await first.fault();
+  const cause = fault === null ? "" : `: ${faultText(first.endpoint, fault)}`;
+  throw new StartError("NoAccess", `none of the drives can be used${cause}`);
+}
+
+/** The ids of the pools whose formats this node's drives have. */
+function ownPoolIds({ roots }: SeenPool | UnseenPool): string[] {
+  const own = roots.filter(({ remote }) => remote == null);
+  return own.flatMap(({ reading }) => (reading.kind === "format" ? [poolIdOf(reading.format)] : []));
+}
+
+/**
+ * In a resize, no drive of a drained pool is rebuilt. Nor is one taken for a drive of the new pool: after A to B to A,
+ * nodes that have not been restarted yet still show the first A under that argument.
+ */
+function withoutDrained({ layout, seen }: Pending, format: DriveFormat, reports: Reports): readonly Root[] {
+  if (layout.resize === undefined) return seen.roots;
+
+  const isDrained = (one: DriveFormat): boolean =>
+    entryOf(reports.layout ?? NO_LAYOUT, { id: poolIdOf(one) })?.state === "drained";
+  const isLeftOut = ({ remote, reading }: Root): boolean =>
+    reading.kind === "format" ? remote != null && isDrained(reading.format) : isDrained(format);
+  return seen.roots.map((root) => (isLeftOut(root) ? unreadable(root, { problem: "its pool is drained" }) : root));
+}
+
+function formatOf(seen: SeenPool | UnseenPool): DriveFormat | null {
+  return "verdict" in seen && seen.verdict.kind === "ready" ? seen.verdict.reference : null;
+}
+
+function isEmpty(seen: SeenPool | UnseenPool): boolean {
+  return "verdict" in seen && seen.verdict.kind === "fresh";
+}
+
+function setsOf(
+  pool: OpenedPool,
+  poolIndex: number,
+  layout: PoolLayout,
+  opening: PoolOpening & Pick<SetLinks, "otherPoolsOf">,
+): ManagedSet[] {
+  const { endpoints } = layout;
+  const setCount = pool.format.sets.length;
+  const setSize = endpoints.length / setCount;
+  const { driveDeps, resources, background, reconnects, settings, deps, contendedOf, otherPoolsOf } = opening;
+
+  const { format, replaced } = pool;
+  const onOnline = (): void => reconnects.emit();
+  const places = pool.places.map((place, position) => {
+    const isReplaced = replaced.includes(position);
+    return { place, position, endpoints, format, isReplaced, deps: driveDeps, log: deps.log, onOnline };
+  });
+
+  const { classes, hintBytesMax } = settings;
+  const { log, seenAs } = deps;
+  const { standardParity, reducedParity } = storageClassesOf(setSize, classes);
+  if (isParityLowered(setSize, classes)) {
+    log.warn("a pool has less parity than configured", { pool: layout.argument, setSize, parity: standardParity });
+  }
+
+  return Array.from({ length: setCount }, (_, setIndex) => {
+    const slots = places.slice(setIndex * setSize, (setIndex + 1) * setSize);
+    const shape = { poolIndex, setIndex, slots, standardParity, reducedParity, links: { contendedOf, otherPoolsOf } };
+    return new ManagedSet({ ...shape, resources, background, log, hintBytesMax, seenAs });
+  });
+}

@@ -1,0 +1,118 @@
+/**
+ * Inspects all pools on the command line before writing to any. The empty mount points of an unmounted pool look like a
+ * new pool. Formatting them, or starting without the pool, would hide the pool's objects.
+ */
+
+import type { PoolLayout } from "#app/config/endpoints.ts";
+import type { SharedDisk } from "#base/sys/disk.ts";
+import { isRequired, type PoolName } from "#store/erasure/pools/layout.ts";
+import { omittedPools } from "#store/erasure/pools/pool-meta.ts";
+import type { Reports } from "#store/erasure/pools/pool-report.ts";
+import { driveOf } from "#store/storage/drive/paths.ts";
+import { nestedPaths } from "#store/storage/slot/nested-drives.ts";
+import { inspectPool, type OpenPoolOptions, type SeenPool, StartError } from "#store/storage/slot/open-pool.ts";
+import type { DriveDeps } from "#store/storage/slot/use-drive.ts";
+
+export interface SeenLayout {
+  readonly layout: PoolLayout;
+  readonly places: Omit<OpenPoolOptions, "deploymentId">;
+  readonly pool: SeenPool;
+}
+
+export interface InspectDeps {
+  readonly native: SharedDisk;
+  readonly deps: DriveDeps;
+  readonly absolute: (path: string) => string;
+}
+
+export function placesOf({ endpoints, setSize, resize }: PoolLayout, by: InspectDeps): SeenLayout["places"] {
+  const paths = endpoints.map(by.absolute);
+  const hasAnySetSize = resize?.isSource === true;
+  const mustExist = resize?.isAdded === false;
+  return { ...by.deps, endpoints, paths, setSize, hasAnySetSize, mustExist, disk: by.native };
+}
+
+/**
+ * Returns the pools of a single node in the order of the arguments. Throws StartError if a new pool precedes a
+ * formatted one, or if drives of a new pool are nested in each other. `refusesNew`: also if there is a new pool.
+ */
+export async function inspectPools(
+  layouts: readonly PoolLayout[],
+  by: InspectDeps & { readonly refusesNew: boolean },
+): Promise<readonly SeenLayout[]> {
+  const seen: SeenLayout[] = [];
+  for (const layout of layouts) {
+    const places = placesOf(layout, by);
+    seen.push({ layout, places, pool: await inspectPool(places) });
+  }
+
+  const isNew = ({ pool }: SeenLayout): boolean => pool.verdict.kind === "fresh";
+  const first = seen.find(isNew);
+  if (first === undefined) return seen;
+  if (by.refusesNew) {
+    throw new StartError(
+      "NotMounted",
+      `there is no deployment in ${first.layout.argument}: is the path right, and are the drives mounted? ` +
+        "Nothing was written",
+    );
+  }
+
+  refuseNested(seen);
+  const later = seen.slice(seen.indexOf(first)).find((one) => !isNew(one));
+  if (later !== undefined) throw newBeforeFormatted(first.layout, later.layout);
+  return seen;
+}
+
+/** Throws StartError if a drive of this node is nested in another. */
+export function refuseNested(pools: readonly Pick<SeenLayout, "places">[]): void {
+  const own = pools.flatMap(({ places: { paths, endpoints, others } }) =>
+    paths.filter((_, i) => (others?.remote(endpoints[i] as string) ?? null) === null),
+  );
+  const nested = nestedPaths(own.map(driveOf));
+  if (nested === null) return;
+  throw new StartError("SameDriveTwice", `${nested[1]} is inside ${nested[0]}: a drive must not contain another`);
+}
+
+export function newBeforeFormatted(empty: PoolLayout, later: PoolLayout): StartError {
+  return new StartError(
+    "PoolAway",
+    `${empty.argument} is not formatted, but ${later.argument}, which follows it, is. Nothing was written. ` +
+      `If the drives of ${empty.argument} are not mounted, mount them and start again. ` +
+      "If it is a new pool, name it after the existing ones. If it was drained and deleted, remove its argument",
+  );
+}
+
+/** For a pool that a resize needs and does not add. `why`: what its drives show. */
+export function noSuchPool({ argument }: PoolLayout, why: string): StartError {
+  return new StartError(
+    "PoolAway",
+    `the resize needs the pool ${argument}, but ${why}. Nothing was written. Check --resize-from, and mount the drives`,
+  );
+}
+
+/** The arguments of the pools that may hold objects and are not among `found`. */
+export function missingPools({ layout, pools }: Reports, found: readonly PoolName[]): readonly string[] {
+  if (layout === null) {
+    const formatted = found.filter(({ isNew }) => isNew !== true).map(({ argument }) => argument);
+    return omittedPools(pools, formatted);
+  }
+
+  const missing = layout.pools.filter((entry) => isRequired(entry) && !found.some(({ id }) => id === entry.id));
+  return missing.map(({ argument }) => argument);
+}
+
+/** Throws StartError if any pool is `missing`. The message shows what the drives say, and what the arguments say. */
+export function refuseWithout(missing: readonly string[], reports: Reports, named: readonly PoolLayout[]): void {
+  if (missing.length === 0) return;
+
+  const list = (pools: readonly { readonly argument: string }[]): string =>
+    pools.map(({ argument }) => argument).join(" ");
+  const recorded = reports.pools.filter(({ decommission }) => decommission?.isComplete !== true);
+  throw new StartError(
+    "PoolAway",
+    `this deployment also has objects in ${missing.join(" and ")}, which the command line does not name or where ` +
+      `no drive is formatted. The drives list the pools "${list(recorded)}", the command line "${list(named)}". ` +
+      "Nothing was written. Mount the drives and name every pool. To remove a pool, drain it first. " +
+      "If a pool is permanently lost, start once with --accept-loss",
+  );
+}

@@ -1,0 +1,338 @@
+/**
+ * From the arguments, `--resize-from` and the notes on the drives to the pools of this start (ADR 0145). That is
+ * decided once for a node, before it knows which host it is, and nothing is written. Throws EndpointsError.
+ */
+
+import { EndpointsError, layoutPools, type PoolLayout } from "#app/config/endpoints.ts";
+import { isUrl, nodeEndpoints } from "#app/config/node-endpoints.ts";
+import type { ServerOptions } from "#app/config/options.ts";
+import { levelRefusal } from "#base/core/level.ts";
+import { withTimeout } from "#base/core/timeout.ts";
+import { LEVELS, type VersionRange } from "#base/core/versions.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import type { DriveDisk, SharedDisk } from "#base/sys/disk.ts";
+import { resizeCommand } from "#store/erasure/move/resize-changes.ts";
+import { driveOf, innerSlotOf, risingSlotOf } from "#store/storage/drive/paths.ts";
+import { whileResponsive } from "#store/storage/files/while-responsive.ts";
+import { type LevelNote, readLevel } from "#store/storage/local/drive-level.ts";
+import { inspectRoot } from "#store/storage/slot/drive-root.ts";
+import { type DriveFormat, poolIdOf, positionOf } from "#store/storage/slot/format.ts";
+import { isDerived } from "#store/storage/slot/joining-pool.ts";
+import { StartError } from "#store/storage/slot/open-pool.ts";
+import { type ResizeNote, readResizeNotes } from "#store/storage/slot/resize-note.ts";
+
+/** When one drive has responded, how long the others may take. All of them have the same note. */
+const OTHER_DRIVES_MS = 2_000;
+/** One of them divides any pool, also one that has no set size by default. */
+const SMALLEST_SETS = [2, 3, 5, 7, 11, 13];
+
+export interface StoreShape {
+  /** In the order of their age. During a resize these are more than the arguments name. */
+  readonly layouts: readonly PoolLayout[];
+  /** The resize that runs, or else the last one; null = the drives know of none. */
+  readonly note: ResizeNote | null;
+}
+
+export interface ShapeDeps {
+  readonly options: Pick<ServerOptions, "resizeFrom" | "setDriveCount" | "address" | "node">;
+  /** Makes a path argument absolute. */
+  readonly absolute: (path: string) => string;
+}
+
+/** Reads the drives that may be this node's. Throws StartError if their level is not one of `levels`. */
+export async function findShape(
+  endpoints: readonly string[],
+  deps: ShapeDeps & { readonly disk: SharedDisk; readonly clock: Clock; readonly levels?: VersionRange | undefined },
+): Promise<StoreShape> {
+  const { resizeFrom, setDriveCount } = deps.options;
+  const named = layoutPools(endpoints, setDriveCount);
+  const asked = { from: [...resizeFrom], to: [...endpoints], isTurnedBack: false };
+  const layouts = resizeFrom.length === 0 ? named : poolsDuring(asked, deps);
+
+  const drives = await readDrives(localDrives(layouts, deps), deps);
+  refuseLevel(drives, deps.levels ?? LEVELS);
+
+  const notes = drives.flatMap((drive) => drive.notes);
+  const [last = null] = notes.sort((a, b) => b.serial - a.serial);
+  if (last !== null && !last.hasEnded) return shapeOf(endpoints, continued(last, asked), deps);
+
+  const { serial = 0, drained = [], filled = [] } = last ?? {};
+  const slots = drives.flatMap((drive) => drive.slots);
+  const inUse = slots.filter(({ format }) => !drained.includes(poolIdOf(format)));
+  if (last !== null && inUse.length === 0) refuseLeft(named, last);
+
+  const note = { ...asked, serial: serial + 1, hasEnded: false, drained, filled };
+  if (undoesUnnoted(layouts, last, inUse)) return shapeOf(endpoints, { ...note, isTurnedBack: true }, deps);
+  if (!isNeeded(layouts, last, inUse)) {
+    if (last !== null && resizeFrom.length > 0) refuseOtherStore(named, last, inUse);
+    return { layouts: named, note: last };
+  }
+
+  refuseOrder(layouts, named);
+  return { layouts, note };
+}
+
+/** The shape for a note that `findShape` has returned. */
+export function shapeOf(endpoints: readonly string[], note: ResizeNote | null, deps: ShapeDeps): StoreShape {
+  if (note === null || note.hasEnded) return { layouts: layoutPools(endpoints, deps.options.setDriveCount), note };
+  return { layouts: poolsDuring(note, deps), note };
+}
+
+/** The pools that the arguments name. */
+export function wantedPools(layouts: readonly PoolLayout[]): readonly PoolLayout[] {
+  return layouts.filter(({ resize }) => resize?.isSource !== true);
+}
+
+/** One note speaks for the store: the other drives may have been away, or a crash came before theirs. */
+function refuseLevel(drives: readonly SeenDrive[], levels: VersionRange): void {
+  const [highest] = drives.flatMap((drive) => drive.levels).sort((a, b) => b.level - a.level);
+  const refusal = highest === undefined ? null : levelRefusal(highest.level, levels, highest.release);
+  if (refusal !== null) throw new StartError("WrongLevel", `the store ${refusal}. Nothing was written`);
+}
+
+type Direction = Pick<ResizeNote, "from" | "to" | "isTurnedBack">;
+
+/** A resize that has not ended can only go on, or be turned back. */
+function continued(note: ResizeNote, { from, to }: Direction): ResizeNote {
+  const isSame = (one: readonly string[], other: readonly string[]): boolean => one.join(" ") === other.join(" ");
+  if (isSame(to, note.to) && (from.length === 0 || isSame(from, note.from))) return note;
+  if (isSame(to, note.from) && isSame(from, note.to)) {
+    return { ...note, serial: note.serial + 1, from, to, isTurnedBack: !note.isTurnedBack };
+  }
+
+  const old = note.from.join(" ");
+  const wanted = note.to.join(" ");
+  throw new EndpointsError(
+    "BadEndpoints",
+    `these drives are being resized from ${old} to ${wanted}, and that must end first. Nothing was written.\n` +
+      `To go on:     ${resizeCommand(note.from, note.to)}\n` +
+      `To turn back: ${resizeCommand(note.to, note.from)}`,
+  );
+}
+
+/**
+ * True if this start turns back a resize whose first start has formatted the new pool, and has ended before it wrote
+ * the note. The wanted pool is then the one at the roots, and must not be given the inner slots.
+ */
+function undoesUnnoted(layouts: readonly PoolLayout[], last: ResizeNote | null, slots: readonly SeenSlot[]): boolean {
+  const sources = layouts.filter(({ resize }) => resize?.isSource === true);
+  const withSource = slots.filter((slot) => sources.some((source) => fits(slot, source)));
+  const withTarget = olderTargets(layouts, last, slots);
+  return withTarget.length > 0 && withSource.length > 0 && !withTarget.some((slot) => withSource.includes(slot));
+}
+
+/** False if `--resize-from` names nothing to move, such as a flag that was left in place. */
+function isNeeded(layouts: readonly PoolLayout[], last: ResizeNote | null, slots: readonly SeenSlot[]): boolean {
+  const sources = layouts.filter(({ resize }) => resize?.isSource === true);
+  const before = last === null ? [] : formerPools(last.from, 0);
+  const after = last === null ? [] : formerPools(last.to, 0);
+  if (sources.every((source) => isAmong(source, before) && !isAmong(source, after))) return false;
+
+  // Without a note the drives are new, or this node has missed a resize that is turned back before it began.
+  const isAtRoot = (layout: PoolLayout): boolean => slots.some((slot) => slot.isRoot && fits(slot, layout));
+  return olderTargets(layouts, last, slots).length === 0 || sources.some(isAtRoot);
+}
+
+/** The slots that show that a wanted pool was there before this resize, which would have put it into inner slots. */
+function olderTargets(layouts: readonly PoolLayout[], last: ResizeNote | null, slots: readonly SeenSlot[]): SeenSlot[] {
+  const sources = layouts.filter(({ resize }) => resize?.isSource === true);
+  const targets = layouts.filter(({ resize }) => resize?.isSource === false);
+  const shared = new Set(sources.flatMap(({ endpoints }) => endpoints));
+
+  const isOlder = (slot: SeenSlot, target: PoolLayout): boolean => {
+    const { format, endpoints } = slot;
+    if (shared.has(driveIn(target, format))) return true;
+
+    // A new node has the paths that both shapes use on the other hosts, and formats them before it writes the note.
+    const mayBeNew = isDerived(format) && last?.filled.includes(poolIdOf(format)) !== true;
+    return !mayBeNew && endpoints.some((one) => shared.has(one));
+  };
+  return slots.filter((slot) => slot.isRoot && targets.some((target) => fits(slot, target) && isOlder(slot, target)));
+}
+
+function fits({ endpoints, format }: SeenSlot, layout: PoolLayout): boolean {
+  return format.sets.flat().length === layout.endpoints.length && endpoints.includes(driveIn(layout, format));
+}
+
+/** The drive of the pool at the position of this format. */
+function driveIn(layout: PoolLayout, format: DriveFormat): string {
+  return driveOf(layout.endpoints[positionOf(format, format.driveId)] as string);
+}
+
+/** When a cluster has become one node, the others have its arguments too. They would format a second, empty store. */
+function refuseLeft(named: readonly PoolLayout[], last: ResizeNote): void {
+  if (named.some(({ endpoints }) => endpoints.some(isUrl))) return;
+
+  throw new EndpointsError(
+    "BadEndpoints",
+    `a resize has moved all objects from these drives to ${last.to.join(" ")}, and no drive here has them. ` +
+      "Nothing was written. Mount those drives. If they are in another node, switch this one off",
+  );
+}
+
+/** With the flag of a resize that has ended, other arguments would make a second, empty store. */
+function refuseOtherStore(named: readonly PoolLayout[], last: ResizeNote, slots: readonly SeenSlot[]): void {
+  const after = formerPools(last.to, 0);
+  const isKnown = (layout: PoolLayout): boolean => isAmong(layout, after) || slots.some((one) => fits(one, layout));
+  if (named.some(isKnown)) return;
+
+  const wanted = named.map(({ argument }) => argument);
+  throw new EndpointsError(
+    "BadEndpoints",
+    `the resize from ${last.from.join(" ")} has ended, and the objects are on ${last.to.join(" ")}. ` +
+      `Nothing was written.\nTo move them on: ${resizeCommand(last.to, wanted)}`,
+  );
+}
+
+function refuseOrder(layouts: readonly PoolLayout[], named: readonly PoolLayout[]): void {
+  const added = layouts.filter(({ resize }) => resize?.isAdded === true);
+  if (added.length === 0) {
+    const message = "the arguments name no new pool. To remove a pool, name all of them and use `sherd pool drain`";
+    throw new EndpointsError("BadEndpoints", message);
+  }
+
+  // Buckets are listed from the first pool, and a new one gets them only gradually.
+  const kept = named.filter((layout) => !isAmong(layout, added));
+  if (kept.every((layout, i) => named[i] === layout)) return;
+  const order = [...kept, ...added].map(({ argument }) => argument).join(" ");
+  throw new EndpointsError("BadEndpoints", `a resized pool is new, so name it after the others: ${order}`);
+}
+
+// ---- the pools of both shapes
+
+/** The older pools lie at the roots of their drives. On these, a newer pool has the inner slot. */
+function poolsDuring({ from, to, isTurnedBack }: Direction, deps: ShapeDeps): PoolLayout[] {
+  const { setDriveCount, address } = deps.options;
+  const named = layoutPools(to, setDriveCount);
+  const before = formerPools(from, setDriveCount);
+  const wanted = onHostOf(before, named, deps);
+  const former = onHostOf(named, before, deps);
+
+  const older = isTurnedBack ? wanted : former;
+  const added = (isTurnedBack ? former : wanted).filter((layout) => !isAmong(layout, older));
+  const keyOf = (endpoint: string): string => {
+    const nodes = nodeEndpoints([endpoint], address.port);
+    return nodes === null ? deps.absolute(endpoint) : `${nodes.hostOf(endpoint).name}${nodes.pathOf(endpoint)}`;
+  };
+
+  const roots = new Map(older.flatMap(({ endpoints }) => endpoints).map((endpoint) => [keyOf(endpoint), endpoint]));
+  const slotOf = (endpoint: string): string => {
+    const root = roots.get(keyOf(endpoint));
+    return root === undefined ? endpoint : innerSlotOf(root);
+  };
+
+  const asOlder = (layout: PoolLayout): PoolLayout => {
+    const kept = isAmong(layout, former) ? wanted.find(({ argument }) => argument === layout.argument) : undefined;
+    return kept ?? { ...layout, resize: { isSource: !isTurnedBack, isAdded: false } };
+  };
+  const asAdded = (layout: PoolLayout): PoolLayout => ({
+    ...layout,
+    endpoints: layout.endpoints.map(slotOf),
+    resize: { isSource: isTurnedBack, isAdded: true },
+  });
+  return [...older.map(asOlder), ...added.map(asAdded)];
+}
+
+/** The configured set size is that of the wanted shape. The drives will show that of the old one. */
+function formerPools(words: readonly string[], setDriveCount: number): PoolLayout[] {
+  for (const size of [setDriveCount, 0, ...SMALLEST_SETS]) {
+    try {
+      return layoutPools(words, size);
+    } catch (error) {
+      if (!(error instanceof EndpointsError)) throw error;
+    }
+  }
+  return layoutPools(words);
+}
+
+/** If `pools` are a single node and `cluster` is not, gives their drives to the first host that has all their paths. */
+function onHostOf(cluster: readonly PoolLayout[], pools: PoolLayout[], { options, absolute }: ShapeDeps): PoolLayout[] {
+  const urls = cluster.flatMap(({ endpoints }) => endpoints);
+  const nodes = nodeEndpoints(urls, options.address.port);
+  const paths = pools.flatMap(({ endpoints }) => endpoints);
+  if (nodes === null || paths.some(isUrl)) return pools;
+
+  const drives = new Set(urls.map((url) => `${nodes.hostOf(url).name}${nodes.pathOf(url)}`));
+  const host = nodes.hosts.find(({ name }) => paths.every((path) => drives.has(`${name}${absolute(path)}`)));
+  const origin = `${nodes.isTls ? "https" : "http"}://${(host ?? nodes.hosts[0])?.name}`;
+
+  const urlOf = (path: string): string => `${origin}${absolute(path).replace(/[%?#@]/g, encodeURIComponent)}`;
+  return pools.map((pool) => ({ ...pool, endpoints: pool.endpoints.map(urlOf) }));
+}
+
+function isAmong(pool: PoolLayout, pools: readonly PoolLayout[]): boolean {
+  return pools.some(({ argument }) => argument === pool.argument);
+}
+
+// ---- the drives
+
+interface SeenSlot {
+  /** Those with the path of its drive, which may be on several hosts. */
+  readonly endpoints: readonly string[];
+  readonly format: DriveFormat;
+  readonly isRoot: boolean;
+}
+
+interface SeenDrive {
+  /** At its root. */
+  readonly format: DriveFormat | null;
+  /** Those that have a format. */
+  readonly slots: readonly SeenSlot[];
+  readonly notes: readonly ResizeNote[];
+  readonly levels: readonly LevelNote[];
+}
+
+/** By path, the endpoints of the drives of this node. Those of all hosts if the options do not say which it is. */
+function localDrives(layouts: readonly PoolLayout[], { options, absolute }: ShapeDeps): Map<string, string[]> {
+  const { address, node } = options;
+  const all = [...new Set(layouts.flatMap(({ endpoints }) => endpoints).map(driveOf))];
+  const nodes = nodeEndpoints(all, address.port);
+  if (nodes === null) return Map.groupBy(all, absolute);
+
+  const own = all.filter((endpoint) => nodes.hostOf(endpoint).name === (node ?? `${address.host}:${address.port}`));
+  return Map.groupBy(own.length > 0 ? own : all, nodes.pathOf);
+}
+
+/** Leaves out drives that do not respond, and those of another deployment than most have. */
+async function readDrives(
+  paths: ReadonlyMap<string, readonly string[]>,
+  { disk, clock }: { readonly disk: SharedDisk; readonly clock: Clock },
+): Promise<SeenDrive[]> {
+  const seen: SeenDrive[] = [];
+  const first = Promise.withResolvers<void>();
+  const read = async ([path, endpoints]: readonly [string, readonly string[]]): Promise<void> => {
+    const lane = disk.lane();
+    const reads = Promise.all([readSlots(lane, path, endpoints), readResizeNotes(lane, path), readLevels(lane, path)]);
+    const found = await whileResponsive(lane, clock, reads);
+    if (found === null) return;
+
+    const [slots, notes, levels] = found;
+    const format = slots.find(({ isRoot }) => isRoot)?.format ?? null;
+    seen.push({ format, slots, notes, levels });
+    if (format !== null) first.resolve();
+  };
+
+  const all = Promise.all([...paths].map(read));
+  await Promise.race([all, first.promise.then(() => withTimeout(clock, OTHER_DRIVES_MS, all))]);
+
+  const formats = seen.flatMap(({ format }) => format ?? []);
+  const [most = []] = [...Map.groupBy(formats, ({ deploymentId }) => deploymentId).values()].sort(
+    (a, b) => b.length - a.length,
+  );
+  return seen.filter(({ format }) => format === null || most.includes(format));
+}
+
+/** A note that cannot be read stops only its own drive, when that is opened. */
+async function readLevels(disk: DriveDisk, root: string): Promise<LevelNote[]> {
+  const found = await Promise.all([root, innerSlotOf(root), risingSlotOf(root)].map((slot) => readLevel(disk, slot)));
+  return found.flatMap((one) => (one.kind === "noted" ? [one.note] : []));
+}
+
+async function readSlots(disk: DriveDisk, root: string, endpoints: readonly string[]): Promise<SeenSlot[]> {
+  const slots: SeenSlot[] = [];
+  for (const path of [root, innerSlotOf(root), risingSlotOf(root)]) {
+    const { reading } = await inspectRoot({ endpoint: path, path, disk });
+    if (reading.kind === "format") slots.push({ endpoints, format: reading.format, isRoot: path === root });
+  }
+  return slots;
+}

@@ -1,0 +1,214 @@
+/**
+ * Determines from a MinIO deployment's drives what a takeover would involve: whether it needs a KMS key, which stored
+ * settings would have no effect, and what could not be read. Writes nothing, and can run while MinIO serves the drives.
+ */
+
+import type { Codec } from "#base/codec/native.ts";
+import { messageOf } from "#base/core/message-of.ts";
+import { decodeBucketMetadata } from "#domain/bucket/metadata-format.ts";
+import type { ConfigSeal } from "#domain/iam/config-seal.ts";
+import { SealError } from "#domain/iam/password-envelope.ts";
+import { bucketPolicyGivesMore } from "#domain/iam/policy/lost-rights.ts";
+import type { Kms } from "#domain/kms/kms.ts";
+import { ObjectError } from "#domain/object/context/errors.ts";
+import { isBucketName } from "#domain/object/context/names.ts";
+import { openObjectKey } from "#domain/object/context/object-key.ts";
+import { ignoredBucketSettings, ignoredConfiguration } from "#features/settings/ignored-settings.ts";
+import { MINIO_SITE_KEY, MINIO_STATE_PATH, minioPeersIn } from "#features/sites/minio-state.ts";
+import { REBALANCE_PATH } from "#store/erasure/pools/minio-rebalance.ts";
+import { decodePoolMeta, omittedPools, POOL_META_PATH, type PoolStatus } from "#store/erasure/pools/pool-meta.ts";
+import { peekDocument, type ReadOnlyFiles } from "#store/erasure/read/peek-document.ts";
+import { advisePools, adviseRebalance } from "./pool-advice.ts";
+import { adviseIdentities } from "./takeover-identities.ts";
+import { type Sample, sampleOf } from "./takeover-sample.ts";
+import { tierObstacles } from "./takeover-tiers.ts";
+
+export interface Takeover {
+  readonly codec: Codec;
+  readonly files: ReadOnlyFiles;
+  /** Paths of the drives, by erasure set. */
+  readonly sets: readonly (readonly string[])[];
+  readonly kms: Kms | null;
+  readonly seal: ConfigSeal;
+  readonly rootUser: string;
+  /** The arguments of the pools, as they were given. */
+  readonly poolArguments: readonly string[];
+  /** Called after each bucket whose objects were sampled. */
+  readonly onProgress?: (done: number, total: number) => void;
+}
+
+export interface Advice {
+  readonly notes: readonly string[];
+  /** Reasons against taking it over as it is. Empty if there are none. */
+  readonly obstacles: readonly string[];
+}
+
+/** Settings that, if ignored, would give access to different callers than MinIO did. */
+const OBSTACLES: ReadonlyMap<string, string> = new Map([
+  ["policy_plugin", "authorization uses a policy plug-in (policy_plugin); ignoring it would allow more access"],
+  ["policy_opa", "authorization uses an OPA server (policy_opa); ignoring it would allow more access"],
+  ["etcd", "users and policies are kept in etcd, where this release does not read them"],
+]);
+
+/** The newest MinIO release whose drives have been tested. */
+const TRIED_MS = Date.parse("2025-10-16T00:00:00Z");
+
+export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
+  const notes: string[] = [];
+  const obstacles: string[] = [];
+  const { files, sets, seal, rootUser, poolArguments } = takeover;
+
+  const config = await configurationOf(takeover, obstacles);
+  obstacles.push(...(await tierObstacles(takeover)));
+  if (config.length > 0) notes.push(`stored but not applied by sherd: ${config.join(", ")}`);
+  notes.push(...adviseSites(takeover));
+
+  const reports = sets.flatMap((drives) => documentOf({ ...takeover, sets: [drives] }, POOL_META_PATH) ?? []);
+  notes.push(...advisePools(reports), ...adviseRebalance(documentOf(takeover, REBALANCE_PATH)));
+  const missing = omittedPools(poolsOf(takeover), poolArguments);
+  if (missing.length > 0) {
+    obstacles.push(
+      `this deployment also has objects in ${missing.join(" and ")}: name every pool, as MinIO's arguments do`,
+    );
+  }
+
+  if (obstacles.length === 0) {
+    const names = (folder: string): string[] => [
+      ...new Set(sets.flat().flatMap((drive) => files.names(`${drive}/.minio.sys/${folder}`))),
+    ];
+    const document = (path: string): Uint8Array | null => documentOf(takeover, path);
+    const identities = await adviseIdentities({ names, document, seal, rootUser });
+    notes.push(...identities.notes);
+    if (identities.obstacle !== null) obstacles.push(identities.obstacle);
+  }
+
+  const buckets = bucketsOf(takeover);
+  notes.push(`${buckets.length} bucket${buckets.length === 1 ? "" : "s"}`);
+  for (const bucket of buckets) notes.push(...adviseBucket(takeover, bucket));
+
+  const sample = sampleOf(takeover, buckets, takeover.onProgress ?? (() => undefined));
+  await adviseObjects(takeover, sample, { notes, obstacles });
+  return { notes, obstacles };
+}
+
+function adviseSites(takeover: Takeover): string[] {
+  const peers = minioPeersIn(documentOf(takeover, MINIO_STATE_PATH)).map(({ name }) => name);
+  if (peers.length === 0) return [];
+
+  return [
+    `site replication with ${peers.join(", ")}: take over each site, then join them again with mc admin replicate add`,
+    "until then, objects of existing buckets replicate; users, groups, policies, access keys, new buckets and bucket " +
+      "settings do not, so a user who is removed here can still sign in at the other sites",
+    `MinIO's access key ${MINIO_SITE_KEY} stays valid until all sites have joined again`,
+  ];
+}
+
+async function adviseObjects(
+  { kms, codec }: Takeover,
+  { encrypted, moved, unreadable, releaseMs }: Sample,
+  { notes, obstacles }: { readonly notes: string[]; readonly obstacles: string[] },
+): Promise<void> {
+  if (encrypted.size === 0) {
+    notes.push(`no object encrypted by a KMS was found; a KMS is ${kms === null ? "not " : ""}configured`);
+  }
+
+  for (const [keyId, { place, metaSys }] of encrypted) {
+    const example = `such as ${place.bucket}/${place.key}`;
+    if (kms === null) {
+      const more = "but none is configured: set the MINIO_KMS_… variables that MinIO had";
+      if (obstacles.length === 0) obstacles.push(`objects are encrypted by a KMS (${example}), ${more}`);
+      continue;
+    }
+
+    try {
+      (await openObjectKey({ kms, codec }, place, metaSys, null)).fill(0);
+      notes.push(`objects are encrypted with the master key ${keyId}, which is available`);
+    } catch (error) {
+      if (!(error instanceof ObjectError)) throw error;
+      obstacles.push(`objects are encrypted with the master key ${keyId} (${example}): ${error.message}`);
+    }
+  }
+
+  if (moved !== null) notes.push(`objects were moved to a tier (such as ${moved}): check it with sherd tier verify`);
+  if (unreadable !== null) {
+    obstacles.push(`some objects are in a form that this release cannot read, or are damaged (such as ${unreadable})`);
+  }
+  if (releaseMs !== null) {
+    const date = new Date(releaseMs).toISOString().slice(0, 10);
+    const untried = releaseMs > TRIED_MS ? ": newer than any tested release, so compare an inventory" : "";
+    notes.push(`written by MinIO, last by a release of ${date}${untried}`);
+  }
+}
+
+/** The pools that the deployment had when MinIO ran last. Empty if that is not known. */
+function poolsOf(takeover: Takeover): readonly PoolStatus[] {
+  const stored = documentOf(takeover, POOL_META_PATH);
+  return stored === null ? [] : decodePoolMeta(stored);
+}
+
+/**
+ * Returns the enabled sub-systems that have no effect here. A document that the given keys cannot decrypt is added to
+ * `obstacles`.
+ */
+async function configurationOf({ codec, files, sets, seal }: Takeover, obstacles: string[]): Promise<string[]> {
+  const path = "config/config.json";
+  const stored = documentOf({ codec, files, sets }, path);
+  if (stored === null) return [];
+
+  let config: unknown;
+  try {
+    config = JSON.parse(new TextDecoder().decode(await seal.open(path, stored)));
+  } catch (error) {
+    const why = messageOf(error).replace(/(?<![.\s])[.\s]+$/, "");
+    const isReported = error instanceof SealError && error.code === "NoKey";
+    const more = isReported
+      ? ""
+      : ". Decrypting them needs the MINIO_KMS_… variables and the root credentials that MinIO had";
+    obstacles.push(`users and settings cannot be read: ${why}${more}`);
+    return [];
+  }
+
+  const ignored = ignoredConfiguration(config);
+  for (const [name, why] of OBSTACLES) if (ignored.includes(name)) obstacles.push(why);
+  return ignored.filter((name) => !OBSTACLES.has(name));
+}
+
+function documentOf(
+  { codec, files, sets }: Pick<Takeover, "codec" | "files" | "sets">,
+  path: string,
+): Uint8Array | null {
+  for (const drives of sets) {
+    const folders = drives.map((drive) => `${drive}/.minio.sys/${path}`);
+    const document = peekDocument(codec, files, folders);
+    if (document !== null) return document;
+  }
+  return null;
+}
+
+/** A directory is a bucket if at least half of a set's available drives have it, with or without settings. */
+function bucketsOf({ files, sets }: Takeover): string[] {
+  const found = sets.flatMap((drives) => {
+    const listed = drives.map((drive) => files.names(drive)).filter((names) => names.includes(".minio.sys"));
+    const names = new Set(listed.flat().filter(isBucketName));
+    return [...names].filter((name) => listed.filter((others) => others.includes(name)).length * 2 >= listed.length);
+  });
+  return [...new Set(found)].sort();
+}
+
+function adviseBucket(takeover: Takeover, bucket: string): string[] {
+  const names = takeover.sets.flat().flatMap((drive) => takeover.files.names(`${drive}/.minio.sys/buckets/${bucket}`));
+  const document = documentOf(takeover, `buckets/${bucket}/.metadata.bin`);
+  const metadata = document === null ? null : decodeBucketMetadata(document);
+  const notes: string[] = [];
+
+  const unused = ignoredBucketSettings(metadata, names);
+  if (unused.length > 0) notes.push(`bucket ${bucket}: ${unused.join(", ")} stored but not applied by sherd`);
+
+  if (metadata !== null && bucketPolicyGivesMore(Buffer.from(metadata.documents.policy).toString())) {
+    notes.push(
+      `bucket ${bucket}: its policy may allow more than on MinIO, because it names users, or has conditions that are ` +
+        "judged as AWS does. Check it before the start",
+    );
+  }
+  return notes;
+}

@@ -1,0 +1,282 @@
+/** Turns the facts of a store into its state, a headline, and the actions that an operator should take. Pure. */
+
+import { bytesText } from "#base/core/formats/bytes-text.ts";
+import { counted } from "#base/core/formats/counted.ts";
+import { durationText } from "../progress.ts";
+import {
+  type QueueKind,
+  STORE_STATES,
+  type StatusFacts,
+  type StatusSummary,
+  type StoreState,
+} from "./status-summary.ts";
+
+/** A store that is fuller than this needs attention. */
+const USED_SHARE_MAX = 0.9;
+
+const CHECK_TARGET = "Check the target. What it has not accepted is retried.";
+const CHECK_TIER = "Test the tier in the console's Settings, under Tiers. The work is retried.";
+const CHECK_FAILING_LOOP = "Mend the cause. The work is retried.";
+const CHECK_HUNG_LOOP = "Check the drives and the network. If they are in order, restart the node and report it.";
+/** For each queue: its name, what it holds, and what to do if it is stuck. */
+const QUEUES: Readonly<Record<QueueKind, { readonly name: string; readonly item: string; readonly action: string }>> = {
+  events: { name: "The queue of event target", item: "event", action: CHECK_TARGET },
+  audit: { name: "The queue of audit target", item: "line", action: CHECK_TARGET },
+  logger: { name: "The queue of log target", item: "line", action: CHECK_TARGET },
+  replication: {
+    name: "Replication to",
+    item: "version",
+    action: "Check the target, and that its rule is enabled. The bucket's tab Replication lists the versions.",
+  },
+  "tier-journal": { name: "The journal of tiers", item: "record", action: CHECK_TIER },
+  restores: { name: "The queue of restores", item: "version", action: CHECK_TIER },
+  transitions: { name: "The queue of transitions", item: "key", action: CHECK_TIER },
+  heal: { name: "The heal queue", item: "key", action: "Check the drives. mc admin logs names the keys." },
+  unknown: { name: "A queue of a later release", item: "item", action: "Run sherd status on a node of that release." },
+};
+
+const TROUBLES = [
+  ["unreachable", "unreachable"],
+  ["offline", "offline"],
+  ["failing", "failing"],
+  ["rebuilding", "being rebuilt"],
+  ["catching-up", "catching up"],
+] as const;
+const NAMED_MAX = 4;
+
+type SetRow = StatusFacts["sets"][number];
+type DriveRow = StatusFacts["drives"][number];
+type Problem = StatusSummary["problems"][number];
+
+export function evaluateStatus(facts: StatusFacts): Pick<StatusSummary, "state" | "headline" | "notes" | "problems"> {
+  const [state, headline] = worstOf(stateOf(facts), facts);
+  const problems = [
+    ...facts.nodes.offline.map((node) => nodeProblem(node, facts)),
+    ...facts.drives.flatMap((drive) => driveProblems(drive, facts)),
+    ...lostProblems(facts),
+    ...(facts.findings ?? []).map(({ text, action }) => ({ text, action })),
+    ...spaceProblems(facts),
+    ...resizeProblems(facts),
+    ...backgroundProblems(facts),
+    ...facts.stuckQueues.map(queueProblem),
+    ...loopProblems(facts, state),
+  ];
+  return { state, headline, notes: [...marginNotes(facts), ...diskNotes(facts), ...buildNotes(facts)], problems };
+}
+
+/** Names a set as `sherd pool status` and `mc admin info` count: from 1. */
+export function setName({ pool, set }: Pick<SetRow, "pool" | "set">): string {
+  return `pool ${pool + 1}, set ${set + 1}`;
+}
+
+/** "a, b and c". */
+function listed(items: readonly string[]): string {
+  return items.length < 2 ? items.join() : `${items.slice(0, -1).join(", ")} and ${items.at(-1)}`;
+}
+
+function setNames(sets: readonly SetRow[]): string {
+  return sets.length === 1 ? setName(sets[0] as SetRow) : counted(sets.length, "set");
+}
+
+function stateOf(facts: StatusFacts): [StoreState, string] {
+  const { sets, drives, lostVersions, belowFullRedundancy, sharedDisks = [] } = facts;
+  const unreadable = sets.filter(({ readTolerance }) => readTolerance < 0);
+  if (unreadable.length > 0) return ["no-read", `Reads fail on ${setNames(unreadable)}: too few drives are online.`];
+
+  const unwritable = sets.filter(({ writeTolerance }) => writeTolerance < 0);
+  if (unwritable.length > 0) return ["no-write", `Writes fail on ${setNames(unwritable)}: too few drives are online.`];
+
+  if (lostVersions > 0) return ["data-lost", `${counted(lostVersions, "object version")} cannot be read any more.`];
+  if (withoutMargin(sets) !== null) return ["at-risk", `All data is readable. ${troubleText(facts)}`];
+  if (drives.some(({ state }) => state !== "full")) return ["degraded", `All data is readable. ${troubleText(facts)}`];
+  if (belowFullRedundancy !== 0) return ["degraded", "All data is readable, but some objects may still need healing."];
+
+  if (sets.every(({ parity }) => parity === 0)) return ["safe", "All drives are online, but the data has no parity."];
+  if (sets.some(({ parity }) => parity === 0)) return ["safe", "All drives are online, but some data has no parity."];
+  if (sharedDisks.some(({ loses }) => loses !== "redundancy")) return ["safe", "All drives are healthy."];
+  return ["safe", "All data is safe."];
+}
+
+/** The state of the drives and its headline, unless a finding is worse. */
+function worstOf(ofDrives: [StoreState, string], { findings = [] }: StatusFacts): [StoreState, string] {
+  let worst = ofDrives;
+  for (const { state, headline } of findings) {
+    if (STORE_STATES.indexOf(state) > STORE_STATES.indexOf(worst[0])) worst = [state, headline];
+  }
+  return worst;
+}
+
+/** Such as "1 node is offline." The drives of an offline node are not counted besides it. */
+function troubleText({ nodes, drives }: StatusFacts): string {
+  const are = (count: number, noun: string, how: string): string =>
+    `${counted(count, noun)} ${count === 1 ? "is" : "are"} ${how}`;
+
+  const parts = nodes.offline.length === 0 ? [] : [are(nodes.offline.length, "node", "offline")];
+  for (const [state, how] of TROUBLES) {
+    const isShown = state !== "unreachable" || nodes.offline.length === 0;
+    const count = drives.filter((drive) => drive.state === state).length;
+    if (isShown && count > 0) parts.push(are(count, "drive", how));
+  }
+  return `${listed(parts)}.`;
+}
+
+/** The sets that lack a drive and cannot lose another, with what would stop. Null: there are none. */
+function withoutMargin(sets: readonly SetRow[]): { readonly what: string; readonly sets: SetRow[] } | null {
+  const short = sets.filter((set) => set.online - set.rebuilding < set.drives);
+
+  const forReads = short.filter(({ readTolerance }) => readTolerance === 0);
+  if (forReads.length > 0) return { what: "reads", sets: forReads };
+
+  const forWrites = short.filter(({ writeTolerance }) => writeTolerance === 0);
+  return forWrites.length > 0 ? { what: "writes", sets: forWrites } : null;
+}
+
+function marginNotes({ sets }: StatusFacts): string[] {
+  const last = withoutMargin(sets);
+  if (last === null) return [];
+  return [`The next failure stops ${last.what}${sets.length === 1 ? "" : ` on ${setNames(last.sets)}`}.`];
+}
+
+/** Describes the disk whose failure would cost the most. */
+function diskNotes({ sets, driveCounts, sharedDisks = [] }: StatusFacts): string[] {
+  const [worst, ...others] = sharedDisks;
+  if (worst === undefined) return [];
+
+  const { drives, loses } = worst;
+  const isAll = drives.length === (driveCounts?.all ?? sets.reduce((sum, set) => sum + set.drives, 0));
+  const named = drives.length <= NAMED_MAX ? drives : [...drives.slice(0, NAMED_MAX - 1), "others"];
+  const which = isAll ? `These ${counted(drives.length, "drive")}` : `The drives ${listed(named)}`;
+  const outcome = loses === "redundancy" ? "they fail together" : `if it fails, ${loses} is lost`;
+
+  const notes = [`${which} are one disk: ${outcome}.`];
+  if (others.length > 0) notes.push(`Drives also share ${counted(others.length, "other disk")}.`);
+  if (isAll) notes.push("That is fine for a trial. For real data, give each drive its own disk.");
+  return notes;
+}
+
+function buildNotes({ builds = [] }: StatusFacts): string[] {
+  return builds.length < 2 ? [] : [`The nodes run ${builds.length} different builds, as they do during an upgrade.`];
+}
+
+function nodeProblem(node: string, { drives, incompatible = [] }: StatusFacts): Problem {
+  const reason = incompatible.find((one) => one.node === node)?.reason;
+  if (reason !== undefined) {
+    const action = "Run the same release on both nodes, or two consecutive ones. Do not replace its drives.";
+    return { text: `Node ${node} is refused: ${reason}.`, action };
+  }
+
+  const count = drives.filter((drive) => drive.node === node).length;
+  return {
+    text: `Node ${node} is offline, with ${counted(count, "drive")}.`,
+    action: "Start sherd on it, or check the network. Do not replace its drives: they catch up when it returns.",
+  };
+}
+
+function driveProblems(drive: DriveRow, { nodes, sets }: StatusFacts): Problem[] {
+  const { path, state, reason, disk, progress } = drive;
+  const serial = disk === undefined || disk.serial === "" ? "" : `, serial number ${disk.serial}`;
+  const name = `Drive ${path}${nodes.all > 1 ? ` on ${drive.node}` : ""} (${setName(drive)}${serial})`;
+  const own = sets.filter((one) => [drive, drive.alsoAt].some((at) => at?.pool === one.pool && at.set === one.set));
+  const set = own.sort((a, b) => a.readTolerance - b.readTolerance)[0] as SetRow;
+
+  if (state === "offline") {
+    return [{ text: `${name} is offline${reason === "" ? "" : `: ${reason}`}.`, action: offlineAction(drive, set) }];
+  }
+  if (state === "failing") {
+    const ifSafe =
+      set.readTolerance > 0 ? `To replace it, unmount it and ${replacing(path)}` : "Keep it until its set is healthy.";
+    return [{ text: `${name} returns I/O errors.`, action: `Check dmesg and smartctl. ${ifSafe}` }];
+  }
+  if (state === "full") {
+    return [{ text: `${name} is full.`, action: "Delete versions (mc rm --versions), or add drives." }];
+  }
+
+  if (progress === null || progress.failed === 0) return [];
+  const text = `${name} could not be healed of ${counted(progress.failed, "key")} yet.`;
+  return [{ text, action: "They are retried. mc admin logs shows the cause." }];
+}
+
+function offlineAction({ path, reason, advice }: DriveRow, { readTolerance }: SetRow): string {
+  if (readTolerance < 0) return "Bring this drive back. Do not format it: the other drives cannot rebuild its data.";
+  if (reason === "" || advice === undefined) return `Check its mount and dmesg. If it is broken, ${replacing(path)}`;
+  return advice || "The drive is used again as soon as that is done, without a restart.";
+}
+
+/** The end of a sentence that says how to replace a drive. */
+function replacing(path: string): string {
+  return `mount an empty drive at ${path}, writable by the user of sherd. It is rebuilt without a restart.`;
+}
+
+function lostProblems({ lostVersions }: StatusFacts): Problem[] {
+  if (lostVersions === 0) return [];
+  const text = `Too few shards are left of ${counted(lostVersions, "object version")}.`;
+  return [{ text, action: "sherd lost lists them. Restore them from a backup or a replica, or delete them." }];
+}
+
+function spaceProblems({ usedBytes, usableBytes }: StatusFacts): Problem[] {
+  if (usedBytes <= USED_SHARE_MAX * usableBytes) return [];
+  const text = `Only ${bytesText(usableBytes - usedBytes)} of ${bytesText(usableBytes)} are free.`;
+  return [{ text, action: "Delete versions, add lifecycle rules, or add drives." }];
+}
+
+function resizeProblems({ resize }: StatusFacts): Problem[] {
+  if (resize?.state !== "stuck") return [];
+  const action = "sherd pool status says what it waits for. It goes on by itself when that is mended.";
+  return [{ text: "The resize is stuck.", action }];
+}
+
+function backgroundProblems({ moves, replication }: StatusFacts): Problem[] {
+  const problems: Problem[] = [];
+  for (const { kind, pool, isStuck } of moves) {
+    if (!isStuck) continue;
+    problems.push({
+      text: `The ${kind} of pool ${pool + 1} is stuck.`,
+      action: "sherd pool status names the keys that cannot be moved.",
+    });
+  }
+
+  for (const { host, isOnline, failed, comparison } of replication) {
+    if (!isOnline) {
+      problems.push({
+        text: `Replication target ${host} is offline.`,
+        action: "Check the target and the network. Changes are queued until it returns.",
+      });
+    }
+    if (failed > 0) {
+      problems.push({
+        text: `Replication target ${host} has refused ${counted(failed, "version")}.`,
+        action: "sherd replicate failed shows the reasons, and sherd replicate retry sends them again.",
+      });
+    }
+    if (comparison.state === "differs") {
+      problems.push({
+        text: `Replication target ${host} differs in ${counted(comparison.differences, "version")}.`,
+        action: "sherd replicate status names them.",
+      });
+    }
+  }
+  return problems;
+}
+
+function queueProblem({ kind, target, length, oldestSeconds, failure }: StatusFacts["stuckQueues"][number]): Problem {
+  const { name, item, action } = QUEUES[kind];
+  const subject = target === "" ? name : `${name} ${target}`;
+  const backlog = `${counted(length, item)}, the oldest for ${durationText(oldestSeconds)}`;
+  const cause = failure === null ? "Nothing moves." : `Last error: ${failure}`;
+
+  return { text: `${subject} is stuck with ${backlog}. ${cause}`, action };
+}
+
+/** Most loops fail without a quorum. Listing them then would only bury the cause. */
+function loopProblems({ stuckLoops, nodes }: StatusFacts, state: StoreState): Problem[] {
+  if (state === "no-read" || state === "no-write") return [];
+
+  return stuckLoops.map(({ name, nodes: stuckOn, seconds, failure }) => {
+    const where = stuckOn.length <= NAMED_MAX ? listed(stuckOn) : counted(stuckOn.length, "node");
+    const subject = `The background loop ${name}${nodes.all > 1 ? ` on ${where}` : ""}`;
+    const duration = durationText(seconds);
+
+    if (failure === null) return { text: `${subject} has hung for ${duration}.`, action: CHECK_HUNG_LOOP };
+    return { text: `${subject} has failed for ${duration}. Last error: ${failure}`, action: CHECK_FAILING_LOOP };
+  });
+}

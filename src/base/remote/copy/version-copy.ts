@@ -1,0 +1,273 @@
+/** Copies one version from one server to another, as a replica. Throws RemoteError. */
+import { Semaphore } from "#base/core/semaphore.ts";
+import type { ByteSink, ByteSource } from "#base/core/streams/byte-stream.ts";
+import { isMissing, isRefusal, RemoteError } from "../errors.ts";
+import { bareEtag, type Replica, type ReplicaPart } from "../replica.ts";
+import { ReplicaTarget } from "../replica-target.ts";
+import type { RemoteListedVersion } from "./listing.ts";
+import { type Place, withRetries } from "./server.ts";
+import {
+  checksumOf,
+  type Headers,
+  headersOfCopy,
+  headVersion,
+  partsOf,
+  readRequest,
+  settingsOf,
+  settingsText,
+  withTags,
+} from "./version-details.ts";
+
+/** Each has four GETs and four PUTs open. `fetch` queues requests beyond 256, and a PUT would wait for its GET. */
+const UPLOADS_AT_ONCE = 8;
+/** For a version whose own parts are unknown and that is too large for one PUT. */
+const SINGLE_PUT_BYTES_MAX = 5 * 1024 ** 3;
+const PART_BYTES = 1024 ** 3;
+/** Up to this difference from the target's, this machine's clock counts as right. */
+const CLOCK_SKEW_MS_MAX = 3_000;
+
+/** "present": the target declined the version. "changed": the source no longer has it as it was listed. */
+export type CopyOutcome = "stored" | "present" | "changed";
+
+export interface CopyEvents {
+  sent(bytes: number): void;
+  /** The content was copied although its MD5 is not its ETag. */
+  etagIsNoDigest(): void;
+}
+
+/** Bounds the multipart copies of all buckets together. */
+export function uploadSlots(): Semaphore {
+  return new Semaphore(UPLOADS_AT_ONCE);
+}
+
+export class VersionCopy {
+  readonly target: ReplicaTarget;
+
+  constructor(
+    private readonly from: Place,
+    private readonly to: Place,
+    private readonly uploads: Semaphore,
+    /** Put before each key that `copy` writes. */
+    private readonly folder = "",
+  ) {
+    const client = to.kind === "s3" ? to.client : to.client.withHeaders({ "x-sherd-import": "true" });
+    this.target = new ReplicaTarget(client, to.bucket, to.kind);
+  }
+
+  /** The id by which the source knows a listed version. Of plain S3 only current objects are listed. */
+  idAtSource({ versionId }: RemoteListedVersion): string | undefined {
+    return this.from.kind === "s3" ? undefined : versionId;
+  }
+
+  async copy(key: string, version: RemoteListedVersion, modTimeNs: bigint, events: CopyEvents): Promise<CopyOutcome> {
+    if (version.isMarker) {
+      const marker = { key: this.folder + key, versionId: version.versionId, modTimeNs };
+      return (await withRetries(this.to, () => this.target.putMarker(marker, this.to.signal))).outcome;
+    }
+
+    try {
+      if (version.etag.includes("-") || version.size > SINGLE_PUT_BYTES_MAX) {
+        return await this.copyParts(key, version, modTimeNs, events);
+      }
+      return await this.copyWhole(key, version, modTimeNs, events);
+    } catch (error) {
+      // The target's 412 and 404 are outcomes or other errors, so these are the source's.
+      const isGone = isMissing(error) && (error as RemoteError).s3Code !== "NoSuchUpload";
+      if (isGone || isRefusal(error, 412, 405)) return "changed";
+      throw error;
+    }
+  }
+
+  /** Gives the target the tags, retention and hold of the source. Returns whether they differed. */
+  copySettings(key: string, version: RemoteListedVersion): Promise<boolean> {
+    return withRetries(this.to, async () => {
+      const read = async (place: Place, id: string | undefined): Promise<Headers | null> => {
+        const headers = await headVersion(place, key, id);
+        return headers === null ? null : await withTags(place, key, id, headers);
+      };
+
+      // The later change wins at the target. The time is taken before the source is read, so that of two concurrent
+      // copies the one with the older settings loses.
+      const nowMs = this.to.client.clock.nowMs();
+      const [source, copy] = await Promise.all([
+        read(this.from, this.idAtSource(version)),
+        read(this.to, version.versionId),
+      ]);
+      if (source === null || copy === null || settingsText(source) === settingsText(copy)) return false;
+
+      // The target's clock counts if this machine's is off: the target refuses times in its future.
+      const targetMs = Date.parse(copy.get("date") ?? "") || nowMs;
+      const changedMs = Math.abs(nowMs - targetMs) < CLOCK_SKEW_MS_MAX ? nowMs : targetMs;
+      const timeNs = BigInt(Math.max(version.modTimeMs + 1, changedMs)) * 1_000_000n;
+
+      const wanted = settingsOf(source, timeNs);
+      const old = settingsOf(copy, timeNs);
+      const settings = {
+        tags: wanted.tags ?? { value: "", timeNs },
+        retention: wanted.retention ?? (old.retention && { value: null, timeNs }),
+        legalHold: wanted.legalHold ?? (old.legalHold && { value: "OFF" as const, timeNs }),
+      };
+
+      const replica = { ...this.replicaOf(key, version, BigInt(version.modTimeMs) * 1_000_000n, source), settings };
+      await this.target.copySettings(replica, this.to.signal);
+      const after = await read(this.to, version.versionId);
+      if (after === null || settingsText(after) === settingsText(source)) return true;
+      throw new RemoteError("BadResponse", `${this.to.name} keeps its own tags or locks: they are newer or stronger`);
+    });
+  }
+
+  private async copyWhole(
+    key: string,
+    version: RemoteListedVersion,
+    modTimeNs: bigint,
+    events: CopyEvents,
+  ): Promise<CopyOutcome> {
+    const id = this.idAtSource(version);
+    const attempt = async (checksEtag: boolean): Promise<CopyOutcome> => {
+      using response = await this.from.client.send(readRequest(this.from, "GET", key, id));
+      if (!isAsListed(version, response.headers)) return "changed";
+
+      const replica = this.replicaOf(key, version, modTimeNs, await withTags(this.from, key, id, response.headers));
+      const isKmsEncrypted = /kms/.test(response.headers.get("x-amz-server-side-encryption") ?? "");
+      const isDigest = /^[0-9a-f]{32}$/.test(replica.etag) && !isKmsEncrypted;
+      const md5 = checksEtag && isDigest ? replica.etag : undefined;
+
+      const content = (_: number, sink: ByteSink): Promise<void> => pump(response.body, sink, events);
+      return (await this.target.put({ ...replica, md5 }, content, { signal: this.to.signal })).outcome;
+    };
+
+    // A wrong digest is treated as corruption in transit the first time. If it recurs, the source's ETag is not the
+    // content's MD5.
+    for (let tries = 0; tries < 2; tries++) {
+      try {
+        return await withRetries(this.to, () => attempt(true));
+      } catch (error) {
+        if (!isRefusal(error, 400) || error.s3Code !== "BadDigest") throw error;
+      }
+    }
+
+    const outcome = await withRetries(this.to, () => attempt(false));
+    if (outcome === "stored") events.etagIsNoDigest();
+    return outcome;
+  }
+
+  private async copyParts(
+    key: string,
+    version: RemoteListedVersion,
+    modTimeNs: bigint,
+    events: CopyEvents,
+  ): Promise<CopyOutcome> {
+    const { from, to } = this;
+    const id = this.idAtSource(version);
+
+    let uploadId: string | undefined;
+    const onUpload = (created: string): Promise<void> => {
+      uploadId = created;
+      return Promise.resolve();
+    };
+
+    await this.uploads.acquire(1);
+    try {
+      const replica = await withRetries(from, () => this.describeParts(key, version, modTimeNs));
+      if (replica === null) return "changed";
+
+      const ranges = rangesOf(replica);
+      const content = async (index: number, sink: ByteSink): Promise<void> => {
+        const range = ranges[index];
+        if (range === undefined || range.size === 0) return;
+
+        const request = readRequest(from, "GET", key, id);
+        // If-Match keeps the parts of two objects apart when a client overwrites the key meanwhile.
+        const headers = {
+          ...request.headers,
+          range: `bytes=${range.offset}-${range.offset + range.size - 1}`,
+          "if-match": `"${replica.etag}"`,
+        };
+        using response = await from.client.send({ ...request, headers }).catch((error: unknown) => {
+          throw isRefusal(error, 412) ? new SourceChanged() : error;
+        });
+        await pump(response.body, sink, events);
+      };
+
+      const put = () => this.target.put(replica, content, { signal: to.signal, uploadId, onUpload });
+      const { outcome } = await withRetries(to, put);
+      uploadId = undefined;
+      return outcome;
+    } catch (error) {
+      if (error instanceof SourceChanged) return "changed";
+      throw error;
+    } finally {
+      this.uploads.release(1);
+      if (uploadId !== undefined) await this.target.abortUpload(this.folder + key, uploadId);
+    }
+  }
+
+  private async describeParts(key: string, version: RemoteListedVersion, modTimeNs: bigint): Promise<Replica | null> {
+    const id = this.idAtSource(version);
+    const headers = await headVersion(this.from, key, id);
+    if (headers === null || !isAsListed(version, headers)) return null;
+
+    const replica = this.replicaOf(key, version, modTimeNs, await withTags(this.from, key, id, headers));
+    const parts = await partsOf(this.from, key, id, headers);
+    const canCompose = parts?.every((part) => part.checksum !== null) === true;
+    const checksum = replica.checksum?.type === "COMPOSITE" && !canCompose ? null : replica.checksum;
+
+    if (parts !== null) return { ...replica, checksum, parts };
+    if (replica.size > SINGLE_PUT_BYTES_MAX) return { ...replica, checksum: null, parts: evenParts(replica.size) };
+    return { ...replica, checksum };
+  }
+
+  private replicaOf(
+    key: string,
+    { versionId, etag, size }: RemoteListedVersion,
+    modTimeNs: bigint,
+    headers: Headers,
+  ): Replica {
+    return {
+      key: this.folder + key,
+      versionId,
+      modTimeNs,
+      etag,
+      size,
+      headers: headersOfCopy(this.from, headers),
+      checksum: checksumOf(headers),
+      parts: null,
+      settings: settingsOf(headers, modTimeNs),
+    };
+  }
+}
+
+/** Carries the source's 412 through `ReplicaTarget.put`, which would take it for the target's. */
+class SourceChanged extends Error {}
+
+/** The version "null" may have been overwritten since it was listed. */
+function isAsListed(version: RemoteListedVersion, headers: Headers): boolean {
+  const isNewer = Date.parse(headers.get("last-modified") ?? "") > version.modTimeMs + 1_000;
+  return !isNewer && bareEtag(headers.get("etag")) === version.etag;
+}
+
+/** Where each part is in the content. A version without parts has one range. */
+function rangesOf(replica: Replica): { readonly offset: number; readonly size: number }[] {
+  const ranges = [];
+  let offset = 0;
+  for (const { size } of replica.parts ?? [replica]) {
+    ranges.push({ offset, size });
+    offset += size;
+  }
+  return ranges;
+}
+
+function evenParts(size: number): ReplicaPart[] {
+  return Array.from({ length: Math.ceil(size / PART_BYTES) }, (_, index) => ({
+    number: index + 1,
+    size: Math.min(PART_BYTES, size - index * PART_BYTES),
+    checksum: null,
+  }));
+}
+
+async function pump(source: ByteSource, sink: ByteSink, events: CopyEvents): Promise<void> {
+  for (let block = await source.next(); block !== null; block = await source.next()) {
+    await sink.write(block);
+    events.sent(block.length);
+  }
+}

@@ -1,0 +1,51 @@
+/**
+ * Configuration of the LDAP provider, and the normal form of distinguished names. Source: docs/admin.md §4, docs/s3.md
+ * §6.3.
+ */
+import type { LdapOptions } from "#base/sys/net/ldap-directory.ts";
+
+/** Reads the options from the values of the sub-system `identity_ldap`. Returns null if LDAP is not configured. */
+export function ldapOptions(values: ReadonlyMap<string, string>): LdapOptions | null {
+  const value = (key: string): string => values.get(key) ?? "";
+  const isOn = (key: string): boolean => value(key) === "on" || value(key) === "true";
+  const bases = (key: string): string[] =>
+    value(key)
+      .split(";")
+      .map((base) => base.trim())
+      .filter((base) => base !== "");
+
+  if (value("server_addr") === "" || value("enable") === "off") return null;
+
+  const encryption = isOn("server_starttls") ? "starttls" : "tls";
+  return {
+    server: value("server_addr"),
+    transport: isOn("server_insecure") ? "plain" : encryption,
+    verifiesCertificate: !isOn("tls_skip_verify"),
+    lookupDn: value("lookup_bind_dn"),
+    lookupPassword: value("lookup_bind_password"),
+    userBases: bases("user_dn_search_base_dn"),
+    userFilter: value("user_dn_search_filter"),
+    groupBases: bases("group_search_base_dn"),
+    groupFilter: value("group_search_filter"),
+  };
+}
+
+/**
+ * Writes a DN with attribute types in lower case, and without spaces around commas and equal signs. Policies are
+ * attached to this form.
+ */
+export function normalDn(dn: string): string {
+  return dn
+    .split(/(?<!\\),/)
+    .map((part) => {
+      const equals = part.indexOf("=");
+      if (equals < 0) return part.trim();
+      return `${part.slice(0, equals).trim().toLowerCase()}=${part.slice(equals + 1).trim()}`;
+    })
+    .join(",");
+}
+
+/** Whether the text starts like an LDAP distinguished name (`attribute=`). */
+export function isDn(text: string): boolean {
+  return /^[A-Za-z0-9.-]+=/.test(text);
+}

@@ -1,0 +1,130 @@
+/**
+ * Rejects new policies with elements that can never match. Such an element is a mistake, and in a Deny it leaves open
+ * what the author believes is closed. Stored policies are not checked, so that MinIO's keep working. Throws
+ * PolicyError. Source: docs/s3.md §4.15.
+ */
+import { Glob } from "#base/core/formats/glob.ts";
+import type { Policy, Statement } from "./policy.ts";
+import { malformed } from "./policy-error.ts";
+import { reachOf, S3_ACTION_NAMES } from "./s3-actions.ts";
+
+const named = (service: string, names: string): string[] => names.split(/\s+/).map((name) => `${service}:${name}`);
+
+/** Also the actions of operations that only MinIO has, because policies move between the two. */
+const OTHER_ACTIONS: readonly string[] = [
+  ...named(
+    "admin",
+    `AddUserToGroup AttachUserOrGroupPolicy BandwidthMonitor CancelBatchJob ChangeMyPassword ConfigUpdate ConsoleLog
+    CreatePolicy CreateServiceAccount CreateUser DataUsageInfo Decommission DeletePolicy DeleteUser DescribeBatchJob
+    DisableGroup DisableUser EnableGroup EnableUser ExportBucketMetadata ExportIAM ForceUnlock GenerateBatchJob
+    GetBucketQuota GetBucketTarget GetGroup GetPolicy GetUser Heal ImportBucketMetadata ImportIAM InspectData
+    KMSCreateKey KMSKeyStatus LicenseInfo ListBatchJobs ListGroups ListServiceAccounts ListTemporaryAccounts ListTier
+    ListUserPolicies ListUsers OBDInfo Profiling Prometheus Rebalance RemoveServiceAccount RemoveUserFromGroup
+    ReplicationDiff ServerInfo ServerTrace ServerUpdate ServiceCordon ServiceFreeze ServiceRestart ServiceStop
+    SetBucketQuota SetBucketTarget SetTier SiteReplicationAdd SiteReplicationDisable SiteReplicationInfo
+    SiteReplicationOperation SiteReplicationRemove SiteReplicationResync StartBatchJob StorageInfo TopLocksInfo
+    UpdatePolicyAssociation UpdateServiceAccount`,
+  ),
+  ...named(
+    "kms",
+    `API AssignPolicy AuditLog CreateKey Decrypt DeleteIdentity DeleteKey DeletePolicy DescribeIdentity DescribeKey
+    DescribePolicy DescribeSelfIdentity Encrypt ErrorLog GenerateDataKey GetPolicy ImportKey KeyStatus ListIdentities
+    ListKeys ListPolicies Metrics SetPolicy Status Version`,
+  ),
+  ...named("sts", "AssumeRole AssumeRoleWithWebIdentity"),
+  ...named("s3express", "CreateSession"),
+];
+
+/** All actions that a policy may name, as they are spelled. */
+export const ACTION_NAMES: readonly string[] = [...S3_ACTION_NAMES, ...OTHER_ACTIONS];
+
+/**
+ * Includes AWS keys that requests to sherd never have. A condition on one behaves as it does on AWS when the key is
+ * absent.
+ */
+const CONDITION_KEYS: ReadonlySet<string> = new Set(
+  [
+    ...named(
+      "aws",
+      `CalledVia CalledViaFirst CalledViaLast CurrentTime EpochTime FederatedProvider groups MultiFactorAuthAge
+    MultiFactorAuthPresent PrincipalAccount PrincipalArn PrincipalIsAWSService PrincipalOrgID PrincipalOrgPaths
+    PrincipalServiceName PrincipalServiceNamesList PrincipalTag PrincipalType Referer RequestedRegion RequestTag
+    ResourceAccount ResourceOrgID ResourceOrgPaths ResourceTag SecureTransport SourceAccount SourceArn SourceIdentity
+    SourceIp SourceOrgID SourceOrgPaths SourceOwner SourceVpc SourceVpce TagKeys TokenIssueTime UserAgent userid
+    username ViaAWSService VpcSourceIp`,
+    ),
+    ...named(
+      "s3",
+      `AccessPointNetworkOrigin authType DataAccessPointAccount DataAccessPointArn delimiter ExistingObjectTag if-match
+    if-none-match LocationConstraint max-keys object-lock-legal-hold object-lock-mode
+    object-lock-remaining-retention-days object-lock-retain-until-date ObjectCreationOperation prefix RequestObjectTag
+    RequestObjectTagKeys ResourceAccount signatureAge signatureversion TlsVersion versionid`,
+    ),
+    ...named("ldap", "groups user username"),
+    "sts:durationseconds",
+    "svc:durationseconds",
+  ].map((key) => key.toLowerCase()),
+);
+const OPEN_KEYS = /^(?:jwt:|s3:x-amz-)/;
+/** A resource that stands for all objects of a bucket. The group is the bucket's own. */
+export const BELOW_BUCKET = /^([^/]*)\/\**$/;
+const RESOURCE_STARTS = ["arn:aws:s3:::", "arn:minio:kms:::"];
+
+export function lintPolicy(policy: Policy): void {
+  for (const action of new Set(policy.statements.flatMap(({ actionNames }) => actionNames))) requireAction(action);
+  for (const statement of policy.statements) {
+    for (const { source } of statement.resources?.list ?? []) requireResource(source);
+    for (const { key } of statement.conditions) requireKey(key);
+    if (statement.effect === "Deny") requireDenial(statement);
+  }
+}
+
+function isOther(action: string): boolean {
+  const pattern = Glob.of(action.toLowerCase());
+  return OTHER_ACTIONS.some((name) => pattern.matches(name.toLowerCase()));
+}
+
+function requireAction(action: string): void {
+  const { buckets, objects } = reachOf(action);
+  if (!buckets && !objects && !isOther(action)) throw malformed(`Policy has invalid action ${quoted(action)}`);
+}
+
+function requireResource(source: string): void {
+  const wild = source.search(/[*?]/);
+  const fits = (start: string): boolean =>
+    (source.startsWith(start) && source.length > start.length) ||
+    (wild >= 0 && start.startsWith(source.slice(0, wild)));
+  if (!RESOURCE_STARTS.some(fits)) throw malformed(`Policy has invalid resource ${quoted(source)}`);
+}
+
+function requireKey(key: string): void {
+  if (!OPEN_KEYS.test(key) && !CONDITION_KEYS.has(key.split("/", 1)[0] as string)) {
+    throw malformed(`Policy has an invalid condition key ${quoted(key)}`);
+  }
+}
+
+/**
+ * An Allow that matches nothing is noticed on first use, and MinIO accepts it. A Deny that matches nothing is never
+ * noticed.
+ */
+function requireDenial({ actions, actionNames, principals, resources, conditions }: Statement): void {
+  for (const key of conditions.flatMap(({ needs }) => needs)) requireKey(key);
+  if (resources === null) return;
+
+  for (const key of resources.list.flatMap(({ variables }) => variables)) requireKey(key);
+  if (actions.negated || resources.negated) return;
+
+  const namesBucket = (source: string): boolean =>
+    !source.includes("/") || (principals === null && BELOW_BUCKET.test(source));
+  const hasBuckets = resources.list.some(({ source }) => namesBucket(source));
+  const hasObjects = resources.list.some(({ source }) => /[/*?$]/.test(source));
+  const applies = (action: string): boolean => {
+    const { buckets, objects } = reachOf(action);
+    return (buckets && hasBuckets) || (objects && hasObjects) || isOther(action);
+  };
+  if (!actionNames.some(applies)) throw malformed("Action does not apply to any resource(s) in statement");
+}
+
+function quoted(text: string): string {
+  return JSON.stringify(text.slice(0, 128));
+}

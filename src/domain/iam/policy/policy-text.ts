@@ -1,0 +1,145 @@
+/**
+ * PolicyText is a text in a policy that may contain variables: `${aws:username}`, with a default `${aws:username,
+ * 'nobody'}`, and the escapes `${*}`, `${?}` and `${$}`. It is parsed once. Values of variables are matched literally,
+ * never as wildcards. If a variable has neither a value nor a default, the text matches nothing.
+ */
+import { type Glob, GlobBuilder } from "#base/core/formats/glob.ts";
+
+/** The condition keys of a request (see `conditionKey`) and their values. */
+export interface ConditionValues {
+  get(key: string): readonly string[] | undefined;
+}
+
+interface Variable {
+  readonly key: string;
+  readonly otherwise: string | null;
+}
+
+type Part = { readonly text: string; readonly isLiteral: boolean } | Variable;
+
+const VARIABLE_BYTES_MAX = 512;
+
+/**
+ * Returns the normal form of a condition key: lower case up to the first slash. What follows is the key of a tag and
+ * keeps its case.
+ */
+export function conditionKey(name: string): string {
+  const slash = name.indexOf("/");
+  return slash < 0 ? name.toLowerCase() : name.slice(0, slash).toLowerCase() + name.slice(slash);
+}
+
+export class PolicyText {
+  private constructor(
+    private readonly parts: readonly Part[],
+    private readonly isWild: boolean,
+    private readonly fixed: Glob | null,
+    /** Condition keys of the variables. */
+    readonly variables: readonly string[],
+    /** The text in the document. */
+    readonly source: string,
+  ) {}
+
+  /** Parses a text. `isWild` says that `*` and `?` are wildcards. */
+  static parse(
+    text: string,
+    { isWild, hasVariables }: { readonly isWild: boolean; readonly hasVariables: boolean },
+  ): PolicyText {
+    const parts = hasVariables ? partsOf(text) : [{ text, isLiteral: false }];
+    const variables = parts.flatMap((part) => ("key" in part ? [part.key] : []));
+    const fixed = variables.length > 0 ? null : build(parts, isWild, null);
+    return new PolicyText(parts, isWild, fixed, variables, text);
+  }
+
+  matches(text: string, values: ConditionValues): boolean {
+    const glob = this.fixed ?? build(this.parts, this.isWild, values, text.length);
+    return glob?.matches(text) ?? false;
+  }
+
+  /** Whether every text that begins with `start` matches. False if that is not certain. */
+  matchesAllFrom(start: string, values: ConditionValues): boolean {
+    return this.isWild && this.source.endsWith("*") && this.matches(start, values);
+  }
+
+  /** Whether some text that begins with `start` matches. True if that is not certain. */
+  matchesSomeFrom(start: string): boolean {
+    const open = this.source.search(/[*?$]/);
+    if (open < 0) return this.source.startsWith(start);
+
+    const head = this.source.slice(0, open);
+    return head.startsWith(start) || start.startsWith(head);
+  }
+
+  /**
+   * Returns the text with the variables' values, or null if one has none. For operators that compare without wildcards.
+   */
+  filled(values: ConditionValues): string | null {
+    let text = "";
+    for (const part of this.parts) {
+      const value = "key" in part ? valueOfVariable(part, values) : part.text;
+      if (value === null) return null;
+      text += value;
+    }
+    return text;
+  }
+}
+
+function valueOfVariable(variable: Variable, values: ConditionValues | null): string | null {
+  const found = values?.get(variable.key);
+  return found?.length === 1 ? (found[0] as string) : variable.otherwise;
+}
+
+/**
+ * Builds the pattern. Returns null if a variable has no value, or if the values are longer than `lengthMax`, the length
+ * of the text to match.
+ */
+function build(
+  parts: readonly Part[],
+  isWild: boolean,
+  values: ConditionValues | null,
+  lengthMax = Number.POSITIVE_INFINITY,
+): Glob | null {
+  const builder = new GlobBuilder();
+  let filled = 0;
+  for (const part of parts) {
+    if ("key" in part) {
+      const value = valueOfVariable(part, values);
+      if (value === null) return null;
+      filled += value.length;
+      if (filled > lengthMax) return null;
+      builder.literal(value);
+    } else if (part.isLiteral || !isWild) {
+      builder.literal(part.text);
+    } else {
+      builder.pattern(part.text);
+    }
+  }
+  return builder.build();
+}
+
+function partsOf(text: string): Part[] {
+  const parts: Part[] = [];
+  let from = 0;
+  while (from < text.length) {
+    const open = text.indexOf("${", from);
+    const close = open < 0 ? -1 : text.indexOf("}", open);
+    if (close < 0 || close - open > VARIABLE_BYTES_MAX) break;
+
+    if (open > from) parts.push({ text: text.slice(from, open), isLiteral: false });
+    parts.push(variableOf(text.slice(open + 2, close)));
+    from = close + 1;
+  }
+
+  if (from < text.length) parts.push({ text: text.slice(from), isLiteral: false });
+  return parts;
+}
+
+function variableOf(inner: string): Part {
+  if (inner === "*" || inner === "?" || inner === "$") return { text: inner, isLiteral: true };
+
+  const comma = inner.indexOf(",");
+  if (comma < 0) return { key: conditionKey(inner.trim()), otherwise: null };
+
+  const quoted = inner.slice(comma + 1).trim();
+  const otherwise = quoted.length >= 2 && quoted.startsWith("'") && quoted.endsWith("'") ? quoted.slice(1, -1) : quoted;
+  return { key: conditionKey(inner.slice(0, comma).trim()), otherwise };
+}

@@ -1,0 +1,126 @@
+/**
+ * Enforces bucket quotas. A bucket's usage is summed from the key indexes, and QuotaLedger adds the writes in flight. A
+ * write reserves its bytes before the usage is read, and releases them when it has committed or failed. It counts only
+ * reservations older than its own. Concurrent writes therefore cannot exceed the quota together, and none is rejected
+ * because bytes were counted twice. Source: docs/s3.md §4.23.
+ */
+import type { Bucket } from "#domain/bucket/catalog.ts";
+import { quotaBytes } from "#domain/bucket/quota.ts";
+import type { Store } from "#store/erasure/store.ts";
+import { ObjectError } from "./errors.ts";
+
+/** The reservation of one write. Dispose it when the write has committed or failed. */
+export interface QuotaReservation extends Disposable {
+  /** Call before the commit. From then on the sum may contain the bytes. */
+  committing(): void;
+}
+
+interface Reservation {
+  readonly bytes: number;
+  isCommitting: boolean;
+  isOver: boolean;
+  readonly ended: PromiseWithResolvers<void>;
+}
+
+/** Reservations by bucket, in their order. Buckets without a quota have none. */
+export class QuotaLedger {
+  private readonly buckets = new Map<string, Set<Reservation>>();
+
+  /**
+   * Reserves bytes, or returns null if they exceed the limit. `used` returns what the bucket holds, or null if that is
+   * unknown; then the write is allowed.
+   */
+  async reserve(
+    bucket: string,
+    bytes: number,
+    limit: number,
+    used: () => Promise<number | null>,
+  ): Promise<QuotaReservation | null> {
+    const all = this.buckets.get(bucket) ?? new Set();
+    this.buckets.set(bucket, all);
+
+    const before = [...all];
+    const own: Reservation = { bytes, isCommitting: false, isOver: false, ended: Promise.withResolvers<void>() };
+    all.add(own);
+
+    const reservation: QuotaReservation = {
+      committing() {
+        own.isCommitting = true;
+      },
+      [Symbol.dispose]: () => this.release(bucket, all, own),
+    };
+
+    try {
+      if (await fits({ before, bytes, limit, used })) return reservation;
+    } catch (error) {
+      reservation[Symbol.dispose]();
+      throw error;
+    }
+    reservation[Symbol.dispose]();
+    return null;
+  }
+
+  private release(bucket: string, all: Set<Reservation>, own: Reservation): void {
+    own.isOver = true;
+    all.delete(own);
+    if (all.size === 0 && this.buckets.get(bucket) === all) this.buckets.delete(bucket);
+    own.ended.resolve();
+  }
+}
+
+/**
+ * Whether the bytes fit. A write that commits while the sum is read may be counted in the sum and as a reservation. If
+ * that could matter, `fits` waits until the write has ended and reads the sum again.
+ */
+async function fits(requested: {
+  readonly before: readonly Reservation[];
+  readonly bytes: number;
+  readonly limit: number;
+  readonly used: () => Promise<number | null>;
+}): Promise<boolean> {
+  for (let before = requested.before; ; ) {
+    const reserved = before.reduce((sum, { bytes }) => sum + bytes, 0);
+    const used = await requested.used();
+    if (used === null || used + reserved + requested.bytes <= requested.limit) return true;
+    if (used + requested.bytes > requested.limit) return false;
+
+    const unsure = before.filter((other) => other.isCommitting || other.isOver);
+    if (unsure.length === 0) return false;
+    await Promise.all(unsure.map((other) => other.ended.promise));
+    before = before.filter((other) => !other.isOver);
+  }
+}
+
+interface QuotaDeps {
+  readonly store: Store;
+  readonly quotas: QuotaLedger;
+}
+
+/** Reserves bytes in the bucket's quota. It only waits if the bucket has a quota. Throws QuotaExceeded. */
+export function reserveQuota(
+  ctx: QuotaDeps,
+  bucket: Bucket,
+  sizeBytes: number,
+): QuotaReservation | Promise<QuotaReservation> {
+  const limit = quotaBytes(bucket.metadata.documents.quota);
+  return limit === null ? NO_RESERVATION : reserveBelow(limit, ctx, bucket, sizeBytes);
+}
+
+async function reserveBelow(
+  limit: number,
+  ctx: QuotaDeps,
+  bucket: Bucket,
+  sizeBytes: number,
+): Promise<QuotaReservation> {
+  const used = async (): Promise<number | null> => (await ctx.store.usage(bucket.name))?.bytes ?? null;
+  const reservation = await ctx.quotas.reserve(bucket.name, sizeBytes, limit, used);
+  if (reservation === null) throw new ObjectError("QuotaExceeded", "Bucket quota exceeded", { bucket: bucket.name });
+  return reservation;
+}
+
+/** The reservation of writes that need none: the bucket has no quota, or they add no content. */
+export const NO_RESERVATION: QuotaReservation = { committing: nothing, [Symbol.dispose]: nothing };
+
+function nothing(): void {
+  /* intentionally empty: there is nothing to count */
+}

@@ -1,0 +1,130 @@
+/**
+ * CopyObject creates a new version with the content of another one. Metadata and tags are copied or replaced by their
+ * directives. Source: docs/s3.md §4.6, §3.4.
+ */
+import type { Bucket } from "#domain/bucket/catalog.ts";
+import { modeOf } from "#domain/bucket/versioning.ts";
+import { CopiedBody } from "./coding/copied-body.ts";
+import { bucketOf, type ObjectContext } from "./context/context.ts";
+import { ObjectError } from "./context/errors.ts";
+import { checkKey } from "./context/names.ts";
+import { evaluateReadConditions, preconditionFailed } from "./context/precondition.ts";
+import type { CopyObjectRequest, CopyObjectResult, CopySource, OpenedObject, VersionInfo } from "./context/types.ts";
+import { modTimeMs, REDIRECT_LOCATION_KEY } from "./context/version-info.ts";
+import { openObject } from "./get-object.ts";
+import { requireLockable } from "./object-lock.ts";
+import { NULL_VERSION, putObject, requireConditions } from "./put-object.ts";
+
+/** Metadata that is not copied, because it belongs to the source version. */
+const NOT_COPIED = [
+  "etag",
+  "x-amz-restore",
+  "X-Amz-Restore-Expiry-Days",
+  "X-Amz-Restore-Request-Date",
+  "X-Amz-Replication-Status",
+  "x-amz-storage-class",
+  "X-Amz-Tagging",
+  REDIRECT_LOCATION_KEY,
+];
+const LOCK_PREFIX = "x-amz-object-lock-";
+
+/** Opens the source of a copy and checks its conditions. Throws ObjectError, whose details name the source. */
+export async function openSource(ctx: ObjectContext, source: CopySource): Promise<OpenedObject> {
+  try {
+    const opened = await openObject(ctx, { ...source, conditions: {} });
+    const { info } = opened;
+    const failed = evaluateReadConditions(source.conditions, { etag: info.etag, modTimeMs: modTimeMs(info) });
+    if (failed === null) {
+      source.onOpened?.(info);
+      return opened;
+    }
+
+    await opened[Symbol.asyncDispose]();
+    throw preconditionFailed(`x-amz-copy-source-${failed}`);
+  } catch (error) {
+    throw error instanceof ObjectError ? ofSource(error, source) : error;
+  }
+}
+
+function ofSource(error: ObjectError, { bucket, key, versionId }: CopySource): ObjectError {
+  if (error.code !== "DeleteMarker") {
+    return new ObjectError(error.code, error.message, { ...error.detail, bucket, key }, { cause: error });
+  }
+  if (versionId === undefined) return new ObjectError("NoSuchKey", error.message, { bucket, key });
+  return new ObjectError(
+    "InvalidRequest",
+    "The source of a copy request may not specifically refer to a delete marker by version id.",
+  );
+}
+
+/** Copies a version to a new version of the target key. Throws ObjectError or QuorumError. */
+export async function copyObject(ctx: ObjectContext, request: CopyObjectRequest): Promise<CopyObjectResult> {
+  checkKey(request.key);
+  const bucket = await bucketOf(ctx, request.bucket);
+  requireLockable(bucket, request.lock);
+
+  await using source = await openSource(ctx, request.source);
+  const { info } = source;
+  requireChange(request, info, bucket);
+
+  const metadata = new Map(request.replaceMetadata ?? copiedMetadata(info));
+  if (request.redirectLocation !== null) metadata.set(REDIRECT_LOCATION_KEY, request.redirectLocation);
+  const algorithm = request.checksumAlgorithm ?? info.checksum?.algorithm ?? "CRC64NVME";
+  await using body = new CopiedBody(source, 0, info.sizeBytes, algorithm, request.by.signal.client);
+
+  const { by, conditions, encryption, internal, key, lock } = request;
+  const nullId = modeOf(bucket.versioning, key) === "suspended" ? NULL_VERSION : null; // a copy's response shows it
+  const sourceVersionId = info.versionId === NULL_VERSION ? null : info.versionId;
+  const made = await putObject(ctx, {
+    onAccepted: (write) => request.onAccepted?.({ ...write, versionId: write.versionId ?? nullId, sourceVersionId }),
+    bucket: request.bucket,
+    key,
+    by,
+    body,
+    conditions,
+    metadata,
+    tagging: request.replaceTagging ?? info.tagging,
+    storageClass: request.storageClass ?? info.storageClass,
+    lock,
+    encryption,
+    ...(internal === undefined ? {} : { internal }),
+  });
+
+  return {
+    ...made,
+    versionId: made.versionId ?? nullId,
+    sourceHasChecksum: info.checksum !== null,
+    sourceVersionId,
+  };
+}
+
+/** Returns the metadata that a copy takes from its source. */
+export function copiedMetadata({ metadata }: Pick<VersionInfo, "metadata">): Map<string, string> {
+  return new Map([...metadata].filter(([name]) => !NOT_COPIED.includes(name) && !name.startsWith(LOCK_PREFIX)));
+}
+
+/**
+ * Throws if an object is copied onto itself without any change. Naming a storage class counts as a change, even if it
+ * is the current one. So does a default encryption of the bucket, because a copy is the way to apply it to existing
+ * objects. The request's conditions are checked first.
+ */
+function requireChange(request: CopyObjectRequest, info: VersionInfo, bucket: Bucket): void {
+  if (request.bucket !== request.source.bucket || request.key !== request.source.key) return;
+
+  const changes =
+    request.replaceMetadata !== null ||
+    request.replaceTagging !== null ||
+    request.redirectLocation !== null ||
+    request.source.versionId !== undefined ||
+    request.encryption !== undefined ||
+    request.storageClass !== null ||
+    bucket.metadata.documents.encryption.length > 0 ||
+    info.encryption?.kind === "SSE-C"; // the copy is stored without the customer's key
+  if (changes) return;
+
+  requireConditions(request.conditions, info, () => info.etag);
+  throw new ObjectError(
+    "InvalidCopy",
+    "This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.",
+  );
+}

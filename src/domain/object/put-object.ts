@@ -1,0 +1,132 @@
+/**
+ * PutObject: stages the body, verifies it, takes the key's lock and commits. The body is staged before the lock is
+ * taken, so that a slow client does not hold it. If anything fails, no version becomes visible.
+ */
+
+import { type ChecksumName, type ChecksumRecord, checksumFromBase64, DIGEST } from "#base/codec/checksum.ts";
+import type { Bucket } from "#domain/bucket/catalog.ts";
+import { modeOf } from "#domain/bucket/versioning.ts";
+import type { StoredVersion } from "#store/erasure/store.ts";
+import { newCoding, stageContent } from "./coding/new-coding.ts";
+import { bucketOf, knownBucket, type ObjectContext } from "./context/context.ts";
+import { withDefaultChecksum } from "./context/default-checksum.ts";
+import { ObjectError } from "./context/errors.ts";
+import { expiryOfNew } from "./context/expiry.ts";
+import { etagForConditions } from "./context/known-etag.ts";
+import { checkKey } from "./context/names.ts";
+import { evaluateWriteConditions, preconditionFailed } from "./context/precondition.ts";
+import type { Checksum, Conditions, PutObjectRequest, PutObjectResult } from "./context/types.ts";
+import { modTimeMs, userMetadata } from "./context/version-info.ts";
+import { lockOfNewVersion, readsForWrite, requireLockable, requireReplaceable } from "./object-lock.ts";
+import { beginWrite } from "./write-version.ts";
+
+export const OBJECT_BYTES_MAX = 5 * 2 ** 40;
+export const NULL_VERSION = "null";
+
+/**
+ * Stores the body as a new version, and resolves once that is durable. Throws ObjectError, QuorumError, or the body's
+ * own error.
+ */
+export async function putObject(ctx: ObjectContext, request: PutObjectRequest): Promise<PutObjectResult> {
+  const { tagging, storageClass } = request;
+  checkKey(request.key);
+  const bucket = knownBucket(ctx, request.bucket) ?? (await bucketOf(ctx, request.bucket));
+  requireAdmissible(bucket, request);
+
+  const body = withDefaultChecksum(ctx, request.body);
+  using write = await beginWrite(ctx, bucket, request, body.sizeBytes);
+  const mode = modeOf(bucket.versioning, request.key);
+  using coding = await newCoding(ctx, {
+    place: request,
+    bucket,
+    contentType: request.metadata.get("content-type") ?? "",
+    sizeBytes: body.sizeBytes,
+    encryption: request.encryption,
+  });
+
+  const versionId = mode === "enabled" ? ctx.rng.uuid() : NULL_VERSION;
+  request.onAccepted?.({ versionId: mode === "enabled" ? versionId : null, encryption: coding.encryption });
+  await using content = await stageContent(
+    ctx,
+    {
+      bucket: request.bucket,
+      key: request.key,
+      body,
+      sizeBytes: body.sizeBytes,
+      sizeIsMax: body.sizeIsMax === true,
+      digests: body.digests | DIGEST.md5,
+      storageClass,
+      inline: mode === "enabled" ? "versioned" : "unversioned",
+      signal: request.by.signal,
+    },
+    coding,
+  );
+  body.verify(content.digests);
+
+  const etag = coding.etag(ctx, content.digests.md5);
+  const given = body.checksum();
+  const record = given === null ? null : fullChecksum(given);
+
+  const etagOf = await etagForConditions(ctx, request, request.conditions);
+  const reads = request.requireBase === undefined ? readsForWrite(bucket, versionId, request.conditions) : "latest";
+  write.shown = { etag: etag.shown, sizeBytes: content.sizeBytes };
+  const change = await write.commit(reads, (current, versionOf) => {
+    requireConditions(request.conditions, current, etagOf);
+    request.requireBase?.(current);
+    requireReplaceable(ctx, versionId, versionOf);
+
+    const lock = lockOfNewVersion(ctx, bucket, request.lock);
+    return {
+      kind: "put",
+      versionId,
+      staged: content.staged,
+      modTimeNs: request.modTimeNs,
+      metaUsr: userMetadata(request.metadata, { etag: etag.stored, tagging, storageClass, lock }),
+      metaSys: coding.versionMeta(ctx, { internal: request.internal, sizeBytes: content.sizeBytes, record }),
+    };
+  });
+
+  const checksum: Checksum | null = given === null ? null : { ...given, type: "FULL_OBJECT", parts: 0 };
+  const modTimeNs = change?.after.modTimeNs ?? 0n;
+  return {
+    etag: etag.shown,
+    versionId: mode === "enabled" ? versionId : null,
+    checksum,
+    modTimeNs,
+    encryption: coding.encryption,
+    expiry: expiryOfNew(bucket, request.key, { sizeBytes: content.sizeBytes, tagging, modTimeNs }),
+  };
+}
+
+/** Throws if the write is not allowed, whatever its content is. */
+function requireAdmissible(bucket: Bucket, { body, lock }: PutObjectRequest): void {
+  if (body.sizeBytes > OBJECT_BYTES_MAX) {
+    throw new ObjectError("EntityTooLarge", "Your proposed upload exceeds the maximum allowed object size.");
+  }
+  requireLockable(bucket, lock);
+}
+
+/** Returns the stored form of the checksum of a version that was written in one piece. */
+export function fullChecksum({ algorithm, value }: { algorithm: ChecksumName; value: string }): ChecksumRecord {
+  return {
+    algorithm,
+    type: "FULL_OBJECT",
+    value: checksumFromBase64(algorithm, value),
+    parts: 0,
+    partValues: [],
+    trailing: false,
+  };
+}
+
+/** Throws unless the conditions allow the write. */
+export function requireConditions<V extends Pick<StoredVersion, "isDeleteMarker" | "modTimeNs">>(
+  conditions: Conditions,
+  current: V | null,
+  etagOf: (version: V) => string,
+): void {
+  const found =
+    current === null || current.isDeleteMarker ? null : { etag: etagOf(current), modTimeMs: modTimeMs(current) };
+  const verdict = evaluateWriteConditions(conditions, found);
+  if (verdict === "absent") throw new ObjectError("NoSuchKey", "The specified key does not exist.");
+  if (verdict !== "go") throw preconditionFailed(verdict);
+}

@@ -1,0 +1,73 @@
+/**
+ * SelectError reports why a statement of S3 Select is refused or has failed. Its codes are AWS's;
+ * s3/wire/select-errors.ts has their messages.
+ */
+import { OperatingError } from "#base/core/errors.ts";
+
+export type SelectErrorCode =
+  // the request
+  | "ExpressionTooLong"
+  | "InvalidColumnIndex"
+  | "InvalidScanRange"
+  | "InvalidTextEncoding"
+  | "UnsupportedScanRangeInput"
+  // the expression
+  | "LexerInvalidChar"
+  | "LexerInvalidLiteral"
+  | "LexerInvalidIONLiteral"
+  | "ParseAsteriskIsNotAloneInSelectList"
+  | "ParseCastArity"
+  | "ParseCannotMixSqbAndWildcardInSelectList"
+  | "ParseEmptySelect"
+  | "ParseExpectedDatePart"
+  | "ParseExpectedExpression"
+  | "ParseExpectedIdentForAlias"
+  | "ParseExpectedKeyword"
+  | "ParseExpectedLeftParenAfterCast"
+  | "ParseExpectedLeftParenBuiltinFunctionCall"
+  | "ParseExpectedMember"
+  | "ParseExpectedNumber"
+  | "ParseExpectedRightParenBuiltinFunctionCall"
+  | "ParseExpectedTokenType"
+  | "ParseExpectedTypeName"
+  | "ParseExpectedWhenClause"
+  | "ParseInvalidContextForWildcardInSelectList"
+  | "ParseInvalidPathComponent"
+  | "ParseInvalidTypeParam"
+  | "ParseNonUnaryAgregateFunctionCall"
+  | "ParseSelectMissingFrom"
+  | "ParseUnexpectedToken"
+  | "ParseUnsupportedCallWithStar"
+  | "ParseUnsupportedSelect"
+  | "EvaluatorNegativeLimit"
+  | "InvalidDataSource"
+  | "InvalidKeyPath"
+  | "UnsupportedFunction"
+  | "UnsupportedSqlOperation"
+  | "UnsupportedSqlStructure"
+  | "UnsupportedSyntax"
+  | "EvaluatorInvalidArguments"
+  | "LikeInvalidInputs"
+  | "EvaluatorLikePatternInvalidEscapeSequence"
+  | "EvaluatorInvalidTimestampFormatPatternSymbol"
+  | "EvaluatorUnterminatedTimestampFormatPatternToken"
+  // the data
+  | "AmbiguousFieldName"
+  | "CastFailed"
+  | "CSVEscapingRecordDelimiter"
+  | "CSVParsingError"
+  | "IncorrectSqlFunctionArgumentType"
+  | "IntegerOverflow"
+  | "InvalidCompressionFormat"
+  | "InvalidDataType"
+  | "JSONParsingError"
+  | "MissingHeaders"
+  | "OverMaxParquetBlockSize"
+  | "OverMaxRecordSize"
+  | "ParquetParsingError"
+  | "ParquetUnsupportedCompressionCodec"
+  | "TruncatedInput"
+  | "UnsupportedParquetType"
+  | "ValueParseFailure";
+
+export class SelectError extends OperatingError<SelectErrorCode> {}

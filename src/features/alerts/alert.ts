@@ -1,0 +1,73 @@
+/** An alert, and what its receivers get: a webhook's JSON, or a mail. Pure. Source: docs/operations/alerts.md. */
+import { z } from "zod";
+import { STORE_STATES, type StatusSummary, type StoreState } from "#base/observe/status/status-summary.ts";
+
+/** With these bounds, the alerts that wait fit into an RPC. */
+const PROBLEMS_MAX = 10;
+const TEXT_LENGTH_MAX = 500;
+
+export const ALERT = z.object({
+  /** Stays the same when the alert is sent again. */
+  id: z.string(),
+  type: z.enum(["change", "test"]),
+  /** When the change was confirmed, by RFC 3339. */
+  time: z.string(),
+  state: z.enum(STORE_STATES),
+  previousState: z.enum(STORE_STATES),
+  headline: z.string(),
+  problems: z.array(z.object({ text: z.string(), action: z.string() })),
+  /** How many more problems there are. */
+  omittedProblems: z.number(),
+  /** The site's name, or "". */
+  site: z.string(),
+  deploymentId: z.string(),
+  /** The node that has seen the state. */
+  node: z.string(),
+});
+export type Alert = z.infer<typeof ALERT>;
+
+export type HealthVerdict = Pick<StatusSummary, "state" | "headline" | "problems"> & {
+  /** The drives that are not in order. */
+  readonly drives: readonly Pick<StatusSummary["drives"][number], "endpoint" | "state">[];
+};
+
+const LABELS: Readonly<Record<StoreState, string>> = {
+  safe: "HEALTHY",
+  degraded: "DEGRADED",
+  "at-risk": "AT RISK",
+  "data-lost": "DATA LOST",
+  "no-write": "NO WRITES",
+  "no-read": "NO READS",
+};
+
+/** Returns the fields of an alert that describe a verdict. */
+export function describedVerdict({ state, headline, problems }: HealthVerdict) {
+  const kept = problems.slice(0, PROBLEMS_MAX).map(({ text, action }) => ({
+    text: text.slice(0, TEXT_LENGTH_MAX),
+    action: action.slice(0, TEXT_LENGTH_MAX),
+  }));
+  return { state, headline, problems: kept, omittedProblems: problems.length - kept.length };
+}
+
+/** For example "[DEGRADED] sherd at paris: …". */
+export function subjectOf({ type, state, site, node, headline }: Alert): string {
+  return `[${type === "test" ? "TEST" : LABELS[state]}] sherd at ${site || node}: ${headline}`;
+}
+
+/** Returns the whole alert as lines for people. */
+export function textOf(alert: Alert): string {
+  const { type, problems, omittedProblems, previousState, node, time } = alert;
+  const lines = [subjectOf(alert)];
+
+  for (const { text, action } of problems) lines.push(`- ${text} ${action}`);
+  if (omittedProblems > 0) lines.push(`- ${omittedProblems} more: sherd status lists them.`);
+
+  const origin = type === "test" ? "This is only a test." : `The state before was ${LABELS[previousState]}.`;
+  lines.push(`${origin} Seen by ${node} at ${time.slice(0, 19).replace("T", " ")} UTC.`);
+  return lines.join("\n");
+}
+
+/** Chat services show `text`, and ignore the other fields. */
+export function webhookBodyOf(alert: Alert): string {
+  return JSON.stringify({ text: textOf(alert), ...alert });
+}

@@ -1,0 +1,88 @@
+/**
+ * The saved progress of lifecycle in one bucket, and the schedule that follows from it. It is a system document, so any
+ * node can resume the pass. Losing it only repeats a pass. Times are ms since 1970, by CautiousTime, which ignores
+ * clock jumps.
+ */
+import { z } from "zod";
+import { type Backoff, delayAfter } from "#base/core/backoff.ts";
+import { documentType } from "#base/core/formats/document-type.ts";
+import type { Bucket } from "#domain/bucket/catalog.ts";
+import { actsAtOnce } from "#domain/bucket/lifecycle-plan.ts";
+import { hasStarted, rulesDigest } from "#domain/bucket/lifecycle-start.ts";
+import type { Store } from "#store/erasure/store.ts";
+import { COUNTS } from "./tally.ts";
+
+const MINUTE_MS = 60_000;
+const HOUR_MS = 60 * MINUTE_MS;
+const DAY_MS = 24 * HOUR_MS;
+/** After passes in which a key has failed. */
+const RETRY: Backoff = { firstMs: 15_000, maxMs: HOUR_MS };
+
+export const STATE_FOLDER = "config/sherd-lifecycle/";
+
+export const PASS = COUNTS.extend({
+  /** See `revisionOf`. */
+  revision: z.string(),
+  isDryRun: z.boolean(),
+  startedMs: z.number(),
+  endedMs: z.number().nullable().default(null),
+  /** Every key up to this one is done. */
+  after: z.string().default(""),
+  keys: z.number().default(0),
+  /** Keys and uploads that are due and could not be changed, and the last reason. */
+  failed: z.number().default(0),
+  failure: z.string().default(""),
+});
+export type PassState = z.infer<typeof PASS>;
+
+const STATE = z.object({
+  running: PASS.nullable().default(null),
+  last: PASS.nullable().default(null),
+  /** The number of consecutive passes in which a key failed. */
+  failedPasses: z.number().default(0),
+});
+export type BucketState = z.infer<typeof STATE>;
+
+export const DOCUMENT = documentType({
+  name: "config/sherd-lifecycle/<bucket>.json",
+  version: 1,
+  schema: STATE,
+  ifDamaged: "empty",
+});
+
+/** Throws QuorumError and NewerDocumentError. */
+export async function loadState(store: Store, bucket: string): Promise<BucketState> {
+  return (await DOCUMENT.at(store, `${STATE_FOLDER}${bucket}.json`).read()) ?? STATE.parse({});
+}
+
+/** Throws QuorumError and NewerDocumentError. */
+export function saveState(store: Store, bucket: string, state: BucketState): Promise<void> {
+  return DOCUMENT.at(store, `${STATE_FOLDER}${bucket}.json`).change(() => state);
+}
+
+/** Changes whenever the bucket is recreated, or its rules are put or started. */
+export function revisionOf(bucket: Bucket): string {
+  const { documents, updatedAt } = bucket.metadata;
+  return [bucket.createdNs, updatedAt.lifecycle, rulesDigest(documents.lifecycle), hasStarted(bucket)].join();
+}
+
+/** When the bucket needs attention next: a pass, or after a dry run the start of its rules. 0 means at once. */
+export function nextPassMs(bucket: Bucket, { running, last, failedPasses }: BucketState, nowMs: number): number {
+  if (running !== null || last?.endedMs == null || last.revision !== revisionOf(bucket)) return 0;
+  // A pass from the future was made by a wrong clock, and must not delay the next one.
+  if (last.endedMs > nowMs + HOUR_MS) return 0;
+  if (last.isDryRun) return last.endedMs + DAY_MS;
+
+  const times = [(Math.floor(last.startedMs / DAY_MS) + 1) * DAY_MS];
+  if (bucket.lifecycle.some((rule) => actsAtOnce(rule, nowMs))) times.push(last.endedMs + HOUR_MS);
+  // The queue of transitions may have overflowed, failed, or been lost in a restart.
+  if (last.transitions > 0) times.push(last.endedMs + 5 * MINUTE_MS);
+  if (failedPasses > 0) times.push(last.endedMs + delayAfter(RETRY, failedPasses));
+  return Math.min(...times);
+}
+
+/** Whether work for the bucket may be waiting in a node's memory: recent writes, or transitions. */
+export function usesQueues(bucket: Bucket, { last }: BucketState, nowMs: number): boolean {
+  if (last === null || last.isDryRun) return false;
+  return last.transitions > 0 || bucket.lifecycle.some((rule) => actsAtOnce(rule, nowMs));
+}

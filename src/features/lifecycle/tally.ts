@@ -1,0 +1,54 @@
+/** What a lifecycle pass has done, or a dry run would do. */
+import { z } from "zod";
+import type { LifecycleStep } from "#domain/bucket/lifecycle-plan.ts";
+import type { StepSink } from "#domain/object/expire-key.ts";
+
+const count = z.number().default(0);
+
+export const COUNTS = z.object({
+  /** Versions with data that were removed, and their size as clients see it. */
+  versions: count,
+  bytes: count,
+  markersAdded: count,
+  markersRemoved: count,
+  uploads: count,
+  /** Versions that are due for a tier. A queue moves them, so they may not be there yet. */
+  transitions: count,
+  /** Versions that are due, but locked or not replicated yet. */
+  held: count,
+});
+export type LifecycleCounts = z.infer<typeof COUNTS>;
+
+export function noCounts(): LifecycleCounts {
+  return COUNTS.parse({});
+}
+
+export interface PassSink extends StepSink {
+  aborted(key: string, ruleId: string): void;
+}
+
+/** A sink that adds every step to the counts that `countsOf` returns for it. */
+export function countingSink(countsOf: (key: string, ruleId: string) => LifecycleCounts): PassSink {
+  return {
+    done(key: string, { action, version, ruleId }: LifecycleStep, isRemoved: boolean) {
+      const counts = countsOf(key, ruleId);
+      if (action === "expire" && !isRemoved) {
+        counts.markersAdded++;
+      } else if (version.isDeleteMarker) {
+        counts.markersRemoved++;
+      } else {
+        counts.versions++;
+        counts.bytes += version.sizeBytes;
+      }
+    },
+    held(key, { ruleId }) {
+      countsOf(key, ruleId).held++;
+    },
+    moving(key, { ruleId }) {
+      countsOf(key, ruleId).transitions++;
+    },
+    aborted(key, ruleId) {
+      countsOf(key, ruleId).uploads++;
+    },
+  };
+}

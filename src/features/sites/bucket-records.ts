@@ -1,0 +1,294 @@
+/**
+ * BucketRecords presents each bucket's name as a subject, with the fields of bucket-fields.ts. Transitions,
+ * notifications and bucket replication rules stay local, and so do expiry rules unless the group replicates them.
+ */
+import { type Bucket, isReplaced, type NewBucket } from "#domain/bucket/catalog.ts";
+import { generationOf, policyRevocationOf } from "#domain/bucket/metadata-format.ts";
+import { storedLockConfiguration } from "#domain/bucket/object-lock.ts";
+import { bucketOf, type ObjectContext } from "#domain/object/context/context.ts";
+import { checkBucketName } from "#domain/object/context/names.ts";
+import { belongsTo } from "#domain/object/context/upload-owner.ts";
+import { hasObjectLock } from "#domain/object/object-lock.ts";
+import {
+  BUCKET_PREFIX,
+  decodeSetting,
+  EXISTS,
+  encodeSetting,
+  type FieldValues,
+  fieldOf,
+  isAcceptable,
+  newBucketOf,
+  POLICY,
+  parseField,
+  revocationIdIn,
+  SETTINGS,
+  settingsOf,
+  settingTimesOf,
+  VERSIONING_ENABLED,
+} from "./bucket-fields.ts";
+import { type BucketRemovals, fromBackup } from "./bucket-removals.ts";
+import { asUnreadable, SiteError } from "./errors.ts";
+import { expiryOf, isExpiryField, withExpiry } from "./expiry-rules.ts";
+import { areEqual, type Content, type Hashes, hashesOf, type RecordSource, type SubjectWrite } from "./records.ts";
+
+const LOCK_WITHOUT_DEFAULT = encodeSetting(storedLockConfiguration({ retention: null }));
+
+/** A bucket that another site has and this one lacks. */
+interface Arrival {
+  readonly generation: number;
+  readonly values: FieldValues;
+}
+
+export interface BucketRecordOptions {
+  readonly replicatesExpiry: boolean;
+  /** Whether a scan turns versioning on where it is off. */
+  readonly enablesVersioning: boolean;
+}
+
+export class BucketRecords implements RecordSource {
+  readonly prefix = BUCKET_PREFIX;
+  private readonly hashes = new WeakMap<Bucket, Hashes>();
+
+  constructor(
+    private readonly objects: ObjectContext,
+    private readonly removals: BucketRemovals,
+    private readonly options: BucketRecordOptions,
+  ) {}
+
+  knows(_subject: string, field: string): boolean {
+    const { name } = parseField(field);
+    return name === EXISTS || SETTINGS.has(name) || isExpiryField(name);
+  }
+
+  confirms(field: string): boolean {
+    return parseField(field).name === EXISTS;
+  }
+
+  async *scan(): AsyncGenerator<readonly [string, Hashes | null]> {
+    for await (const { name, settings } of this.objects.buckets.list()) {
+      const isReady = !this.options.enablesVersioning || settings?.versioning.status === "Enabled";
+      const bucket = isReady ? settings : await this.versioned(name).catch(asUnreadable);
+      if (bucket === null) {
+        yield [BUCKET_PREFIX + name, null];
+        continue;
+      }
+
+      const hashes = this.hashes.get(bucket) ?? hashesOf(this.contentOf(bucket));
+      this.hashes.set(bucket, hashes);
+      yield [BUCKET_PREFIX + name, hashes];
+    }
+  }
+
+  async read(subject: string): Promise<Content> {
+    return this.contentOf(await this.objects.buckets.readCurrent(nameOf(subject)));
+  }
+
+  /** After the identities, which the settings may name. */
+  rank(): number {
+    return 9;
+  }
+
+  async write(writes: readonly SubjectWrite[]): Promise<ReadonlyMap<string, unknown>> {
+    const errors = new Map<string, unknown>();
+    for (const write of writes) await this.writeOne(write).catch((error: unknown) => errors.set(write.subject, error));
+    return errors;
+  }
+
+  private contentOf(bucket: Bucket | null): Content {
+    if (bucket === null) return { values: new Map() };
+
+    const generation = generationOf(bucket.metadata);
+    const values = settingsOf(bucket).set(EXISTS, "true");
+    if (this.options.replicatesExpiry) {
+      for (const [name, value] of expiryOf(bucket)) values.set(name, value);
+    }
+
+    const fields = new Map([...values].map(([name, value]) => [fieldOf(generation, name), value]));
+    return {
+      values: fields,
+      writtenMs: settingTimesOf(bucket),
+      revocationId: policyRevocationOf(bucket.metadata),
+      revocableField: fieldOf(generation, POLICY),
+    };
+  }
+
+  /** Replicas need version ids, so every bucket of a site has versioning. */
+  private async versioned(name: string): Promise<Bucket | null> {
+    const { buckets } = this.objects;
+    await buckets.changeDocuments({ name }, ({ versioning }) =>
+      Promise.resolve(versioning.status === "Enabled" ? {} : { versioning: VERSIONING_ENABLED }),
+    );
+    return await buckets.get(name);
+  }
+
+  private async writeOne({ subject, values, expected, overrides, isRepeated }: SubjectWrite): Promise<void> {
+    const name = nameOf(subject);
+    const bucket = await this.objects.buckets.readCurrent(name);
+    if (!areEqual(hashesOf(this.contentOf(bucket)), expected)) {
+      if (bucket !== null && overrides !== undefined) await this.applyRevocation(bucket, values, overrides);
+      throw changedMeanwhile();
+    }
+
+    const arrival = arrivalIn(values);
+    if (bucket === null) {
+      if (arrival === null) throw ofRemovedBucket();
+      return await this.create(name, this.newBucket(arrival));
+    }
+
+    const generation = generationOf(bucket.metadata);
+    const changes = valuesOf(generation, values);
+    const hasSuccessor = arrival !== null && arrival.generation > generation;
+    const isRemoved = hasSuccessor || changes.get(EXISTS) === null;
+    if (isRemoved && isRepeated === true && (await this.removals.hasData(name))) throw fromBackup();
+
+    if (hasSuccessor) return await this.replace(bucket, arrival);
+    if (isRemoved) return await this.removeOrKeep(bucket, arrival);
+    if (changes.size < values.size) throw ofRemovedBucket();
+
+    await this.changeSettings(bucket, changes);
+    await this.changeExpiry(bucket, changes);
+  }
+
+  /** Sets the policy whatever else has changed here, unless an administrator has replaced the id `overrides` too. */
+  private async applyRevocation(bucket: Bucket, values: SubjectWrite["values"], overrides: string): Promise<void> {
+    const policy = valuesOf(generationOf(bucket.metadata), values).get(POLICY);
+    if (policy == null) return;
+
+    const confirm = (current: Bucket): void => {
+      requireSame(bucket, current);
+      if (policyRevocationOf(current.metadata) !== overrides) throw changedMeanwhile();
+    };
+
+    const target = { name: bucket.name, confirm, revocationId: revocationIdIn(policy) };
+    const [document, ownDocument] = decodeSetting(policy);
+    await this.objects.buckets.setDocument(target, "policy", document, new Map([["ownPolicy", ownDocument]]));
+  }
+
+  private newBucket({ generation, values }: Arrival): NewBucket {
+    const bucket = newBucketOf(generation, values);
+    const lifecycle = this.options.replicatesExpiry ? withExpiry(null, values) : null;
+    if (lifecycle === null) return bucket;
+
+    const own = [...bucket.own, ...lifecycle.own].filter(([, document]) => document.length > 0);
+    return { ...bucket, documents: { ...bucket.documents, lifecycle: lifecycle.document }, own: new Map(own) };
+  }
+
+  private async create(name: string, { documents, own, ...inGroup }: NewBucket): Promise<void> {
+    if (!(await this.objects.buckets.create(name, documents, own, inGroup))) throw changedMeanwhile();
+  }
+
+  /**
+   * `earlier` is a bucket of a lower generation that has come back. To return without a change declines the removal.
+   */
+  private async removeOrKeep(bucket: Bucket, earlier: Arrival | null): Promise<void> {
+    const { removals } = this;
+    if (await removals.hasUnseenData(bucket)) return await removals.resend(bucket);
+
+    const outcome = await removals.remove(bucket);
+    if (outcome.kind === "purges-pending") throw new SiteError("Waiting", outcome.message);
+    if (earlier !== null) await this.create(bucket.name, this.newBucket(earlier));
+  }
+
+  /**
+   * Lets a later bucket take the name. Writes that its site had not seen count as writes to the new bucket: they were
+   * acknowledged, and the old bucket has no name to come back under.
+   */
+  private async replace(old: Bucket, arrival: Arrival): Promise<void> {
+    const { objects, removals } = this;
+    const { name } = old;
+    const hasData = await removals.hasUnseenData(old);
+
+    const values = new Map(arrival.values);
+    // The other sites refuse a locked version unless its bucket has object lock.
+    if (hasData && hasObjectLock(old) && !values.has("objectLock")) values.set("objectLock", LOCK_WITHOUT_DEFAULT);
+    const next = this.newBucket({ ...arrival, values });
+
+    // A real removal comes first, because only that fails if a client writes meanwhile.
+    if (!hasData && (await removals.remove(old)).kind === "removed") return await this.create(name, next);
+
+    await objects.buckets.replace({ name, confirm: (current) => requireSame(old, current) }, next);
+    if (hasData) await removals.resend(await bucketOf(objects, name));
+    await objects.store.abortUploads(name, (upload) => belongsTo(old, upload));
+  }
+
+  private async changeSettings(bucket: Bucket, values: FieldValues): Promise<void> {
+    const { buckets } = this.objects;
+    const before = settingsOf(bucket);
+    const hasLock = before.has("objectLock") || values.get("objectLock") != null;
+
+    for (const [field, place] of SETTINGS) {
+      // Object lock needs a version of every key, so it ends any exclusion from versioning.
+      const mustReset = field === "versioning" && !isAcceptable(field, bucket.metadata.documents.versioning, hasLock);
+      const value = values.get(field);
+      const [sent, ownDocument] = decodeSetting(value ?? null);
+      const isTaken = value !== undefined && isAcceptable(field, sent, hasLock);
+      if (!isTaken && !mustReset) continue;
+
+      const confirm = (current: Bucket): void => {
+        requireSame(bucket, current);
+        if (settingsOf(current).get(field) !== before.get(field)) throw changedMeanwhile();
+      };
+      const target = { name: bucket.name, confirm, revocationId: revocationIdIn(value) };
+      const own = new Map(place.own === undefined ? [] : [[place.own, ownDocument]]);
+      if (place.document === undefined) await buckets.setOwnDocuments(target, own);
+      else await buckets.setDocument(target, place.document, isTaken ? sent : VERSIONING_ENABLED, own);
+    }
+  }
+
+  private async changeExpiry(bucket: Bucket, values: FieldValues): Promise<void> {
+    if (![...values.keys()].some(isExpiryField)) return;
+    // Declining would remove the rules on the other sites. One of the two lists of sites is about to be replaced.
+    if (!this.options.replicatesExpiry) throw new SiteError("Changed", "this site does not replicate expiry rules");
+
+    const lifecycle = withExpiry(bucket, values);
+    if (lifecycle === null) return;
+
+    const confirm = (current: Bucket): void => {
+      requireSame(bucket, current);
+      const isSame = Buffer.compare(current.metadata.documents.lifecycle, bucket.metadata.documents.lifecycle) === 0;
+      if (!isSame) throw changedMeanwhile();
+    };
+    const target = { name: bucket.name, confirm };
+    await this.objects.buckets.setDocument(target, "lifecycle", lifecycle.document, lifecycle.own);
+  }
+}
+
+/** A site has one bucket of a name, so its records bring at most one. */
+function arrivalIn(values: SubjectWrite["values"]): Arrival | null {
+  for (const [field, value] of values) {
+    const { generation, name } = parseField(field);
+    if (name === EXISTS && value !== null) return { generation, values: valuesOf(generation, values) };
+  }
+  return null;
+}
+
+function valuesOf(generation: number, values: SubjectWrite["values"]): FieldValues {
+  const own = new Map<string, string | null>();
+  for (const [field, value] of values) {
+    const parsed = parseField(field);
+    if (parsed.generation === generation) own.set(parsed.name, value);
+  }
+  return own;
+}
+
+function requireSame(bucket: Bucket, current: Bucket): void {
+  if (isReplaced(bucket, current)) throw changedMeanwhile();
+}
+
+function nameOf(subject: string): string {
+  const name = subject.slice(BUCKET_PREFIX.length);
+  checkBucketName(name);
+  return name;
+}
+
+function changedMeanwhile(): SiteError {
+  return new SiteError("Changed", "it was changed here meanwhile");
+}
+
+/**
+ * The peer has yet to learn of the removal, and will then follow it or bring the bucket back. Declining its records
+ * would remove these settings from a bucket that comes back.
+ */
+function ofRemovedBucket(): SiteError {
+  return new SiteError("Changed", "the bucket was removed here");
+}

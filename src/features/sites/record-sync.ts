@@ -1,0 +1,321 @@
+/**
+ * RecordSync keeps the ledger in line with what this site stores, and applies the newer records of another site
+ * (ADR 0079). Any number of nodes may do both at once: every decision is made on values that were read from the drives
+ * within the compare-and-swap of the ledger's shard.
+ */
+import { assert, present } from "#base/core/assert.ts";
+import { forEachLimit } from "#base/core/map-limit.ts";
+import { processLocks } from "#base/core/process-locks.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import { asUnreadable } from "./errors.ts";
+import { ALL_SHARDS, type RecordLedger } from "./ledger.ts";
+import {
+  areEqual,
+  type Content,
+  digestOf,
+  dropOldestRemovals,
+  expecting,
+  type Hashes,
+  hasGoneBack,
+  hashesOf,
+  hashOf,
+  isExpired,
+  liveHashes,
+  NO_STATE,
+  newerEntries,
+  type Observer,
+  observed,
+  type RecordEntry,
+  type RecordSource,
+  revokedMsOf,
+  type SubjectState,
+  type Subjects,
+  type SubjectWrite,
+  shardOf,
+} from "./records.ts";
+
+/** Subjects in one request, and in one change of a shard. */
+export const SUBJECTS_AT_ONCE = 200;
+const RESPONSE_BYTES_MAX = 8 * 1024 * 1024;
+const READS_AT_ONCE = 16;
+
+/** Subject -> field -> value. */
+export type RecordValues = ReadonlyMap<string, ReadonlyMap<string, string>>;
+
+/** Read access to a peer's records. */
+export interface RemoteRecords {
+  shard(shard: number): Promise<Subjects>;
+  /** The response may leave subjects out. */
+  values(subjects: readonly string[]): Promise<RecordValues>;
+}
+
+export interface SyncResult {
+  /** Whether this site has made records that the others need. */
+  hasNews: boolean;
+  /** Read and apply errors, by subject. A source that failed as a whole is named by its prefix. */
+  readonly errors: Map<string, unknown>;
+}
+
+interface Incoming {
+  readonly subject: string;
+  readonly theirs: SubjectState;
+  readonly rank: number;
+}
+
+export class RecordSync {
+  private readonly locks = processLocks();
+  /** The cached shards in which nothing is left to confirm. */
+  private readonly confirmed = new WeakSet<Subjects>();
+
+  constructor(
+    readonly ledger: RecordLedger,
+    private readonly sources: readonly RecordSource[],
+    private readonly site: string,
+    private readonly clock: Clock,
+    private readonly options: Pick<Observer, "backdates"> = {},
+  ) {}
+
+  /** Records the local changes. Throws if the ledger cannot be read. */
+  async observe(): Promise<SyncResult> {
+    const result: SyncResult = { hasNews: false, errors: new Map() };
+    const suspects: string[] = [];
+    for (const source of this.sources) {
+      await this.findChanged(source, suspects).catch((error: unknown) => result.errors.set(source.prefix, error));
+    }
+
+    for (const [shard, subjects] of Map.groupBy(suspects, shardOf)) {
+      for (const some of chunksOf(subjects)) {
+        using _ = await this.locks.acquire(`${shard}`);
+        await this.reconcile(shard, some, result, (state) => state);
+      }
+    }
+    return result;
+  }
+
+  /** Records the local changes of one subject. Throws if it or the ledger cannot be read. */
+  async observeOne(subject: string): Promise<void> {
+    const result: SyncResult = { hasNews: false, errors: new Map() };
+    await this.reconcile(shardOf(subject), [subject], result, (state) => state);
+    if (result.errors.has(subject)) throw result.errors.get(subject);
+  }
+
+  private async findChanged(source: RecordSource, suspects: string[]): Promise<void> {
+    await this.ledger.digests(); // reads the shards in parallel
+    const shards = await Promise.all(ALL_SHARDS.map((shard) => this.ledger.shard(shard)));
+
+    const seen = new Set<string>();
+    for await (const [subject, hashes] of source.scan()) {
+      seen.add(subject);
+      const state = shards[shardOf(subject)]?.get(subject) ?? NO_STATE;
+      if (hashes === null || !areEqual(hashes, liveHashes(state))) suspects.push(subject);
+    }
+
+    const nowMs = this.clock.nowMs();
+    for (const subjects of shards) {
+      for (const [subject, state] of subjects) {
+        const isGone = subject.startsWith(source.prefix) && !seen.has(subject) && !isExpired(state, nowMs);
+        if (isGone && liveHashes(state).size > 0) suspects.push(subject);
+      }
+    }
+  }
+
+  /**
+   * Reads subjects of one shard from the drives, records what has changed, and then lets `more` change their state.
+   * `declined` has the entries that this site did not apply.
+   */
+  private async reconcile(
+    shard: number,
+    subjects: readonly string[],
+    result: SyncResult,
+    more: (state: SubjectState, subject: string, content: Content) => SubjectState,
+    declined?: ReadonlyMap<string, ReadonlyMap<string, RecordEntry>>,
+  ): Promise<void> {
+    const isInShard = (subject: string): boolean => shardOf(subject) === shard;
+    assert(subjects.every(isInShard), "a subject is decided within the compare-and-swap of its own shard");
+
+    const { site } = this;
+    await this.ledger.change(shard, (states) =>
+      forEachLimit(subjects, READS_AT_ONCE, async (subject) => {
+        try {
+          const content = await this.sourceOf(subject).read(subject);
+          const before = states.get(subject) ?? NO_STATE;
+          const state = observed(before, content, {
+            site,
+            nowMs: this.clock.nowMs(),
+            declined: declined?.get(subject),
+            backdates: this.options.backdates,
+          });
+
+          const isUnseen = ([field, entry]: [string, RecordEntry]): boolean =>
+            entry.site === site && entry !== before.fields[field];
+          result.hasNews ||= Object.entries(state.fields).some(isUnseen);
+
+          states.set(subject, more(state, subject, content));
+        } catch (error) {
+          result.errors.set(subject, error);
+        }
+      }),
+    );
+  }
+
+  /** Applies what a peer has newer in these shards, in their order. Throws if the peer or the ledger cannot be read. */
+  async pull(remote: RemoteRecords, shards: readonly number[]): Promise<SyncResult> {
+    const result: SyncResult = { hasNews: false, errors: new Map() };
+    const incoming: Incoming[] = [];
+    for (const shard of shards) {
+      const all = await remote.shard(shard);
+      const own = await this.ledger.shard(shard);
+      for (const [subject, theirs] of all) {
+        const newer = this.newer(subject, own.get(subject) ?? NO_STATE, theirs);
+        if (newer.size === 0) continue;
+
+        const isRemoval = liveHashes(theirs).size === 0;
+        incoming.push({ subject, theirs, rank: this.sourceOf(subject).rank(subject, isRemoval) });
+      }
+    }
+
+    incoming.sort((a, b) => a.rank - b.rank);
+    const batches = Map.groupBy(incoming, ({ rank, subject }) => `${rank} ${shardOf(subject)}`);
+    for (const batch of batches.values()) {
+      for (const some of chunksOf(batch)) await this.apply(remote, some, result);
+    }
+    return result;
+  }
+
+  private newer(subject: string, own: SubjectState, theirs: SubjectState): Map<string, RecordEntry> {
+    const source = this.findSource(subject);
+    const entries = [...newerEntries(own, theirs, this.clock.nowMs())];
+    return new Map(entries.filter(([field]) => source?.knows(subject, field) === true));
+  }
+
+  /** `batch` is of one shard and one source. */
+  private async apply(remote: RemoteRecords, batch: readonly Incoming[], result: SyncResult): Promise<void> {
+    const first = batch[0]?.subject ?? "";
+    const shard = shardOf(first);
+
+    // Another node may have applied them since they were listed.
+    const own = await this.ledger.shard(shard);
+    const left = batch.filter(
+      ({ subject, theirs }) => this.newer(subject, own.get(subject) ?? NO_STATE, theirs).size > 0,
+    );
+    if (left.length === 0) return;
+
+    const sent = new Map(left.map(({ subject, theirs }) => [subject, theirs]));
+    const subjects = [...sent.keys()];
+    const values = await remote.values(subjects);
+
+    using _ = await this.locks.acquire(`${shard}`);
+    const writes = new Map<string, SubjectWrite>();
+    const wanted = new Map<string, ReadonlyMap<string, RecordEntry>>();
+    await this.reconcile(shard, subjects, result, (state, subject, content) => {
+      const theirs = sent.get(subject) ?? NO_STATE;
+      const entries = this.newer(subject, state, theirs);
+      const write = writeOf(subject, entries, hashesOf(content), values.get(subject));
+      writes.delete(subject);
+      if (write === null) return state;
+
+      const revokes = [...entries].some(([field, entry]) => revokedMsOf(entry) > revokedMsOf(state.fields[field]));
+      const overrides = revokes ? content.revocationId : undefined;
+      const isRepeated = hasGoneBack(this.confirmable(subject, state), [...entries.values()]);
+      if (write.values.size > 0) writes.set(subject, { ...write, overrides, isRepeated });
+      wanted.set(subject, entries);
+
+      const observer = { site: this.site, nowMs: this.clock.nowMs() };
+      return observed(expecting(state, entries, theirs.expiresMs), content, observer);
+    });
+
+    const due = [...writes.values()].filter(({ subject }) => !result.errors.has(subject));
+    if (due.length === 0) return;
+
+    // Otherwise a crash after the write would make it look like a local change, which overrides later ones.
+    const isPending = ({ subject }: SubjectWrite): boolean => wanted.has(subject);
+    assert(due.every(isPending), "a peer's entries are stored as pending before their values are written");
+    for (const [subject, error] of await this.sourceOf(first).write(due)) result.errors.set(subject, error);
+
+    const written = due.map(({ subject }) => subject).filter((subject) => !result.errors.has(subject));
+    await this.reconcile(shard, written, result, (state) => state, wanted);
+  }
+
+  /** The current values of subjects, for a peer. Unreadable ones are left out, and so is the rest of a long list. */
+  async values(subjects: readonly string[]): Promise<RecordValues> {
+    const found = new Map<string, ReadonlyMap<string, string>>();
+    let bytes = 0;
+    await forEachLimit(subjects, READS_AT_ONCE, async (subject) => {
+      if (bytes > RESPONSE_BYTES_MAX || !(await this.ledger.shard(shardOf(subject))).has(subject)) return;
+
+      const content = await this.sourceOf(subject).read(subject).catch(asUnreadable);
+      if (content === null) return;
+
+      found.set(subject, content.values);
+      for (const value of content.values.values()) bytes += value.length;
+    });
+    return found;
+  }
+
+  /** Drops ended sessions and the oldest removals from a shard. All sites must have its digest. */
+  async prune(shard: number): Promise<void> {
+    await this.ledger.change(shard, (states) => dropOldestRemovals(states, this.clock.nowMs()));
+  }
+
+  /** Notes that all sites have the entries of a shard. `hash` is the digest that all of them have shown. */
+  async confirm(shard: number, hash: string): Promise<void> {
+    const cached = await this.ledger.shard(shard);
+    if (this.confirmed.has(cached)) return;
+    if (this.unconfirmed(cached).length === 0) {
+      this.confirmed.add(cached);
+      return;
+    }
+
+    await this.ledger.change(shard, (states) => {
+      // An entry may have been added since the sites were compared.
+      if (digestOf(states, this.clock.nowMs()).hash !== hash) return;
+      for (const entry of this.unconfirmed(states)) entry.isConfirmed = true;
+    });
+  }
+
+  private unconfirmed(subjects: Subjects): RecordEntry[] {
+    const entries = [...subjects].flatMap(([subject, state]) => this.confirmable(subject, state));
+    return entries.filter(({ isConfirmed }) => isConfirmed !== true);
+  }
+
+  private confirmable(subject: string, { fields }: SubjectState): RecordEntry[] {
+    const source = this.findSource(subject);
+    return Object.entries(fields).flatMap(([field, entry]) => (source?.confirms?.(field) === true ? [entry] : []));
+  }
+
+  /** Undefined for a subject of a newer release. */
+  private findSource(subject: string): RecordSource | undefined {
+    return this.sources.find(({ prefix }) => subject.startsWith(prefix));
+  }
+
+  private sourceOf(subject: string): RecordSource {
+    return present(this.findSource(subject), "the source of a subject");
+  }
+}
+
+/**
+ * The write that gives a subject the values of these entries. Null if the peer has not sent one of them, usually
+ * because it has changed again. The fields of a bucket belong together, so none of them is applied then.
+ */
+function writeOf(
+  subject: string,
+  entries: ReadonlyMap<string, RecordEntry>,
+  expected: Hashes,
+  sent: ReadonlyMap<string, string> | undefined,
+): SubjectWrite | null {
+  const values = new Map<string, string | null>();
+  for (const [field, { hash }] of entries) {
+    if (hash === (expected.get(field) ?? null)) continue;
+
+    const value = sent?.get(field) ?? null;
+    const sentHash = value === null ? null : hashOf(value);
+    if (sent === undefined || sentHash !== hash) return null;
+
+    values.set(field, value);
+  }
+  return { subject, values, expected };
+}
+
+function* chunksOf<T>(items: readonly T[]): Generator<readonly T[]> {
+  for (let at = 0; at < items.length; at += SUBJECTS_AT_ONCE) yield items.slice(at, at + SUBJECTS_AT_ONCE);
+}

@@ -1,0 +1,307 @@
+/**
+ * SiteGroup is the work of one node under one list of sites. One loop records local changes, and one loop for each peer
+ * pulls its records, so a peer that is down delays no other. Every node runs them; they need no leader.
+ */
+
+import { delayAfter } from "#base/core/backoff.ts";
+import { messageOf } from "#base/core/message-of.ts";
+import { LogLimiter, ONCE_A_MINUTE } from "#base/observe/log-limiter.ts";
+import type { Loop } from "#base/observe/loops.ts";
+import { RemoteError } from "#base/remote/errors.ts";
+import type { Bucket } from "#domain/bucket/catalog.ts";
+import type { IamStore } from "#domain/iam/iam-store.ts";
+import type { Node } from "#features/node.ts";
+import { retryFailed } from "#features/replication/backlog.ts";
+import type { Replicator } from "#features/replication/replicator.ts";
+import { BUCKET_PREFIX, generationAfter, isRecorded } from "./bucket-fields.ts";
+import { BucketRecords } from "./bucket-records.ts";
+import { BucketRemovals } from "./bucket-removals.ts";
+import { SiteError } from "./errors.ts";
+import { IamRecords } from "./iam-records.ts";
+import { ALL_SHARDS, RecordLedger, TAKEOVER_TOKEN } from "./ledger.ts";
+import { type Membership, type PeerSite, peersOf, type Site, type StoredMembership } from "./membership.ts";
+import { PeerBacklog } from "./peer-backlog.ts";
+import { PeerClient, type ResponseOf } from "./peer-protocol.ts";
+import { RecordSync, type SyncResult } from "./record-sync.ts";
+import { NO_STATE, type SubjectState, shardOf } from "./records.ts";
+import { ensureSiteKeys } from "./site-keys.ts";
+import { arnOf, endpointOf, SiteRules } from "./site-rules.ts";
+
+/** For up to four nodes. More nodes poll less often each, so that a site's total stays the same. */
+const POLL_MS = 10_000;
+const RETRY_MS = 1_000;
+/** A pass is followed by a pause of this many times its duration, which bounds its share of the processor. */
+const PAUSE_FACTOR = 2;
+const PAUSE_MS_MAX = 5_000;
+const RESENDS = 2;
+
+export interface SiteDeps
+  extends Pick<Node, "objects" | "pools" | "documents" | "register" | "peers" | "envelope" | "transport">,
+    Pick<Node, "clock" | "rng" | "log" | "loops"> {
+  /** The deployment id of this site. */
+  readonly id: string;
+  readonly iam: IamStore;
+  readonly replicator: Replicator;
+}
+
+export interface GroupHost {
+  /** Called with every list of sites that a peer shows. */
+  adopt(membership: Membership): Promise<void>;
+  /** Whether a site of MinIO may still join, which must then learn of every removal since the takeover. */
+  keepsRemovals(): boolean;
+}
+
+/** This node's view of a peer. Times are in ms since 1970. */
+export interface PeerLink {
+  readonly site: PeerSite;
+  readonly client: PeerClient;
+  /** Compares the records with those of the peer, and pulls what differs. */
+  readonly loop: Loop;
+  readonly backlog: PeerBacklog;
+  /** Whether the peer has to be notified that this site has new records. */
+  hasNews: boolean;
+  /** Null before the first attempt. */
+  isOnline: boolean | null;
+  lastOnlineMs: number | null;
+  /** When both sites last had the same records, or when this node began to compare. */
+  lastEqualMs: number;
+  /** The peer's digests at the last comparison; null if that failed. */
+  digests: readonly string[] | null;
+  /** Subjects of the last pull that could not be applied. */
+  failures: number;
+  /** This many more comparisons resend what the peer has refused. */
+  resends: number;
+}
+
+export class SiteGroup {
+  readonly membership: Membership;
+  readonly links: readonly PeerLink[];
+  readonly rules: SiteRules;
+  readonly identities: IamRecords;
+  readonly removals: BucketRemovals;
+  readonly sync: RecordSync;
+  private readonly stopping = new AbortController();
+  private readonly observing: Loop;
+  private readonly limiter: LogLimiter;
+
+  constructor(
+    private readonly deps: SiteDeps,
+    readonly stored: StoredMembership,
+    readonly own: Site,
+    private readonly host: GroupHost,
+  ) {
+    const { iam, objects, documents, register, envelope, transport } = deps;
+    const { clock } = objects;
+    const { signal } = this.stopping;
+    this.limiter = new LogLimiter(clock, ONCE_A_MINUTE);
+    this.membership = stored.membership;
+
+    const peers = peersOf(stored);
+    this.links = peers.map((site, i) => ({
+      site,
+      client: new PeerClient(endpointOf(own, site), { transport, clock, envelope, signal }),
+      loop: this.loopOf("site-compare", site.name, () => this.compare(this.links[i] as PeerLink)),
+      backlog: new PeerBacklog(clock),
+      hasNews: true,
+      isOnline: null,
+      lastOnlineMs: null,
+      lastEqualMs: clock.nowMs(),
+      digests: null,
+      failures: 0,
+      resends: RESENDS,
+    }));
+    this.rules = new SiteRules(own, peers, stored.sinceMs);
+    this.observing = this.loopOf("site-records", own.name, () => this.maintain());
+
+    this.identities = new IamRecords(iam);
+    this.removals = new BucketRemovals(deps, this.links, signal);
+    const replicatesExpiry = this.membership.replicatesExpiry === true;
+    const buckets = new BucketRecords(objects, this.removals, { replicatesExpiry, enablesVersioning: true });
+
+    const token = stored.keepsLedger === true ? TAKEOVER_TOKEN : own.token;
+    const ledger = new RecordLedger({ documents, register, clock }, token);
+    this.sync = new RecordSync(ledger, [this.identities, buckets], own.id, clock);
+  }
+
+  start(): void {
+    for (const { loop } of this.links) loop.start();
+    this.observing.start();
+  }
+
+  /** Aborts the requests in flight, and resolves when the loops have ended. */
+  async stop(): Promise<void> {
+    this.stopping.abort(new Error("site replication stops"));
+    await Promise.all([this.observing.stop(), ...this.links.map(({ loop }) => loop.stop())]);
+  }
+
+  /** The listed sites for which this one has no secret, because it has missed the `add` that joined them. */
+  get unpaired(): readonly Site[] {
+    const { sites } = this.membership;
+    return sites.filter(({ id, token }) => id !== this.own.id && this.stored.secrets[token] === undefined);
+  }
+
+  /** Called when a bucket or an identity may have changed. */
+  changed(what: "bucket" | "identity"): void {
+    if (what === "bucket") {
+      for (const link of this.links) link.resends = RESENDS;
+    }
+    this.observing.wake();
+  }
+
+  /** Records the local changes, and notifies the peers if there are any. */
+  async observe(): Promise<SyncResult> {
+    return this.announced(await this.sync.observe());
+  }
+
+  /** The generation of a bucket that is made now: above that of every bucket of this name that this site has known. */
+  async nextGeneration(name: string): Promise<number> {
+    return generationAfter(await this.recordsOf(name));
+  }
+
+  /** Throws BucketNotEmpty unless a client may remove the bucket. */
+  async checkRemoval(bucket: Bucket): Promise<void> {
+    await this.removals.check(bucket);
+
+    // A bucket that has only just arrived may not be in the ledger. Its successor would get the same generation.
+    if (!isRecorded(bucket, await this.recordsOf(bucket.name))) await this.sync.observeOne(BUCKET_PREFIX + bucket.name);
+  }
+
+  private async recordsOf(name: string): Promise<SubjectState> {
+    const subject = BUCKET_PREFIX + name;
+    const subjects = await this.sync.ledger.readCurrent(shardOf(subject));
+    return subjects.get(subject) ?? NO_STATE;
+  }
+
+  /** The response to a peer that compares. */
+  async summary(): Promise<ResponseOf<"compare">> {
+    const digests = (await this.sync.ledger.digests()).map(({ hash }) => hash);
+    return { site: this.own.id, membership: this.membership, digests };
+  }
+
+  private announced(result: SyncResult): SyncResult {
+    if (!result.hasNews) return result;
+
+    for (const link of this.links) {
+      link.hasNews = true;
+      link.loop.wake();
+    }
+    return result;
+  }
+
+  /** `pass` returns whether it has done all its work. If not, it is retried with backoff. */
+  private loopOf(name: string, site: string, pass: () => Promise<boolean>): Loop {
+    const { objects, peers, loops } = this.deps;
+    const pollMs = POLL_MS * Math.max(1, peers.place.count / 4);
+    const retry = { firstMs: RETRY_MS, maxMs: pollMs };
+    let unfinished = 0;
+
+    return loops.add({
+      name,
+      everyMs: () => (unfinished === 0 ? pollMs * (0.75 + objects.rng.next() / 2) : delayAfter(retry, unfinished)),
+      minGapMs: (tookMs) => Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * tookMs),
+      hasLongRounds: true,
+      async round() {
+        unfinished++;
+        if (await pass()) unfinished = 0;
+      },
+      onFailure: (error) => this.warn(site, "", error),
+    });
+  }
+
+  private async maintain(): Promise<boolean> {
+    const { errors } = await this.observe();
+    for (const [subject, error] of errors) this.warn(this.own.name, subject, error);
+    await ensureSiteKeys(this.deps.iam, this.stored);
+    if (this.stored.keepsLedger === true && this.host.keepsRemovals()) return errors.size === 0;
+
+    const digests = await this.sync.ledger.digests();
+    for (const [shard, { hash, hasGarbage }] of digests.entries()) {
+      if (hasGarbage && this.isShared(shard, hash)) await this.sync.prune(shard);
+    }
+
+    return errors.size === 0;
+  }
+
+  private async compare(link: PeerLink): Promise<boolean> {
+    const { clock } = this.deps.objects;
+    const { place } = this.deps.peers;
+    const { hasNews } = link;
+    link.hasNews = false;
+
+    try {
+      const { site, membership, digests } = await link.client.call("compare", { hasNews });
+      if (site !== link.site.id) throw new RemoteError("BadResponse", `${link.site.endpoint} is another site`);
+
+      link.isOnline = true;
+      link.lastOnlineMs = clock.nowMs();
+      link.digests = digests;
+      await this.host.adopt(membership);
+
+      // Each node begins at another shard, so that the nodes share a long pull instead of colliding on every subject.
+      const shards = await this.differing(digests);
+      const start = Math.floor((shards.length * place.number) / place.count);
+      const rotated = [...shards.slice(start), ...shards.slice(0, start)];
+      const { errors } = this.announced(await this.sync.pull(link.client, rotated));
+      link.failures = errors.size;
+      for (const [subject, error] of errors) this.warn(link.site.name, subject, error);
+
+      // A peer of an earlier release does not know the call. That only keeps markers and tombstones longer.
+      await link.backlog.refresh(link.client).catch((error: unknown) => this.warn(link.site.name, "", error));
+      if ((await this.differing(digests)).length > 0) return false;
+
+      link.lastEqualMs = clock.nowMs();
+      await this.confirmShared();
+      await this.resendRefused(link);
+      return true;
+    } catch (error) {
+      link.hasNews ||= hasNews;
+      link.digests = null;
+      if (error instanceof RemoteError) link.isOnline = false;
+      throw error;
+    }
+  }
+
+  private async confirmShared(): Promise<void> {
+    if (this.unpaired.length > 0) return;
+
+    const digests = await this.sync.ledger.digests();
+    for (const [shard, { hash }] of digests.entries()) {
+      if (this.isShared(shard, hash)) await this.sync.confirm(shard, hash);
+    }
+  }
+
+  /** Whether every peer had this digest of the shard at its last comparison. */
+  private isShared(shard: number, hash: string): boolean {
+    return this.links.every(({ digests }) => digests?.[shard] === hash);
+  }
+
+  /** The shards in which this site has another digest. */
+  async differing(digests: readonly string[]): Promise<number[]> {
+    const own = await this.sync.ledger.digests();
+    return ALL_SHARDS.filter((shard) => own[shard]?.hash !== digests[shard]);
+  }
+
+  /** A version can overtake the setting that it needs, such as object lock. Now the peer has the same settings. */
+  private async resendRefused(link: PeerLink): Promise<void> {
+    const { replicator, objects } = this.deps;
+    // The refusal may be recorded after the setting has arrived, so the next comparison resends too.
+    if (link.resends === 0) return;
+    link.resends--;
+
+    const { targets } = await replicator.status.lag(null);
+    for (const { bucket: name, arn, failed } of targets) {
+      if (failed.count === 0 || arn !== arnOf(link.site, name)) continue;
+
+      const bucket = await objects.buckets.get(name);
+      if (bucket !== null) await retryFailed(replicator, { bucket, prefix: "", arn, signal: this.stopping.signal });
+    }
+  }
+
+  /** Logs once a minute for each site. */
+  private warn(site: string, subject: string, error: unknown): void {
+    const { log } = this.deps;
+    const isRace = error instanceof SiteError && error.code === "Changed";
+    if (isRace || this.stopping.signal.aborted || !this.limiter.shouldLog(site)) return;
+    log.warn("site replication delayed", { site, subject: subject || undefined, message: messageOf(error) });
+  }
+}

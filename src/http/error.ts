@@ -1,6 +1,0 @@
-/** HttpError: an exchange ended because of its client, or an address could not be listened on or reached. */
-import { OperatingError } from "../core/errors.ts";
-
-export class HttpError extends OperatingError<
-  "ClientGone" | "BodyTimeout" | "MalformedBody" | "Revoked" | "CannotListen" | "Unreachable" | "Untrusted"
-> {}

@@ -1,8 +1,0 @@
-/** PolicyError: a policy document is invalid. The message is for its author. */
-import { OperatingError } from "../../core/errors.ts";
-
-export class PolicyError extends OperatingError<"MalformedPolicy" | "PolicyTooLarge"> {}
-
-export function malformed(message: string): PolicyError {
-  return new PolicyError("MalformedPolicy", message);
-}

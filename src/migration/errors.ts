@@ -1,4 +1,0 @@
-/** MigrationError ends a command. Failures of single keys are reported instead, and the command continues. */
-import { OperatingError } from "../core/errors.ts";
-
-export class MigrationError extends OperatingError<"NoSuchBucket" | "WrongTarget" | "Offline"> {}

@@ -1,0 +1,41 @@
+/** A writer reads several pools once, at different instants. Its fences confirm the reading, or a second one does. */
+import { OperatingError } from "#base/core/errors.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
+import { whenDecided } from "../protocol/when-decided.ts";
+import { Superseded } from "../protocol/write-on-read.ts";
+import { isSameReading, type LocatedKey, readPools } from "../read/locate.ts";
+
+/**
+ * Returns the result of `decide` for a writer's reading. A request that ends without a change (null, or an error) sends
+ * no fence that would confirm the reading, so it rereads the pools. Throws Superseded if they have changed.
+ */
+export async function decideOn<T>(
+  host: Parameters<typeof whenDecided>[0],
+  path: ObjectPath,
+  located: LocatedKey | null,
+  decide: () => T | null,
+): Promise<T | null> {
+  const confirm = async (): Promise<void> => {
+    if (located === null || located.pools.length === 1) return;
+    const sets = located.pools.map(({ set }) => set);
+    const again = await whenDecided(host, nameOf(path), () => readPools(sets, path, true));
+    if (!isSameReading(located, again)) throw changed(path);
+  };
+
+  let decision: T | null;
+  try {
+    decision = decide();
+  } catch (error) {
+    if (error instanceof OperatingError) await confirm();
+    throw error;
+  }
+
+  if (decision === null) await confirm();
+  return decision;
+}
+
+/** Makes the writer read the key again. */
+export function changed(path: ObjectPath): Superseded {
+  return new Superseded(path, new QuorumError("WriteQuorum", `${nameOf(path)} keeps changing in several pools`));
+}

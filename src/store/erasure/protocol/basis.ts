@@ -1,0 +1,62 @@
+/**
+ * The basis of a change is a fingerprint of the versions that its writer read in the other pools
+ * (docs/internals/special-cases.md §6). Drives store it while the change is in doubt, so that a resolver can check the
+ * writer's condition again.
+ */
+import { type KeyState, type ObjectPath, type Stamp, UNKNOWN_BASIS } from "#store/storage/drive/drive.ts";
+import { readMeta } from "#store/storage/xl-meta/xl-meta.ts";
+import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
+import type { ErasureSet } from "../set/erasure-set.ts";
+import { majorityOf } from "../set/quorum.ts";
+import { callDrives } from "../set/write-to-drives.ts";
+import { lastChange } from "./doubts.ts";
+import { versionName } from "./merge-versions.ts";
+
+/** A u32 that does not depend on the order of the versions; 0 = there are none. Never UNKNOWN_BASIS. */
+export function basisOf(headers: readonly XlHeader[]): number {
+  if (headers.length === 0) return 0;
+  const names = headers.map((header) => `${versionName(header)} ${header.signature}`);
+  return Math.max(UNKNOWN_BASIS + 1, Bun.hash.xxHash32(names.sort().join()));
+}
+
+/**
+ * Whether an operation that fewer than half of the drives have may be rolled forward. A change in another pool may have
+ * fenced a majority of `set` without seeing it. True: the other pools are as its writer read them, and `fence` stops
+ * the changes that are in flight there. `acceptors`: the states of the drives that have the operation in doubt.
+ *
+ * Comparing stamps is not enough. A resolver may since have rolled an older change forward in another pool, without
+ * seeing this one, and drives forget the stamps of removals.
+ */
+export async function isBasisIntact(
+  set: ErasureSet,
+  key: ObjectPath,
+  fence: Stamp,
+  acceptors: readonly KeyState[],
+): Promise<boolean> {
+  const others = set.otherPoolsOf(key);
+  if (others.length === 0) return true;
+
+  const written = acceptors.find(({ basis }) => basis !== UNKNOWN_BASIS);
+  if (written === undefined) return false;
+
+  const headers: XlHeader[] = [];
+  for (const other of others) {
+    const responses = await callDrives(other, (drive) => drive.fence(key, fence));
+    const states = responses.flatMap((response) => (response.ok ? [response.value.state] : []));
+    const held = fencedVersions(states, fence, majorityOf(other.size));
+    if (held === undefined || states.some((state) => lastChange(state) > written.stamp)) return false;
+    for (const header of held) headers.push(header);
+  }
+
+  return basisOf(headers) === (written.basis ?? 0);
+}
+
+/** The versions on which `majority` drives agree that have promised and have nothing in doubt. */
+function fencedVersions(states: readonly KeyState[], fence: Stamp, majority: number): readonly XlHeader[] | undefined {
+  const views = states.flatMap(({ meta, prev, promised, isIncomplete }) => {
+    const found = readMeta(meta);
+    if (promised < fence || prev !== null || isIncomplete === true || found === "unreadable") return [];
+    return [found === "absent" ? [] : found.versions.map(({ header }) => header)];
+  });
+  return [...Map.groupBy(views, basisOf).values()].find((alike) => alike.length >= majority)?.[0];
+}

@@ -1,0 +1,54 @@
+/** CommitPlan: what a writer hands to `commitChange`. It says what to change, on which condition, and whom to tell. */
+import type { Change, ObjectPath, Stamp } from "#store/storage/drive/drive.ts";
+import type { Quorums } from "./quorums.ts";
+import type { PoolReading } from "./read-version.ts";
+import type { KeyReading } from "./reconcile-key.ts";
+
+/** The change for each drive, by position. Null: the drive failed during staging and cannot accept it. */
+export type Changes = readonly (Change | null)[];
+
+export interface CommitPlan {
+  readonly key: ObjectPath;
+  /** The kind of the change and its numbers, from `quorumsOf`. */
+  readonly quorums: Quorums;
+  changesAt(stamp: Stamp): Changes;
+
+  /** The state read under the lock. A drive whose state has changed since refuses the change. Null = no condition. */
+  readonly reading: KeyReading | null;
+  /** The highest stamp that other pools have of the key. The commit's stamp must be above it. */
+  readonly above?: Stamp;
+  /** The state read from other pools, if the change depends on that too (other-pools.ts). */
+  readonly elsewhere?: readonly PoolReading[] | undefined;
+  /** The fingerprint of the other pools (basis.ts), for a change that does not fence them. */
+  readonly basis?: number;
+
+  /** The client gets the same response whether this removal or another one removed the version. */
+  readonly isPlainRemoval?: boolean;
+  /** The commit waits for every drive that is not hung, because the next step reads the result from every drive. */
+  readonly wantsAll?: boolean;
+
+  /**
+   * Called after a rollback with the drives that did not accept the change. `mayPass`: they have not failed, and may
+   * accept the next attempt. Returns true to plan the change again without them.
+   */
+  readonly giveUpOn?: (positions: readonly number[], mayPass: boolean) => boolean;
+  /** Called if the change was committed after its first round, with the positions of the drives that missed that. */
+  readonly missedBy?: ((positions: readonly number[]) => void) | undefined;
+  /**
+   * Called if every drive accepted the first attempt, so that nothing reads the changes' memory any more. After any
+   * other outcome a hung drive, or a connection that has not sent it yet, still may.
+   */
+  readonly takenByAll?: (() => void) | undefined;
+}
+
+/** True if the change removes versions, so that a drive without them counts in its favour. */
+export function isRemoval({ quorums }: CommitPlan): boolean {
+  return quorums.kind === "removal";
+}
+
+/** The ids of the versions that the changes remove, if they do. */
+export function removedIn(changes: Changes): readonly string[] {
+  const change = changes.find((found) => found !== null);
+  if (change?.kind === "delete-versions") return change.versionIds;
+  return change?.kind === "delete-version" ? [change.versionId] : [];
+}

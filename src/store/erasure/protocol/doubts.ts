@@ -1,0 +1,276 @@
+/**
+ * Classifies in-doubt operations (docs/internals/protocol.md, steps E1 to E3 and R1): committed, never able to commit,
+ * or dependent on a drive that did not respond. Pure functions of the drives' responses.
+ *
+ * Stamps prove what a drive accepted, but a drive forgets those of settled operations. Its versions are then the
+ * evidence.
+ */
+import type { KeyState, Stamp } from "#store/storage/drive/drive.ts";
+import { later } from "#store/storage/drive/key-memory.ts";
+import { changedAt } from "#store/storage/xl-meta/version-stamp.ts";
+import { versionsIn } from "#store/storage/xl-meta/xl-meta.ts";
+import type { XlVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
+import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
+import { ackQuorum, holdersMin, majorityOf, versionQuorum } from "../set/quorum.ts";
+import { versionName } from "./merge-versions.ts";
+import { evaluateTally, tallyOf } from "./tally.ts";
+
+// ---- what an operation in doubt has changed
+
+interface Changed {
+  /** The versions that the operation added or changed. */
+  readonly put: readonly XlVersion[];
+  /** Those of `put` that are new. The others were patched. */
+  readonly added: readonly XlHeader[];
+  /** The ids of the versions that it removed, if it is a removal. */
+  readonly removed: readonly string[];
+}
+
+/**
+ * The difference between a holder's two xl.meta. A record of the change's kind could not replace it: evidence and
+ * roll-forward need the versions themselves, and a heal has no kind other than what it changed on its drive.
+ */
+export function changeOf(doubt: KeyState): Changed {
+  const before = new Map(versionsOf(doubt.prev?.meta ?? null).map(({ header }) => [versionName(header), header]));
+  const after = versionsOf(doubt.meta);
+
+  const put = after.filter(({ header }) => before.get(versionName(header))?.signature !== header.signature);
+  const added = put.map(({ header }) => header).filter((header) => !before.has(versionName(header)));
+  return { put, added, removed: put.length > 0 ? [] : removedBy(doubt) };
+}
+
+/** W of the operation, as `quorumsOf` gave it to its writer. */
+export function doubtQuorum(doubt: KeyState, drives: number, defaultData: number): number {
+  const quorums = changeOf(doubt).added.map((header) => ackQuorum(header, drives, defaultData));
+  return Math.max(majorityOf(drives), ...quorums);
+}
+
+/**
+ * Drives that must hold the operation in doubt so that it can be rolled forward on others. A delete marker needs a read
+ * quorum: fewer drives may have missed both its SETTLE and its removal, and would bring it back (ADR 0057).
+ */
+export function doubtCopies(doubt: KeyState, drives: number, defaultData: number): number {
+  const copies = changeOf(doubt).added.map((header) => versionQuorum(header, drives, defaultData));
+  return Math.max(holdersMin(drives), ...copies);
+}
+
+/** The ids of all versions that the operation dropped, also if it is a heal that put others. */
+export function removedBy({ meta, prev }: KeyState): readonly string[] {
+  const left = new Set(versionIdsOf(meta));
+  return versionIdsOf(prev?.meta ?? null).filter((versionId) => !left.has(versionId));
+}
+
+/** The write stamps of the versions that the drive had before its operation in doubt, by id. */
+export function writeStampsBefore({ prev }: KeyState): ReadonlyMap<string, Stamp> {
+  return new Map(versionsOf(prev?.meta ?? null).map(({ header }) => [header.versionId, header.writeStamp]));
+}
+
+export function versionIdsOf(meta: Uint8Array | null): readonly string[] {
+  return versionsOf(meta).map(({ header }) => header.versionId);
+}
+
+/** The versions in an `xl.meta`; none if it is absent or cannot be read. */
+function versionsOf(meta: Uint8Array | null): readonly XlVersion[] {
+  return versionsIn(meta)?.versions ?? [];
+}
+
+// ---- what the state of one drive proves
+
+/**
+ * What a drive's state proves about an operation.
+ *
+ * - "settled": it is committed.
+ * - "replaced": later changes have made it moot, whether it was committed or not.
+ * - "taken": the drive has it in doubt.
+ * - "absent": it is a removal, and the drive lacks the version. That counts only under a fence.
+ * - "not": none of these.
+ * - "inconclusive": the drive is incomplete, so what it lacks proves nothing.
+ */
+export type Evidence = "settled" | "replaced" | "taken" | "absent" | "not" | "inconclusive";
+
+/** What `state` proves about the operation that another drive, in state `doubt`, has in doubt. */
+export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
+  const { stamp } = doubt;
+  if (state.stamp === stamp) return state.prev === null ? "settled" : "taken";
+  if (state.prev?.stamp === stamp) return "settled"; // a drive accepts nothing on top of an in-doubt operation
+
+  // Another in-doubt operation may be rolled back, so its changes are no evidence for this one.
+  const own = versionsOf(settledOf(state));
+  const changed = changeOf(doubt);
+  if (showsResult(own, changed, stamp)) return "settled";
+
+  // E2. A refused write is replaced like a committed one. If it were settled, its writer would report success.
+  const { put, removed } = changed;
+  const isOutlived = (version: XlVersion): boolean => own.some((held) => isOrFollows(held, version, stamp));
+  if (put.length > 0 && put.every(isOutlived)) return "replaced";
+
+  if (state.isIncomplete === true) return "inconclusive";
+  if (isAgainstRemoval(own, removed, stamp)) return "not";
+  // E3. A low promise does not show that it never had the removal: it may have replaced a drive that did.
+  return removed.length > 0 ? "absent" : "not";
+}
+
+/** E1: true if `own` has what only the operation `stamp` can have made. */
+function showsResult(own: readonly XlVersion[], { put, added }: Changed, stamp: Stamp): boolean {
+  const hasCopy = ({ header }: XlVersion): boolean => own.some((held) => isSameCopy(held.header, header));
+  const hasAdded = ({ header }: XlVersion): boolean =>
+    added.includes(header) && own.some((held) => versionName(held.header) === versionName(header));
+  if (put.length > 0 && put.every((version) => hasCopy(version) || hasAdded(version))) return true;
+
+  // Of a patch of several versions, some may have been removed since. One that still has the patch's stamp proves the
+  // whole patch. One that was changed later does not: that change may be the reason why the patch was refused.
+  return put.some((version) => changedAt(version) === stamp && hasCopy(version));
+}
+
+/**
+ * True if the drive lacks the version that the removal `doubt` names, and has a put in doubt. That put may depend on
+ * the version, so it must be resolved before the drive counts for or against the removal.
+ */
+export function hasRival(state: KeyState, doubt: KeyState): boolean {
+  const { removed } = changeOf(doubt);
+  if (state.prev === null || removed.length === 0) return false;
+  if (isAgainstRemoval(versionsOf(settledOf(state)), removed, doubt.stamp)) return false;
+
+  return changeOf(state).put.length > 0;
+}
+
+/**
+ * True if `held` has a version that the removal `stamp` names. Later writes of some of its ids do not count: they may
+ * follow an acknowledged removal, whose rollback would bring back the other versions.
+ */
+function isAgainstRemoval(held: readonly XlVersion[], removed: readonly string[], stamp: Stamp): boolean {
+  const ids = new Set(removed);
+  const named = held.map(({ header }) => header).filter(({ versionId }) => ids.has(versionId));
+  if (named.length === 0) return false;
+
+  const hasEveryId = new Set(named.map(({ versionId }) => versionId)).size === ids.size;
+  return hasEveryId || named.some(({ writeStamp }) => writeStamp <= stamp);
+}
+
+/** False if the drive lacks a version that the operation patches or removes. */
+export function canApply({ meta }: KeyState, doubt: KeyState): boolean {
+  const { put, added, removed } = changeOf(doubt);
+  if (added.length > 0) return true;
+
+  const held = versionsIn(meta);
+  const hasVersion = ({ header }: XlVersion): boolean =>
+    held?.find(header.versionId)?.header.writeStamp === header.writeStamp;
+  return put.every(hasVersion) && removed.every((id) => held?.find(id) !== undefined);
+}
+
+/**
+ * True if the drive has nothing newer than `holder` had before the operation that it has in doubt. A heal gives a drive
+ * a newer stamp for the same versions, so equal versions suffice too, unless that stamp is above the operation's.
+ */
+export function mayRollForward(state: KeyState, { prev, stamp }: KeyState): boolean {
+  if (prev === null || state.stamp > stamp) return false;
+
+  const own = describe(state.meta);
+  const isAlike = own !== "" && own === describe(prev.meta);
+  return isAlike || lastChange(state) <= lastChange(prev);
+}
+
+/** Equal for files with the same versions and the same metadata; "" = there are no versions. */
+function describe(meta: Uint8Array | null): string {
+  return versionsOf(meta)
+    .map(({ header }) => `${versionName(header)} ${header.signature}`)
+    .join();
+}
+
+/**
+ * True if the drive has every version that `holder` had before its in-doubt operation. A removal can commit without
+ * fewer than half of the drives, and a drive that has forgotten its stamp seems merely behind to `mayRollForward`.
+ */
+export function hasAllBefore(state: KeyState, { prev }: KeyState): boolean {
+  const held = new Set(versionsOf(state.meta).map(({ header }) => versionName(header)));
+  return versionsOf(prev?.meta ?? null).every(({ header }) => held.has(versionName(header)));
+}
+
+/** A drive that has forgotten the stamp of a change of metadata still has it in the version. */
+export function lastChange({ stamp, meta }: Pick<KeyState, "stamp" | "meta">): Stamp {
+  return versionsOf(meta).reduce((most, version) => later(most, changedAt(version)), stamp);
+}
+
+/** True if the drive has a version with one of these ids that is older than the stamp, settled or in doubt. */
+export function keepsVersion(state: KeyState, versionIds: ReadonlySet<string>, stamp: Stamp): boolean {
+  const held = [...versionsOf(settledOf(state)), ...versionsOf(state.meta)];
+  return held.some(({ header }) => versionIds.has(header.versionId) && header.writeStamp < stamp);
+}
+
+/**
+ * True if a version that `doubt` removes was found alive later: its metadata were changed, or a heal gave it to a
+ * replaced drive. Then the removal cannot have been acknowledged.
+ */
+export function refutesRemoval(state: KeyState, doubt: KeyState): boolean {
+  const ids = new Set(changeOf(doubt).removed);
+  const kept = versionsOf(settledOf(state)).filter(
+    ({ header }) => ids.has(header.versionId) && header.writeStamp < doubt.stamp,
+  );
+  return kept.some((version) => state.isIncomplete === true || changedAt(version) > doubt.stamp);
+}
+
+/** The part of a drive's state that is not in doubt. */
+export function settledOf(state: KeyState): Uint8Array | null {
+  return state.prev === null ? state.meta : state.prev.meta;
+}
+
+function isSameCopy(one: XlHeader, other: XlHeader): boolean {
+  return one.versionId === other.versionId && one.writeStamp === other.writeStamp && one.signature === other.signature;
+}
+
+/**
+ * True if `held` is the version, also with metadata that was changed later, or a version with its id that was written
+ * after the operation `stamp`. A version may be given a time that is older than the one that it replaces.
+ */
+function isOrFollows(held: XlVersion, version: XlVersion, stamp: Stamp): boolean {
+  const own = held.header;
+  const sought = version.header;
+  if (own.versionId !== sought.versionId) return false;
+  if (own.writeStamp !== sought.writeStamp) return own.writeStamp > stamp;
+  return own.signature === sought.signature || changedAt(held) > changedAt(version);
+}
+
+// ---- the reader's verdict
+
+export type DoubtVerdict =
+  | { readonly kind: "clear"; readonly rollBack: ReadonlySet<Stamp> }
+  | { readonly kind: "unknown"; readonly stamp: Stamp };
+
+/**
+ * R1: decides, newest first, which in-doubt operations count. One that has its fast quorum, or that a drive has
+ * settled, counts. One that is short or replaced is disregarded, and the state before it is evaluated next. If drives
+ * that did not respond could complete either quorum, the verdict is "unknown". `quorumOf`: W of the operation.
+ *
+ * A drive that lacks a version may still accept another node's write that depends on it, so it counts for a removal
+ * only under a resolver's fence.
+ */
+export function evaluateDoubts(
+  states: readonly (KeyState | undefined)[],
+  quorumOf: (state: KeyState) => number,
+): DoubtVerdict {
+  let known = states.filter((state) => state !== undefined);
+  const doubts = new Map(known.filter(({ prev }) => prev !== null).map((state) => [state.stamp, state]));
+  const newestFirst = [...doubts].sort(([a], [b]) => (a > b ? -1 : 1));
+
+  const rollBack = new Set<Stamp>();
+  for (const [stamp, doubt] of newestFirst) {
+    const evidence = known.map((state) => evidenceOf(state, doubt));
+    if (evidence.includes("settled")) continue;
+
+    const holders = known.filter((_, i) => evidence[i] === "taken");
+    const without = evidence.filter((found) => found === "not").length;
+    const verdict = evaluateTally(tallyOf({ drives: states.length, quorum: quorumOf(doubt), holders, without }));
+    if (verdict === "committed") continue;
+    if (verdict === "open" && !evidence.includes("replaced")) return { kind: "unknown", stamp };
+
+    rollBack.add(stamp);
+    known = known.map((state) => rolledBack(state, stamp));
+  }
+
+  return { kind: "clear", rollBack };
+}
+
+/** The state that the drive would have after a rollback of the operation. */
+function rolledBack(state: KeyState, stamp: Stamp): KeyState {
+  return state.stamp === stamp && state.prev !== null ? { ...state, ...state.prev, prev: null } : state;
+}

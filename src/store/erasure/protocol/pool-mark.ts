@@ -1,0 +1,81 @@
+/**
+ * The mark: an entry in the MetaSys of one version, which proves that no other pool holds anything of the key
+ * (docs/internals/special-cases.md §9). It is set under a fence in all other pools, and removed by a commit of its own
+ * before anything goes there. Its value is the era of the layout in which it was set.
+ */
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { nameOf } from "#store/storage/drive/drive.ts";
+import { decodedVersion, type XlVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
+import type { CommitPlan } from "./commit-plan.ts";
+import type { MergedVersion } from "./merge-versions.ts";
+import { patchChanges } from "./patch-changes.ts";
+import { quorumsOf } from "./quorums.ts";
+import type { PoolReading } from "./read-version.ts";
+import type { KeyReading } from "./reconcile-key.ts";
+
+export const MARK_KEY = "x-minio-internal-sherd-home";
+const MARK_BYTES = Buffer.from(MARK_KEY);
+const NO_MARK = -1;
+
+export function markEntry(era: number): Uint8Array {
+  return Buffer.from(String(era));
+}
+
+/** The era of the mark in this MetaSys; -1 = there is none. One that cannot be parsed is from era 0. */
+export function eraIn(metaSys: ReadonlyMap<string, Uint8Array>): number {
+  const entry = metaSys.get(MARK_KEY);
+  if (entry === undefined) return NO_MARK;
+
+  const text = Buffer.from(entry.buffer, entry.byteOffset, entry.length).toString("latin1");
+  return Math.max(0, Number.parseInt(text, 10) || 0);
+}
+
+/** False if these bytes of an xl.meta or of a version certainly have no mark. It decodes nothing. */
+export function mayHaveMark(bytes: Uint8Array): boolean {
+  return Buffer.prototype.includes.call(bytes, MARK_BYTES);
+}
+
+function eraOf(version: XlVersion | undefined): number {
+  if (version === undefined || !mayHaveMark(version.body)) return NO_MARK;
+  const body = decodedVersion(version);
+  return body.type === 3 ? NO_MARK : eraIn(body.metaSys);
+}
+
+/** A committed version with a mark of this era or a later one. `except`: the id of a version that does not count. */
+export function markedVersion({ merged, metas }: KeyReading, era: number, except = ""): MergedVersion | undefined {
+  return merged.versions.find(({ header, holders }, i) => {
+    const meta = metas[holders[0] ?? -1];
+    const likely = meta?.versions[i]; // a search for each of thousands of versions would be quadratic
+    const version = likely?.header.versionId === header.versionId ? likely : meta?.find(header.versionId);
+    return header.versionId !== except && eraOf(version) >= era;
+  });
+}
+
+/** True if the pool has no version of the key, committed or undecided. */
+export function holdsNothing({ reading: { merged } }: PoolReading): boolean {
+  return merged.versions.length + merged.undecided.length === 0;
+}
+
+/** The commit that sets the mark of `version` to this entry, or removes it. */
+export function markPlan({ set, reading }: PoolReading, version: MergedVersion, entry: Uint8Array | null): CommitPlan {
+  const patch = { kind: "patch", versionId: version.header.versionId, metaSys: new Map([[MARK_KEY, entry]]) } as const;
+  const changesAt = patchChanges(patch, version, reading);
+  return { key: reading.key, quorums: quorumsOf({ kind: "patch" }, set), changesAt, reading };
+}
+
+/**
+ * The commit that must precede any change of the key in another pool; null = this pool has no mark. Marks of all eras
+ * are removed, because other nodes may not have learned of the current one. Throws QuorumError if a marked version is
+ * undecided: it may turn out to be committed, and would then hide the other pool.
+ */
+export function unmarkPlan(pool: PoolReading): CommitPlan | null {
+  const { key, merged, metas } = pool.reading;
+  const marked = markedVersion(pool.reading, 0);
+  if (marked !== undefined) return markPlan(pool, marked, null);
+
+  if (!merged.undecided.some(({ versionId }) => metas.some((meta) => eraOf(meta?.find(versionId)) >= 0))) return null;
+  throw new QuorumError(
+    "WriteQuorum",
+    `too few drives of pool ${pool.set.poolIndex + 1} can confirm the state of ${nameOf(key)}`,
+  );
+}

@@ -1,0 +1,88 @@
+/**
+ * quorumsOf: how many drives each kind of change needs. No writer chooses these numbers itself. Pure.
+ * docs/internals/protocol.md prints the table.
+ */
+import { assert } from "#base/core/assert.ts";
+import type { ErasureSet } from "../set/erasure-set.ts";
+import { majorityOf, readQuorum, spareMin, writeQuorum } from "../set/quorum.ts";
+import { ackFloor, ackWanted, type SetNodes } from "../set/redundancy.ts";
+
+/** A change, as far as its quorums depend on it. `available`: the number of drives that it can count on now. */
+export type ChangeShape =
+  /** A version with k data shards. `classParity`: the parity of its storage class. */
+  | { readonly kind: "object"; readonly k: number; readonly classParity: number; readonly available: number }
+  /** A delete marker. */
+  | { readonly kind: "marker"; readonly available: number }
+  /** A version that names k data shards and has none: the xl.meta of an upload, or a version that goes to a tier. */
+  | { readonly kind: "shardless"; readonly k: number; readonly available: number }
+  /** The mover's copy of such a version. Its source stays until the copy has spare ones, so it needs none at first. */
+  | { readonly kind: "moved"; readonly k: number }
+  /** A change of the metadata of versions, or their removal. */
+  | { readonly kind: "patch" | "removal" };
+
+/** Numbers of drives, in ascending order. */
+export interface Quorums {
+  readonly kind: ChangeShape["kind"];
+  /** W: any two sets of so many drives overlap. A change is committed if they precommit it. */
+  readonly quorum: number;
+  /** Until so many have accepted the change, the writer waits even for a drive that hangs. */
+  readonly fewest: number;
+  /** F: so many commit the change in one round, with copies to spare. */
+  readonly fastQuorum: number;
+  /** So many are waited for unless they hang, although F would do. */
+  readonly awaited: number;
+}
+
+export type QuorumSet = SetNodes & Pick<ErasureSet, "standardParity">;
+
+export function quorumsOf(change: ChangeShape, set: QuorumSet): Quorums {
+  const { size, standardParity } = set;
+  const quorum = writeQuorumOf(change, size);
+  const fastQuorum = Math.max(quorum, redundantFrom(change, set));
+  const fewest = Math.max(quorum, Math.min(fastQuorum, ackFloor(set, standardParity)));
+  if (change.kind === "object") {
+    assert(fastQuorum >= change.k + spareMin(size, change.classParity), "an acknowledged object has a spare shard");
+  }
+
+  // A version without shards is acknowledged at the floor, but waits for spare copies on drives that do not hang.
+  const wanted = change.kind === "shardless" ? ackWanted(set, readQuorum(size), standardParity, change.available) : 0;
+  return { kind: change.kind, quorum, fewest, fastQuorum, awaited: Math.max(fastQuorum, wanted) };
+}
+
+function writeQuorumOf(change: ChangeShape, drives: number): number {
+  const majority = majorityOf(drives);
+  switch (change.kind) {
+    case "object":
+    case "shardless":
+    case "moved":
+      return Math.max(majority, writeQuorum(change.k, drives - change.k));
+    case "marker":
+    case "patch":
+    case "removal":
+      return majority;
+  }
+}
+
+/**
+ * The number of drives on which the change has its spare copies (ADR 0057); 0 = it needs none. A version without shards
+ * exists while a read quorum has it, so its spare copies count from there.
+ */
+function redundantFrom(change: ChangeShape, set: QuorumSet): number {
+  const { size, standardParity, nodes } = set;
+  switch (change.kind) {
+    case "object":
+      return ackWanted(set, change.k, change.classParity, change.available);
+    case "marker": {
+      // If this node dies, the others must hold enough copies to roll the marker forward, or few enough to roll it back
+      // (ADR 0057). A marker can spare any minority of the drives, whatever the parity of objects.
+      const parity = nodes.length > 0 ? Math.max(standardParity, size - majorityOf(size)) : 0;
+      return Math.max(ackFloor(set, standardParity), ackWanted(set, readQuorum(size), parity, change.available));
+    }
+    case "shardless":
+      return ackFloor(set, standardParity);
+    case "moved":
+    case "patch":
+    case "removal":
+      return 0;
+  }
+}

@@ -1,0 +1,304 @@
+/**
+ * The resolver: decides operations that a crash, a lost drive or a failed write left in doubt (steps S1 to S6 of
+ * docs/internals/protocol.md). Readers, healers and writers all use it. Every drive is fenced first. An operation that
+ * has its fast quorum, or that one drive has settled, is settled on all. One that cannot have been chosen, or that has
+ * been replaced, is rolled back. Any other is rolled forward and precommitted, or the key waits for a drive to return.
+ * Callers hold the key's lock.
+ */
+import { good } from "#base/core/fan-out.ts";
+import type { Locks } from "#base/core/locks.ts";
+import { type Drive, type KeyState, nameOf, type ObjectPath, type Stamp } from "#store/storage/drive/drive.ts";
+import { later } from "#store/storage/drive/key-memory.ts";
+import type { CommittedWrite } from "../set/damage.ts";
+import type { ErasureSet } from "../set/erasure-set.ts";
+import { readQuorum } from "../set/quorum.ts";
+import { callDrives } from "../set/write-to-drives.ts";
+import { isBasisIntact } from "./basis.ts";
+import {
+  canApply,
+  doubtCopies,
+  doubtQuorum,
+  type Evidence,
+  evidenceOf,
+  hasAllBefore,
+  hasRival,
+  mayRollForward,
+  refutesRemoval,
+  removedBy,
+  writeStampsBefore,
+} from "./doubts.ts";
+import { type Fenced, type Resolving, rollForwardDrives } from "./roll-forward.ts";
+import { evaluateTally, tallyOf } from "./tally.ts";
+
+/** "settled": the operation is committed. "restored": it has been rolled back. "waiting": it is still in doubt. */
+type Decision = "settled" | "restored" | "waiting";
+export type DoubtResolution = Decision | "clear";
+type Decided = Omit<CommittedWrite, "key"> & { readonly kind: DoubtResolution };
+
+/** True if a drive of the set has an operation on this key in doubt. */
+export async function isInDoubt(set: ErasureSet, key: ObjectPath): Promise<boolean> {
+  const found = await callDrives(set, (drive) => drive.doubts(key));
+  return found.some((response) => response.ok && response.value.length > 0);
+}
+
+/** Resolves every in-doubt operation on a key, newest first. */
+export async function resolveDoubt(set: ErasureSet, key: ObjectPath): Promise<DoubtResolution> {
+  let last: DoubtResolution = "clear";
+  for (let round = 0; round < set.size; round++) {
+    const { kind, ...decided } = await decideNewest(set, key);
+    if (kind === "waiting") return kind;
+    if (kind === "clear") break;
+    if (kind === "settled" && !(await settleEverywhere(set, { key, ...decided }))) return "waiting";
+    last = kind;
+  }
+  return last;
+}
+
+/** Resolves the newest in-doubt operation. If it is "settled", the caller must still send SETTLE to the drives. */
+export async function decideNewest(set: ErasureSet, key: ObjectPath): Promise<Decided> {
+  const states = await readStates(set, key);
+  const doubts = states.filter(({ prev }) => prev !== null).sort((a, b) => Number(b.stamp - a.stamp));
+  const [newest] = doubts;
+  if (newest === undefined) return { kind: "clear", stamp: 0n, removed: [] };
+
+  // S2: puts that conflict with a removal come first, because they may depend on the version that it removes.
+  const first = doubts.find((state) => hasRival(state, newest)) ?? newest;
+  const decided = await decide(set, key, first, states);
+
+  // An older in-doubt operation may occupy the drive that the newer one needs for its quorum.
+  const older = decided.kind === "waiting" ? doubts.find(({ stamp }) => stamp < first.stamp) : undefined;
+  return older === undefined ? decided : await decide(set, key, older, states);
+}
+
+/** The states of the drives that respond. */
+export async function readStates(set: ErasureSet, key: ObjectPath): Promise<readonly KeyState[]> {
+  const seen = await callDrives(set, (drive) => drive.read(key));
+  for (const [position, response] of seen.entries()) if (response.ok) set.learn(position, response.value);
+
+  return seen.flatMap((response) => (response.ok ? [response.value] : []));
+}
+
+/** D3: fences all drives above what `states` show. `about`: an operation whose past the drives are to tell. */
+export async function fenceDrives(
+  set: ErasureSet,
+  key: ObjectPath,
+  states: readonly KeyState[],
+  about?: Stamp,
+): Promise<Fenced> {
+  const highest = states.reduce((most, { promised, stamp }) => later(most, later(promised, stamp)), about ?? 0n);
+  const fence = set.resources.stamps.above(highest);
+
+  const responses = await callDrives(set, (drive) => drive.fence(key, fence, about));
+  for (const [position, response] of responses.entries()) if (response.ok) set.learn(position, response.value.state);
+  return { key, fence, responses };
+}
+
+/** `doubt`: the state of a drive that has the operation in doubt. `states`: those of all drives. */
+async function decide(
+  set: ErasureSet,
+  key: ObjectPath,
+  doubt: KeyState,
+  states: readonly KeyState[],
+): Promise<Decided> {
+  const isKnown = set.unsettled.get(nameOf(key))?.stamp === doubt.stamp;
+  const kind = isKnown ? "settled" : await decideFenced(set, { ...(await fenceDrives(set, key, states)), doubt });
+  return { kind, ...summaryOf(doubt) };
+}
+
+/**
+ * The operation may be a heal that dropped a leftover. A hint with only its stamp would also condemn a later write of
+ * the same id, which that drive has missed.
+ */
+function summaryOf(doubt: KeyState): Omit<CommittedWrite, "key"> {
+  return { stamp: doubt.stamp, removed: removedBy(doubt), removedUpTo: writeStampsBefore(doubt) };
+}
+
+// ---- under the fence
+
+/** What the responses to a fence say of one operation. The lists have the positions of drives that promised. */
+interface Votes extends Readonly<Record<Evidence, readonly number[]>> {
+  readonly quorum: number;
+  /** The states of the drives in `taken`. */
+  readonly acceptors: readonly KeyState[];
+  /** The number of drives that count for the operation. */
+  readonly holders: number;
+}
+
+/** Decides one operation by the responses to a fence. If it is "settled", the caller must still send SETTLE. */
+export async function decideFenced(set: ErasureSet, resolving: Resolving): Promise<Decision> {
+  const { key, fence, doubt } = resolving;
+  const votes = votesOn(set, resolving);
+  set.trace("fence", key, doubt.stamp, { fence: String(fence), holders: votes.holders, without: votes.not.length });
+
+  const decision = await act(set, resolving, votes);
+  set.trace(TRACED[decision], key, doubt.stamp);
+  return decision;
+}
+
+const TRACED = { settled: "roll forward", restored: "roll back", waiting: "still in doubt" } as const;
+
+/** Any drive can show that the operation is settled or replaced. All other evidence holds only under the fence. */
+function votesOn(set: ErasureSet, { responses, doubt }: Resolving): Votes {
+  const by: Record<Evidence, number[]> = {
+    settled: [],
+    replaced: [],
+    taken: [],
+    absent: [],
+    not: [],
+    inconclusive: [],
+  };
+  const acceptors: KeyState[] = [];
+
+  for (const [position, response] of responses.entries()) {
+    if (!response.ok) continue;
+    const { promised, state } = response.value;
+    const evidence = evidenceOf(state, doubt);
+    const isFinal = evidence === "settled" || evidence === "replaced";
+    if (!isFinal && (!promised || hasRival(state, doubt))) continue;
+
+    by[evidence].push(position);
+    if (evidence === "taken") acceptors.push(state);
+  }
+
+  const quorum = doubtQuorum(doubt, set.size, set.dataShards);
+  return { ...by, quorum, acceptors, holders: by.taken.length + by.absent.length };
+}
+
+/** S1: the verdict, and what follows from it. */
+async function act(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<Decision> {
+  const { doubt, writer } = resolving;
+  const { quorum, acceptors, holders } = votes;
+  const verdict = evaluateTally(tallyOf({ drives: set.size, quorum, holders: acceptors, without: votes.not.length }));
+  if (votes.settled.length > 0 || verdict === "committed") return "settled";
+  if (votes.replaced.length > 0) return await rollBack(set, resolving);
+
+  const targets = verdict === "open" || writer?.prefersCommit === true ? targetsOf(set, resolving, votes) : null;
+  if (targets !== null) return await rollForward(set, resolving, votes, targets);
+  if (verdict === "short" || writer?.isShort === true) return await rollBack(set, resolving);
+
+  const lost = votes.inconclusive.length;
+  if (holders + votes.not.length + lost < set.size) return "waiting";
+
+  const isRefuted = resolving.responses.some((one) => one.ok && refutesRemoval(one.value.state, doubt));
+  if (isRefuted || holders + lost < quorum || holders < doubtCopies(doubt, set.size, set.dataShards)) {
+    return await rollBack(set, resolving);
+  }
+
+  // The operation may have been acknowledged with a drive that has since been replaced, and no other drive will ever
+  // be able to take it. It stays, and the heal brings it to the others.
+  if (!(await precommit(set, resolving, acceptors.length))) return "waiting";
+  set.hints?.addHint({ key: resolving.key, ...summaryOf(doubt) }, votes.not, true);
+  return "settled";
+}
+
+/** An offline or hung drive keeps the operation in doubt, and a later resolver rolls it back there. */
+async function rollBack(set: ErasureSet, { key, fence, doubt, responses }: Resolving): Promise<Decision> {
+  const back = await callDrives(set, (drive, i) => {
+    const response = responses[i];
+    const isMissing = response?.ok === true && response.value.state.stamp !== doubt.stamp;
+    return isMissing ? good(true) : drive.rollBack(key, fence, doubt.stamp);
+  });
+
+  const isGone = back.every((outcome, i) => (outcome.ok ? outcome.value : responses[i]?.ok !== true));
+  return isGone ? "restored" : "waiting";
+}
+
+/**
+ * S3, S4: the positions of the drives that can be rolled forward. Null: they and the holders are fewer than W, or too
+ * few drives hold the operation. Its writer needs no shards from them.
+ */
+function targetsOf(set: ErasureSet, { responses, doubt, writer }: Resolving, votes: Votes): readonly number[] | null {
+  const { holders, quorum, acceptors } = votes;
+  const half = readQuorum(set.size);
+  const copies = doubtCopies(doubt, set.size, set.dataShards);
+  if (holders < (writer === undefined ? copies : Math.min(half, copies))) return null;
+
+  const isAble = (position: number): boolean => {
+    const response = responses[position];
+    if (response?.ok !== true || writer?.changes[position] === null) return false;
+
+    // Only acceptors are sources: drives that lack a version count for its removal even after a rollback.
+    const { state } = response.value;
+    const missedNoRemoval = holders >= half || acceptors.some((holder) => hasAllBefore(state, holder));
+    return canApply(state, doubt) && acceptors.some((holder) => mayRollForward(state, holder)) && missedNoRemoval;
+  };
+  const targets = [...votes.not, ...votes.inconclusive].filter(isAble);
+  return holders + targets.length >= quorum ? targets : null;
+}
+
+/** Brings an operation that may have been acknowledged up to W drives, and has them choose it. */
+async function rollForward(
+  set: ErasureSet,
+  resolving: Resolving,
+  votes: Votes,
+  targets: readonly number[],
+): Promise<Decision> {
+  const { key, fence, doubt, responses, writer } = resolving;
+  const { holders, quorum, acceptors } = votes;
+  const areFew = holders < readQuorum(set.size);
+  if (areFew && !(await isBasisIntact(set, key, fence, acceptors))) return "waiting";
+
+  const wanted = Math.max(0, quorum - holders);
+  if ((await rollForwardDrives(set, resolving, targets, wanted)) < wanted) return "waiting";
+  if (!(await precommit(set, resolving, quorum - votes.absent.length))) return "waiting";
+
+  // A writer adds the spare shards itself, before it responds.
+  if (writer === undefined && responses.some(({ ok }) => !ok)) set.rolledForward.emit({ key, stamp: doubt.stamp });
+  return "settled";
+}
+
+/**
+ * S5: true if `needed` drives have recorded the operation under this fence, so that it is committed. Without the
+ * record, a later resolver that reaches other drives could roll back what a client has read.
+ */
+async function precommit(set: ErasureSet, { key, fence, doubt }: Resolving, needed: number): Promise<boolean> {
+  const responses = await callDrives(set, (drive) => drive.precommit(key, fence, doubt.stamp));
+  const taken = responses.filter((response) => response.ok && response.value).length;
+  set.trace("precommit", key, doubt.stamp, { taken, needed });
+  return taken >= needed;
+}
+
+// ---- whole keys, drives and sets
+
+/** Settles the operation on every drive. False if a drive failed. */
+async function settleEverywhere(set: ErasureSet, decided: CommittedWrite): Promise<boolean> {
+  const { key, stamp } = decided;
+  const done = await callDrives(set, (drive) => drive.settle(key, stamp));
+  set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
+
+  const unresponsive = [...done.keys()].filter((i) => done[i]?.ok === false);
+  // A drive that does not respond may lack it.
+  if (unresponsive.length > 0) set.hints?.addHint(decided, unresponsive, true);
+  return done.every((outcome, i) => set.drives[i] === null || outcome.ok);
+}
+
+/**
+ * Resolves every operation that any drive of the set has in doubt. Called at startup. `waiting`: keys that need an
+ * unresponsive drive.
+ */
+export async function resolveAll(
+  set: ErasureSet,
+): Promise<{ readonly decided: number; readonly waiting: readonly ObjectPath[] }> {
+  const keys = new Map<string, ObjectPath>();
+  for (const found of await set.each((drive) => drive.doubts(null))) {
+    for (const key of found.ok ? found.value : []) keys.set(nameOf(key), key);
+  }
+
+  const waiting: ObjectPath[] = [];
+  for (const key of keys.values()) {
+    if ((await resolveDoubt(set, key)) === "waiting") waiting.push(key);
+  }
+  return { decided: keys.size - waiting.length, waiting };
+}
+
+/**
+ * Resolves what a returning drive has in doubt; the others may have resolved it long ago. A key that must wait is
+ * resolved when it is next read, written or healed.
+ */
+export async function resolveDoubtsOf(set: ErasureSet, drive: Pick<Drive, "doubts">, locks: Locks): Promise<void> {
+  const found = await drive.doubts(null);
+  for (const key of found.ok ? found.value : []) {
+    using _ = await locks.acquire(nameOf(key));
+    await resolveDoubt(set, key);
+  }
+}

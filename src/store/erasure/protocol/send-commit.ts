@@ -1,0 +1,208 @@
+/** One attempt to commit a change (W1, W3): COMMIT goes to all drives, each with the condition for accepting it. */
+import { bad } from "#base/core/fan-out.ts";
+import {
+  type CommitTerms,
+  type Drive,
+  DriveError,
+  type DriveErrorCode,
+  nameOf,
+  type Stamp,
+} from "#store/storage/drive/drive.ts";
+import type { BackgroundWork } from "../set/background-work.ts";
+import type { ErasureSet, Unsettled } from "../set/erasure-set.ts";
+import { basisOf } from "./basis.ts";
+import { type CommitPlan, isRemoval } from "./commit-plan.ts";
+import { CommitRound, NOT_SENT } from "./commit-round.ts";
+import { headersIn } from "./other-pools.ts";
+import type { KeyReading } from "./reconcile-key.ts";
+import { addHintsForMissed, settle, settleWithLate } from "./settle-write.ts";
+import { type CommitVote, evaluateCommit, type RoundResponse, type RoundVerdict, voteOf } from "./tally.ts";
+import { EVIDENCE_MS, type Proposal } from "./write-outcome.ts";
+
+const NO_POSITIONS: ReadonlySet<number> = new Set();
+const NO_STAMPS: readonly Stamp[] = [];
+/** The change has its fast quorum, and is being settled. */
+const COMMITTED = { kind: "committed" } as const;
+
+/** A round of COMMIT that missed its fast quorum. */
+export interface FailedRound {
+  readonly kind: "failed";
+  readonly proposal: Proposal;
+  readonly responses: readonly (RoundResponse | null)[];
+  /** An abandoned drive has the vote "unknown". */
+  readonly votes: readonly CommitVote[];
+  readonly verdict: RoundVerdict;
+  /** Positions of the drives that replaced a damaged xl.meta. */
+  readonly replacedDamaged: ReadonlySet<number>;
+}
+
+/** Returns when the fast quorum has accepted, or cannot any more. `isFirst`: the change was not sent before. */
+export async function sendCommit(
+  set: ErasureSet,
+  plan: CommitPlan,
+  { stamp, isFirst, background }: { stamp: Stamp; isFirst: boolean; background: BackgroundWork },
+): Promise<typeof COMMITTED | FailedRound> {
+  const name = nameOf(plan.key);
+  const known = set.unsettled.get(name);
+  const terms = termsOf(plan, stamp, known);
+  const proposal = { plan, changes: plan.changesAt(stamp), terms, sentMs: set.clock.elapsedMs() };
+
+  const round = broadcast(set, proposal, known);
+  const first = await round.over;
+  const replacedDamaged = damagedNeeded(plan, first);
+  const responses = replacedDamaged.size === 0 ? first : await sendOverDamage(set, proposal, replacedDamaged, first);
+
+  const votes = votesOf(plan, responses);
+  const counted = evaluateCommit(votes, plan.quorums.fastQuorum);
+  // A drive accepts, and this process is frozen. The drive is replaced, and a resolver finds the write short without
+  // it. Then the last responses arrive here. So old responses must be confirmed under a fence.
+  const isOld = set.clock.elapsedMs() - proposal.sentMs >= EVIDENCE_MS;
+  const verdict = counted === "committed" && isOld ? "open" : counted;
+  if (verdict !== "committed") {
+    const finalVotes = votes.map((vote) => (vote === "late" ? "unknown" : vote));
+    return { kind: "failed", proposal, responses: [...responses], votes: finalVotes, verdict, replacedDamaged };
+  }
+
+  const isFirstTry = isFirst && replacedDamaged.size === 0;
+  const done = { plan, name, stamp, votes, changes: proposal.changes, isFirstTry };
+  addHintsForMissed(set, done, replacedDamaged);
+  if (votes.includes("late")) settleWithLate(set, done, { round, responses }, background);
+  else settle(set, done, background);
+  return COMMITTED;
+}
+
+/** The terms that all drives get. `termsFor` adds the condition of each. */
+function termsOf(plan: CommitPlan, stamp: Stamp, known: Unsettled | undefined): CommitTerms {
+  const { quorum, fastQuorum } = plan.quorums;
+  return {
+    stamp,
+    prior: null,
+    settles: committedStamps(plan.reading, known?.stamp),
+    overDamage: false,
+    fastQuorum: fastQuorum > quorum ? fastQuorum : 0,
+    basis: plan.elsewhere === undefined ? (plan.basis ?? 0) : basisOf(headersIn(plan.elsewhere)),
+  };
+}
+
+/**
+ * Stamps that are known to be committed: `known`, and those that the read showed to be. A drive may still hold them in
+ * doubt.
+ */
+function committedStamps(reading: KeyReading | null, known: Stamp | undefined): readonly Stamp[] {
+  if (reading === null && known === undefined) return NO_STAMPS;
+  const stamps = known === undefined ? [] : [known];
+  if (reading === null) return stamps;
+
+  for (const state of reading.states) {
+    if (state !== undefined && state.prev !== null && !reading.rolledBack.has(state.stamp)) stamps.push(state.stamp);
+  }
+  return stamps;
+}
+
+/** Sends COMMIT to every drive, conditional on the drive still having the state that was read. */
+function broadcast(set: ErasureSet, proposal: Proposal, known: Unsettled | undefined): CommitRound {
+  const { plan } = proposal;
+  const round = new CommitRound(set, plan.key, {
+    enough: plan.quorums.awaited,
+    fewest: plan.quorums.fewest,
+    removes: isRemoval(plan),
+    waitsForAll: plan.wantsAll === true,
+  });
+
+  for (let i = 0; i < set.size; i++) send(round, set, proposal, i, known);
+  return round;
+}
+
+function send(round: CommitRound, set: ErasureSet, proposal: Proposal, position: number, known?: Unsettled): void {
+  const drive = set.drives[position] ?? null;
+  const change = proposal.changes[position] ?? null;
+  const terms = termsFor(set, proposal, position, known);
+
+  if (drive === null) round.onResponded(position, bad(set.noDrive(position)));
+  else if (change === null || terms === null) round.onResponded(position, NOT_SENT);
+  else if (set.lateness.isFull(position)) round.onResponded(position, bad(tooLate(drive)));
+  else round.send(drive, position, change, terms);
+}
+
+/**
+ * The conditions under which a drive may apply the change to what was read. Null: the drive must be left out.
+ * `known`: this node's last write of the key, if it is not settled everywhere.
+ */
+function termsFor(set: ErasureSet, { plan, terms }: Proposal, position: number, known?: Unsettled): CommitTerms | null {
+  const { reading } = plan;
+  if (reading === null) return terms;
+
+  // On a single node nobody else has written since, so a slow drive need not miss the change and be healed (ADR 0044).
+  if (!set.isShared && known?.isLate(position) === true) return { ...terms, prior: known.stamp };
+
+  // Another node may have changed a drive that was not read. On a single node none can.
+  const state = reading.states[position];
+  if (state === undefined) return set.isShared ? null : { ...terms, isBehind: isRemoval(plan) };
+
+  // An operation that can never commit is replaced together with the state before it.
+  const prior = state.prev !== null && reading.rolledBack.has(state.stamp) ? state.prev.stamp : state.stamp;
+  const promised = reading.isGuess === true ? null : state.promised;
+
+  // R3. Drive 1 has missed a delete marker, and responds to a reader. The version below the marker is overwritten
+  // without drive 2. The marker is removed from drive 2, which responds then. Both show what no GET could see.
+  const isBehind = isRemoval(plan) && reading.merged.differing.includes(position);
+  return { ...terms, prior, promised, isBehind };
+}
+
+/** The error for a drive whose late writes have reached its memory limit. */
+function tooLate({ endpoint }: Drive): DriveError {
+  return new DriveError("Faulty", `${endpoint} has too large a backlog of unfinished writes`, { endpoint });
+}
+
+function votesOf(plan: CommitPlan, responses: readonly (RoundResponse | null)[]): readonly CommitVote[] {
+  const votes: CommitVote[] = [];
+  for (const response of responses) votes.push(response === null ? "late" : voteOf(response, isRemoval(plan)));
+  return votes;
+}
+
+/**
+ * The drives that must overwrite their xl.meta for the write to succeed. A drive that cannot read its xl.meta of the
+ * key refuses a put, because the read error may be transient and the put would make the loss permanent. It is overruled
+ * only if the write would otherwise fail (ADR 0018).
+ */
+function damagedNeeded(plan: CommitPlan, responses: readonly (RoundResponse | null)[]): ReadonlySet<number> {
+  if (!responses.some(isDamaged)) return NO_POSITIONS;
+
+  const damaged = new Set([...responses.keys()].filter((i) => isDamaged(responses[i])));
+  const isNeeded = evaluateCommit(votesOf(plan, responses), plan.quorums.quorum) !== "committed";
+  return isNeeded ? damaged : NO_POSITIONS;
+}
+
+/**
+ * Resends COMMIT to the drives in `replacedDamaged`, now allowing them to replace an unreadable xl.meta. The others
+ * keep their `first` responses. An abandoned drive may yet accept: if it counted against the write, the writer could
+ * roll back and repeat what a reader has just seen on F drives.
+ */
+function sendOverDamage(
+  set: ErasureSet,
+  proposal: Proposal,
+  replacedDamaged: ReadonlySet<number>,
+  first: readonly (RoundResponse | null)[],
+): Promise<readonly (RoundResponse | null)[]> {
+  const { plan } = proposal;
+  const again = { ...proposal, terms: { ...proposal.terms, overDamage: true } };
+  const round = new CommitRound(set, plan.key, { enough: set.size, removes: isRemoval(plan) });
+
+  for (const [position, response] of first.entries()) {
+    if (replacedDamaged.has(position)) send(round, set, again, position);
+    else round.onResponded(position, response ?? bad(abandoned(set, position)));
+  }
+  return round.over;
+}
+
+function abandoned(set: ErasureSet, position: number): DriveError {
+  return new DriveError("Timeout", `${set.drives[position]?.endpoint} has not responded to the commit`);
+}
+
+export function hasFailedWith(code: DriveErrorCode, response: RoundResponse | null | undefined): boolean {
+  return response?.ok === false && response.error.code === code;
+}
+
+export function isDamaged(response: RoundResponse | null | undefined): boolean {
+  return hasFailedWith("Corrupt", response);
+}

@@ -1,0 +1,235 @@
+/**
+ * How a writer learns the outcome of a write that missed its fast quorum and could not be taken back (steps W5 to W7 of
+ * docs/internals/protocol.md). It fences the drives, and each tells in its response what it knows of the write. If that
+ * proves nothing, the writer resolves the write as any resolver would, and asks again.
+ *
+ * A SETTLE proves that the write is committed. A rollback does not prove the opposite: resolvers also roll back the
+ * last copies of a committed write whose version is gone.
+ */
+import type { CommitTerms, KeyState, Past } from "#store/storage/drive/drive.ts";
+import type { ErasureSet } from "../set/erasure-set.ts";
+import { holdersMin, majorityOf, readQuorum } from "../set/quorum.ts";
+import { callDrives } from "../set/write-to-drives.ts";
+import { type Changes, type CommitPlan, isRemoval, removedIn } from "./commit-plan.ts";
+import type { Contention } from "./contention.ts";
+import { keepsVersion, settledOf, versionIdsOf } from "./doubts.ts";
+import { decideFenced, fenceDrives, readStates } from "./resolve-doubt.ts";
+import type { Fenced } from "./roll-forward.ts";
+import { type CommitVote, countNotPrecommitted, evaluateRound } from "./tally.ts";
+
+/** Rounds of fences, unless competing writers interfere. */
+const ROUNDS = 5;
+/** Rounds for a write that this node could complete while drives are offline. The additional rounds back off. */
+const FINISHING_ROUNDS = 14;
+/** What a drive has said is evidence for this many ms. After that it may have been replaced and rebuilt. */
+export const EVIDENCE_MS = 10_000;
+
+/** The request sent to the drives in one attempt. */
+export interface Proposal {
+  readonly plan: CommitPlan;
+  readonly changes: Changes;
+  readonly terms: CommitTerms;
+  /** When the attempt began, by `Clock.elapsedMs`. */
+  readonly sentMs: number;
+}
+
+/** The outcome of a write that did not reach its quorum. "gone": it has no effect, and never will have one. */
+export type WriteOutcome = "committed" | "gone" | "unknown";
+
+/** What one drive has responded to the fence. */
+interface Witness {
+  readonly position: number;
+  readonly state: KeyState;
+  readonly past: Past;
+  readonly isInDoubt: boolean;
+  /** It has promised the writer's fence, so only a later resolver can change its `past`. */
+  readonly isFenced: boolean;
+  /** It has settled the write or something newer, so nobody can. */
+  readonly isFinal: boolean;
+}
+
+/** All that the writer knows of its write. */
+interface Hearing {
+  readonly proposal: Proposal;
+  /** The responses to COMMIT, by position. */
+  readonly votes: readonly CommitVote[];
+  readonly witnesses: readonly Witness[];
+}
+
+/** Returns the outcome of a write that missed its quorum. `votes`: the responses to the write itself. */
+export async function outcomeOf(
+  set: ErasureSet,
+  proposal: Proposal,
+  votes: readonly CommitVote[],
+  contention: Contention,
+): Promise<WriteOutcome> {
+  const { plan, terms } = proposal;
+
+  for (let rounds = 1; ; rounds++) {
+    if (rounds > 1 || votes.includes("refused")) await contention.pause();
+    const fenced = await fenceDrives(set, plan.key, await readStates(set, plan.key), terms.stamp);
+    const hearing = { proposal, votes, witnesses: witnessesOf(set, proposal, fenced) };
+    const found = hearing.witnesses.map(({ past }) => past).join();
+    set.trace("fence", plan.key, terms.stamp, { fence: String(fenced.fence), found });
+
+    if (isCommitted(hearing)) return "committed";
+    if (isGone(hearing)) return "gone";
+
+    const isSettled = await resolveOwn(set, hearing, fenced);
+    if (isSettled && !needsCredit(plan)) return "committed";
+    if (isSettled) await callDrives(set, (drive) => drive.settle(plan.key, terms.stamp));
+
+    if (rounds < ROUNDS) continue;
+    if (!isContended(hearing, rounds) || !(await contention.mayTryAgain())) return "unknown";
+  }
+}
+
+/** S6: decides the write under the writer's own fence. True if it is committed. */
+async function resolveOwn(set: ErasureSet, hearing: Hearing, fenced: Fenced): Promise<boolean> {
+  const { proposal, votes, witnesses } = hearing;
+  const holders = inDoubtOn(witnesses);
+  const [doubt] = holders;
+  if (doubt === undefined) return false;
+
+  const writer = {
+    changes: proposal.changes,
+    isShort: isShort(hearing, witnesses.filter(isBound)),
+    prefersCommit: prefersPrecommit(proposal.plan, votes, holders.length),
+  };
+  return (await decideFenced(set, { ...fenced, doubt, writer })) === "settled";
+}
+
+/**
+ * Whether a write on so many drives is precommitted although it could be rolled back. An object is re-encoded for the
+ * remaining drives instead, but another attempt at a marker would do no better (ADR 0057). After a conflict it would.
+ */
+export function prefersPrecommit({ quorums }: CommitPlan, votes: readonly CommitVote[], holders: number): boolean {
+  return quorums.kind === "marker" && holders >= quorums.fewest && !votes.includes("refused");
+}
+
+/** True if the round has failed because of other coordinators, not of the drives, so that another may succeed. */
+function isContended({ proposal, votes, witnesses }: Hearing, rounds: number): boolean {
+  const drives = votes.length;
+  const isOvertaken = witnesses.some(({ isFenced }) => !isFenced);
+  const inDoubt = inDoubtOn(witnesses).length;
+  if (!isOvertaken && inDoubt === 0) return false;
+  if (witnesses.length === drives) return true;
+
+  const mayFinish = witnesses.length >= proposal.plan.quorums.quorum && inDoubt >= readQuorum(drives);
+  const mayDecide = isOvertaken && witnesses.length >= majorityOf(drives);
+  return (mayFinish || mayDecide) && rounds <= FINISHING_ROUNDS;
+}
+
+// ---- what the drives say
+
+function witnessesOf(set: ErasureSet, proposal: Proposal, fenced: Fenced): Witness[] {
+  const { stamp } = proposal.terms;
+  const heard = fenced.responses.flatMap((response, position): Witness[] => {
+    if (!response.ok) return [];
+    const { promised, state, past = state.stamp === stamp ? "held" : "unknown" } = response.value;
+    const isInDoubt = state.stamp === stamp && state.prev !== null;
+    const isFinal = (state.prev ?? state).stamp >= stamp;
+    return [{ position, state, past, isInDoubt, isFenced: promised, isFinal }];
+  });
+
+  // A resolver counts a replaced drive for the write, even if the writer knows that it never got it. Once the drive has
+  // been rebuilt, it no longer says that it was replaced.
+  const maybeSettled = heard.some((one) => one.past === "unknown" || hasSettled(one));
+  const isOld = maybeSettled && set.clock.elapsedMs() - proposal.sentMs >= EVIDENCE_MS;
+  const isLost = ({ state, past }: Witness): boolean => past !== "held" && (isOld || state.isIncomplete === true);
+  return heard.map((one) => (isLost(one) ? { ...one, past: "unknown" } : one));
+}
+
+function hasSettled({ past, isInDoubt }: Witness): boolean {
+  return past === "held" && !isInDoubt;
+}
+
+/** True if no call that is already on its way can make the drive's response untrue. */
+function isBound({ isFenced, isFinal }: Witness): boolean {
+  return isFenced || isFinal;
+}
+
+/** The states of the drives that have the write in doubt. */
+function inDoubtOn(witnesses: readonly Witness[]): readonly KeyState[] {
+  return witnesses.flatMap(({ isInDoubt, state }) => (isInDoubt ? [state] : []));
+}
+
+// ---- success
+
+/**
+ * Two nodes delete a version with If-Match, and only one may report success. Afterwards every drive lacks the version,
+ * whoever removed it, so resolvers settle both removals.
+ */
+function needsCredit(plan: CommitPlan): boolean {
+  return isRemoval(plan) && plan.isPlainRemoval !== true;
+}
+
+/**
+ * W5: a drive has settled the write. A removal that needs credit has itself removed the version from half of the
+ * drives. A change that had ended the version before it would have left it fewer.
+ */
+function isCommitted({ proposal: { plan }, votes, witnesses }: Hearing): boolean {
+  return witnesses.filter(hasSettled).length >= (needsCredit(plan) ? readQuorum(votes.length) : 1);
+}
+
+// ---- failure
+
+/** W6: by these witnesses, the write has had neither F drives nor W precommits. */
+function isShort({ proposal, votes }: Hearing, witnesses: readonly Witness[]): boolean {
+  const { quorum, fastQuorum } = proposal.plan.quorums;
+  const against = witnesses.filter((one) => isAgainst(proposal, one)).map(({ position }) => position);
+  const notFast = votes.filter((vote, i) => vote === "refused" || vote === "untouched" || against.includes(i));
+
+  const undone = witnesses.filter(({ past }) => past === "undone");
+  const notPrecommitted = against.length + undone.length + countNotPrecommitted(inDoubtOn(witnesses));
+
+  const isFastShort = evaluateRound(votes.length, fastQuorum, 0, notFast.length) === "short";
+  return isFastShort && evaluateRound(votes.length, quorum, 0, notPrecommitted) === "short";
+}
+
+/** A drive that has lacked the version may have been counted for its removal, although it never had the removal. */
+function isAgainst(proposal: Proposal, { position, state, past }: Witness): boolean {
+  const { plan, changes, terms } = proposal;
+  if (past !== "never") return false;
+  if (!isRemoval(plan)) return true;
+
+  const ids = new Set(removedIn(changes));
+  return hadVersions(plan, ids, position) || keepsVersion(state, ids, terms.stamp);
+}
+
+/**
+ * True if the drive had all these versions when it was read. A drive that lacked one would count for the removal as
+ * soon as competing writes have removed the others.
+ */
+function hadVersions({ reading }: CommitPlan, ids: ReadonlySet<string>, position: number): boolean {
+  if (reading === null || reading.isGuess === true) return false;
+
+  const had = reading.merged.versions.filter((one) => ids.has(one.header.versionId) && one.copies.includes(position));
+  return ids.size > 0 && had.length === ids.size;
+}
+
+/** W7: the write is short for good, because its witnesses are final, or too few drives are left to roll it forward. */
+function isGone(hearing: Hearing): boolean {
+  const finals = hearing.witnesses.filter(({ isFinal }) => isFinal);
+  if (isShort(hearing, finals)) return true;
+
+  const bound = hearing.witnesses.filter(isBound);
+  return isShort(hearing, bound) && isBeyondHelp(hearing, bound);
+}
+
+function isBeyondHelp({ proposal, votes }: Hearing, bound: readonly Witness[]): boolean {
+  const { changes } = proposal;
+  const drives = votes.length;
+
+  // A final drive that was not fenced may have counted for the write under a later resolver's fence.
+  const clean = bound.filter((one) => (one.isFenced ? !one.isInDoubt : isAgainst(proposal, one)));
+  if (clean.length === drives) return true;
+
+  // A drive that lacks a version counts for its removal. So does one whose put of that id is yet to be rolled back.
+  const keepsAll = ({ state }: Witness): boolean => {
+    const held = new Set(versionIdsOf(settledOf(state)));
+    return removedIn(changes).every((id) => held.has(id));
+  };
+  const sourcesMin = changes.some((change) => change?.kind === "put") ? readQuorum(drives) : holdersMin(drives);
+  return drives - clean.filter(keepsAll).length < sourcesMin;
+}

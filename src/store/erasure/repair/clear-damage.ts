@@ -1,0 +1,153 @@
+/**
+ * Unblocks a delete that drives refuse because they cannot read their xl.meta of the key (ADR 0018). If the other
+ * drives know what the file held, the key is healed, and the drives then accept the delete.
+ *
+ * Otherwise the key is unreadable: so many files are corrupt that the other drives, even counting unresponsive ones,
+ * have too few copies of any version. Listings show such a key as a delete marker, and the delete removes its remains.
+ * Throws DriveError and QuorumError.
+ */
+import { present } from "#base/core/assert.ts";
+import type { Locks } from "#base/core/locks.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { type Drive, type DriveOutcome, type KeyState, nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
+import { pagesOnDrive } from "#store/storage/drive/name-pages.ts";
+import { isUploadKey, SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
+import { isUuidText, NULL_VERSION_ID } from "#store/storage/xl-meta/uuid.ts";
+import { deleteMarkerSummary, type VersionSummary } from "#store/storage/xl-meta/version-summary.ts";
+import { isReadable, XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
+import { readKey } from "../protocol/read-version.ts";
+import { copiesMin } from "../protocol/reconcile-key.ts";
+import type { ErasureSet } from "../set/erasure-set.ts";
+import { pollDrives } from "../set/query-drives.ts";
+import type { DamagedKeyPolicy } from "../store.ts";
+import { healKey } from "./heal-version.ts";
+import { quarantineId, replaceOn } from "./quarantine-version.ts";
+
+/** The version id under which quarantine keeps data without a readable version. */
+const DAMAGED = "damaged";
+
+/** The listing entry for an unreadable key: one delete marker, so that a client can delete the key. */
+export const REMAINS: readonly VersionSummary[] = [deleteMarkerSummary(NULL_VERSION_ID, 0)];
+
+interface Remnant {
+  readonly drive: Drive;
+  readonly state: KeyState;
+}
+
+interface Damage {
+  /** The number of drives whose xl.meta cannot be decoded. */
+  readonly drives: number;
+  /** The remains of the key, if it is unreadable; else empty. */
+  readonly remnants: readonly Remnant[];
+}
+
+/** True if drives refused because they cannot decode their xl.meta. */
+export function isCorruptMetaError(error: unknown): boolean {
+  return error instanceof QuorumError && error.detail.isDamaged === true;
+}
+
+/** Returns true if something changed, so that the delete may be tried again. */
+export async function clearDamage(
+  sets: readonly ErasureSet[],
+  key: ObjectPath,
+  how: { readonly locks: Locks; readonly onDamage: DamagedKeyPolicy },
+): Promise<boolean> {
+  let isChanged = false;
+  for (const set of sets) {
+    const { drives, remnants } = await damageOf(set, key);
+    if (drives > 0 && remnants.length === 0) {
+      await healKey(set, key, how.locks, { deep: false });
+      isChanged ||= (await damageOf(set, key)).drives < drives; // also true if it was healed concurrently
+    } else if (drives === 0) {
+      isChanged = true;
+    } else if (how.onDamage !== "keep") {
+      isChanged = (await removeRemnants(set, key, how)) || isChanged;
+    }
+  }
+  return isChanged;
+}
+
+async function removeRemnants(
+  set: ErasureSet,
+  key: ObjectPath,
+  { locks, onDamage }: { readonly locks: Locks; readonly onDamage: DamagedKeyPolicy },
+): Promise<boolean> {
+  using _ = await locks.acquire(nameOf(key));
+  const { remnants } = await damageOf(set, key);
+  for (const remnant of remnants) await removeFrom(set, key, remnant, onDamage === "quarantine");
+  return remnants.length > 0;
+}
+
+/**
+ * True if the key has remains, but no pool can read any of them. Always false for sherd's own documents: a corrupt one
+ * may hold a restriction and must not pass for deleted.
+ */
+export async function isUnrecoverable(sets: readonly ErasureSet[], key: ObjectPath): Promise<boolean> {
+  if (key.bucket === SYSTEM_BUCKET && !isUploadKey(key)) return false;
+  let isDamaged = false;
+  for (const set of sets) {
+    if ((await damageOf(set, key)).remnants.length > 0) isDamaged = true;
+    else if ((await readKey(set, key, true)).merged.versions.length > 0) return false;
+  }
+  return isDamaged;
+}
+
+async function damageOf(set: ErasureSet, key: ObjectPath): Promise<Damage> {
+  const behind = set.hints?.behind(key) ?? null;
+  const remnants: Remnant[] = [];
+  /** The number of drives that may still have a version: all but those that show none or a damaged file. */
+  let mayHold = set.size;
+  let damaged = 0;
+
+  const take = (position: number, response: DriveOutcome<KeyState>): void => {
+    const canVote = !set.rebuilding.has(position) && behind?.has(position) !== true;
+    if (!response.ok || !canVote || response.value.prev !== null) return;
+
+    const { meta } = response.value;
+    if (meta !== null) remnants.push({ drive: present(set.drives[position], "a drive"), state: response.value });
+    if (meta !== null && !isReadable(meta)) damaged++;
+    if (meta === null || !isReadable(meta)) mayHold--;
+  };
+
+  await pollDrives(set, (drive) => drive.read(key), take);
+  return { drives: damaged, remnants: damaged > 0 && mayHold < copiesMin(set, key) ? remnants : [] };
+}
+
+async function removeFrom(
+  set: ErasureSet,
+  key: ObjectPath,
+  { drive, state }: Remnant,
+  quarantines: boolean,
+): Promise<void> {
+  const dataDirs: string[] = [];
+  for await (const page of pagesOnDrive(drive, key)) {
+    if (!page.ok) throw page.error;
+    dataDirs.push(...page.value.names.filter(isUuidText));
+  }
+
+  if (quarantines) {
+    for (const dataDir of dataDirs.length === 0 ? [""] : dataDirs) {
+      const modTimeNs = state.stamp;
+      const quarantined = await drive.maintenance.quarantine({
+        ...key,
+        id: quarantineId(key, { versionId: `${DAMAGED} ${dataDir}`, modTimeNs }),
+        versionId: DAMAGED,
+        modTimeNs,
+        movedNs: set.resources.clock.nowNs(),
+        dataDir,
+        meta: state.meta ?? new Uint8Array(0),
+      });
+      if (!quarantined.ok) throw quarantined.error;
+    }
+  }
+
+  await replaceOn(set, drive, key, { prior: state.stamp, meta: XlMeta.empty(), op: "", dataDirs: [] });
+  const left = await drive.read(key);
+  if (!left.ok) throw left.error;
+  if (left.value.meta !== null) return; // the key has been written since
+
+  for (const name of dataDirs) {
+    const gone = await drive.maintenance.discardData(key, name);
+    if (!gone.ok) throw gone.error;
+  }
+}

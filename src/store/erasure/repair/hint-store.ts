@@ -1,0 +1,517 @@
+/**
+ * HintStore: hinted handoff for one set. The writes that each drive missed are stored durably on the set's other
+ * drives, as small files ("notes") below `.minio.sys/sherd/debt/` (docs/internals/special-cases.md §10).
+ *
+ * A hint is recorded in memory before its write is acknowledged. A timer flushes hints in batches, so writes do not
+ * wait for them, and a clean shutdown flushes all. A crash may lose the latest hints: `debt/run` then still says
+ * "open", and the next start compares all drives by their key indexes. A drive is also compared if its hints overflow
+ * or are corrupt.
+ *
+ * Each start, clean stop and drive that joins later begins a run with a new number. The drives store that number, and
+ * `debt/seen` records each drive's last one. A drive that returns with an older number is not the disk that was last in
+ * its place, but for example an old copy. No hints describe what it missed, so it is compared.
+ */
+import { Emitter } from "#base/core/emitter.ts";
+import { type Drive, type DriveOutcome, nameOf, type ObjectPath, type Stamp } from "#store/storage/drive/drive.ts";
+import { FOREIGN_NOTE } from "#store/storage/local/foreign-mark.ts";
+import type { BackgroundWork } from "../set/background-work.ts";
+import type { CommittedWrite, HintSink } from "../set/damage.ts";
+import type { ErasureSet } from "../set/erasure-set.ts";
+import { type Hint, HintQueue, type HintSegment } from "./hint-queue.ts";
+
+const FLUSH_MS = 500;
+export const HINT_BYTES_MAX = 16 * 1024 * 1024;
+const INCOMPLETE = "incomplete";
+const UNSURE = "unsure";
+
+type Names = readonly string[];
+
+export interface HintFacts {
+  readonly position: number;
+  readonly bytes: number;
+  readonly keys: number;
+  /** ms since 1970; null = there are no hints. */
+  readonly oldestMs: number | null;
+  /** When the drive last missed a write because it was offline. Null: no hint is as old as that. */
+  readonly offlineMs: number | null;
+  readonly isIncomplete: boolean;
+}
+
+export class HintStore implements HintSink {
+  /** Emits after a timed flush that included new hints, so at most twice a second. */
+  readonly added = new Emitter();
+  private hasNewHints = false;
+  private readonly queues: readonly HintQueue[];
+  private flushing: Promise<void> | null = null;
+  private stopTimer: (() => void) | null = null;
+  private run = 1;
+  private isClosed = false;
+  /** Names of the state notes that are on drives: `<position>/incomplete`, `<position>/unsure`. */
+  private readonly noted = new Set<string>();
+  /** By position: the last run in which the drive took part; 0 = not known. */
+  private seen: number[];
+  /** By position: when the drive last missed a write because it was offline; 0 = never. */
+  private readonly offlineMs: number[];
+  /** Positions of drives that are joining: their hints are not durable yet. */
+  private readonly joining = new Set<number>();
+  /**
+   * Positions of drives that may have missed more than their hints record. The hints are kept, because they prove which
+   * versions to remove there.
+   */
+  private readonly unsure = new Set<number>();
+  /** The positions in `unsure` when the running comparison began. */
+  private compares: ReadonlySet<number> = new Set();
+  /** The last run ended without a clean stop: any drive may lack its last writes. */
+  comparesAll = false;
+  /** Positions of drives that another server has written to since they were last compared. */
+  private readonly foreign = new Set<number>();
+
+  constructor(
+    private readonly set: ErasureSet,
+    private readonly background: BackgroundWork,
+    bytesMax = HINT_BYTES_MAX,
+  ) {
+    this.queues = set.drives.map(() => new HintQueue(bytesMax));
+    this.seen = set.drives.map(() => 0);
+    this.offlineMs = set.drives.map(() => 0);
+  }
+
+  /** Each node has its own directory of notes. A single node is number 0. */
+  private get folder(): string {
+    return folderOf(this.set.resources.stamps.node);
+  }
+
+  private get runMark(): string {
+    return `${this.folder}/run`;
+  }
+
+  addHint({ key, stamp, removed, removedUpTo }: CommittedWrite, positions: readonly number[], isIntact = false): void {
+    const sinceMs = this.set.resources.clock.nowMs();
+    for (const position of positions) {
+      if (this.set.drives[position]?.state === "faulty") this.offlineMs[position] = sinceMs;
+      for (const id of removed.length === 0 || removedUpTo !== undefined ? [...removed, ""] : removed) {
+        this.queues[position]?.add({ key, stamp: removedUpTo?.get(id) ?? stamp, removed: id, sinceMs, isIntact });
+      }
+    }
+
+    this.hasNewHints = true;
+    this.flushLater();
+  }
+
+  behind(key: ObjectPath): ReadonlySet<number> | null {
+    let found: Set<number> | null = null;
+    for (let position = 0; position < this.queues.length; position++) {
+      const queue = this.queues[position] as HintQueue;
+      const isUnknown = queue.isIncomplete || this.isUnsure(position);
+      if (!isUnknown && (queue.keys === 0 || !queue.has(nameOf(key)))) continue;
+      found ??= new Set();
+      found.add(position);
+    }
+    return found;
+  }
+
+  hasOnlyMissed(position: number, key: ObjectPath): boolean {
+    const queue = this.queues[position] as HintQueue;
+    return !queue.isIncomplete && !this.isUnsure(position) && queue.isIntact(nameOf(key));
+  }
+
+  unaccounted(): ReadonlySet<number> | null {
+    const found = this.queues.flatMap(({ isIncomplete }, i) => (isIncomplete || this.isUnsure(i) ? [i] : []));
+    return found.length === 0 ? null : new Set(found);
+  }
+
+  private isUnsure(position: number): boolean {
+    return this.joining.size + this.unsure.size > 0 && (this.joining.has(position) || this.unsure.has(position));
+  }
+
+  removed(position: number, key: ObjectPath): ReadonlyMap<string, Stamp> | null {
+    return this.queues[position]?.get(nameOf(key))?.removed ?? null;
+  }
+
+  // ---- hints
+
+  facts(): readonly HintFacts[] {
+    return this.queues.map(({ bytes, keys, oldestMs, isIncomplete }, position) => {
+      const offlineMs = this.offlineMs[position] ?? 0;
+      return {
+        position,
+        bytes: keys === 0 ? 0 : bytes,
+        keys,
+        oldestMs,
+        offlineMs: oldestMs !== null && oldestMs <= offlineMs ? offlineMs : null,
+        isIncomplete: isIncomplete || this.comparesAll || this.isUnsure(position),
+      };
+    });
+  }
+
+  /** Names of the keys with hints, once per drive. */
+  *hintedNames(): Iterable<string> {
+    for (const queue of this.queues) yield* queue.names();
+  }
+
+  hasHint(key: ObjectPath): boolean {
+    return this.queues.some((queue) => queue.has(nameOf(key)));
+  }
+
+  /** Oldest first. */
+  hintsFor(position: number): readonly Hint[] {
+    return this.queues[position]?.all() ?? [];
+  }
+
+  /** Each drive's hint for one key, by position; null = none. */
+  hintsOf(key: ObjectPath): readonly (Hint | null)[] {
+    return this.queues.map((queue) => queue.get(nameOf(key)));
+  }
+
+  hasHintsFor(position: number): boolean {
+    return (this.queues[position]?.keys ?? 0) > 0;
+  }
+
+  settled(position: number, hint: Hint): void {
+    this.queues[position]?.settled(nameOf(hint.key), hint.stamp, hint.removed);
+    this.flushLater();
+  }
+
+  needsComparison(position: number): boolean {
+    return this.comparesAll || this.queues[position]?.isIncomplete === true || this.unsure.has(position);
+  }
+
+  comparisonBegins(): void {
+    for (const queue of this.queues) queue.comparisonBegins();
+    this.compares = new Set(this.unsure);
+  }
+
+  /** Called after a comparison of the drives at these positions. A drive that was absent is compared when it joins. */
+  compared(positions: readonly number[]): void {
+    for (const [position, queue] of this.queues.entries()) {
+      if (positions.includes(position) && this.compares.has(position)) this.unsure.delete(position);
+      if (positions.includes(position)) queue.comparisonEnds();
+      else if (this.comparesAll) queue.giveUp();
+    }
+
+    this.comparesAll = false;
+    this.flushLater();
+  }
+
+  /** True until the drives that another server has written to are compared. */
+  get hasForeignWrites(): boolean {
+    return [...this.foreign].some((position) => this.needsComparison(position));
+  }
+
+  /** Removes the foreign-write mark from the drives that have been compared. Their hints must be flushed first. */
+  async unmarkForeign(): Promise<void> {
+    for (const position of [...this.foreign]) {
+      if (this.needsComparison(position)) continue;
+      const removed = await this.set.drives[position]?.maintenance.writeNote(FOREIGN_NOTE, null, false);
+      if (removed?.ok === true) this.foreign.delete(position);
+    }
+  }
+
+  // ---- notes
+
+  /**
+   * Loads the hints and marks the run as open. Called at startup, before any request is served. `onOutdated` gets the
+   * positions of the drives that are old copies. If it throws, they stay recognizable as such.
+   */
+  async open(onOutdated?: (positions: readonly number[]) => void): Promise<void> {
+    const [marks, foreignNotes, seenNotes, listings] = await Promise.all([
+      this.set.each((drive) => drive.maintenance.readNote(this.runMark)),
+      this.set.each((drive) => drive.maintenance.readNote(FOREIGN_NOTE)),
+      this.set.each((drive) => drive.maintenance.readNote(`${this.folder}/seen`)),
+      this.set.each((drive) => drive.maintenance.noteNames(this.folder)),
+    ]);
+
+    const read = marks.map(textOfNote);
+    const runs = read.map(runOf);
+    const last = Math.max(0, ...runs);
+    this.comparesAll = last > 0 && !read.some((text) => text === `${last} clean\n`);
+
+    for (const [position, note] of foreignNotes.entries()) {
+      if (note.ok && note.value !== null) this.foreign.add(position);
+    }
+    this.comparesAll ||= this.foreign.size > 0;
+
+    this.run = last + 1;
+    for (const [position, queue] of this.queues.entries()) await this.load(position, queue, listings);
+
+    for (const note of seenNotes) {
+      for (const [i, run] of textOfNote(note).split(" ").map(Number).entries()) {
+        if (i < this.seen.length && run > (this.seen[i] as number)) this.seen[i] = run;
+      }
+    }
+
+    const outdated = [...runs.keys()].filter((position) => {
+      const isReadable = marks[position]?.ok === true && !this.set.rebuilding.has(position);
+      return isReadable && (runs[position] as number) < (this.seen[position] as number);
+    });
+    // A drive that MinIO has replaced lacks its number too, and so does one that another node has replaced.
+    const { isShared } = this.set.resources.stamps;
+    const copies = outdated.filter((position) => !isShared || runs[position] !== 0);
+    if (this.foreign.size === 0 && outdated.length < runs.length) onOutdated?.(copies);
+    for (const position of outdated) this.unsure.add(position);
+
+    await this.begin();
+  }
+
+  /** Writes this run's number to all online drives, and records which drives those are. */
+  private async begin(state: "open" | "clean" = "open"): Promise<void> {
+    const marks = await this.mark(state);
+    for (const [i, marked] of marks.entries()) if (marked.ok) this.seen[i] = this.run;
+    await this.noteSeen();
+  }
+
+  private async noteSeen(): Promise<void> {
+    const text = new TextEncoder().encode(this.seen.join(" "));
+    await this.set.each((drive) => drive.maintenance.writeNote(`${this.folder}/seen`, text, true));
+  }
+
+  // ---- drives that join later
+
+  /**
+   * Called before a drive that joins later serves requests. Until `joined`, even across a crash, it does not vote on
+   * any key. `isReplaced`: the drive was empty, and is rebuilt regardless of its hints.
+   */
+  async joins(position: number, drive: Drive, isReplaced: boolean): Promise<void> {
+    this.joining.add(position);
+    const own = textOfNote(await drive.maintenance.readNote(this.runMark));
+    const run = runOf(own);
+    if (!isReplaced && run < (this.seen[position] as number)) this.unsure.add(position);
+
+    const mark = await drive.maintenance.readNote(FOREIGN_NOTE);
+    if (mark.ok && mark.value !== null) {
+      this.foreign.add(position);
+      this.unsure.add(position);
+    }
+
+    if (run > this.run) this.comparesAll = true; // the drive took part in a run in which no present drive did
+    if (run !== this.run) await this.adopt(drive);
+
+    this.run = Math.max(this.run, run) + 1;
+    await this.flush();
+    const open = new TextEncoder().encode(`${this.run} open\n`);
+    const marked = await drive.maintenance.writeNote(this.runMark, open, true);
+    if (marked.ok) this.seen[position] = this.run;
+    await this.begin();
+  }
+
+  /** Called once the drive serves requests. From now on it gets hints like any other drive. */
+  async joined(position: number): Promise<void> {
+    await this.flush(); // persists the hints so far
+    this.joining.delete(position);
+    await this.flush();
+  }
+
+  /** Adopts the hints stored on a drive that was offline. It may have the only copy of some hints for other drives. */
+  private async adopt(drive: Drive): Promise<void> {
+    for (const position of this.queues.keys()) {
+      if (!(await this.adoptNotes(drive, this.folder, position))) this.unsure.add(position);
+    }
+  }
+
+  /**
+   * Adopts another node's hints for the drives at `positions`. That node's notes stay for its return. True: they cover
+   * all of its writes that these drives missed.
+   */
+  async inherit(node: number, positions: readonly number[]): Promise<boolean> {
+    const folder = folderOf(node);
+    const marks = (await this.set.each((drive) => drive.maintenance.readNote(`${folder}/run`))).map(textOfNote);
+    let isAll = marks.includes(`${Math.max(...marks.map(runOf))} clean\n`);
+
+    for (const position of positions) {
+      for (const drive of this.set.drives) {
+        if (drive !== null && !(await this.adoptNotes(drive, folder, position))) isAll = false;
+      }
+    }
+
+    this.flushLater();
+    return isAll;
+  }
+
+  /** Whether the peer with this number has opened its hints on this set, and has not been retired since. */
+  async hasRun(peer: number): Promise<boolean> {
+    const marks = await this.set.each((drive) => drive.maintenance.readNote(`${folderOf(peer)}/run`));
+    return marks.some((mark) => textOfNote(mark) !== "");
+  }
+
+  /** Takes over the hints of a process that no longer exists, and removes its notes. */
+  async retire(peer: number): Promise<void> {
+    const folder = folderOf(peer);
+    if (!(await this.inherit(peer, [...this.set.positions]))) this.comparesAll = true;
+    await this.flush();
+
+    // The run of this process is marked open, so a crash before the hints are durable leads to a comparison.
+    const removals = this.set.drives.map(async (drive) => {
+      if (drive === null) return;
+      for (const position of this.set.positions) {
+        const names = await drive.maintenance.noteNames(`${folder}/${position}`);
+        for (const name of names.ok ? names.value : []) {
+          await drive.maintenance.writeNote(`${folder}/${position}/${name}`, null, false);
+        }
+      }
+      for (const name of ["seen", "run"]) await drive.maintenance.writeNote(`${folder}/${name}`, null, false);
+    });
+    await Promise.all(removals);
+  }
+
+  /** False: a note is corrupt, or says that the hints are incomplete. */
+  private async adoptNotes(drive: Drive, folder: string, position: number): Promise<boolean> {
+    const names = await drive.maintenance.noteNames(`${folder}/${position}`);
+    let isAll = true;
+    for (const name of names.ok ? names.value : []) {
+      const note = /^\d{1,12}$/.test(name) ? await drive.maintenance.readNote(`${folder}/${position}/${name}`) : null;
+      if (note === null || this.queues[position]?.adopt(textOfNote(note)) !== true) isAll = false;
+    }
+    return isAll;
+  }
+
+  /** `listings`: by drive, the names in this node's folder. They spare a call for each pair of drives. */
+  private async load(position: number, queue: HintQueue, listings: readonly DriveOutcome<Names>[]): Promise<void> {
+    for (const [holder, drive] of this.set.drives.entries()) {
+      const listing = listings[holder];
+      if (listing?.ok === true && !listing.value.includes(String(position))) continue;
+
+      const names = await drive?.maintenance.noteNames(`${this.folder}/${position}`);
+      if (drive === null || names?.ok !== true) continue;
+      for (const name of names.value) {
+        if (name === INCOMPLETE) {
+          queue.isIncomplete = true;
+          this.noted.add(`${position}/${name}`);
+        }
+        if (name === UNSURE) {
+          this.unsure.add(position);
+          this.noted.add(`${position}/${name}`);
+        }
+
+        if (!/^\d{1,12}$/.test(name)) continue;
+        const note = await drive.maintenance.readNote(`${this.folder}/${position}/${name}`);
+        if (!queue.load(Number(name), textOfNote(note), holder)) queue.isIncomplete = true;
+      }
+    }
+    if (queue.isIncomplete) queue.clear();
+  }
+
+  /** Writes all notes, and then marks the run as clean. If a note cannot be written, the run stays open. */
+  async close(): Promise<void> {
+    this.isClosed = true;
+    this.stopTimer?.();
+    await this.flush();
+    const isWritten = this.queues.every((queue) => queue.dirty().length === 0);
+    if (!isWritten || this.comparesAll) return;
+
+    // A new number tells the drives from copies that were taken during this run.
+    this.run++;
+    await this.begin("clean");
+  }
+
+  private async mark(state: "open" | "clean"): Promise<readonly DriveOutcome<void>[]> {
+    const text = new TextEncoder().encode(`${this.run} ${state}\n`);
+    return await this.set.each((drive) => drive.maintenance.writeNote(this.runMark, text, true));
+  }
+
+  private flushLater(): void {
+    if (this.stopTimer !== null || this.isClosed) return;
+    this.stopTimer = this.set.resources.clock.after(FLUSH_MS, () => {
+      this.stopTimer = null;
+      this.background.track(this.flush().then(() => this.flushed()));
+    });
+  }
+
+  private flushed(): void {
+    if (this.queues.some((queue) => queue.isUnwritten)) this.flushLater();
+    if (!this.hasNewHints) return;
+    this.hasNewHints = false;
+    this.added.emit();
+  }
+
+  /** Persists pending hints. One call runs at a time; later ones wait. */
+  async flush(): Promise<void> {
+    while (this.flushing !== null) await this.flushing;
+    this.flushing = this.write().finally(() => {
+      this.flushing = null;
+    });
+    await this.flushing;
+  }
+
+  private async write(): Promise<void> {
+    for (const [position, queue] of this.queues.entries()) {
+      await this.writeState(position, INCOMPLETE, queue.isIncomplete);
+      await this.writeState(position, UNSURE, this.isUnsure(position));
+
+      for (const { segment, text } of queue.dirty()) {
+        segment.isDirty = false; // a line added during the write sets it again
+        const name = `${this.folder}/${position}/${String(segment.number).padStart(12, "0")}`;
+        if (text === null) await this.remove(queue, segment, name);
+        else if (!(await this.persist(position, segment, { name, text }))) segment.isDirty = true;
+      }
+    }
+  }
+
+  private async writeState(position: number, name: typeof INCOMPLETE | typeof UNSURE, isSo: boolean): Promise<void> {
+    const note = `${position}/${name}`;
+    if (isSo === this.noted.has(note)) return;
+
+    const bytes = isSo ? new TextEncoder().encode("compare\n") : null;
+    const done = await this.others(position, (drive) =>
+      drive.maintenance.writeNote(`${this.folder}/${note}`, bytes, name === UNSURE),
+    );
+
+    if (!done.some((outcome) => outcome?.ok === true)) return;
+    if (isSo) this.noted.add(note);
+    else this.noted.delete(note);
+  }
+
+  /** Writes a note to m + 1 drives, so that it survives the loss of m. False: no drive stored it. */
+  private async persist(
+    position: number,
+    segment: HintSegment,
+    note: { name: string; text: string },
+  ): Promise<boolean> {
+    const bytes = new TextEncoder().encode(note.text);
+    const wanted = this.set.standardParity + 1;
+    let copies = 0;
+    for (let i = 1; i < this.set.size && copies < wanted; i++) {
+      const holder = (position + i) % this.set.size;
+      const drive = this.set.drives[holder];
+      if (drive == null || drive.state === "faulty") continue;
+      const written = await drive.maintenance.writeNote(note.name, bytes, false);
+      if (!written.ok) continue;
+      segment.holders.add(holder);
+      copies++;
+    }
+    return copies > 0;
+  }
+
+  private async remove(queue: HintQueue, segment: HintSegment, name: string): Promise<void> {
+    for (const holder of segment.holders) {
+      const gone = await this.set.drives[holder]?.maintenance.writeNote(name, null, false);
+      if (gone?.ok === true) segment.holders.delete(holder);
+    }
+    // A note that could not be removed is reloaded at the next start, and its keys are checked once more.
+    queue.forget(segment);
+  }
+
+  private async others(
+    position: number,
+    work: (drive: Drive) => Promise<DriveOutcome<void>>,
+  ): Promise<readonly (DriveOutcome<void> | null)[]> {
+    return await Promise.all(
+      this.set.drives.map((drive, i) => (drive === null || i === position ? null : work(drive))),
+    );
+  }
+}
+
+/** The directory keeps the name that earlier builds gave it, so that their hints are still replayed. */
+function folderOf(node: number): string {
+  return node === 0 ? "debt" : `debt-${node}`;
+}
+
+/** The text of a note; "" = there is none, or it cannot be read. */
+function textOfNote(note: DriveOutcome<Uint8Array | null>): string {
+  return note.ok && note.value !== null ? Buffer.from(note.value).toString("utf8") : "";
+}
+
+/** The number of the run in a mark; 0 = none. */
+function runOf(mark: string): number {
+  const run = Number.parseInt(mark, 10);
+  return Number.isNaN(run) ? 0 : run;
+}

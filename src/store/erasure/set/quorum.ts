@@ -1,0 +1,46 @@
+/**
+ * The named quorums of a set of N drives, from which protocol/quorums.ts makes its table (docs/internals/protocol.md).
+ * An object write needs W = k drives, or k + 1 if k = m. Deletes and metadata changes need W = floor(N/2) + 1. Any two
+ * writes therefore share a drive, and any k responses contain a copy of every committed write.
+ */
+import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
+
+export function writeQuorum(k: number, m: number): number {
+  return k === m ? k + 1 : k;
+}
+
+/** The write quorum of changes without shards, such as deletes: a majority of the set's drives. */
+export function majorityOf(drives: number): number {
+  return Math.floor(drives / 2) + 1;
+}
+
+/** ceil(N/2): this many drives overlap every write quorum, so one of them has seen each committed change. */
+export function readQuorum(drives: number): number {
+  return drives - Math.floor(drives / 2);
+}
+
+/** Shards beyond k that every acknowledged version has. Sets of under four drives cannot afford that. */
+export function spareMin(drives: number, parity: number): number {
+  return drives >= 4 && parity > 0 ? 1 : 0;
+}
+
+/** Drives that must hold a version so that it can be read: k for an object, the read quorum for a delete marker. */
+export function versionQuorum(header: Pick<XlHeader, "type" | "ecM">, drives: number, defaultData: number): number {
+  if (header.type === 2) return readQuorum(drives);
+  return header.ecM > 0 ? header.ecM : defaultData;
+}
+
+/**
+ * No operation is rolled forward from fewer drives. So a writer may leave a refused write on one drive that hangs, and
+ * try again without the risk that both attempts take effect.
+ */
+export function holdersMin(drives: number): number {
+  return drives >= 4 ? 2 : 1;
+}
+
+/** Drives that must have accepted a version before its write was acknowledged. */
+export function ackQuorum(header: Pick<XlHeader, "type" | "ecM" | "ecN">, drives: number, defaultData: number): number {
+  if (header.type === 2) return majorityOf(drives);
+  const k = header.ecM > 0 ? header.ecM : defaultData;
+  return writeQuorum(k, drives - k);
+}

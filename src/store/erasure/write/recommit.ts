@@ -1,0 +1,44 @@
+/**
+ * Replaces a version that was committed with too few spare shards by a re-encoding with more parity, before the client
+ * gets its response (ADR 0057). Readers may have seen the first commit, so the second must change nothing visible but
+ * the time: it applies only while the first is still the key's latest version and unchanged.
+ */
+import { NEVER_ABORTED } from "#base/core/cancellation.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { later } from "#store/storage/drive/key-memory.ts";
+import { STAMP_KEY } from "#store/storage/xl-meta/version-stamp.ts";
+import type { CommitRequest } from "../store.ts";
+import type { Underreplicated } from "./change-version.ts";
+import type { StagedShards } from "./staged-shards.ts";
+
+/** Re-encodes the version, and returns the request that commits it. Its `decide` throws `first` if that must not be. */
+export async function recommitOf(
+  { bucket, key }: Pick<CommitRequest, "bucket" | "key">,
+  first: Underreplicated,
+): Promise<CommitRequest> {
+  const { committed, put } = first;
+  const failure = await (put.staged as StagedShards).makeRedundant().then(() => null, asQuorumError);
+
+  const decide: CommitRequest["decide"] = (latest, versionOf) => {
+    const own = versionOf(committed.versionId);
+    // Replaced or removed: nothing is left to protect, and it is no failure that the shards could not be read.
+    if (own?.writeStamp !== later(committed.stamp, committed.modTimeNs)) return null;
+
+    // A put without a given time takes a new one, and must not supersede a later version with it.
+    const wouldSupersede = put.modTimeNs === undefined && latest?.versionId !== own.versionId;
+    if (wouldSupersede || patchStamp(own) !== patchStamp(put)) throw first;
+    if (failure !== null) throw failure;
+    return put;
+  };
+  return { bucket, key, reads: "latest", decide, signal: NEVER_ABORTED };
+}
+
+function asQuorumError(error: unknown): QuorumError {
+  if (error instanceof QuorumError) return error;
+  throw error;
+}
+
+/** The stamp of the last change of a version's metadata, as text; "" = there was none. */
+function patchStamp({ metaSys }: { readonly metaSys: ReadonlyMap<string, Uint8Array> }): string {
+  return Buffer.from(metaSys.get(STAMP_KEY) ?? []).toString();
+}

@@ -1,0 +1,119 @@
+/**
+ * ManagedSet ties an erasure set to its drive slots and its HintStore. When a drive appears while the server runs,
+ * ManagedSet decides how far to trust it. A drive that was offline gets its hints replayed. An empty drive does not
+ * vote until it is rebuilt.
+ */
+import { Emitter } from "#base/core/emitter.ts";
+import type { Log } from "#base/observe/log.ts";
+import { spacesOf } from "#store/erasure/pools/set-space.ts";
+import { HintStore } from "#store/erasure/repair/hint-store.ts";
+import type { BackgroundWork } from "#store/erasure/set/background-work.ts";
+import { ErasureSet, type SetLinks, type SetResources } from "#store/erasure/set/erasure-set.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
+import { unmarkRebuild } from "#store/storage/repair/rebuild-mark.ts";
+import type { DriveRecord } from "#store/storage/slot/drive-identity.ts";
+import { type Arrival, DriveSlot, type DriveSlotOptions, type SetOfSlot } from "#store/storage/slot/drive-slot.ts";
+import { canRebuild } from "#store/storage/slot/use-drive.ts";
+import { DriveRecords } from "./drive-records.ts";
+
+export interface ManagedSetOptions {
+  readonly poolIndex: number;
+  readonly setIndex: number;
+  /** One entry for each position of the set. */
+  readonly slots: readonly Omit<DriveSlotOptions, "set">[];
+  readonly standardParity: number;
+  readonly reducedParity: number;
+  readonly resources: SetResources;
+  readonly links: Omit<SetLinks, "hintsOf">;
+  readonly background: BackgroundWork;
+  readonly log: Log;
+  /** Size limit for each drive's hints. */
+  readonly hintBytesMax?: number | undefined;
+  /** Wraps the drive at a position. Simulations inject faults here. */
+  readonly seenAs?: ((drive: Drive, position: number) => Drive | null) | undefined;
+}
+
+export class ManagedSet implements SetOfSlot {
+  readonly slots: readonly DriveSlot[];
+  readonly set: ErasureSet;
+  readonly hintStore: HintStore;
+  readonly records: DriveRecords;
+  /** Emits when a drive has joined the set. */
+  readonly arrivals = new Emitter<Arrival>();
+  private readonly log: Log;
+
+  constructor({ slots, resources, background, log, ...shape }: ManagedSetOptions) {
+    this.log = log;
+    this.slots = slots.map((one) => new DriveSlot({ ...one, set: this }));
+    const drives = this.slots.map(({ guard, remote }) => remote ?? guard);
+    const seen = drives.map((drive, i) => (shape.seenAs === undefined ? drive : shape.seenAs(drive, i)));
+
+    const { poolIndex, setIndex, standardParity, reducedParity } = shape;
+    const hintsOf = (set: ErasureSet): HintStore => new HintStore(set, background, shape.hintBytesMax);
+    this.set = new ErasureSet(poolIndex, setIndex, seen, standardParity, reducedParity, resources, {
+      ...shape.links,
+      hintsOf,
+    });
+    this.hintStore = this.set.hints as HintStore;
+    this.records = new DriveRecords(this.set, this.slots);
+
+    // Before any operation is resolved: a drive that lacks keys must not vote on them.
+    for (const [position, slot] of this.slots.entries()) if (slot.isIncomplete) this.set.rebuilding.add(position);
+  }
+
+  canRebuild(place: DriveSlot): boolean {
+    const others = this.slots.filter((slot) => slot !== place);
+    const whole = others.filter((slot) => slot.remote !== null || (slot.drive !== null && !slot.isIncomplete));
+    return canRebuild(whole.length, this.set.size);
+  }
+
+  recall(slot: DriveSlot): Promise<DriveRecord | null> {
+    return this.records.recall(this.slots.indexOf(slot));
+  }
+
+  async isOnRoot(): Promise<boolean> {
+    const spaces = (await spacesOf(this.set)).filter((space) => space !== null);
+    return spaces.length > 0 && spaces.every(({ isOnRoot }) => isOnRoot === true);
+  }
+
+  async arrives(place: DriveSlot, { drive, isReplaced }: Arrival): Promise<void> {
+    const position = this.slots.indexOf(place);
+    const isIncomplete = isReplaced || drive.hasGap;
+    if (isIncomplete) this.set.rebuilding.add(position);
+
+    await this.hintStore.joins(position, drive, isReplaced);
+    if (!isIncomplete) this.set.rebuilding.delete(position); // the original drive is back in place of its replacement
+  }
+
+  async arrived(place: DriveSlot, arrival: Arrival): Promise<void> {
+    await this.hintStore.joined(this.slots.indexOf(place));
+    this.arrivals.emit(arrival);
+    if (arrival.isReplaced) this.trustReplacedDrives();
+  }
+
+  /** Marks drives as complete. From now on, and after a restart, they vote like the others. */
+  async markRebuilt(whole: readonly DriveSlot[] = this.slots): Promise<void> {
+    for (const slot of whole) {
+      if (!slot.isReplaced || slot.drive === null || (await slot.drive.missing()) !== null) continue;
+
+      await unmarkRebuild(slot.disk, slot.path);
+      slot.isReplaced = false;
+      if (!slot.isIncomplete) this.set.rebuilding.delete(this.slots.indexOf(slot));
+    }
+  }
+
+  /**
+   * Lets replaced drives vote before their rebuild, if more than half of the set needs one. The other drives are too
+   * few to decide what exists, and what is lost cannot be recovered, so whatever the drives hold together becomes the
+   * set's state. Otherwise the set would serve no request, and its rebuild could not begin.
+   */
+  trustReplacedDrives(): void {
+    const { set, slots } = this;
+    const marked = [...slots.keys()].filter((position) => slots[position]?.isReplaced === true);
+    if (marked.length <= Math.floor(set.size / 2) || marked.every((position) => !set.rebuilding.has(position))) return;
+
+    const message = `${marked.length} of ${set.size} drives of a set need a rebuild: objects that no drive has count as deleted`;
+    this.log.warn("drives counted in quorum before rebuild", { message });
+    for (const position of marked) if (slots[position]?.drive?.hasGap !== true) set.rebuilding.delete(position);
+  }
+}

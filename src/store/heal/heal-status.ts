@@ -1,0 +1,138 @@
+/**
+ * The state of healing in the whole store, from all nodes' reports and the drives' key indexes. Every node returns the
+ * same result. Source: docs/admin.md §3.6.
+ */
+import { bucketNames, bucketUsage, SUMMED_AT_ONCE, totalUsage } from "#store/erasure/list/bucket-usage.ts";
+import type { Pools } from "#store/erasure/pools/pools.ts";
+import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
+import { isOnline } from "#store/erasure/set/health.ts";
+import { pollDrives } from "#store/erasure/set/query-drives.ts";
+import { type DriveReport, type HealReports, isBehind } from "./heal-report.ts";
+import { type HealWork, NO_WORK, secondsFor } from "./heal-work.ts";
+
+/** An online drive that is being brought up to date. */
+export interface HealingDrive extends HealWork {
+  readonly set: ErasureSet;
+  readonly position: number;
+  readonly isRebuilt: boolean;
+  /** Keys that are done or still to do, and the bytes of their objects. 0 = not known. */
+  readonly total: number;
+  readonly totalBytes: number;
+  readonly secondsLeft: number | null;
+}
+
+export interface HealStatus {
+  /** Names of the nodes that did not respond. Data that only they have is not counted. */
+  readonly silentNodes: readonly string[];
+  readonly scanned: number;
+  /** In rebuild order. Empty unless a drive is offline or being rebuilt. */
+  readonly buckets: readonly string[];
+  readonly drives: readonly HealingDrive[];
+  /** Keys with less than full redundancy. Null: a drive has yet to be compared, or key indexes are incomplete. */
+  readonly belowFull: number | null;
+  /**
+   * The estimated time until the last of `drives` is up to date. Null: a drive is offline, or the speed is not known
+   * yet.
+   */
+  readonly secondsLeft: number | null;
+}
+
+interface Contents {
+  readonly objects: number;
+  readonly bytes: number;
+}
+
+/** Collects the reports of all nodes, and returns the heal state of the whole store. */
+export async function healStatus(pools: Pools, reports: HealReports): Promise<HealStatus> {
+  const survey = await reports.survey();
+  const sets = pools.activeSets.map((set) => {
+    const behind = survey.drives.filter((drive) => drive.set === set.id && isBehind(drive));
+    const isShort = !set.drives.every(isOnline) || behind.some(({ needsRebuild }) => needsRebuild);
+    return { set, behind, isShort };
+  });
+  const buckets = sets.some(({ isShort }) => isShort) ? await bucketNames(pools) : [];
+
+  // Where a set has all its drives, only the keys with hints or damage reports lack redundancy.
+  const wholeSets = sets.flatMap(({ set, isShort }) => (isShort ? [] : [set.id]));
+  const counts = [await reports.countKeys(survey, wholeSets)];
+
+  const drives: HealingDrive[] = [];
+  for (const { set, behind, isShort } of sets) {
+    const contents = isShort && buckets !== null ? await contentsOf(set, buckets) : null;
+    if (isShort) counts.push(contents === null ? null : await lackingIn(set, behind, contents, buckets ?? []));
+    else if (behind.some(({ needsComparison }) => needsComparison)) counts.push(null);
+
+    for (const [position, ofDrive] of Map.groupBy(behind, (drive) => drive.position)) {
+      if (isOnline(set.drives[position] ?? null)) drives.push({ set, position, ...progressOf(ofDrive, contents) });
+    }
+  }
+
+  const isAllOnline = pools.activeSets.every((set) => set.drives.every(isOnline));
+  return {
+    silentNodes: [...new Set(survey.others.flatMap(({ peer, report }) => (report === null ? [peer.name] : [])))],
+    scanned: survey.others.reduce((sum, { report }) => sum + (report?.scanned ?? 0), survey.own.scanned),
+    buckets: buckets ?? [],
+    drives,
+    belowFull: counts.reduce((sum, count) => (sum === null || count === null ? null : sum + count)),
+    secondsLeft: isAllOnline ? longest(drives.map(({ secondsLeft }) => secondsLeft)) : null,
+  };
+}
+
+/** Merges the nodes' reports of one drive. They replay their hints concurrently, so the slowest one counts. */
+function progressOf(
+  reports: readonly DriveReport[],
+  contents: Contents | null,
+): Omit<HealingDrive, "set" | "position"> {
+  const rebuild = reports.find(({ needsRebuild }) => needsRebuild)?.work;
+  if (rebuild !== undefined) {
+    const total = contents === null ? 0 : Math.max(contents.objects, rebuild.done);
+    const secondsLeft = contents === null ? null : secondsFor(total - rebuild.done, rebuild);
+    return { ...rebuild, isRebuilt: true, total, totalBytes: contents?.bytes ?? 0, secondsLeft };
+  }
+
+  const sum = (of: (report: DriveReport) => number): number => reports.reduce((all, one) => all + of(one), 0);
+  return {
+    ...reports.reduce((first, { work }) => (work.ms > first.ms ? work : first), NO_WORK),
+    done: sum(({ work }) => work.done),
+    failed: sum(({ work }) => work.failed),
+    bytes: sum(({ work }) => work.bytes),
+    isRebuilt: false,
+    total: sum(({ hintCount, work }) => hintCount + work.done),
+    totalBytes: 0,
+    secondsLeft: longest(reports.map((one) => (one.needsComparison ? null : secondsFor(one.hintCount, one.work)))),
+  };
+}
+
+function longest(seconds: readonly (number | null)[]): number | null {
+  return seconds.reduce((most, one) => (most === null || one === null ? null : Math.max(most, one)), 0);
+}
+
+/** All objects while a drive is offline. During a rebuild, those that the emptiest drive's index lacks. */
+async function lackingIn(
+  set: ErasureSet,
+  behind: readonly DriveReport[],
+  { objects }: Contents,
+  buckets: readonly string[],
+): Promise<number> {
+  if (!set.drives.every(isOnline)) return objects;
+
+  const held = set.drives.map(() => 0);
+  for (let at = 0; at < buckets.length; at += SUMMED_AT_ONCE) {
+    await pollDrives(
+      set,
+      (drive) => drive.usageSum(buckets.slice(at, at + SUMMED_AT_ONCE)),
+      (position, usage) => {
+        if (usage.ok) held[position] = (held[position] ?? 0) + (usage.value?.objects ?? 0);
+      },
+    );
+  }
+
+  return Math.max(0, ...behind.map((one) => (one.needsRebuild ? objects - (held[one.position] ?? 0) : one.hintCount)));
+}
+
+/** Null: too few drives have a complete index. */
+async function contentsOf(set: ErasureSet, buckets: readonly string[]): Promise<Contents | null> {
+  const usage = (bucket: string) => bucketUsage([set], bucket, null);
+  const { total, isComplete } = await totalUsage({ activeSets: [set], usage }, buckets);
+  return isComplete ? total : null;
+}

@@ -1,0 +1,36 @@
+/** Adds the jobs that a store of several pools needs: the mover, and the marking of keys. */
+import { Semaphore } from "#base/core/semaphore.ts";
+import type { JobTable } from "#store/jobs/job-table.ts";
+import { MARKING, MarkJob } from "./mark-job.ts";
+import type { MarkingFacts } from "./metrics.ts";
+import { KeyTurns, type TurnsDeps } from "./move-pacer.ts";
+import { MoveRoom } from "./move-room.ts";
+import { MOVE, type MoveDeps, MoveJob, STREAMS_MAX } from "./mover.ts";
+
+export type MoveJobsDeps = MoveDeps & Omit<TurnsDeps, "clock">;
+
+export interface MoveJobs {
+  /** For the sets whose jobs this node runs. */
+  markingFacts(): MarkingFacts[];
+}
+
+/** Adds nothing to a store with one pool. */
+export function addMoveJobs(jobs: JobTable, deps: MoveJobsDeps): MoveJobs {
+  const { pools, load, eventLoopLag, threadCpuMs } = deps;
+  if (pools.options.pools.length === 1) return { markingFacts: () => [] };
+
+  const streams = new Semaphore(STREAMS_MAX);
+  const turns = new KeyTurns({ clock: deps.clockOf(MOVE.name), load, eventLoopLag, threadCpuMs });
+  const room = new MoveRoom(pools);
+  const moveJobs = pools.configuredSets.map((set) => new MoveJob(set, deps, { streams, turns, room }));
+  const markJobs = pools.configuredSets.map((set) => new MarkJob(set, deps));
+
+  const mover = jobs.add(MOVE, moveJobs);
+  const marking = jobs.add(MARKING, markJobs);
+  pools.layout.changes.listen(() => {
+    mover.wake();
+    marking.wake();
+  });
+
+  return { markingFacts: () => marking.loops.flatMap(({ job, status }) => (status && job.factsOf(status)) ?? []) };
+}

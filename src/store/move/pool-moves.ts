@@ -1,0 +1,453 @@
+/**
+ * PoolMoves is the operator API for drains and rebalances. Commands change the layout, and the status is assembled from
+ * the layout, the drives and the movers' saved records. Any node can therefore serve a request without knowing which
+ * nodes run the movers.
+ *
+ * mover.ts takes the keys of each set through `erasure/move/move-key.ts`, and conclude-move.ts ends the move.
+ * mark-job.ts marks the keys that only one pool holds.
+ */
+
+import { present } from "#base/core/assert.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { type SharedSpace, type Space, VERSION_BYTES } from "#base/core/shared-space.ts";
+import type { Log } from "#base/observe/log.ts";
+import type { MoveFacts, PoolMoveFacts } from "#base/observe/status/pool-facts.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import type { Rng } from "#base/sys/rng.ts";
+import { storedOn } from "#store/erasure/list/bucket-usage.ts";
+import {
+  cancelDrain,
+  type LayoutChange,
+  LayoutChangeError,
+  leaveQuarantine,
+  type PoolSize,
+  startDrain,
+  startRebalance,
+  stopRebalance,
+} from "#store/erasure/move/layout-changes.ts";
+import { resizeCommand, startResize } from "#store/erasure/move/resize-changes.ts";
+import {
+  entryOf,
+  isMoving,
+  type Layout,
+  mayHoldKeys,
+  type PoolState,
+  type WantedResize,
+} from "#store/erasure/pools/layout.ts";
+import type { LayoutStore } from "#store/erasure/pools/layout-store.ts";
+import type { Pool } from "#store/erasure/pools/pool-layout.ts";
+import type { Pools } from "#store/erasure/pools/pools.ts";
+import { StoreSpace } from "#store/erasure/pools/set-space.ts";
+import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
+import { bucketsOfSet } from "#store/jobs/set-buckets.ts";
+import { hasPassed, type JobStatus } from "#store/jobs/status.ts";
+import { decodeKey } from "#store/storage/drive/key-path.ts";
+import { loadMoverStatus, type MoveRecord, recordIn } from "./move-record.ts";
+import type { MoveSettings } from "./mover.ts";
+import { bytesToDelete, type Holding, type MeasuredPool, startBytesOn } from "./resize-room.ts";
+
+/** A rate that is older than this belongs to a mover that has stopped. */
+const RATE_FRESH_MS = 20_000;
+/** A drain counts as failed when it has had only failing keys for this long. A node's restart must not cause that. */
+const STUCK_MS = 120_000;
+/** A move begins with small documents, whose rate says nothing about the rest. */
+const ESTIMATE_AFTER_MS = 30_000;
+const NAMED_MAX = 100;
+const ID_DIGITS = "23456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz";
+const ID_LENGTH = 22;
+
+export interface PoolMovesDeps {
+  readonly pools: Pools;
+  readonly layoutStore: LayoutStore;
+  readonly settings: MoveSettings;
+  /** The resize that this node was started for. */
+  readonly resize: WantedResize | null;
+  readonly clock: Clock;
+  readonly rng: Rng;
+  readonly log: Log;
+}
+
+/** Who gives an order. */
+export interface Operator {
+  /** The name for the log. */
+  readonly user: string;
+  /** Called inside of a change of the layout. It may throw, and then nothing changes. */
+  confirm(): void;
+}
+
+const THE_RESIZE: Operator = { user: "--resize-from", confirm: () => undefined };
+
+export class PoolMoves {
+  constructor(private readonly deps: PoolMovesDeps) {}
+
+  /** Bytes per second for each set; 0 = no limit. */
+  get bandwidth(): number {
+    return this.deps.layoutStore.current.bandwidth ?? this.deps.settings.moveBytesPerSecond;
+  }
+
+  private get poolsInUse(): readonly Pool[] {
+    const { pools } = this.deps;
+    return pools.options.pools.filter((pool) => pools.layout.stateOf(pool) !== "drained");
+  }
+
+  // ---- operator commands. They throw LayoutChangeError and QuorumError.
+
+  async drain(some: readonly Pool[], operator: Operator, leavesQuarantine = false): Promise<void> {
+    // Repeating the order for a pool that is being drained only follows it, or leaves its quarantine.
+    if (!some.every((pool) => isMoving(this.deps.pools.layout.stateOf(pool)))) this.refuseDuringResize();
+
+    const order = await this.order(some);
+    const ids = some.map(({ id }) => id);
+    const { after } = await this.change(operator, (layout) => {
+      const started = startDrain(layout, ids, order);
+      if (started !== layout) this.requireParity(started);
+      return leavesQuarantine ? ids.reduce(leaveQuarantine, started) : started;
+    });
+
+    for (const pool of some) {
+      if (entryOf(after, pool)?.drain?.id !== order.id) continue;
+      this.deps.log.info("drain started", { ...this.fieldsOf(pool), user: operator.user });
+    }
+  }
+
+  /** The objects would end with less parity than configured, and no node would start without the drained pools. */
+  private requireParity(layout: Layout): void {
+    const open = this.deps.pools.options.pools.filter((pool) => entryOf(layout, pool)?.state === "open");
+    if (open.some(({ isParityLowered }) => isParityLowered !== true)) return;
+
+    throw new LayoutChangeError(
+      "DrainRefused",
+      "The configured storage class is more than half of a set in every pool that would stay open. Lower it first.",
+    );
+  }
+
+  async cancel(pool: Pool, operator: Operator): Promise<void> {
+    const { sources = [], targets = [] } = this.deps.resize ?? {};
+    if (sources.includes(pool.id) || targets.includes(pool.id)) this.refuseDuringResize();
+    await this.reopen(pool, operator);
+  }
+
+  private async reopen(pool: Pool, operator: Operator): Promise<void> {
+    const { layoutStore, clock, log } = this.deps;
+    await layoutStore.refresh();
+    const { versions = 0, bytes = 0 } = (await this.drainOf(pool, false)) ?? {};
+    const moved = { versions, bytes };
+
+    const { isChanged } = await this.change(operator, (layout) => cancelDrain(layout, pool.id, moved, clock.nowMs()));
+    if (isChanged) log.info("drain stopped", { ...this.fieldsOf(pool), user: operator.user, ...moved });
+  }
+
+  /** Returns the id of the rebalance. */
+  async rebalance(operator: Operator): Promise<string> {
+    const { pools, log } = this.deps;
+    this.refuseDuringResize();
+
+    const order = await this.order([]);
+    const { after } = await this.change(operator, (layout) => startRebalance(layout, order));
+
+    const givers = pools.options.pools.filter((pool) => entryOf(after, pool)?.state === "giving");
+    const fromPools = givers.map((pool) => this.fieldsOf(pool).pool).join();
+    log.info("rebalance started", { fromPools: fromPools || "none", user: operator.user });
+    if (givers.length === 0) log.info("rebalance finished");
+    return order.id;
+  }
+
+  async stopRebalance(operator: Operator): Promise<void> {
+    const { isChanged } = await this.change(operator, (layout) => stopRebalance(layout, this.deps.clock.nowMs()));
+    if (isChanged) this.deps.log.info("rebalance stopped", { user: operator.user });
+  }
+
+  /** `bandwidth`: bytes per second for each set; 0 = no limit; null = as each node is configured. */
+  async limit(bandwidth: number | null, operator: Operator): Promise<void> {
+    await this.change(operator, (layout) => ({ ...layout, bandwidth }));
+  }
+
+  /** Starts the drain of this node's resize. If that turns one back, it first ends the drain of the targets. */
+  async resize(sources: readonly Pool[], targets: readonly Pool[]): Promise<void> {
+    const { pools, log } = this.deps;
+    const wanted = present(this.deps.resize, "a resize to start");
+    for (const pool of targets) if (pools.layout.stateOf(pool) !== "open") await this.reopen(pool, THE_RESIZE);
+
+    const order = await this.order(sources);
+    const { isChanged } = await this.change(THE_RESIZE, (layout) => startResize(layout, wanted, order));
+    if (isChanged) log.info("resize started", { from: wanted.from.join(" "), to: wanted.to.join(" ") });
+  }
+
+  /** The arguments decide where the objects of a resize go. The nodes would undo any other order at once. */
+  private refuseDuringResize(): void {
+    const { resize, pools } = this.deps;
+    if (resize === null || resize.sources.every((id) => pools.layout.stateOf({ id }) === "drained")) return;
+
+    const back = resizeCommand(resize.to, resize.from);
+    const explanation = `A resize is running: wait for it to end. To turn it back, restart every node with: ${back}`;
+    throw new LayoutChangeError("DrainRefused", explanation);
+  }
+
+  private async change(
+    operator: Operator,
+    change: (layout: Layout) => Layout,
+  ): Promise<{ readonly after: Layout; readonly isChanged: boolean }> {
+    let isChanged = false;
+    const after = await this.deps.layoutStore.change((layout) => {
+      operator.confirm();
+      const next = change(layout);
+      isChanged = next !== layout;
+      return next;
+    });
+    return { after, isChanged };
+  }
+
+  /** The log counts pools from 1, as the screens do. */
+  private fieldsOf(pool: Pool): { readonly pool: number; readonly argument: string } {
+    return { pool: this.deps.pools.options.pools.indexOf(pool) + 1, argument: pool.argument };
+  }
+
+  /** `drained`: the pools that the order is to drain. */
+  private async order(drained: readonly Pool[]): Promise<LayoutChange> {
+    const { clock, rng } = this.deps;
+    const id = [...rng.fill(new Uint8Array(ID_LENGTH))].map((byte) => ID_DIGITS[byte % ID_DIGITS.length]).join("");
+    return { id, nowMs: clock.nowMs(), ...(await this.sizes(drained)) };
+  }
+
+  private async sizes(drained: readonly Pool[]): Promise<Pick<LayoutChange, "sizes" | "deleteBytes">> {
+    const { layout, options } = this.deps.pools;
+    const pools = options.pools.filter((pool) => mayHoldKeys(layout.stateOf(pool)));
+    const space = (await StoreSpace.measure(this.deps.pools)).closing(drained.flatMap(({ sets }) => sets));
+
+    const isSource = (pool: Pool): boolean => drained.includes(pool) || isMoving(layout.stateOf(pool));
+    const held = new Map<Pool, Holding>();
+    for (const pool of pools.filter(isSource)) held.set(pool, await this.holdingOf(pool, space));
+
+    const targets = pools.filter((pool) => !isSource(pool) && layout.stateOf(pool) === "open");
+    const targetSets = targets.flatMap(({ sets }) => sets);
+    const dataShards = Math.max(0, ...targetSets.map((set) => set.dataShards));
+    const roomOf = space.roomIn(targetSets, bytesOnEachDrive(held));
+
+    const sizeOf = (pool: Pool): PoolSize => {
+      const { dataBytes = 0, overheadBytes = 0 } = held.get(pool) ?? {};
+      const storedBytes = dataBytes + dataShards * overheadBytes;
+      const ceded = { totalBytes: Math.round(dataBytes), freeBytes: 0 };
+      const { totalBytes, freeBytes } = space.isCededBy(pool.sets) ? ceded : space.usable(pool.sets);
+
+      // Keys are spread evenly over the sets of a pool. Only another pool can take those of a set that is full.
+      const rooms = pool.sets.map(roomOf);
+      const roomBytes = targets.length === 1 ? rooms.length * Math.min(...rooms) : rooms.reduce((a, b) => a + b);
+      return { totalBytes, freeBytes, storedBytes, roomBytes };
+    };
+    const sizes = new Map(pools.map((pool) => [pool.id, sizeOf(pool)]));
+    return { sizes, deleteBytes: deleteBytesFor(held, targets, space) };
+  }
+
+  /** Used space includes other programs' files, and the key index knows nothing of compression. The lesser counts. */
+  private async holdingOf(pool: Pool, space: StoreSpace): Promise<Holding> {
+    // All that is used on its file systems may be this pool's, whoever else is on them.
+    const { totalBytes, freeBytes } = space.of(pool.sets).usable();
+    const usedBytes = totalBytes - freeBytes;
+    const stored = await this.storedIn(pool);
+    if (stored === null) return { dataBytes: usedBytes, overheadBytes: 0 };
+
+    const { dataShards } = pool.sets[0] as ErasureSet;
+    const overheadBytes = Math.min(stored.versions * VERSION_BYTES, usedBytes / dataShards);
+    return { dataBytes: Math.min(stored.bytes, usedBytes - dataShards * overheadBytes), overheadBytes };
+  }
+
+  /** Null: the key indexes are incomplete, or too few drives respond. */
+  private async storedIn({ sets }: Pool): Promise<{ versions: number; bytes: number } | null> {
+    const buckets = await orNull(bucketsOfSet(sets[0] as ErasureSet));
+    if (buckets === null) return null;
+
+    const names = buckets.map(({ name }) => name);
+    return await storedOn(sets, names);
+  }
+
+  // ---- status
+
+  /** The pools of the command line, in its order. */
+  async status(): Promise<PoolMoveFacts[]> {
+    const { pools, layoutStore } = this.deps;
+    // "Drained" tells the operator to unplug the pool. A node that missed the state change must then find it in
+    // pool.bin.
+    const isReported = (await orNull(layoutStore.publish())) !== null;
+    const sets = this.poolsInUse.flatMap((pool) => pool.sets);
+    const space = await StoreSpace.measure(pools, sets);
+
+    return await Promise.all(pools.options.pools.map((pool, index) => this.statusOf(pool, index, space, isReported)));
+  }
+
+  private async statusOf(pool: Pool, index: number, space: StoreSpace, isReported: boolean): Promise<PoolMoveFacts> {
+    const { pools, layoutStore } = this.deps;
+    const entry = entryOf(layoutStore.current, pool);
+    const known = pools.layout.stateOf(pool);
+    const isUnseen = known === "drained" && !isReported && entry?.changedMs === lastChangeMs(layoutStore.current);
+
+    const [drain, rebalance] = await Promise.all([this.drainOf(pool, true), this.rebalanceOf(pool)]);
+    const size = known === "drained" ? emptySpace(entry?.drain?.totalBytes ?? 0) : this.spaceOf(pool, space, drain);
+    const state: PoolState = isUnseen ? "sealed" : known;
+    const shown = isUnseen && drain !== null ? { ...drain, outcome: "running" as const, endedMs: null } : drain;
+    return {
+      index,
+      argument: pool.argument,
+      state,
+      changedMs: entry?.changedMs ?? 0,
+      ...size,
+      drain: shown,
+      rebalance,
+    };
+  }
+
+  /** The drives of a pool count for the pool that takes its objects if that is on them too. It shows what it holds. */
+  private spaceOf(pool: Pool, space: StoreSpace, drain: MoveFacts | null): Space {
+    if (!space.isCededBy(pool.sets)) return space.usable(pool.sets);
+    if (drain?.outcome !== "running") return space.of(pool.sets).usable();
+
+    const startBytes = entryOf(this.deps.layoutStore.current, pool)?.drain?.totalBytes ?? 0;
+    const leftBytes = drain.bytesLeft ?? Math.max(0, startBytes - drain.bytes);
+    return { totalBytes: Math.max(1, drain.bytes + leftBytes), freeBytes: drain.bytes };
+  }
+
+  private async drainOf(pool: Pool, countsLeft: boolean): Promise<MoveFacts | null> {
+    const entry = entryOf(this.deps.layoutStore.current, pool);
+    if (entry?.drain == null) return null;
+
+    const { id, startedMs, endedMs, moved } = entry.drain;
+    if (endedMs !== null) {
+      const outcome = entry.state === "drained" ? "complete" : "canceled";
+      return { ...NO_PROGRESS, versions: moved.versions, bytes: moved.bytes, startedMs, endedMs, outcome };
+    }
+
+    const [progress, left] = await Promise.all([this.progressOf(pool, id), countsLeft ? this.storedIn(pool) : null]);
+    const facts = { ...progress, versionsLeft: left?.versions ?? null, bytesLeft: left?.bytes ?? null };
+    return { ...facts, secondsLeft: this.estimate(facts, startedMs), startedMs, endedMs, outcome: "running" };
+  }
+
+  private async rebalanceOf(pool: Pool): Promise<MoveFacts | null> {
+    const { pools, layoutStore } = this.deps;
+    const { rebalance } = layoutStore.current;
+    const source = rebalance?.givers.find(({ id }) => id === pool.id);
+    if (rebalance === null || source === undefined || pools.layout.stateOf(pool) === "drained") return null;
+
+    const progress = await this.progressOf(pool, rebalance.id);
+    const { startedMs, stoppedMs } = rebalance;
+    const endedMs = source.endedMs ?? stoppedMs;
+    if (endedMs !== null) {
+      const outcome = source.endedMs === null ? "canceled" : "complete";
+      return { ...NO_PROGRESS, versions: progress.versions, bytes: progress.bytes, startedMs, endedMs, outcome };
+    }
+
+    const facts = { ...progress, bytesLeft: Math.max(0, source.bytesToGive - progress.bytes) };
+    return { ...facts, secondsLeft: this.estimate(facts, startedMs), startedMs, endedMs, outcome: "running" };
+  }
+
+  private estimate(progress: Progress, startedMs: number): number | null {
+    return hasPassed(ESTIMATE_AFTER_MS, startedMs, this.deps.clock.nowMs()) ? secondsLeft(progress) : null;
+  }
+
+  private async progressOf(pool: Pool, id: string): Promise<Progress> {
+    const { sets } = pool;
+    const leavesQuarantine = entryOf(this.deps.layoutStore.current, pool)?.drain?.leavesQuarantine === true;
+    const nowMs = this.deps.clock.nowMs();
+
+    const loaded = await Promise.all(sets.map((set) => orNull(loadMoverStatus(set))));
+    const statuses = loaded.filter((status): status is JobStatus => status?.id === id);
+    const records = statuses.map((status) => recordIn(status, id));
+    const fresh = records.filter(({ measuredMs }) => !hasPassed(RATE_FRESH_MS, measuredMs, nowMs));
+    const failures = statuses.flatMap(({ failed }) => failed);
+    const offline = loaded.indexOf(null);
+    const at = statuses.find(({ bucket }) => bucket !== "");
+
+    const isIdle = ({ idlePasses, idleSinceMs }: MoveRecord): boolean =>
+      idlePasses >= 2 && hasPassed(STUCK_MS, idleSinceMs, nowMs);
+    const waitsForOperator = records[0]?.needsOperator === true && !leavesQuarantine;
+    const hasOnlyFailures = failures.length > 0 && records.length === sets.length && records.every(isIdle);
+    const [pause] = records.flatMap((record) => record.pause ?? []).sort((a, b) => a.sinceMs - b.sinceMs);
+    const staysPaused = pause !== undefined && hasPassed(STUCK_MS, pause.sinceMs, nowMs);
+    const obstacle = pause?.reason ?? records[0]?.obstacle ?? "";
+
+    return {
+      ...NO_PROGRESS,
+      versions: total(records, "versions"),
+      bytes: total(records, "bytes"),
+      versionsPerSecond: total(fresh, "versionsPerSecond"),
+      bytesPerSecond: total(fresh, "bytesPerSecond"),
+      bucket: at?.bucket ?? "",
+      key: decodeKey(at?.path ?? ""),
+      uploads: total(records, "uploads"),
+      uploadKeys: records.flatMap(({ uploadKeys }) => uploadKeys).slice(0, NAMED_MAX),
+      failedKeys: failures.length + total(statuses, "dropped"),
+      failures: failures
+        .slice(0, NAMED_MAX)
+        .map(({ bucket, path, message }) => ({ bucket, key: decodeKey(path), message })),
+      isStuck: waitsForOperator || hasOnlyFailures || staysPaused,
+      obstacle: offline >= 0 ? `set ${offline + 1} has too few drives online` : obstacle,
+    };
+  }
+}
+
+function deleteBytesFor(held: ReadonlyMap<Pool, Holding>, targets: readonly Pool[], space: StoreSpace): number | null {
+  const measured = ({ sets }: Pool): MeasuredPool => ({
+    dataShards: (sets[0] as ErasureSet).dataShards,
+    sets: sets.map((set) => space.fileSystemsOf(set).filter((drive) => drive !== null)),
+  });
+  const sources = [...held].map(([pool, holding]) => ({ ...measured(pool), holding }));
+
+  // A full drive does not tell how much of its reserve it lacks.
+  const freeOf = (drive: SharedSpace): number => (drive.freeBytes > 0 ? drive.freeBytes : -startBytesOn(drive));
+  return bytesToDelete(sources, targets.map(measured), freeOf);
+}
+
+function bytesOnEachDrive(held: ReadonlyMap<Pool, Holding>): ReadonlyMap<ErasureSet, number> {
+  const bytes = new Map<ErasureSet, number>();
+  for (const [{ sets }, { dataBytes, overheadBytes }] of held) {
+    for (const set of sets) bytes.set(set, (dataBytes / set.dataShards + overheadBytes) / sets.length);
+  }
+  return bytes;
+}
+
+type Progress = Omit<MoveFacts, "startedMs" | "endedMs" | "outcome">;
+
+const NO_PROGRESS: Progress = {
+  versions: 0,
+  bytes: 0,
+  versionsLeft: null,
+  bytesLeft: null,
+  versionsPerSecond: 0,
+  bytesPerSecond: 0,
+  secondsLeft: null,
+  bucket: "",
+  key: "",
+  uploads: 0,
+  uploadKeys: [],
+  failedKeys: 0,
+  failures: [],
+  isStuck: false,
+  obstacle: "",
+};
+
+/** Small versions cost by their number and large ones by their size, so the longer of the two estimates counts. */
+function secondsLeft({ versionsLeft, bytesLeft, versionsPerSecond, bytesPerSecond }: Progress): number | null {
+  const estimates: number[] = [];
+  if (versionsLeft !== null && versionsPerSecond > 0) estimates.push(versionsLeft / versionsPerSecond);
+  if (bytesLeft !== null && bytesPerSecond > 0) estimates.push(bytesLeft / bytesPerSecond);
+  return estimates.length === 0 ? null : Math.ceil(Math.max(...estimates));
+}
+
+function lastChangeMs({ pools }: Layout): number {
+  return Math.max(...pools.map(({ changedMs }) => changedMs));
+}
+
+function emptySpace(totalBytes: number): { totalBytes: number; freeBytes: number } {
+  return { totalBytes, freeBytes: totalBytes };
+}
+
+function total<K extends string>(records: readonly Readonly<Record<K, number>>[], field: K): number {
+  return records.reduce((sum, record) => sum + record[field], 0);
+}
+
+async function orNull<T>(work: Promise<T>): Promise<T | null> {
+  try {
+    return await work;
+  } catch (error) {
+    if (error instanceof QuorumError) return null;
+    throw error;
+  }
+}

@@ -1,0 +1,640 @@
+/**
+ * ApplyLog: applies the commit log to the tree (MinIO's directory layout). It goes directory by directory, writes only
+ * the newest state of each key, and batches many keys into one native task, without an fsync per key. Once all changes
+ * up to a sequence are in the directory tree, it checkpoints: one syncfs, then the checkpoint file, then older segments
+ * are freed.
+ *
+ * A pass runs when records are old enough and the drive is idle, when the log fills up, and on `drain`. Only one pass
+ * runs at a time.
+ *
+ * A record leaves the log only when it is in the directory tree, or with its bucket. If the tree refuses one path,
+ * that key is stuck (`stuck-keys.ts`) and the others go on.
+ */
+
+import { bad, good } from "#base/core/fan-out.ts";
+import { processLocks } from "#base/core/process-locks.ts";
+import { withTimeout } from "#base/core/timeout.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import { Errno, type Step } from "#base/sys/disk.ts";
+import { DriveError, type DriveOutcome } from "../drive/drive.ts";
+import type { KeyMemory } from "../drive/key-memory.ts";
+import type { DriveFiles } from "../files/drive-files.ts";
+import type { GroupSync } from "../files/group-sync.ts";
+import type { BucketGate } from "../log/bucket-gate.ts";
+import type { CheckpointNote, NoteFile } from "../log/checkpoint-note.ts";
+import type { CommitLog } from "../log/commit-log.ts";
+import type { LogHealth } from "../log/log-health.ts";
+import type { LogImages } from "../log/log-images.ts";
+import type { Image, Overlay, OverlayEntry } from "../log/overlay.ts";
+import type { SpaceReserve } from "../space/space-reserve.ts";
+import type { CommitSink } from "./commit-sink.ts";
+import { STUCK_RETRY_MS, type StuckKeys } from "./stuck-keys.ts";
+import { applyError, TreeWrites, type Unwritten } from "./tree-writes.ts";
+
+/** A drive is idle after this long without a commit. */
+export const IDLE_MS = 200;
+/** Above this used fraction of the log, records are applied regardless of age or idleness. */
+const URGENT_FROM = 0.5;
+/**
+ * Up to this used fraction clients have priority: the pass pauses after each task, initially for PAUSE_FACTOR times the
+ * task's duration.
+ */
+const THROTTLED_TO = 0.65;
+const PAUSE_FACTOR = 3;
+/** The number of tasks between two syncs. The log's own syncs wait behind each of these. */
+const TASKS_PER_SYNC = 32;
+const FULL_RETRY_MS = 5_000;
+const KEYS_PER_TASK = 24;
+/** Relocated records may take at most this fraction of the segments that they free. */
+const RELOCATED_MAX = 0.5;
+/** Approximate size of a record without its images. */
+const RECORD_BYTES = 256;
+/** How long a checkpoint waits for a CommitSink that writes nothing. */
+const SINK_SILENT_MS = 30_000;
+const SINK_POLL_MS = 2_000;
+/** A write that stays in doubt for longer has lost its writer. */
+const SETTLE_TIMEOUT_MS = 5_000;
+/** Stuck keys whose records are rewritten together, so that they share their syncs. */
+const RELOCATED_AT_ONCE = 64;
+
+export interface ApplyParts {
+  readonly files: DriveFiles;
+  readonly log: CommitLog;
+  readonly overlay: Overlay;
+  readonly memory: KeyMemory;
+  readonly images: LogImages;
+  readonly stuck: StuckKeys;
+  readonly gate: BucketGate;
+  readonly groupSync: GroupSync;
+  /** Steps that fail with ESTALE if another process owns the drive. */
+  readonly guard: readonly Step[];
+  readonly note: NoteFile;
+  readonly session: string;
+  readonly mark: number;
+  readonly clock: Clock;
+  readonly health: LogHealth;
+  readonly changes: CommitSink | null;
+  readonly warn: (message: string) => void;
+  /** Rewrites the record of an in-doubt operation or of a stuck key at the end of the log. */
+  readonly relocate: (name: string) => Promise<DriveError | null>;
+  /** The sequence in the checkpoint file that was read at the start. */
+  readonly checkpoint: number;
+  /**
+   * More recent records stay in the log unless space is needed, so a key that is soon overwritten or deleted never
+   * reaches the directory tree.
+   */
+  readonly afterMs: number;
+  readonly reserve: SpaceReserve | null;
+}
+
+export class ApplyLog {
+  /** Everything up to this sequence is durable in the directory tree. */
+  checkpointSequence: number;
+  /** When the last checkpoint was made, in the clock's elapsed milliseconds, for the metrics. */
+  checkpointMs: number;
+  /** Keys written to or removed from the directory tree, for the metrics. */
+  applied = 0;
+  /** Set while the directory tree has no space for new files; removals continue. Null = it has space. */
+  full: DriveError | null = null;
+  /** The value of `full` as found so far by the current pass. */
+  private fullNow: DriveError | null = null;
+
+  /** How long a key has lately taken to apply, in milliseconds. */
+  keyMs = 0;
+  private lastTaskMs = 0;
+
+  private isMissing = false;
+  private readonly tree: TreeWrites;
+  private removed = 0;
+
+  private readonly passLock = processLocks();
+  private lastCommitMs = 0;
+  private stopTimer: (() => void) | null = null;
+  /** Records up to this sequence are old enough when the timer fires. */
+  private dueSequence = 0;
+  private running: Promise<void> | null = null;
+  /** The number of callers waiting for the current pass. It does not pause while there are any. */
+  private waiters = 0;
+  private isClosed = false;
+  /** The timer is set to IDLE_MS or less. */
+  private isDueSoon = false;
+  /** The next pass does not wait for its records to age. */
+  private isExpedited = false;
+  /** Set while somebody waits for the next call of `touched`. */
+  private nextTouch: PromiseWithResolvers<void> | null = null;
+
+  constructor(private readonly parts: ApplyParts) {
+    this.tree = new TreeWrites(parts);
+    this.checkpointSequence = parts.checkpoint;
+    this.checkpointMs = parts.clock.elapsedMs();
+  }
+
+  /** Called when a commit was accepted or settled. */
+  touched(): void {
+    this.nextTouch?.resolve();
+    this.nextTouch = null;
+
+    this.lastCommitMs = this.parts.clock.elapsedMs();
+    this.parts.reserve?.poll(this.lastCommitMs);
+    if (this.running !== null) return; // the running pass reschedules when it ends
+
+    if (this.isTight) this.applySoon();
+    else this.schedule();
+    if (this.parts.log.usedFraction > URGENT_FROM) this.expedite();
+  }
+
+  /**
+   * Frees space by applying only the records in the oldest segment, since some later ones will be overwritten or
+   * deleted first. The active segment is skipped: applying it frees nothing, and a burst of work would delay clients.
+   */
+  expedite(): void {
+    if (this.isClosed || this.running !== null) return;
+
+    const { log } = this.parts;
+    const isNeeded = (): boolean => log.usedFraction > URGENT_FROM;
+    const oldest = (): number => (log.firstClosedSequence > 0 ? log.firstClosedSequence : Infinity);
+    this.running = this.pass(isNeeded, oldest, true).then(() => this.reschedule());
+  }
+
+  private get isTight(): boolean {
+    return this.parts.reserve?.isTight === true;
+  }
+
+  /** On a nearly full drive, applies without waiting for age or idleness: deletes free space only once applied. */
+  applySoon(): void {
+    if (this.isClosed || (this.stopTimer !== null && this.isDueSoon)) return;
+    this.stopTimer?.();
+    this.wait(IDLE_MS);
+  }
+
+  /** Applies the current records as soon as the drive is idle, whatever their age. */
+  applyWhenIdle(): void {
+    if (this.parts.overlay.size === 0 || this.isTight || this.full !== null) return;
+
+    this.isExpedited = true;
+    if (this.running !== null) return; // the running pass reschedules when it ends
+
+    this.stopTimer?.();
+    this.stopTimer = null;
+    this.schedule();
+  }
+
+  /** Schedules a pass for when the current records are old enough. */
+  private schedule(afterMs = this.parts.afterMs): void {
+    if (this.stopTimer !== null || this.isClosed) return;
+    this.dueSequence = this.parts.log.durableSequence;
+    this.wait(this.isExpedited ? IDLE_MS : Math.max(IDLE_MS, afterMs));
+    this.isExpedited = false;
+  }
+
+  private wait(ms: number): void {
+    this.isDueSoon = ms <= IDLE_MS;
+    this.stopTimer = this.parts.clock.after(ms, () => {
+      this.stopTimer = null;
+      if (this.isClosed) return;
+
+      const idleMs = this.parts.clock.elapsedMs() - this.lastCommitMs;
+      if (idleMs < IDLE_MS && this.full === null && !this.isTight) this.wait(IDLE_MS - idleMs);
+      else this.running ??= this.idle();
+    });
+  }
+
+  private async idle(): Promise<void> {
+    const before = this.lastCommitMs;
+    const isUrgent = this.isTight || this.full !== null;
+    const limit = isUrgent ? this.parts.log.durableSequence : this.dueSequence;
+    await this.pass(
+      () => isUrgent || this.lastCommitMs === before,
+      () => limit,
+    );
+
+    if (this.lastCommitMs === before) {
+      this.reschedule();
+      return;
+    }
+
+    // The pass was interrupted; resume when the drive is idle again.
+    this.running = null;
+    if (this.isTight) this.applySoon();
+    else if (this.isExpedited) this.schedule();
+    else if (this.stopTimer === null && !this.isClosed) this.wait(IDLE_MS);
+  }
+
+  /** Called at the end of a pass. The remaining records are too recent, stuck or in doubt. */
+  private reschedule(): void {
+    this.running = null;
+    const { overlay, stuck } = this.parts;
+    if (overlay.settledSize === 0) return; // settling a record calls `touched`
+
+    if (overlay.settledSize <= stuck.size) this.schedule(STUCK_RETRY_MS);
+    else if (this.isTight && this.full === null) this.applySoon();
+    else this.schedule();
+  }
+
+  /** Applies all settled records and checkpoints. Returns true if the log is then empty. */
+  async drain(): Promise<boolean> {
+    this.waiters++; // the running pass stops pausing
+    if (this.running !== null) await this.running;
+    this.waiters--;
+
+    this.parts.stuck.wake();
+    await this.pass(() => true);
+    await this.parts.log.quiet();
+    await this.pass(() => true); // records that arrived during the first pass
+    return this.parts.overlay.size === 0 && this.parts.log.failure === null;
+  }
+
+  /**
+   * Writes each key that the log has now to the directory tree, in that state or a later one. Unlike `drain` it ends
+   * while clients keep writing. Returns the number of keys that are stuck or stay in doubt, or the drive's error.
+   */
+  async applyAcknowledged(): Promise<DriveOutcome<number>> {
+    let names = this.parts.overlay.all().map(({ name }) => name);
+    let unwritten = 0;
+
+    // A write is acknowledged shortly before it is settled.
+    do {
+      const left = await this.applyNamed(names);
+      if (!left.ok) return left;
+
+      unwritten += left.value.unwritten;
+      names = left.value.inDoubt;
+    } while (names.length > 0 && (await this.awaitSettling(names)));
+
+    return good(unwritten + names.length);
+  }
+
+  private async applyNamed(names: readonly string[]): Promise<DriveOutcome<{ unwritten: number; inDoubt: string[] }>> {
+    const { overlay, log } = this.parts;
+    using _ = await this.acquireUrgently();
+
+    let unwritten = 0;
+    const inDoubt: string[] = [];
+    for (let at = 0; at < names.length; at += KEYS_PER_TASK) {
+      if (log.failure !== null) return bad(log.failure);
+
+      const entries = names.slice(at, at + KEYS_PER_TASK).flatMap((name) => overlay.get(name) ?? []);
+      inDoubt.push(...entries.filter(({ doubt }) => doubt !== null).map(({ name }) => name));
+
+      const left = await this.applySome(entries.filter(({ doubt }) => doubt === null));
+      if (!left.ok) {
+        this.fail(left.error);
+        return left;
+      }
+      unwritten += left.value;
+    }
+    return good({ unwritten, inDoubt });
+  }
+
+  /** Waits until one of these keys is no longer in doubt. False: none was settled for SETTLE_TIMEOUT_MS. */
+  private async awaitSettling(names: readonly string[]): Promise<boolean> {
+    const { overlay, clock } = this.parts;
+    const untilMs = clock.elapsedMs() + SETTLE_TIMEOUT_MS;
+
+    while (names.every((name) => overlay.get(name)?.doubt != null)) {
+      const leftMs = untilMs - clock.elapsedMs();
+      if (leftMs <= 0) return false;
+
+      this.nextTouch ??= Promise.withResolvers();
+      await withTimeout(clock, leftMs, this.nextTouch.promise);
+    }
+    return true;
+  }
+
+  /** Stops permanently. Unapplied records stay in the log. */
+  async close(): Promise<void> {
+    this.isClosed = true;
+    this.stopTimer?.();
+    this.stopTimer = null;
+    using _ = await this.acquireUrgently();
+  }
+
+  /** Applies these entries at once, for removals that a listing of the directory tree must see. Some may get stuck. */
+  async applyNow(entries: readonly OverlayEntry[]): Promise<DriveError | null> {
+    if (entries.length === 0) return null;
+    using _ = await this.acquireUrgently();
+
+    for (let at = 0; at < entries.length; at += KEYS_PER_TASK) {
+      const applied = await this.applySome(entries.slice(at, at + KEYS_PER_TASK));
+      if (!applied.ok) return applied.error;
+    }
+    return null;
+  }
+
+  /** Acquires the pass lock, and makes the current pass finish without pausing. */
+  private async acquireUrgently(): Promise<Disposable> {
+    this.waiters++;
+    const passLock = await this.passLock.acquire("");
+    this.waiters--;
+    return passLock;
+  }
+
+  /** Applies records up to `last()` and checkpoints, while `shouldContinue` is true and there is progress. */
+  private async pass(shouldContinue: () => boolean, last: () => number = everything, isSteady = false): Promise<void> {
+    using _ = await this.passLock.acquire("");
+    this.isMissing = false;
+
+    for (let more = true; more && this.parts.log.failure === null; ) {
+      const before = this.checkpointSequence;
+      const { removed } = this;
+      this.parts.log.flush();
+      const limit = Math.min(last(), this.parts.log.durableSequence);
+      const failed = await this.applyUpTo(limit, shouldContinue, isSteady);
+
+      const reached = failed === null ? await this.checkpointAndRelocate(limit) : this.checkpointSequence;
+      if (failed !== null) this.fail(failed);
+      if (this.isMissing) break;
+
+      const hasSpent = this.full !== null && this.parts.reserve !== null && (await this.parts.reserve.spend());
+      const madeProgress = reached > before || (this.full !== null && this.removed > removed);
+      more = shouldContinue() && (hasSpent || (madeProgress && this.parts.overlay.size > 0));
+    }
+
+    if (this.full !== null && this.stopTimer === null && !this.isClosed) this.wait(FULL_RETRY_MS);
+  }
+
+  /** Checkpoints, then relocates the records that pin old segments. Returns the checkpoint's sequence. */
+  private async checkpointAndRelocate(limit: number): Promise<number> {
+    const unnoted = await this.checkpoint();
+    const reached = this.checkpointSequence;
+    const failed = unnoted ?? (await this.relocateStuck(limit)) ?? (await this.relocateDoubts(limit));
+    if (failed !== null && isAbsence(failed)) this.onMissing();
+    else if (failed?.code === "NoSpace") this.becomeFull(failed);
+    else if (failed !== null) this.parts.health.end(untilStart(failed));
+    return reached;
+  }
+
+  /** The drive's directory has disappeared. Nothing was applied, and the log waits. Its slot warns about it. */
+  private onMissing(): void {
+    this.isMissing = true;
+  }
+
+  /**
+   * Handles a failed write to the directory tree. The drive rejects writes until the directory tree is writable, or
+   * else the log would fill up.
+   */
+  private fail(failure: DriveError): void {
+    const { health, log } = this.parts;
+    if (isAbsence(failure)) {
+      this.onMissing();
+      return;
+    }
+
+    if (failure.code !== "ReadOnly") {
+      health.end(untilStart(failure));
+      return;
+    }
+
+    health.suspend(withConsequence(failure, "the drive rejects writes until its file system is writable"), async () => {
+      using _ = await this.passLock.acquire("");
+      return (await this.applyUpTo(log.durableSequence, () => true)) === null;
+    });
+  }
+
+  private async applyUpTo(limit: number, shouldContinue: () => boolean, isSteady = false): Promise<DriveError | null> {
+    const { clock } = this.parts;
+    this.fullNow = null;
+
+    let tasks = 0;
+    let some: OverlayEntry[] = [];
+    for (const { name } of this.parts.overlay.all()) {
+      const entry = this.parts.overlay.get(name); // the entry may have changed since the list was made
+      if (entry === undefined || entry.doubt !== null || entry.placed.sequence > limit) continue;
+      if (this.fullNow !== null && entry.image !== null) continue; // removals continue, because they may make space
+      if (this.parts.stuck.isResting(entry)) continue;
+
+      some.push(entry);
+      if (some.length < KEYS_PER_TASK) continue;
+
+      const beganMs = clock.elapsedMs();
+      const applied = await this.applySome(some);
+      const taskMs = clock.elapsedMs() - beganMs;
+      this.noteTask(taskMs);
+      if (!applied.ok) return applied.error;
+      if (!shouldContinue()) return null;
+
+      if (isSteady) {
+        await this.pause(taskMs);
+        tasks++;
+        const unsynced = tasks % TASKS_PER_SYNC === 0 ? await this.sync() : null;
+        if (unsynced !== null) return unsynced;
+      }
+      some = [];
+    }
+
+    const applied = some.length > 0 ? await this.applySome(some) : good(0);
+    this.becomeFull(this.fullNow);
+    return applied.ok ? null : applied.error;
+  }
+
+  /** The shorter of two tasks counts, so that a single stall does not make the drive look slow. */
+  private noteTask(taskMs: number): void {
+    this.keyMs = Math.min(taskMs, this.lastTaskMs) / KEYS_PER_TASK;
+    this.lastTaskMs = taskMs;
+  }
+
+  private async pause(taskMs: number): Promise<void> {
+    const { clock, log } = this.parts;
+    if (this.waiters > 0) return;
+    const pauseMs = (taskMs * PAUSE_FACTOR * (THROTTLED_TO - log.usedFraction)) / (THROTTLED_TO - URGENT_FROM);
+    if (pauseMs >= 1) await clock.sleep(pauseMs);
+  }
+
+  /** Syncs the file system. After a failed sync the on-disk state is unknown, so the drive stops accepting writes. */
+  private async sync(): Promise<DriveError | null> {
+    const { groupSync, files, health } = this.parts;
+    const synced = await groupSync.sync();
+    if (synced === 0) return null;
+
+    const failure = files.error("sync", synced);
+    if (!isAbsence(failure)) health.end(untilStart(failure));
+    return failure;
+  }
+
+  private becomeFull(full: DriveError | null): void {
+    const { warn, files } = this.parts;
+    if (full !== null && this.full === null) warn(full.message);
+    if (full === null && this.full !== null) warn(`${files.endpoint}: space is available again`);
+    this.full = full;
+  }
+
+  /** Returns the number of entries that are stuck or lack space, or an error that concerns the whole drive. */
+  private async applySome(entries: readonly OverlayEntry[]): Promise<DriveOutcome<number>> {
+    const unwritten = await this.write(entries);
+    return unwritten.ok ? await this.findStuck(unwritten.value) : unwritten;
+  }
+
+  /** Marks the entries whose paths are refused. Returns as `applySome`. */
+  private async findStuck(unwritten: Unwritten): Promise<DriveOutcome<number>> {
+    const ofPaths: OverlayEntry[] = [];
+    const isOfPath = new Map<number, boolean>();
+    for (const [entry, errno] of unwritten) {
+      if (!isOfPath.has(errno)) isOfPath.set(errno, await this.tree.isOfPath(errno));
+      const failure = applyError(this.parts.files, entry, errno);
+
+      if (isOfPath.get(errno) === true) ofPaths.push(entry);
+      else if (failure.code !== "NoSpace") return bad(failure);
+      else this.fullNow ??= withConsequence(failure, "the drive accepts only deletes until there is space");
+    }
+    if (ofPaths.length === 0) return good(unwritten.size);
+
+    // The first attempt may have met a passing state, such as the removal of an empty parent.
+    const again = await this.write(ofPaths);
+    if (!again.ok) return again;
+
+    for (const [entry, errno] of again.value) this.markStuck(entry, errno);
+    return good(unwritten.size - ofPaths.length + again.value.size);
+  }
+
+  /** Drops the entries that have reached the directory tree from the overlay, and returns the others. */
+  private async write(entries: readonly OverlayEntry[]): Promise<DriveOutcome<Unwritten>> {
+    const written = await this.tree.write(entries);
+
+    for (const entry of entries) {
+      if (written.ok && !written.value.has(entry)) this.finished(entry);
+      else this.markTouched(entry);
+    }
+    return written;
+  }
+
+  private markStuck(entry: OverlayEntry, errno: number): void {
+    const { stuck, files, warn } = this.parts;
+    if (!stuck.hasAnyIn(entry.key.bucket)) {
+      warn(withConsequence(applyError(files, entry, errno), "the key is retried, and others are not affected").message);
+    }
+    stuck.add(entry, errno);
+  }
+
+  /** A part of the key may be in the directory tree now, which a later removal must not overlook. */
+  private markTouched({ name }: OverlayEntry): void {
+    const { overlay } = this.parts;
+    const now = overlay.get(name);
+    if (now?.isNew === true) overlay.set({ ...now, isNew: false }, false);
+  }
+
+  private finished(entry: OverlayEntry): void {
+    const { overlay, stuck } = this.parts;
+    stuck.delete(entry);
+    this.applied++;
+    if (entry.image === null) this.removed++;
+
+    const now = overlay.get(entry.name);
+    if (now === undefined) return;
+    if (now.doubt === null && now.placed === entry.placed && now.image === entry.image) overlay.drop(now);
+    else this.markTouched(now);
+  }
+
+  private async checkpoint(): Promise<DriveError | null> {
+    const { overlay, log, note, memory, images, files, session, mark } = this.parts;
+    const oldest = overlay.oldest();
+    const sequence = oldest === undefined ? log.durableSequence : oldest.placed.sequence - 1;
+    if (sequence <= this.checkpointSequence) return null;
+
+    const place =
+      oldest === undefined ? log.nextPlace : { segment: oldest.placed.segment.index, offset: oldest.placed.offset };
+    await this.waitForSink(sequence);
+    const unsynced = await this.sync();
+    if (unsynced !== null) return unsynced;
+
+    const floor = memory.floorAfterRestart;
+    const next: CheckpointNote = { sequence, floor, isClean: false, session, mark, ...place };
+    const noted = await note.write(next);
+    if (noted !== 0) return files.error("write the checkpoint", noted);
+
+    this.checkpointSequence = sequence;
+    this.checkpointMs = this.parts.clock.elapsedMs();
+    log.release(sequence);
+    await images.release(sequence);
+    return null;
+  }
+
+  /**
+   * Waits until the CommitSink has persisted everything up to the sequence. A sink that makes no progress is abandoned,
+   * because it must not block freeing the log.
+   */
+  private async waitForSink(sequence: number): Promise<void> {
+    const { changes, clock, files } = this.parts;
+    if (changes === null) return;
+
+    const keeping = changes.keep(sequence);
+    for (let silentMs = 0; silentMs < SINK_SILENT_MS; ) {
+      const before = changes.progress;
+      if ((await withTimeout(clock, SINK_POLL_MS, keeping)) !== null) return;
+
+      silentMs = changes.progress === before ? silentMs + SINK_POLL_MS : 0;
+      // A shutdown waits only for a drive that completes tasks (`whileResponsive`), and the sink's writes are none.
+      if (silentMs === 0) await files.missing();
+    }
+    changes.giveUp(`it has written nothing for ${SINK_SILENT_MS / 1000} seconds`);
+  }
+
+  /** True if old records that cannot be applied hold space that is needed. */
+  private get needsRelocation(): boolean {
+    return this.parts.log.usedFraction > URGENT_FROM || this.parts.reserve?.isWaitingForImages === true;
+  }
+
+  /** Relocates the old records of stuck keys, so that they do not pin segments. */
+  private async relocateStuck(limit: number): Promise<DriveError | null> {
+    const { overlay, stuck, relocate } = this.parts;
+    if (stuck.size === 0 || !this.needsRelocation || this.full !== null) return null;
+
+    const old = overlay.all().filter((one) => one.doubt === null && one.placed.sequence <= limit && stuck.has(one));
+    for (let at = 0; at < old.length; at += RELOCATED_AT_ONCE) {
+      const failures = await Promise.all(old.slice(at, at + RELOCATED_AT_ONCE).map(({ name }) => relocate(name)));
+      const failed = failures.find((failure) => failure !== null);
+      if (failed?.code === "NoSpace") break; // the records stay valid where they are
+      if (failed !== undefined) return failed;
+    }
+    return old.length > 0 ? await this.checkpoint() : null;
+  }
+
+  /**
+   * Relocates old in-doubt records so that they do not pin segments and image files, unless that would free little more
+   * space than it uses.
+   */
+  private async relocateDoubts(limit: number): Promise<DriveError | null> {
+    const { overlay, log, images, relocate } = this.parts;
+    if (!this.needsRelocation) return null;
+
+    const old = [...overlay.doubts()].filter((entry) => entry.placed.sequence <= limit);
+    const freedBytes = log.bytesUpTo(limit) + images.fileBytesWithout(overlay.doubts());
+    const bytes = old.reduce((sum, entry) => sum + bytesInLog(entry), 0);
+    if (bytes > freedBytes * RELOCATED_MAX || this.full !== null) return null;
+
+    for (const { name } of old) {
+      const failed = await relocate(name);
+      if (failed?.code === "NoSpace") break; // the record stays valid where it is
+      if (failed !== null) return failed;
+    }
+    return old.length > 0 ? await this.checkpoint() : null;
+  }
+}
+
+/** Approximate size in the log of an in-doubt operation's record. */
+function bytesInLog({ image, doubt }: OverlayEntry): number {
+  const of = (stored: Image | null | undefined): number => (stored?.kind === "segment" ? stored.sizeBytes : 0);
+  return RECORD_BYTES + of(image) + of(doubt?.prev.image);
+}
+
+function everything(): number {
+  return Infinity;
+}
+
+function isAbsence({ detail }: DriveError): boolean {
+  return detail["errno"] === Errno.ENOENT || detail["errno"] === Errno.ENOTDIR;
+}
+
+function withConsequence(failure: DriveError, what: string): DriveError {
+  const explanation = `${failure.message}: ${what}. Acknowledged writes stay in the commit log and remain readable`;
+  return new DriveError(failure.code, explanation, failure.detail);
+}
+
+/**
+ * The error of a log that rejects writes until restart. It is a definite refusal: the write will not take effect later.
+ */
+function untilStart(failure: DriveError): DriveError {
+  return withConsequence(
+    new DriveError("ReadOnly", failure.message, failure.detail),
+    "the drive rejects writes until sherd is restarted",
+  );
+}

@@ -1,0 +1,527 @@
+/**
+ * DriveLog: assembles one drive's commit log and owns its lifecycle, from open to clean shutdown. Opening replays the
+ * log, checks for conflicting writes by another program, and creates a new session marker.
+ *
+ * `.minio.sys/sherd/log/` holds the segments, the images and the checkpoint file. The marker is a file in
+ * `.minio.sys/tmp`, which both sherd and MinIO clear at startup. A missing marker therefore means that another program
+ * may have changed the directory tree. A second marker has the inode of `.minio.sys` in its name. If that does not
+ * match, the drive is a copy by file of a running server, whose log and tree are from different moments.
+ */
+
+import { bad, good } from "#base/core/fan-out.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import { type Disk, Errno, Ignore, type Step, step } from "#base/sys/disk.ts";
+import type { Rng } from "#base/sys/rng.ts";
+import { DriveError, type DriveOutcome } from "../drive/drive.ts";
+import { KeyMemory } from "../drive/key-memory.ts";
+import { SYSTEM_BUCKET } from "../drive/paths.ts";
+import type { DriveFiles } from "../files/drive-files.ts";
+import type { GroupSync } from "../files/group-sync.ts";
+import { SpaceLedger } from "../files/space-ledger.ts";
+import { BucketGate } from "../log/bucket-gate.ts";
+import { type CheckpointNote, NoteFile } from "../log/checkpoint-note.ts";
+import { CommitLog } from "../log/commit-log.ts";
+import { LOG_RETRY_MS, LogHealth } from "../log/log-health.ts";
+import { LogImages } from "../log/log-images.ts";
+import { type LogEnd, readLog } from "../log/log-replay.ts";
+import { LogSegments, type LogSize } from "../log/log-segments.ts";
+import { Overlay } from "../log/overlay.ts";
+import { SpaceReserve } from "../space/space-reserve.ts";
+import { logSizeFor } from "../space/space-rule.ts";
+import { ApplyLog } from "./apply-log.ts";
+import type { CommitSink } from "./commit-sink.ts";
+import { KeyWrites } from "./key-writes.ts";
+import { LogRecovery } from "./log-recovery.ts";
+import { hadConcurrentOwners, TWO_OWNERS } from "./mixed-log.ts";
+import { StuckKeys } from "./stuck-keys.ts";
+
+export interface CommitLogSettings extends LogSize {
+  /** Minimum interval in ms between attempts to write the log on a full or read-only drive. */
+  readonly retryMs?: number;
+  /** Minimum age in ms at which a record is applied when no space is needed; 0 = as soon as the drive is idle. */
+  readonly applyAfterMs?: number;
+  /** The log counts as full at this many keys, each of which uses memory. Default: only its bytes count. */
+  readonly keysMax?: number;
+  /** Bytes of large xl.meta that stay in memory after their commit. */
+  readonly cachedMetaBytes?: number;
+  /** Bytes for the names of large directories that are being listed (`local/folder-pages.ts`). */
+  readonly nameBytes?: number;
+  /** Reserves space for startup and deletes, and scales the log to a small drive (ADR 0062). Default: no. */
+  readonly reservesSpace?: boolean;
+}
+
+/** The defaults for each drive. */
+export const LOG_DEFAULTS: CommitLogSettings = {
+  segmentBytes: 16 * 1024 * 1024,
+  totalBytes: 128 * 1024 * 1024,
+  applyAfterMs: 60_000,
+  reservesSpace: true,
+};
+
+const INODE_MARKER = ".sherd-inode-";
+const IMAGE_BYTES_MAX = 256 * 1024;
+
+export interface DriveLogOptions {
+  readonly files: DriveFiles;
+  readonly disk: Disk;
+  readonly rng: Rng;
+  readonly clock: Clock;
+  readonly groupSync: GroupSync;
+  readonly ledger?: SpaceLedger | undefined;
+  readonly size: CommitLogSettings;
+  /** Steps around each write. They fail with ESTALE if another process owns the drive (`drive-owners.ts`). */
+  readonly guard: readonly Step[];
+  readonly isReadOnly: boolean;
+  readonly changes: CommitSink | null;
+  readonly warn: (message: string) => void;
+}
+
+export class DriveLog {
+  readonly gate = new BucketGate();
+  readonly memory: KeyMemory;
+  readonly overlay: Overlay;
+  readonly images: LogImages;
+  readonly stuck: StuckKeys;
+  readonly log: CommitLog;
+  readonly commits: KeyWrites;
+  readonly apply: ApplyLog;
+  readonly health: LogHealth;
+  readonly reserve: SpaceReserve | null;
+  private damagedAt = 0n;
+
+  private constructor(
+    private readonly options: DriveLogOptions,
+    private readonly at: Opened & Replayed & { readonly session: string; readonly mark: number },
+  ) {
+    const { files, disk, clock, groupSync, changes, warn } = options;
+    const { overlay, memory, images, segments, note, noteFile, end, session, mark } = at;
+    this.overlay = overlay;
+    this.memory = memory;
+    this.images = images;
+    const stuck = new StuckKeys({ files, overlay, images, clock });
+    this.stuck = stuck;
+    for (const [entry, errno] of at.unplaced) stuck.add(entry, errno);
+
+    const { retryMs = LOG_RETRY_MS, keysMax = Number.POSITIVE_INFINITY } = options.size;
+    this.health = new LogHealth({ endpoint: files.endpoint, clock, retryMs, warn });
+    const reserve = options.size.reservesSpace && !options.isReadOnly ? this.newReserve() : null;
+    this.reserve = reserve;
+
+    const log = new CommitLog({
+      disk,
+      clock,
+      endpoint: files.endpoint,
+      segments,
+      health: this.health,
+      guard: options.guard,
+      nextSequence: end.sequence + 1,
+      mark,
+      expedite: () => this.apply.expedite(),
+      keysFraction: () => Math.max((overlay.settledSize - stuck.size) / keysMax, reserve?.backlogFraction ?? 0),
+      applyMs: () => this.apply.keyMs,
+      isHeldByDoubt: () => overlay.oldest()?.doubt != null,
+      onFull: reserve === null ? undefined : () => reserve.spend(),
+    });
+    this.log = log;
+
+    this.apply = new ApplyLog({
+      files,
+      log,
+      overlay,
+      memory,
+      images,
+      stuck,
+      gate: this.gate,
+      groupSync,
+      guard: options.guard,
+      note: noteFile,
+      session,
+      mark,
+      clock,
+      health: this.health,
+      changes,
+      warn,
+      relocate: (name) => this.commits.relocate(name),
+      checkpoint: note.sequence,
+      reserve,
+      afterMs: options.size.applyAfterMs ?? 0,
+    });
+
+    this.commits = new KeyWrites({
+      files,
+      log,
+      overlay,
+      memory,
+      images,
+      gate: this.gate,
+      health: this.health,
+      reserve,
+      stuck,
+      treeFull: () => this.apply.full,
+      groupSync,
+      changes,
+      onCommit: () => this.apply.touched(),
+    });
+  }
+
+  private newReserve(): SpaceReserve {
+    const { files, ledger = new SpaceLedger(), clock, warn } = this.options;
+    const { segments, overlay, images } = this.at;
+    return new SpaceReserve({
+      files,
+      ledger,
+      segments,
+      overlay,
+      images,
+      clock,
+      warn,
+      onTight: () => this.apply.applySoon(),
+      isStuck: () => this.apply.full !== null,
+      drain: () => this.drain(),
+    });
+  }
+
+  /** Identifies this session, from open to close. */
+  get session(): string {
+    return this.at.session;
+  }
+
+  get isReadOnly(): boolean {
+    return this.options.isReadOnly;
+  }
+
+  get hasGap(): boolean {
+    return this.at.end.damage !== null;
+  }
+
+  static async open(options: DriveLogOptions): Promise<DriveOutcome<DriveLog>> {
+    const opened = await openFiles(options);
+    if (!opened.ok) return opened;
+
+    const replayed = await replay(options, opened.value);
+    if (!replayed.ok) return replayed;
+
+    const { end } = replayed.value;
+    const session = options.rng.uuid();
+    // An empty log starts over with a new mark.
+    const mark = end.segment === null ? newMark(options.rng) : opened.value.note.mark;
+    const drive = new DriveLog(options, { ...opened.value, ...replayed.value, session, mark });
+
+    if (end.damage !== null) {
+      drive.damagedAt = await drive.notedAt();
+      drive.health.end(damagedLog(options.files.endpoint, end.damage));
+      return good(drive);
+    }
+
+    if (options.isReadOnly) {
+      drive.health.leave(new DriveError("ReadOnly", `${options.files.endpoint}: the server is read-only`));
+      return good(drive);
+    }
+
+    const failure = await drive.begin();
+    if (failure === null) return good(drive);
+    if (failure.code !== "NoSpace") return bad(failure);
+
+    const explanation = `${failure.message}: the drive rejects writes until there is space for its commit log; reads continue`;
+    const hasBegun = async (): Promise<boolean> => (await drive.begin()) === null;
+    drive.health.suspend(new DriveError("NoSpace", explanation, failure.detail), hasBegun);
+    return good(drive);
+  }
+
+  /** Prepares the log for writing: durably wipes the rest of a torn batch and records the new session. */
+  private async begin(): Promise<DriveError | null> {
+    const { files, groupSync } = this.options;
+    const { end, segments, note, noteFile, session, mark, memory, images } = this.at;
+    for (const segment of end.torn) {
+      const error = await segments.wipe(segment, segment.fill, segment.sizeBytes);
+      if (error !== 0) return files.error("wipe the torn end of the commit log", error);
+    }
+    if (end.segment !== null) segments.resume(end.segment);
+
+    if (this.health.failure !== null) await files.disk.run([step.mkdirPath(`${files.system}/sherd/log`, files.root)]);
+    await images.sweep();
+
+    // Data that the replay moved out of tmp must be durable before tmp is cleared.
+    const moved = await groupSync.sync();
+    if (moved !== 0) return files.error("sync", moved);
+
+    const isEmpty = end.segment === null;
+    const next: CheckpointNote = {
+      sequence: isEmpty ? end.sequence : note.sequence,
+      floor: memory.floorAfterRestart,
+      isClean: false,
+      session,
+      segment: isEmpty ? -1 : note.segment,
+      offset: isEmpty ? 0 : note.offset,
+      mark,
+    };
+
+    // After a crash, a clean note beside this session's marker would pass for the work of two owners.
+    const wasClean = note.isClean && this.at.isKnown;
+    let noted = wasClean ? await noteFile.write(next) : 0;
+    if (noted !== 0) return files.error("write the initial checkpoint", noted);
+
+    const renewed = await renewTmp(this.options, session, this.at.unplaced.size > 0);
+    if (renewed !== 0) return files.error("prepare the system directories", renewed);
+
+    // The second write allocates the note's other slot, so that no checkpoint needs a new block.
+    const isNew = this.reserve !== null && !this.at.isKnown;
+    if (!wasClean) noted = await noteFile.write(next);
+    if (noted === 0 && isNew) noted = await noteFile.write(next);
+    if (noted !== 0) return files.error("write the initial checkpoint", noted);
+
+    const synced = await groupSync.sync();
+    if (synced !== 0) return files.error("sync", synced);
+
+    await this.reserve?.open();
+    this.apply.applyWhenIdle(); // finds the keys again that were stuck before the restart
+    return null;
+  }
+
+  /** True if an in-doubt record refers to data of `op` (an operation id or an upload path), which may yet be moved. */
+  awaits(op: string): boolean {
+    for (const { doubt } of this.overlay.doubts()) {
+      if (doubt?.newDirs.some(({ from }) => from.includes(op)) === true) return true;
+    }
+    return false;
+  }
+
+  /** True if the marker of this session exists. */
+  async isMarked(): Promise<boolean> {
+    const { files, disk } = this.options;
+    return (await disk.run([step.stat(markerOf(files.root, this.at.session))], true)).error === 0;
+  }
+
+  /** For a damaged log: true if the checkpoint file has been rewritten, which is the last step of a repair. */
+  async isRepaired(): Promise<boolean> {
+    return this.hasGap && (await this.notedAt()) !== this.damagedAt;
+  }
+
+  /** When the checkpoint file was written; 0 = there is none. */
+  private async notedAt(): Promise<bigint> {
+    const out = new BigUint64Array(new ArrayBuffer(32));
+    const { files, disk } = this.options;
+    const path = `${files.root}/${SYSTEM_BUCKET}/sherd/log/checkpoint`;
+    await disk.run([step.stat(path, new Uint8Array(out.buffer), Ignore.any)], true);
+    return out[1] ?? 0n;
+  }
+
+  /** Stops as if the process had been killed. The next open recovers what is durable. */
+  async abandon(): Promise<void> {
+    const { endpoint } = this.options.files;
+    this.health.leave(new DriveError("Faulty", `${endpoint} is offline`));
+    await this.log.quiet();
+    await this.apply.close();
+    await this.health.close();
+    await this.reserve?.close();
+    await this.at.segments.close();
+  }
+
+  /** Applies everything to the directory tree. True if the log is empty then. */
+  drain(): Promise<boolean> {
+    return this.apply.drain();
+  }
+
+  /**
+   * Stops cleanly. The directory tree then holds everything, unless an operation is in doubt or the drive cannot be
+   * written.
+   */
+  async close(): Promise<void> {
+    const isDrained = (await this.health.refusal()) === null && (await this.apply.drain());
+
+    // Peers are still connected. A commit that was accepted from here on would lie behind a clean note, and be lost.
+    this.health.leave(new DriveError("Faulty", `${this.options.files.endpoint} is closed`));
+    await this.log.quiet();
+    const isEmpty = isDrained && this.overlay.size === 0;
+
+    await this.apply.close();
+    await this.health.close();
+    await this.reserve?.close();
+
+    const { noteFile, segments, memory, session, mark } = this.at;
+    const { files, disk } = this.options;
+    if (isEmpty) {
+      const sequence = this.log.durableSequence;
+      const floor = memory.floorAfterRestart;
+      await noteFile.write({ sequence, floor, isClean: true, session, segment: -1, offset: 0, mark });
+
+      // A clean log needs no markers.
+      const markers = [markerOf(files.root, session), `${files.system}/tmp/${await inodeMarkerOf(files)}`];
+      await disk.run(markers.map((marker) => step.unlink(marker, Ignore.any)));
+    }
+    await segments.close();
+  }
+}
+
+function damagedLog(endpoint: string, damage: string): DriveError {
+  return new DriveError(
+    "ReadOnly",
+    `${endpoint}: the commit log is damaged: ${damage}. The drive rejects writes; reads continue. Run: sherd drive repair ${endpoint}: intact records are kept, and the rest is rebuilt from the other drives`,
+  );
+}
+
+/** A random mark (the salt in each record). Never 0, which denotes a log without marks. */
+function newMark(rng: Rng): number {
+  const word = rng.fill(new Uint8Array(4));
+  return new DataView(word.buffer).getUint32(0, true) || 1;
+}
+
+interface Opened {
+  readonly note: CheckpointNote;
+  readonly noteFile: NoteFile;
+  readonly segments: LogSegments;
+  readonly overlay: Overlay;
+  readonly memory: KeyMemory;
+  readonly images: LogImages;
+  readonly damage: string | null;
+  /** A log existed before, so its records show what the index has missed. */
+  readonly isKnown: boolean;
+}
+
+interface Replayed extends Pick<LogRecovery, "unplaced"> {
+  readonly end: LogEnd;
+}
+
+async function openFiles(options: DriveLogOptions): Promise<DriveOutcome<Opened>> {
+  const { files, disk, rng, groupSync } = options;
+  const space = options.size.reservesSpace === true ? await files.space() : null;
+  const size = space?.ok === true ? logSizeFor(options.size, space.value.totalBytes) : options.size;
+
+  const system = `${files.root}/${SYSTEM_BUCKET}`;
+  const directory = `${system}/sherd/log`;
+  const { error } = await disk.run([
+    step.mkdirPath(directory, files.root),
+    step.removeTree(`${system}/sherd/undo`, Ignore.any), // left by versions without a commit log
+  ]);
+  // A full drive that never had a log opens read-only: `begin` creates the directory once it can.
+  if (error !== 0 && error !== Errno.ENOSPC && !options.isReadOnly)
+    return bad(files.error("prepare the commit log", error));
+
+  const noteFile = new NoteFile(disk, `${directory}/checkpoint`, options.guard);
+  const found = await noteFile.read();
+  if (found.kind === "unreadable") return bad(files.error("read the checkpoint of the commit log", found.errno));
+  if (found.kind === "newer") return bad(new DriveError("Faulty", `${files.endpoint}: ${found.what}`));
+
+  const segments = await LogSegments.open(disk, directory, size, () => groupSync.sync());
+  if (typeof segments === "number") return bad(files.error("open the commit log", segments));
+
+  const overlay = new Overlay();
+  const inRecordBytesMax = Math.min(IMAGE_BYTES_MAX, size.segmentBytes / 8);
+  const images = new LogImages({
+    disk,
+    rng,
+    drive: files,
+    directory,
+    inRecordBytesMax,
+    keptBytesMax: options.size.cachedMetaBytes,
+  });
+
+  const fresh: CheckpointNote = {
+    sequence: 0,
+    floor: 0n,
+    isClean: true,
+    session: rng.uuid(),
+    segment: -1,
+    offset: 0,
+    mark: 0,
+  };
+  const note = found.kind === "intact" ? found.note : fresh;
+
+  const isLost = found.kind === "damaged" || (found.kind === "absent" && segments.all.length > 0);
+  const isMixed = await hadConcurrentOwners(disk, files.root, noteFile.slots);
+  let damage: string | null = null;
+  if (isLost) damage = "its checkpoint file cannot be read";
+  else if (isMixed) damage = TWO_OWNERS;
+
+  return good({
+    note,
+    noteFile,
+    segments,
+    overlay,
+    memory: new KeyMemory(note.floor, options.size.keysMax),
+    images,
+    damage,
+    isKnown: found.kind !== "absent",
+  });
+}
+
+async function replay(options: DriveLogOptions, opened: Opened): Promise<DriveOutcome<Replayed>> {
+  const { files, disk, changes, warn } = options;
+  const { note, segments, overlay, memory, images, damage } = opened;
+
+  const marker = await disk.run([step.stat(markerOf(files.root, note.session))], true);
+  const isForeign = !note.isClean && marker.error !== 0;
+  const isCopy = !note.isClean && !isForeign && (await isCopied(files));
+  await changes?.replayFrom(opened.isKnown && damage === null && !isCopy ? note.sequence + 1 : null);
+
+  const recovery = new LogRecovery({
+    files,
+    overlay,
+    memory,
+    images,
+    changes,
+    warn,
+    isForeign: isForeign || isCopy,
+    isCopy,
+  });
+  const end = await readLog(disk, segments, note, (found) => recovery.take(found));
+  if (typeof end === "number") {
+    return bad(files.error("read the commit log (with sherd stopped, sherd drive repair keeps what can be read)", end));
+  }
+
+  const kept = changes?.after ?? 0;
+  if (end.damage !== null || (end.segment !== null && kept > end.sequence)) {
+    changes?.giveUp("its commit log is incomplete");
+  }
+
+  const { unplaced } = recovery;
+  if (damage !== null || end.damage !== null) return good({ end: { ...end, damage: damage ?? end.damage }, unplaced });
+
+  const failed = await recovery.finish(options.isReadOnly);
+  if (failed !== null) return bad(failed);
+
+  // The index may hold higher sequences than a log that starts over.
+  return good({ end: { ...end, sequence: Math.max(end.sequence, kept) }, unplaced });
+}
+
+/**
+ * Replaces tmp with a new directory holding the marker. The old one, with the previous run's staged data, is left for
+ * `sweep`. `isNeeded`: a record refers to such data, so only the markers are replaced.
+ */
+async function renewTmp({ files, disk, rng }: DriveLogOptions, session: string, isNeeded: boolean): Promise<number> {
+  const system = `${files.root}/${SYSTEM_BUCKET}`;
+  const clear = isNeeded
+    ? (await markersIn(files)).map((name) => step.unlink(`${system}/tmp/${name}`))
+    : [step.rename(`${system}/tmp`, `${system}/tmp-old/${rng.uuid()}`, Ignore.enoent)];
+
+  const { error } = await disk.run([
+    step.mkdir(`${system}/tmp-old`, Ignore.eexist),
+    ...clear,
+    step.mkdirPath(`${system}/tmp/.trash`, files.root),
+    step.writeFile(markerOf(files.root, session), new Uint8Array(0)),
+    step.writeFile(`${system}/tmp/${await inodeMarkerOf(files)}`, new Uint8Array(0)),
+    ...["multipart", "buckets", "config"].map((name) => step.mkdir(`${system}/${name}`, Ignore.eexist)),
+  ]);
+  return error;
+}
+
+function markerOf(root: string, session: string): string {
+  return `${root}/${SYSTEM_BUCKET}/tmp/.sherd-${session}`;
+}
+
+async function inodeMarkerOf({ disk, system }: DriveFiles): Promise<string> {
+  const facts = new BigUint64Array(new ArrayBuffer(32));
+  await disk.run([step.stat(system, new Uint8Array(facts.buffer))], true);
+  return `${INODE_MARKER}${facts[3]}`;
+}
+
+/** False also for the log of a release that made no such marker. */
+async function isCopied(files: DriveFiles): Promise<boolean> {
+  const marker = (await markersIn(files)).find((name) => name.startsWith(INODE_MARKER));
+  return marker !== undefined && marker !== (await inodeMarkerOf(files));
+}
+
+async function markersIn(files: DriveFiles): Promise<string[]> {
+  const entries = await files.readDirectory(`${files.system}/tmp`);
+  return entries.ok ? entries.value.map(({ name }) => name).filter((name) => name.startsWith(".sherd-")) : [];
+}

@@ -1,0 +1,383 @@
+/**
+ * LogRecovery: rebuilds a drive's overlay and key memory, including in-doubt operations, from the records after the
+ * checkpoint, and redoes the moves of data directories in order. If another program may have used the drive since, the
+ * tree is compared with the states in the log. A newer state in the directory tree wins, with a warning.
+ */
+import { assert } from "#base/core/assert.ts";
+import { Errno, step } from "#base/sys/disk.ts";
+import { DriveError, type NewDirectory, nameOf, type ObjectPath, UNKNOWN_BASIS } from "../drive/drive.ts";
+import type { KeyMemory } from "../drive/key-memory.ts";
+import { SYSTEM_BUCKET } from "../drive/paths.ts";
+import type { DriveFiles } from "../files/drive-files.ts";
+import type { LogImages } from "../log/log-images.ts";
+import type { CommitRecord, StoredImage, StoredPrev } from "../log/log-record.ts";
+import type { FoundRecord } from "../log/log-replay.ts";
+import type { Doubt, Image, Overlay, OverlayEntry } from "../log/overlay.ts";
+import { isReadable, readMeta, stampOf } from "../xl-meta/xl-meta.ts";
+import { cleanUpAfterRollBack, cleanUpAfterSettle } from "./commit-cleanup.ts";
+import { pastAfterRollBack, type RollBackRequest } from "./commit-rules.ts";
+import type { CommitSink } from "./commit-sink.ts";
+import { unfinished } from "./key-reads.ts";
+
+const READS_AT_ONCE = 64;
+/** Errors of a move that leave nothing to redo: the bucket is gone, or the target exists. */
+const SUPERSEDED: readonly number[] = [Errno.ENOENT, Errno.EEXIST, Errno.ENOTEMPTY];
+const ABSENT = 0n;
+/** Placeholder for a state that was only in the directory tree, so the log has no fingerprint of it. */
+const UNLOGGED = 2n;
+
+interface Bring {
+  readonly kind: "bring";
+  readonly key: ObjectPath;
+  readonly dirs: readonly NewDirectory[];
+  readonly replaces: boolean;
+}
+
+type Move =
+  | Bring
+  | {
+      readonly kind: "settle" | "rollBack";
+      readonly key: ObjectPath;
+      readonly doubt: Pick<Doubt, "newDirs" | "oldDirs">;
+    };
+
+export interface RecoveryParts {
+  readonly files: DriveFiles;
+  readonly overlay: Overlay;
+  readonly memory: KeyMemory;
+  readonly images: LogImages;
+  readonly changes: CommitSink | null;
+  readonly warn: (message: string) => void;
+  /** Another program may have changed the directory tree since the checkpoint. */
+  readonly isForeign: boolean;
+  /** The log and the directory tree were copied at different moments. It implies `isForeign`. */
+  readonly isCopy: boolean;
+}
+
+export class LogRecovery {
+  /** The errno for each entry in doubt whose data are still staged, because the key's folder refuses them. */
+  readonly unplaced = new Map<OverlayEntry, number>();
+  private moves: Move[] = [];
+  /** Entries in doubt, by the sequence of their record. */
+  private readonly doubtful = new Map<number, { readonly name: string; readonly prev: StoredPrev | null }>();
+  /**
+   * For each key, the fingerprints of every state that the log knows. Filled only if the directory tree must be
+   * checked.
+   */
+  private readonly known = new Map<string, Set<bigint>>();
+
+  constructor(private readonly parts: RecoveryParts) {}
+
+  /** Processes the next record. A returned promise must be awaited before the following record. */
+  take(found: FoundRecord): Promise<void> | void {
+    const { overlay, memory, changes } = this.parts;
+    const { record } = found;
+    switch (record.type) {
+      case "commit":
+        return this.commit(found, record);
+      case "settle":
+        for (const sequence of record.sequences) this.settle(sequence);
+        return;
+      case "fence":
+        memory.fence(nameOf(record.key), record.stamp);
+        return;
+      case "promise":
+        memory.promise(nameOf(record.key), record.stamp);
+        return;
+      case "rollBack":
+        return this.rollBack(found, nameOf(record.key), record);
+      case "remove": {
+        const entry = overlay.get(nameOf(record.key));
+        overlay.set(goneEntry(record.key, found, entry), true);
+        return;
+      }
+      case "dropBucket":
+        for (const entry of overlay.inBucket(record.bucket)) overlay.drop(entry);
+        if (changes !== null && found.sequence > changes.after) changes.dropped(found.sequence, record.bucket);
+    }
+  }
+
+  private commit(found: FoundRecord, record: CommitRecord): Promise<void> | void {
+    const { overlay, memory, images } = this.parts;
+    const name = nameOf(record.key);
+    const old = overlay.get(name);
+
+    // A record with the same stamp is the same operation, relocated to a later segment.
+    if (old !== undefined && old.doubt !== null && old.stamp !== record.stamp) this.markSettled(old, old.doubt);
+
+    const { image: prev, needed } = images.ofPrev(record, found, found.images.prev, old);
+    const doubt: Doubt = {
+      sequence: found.sequence,
+      // In a repaired log the previous state may be older than the one that the record referred to.
+      prev: { image: prev, stamp: needed === undefined ? record.prevStamp : (old?.stamp ?? record.prevStamp) },
+      newDirs: record.newDirs,
+      oldDirs: record.oldDirs,
+      replaces: record.heals,
+      fastQuorum: record.fastQuorum,
+      basis: record.basis,
+    };
+
+    const { sequence, segment, offset } = found;
+    const entry: OverlayEntry = {
+      name,
+      key: record.key,
+      stamp: record.stamp,
+      image: images.of(record.image, found, found.images.image),
+      placed: needed ?? { sequence, segment, offset },
+      doubt: record.heals ? null : doubt,
+      isNew: false, // a part of the key may be in the directory tree
+      arriving: null,
+    };
+
+    overlay.set(entry, needed === undefined);
+    memory.accept(name, record.stamp, record.basis === UNKNOWN_BASIS);
+    if (!record.heals) this.doubtful.set(found.sequence, { name, prev: record.prev });
+
+    if (record.newDirs.length > 0) {
+      this.moves.push({ kind: "bring", key: record.key, dirs: record.newDirs, replaces: record.heals });
+    }
+    if (record.heals && record.oldDirs.length > 0) this.moves.push({ kind: "settle", key: record.key, doubt });
+
+    if (this.parts.isForeign) this.addFingerprints(name, record, old !== undefined);
+    return this.notifySink(found.sequence, record.key, record.image, record.stamp);
+  }
+
+  private notifySink(
+    sequence: number,
+    key: ObjectPath,
+    image: StoredImage | null,
+    stamp: bigint,
+  ): Promise<void> | void {
+    const { changes, files, images } = this.parts;
+    if (changes === null || sequence <= changes.after) return;
+    if (image?.kind !== "file") {
+      changes.changed(sequence, key, readMeta(image?.kind === "bytes" ? image.bytes.slice() : null), stamp);
+      return;
+    }
+
+    return files.readSmall(images.pathOf(image.name)).then((meta) => {
+      const found = meta.ok && meta.value !== null ? readMeta(meta.value) : "unreadable";
+      changes.changed(sequence, key, found, stamp);
+    });
+  }
+
+  private async notifySinkOfImage(
+    sequence: number,
+    key: ObjectPath,
+    image: Image | null,
+    stamp: bigint,
+  ): Promise<void> {
+    const { changes, images } = this.parts;
+    if (changes === null || sequence <= changes.after) return;
+    const meta = await images.read(image);
+    changes.changed(sequence, key, meta.ok ? readMeta(meta.value) : "unreadable", stamp);
+  }
+
+  private settle(sequence: number): void {
+    const doubtful = this.doubtful.get(sequence);
+    const entry = doubtful === undefined ? undefined : this.parts.overlay.get(doubtful.name);
+    if (entry !== undefined && entry.doubt !== null && entry.doubt.sequence === sequence) {
+      this.markSettled(entry, entry.doubt);
+    }
+  }
+
+  private markSettled(entry: OverlayEntry, doubt: Doubt): void {
+    this.doubtful.delete(doubt.sequence);
+    this.parts.overlay.settle(entry);
+    if (doubt.newDirs.some((dir) => dir.keepParts !== null) || doubt.oldDirs.length > 0) {
+      this.moves.push({ kind: "settle", key: entry.key, doubt });
+    }
+  }
+
+  private rollBack(found: FoundRecord, name: string, request: RollBackRequest): Promise<void> | void {
+    const { overlay, memory } = this.parts;
+    const { expect } = request;
+    const entry = overlay.get(name);
+    if (entry === undefined || entry.doubt === null || entry.stamp !== expect) {
+      memory.promise(name, expect);
+      return;
+    }
+
+    const { prev, newDirs, sequence } = entry.doubt;
+    const stored = this.doubtful.get(sequence)?.prev ?? null;
+    this.doubtful.delete(sequence);
+
+    overlay.set({ ...entry, stamp: prev.stamp, image: prev.image, doubt: null }, false);
+    memory.rollBack(name, expect, prev.stamp, pastAfterRollBack(request, entry.doubt));
+    if (newDirs.length > 0) this.moves.push({ kind: "rollBack", key: entry.key, doubt: entry.doubt });
+
+    return stored?.kind === "before"
+      ? this.notifySinkOfImage(found.sequence, entry.key, prev.image, prev.stamp)
+      : this.notifySink(found.sequence, entry.key, stored, prev.stamp);
+  }
+
+  private addFingerprints(name: string, { image, prev }: CommitRecord, isLogged: boolean): void {
+    const known = this.known.get(name) ?? new Set<bigint>();
+    this.known.set(name, known);
+
+    for (const state of [image, prev]) {
+      if (state === null) known.add(ABSENT);
+      else if (state.kind === "bytes") known.add(fingerprint(state.bytes));
+      else if (state.kind === "before" && !isLogged) known.add(UNLOGGED);
+    }
+  }
+
+  /** Called after the last record: redoes the moves if the drive may be written, and checks for conflicts. */
+  async finish(isReadOnly: boolean): Promise<DriveError | null> {
+    if (this.parts.isCopy) await this.dropWithoutData();
+
+    const failed = isReadOnly ? null : await this.redoMoves();
+    if (failed !== null || !this.parts.isForeign) return failed;
+
+    const entries = this.parts.overlay.all();
+    for (let at = 0; at < entries.length; at += READS_AT_ONCE) {
+      await Promise.all(entries.slice(at, at + READS_AT_ONCE).map((entry) => this.compare(entry)));
+    }
+    return null;
+  }
+
+  /**
+   * A bucket was copied, then a key was overwritten, then the log was copied: the record names data that are missing.
+   * The key stays as the directory tree has it, and the record's cleanup must not remove those older data.
+   */
+  private async dropWithoutData(): Promise<void> {
+    const { files, overlay, images } = this.parts;
+    const isAbsent = async (path: string): Promise<boolean> =>
+      (await files.disk.run([step.stat(path)], true)).error === Errno.ENOENT;
+    const dropped = new Set<string>();
+
+    for (const move of this.moves) {
+      const entry = overlay.get(nameOf(move.key));
+      if (move.kind !== "bring" || entry === undefined) continue;
+
+      const image = await images.read(entry.image);
+      const meta = image.ok ? readMeta(image.value) : "unreadable";
+      const named = typeof meta === "string" ? [] : [...meta.dataDirs()];
+
+      for (const { name, from } of move.dirs.filter((dir) => named.includes(dir.name))) {
+        const isPlaced = !(await isAbsent(`${files.objectDirectory(move.key)}/${name}`));
+        if (isPlaced || !(await isAbsent(`${files.root}/${from}`))) continue;
+        overlay.drop(entry);
+        dropped.add(entry.name);
+      }
+    }
+    this.moves = this.moves.filter(({ key }) => !dropped.has(nameOf(key)));
+  }
+
+  private async redoMoves(): Promise<DriveError | null> {
+    const { files, warn } = this.parts;
+    const staged = await files.readDirectory(`${files.root}/${SYSTEM_BUCKET}/tmp`);
+    const there = new Set(staged.ok ? staged.value.map((entry) => entry.name) : []);
+    const lastMoveIn = this.lastMovesIn();
+    const rolledBack = new Set(this.moves.flatMap((move) => (move.kind === "rollBack" ? move.doubt.newDirs : [])));
+
+    for (const [at, move] of this.moves.entries()) {
+      if (move.kind === "bring") {
+        for (const dir of move.dirs) {
+          if (dir.keepParts === null && !there.has(stagedName(dir.from))) continue;
+          const { error } = await files.disk.run([step.stat(`${files.root}/${dir.from}`)], true);
+          if (error === Errno.ENOENT) continue; // it has been moved already
+
+          const brought = error === 0 ? await files.moveDirectories(move.key, [dir], move.replaces) : error;
+          const failed = brought === 0 || rolledBack.has(dir) ? null : this.leaveUnplaced(move, dir, brought);
+          if (failed !== null) return failed;
+        }
+        continue;
+      }
+
+      const { doubt } = move;
+      // Data of a rolled-back commit may have been committed again under another stamp. It stays where the later commit
+      // put it.
+      const newDirs = doubt.newDirs.filter((dir) => (lastMoveIn.get(dir.from) ?? -1) < at);
+      const done = await (move.kind === "settle"
+        ? cleanUpAfterSettle(files, move.key, doubt)
+        : cleanUpAfterRollBack(files, move.key, { newDirs }));
+      // Data that nothing refers to only take space, which is no reason to do without the drive.
+      if (!done.ok && done.error.code !== "NotFound")
+        warn(`${done.error.message}: unused data of ${nameOf(move.key)} stay`);
+    }
+    return null;
+  }
+
+  /** For data that cannot be moved into place. Returns the error if the drive must not be used without them. */
+  private leaveUnplaced({ key, replaces }: Bring, dir: NewDirectory, errno: number): DriveError | null {
+    const { files, overlay, warn } = this.parts;
+    const entry = overlay.get(nameOf(key));
+
+    // The commit may have been acknowledged, if a power failure has undone its move. So it is not rolled back here. The
+    // drive does not respond for the key until the data can be moved.
+    if (entry?.doubt?.newDirs.includes(dir) === true && !SUPERSEDED.includes(errno)) {
+      const { message, detail } = unfinished(files, key, errno);
+      entry.arriving = Promise.resolve(new DriveError("Denied", message, detail)); // "Io" would take the drive offline
+      this.unplaced.set(entry, errno);
+      warn(`${message}: the key is retried, and others are not affected`);
+      return null;
+    }
+    if (SUPERSEDED.includes(errno) || errno === Errno.ENOTDIR) return null;
+
+    // What a heal brings is made from the other drives, and can be made again.
+    const failure = files.error(`move data of ${nameOf(key)}`, errno);
+    if (replaces) warn(`${failure.message}: the key is healed later`);
+    return replaces ? null : failure;
+  }
+
+  /** Staged directory -> index of the last move that renames it into place. */
+  private lastMovesIn(): ReadonlyMap<string, number> {
+    const last = new Map<string, number>();
+    for (const [at, move] of this.moves.entries()) {
+      if (move.kind !== "bring") continue;
+      for (const dir of move.dirs) last.set(dir.from, at);
+    }
+    return last;
+  }
+
+  private async compare(entry: OverlayEntry): Promise<void> {
+    const { files, overlay, warn } = this.parts;
+    const tree = await files.readMeta(entry.key);
+    if (!tree.ok) return;
+
+    const known = this.known.get(entry.name);
+    if (known === undefined || known.has(tree.value === null ? ABSENT : fingerprint(tree.value))) return;
+    if (known.has(UNLOGGED) && tree.value !== null && isReadable(tree.value) && stampOf(tree.value) <= entry.stamp) {
+      return;
+    }
+
+    const where = `${files.endpoint}: ${entry.name} was changed by another program since sherd stopped`;
+    const image = await this.parts.images.read(entry.image);
+    const own = image.ok && image.value !== null ? stampOf(image.value) : entry.stamp;
+
+    // A file that cannot be decoded has no time. It may be a torn write from applying the log.
+    if (tree.value === null || !isReadable(tree.value) || stampOf(tree.value) <= own) {
+      warn(`${where}: the version that sherd acknowledged is newer and overwrites it`);
+      return;
+    }
+
+    warn(`${where}: it is newer than the version that sherd acknowledged and is kept`);
+    overlay.drop(entry);
+  }
+}
+
+function goneEntry(key: ObjectPath, found: FoundRecord, old: OverlayEntry | undefined): OverlayEntry {
+  const { sequence, segment, offset } = found;
+  return {
+    name: nameOf(key),
+    key,
+    stamp: old?.stamp ?? 0n,
+    image: null,
+    placed: { sequence, segment, offset },
+    doubt: null,
+    isNew: false,
+    arriving: null,
+  };
+}
+
+/** The name of a staged directory in `.minio.sys/tmp`. */
+function stagedName(from: string): string {
+  const parts = from.split("/");
+  assert(parts.length >= 3, "a staged directory");
+  return parts[2] as string;
+}
+
+function fingerprint(meta: Uint8Array): bigint {
+  return (Bun.hash.xxHash64(meta) as bigint) | 1n;
+}

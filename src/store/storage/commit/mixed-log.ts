@@ -1,0 +1,229 @@
+/**
+ * MixedLog: finds the intact records in a commit log that two processes wrote concurrently, overwriting each other's
+ * records and reusing sequences (ADR 0035). Read-only.
+ *
+ * A record is kept if the directory tree lacks its change, with one exception: if its writer had checkpointed it and
+ * the directory tree has no such key, the key was deleted later.
+ */
+import { type Disk, step } from "#base/sys/disk.ts";
+import type { Stamp } from "../drive/drive.ts";
+import { META_FILE, SYSTEM_BUCKET } from "../drive/paths.ts";
+import type { CheckpointNote } from "../log/checkpoint-note.ts";
+import {
+  type CommitRecord,
+  claimedMark,
+  decodeBody,
+  guessKey,
+  HEADER_BYTES,
+  type LogRecord,
+  paddedLength,
+  type RecordHeader,
+  readHeader,
+  unknownRecordText,
+} from "../log/log-record.ts";
+import { type LostRecords, readSegment, type Salvage, type SalvagedRecord } from "../log/log-salvage.ts";
+import type { LogSegment, LogSegments } from "../log/log-segments.ts";
+import { isReadable, stampOf } from "../xl-meta/xl-meta.ts";
+
+/** The reason reported to the operator for such a log. */
+export const TWO_OWNERS = "two servers wrote it at the same time";
+/** The stamps of one process differ by at most this, modulo a millisecond (erasure/set/stamps.ts). */
+const RUN_SPREAD_NS = 4_000n;
+const MS_NS = 1_000_000n;
+const META_BYTES_MAX = 16 * 1024 * 1024;
+const NAMES_BYTES = 64 * 1024;
+
+/**
+ * Checks for cheap evidence that a cleanly closed log had a second writer: the slots are from two sessions, or a
+ * session that never stopped left its marker.
+ */
+export async function hadConcurrentOwners(
+  disk: Disk,
+  root: string,
+  slots: readonly CheckpointNote[],
+): Promise<boolean> {
+  const [note, before] = slots;
+  if (note?.isClean !== true) return false;
+  if (before !== undefined && before.session !== note.session) return true;
+
+  const names = new Uint8Array(new ArrayBuffer(NAMES_BYTES));
+  const { error, results } = await disk.run([step.readdir(`${root}/${SYSTEM_BUCKET}/tmp`, names)], true);
+  if (error !== 0) return false;
+
+  const text = Buffer.from(names.buffer, 0, results[0]).toString("latin1");
+  return [...text.matchAll(/\.sherd-([0-9a-f-]{36})/g)].some(([, session]) => session !== note.session);
+}
+
+interface Found extends SalvagedRecord {
+  readonly record: LogRecord;
+  /** The stamp of the record, or of the last record before it that has one. */
+  readonly stamp: Stamp;
+}
+
+interface Head {
+  readonly sequence: number;
+  readonly mark: number;
+  readonly segment: LogSegment | null;
+}
+
+export class MixedLog {
+  private readonly found: Found[] = [];
+  private readonly holes: LostRecords[] = [];
+  private readonly meta = new Uint8Array(new ArrayBuffer(META_BYTES_MAX));
+  private unreadableBytes = 0;
+  private unknown: string | null = null;
+  /**
+   * True if the log had two writers. The evidence is any of: two marks in one use of a segment, a sequence that occurs
+   * twice or follows an empty gap, or records after a clean checkpoint.
+   */
+  isMixed = false;
+
+  private constructor(
+    private readonly disk: Disk,
+    private readonly root: string,
+    private readonly slots: readonly CheckpointNote[],
+  ) {}
+
+  /** `slots`: the slots of the checkpoint file, the newer first. */
+  static async read(
+    disk: Disk,
+    root: string,
+    segments: LogSegments,
+    slots: readonly CheckpointNote[],
+  ): Promise<MixedLog> {
+    const log = new MixedLog(disk, root, slots);
+    const [note] = slots;
+    // In a log without marks, client data could pass for a record.
+    if (note === undefined || note.mark === 0) return log;
+
+    const heads = await log.heads(segments);
+    const newest = heads.reduce((a, b) => (b.sequence > a.sequence ? b : a), { sequence: 0, mark: 0, segment: null });
+    const marks = new Set([newest.mark, ...slots.map(({ mark }) => mark)].filter((mark) => mark !== 0));
+    for (const segment of segments.all) {
+      const from = segment === newest.segment ? newest.sequence : note.sequence + 1;
+      await log.scan(segment, marks, from);
+    }
+
+    if (note.isClean && log.found.some(({ sequence }) => sequence > note.sequence)) log.isMixed = true;
+    return log;
+  }
+
+  /** The first record of each segment. It identifies the segment's last writer, and cannot be client data. */
+  private async heads(segments: LogSegments): Promise<Head[]> {
+    const heads: Head[] = [];
+    for (const segment of segments.all) {
+      const { bytes } = await readSegment(this.disk, segment);
+      const mark = claimedMark(bytes, 0);
+      const header = mark === null ? null : readHeader(bytes, 0, mark);
+      if (mark !== null && header !== null) heads.push({ sequence: header.sequence, mark, segment });
+    }
+    return heads;
+  }
+
+  /** Collects every intact record of a segment. Those below `from` are left over from an earlier use of the segment. */
+  private async scan(segment: LogSegment, marks: ReadonlySet<number>, from: number): Promise<void> {
+    const { bytes, unreadable } = await readSegment(this.disk, segment);
+    this.unreadableBytes += unreadable;
+    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+
+    let highest = 0;
+    let stamp = 0n;
+    let hole = -1;
+    let behind = 0;
+    let lastMark = 0;
+
+    for (let at = 0; at + HEADER_BYTES <= bytes.length; ) {
+      const length = view.getUint32(at, true);
+      const mark = length < HEADER_BYTES ? undefined : intactMark(bytes, at, marks);
+      if (mark === undefined) {
+        if (hole < 0 && length > 0) hole = at;
+        at += 8;
+        continue;
+      }
+
+      const header = readHeader(bytes, at, mark) as RecordHeader;
+      const { sequence } = header;
+      const decoded = decodeBody(bytes, at, header);
+      if (sequence >= from && decoded === null) this.unknown ??= unknownRecordText(bytes, at, header);
+
+      const end = at + paddedLength(length);
+      if (sequence >= from && decoded !== null) {
+        if (hole >= 0) this.holes.push(holeAt(bytes, segment, hole, sequence));
+        // A single writer uses one mark, and puts each record directly after the one before.
+        const isNext = sequence > highest && (sequence > highest + 1 || behind === at);
+        if (highest > 0 && (!isNext || mark !== lastMark)) this.isMixed = true;
+        lastMark = mark;
+        highest = Math.max(highest, sequence);
+
+        const { record } = decoded;
+        if ("stamp" in record) stamp = record.stamp;
+        this.found.push({ segment, offset: at, end, sequence, mark, record, stamp });
+      }
+
+      hole = -1;
+      behind = end;
+      at = end;
+    }
+  }
+
+  /**
+   * The records that a repair keeps, oldest first. Settle records are dropped because a sequence may name two commits;
+   * the drives of the set resolve those.
+   */
+  async salvage(): Promise<Salvage> {
+    const [note] = this.slots as [CheckpointNote];
+    const records: Found[] = [];
+    for (const found of this.found) {
+      const { record, sequence } = found;
+      const isKept = record.type === "commit" ? await this.isMissing(found, record) : sequence > note.sequence;
+      if (isKept && record.type !== "settle") records.push(found);
+    }
+
+    records.sort(byStamp);
+    const highest = Math.max(...this.slots.map((slot) => slot.sequence), ...this.found.map((r) => r.sequence));
+    const { holes: lost, unreadableBytes, unknown } = this;
+    return { records, lost, highest, kept: records.length, unreadableBytes, mark: note.mark, isMixed: true, unknown };
+  }
+
+  /** True if the directory tree lacks the change, and never had it. */
+  private async isMissing(found: Found, record: CommitRecord): Promise<boolean> {
+    const { bucket, path } = record.key;
+    const { disk, root, meta } = this;
+    const read = await disk.run([step.readFile(`${root}/${bucket}/${path}/${META_FILE}`, meta)], true);
+    if (read.error !== 0) return record.image !== null && !this.wasApplied(found);
+
+    const tree = meta.slice(0, read.results[0]);
+    if (!isReadable(tree)) return true;
+
+    const { image } = record;
+    if (image?.kind !== "bytes") return stampOf(tree) < record.stamp;
+    return stampOf(tree) <= stampOf(image.bytes) && Buffer.compare(tree, image.bytes) !== 0;
+  }
+
+  /** True if the record's writer had checkpointed it. */
+  private wasApplied({ sequence, stamp }: Found): boolean {
+    return this.slots.some((slot) => sequence <= slot.sequence && stamp <= slot.floor && isSameRun(stamp, slot.floor));
+  }
+}
+
+function byStamp(a: Found, b: Found): number {
+  if (a.stamp === b.stamp) return a.sequence - b.sequence;
+  return a.stamp < b.stamp ? -1 : 1;
+}
+
+/** True if the same process may have issued both stamps. */
+function isSameRun(a: Stamp, b: Stamp): boolean {
+  if (((a | b) & 1n) === 1n) return true; // a stamp that was not taken from the clock
+  const apart = (a - b + RUN_SPREAD_NS) % MS_NS;
+  return (apart < 0n ? apart + MS_NS : apart) <= 2n * RUN_SPREAD_NS;
+}
+
+function intactMark(bytes: Uint8Array, at: number, marks: ReadonlySet<number>): number | undefined {
+  for (const mark of marks) if (readHeader(bytes, at, mark) !== null) return mark;
+  return undefined;
+}
+
+/** A corrupt range before the record `next`. The number of records in it is unknown, so it counts as one. */
+function holeAt(bytes: Uint8Array, { index }: LogSegment, offset: number, next: number): LostRecords {
+  return { first: next - 1, last: next - 1, segment: index, offset, probableKey: guessKey(bytes, offset) };
+}

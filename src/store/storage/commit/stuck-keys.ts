@@ -1,0 +1,168 @@
+/**
+ * StuckKeys: the keys whose path the directory tree refuses while the drive works, for example below a folder of
+ * another user. Their records stay in the commit log, where they are read and deleted as usual, and are retried.
+ *
+ * A commit does not test its path, which would make small writes dearer. That is done only in the top folders that have
+ * a stuck key, so that no more keys get stuck there.
+ */
+
+import { good } from "#base/core/fan-out.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import { Errno, Ignore, step } from "#base/sys/disk.ts";
+import { type Change, DriveError, nameOf, type ObjectPath, type Stamp } from "../drive/drive.ts";
+import { dataDirectoryName } from "../drive/key-path.ts";
+import type { DriveFiles } from "../files/drive-files.ts";
+import type { CommitLog } from "../log/commit-log.ts";
+import type { LogImages } from "../log/log-images.ts";
+import type { CommitRecord } from "../log/log-record.ts";
+import type { Overlay, OverlayEntry } from "../log/overlay.ts";
+
+export const STUCK_RETRY_MS = 30_000;
+/** Some obstacles escape the test, such as an immutable file. A bucket with this many takes no further keys. */
+const OF_BUCKET_MAX = 10_000;
+const PROBE_ATTEMPTS = 4;
+const NO_OPERATION = { prev: null, prevStamp: 0n, fastQuorum: 0, basis: 0, newDirs: [], oldDirs: [] };
+
+export interface StuckKey {
+  readonly key: ObjectPath;
+  readonly errno: number;
+}
+
+interface Failure extends StuckKey {
+  readonly stamp: Stamp;
+  /** In the clock's elapsed milliseconds. */
+  failedMs: number;
+}
+
+export class StuckKeys {
+  size = 0;
+  /** By bucket, and then by the key's name. No bucket's map is empty. */
+  private readonly buckets = new Map<string, Map<string, Failure>>();
+  /** The top folders in which keys have got stuck, by bucket. */
+  private readonly folders = new Map<string, Set<string>>();
+
+  constructor(
+    private readonly parts: {
+      readonly files: DriveFiles;
+      readonly overlay: Overlay;
+      readonly images: LogImages;
+      readonly clock: Clock;
+    },
+  ) {}
+
+  /** The key that has been stuck longest in the first such bucket; undefined = there is none. */
+  get first(): StuckKey | undefined {
+    return this.buckets.values().next().value?.values().next().value;
+  }
+
+  hasAnyIn(bucket: string): boolean {
+    return this.size > 0 && this.buckets.has(bucket);
+  }
+
+  has({ key, name }: OverlayEntry): boolean {
+    return this.size > 0 && this.buckets.get(key.bucket)?.has(name) === true;
+  }
+
+  /** True if this state of the key has failed too recently to be tried again. */
+  isResting({ key, name, stamp }: OverlayEntry): boolean {
+    const failure = this.size === 0 ? undefined : this.buckets.get(key.bucket)?.get(name);
+    return failure?.stamp === stamp && this.parts.clock.elapsedMs() - failure.failedMs < STUCK_RETRY_MS;
+  }
+
+  /** Lets every key be tried again at once. */
+  wake(): void {
+    for (const ofBucket of this.buckets.values()) {
+      for (const failure of ofBucket.values()) failure.failedMs = Number.NEGATIVE_INFINITY;
+    }
+  }
+
+  add({ key, name, stamp }: OverlayEntry, errno: number): void {
+    const ofBucket = this.buckets.get(key.bucket) ?? new Map<string, Failure>();
+    this.buckets.set(key.bucket, ofBucket);
+    this.folders.set(key.bucket, (this.folders.get(key.bucket) ?? new Set<string>()).add(topFolderOf(key)));
+
+    if (!ofBucket.has(name)) this.size++;
+    ofBucket.set(name, { key, errno, stamp, failedMs: this.parts.clock.elapsedMs() });
+  }
+
+  delete({ key, name }: OverlayEntry): void {
+    const ofBucket = this.size === 0 ? undefined : this.buckets.get(key.bucket);
+    if (ofBucket?.delete(name) !== true) return;
+
+    this.size--;
+    if (ofBucket.size > 0) return;
+
+    this.buckets.delete(key.bucket);
+    this.folders.delete(key.bucket);
+  }
+
+  /**
+   * Writes a settled entry's record again at the end of the log. The key must be locked. The image moves to a file, or
+   * else many stuck keys would fill the log and be copied in every pass.
+   */
+  async relocate(entry: OverlayEntry, log: CommitLog): Promise<DriveError | null> {
+    const { overlay, images, files } = this.parts;
+    const { key, name, stamp } = entry;
+
+    const meta = await images.read(entry.image);
+    if (!meta.ok) return meta.error;
+    const stored = meta.value === null ? good(null) : await images.storeInFile(meta.value, entry.image);
+    if (!stored.ok) return stored.error;
+
+    // Like the record of a heal, it is valid without being settled.
+    const image = stored.value;
+    const record: CommitRecord = { ...NO_OPERATION, type: "commit", heals: true, key, stamp, image };
+
+    // It must not wait for room: the pass that would make it is waiting for the relocation.
+    if (!log.hasRoomFor(record)) {
+      images.disown(record, log.durableSequence);
+      return files.error("relocate a record", Errno.ENOSPC);
+    }
+
+    return await log.appendUrgent(image === null ? { type: "remove", key } : record, (placed) => {
+      overlay.set({ ...(overlay.get(name) ?? entry), image: images.of(image, placed, 0), placed }, true);
+    });
+  }
+
+  /** For a bucket with stuck keys: the error if this change would get stuck too, else null. */
+  async refusal(key: ObjectPath, change: Change): Promise<DriveError | null> {
+    const { files, overlay } = this.parts;
+    const hasData = change.kind === "replace" || (change.kind === "put" && change.data.kind !== "none");
+    if (!hasData && overlay.get(nameOf(key)) !== undefined) return null;
+
+    const ofBucket = this.buckets.get(key.bucket);
+    const isCrowded = ofBucket !== undefined && ofBucket.size >= OF_BUCKET_MAX;
+    if (!isCrowded && this.folders.get(key.bucket)?.has(topFolderOf(key)) !== true) return null;
+
+    const errno = isCrowded ? (ofBucket.values().next().value as Failure).errno : await this.probe(key);
+    if (errno === 0) return null;
+
+    const { message, detail, code } = files.error(`write ${nameOf(key)}`, errno);
+    const mayMakeSpace = code === "NoSpace" && !hasData && !isCrowded;
+    return mayMakeSpace ? null : new DriveError("Denied", message, detail);
+  }
+
+  /** Moves an empty folder into the key's directory, and removes both again. Returns the errno, or 0. */
+  private async probe(key: ObjectPath): Promise<number> {
+    const { files } = this.parts;
+    const directory = files.objectDirectory(key);
+    const base = files.baseDirectory(key);
+    const tmp = files.newTmpPath();
+    const placed = `${directory}/${dataDirectoryName(tmp.slice(tmp.lastIndexOf("/") + 1))}`;
+
+    const write = [step.mkdir(tmp), step.mkdirPath(directory, base), step.rename(tmp, placed)];
+    const undo = [step.rmdir(tmp, Ignore.any), step.rmdir(placed, Ignore.any), step.rmdirUp(directory, base)];
+
+    for (let attempt = 1; ; attempt++) {
+      const { error } = await files.disk.run(write);
+      await files.disk.run(undo);
+      // The removal of another key may delete an empty parent between mkdir and rename.
+      if (error !== Errno.ENOENT || attempt === PROBE_ATTEMPTS) return error;
+    }
+  }
+}
+
+/** "" for a key at the top of its bucket. */
+function topFolderOf({ path }: ObjectPath): string {
+  return path.slice(0, path.indexOf("/") + 1);
+}

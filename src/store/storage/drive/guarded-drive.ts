@@ -1,0 +1,558 @@
+/**
+ * GuardedDrive: a circuit breaker around a drive. Every call has a deadline, and the number of calls in flight is
+ * limited, so that a slow drive cannot pile up work.
+ *
+ * A call that misses its deadline fails with "Timeout"; for a commit, the outcome is then unknown. If the drive still
+ * uses the caller's buffers, `DriveError.buffersFreed` resolves when it releases them. A drive that hangs or keeps
+ * failing is taken offline: calls fail fast with "Faulty" until a probe succeeds.
+ */
+
+import { assert, crash } from "#base/core/assert.ts";
+import { DeadlineWatch, type Watched } from "#base/core/deadline-watch.ts";
+import { bad, good, isFulfilled } from "#base/core/fan-out.ts";
+import type { SpanSink } from "#base/observe/live/trace.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import { CallTimes } from "./call-times.ts";
+import type { DriveMaintenance } from "./drive.ts";
+import {
+  type Change,
+  type CommitResponse,
+  type CommitTerms,
+  type CommitWaiter,
+  type Drive,
+  type DriveCalls,
+  DriveError,
+  type DriveOutcome,
+  type DriveState,
+  type KeyHold,
+  type KeyState,
+  type LocalAccess,
+  type ObjectPath,
+  type ShardWriter,
+} from "./drive.ts";
+import {
+  type AnyCalls,
+  type CallName,
+  type CallPolicy,
+  DRIVE_CALLS,
+  forwarding,
+  MAINTENANCE_CALLS,
+} from "./drive-calls.ts";
+import type { ShardAccess } from "./shard-access.ts";
+import { StallDetector, type WriteProgress } from "./stall-detector.ts";
+import { WAIT_MS } from "./wait-limits.ts";
+
+const SUSPECT_AFTER = 3;
+const FAULTY_AFTER = 8;
+const PROBE_MS = 5_000;
+const IN_FLIGHT_MAX = 1_024;
+
+/** Calls whose result is or contains a KeyState, or says likewise that the drive is incomplete. */
+const SHOWS_STATE: ReadonlySet<CallName> = new Set(["read", "fence", "readWithChildren", "readNames"]);
+
+/** Calls that wait for the commit log. A frozen file system still serves the others from memory. */
+const LOGGED: ReadonlySet<string> = new Set<CallName>(["commit", "fence", "rollBack", "rollForward", "precommit"]);
+
+function markIncomplete(outcome: DriveOutcome<unknown>): DriveOutcome<unknown> {
+  if (!outcome.ok) return outcome;
+  const value = outcome.value as KeyState | { readonly state: KeyState };
+  if ("state" in value) return good({ ...value, state: { ...value.state, isIncomplete: true } });
+  return good({ ...value, isIncomplete: true });
+}
+
+function ignoreRejection(): void {}
+
+const NO_HOLD: KeyHold = { release: () => Promise.resolve() };
+
+type GuardedResult = Promise<DriveOutcome<unknown>>;
+
+export interface GuardOptions {
+  readonly clock: Clock;
+  readonly deadlineMs?: number;
+  readonly probeMs?: number;
+  readonly inFlightMax?: number;
+  /** `cause`: the error with which the drive itself has said that it is not there. */
+  readonly onState: (endpoint: string, state: DriveState, cause: DriveError | null) => void;
+  /** Whether the drive may be missing keys that it should have. Reported with every key state. */
+  readonly isIncomplete?: () => boolean;
+  /** The id and endpoint of the drive that belongs here, used while none is attached. */
+  readonly place?: { readonly id: string; readonly endpoint: string };
+  /** Receives traces of this work. Default: none are made. */
+  readonly spans?: SpanSink | undefined;
+}
+
+/** Has the calls of DRIVE_CALLS, each with the deadline rule of the table. */
+export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements Drive, LocalAccess {
+  readonly maintenance: DriveMaintenance = new GuardedMaintenance(this);
+  private health: DriveState = "ok";
+
+  /** Counts refusals, I/O errors and timeouts. As long as it is unchanged, every call was executed. */
+  errorCount = 0;
+  /** When a call last failed because the drive was full, on the monotonic clock. */
+  noSpaceMs = Number.NEGATIVE_INFINITY;
+  /** Calls refused because the drive was offline. */
+  private refusedCalls = 0;
+  private timeouts = 0;
+  private ioErrors = 0;
+
+  private readonly times = new CallTimes();
+  /** True from `takeOffline` until `attach`. */
+  private isOut = false;
+  private failures = 0;
+  private inFlight = 0;
+  /** Calls that have missed their deadline and still use the caller's buffers. */
+  private overdue = 0;
+  private readonly deadlineMs: number;
+  private readonly watch: DeadlineWatch;
+  private readonly stalls: StallDetector;
+
+  /** `drive`: null = no drive is attached (drive-slot.ts). */
+  constructor(
+    private drive: Drive | null,
+    private readonly options: GuardOptions,
+  ) {
+    super();
+    this.deadlineMs = options.deadlineMs ?? WAIT_MS.call;
+    this.watch = new DeadlineWatch((ms, run) => options.clock.after(ms, run), this.deadlineMs);
+    this.stalls = new StallDetector(options.clock);
+    if (drive === null) this.health = "faulty";
+  }
+
+  get id(): string {
+    return this.drive?.id ?? this.options.place?.id ?? "";
+  }
+
+  get endpoint(): string {
+    return this.drive?.endpoint ?? this.options.place?.endpoint ?? "";
+  }
+
+  get state(): DriveState {
+    return this.health === "ok" && this.drive !== null ? this.drive.state : this.health;
+  }
+
+  get progress(): WriteProgress {
+    return this.stalls.progress;
+  }
+
+  /** For the metrics. `meanMs`: mean times of the last minute in ms, by the name of the call. */
+  stats(): {
+    readonly waiting: number;
+    readonly refused: number;
+    readonly timeouts: number;
+    readonly ioErrors: number;
+    readonly meanMs: ReadonlyMap<string, number>;
+  } {
+    const { inFlight: waiting, refusedCalls: refused, timeouts, ioErrors } = this;
+    return { waiting, refused, timeouts, ioErrors, meanMs: this.times.meanMs(this.options.clock.elapsedMs()) };
+  }
+
+  // ---- attaching and detaching
+
+  /** True if no call is in flight, including calls that timed out. */
+  get isIdle(): boolean {
+    return this.inFlight === 0;
+  }
+
+  /** Refuses all further calls. Calls in flight run to completion. */
+  takeOffline(): void {
+    this.isOut = true;
+    this.setState("faulty");
+  }
+
+  /** Drops the drive, which the caller has closed. */
+  leaveEmpty(): void {
+    assert(this.isOut && this.isIdle, "a drive is detached only when it has no calls in flight");
+    this.drive = null;
+  }
+
+  attach(drive: Drive): void {
+    assert(this.drive === null && this.isIdle, "a drive is attached only to an empty slot");
+    this.drive = drive;
+    this.isOut = false;
+    this.failures = 0;
+    this.setState("ok");
+  }
+
+  private get isIncomplete(): boolean {
+    return this.options.isIncomplete?.() === true;
+  }
+
+  // ---- calls
+
+  override forward(name: CallName, policy: CallPolicy, a: unknown, b: unknown, c: unknown, d: unknown): GuardedResult {
+    if (this.options.spans?.wants("storage") !== true) return this.pass(this.drive, name, policy, a, b, c, d);
+
+    const startedMs = this.options.clock.elapsedMs();
+    const result = this.pass(this.drive, name, policy, a, b, c, d);
+    // A rejection is handled by the caller, who gets the same promise.
+    result.then((outcome) => this.trace(name, a, startedMs, outcome), ignoreRejection);
+    return result;
+  }
+
+  /** Publishes a call for `mc admin trace`. `subject` is its first argument, which is a key for most calls. */
+  trace(name: string, subject: unknown, startedMs: number, outcome: DriveOutcome<unknown>): void {
+    const { spans, clock } = this.options;
+    if (spans?.wants("storage") !== true) return;
+
+    const { bucket, path } = (subject ?? {}) as Partial<ObjectPath>;
+    spans.publish({
+      type: "storage",
+      name: `storage.${name}`,
+      path: [this.endpoint, bucket, path].filter((part) => typeof part === "string").join(" "),
+      durationMs: clock.elapsedMs() - startedMs,
+      error: outcome.ok ? undefined : outcome.error.message,
+    });
+  }
+
+  /** Called by GuardedMaintenance. */
+  forwardMaintenance(
+    name: CallName,
+    policy: CallPolicy,
+    a: unknown,
+    b: unknown,
+    c: unknown,
+    d: unknown,
+  ): GuardedResult {
+    return this.pass(this.drive?.maintenance ?? null, name, policy, a, b, c, d);
+  }
+
+  /** `to`: may be null only while every call is refused. */
+  private pass(
+    to: object | null,
+    name: CallName,
+    policy: CallPolicy,
+    a: unknown,
+    b: unknown,
+    c: unknown,
+    d: unknown,
+  ): GuardedResult {
+    const refusal = this.refusal();
+    if (refusal !== null) return Promise.resolve(bad(refusal));
+
+    const calls = to as AnyCalls;
+    if (this.isIncomplete && SHOWS_STATE.has(name)) {
+      return this.timed(name, calls[name](a, b, c, d).then(markIncomplete));
+    }
+
+    switch (policy) {
+      case "timed":
+        return this.timed(name, calls[name](a, b, c, d));
+      case "held":
+        return this.held(this.run(calls[name](a, b, c, d)));
+      case "opens":
+        return this.opened(calls[name](a, b, c, d) as Promise<DriveOutcome<ShardWriter>>);
+      case "untimed":
+        return this.untimed(calls[name](a, b, c, d));
+      case "aside":
+        return calls[name](a, b, c, d);
+    }
+  }
+
+  /** A hold granted after its deadline would leak, so it is released here. */
+  override async hold(...args: Parameters<Drive["hold"]>): Promise<DriveOutcome<boolean>> {
+    const refusal = this.refusal();
+    if (refusal !== null) return bad(refusal);
+
+    const holding = (this.drive as Drive).hold(...args);
+    const response = await this.timed("hold", holding);
+    if (!response.ok) holding.then((late) => (late.ok && late.value ? this.release(args[0]) : undefined), crash);
+    return response;
+  }
+
+  /** Also sent to an offline drive, because the hold is in its memory, but not awaited then. */
+  override release(...args: Parameters<Drive["release"]>): Promise<DriveOutcome<void>> {
+    const refusal = this.refusal();
+    if (refusal === null) return this.timed("release", (this.drive as Drive).release(...args));
+    if (this.drive !== null && !this.isOut) this.run(this.drive.release(...args)).catch(crash);
+    return Promise.resolve(bad(refusal));
+  }
+
+  // ---- fast paths
+
+  get local(): LocalAccess | null {
+    return this.drive === null || this.drive.local === null ? null : this;
+  }
+
+  get shardAccess(): ShardAccess | undefined {
+    return this.health === "faulty" ? undefined : this.drive?.shardAccess;
+  }
+
+  holdNow(key: ObjectPath): KeyHold {
+    return this.drive?.local?.holdNow(key) ?? NO_HOLD;
+  }
+
+  hasLargeMeta(key: ObjectPath): boolean {
+    return this.drive?.local?.hasLargeMeta?.(key) ?? false;
+  }
+
+  readNow(key: ObjectPath): KeyState | null {
+    if (this.state !== "ok" || this.isIncomplete) return null;
+    const state = this.drive?.local?.readNow(key) ?? null;
+    if (state !== null) this.recordOutcome(null);
+    return state;
+  }
+
+  copyNow(key: ObjectPath, into: Uint8Array): number {
+    if (this.state !== "ok" || this.isIncomplete) return -1;
+    const bytes = this.drive?.local?.copyNow(key, into) ?? -1;
+    if (bytes > 0) this.recordOutcome(null);
+    return bytes;
+  }
+
+  copy(key: ObjectPath, into: Uint8Array): Promise<DriveOutcome<number>> {
+    const local = this.drive?.local ?? null;
+    if (local === null || this.state !== "ok" || this.isIncomplete) return Promise.resolve(good(-1));
+    return this.refused() ?? this.held(this.run(local.copy(key, into)));
+  }
+
+  commitNow(key: ObjectPath, change: Change, terms: CommitTerms, waiter: CommitWaiter): boolean {
+    if (this.refusal() !== null) return false;
+    const call = new GuardedCommit(this, key, waiter, this.options.clock.elapsedMs());
+    if (this.drive?.local?.commitNow(key, change, terms, call) !== true) return false;
+
+    this.inFlight++;
+    this.stalls.began();
+    this.watch.watch(call);
+    return true;
+  }
+
+  // ---- the policies
+
+  /** Runs a "timed" call. A result that is already available, for example from memory, needs no timer. */
+  private timed<T>(what: string, response: Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> {
+    if (isFulfilled(response)) {
+      const outcome = Bun.peek(response) as DriveOutcome<T>;
+      this.recordOutcome(outcome.ok ? null : outcome.error);
+      return response;
+    }
+
+    this.inFlight++;
+    if (LOGGED.has(what)) this.stalls.began();
+    const startedMs = this.options.clock.elapsedMs();
+
+    return new Promise((resolve, reject) => {
+      const call = this.watch.begin(() => resolve(this.hung(what)));
+      response.then(
+        (outcome) => {
+          this.ended(call, outcome, { what, startedMs });
+          resolve(outcome);
+        },
+        (error: unknown) => {
+          // The caller decides what a throw means. For an RPC from a peer it must not crash this process.
+          this.inFlight--;
+          if (LOGGED.has(what)) this.stalls.ended();
+          this.watch.end(call);
+          reject(error);
+        },
+      );
+    });
+  }
+
+  /** Called when a call misses its deadline. Takes the drive offline and returns the caller's error. */
+  hung(what: string): { readonly ok: false; readonly error: DriveError } {
+    this.timeouts++;
+    this.setState("faulty");
+    const explanation = `${this.endpoint}: ${what} timed out after ${this.deadlineMs} ms`;
+    return bad(new DriveError("Timeout", explanation, {}));
+  }
+
+  /** Called when a call completes, even after its deadline. */
+  ended(
+    call: Watched,
+    outcome: DriveOutcome<unknown>,
+    { what, startedMs }: { readonly what: string; readonly startedMs: number },
+  ): void {
+    const nowMs = this.options.clock.elapsedMs();
+    this.times.note(what, nowMs - startedMs, nowMs);
+    this.inFlight--;
+    if (LOGGED.has(what)) this.stalls.ended();
+    this.recordOutcome(outcome.ok ? null : outcome.error);
+    this.watch.end(call);
+  }
+
+  /** Runs a "held" call. `running` is counted already. */
+  private held<T>(running: Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> {
+    const { promise, resolve, reject } = Promise.withResolvers<DriveOutcome<T>>();
+    const { deadlineMs } = this;
+
+    const call = this.watch.begin(() => {
+      this.timeouts++;
+      this.setState("faulty");
+      const error = new DriveError("Timeout", `${this.endpoint}: data transfer timed out after ${deadlineMs} ms`);
+      this.overdue++;
+      const free = (): void => {
+        this.overdue--;
+      };
+      error.buffersFreed = running.then(free, free);
+      resolve(bad(error));
+    });
+
+    running.then(
+      (outcome) => {
+        this.watch.end(call);
+        resolve(outcome);
+      },
+      (error: unknown) => {
+        this.watch.end(call);
+        reject(error);
+      },
+    );
+    return promise;
+  }
+
+  private async opened(opening: Promise<DriveOutcome<ShardWriter>>): Promise<DriveOutcome<ShardWriter>> {
+    const running = this.run(opening);
+    const writer = await this.held(running);
+    if (!writer.ok && writer.error.buffersFreed !== null) {
+      // The caller has abandoned the writer.
+      running.then((late) => (late.ok ? late.value.abort() : undefined), crash);
+    }
+    if (!writer.ok) return writer;
+
+    const { value } = writer;
+    return good({
+      write: (bytes, offset) => this.refused() ?? this.held(this.run(value.write(bytes, offset))),
+      close: () => this.closed(value),
+      abort: () => this.aborted(value),
+    });
+  }
+
+  /** If the close is refused, the writer is aborted, because the caller is done with it. */
+  private closed(writer: ShardWriter): Promise<DriveOutcome<void>> {
+    const refused = this.refused();
+    if (refused !== null) writer.abort().then(undefined, crash);
+    return refused ?? this.held(this.run(writer.close()));
+  }
+
+  /** Closes the writer's file, without waiting if the drive is hung. */
+  private async aborted(writer: ShardWriter): Promise<void> {
+    const closing = writer.abort();
+    if (this.health !== "faulty") await closing;
+    else closing.then(undefined, crash);
+  }
+
+  private async untimed<T>(running: Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> {
+    const probeLater = (): (() => void) =>
+      this.options.clock.after(2 * this.deadlineMs, () => {
+        stop = probeLater();
+        this.space().catch(crash);
+      });
+
+    let stop = probeLater();
+    try {
+      return await this.run(running);
+    } finally {
+      stop();
+    }
+  }
+
+  /** Counts a call as in flight until it ends, and updates the drive's health from its result. */
+  private async run<T>(running: Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> {
+    this.inFlight++;
+    try {
+      const outcome = await running;
+      this.recordOutcome(outcome.ok ? null : outcome.error);
+      return outcome;
+    } finally {
+      this.inFlight--;
+    }
+  }
+
+  /** The error for a call that must not start; null = it may start. */
+  private refused(): Promise<{ readonly ok: false; readonly error: DriveError }> | null {
+    const refusal = this.refusal();
+    return refusal === null ? null : Promise.resolve(bad(refusal));
+  }
+
+  private refusal(): DriveError | null {
+    if (this.health === "faulty") {
+      this.refusedCalls++;
+      return new DriveError("Faulty", `${this.endpoint} is offline until it responds again`);
+    }
+
+    const max = this.options.inFlightMax ?? IN_FLIGHT_MAX;
+    if (this.inFlight < max) return null;
+    this.errorCount++;
+    return new DriveError("Faulty", `${this.endpoint}: ${max} calls are already in flight`);
+  }
+
+  private recordOutcome(error: DriveError | null): void {
+    if (error?.code === "Io") this.ioErrors++;
+    if (error?.code === "NoSpace") this.noSpaceMs = this.options.clock.elapsedMs();
+    if (error?.code === "Faulty" || error?.code === "Io" || error?.code === "Timeout") this.errorCount++;
+
+    if (error?.code === "Faulty") {
+      this.setState("faulty", error); // there is no drive behind it
+      return;
+    }
+
+    if (error === null || (error.code !== "Io" && error.code !== "Timeout")) {
+      this.failures = 0;
+      if (this.health === "suspect") this.setState("ok");
+      return;
+    }
+
+    this.failures++;
+    if (this.failures >= FAULTY_AFTER) this.setState("faulty");
+    else if (this.failures >= SUSPECT_AFTER && this.health === "ok") this.setState("suspect");
+  }
+
+  private setState(state: DriveState, cause: DriveError | null = null): void {
+    if (this.health === state) return;
+    if (state === "faulty") this.errorCount++;
+    this.health = state;
+    this.options.onState(this.endpoint, state, cause);
+    if (state === "faulty") this.probeLater();
+  }
+
+  private probeLater(): void {
+    this.options.clock.after(this.options.probeMs ?? PROBE_MS, () => {
+      const { drive } = this;
+      if (drive === null || this.isOut) return;
+
+      drive.space().then((outcome) => {
+        if (this.drive !== drive || this.isOut) return;
+        this.failures = 0;
+        // A frozen file system still reports its free space. Back online, it would pin more buffers after each probe.
+        if (outcome.ok && this.overdue === 0) this.setState("ok");
+        else this.probeLater();
+      }, crash);
+    });
+  }
+}
+
+/** Has the calls of MAINTENANCE_CALLS, each with the deadline rule of the table. */
+class GuardedMaintenance extends forwarding<DriveMaintenance>(MAINTENANCE_CALLS) {
+  constructor(private readonly guard: GuardedDrive) {
+    super();
+  }
+
+  override forward(name: CallName, policy: CallPolicy, a: unknown, b: unknown, c: unknown, d: unknown): GuardedResult {
+    return this.guard.forwardMaintenance(name, policy, a, b, c, d);
+  }
+}
+
+/** A commit on the fast path. The waiter gets its response, or "Timeout" after the deadline. */
+class GuardedCommit implements CommitWaiter, Watched {
+  ticks = 0;
+  readonly what = "commit";
+  private isLate = false;
+
+  constructor(
+    private readonly guard: GuardedDrive,
+    private readonly key: ObjectPath,
+    private readonly waiter: CommitWaiter,
+    readonly startedMs: number,
+  ) {}
+
+  onResponded(outcome: DriveOutcome<CommitResponse>): void {
+    this.guard.ended(this, outcome, this);
+    this.guard.trace(this.what, this.key, this.startedMs, outcome);
+    if (!this.isLate) this.waiter.onResponded(outcome);
+  }
+
+  late(): void {
+    this.isLate = true;
+    this.waiter.onResponded(this.guard.hung(this.what));
+  }
+}

@@ -1,0 +1,35 @@
+/** Notices that a bucket's folder was put back from a backup, or changed by hand, while the server was stopped. */
+import { step } from "#base/sys/disk.ts";
+import { isBucketDirectory } from "../drive/paths.ts";
+import type { DriveFiles } from "../files/drive-files.ts";
+
+const STAT_BYTES = 32;
+const STATS_PER_TASK = 64;
+
+/**
+ * A hash of the name, inode and time of change of each bucket's folder; null = they cannot be read. The inode alone
+ * would not do, because a file system gives a freed one to the next folder.
+ */
+export async function bucketFoldersHash(files: DriveFiles): Promise<string | null> {
+  const entries = await files.readDirectory(files.root);
+  if (!entries.ok) return null;
+
+  const names = entries.value.flatMap(({ name, isDirectory }) =>
+    isDirectory && isBucketDirectory(name) ? [name] : [],
+  );
+  names.sort();
+
+  let hash = 0n;
+  for (let at = 0; at < names.length; at += STATS_PER_TASK) {
+    const some = names.slice(at, at + STATS_PER_TASK);
+    const facts = new ArrayBuffer(STATS_PER_TASK * STAT_BYTES);
+    const steps = some.map((name, i) => step.stat(files.bucketDirectory(name), new Uint8Array(facts, i * STAT_BYTES)));
+    if ((await files.disk.run(steps)).error !== 0) return null;
+
+    for (const [i, name] of some.entries()) {
+      const [, changedNs, , inode] = new BigUint64Array(facts, i * STAT_BYTES, 4);
+      hash = Bun.hash.xxHash64(`${name} ${inode} ${changedNs}`, hash) as bigint;
+    }
+  }
+  return hash.toString(16);
+}

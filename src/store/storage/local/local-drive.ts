@@ -1,0 +1,634 @@
+/**
+ * LocalDrive: a drive on a mounted directory in MinIO's layout. It implements the Drive contract with KeyWrites for
+ * commits and DriveFiles for files. Every call is one or a few native tasks, so that nothing blocks the JavaScript
+ * thread.
+ */
+
+import { bad, good } from "#base/core/fan-out.ts";
+import { counted } from "#base/core/formats/counted.ts";
+import { withVisibleControls } from "#base/core/formats/visible-name.ts";
+import { FIRST_LEVEL } from "#base/core/level.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import { type Disk, Errno, Ignore, type Step, step } from "#base/sys/disk.ts";
+import type { Rng } from "#base/sys/rng.ts";
+import type { CommitSink } from "../commit/commit-sink.ts";
+import { type CommitLogSettings, DriveLog, LOG_DEFAULTS } from "../commit/drive-log.ts";
+import {
+  type Change,
+  type CommitResponse,
+  type CommitTerms,
+  type DirectoryEntry,
+  type Drive,
+  DriveError,
+  type DriveOutcome,
+  type DriveState,
+  type FenceResponse,
+  type KeyState,
+  type KeyWithChildren,
+  type LocalAccess,
+  type NamePage,
+  type NameRequest,
+  nameOf,
+  type ObjectPath,
+  type PartAttempts,
+  type PartNumbers,
+  type Removals,
+  type ShardFile,
+  type ShardFrame,
+  type ShardWriter,
+  type Stamp,
+} from "../drive/drive.ts";
+import type { DriveLocation, DriveSpace } from "../drive/drive-space.ts";
+import { errnoText } from "../drive/errno-text.ts";
+import type { IndexListRequest, IndexPage } from "../drive/index-page.ts";
+import { decodeKey } from "../drive/key-path.ts";
+import { pagesOnDrive } from "../drive/name-pages.ts";
+import { isBucketDirectory, SYSTEM_BUCKET } from "../drive/paths.ts";
+import type { PathAccess } from "../drive/shard-access.ts";
+import type { BucketUsage } from "../drive/usage.ts";
+import { DriveFiles } from "../files/drive-files.ts";
+import { readFrameStep, shardPathOf } from "../files/frame-steps.ts";
+import type { GroupSync } from "../files/group-sync.ts";
+import type { SpaceLedger } from "../files/space-ledger.ts";
+import { bucketFoldersHash } from "../index/bucket-folders.ts";
+import { DriveIndex, type IndexOptions } from "../index/drive-index.ts";
+import type { Tree } from "../index/index-build.ts";
+import { BucketOrder } from "./bucket-order.ts";
+import { DriveFolders } from "./drive-folders.ts";
+import { DriveLevel } from "./drive-level.ts";
+import { DriveNotes } from "./drive-notes.ts";
+import { DriveStaging } from "./drive-staging.ts";
+import { DriveUploads } from "./drive-uploads.ts";
+import { WINDOWS_BYTES } from "./folder-pages.ts";
+import { markForeign } from "./foreign-mark.ts";
+import { LocalMaintenance, restoreSeal } from "./local-maintenance.ts";
+
+/** The files that the folder of an object can have. */
+const OWN_FILE = /^(xl\.meta(\.bkp)?|xl\.json|part\.\d+(\.meta)?)$/;
+
+export interface LocalDriveOptions {
+  readonly id: string;
+  readonly root: string;
+  readonly endpoint: string;
+  readonly disk: Disk;
+  readonly rng: Rng;
+  readonly clock: Clock;
+  /** Shared by all drives on the same file system. */
+  readonly groupSync: GroupSync;
+  /** Shared likewise. Default: the drive has its file system to itself. */
+  readonly ledger?: SpaceLedger;
+  /** Reported with its space. Default: unknown. */
+  readonly location?: DriveLocation | undefined;
+  /** What its note says; the caller has checked that this build runs it. Default: it has no note. */
+  readonly level?: number | undefined;
+  readonly log?: CommitLogSettings;
+  /** Steps around each write of the commit log. They fail with ESTALE if another process owns the drive. */
+  readonly guard?: readonly Step[];
+  /** The commit log is replayed in memory, and every change is refused. Default: false. */
+  readonly isReadOnly?: boolean;
+  /** null = the drive has no key index, and listings walk the directories. */
+  readonly index?: IndexOptions | null;
+  /** A sink that receives the changes instead of the key index. */
+  readonly changes?: CommitSink;
+  readonly warn: (message: string) => void;
+}
+
+export interface LogStats {
+  readonly usedBytes: number;
+  readonly totalBytes: number;
+  readonly usedFraction: number;
+  readonly syncs: number;
+  readonly records: number;
+  /** Keys applied to the directory tree so far, and keys that only the log has. */
+  readonly applied: number;
+  readonly waiting: number;
+  /** Those of the waiting keys whose path the directory tree refuses. */
+  readonly stuck: number;
+  readonly checkpointAgeSeconds: number;
+  readonly failures: number;
+  readonly isWritable: boolean;
+}
+
+export class LocalDrive implements Drive {
+  readonly id: string;
+  readonly endpoint: string;
+  readonly maintenance: LocalMaintenance;
+  readonly shardAccess: PathAccess;
+  /** True if the commit log has lost records, so the absence of a key proves nothing. Determined at open. */
+  readonly hasGap: boolean;
+
+  private readonly disk: Disk;
+  private readonly groupSync: GroupSync;
+  private readonly clock: Clock;
+  private readonly location: DriveLocation | undefined;
+  private readonly folders: DriveFolders;
+  private readonly staging: DriveStaging;
+  private readonly uploads: DriveUploads;
+  private readonly buckets = new BucketOrder();
+
+  private constructor(
+    options: LocalDriveOptions,
+    private readonly files: DriveFiles,
+    private readonly log: DriveLog,
+    private readonly index: DriveIndex | null,
+    readonly level: DriveLevel,
+  ) {
+    this.id = options.id;
+    this.endpoint = options.endpoint;
+    this.shardAccess = { kind: "path", root: options.root };
+    this.hasGap = log.hasGap;
+    this.disk = options.disk;
+    this.groupSync = options.groupSync;
+    this.clock = options.clock;
+    this.location = options.location;
+
+    this.maintenance = new LocalMaintenance({
+      files,
+      groupSync: options.groupSync,
+      index,
+      read: (key) => this.read(key),
+      lock: (key) => this.log.commits.lock(key),
+      isHeld: (key) => this.log.commits.held.has(nameOf(key)),
+      id: options.id,
+      refusePuts: () => this.log.commits.seal(),
+      isWanted: (op) => this.staging.isWanted(op) || this.log.awaits(op),
+      reserve: log.reserve,
+    });
+    this.folders = new DriveFolders(files, log, options.clock, options.log?.nameBytes ?? WINDOWS_BYTES);
+    this.staging = new DriveStaging(files, options.clock, log.reserve);
+    this.uploads = new DriveUploads({ files, log, disk: options.disk, groupSync: options.groupSync });
+  }
+
+  /**
+   * Opens a drive: replays its commit log, moves the previous run's staged data aside, and creates the system
+   * directories.
+   */
+  static async open(options: LocalDriveOptions): Promise<DriveOutcome<LocalDrive>> {
+    const { root, endpoint, disk, rng, clock, groupSync, warn } = options;
+    const files = new DriveFiles(disk, root, endpoint, rng);
+    const size = options.log ?? LOG_DEFAULTS;
+    const notes = new DriveNotes(files, groupSync);
+    const level = new DriveLevel(notes, options.level ?? FIRST_LEVEL);
+
+    // The index is made before the drive, and reads through it only once `begin` is called.
+    const holder: { drive: LocalDrive | null } = { drive: null };
+    const index =
+      options.index == null
+        ? null
+        : new DriveIndex({
+            ...options.index,
+            disk,
+            root,
+            endpoint,
+            newIdentity: () => rng.uuid(),
+            tree: treeOf(files, () => holder.drive as LocalDrive),
+            foldersHash: () => bucketFoldersHash(files),
+            hasRoom: async () => (await holder.drive?.log.reserve?.hasRoomFor("bookkeeping")) ?? true,
+          });
+
+    // Must come before tmp is replaced. MinIO empties tmp at its start, and the index's mark with it.
+    const unmarked = (await index?.readMark()) === false ? await markForeign(files) : 0;
+    if (unmarked !== 0) warn(files.error("record that another server has used the drive", unmarked).message);
+
+    const log = await DriveLog.open({
+      files,
+      disk,
+      rng,
+      clock,
+      groupSync,
+      warn,
+      size,
+      ledger: options.ledger,
+      guard: options.guard ?? [],
+      isReadOnly: options.isReadOnly === true,
+      changes: options.changes ?? index,
+    });
+    if (!log.ok) return log;
+
+    const sealed = await restoreSeal(notes, options.id, log.value);
+    if (!sealed.ok) return sealed;
+
+    holder.drive = new LocalDrive(options, files, log.value, index, level);
+    await index?.begin();
+    return good(holder.drive);
+  }
+
+  /** "suspect": the drive is readable but rejects writes; `writeFailure` says why. */
+  get state(): DriveState {
+    return this.log.health.failure === null || this.log.isReadOnly ? "ok" : "suspect";
+  }
+
+  get local(): LocalAccess {
+    return this.log.commits;
+  }
+
+  get writeFailure(): DriveError | null {
+    return this.log.health.failure;
+  }
+
+  /** No key of this drive has seen a higher stamp. */
+  get highestStamp(): Stamp {
+    return this.log.memory.floorAfterRestart;
+  }
+
+  /** Names a key that stays in the commit log because its path is refused, and the errno; null = there is none. */
+  get stuckText(): string | null {
+    const { first, size } = this.log.stuck;
+    if (first === undefined) return null;
+
+    const others = size === 1 ? "" : ` and ${counted(size - 1, "other key")}`;
+    return `${this.endpoint} cannot write ${shownName(first.key)}${others} to its folders: ${errnoText(first.errno)}`;
+  }
+
+  /** Names a key that a read had no permission for; null = none is known. */
+  get unreadableText(): string | null {
+    const found = this.log.commits.unreadable;
+    return found === null ? null : `${this.endpoint} cannot read ${shownName(found.key)}: ${errnoText(found.errno)}`;
+  }
+
+  /** Lets the removals in the commit log free their files now, instead of in a minute or two. */
+  applyWhenIdle(): void {
+    this.log.apply.applyWhenIdle();
+  }
+
+  /** The state of the commit log, for the metrics. */
+  logStats(): LogStats {
+    const { log, apply, overlay, health } = this.log;
+    return {
+      ...log.size,
+      syncs: log.syncs,
+      records: log.records,
+      applied: apply.applied,
+      waiting: overlay.size,
+      stuck: this.log.stuck.size,
+      usedFraction: log.usedFraction,
+      checkpointAgeSeconds: (this.clock.elapsedMs() - apply.checkpointMs) / 1000,
+      failures: health.failures,
+      isWritable: health.failure === null,
+    };
+  }
+
+  /** Removes what `open` moved aside. May take long. */
+  async sweep(): Promise<DriveOutcome<void>> {
+    const { error } = await this.disk.run([step.removeTree(`${this.files.root}/${SYSTEM_BUCKET}/tmp-old`, Ignore.any)]);
+    return this.files.outcome("sweep tmp-old", error);
+  }
+
+  /** Applies what the commit log holds. True if the log is empty then. */
+  flush(): Promise<boolean> {
+    return this.log.drain();
+  }
+
+  /** Applies the keys that the commit log holds now, while writes go on. Returns how many it could not apply. */
+  applyAcknowledged(): Promise<DriveOutcome<number>> {
+    return this.log.apply.applyAcknowledged();
+  }
+
+  /**
+   * Stops cleanly. Everything is then in the directory tree, and another program may use the drive, unless an operation
+   * is in doubt or the drive cannot be written.
+   */
+  async close(): Promise<void> {
+    await this.log.close();
+    await this.index?.close();
+    await this.folders.pages.close();
+  }
+
+  /** Remembers that the path leads to this drive now, for `missing`. */
+  remember(): Promise<void> {
+    return this.files.remember();
+  }
+
+  /** Why the path does not lead to this drive any more; null = it does. */
+  async missing(): Promise<DriveError | null> {
+    const missing = await this.files.missing();
+    // Some file systems in user space change the inode of a folder from time to time. The marker of this session proves
+    // that it is the same drive.
+    if (missing?.detail.isSameDevice !== true || !(await this.log.isMarked())) return missing;
+    await this.files.remember();
+    return null;
+  }
+
+  /** True if the drive rejects writes until it is reopened. For a damaged log: only once it has been repaired. */
+  async wantsReopening(): Promise<boolean> {
+    return !this.log.isReadOnly && this.log.health.isOver && (!this.hasGap || (await this.log.isRepaired()));
+  }
+
+  /** Stops as if the process had been killed. No call may be in flight. */
+  async abandon(): Promise<void> {
+    await this.index?.abandon();
+    await this.log.abandon();
+    await this.folders.pages.close();
+  }
+
+  /** Resolves when no key index is being built. */
+  async indexed(): Promise<void> {
+    await this.index?.settled();
+  }
+
+  space(): Promise<DriveOutcome<DriveSpace>> {
+    const { location } = this;
+    const measuring = (this.log.reserve ?? this.files).space();
+    if (location === undefined) return measuring;
+    return measuring.then((space) => (space.ok ? good({ ...space.value, ...location }) : space));
+  }
+
+  // ---- buckets
+
+  makeBucket(bucket: string, stamp?: Stamp): Promise<DriveOutcome<void>> {
+    return this.buckets.run("make", bucket, stamp, () => this.makeDirectory(bucket));
+  }
+
+  removeBucket(bucket: string, stamp?: Stamp): Promise<DriveOutcome<void>> {
+    return this.buckets.run("remove", bucket, stamp, () => this.removeDirectory(bucket));
+  }
+
+  private async makeDirectory(bucket: string): Promise<DriveOutcome<void>> {
+    const refusal = await this.log.health.refusal();
+    if (refusal !== null) return bad(refusal);
+
+    const directory = this.files.bucketDirectory(bucket);
+    // Creates nothing in the empty folder of a mount that is gone.
+    const { error, failedStep } = await this.disk.run([step.stat(this.files.system), step.mkdir(directory)]);
+    if (error !== 0 && failedStep === 0) return bad(this.files.unmounted(error));
+    if (error === Errno.EEXIST) {
+      const existing = await this.disk.run([step.stat(`${directory}/.`)], true);
+      if (existing.error === Errno.ENOTDIR) {
+        return bad(new DriveError("Denied", `${this.endpoint}: a file is in the way of the bucket ${bucket}`));
+      }
+    }
+    if (error !== 0) return this.files.outcome(`make bucket ${bucket}`, error);
+
+    return this.files.outcome("sync", await this.groupSync.sync());
+  }
+
+  /** Removes directories bottom-up with rmdir only, so a concurrent commit either keeps its data or finds no bucket. */
+  private async removeDirectory(bucket: string): Promise<DriveOutcome<void>> {
+    const { gate, overlay, apply, log } = this.log;
+    const refusal = await this.log.health.refusal();
+    if (refusal !== null) return bad(refusal);
+
+    await this.log.commits.held.leave(bucket);
+    using closed = await gate.close(bucket);
+    if (closed === null) return this.files.outcome(`remove bucket ${bucket}`, Errno.ENOENT);
+
+    const entries = overlay.inBucket(bucket); // a delete in doubt counts as done, and ends with the bucket
+    if (entries.some((entry) => entry.image !== null)) {
+      return this.files.outcome(`remove bucket ${bucket}`, Errno.ENOTEMPTY);
+    }
+    const applied = await apply.applyNow(entries);
+    if (applied !== null) return bad(applied);
+    // A removal that is stuck hides a key of the directory tree, which would come back without its record.
+    if (this.log.stuck.hasAnyIn(bucket)) return this.files.outcome(`remove bucket ${bucket}`, Errno.ENOTEMPTY);
+
+    // Invalidates the log's records of the bucket's keys, so that a new bucket with the same name starts empty.
+    const dropped = await log.appendUrgent({ type: "dropBucket", bucket }, ({ sequence }) => {
+      for (const entry of overlay.inBucket(bucket)) overlay.drop(entry);
+      this.index?.dropped(sequence, bucket);
+    });
+    if (dropped !== null) return bad(dropped);
+
+    gate.forget(bucket);
+    let error = await this.removeEmpty(this.files.escapedDirectory(bucket));
+    if (error === 0 || error === Errno.ENOENT) error = await this.removeEmpty(this.files.bucketDirectory(bucket));
+    if (error === 0) return this.files.outcome("sync", await this.groupSync.sync());
+
+    const failure = this.files.error(`remove bucket ${bucket}`, error);
+    const foreignFile = error === Errno.ENOTEMPTY ? await this.foreignFileIn(bucket) : null;
+    return bad(foreignFile === null ? failure : new DriveError("NotEmpty", failure.message, { foreignFile }));
+  }
+
+  /** The first file below a folder of the drive, if another program has made it. `removeEmpty` stopped there. */
+  private async foreignFileIn(folder: string): Promise<string | null> {
+    const some = await this.files.readSome(`${this.files.root}/${folder}`);
+    if (!some.ok) return null;
+
+    const file = some.value.entries.find(({ isDirectory }) => !isDirectory);
+    if (file !== undefined) return OWN_FILE.test(file.name) ? null : `${folder}/${file.name}`;
+    const [first] = some.value.entries;
+    return first === undefined ? null : await this.foreignFileIn(`${folder}/${first.name}`);
+  }
+
+  /** Removes a directory that contains at most empty directories. Returns the errno. */
+  private async removeEmpty(directory: string): Promise<number> {
+    const { error } = await this.disk.run([step.rmdir(directory)], true);
+    if (error !== Errno.ENOTEMPTY && error !== Errno.EEXIST) return error;
+
+    for (let hasMore = true; hasMore; ) {
+      const some = await this.files.readSome(directory);
+      if (!some.ok || some.value.entries.some((e) => !e.isDirectory)) return Errno.ENOTEMPTY;
+
+      let removed = 0;
+      for (const { name } of some.value.entries) {
+        const below = await this.removeEmpty(`${directory}/${name}`);
+        if (below !== 0 && below !== Errno.ENOENT) return below;
+        if (below === 0) removed++;
+      }
+      hasMore = some.value.hasMore && removed > 0;
+    }
+    return (await this.disk.run([step.rmdir(directory)], true)).error;
+  }
+
+  async listBuckets(): Promise<DriveOutcome<readonly { name: string }[]>> {
+    const entries = await this.files.readDirectory(this.files.root);
+    if (!entries.ok) return entries;
+    if (!entries.value.some((e) => e.name === SYSTEM_BUCKET)) {
+      const absent = await this.files.absent();
+      if (!absent.ok) return absent;
+    }
+
+    // Other programs create folders here too, for example lost+found. A folder counts as a bucket if its name can be
+    // one, even if it was made by hand.
+    return good(entries.value.filter((e) => e.isDirectory && isBucketDirectory(e.name)).map(({ name }) => ({ name })));
+  }
+
+  async statBucket(bucket: string): Promise<DriveOutcome<bigint | null>> {
+    if (!isBucketDirectory(bucket)) return good(null);
+
+    const statBuffer = new BigUint64Array(new ArrayBuffer(1024));
+    const stat = step.stat(`${this.files.bucketDirectory(bucket)}/.`, new Uint8Array(statBuffer.buffer));
+    const { error } = await this.disk.run([stat], true);
+    if (error === Errno.ENOENT || error === Errno.ENOTDIR) return await this.files.absent();
+    return error === 0 ? good(statBuffer[1] ?? 0n) : bad(this.files.error(`stat bucket ${bucket}`, error));
+  }
+
+  // ---- staging
+
+  stage(op: string, dataDir: string, part: number): Promise<DriveOutcome<ShardWriter>> {
+    return this.staging.stage(op, dataDir, part);
+  }
+
+  stageWhole(op: string, dataDir: string, part: number, bytes: Uint8Array): Promise<DriveOutcome<void>> {
+    return this.staging.stageWhole(op, dataDir, part, bytes);
+  }
+
+  leaseSpace(op: string, dataDir: string, bytes: number): Promise<DriveOutcome<boolean>> {
+    return this.staging.leaseSpace(op, dataDir, bytes);
+  }
+
+  unstage(op: string): Promise<DriveOutcome<void>> {
+    return this.staging.unstage(op);
+  }
+
+  // ---- the commit protocol
+
+  read(key: ObjectPath): Promise<DriveOutcome<KeyState>> {
+    return this.log.commits.read(key);
+  }
+
+  commit(key: ObjectPath, change: Change, terms: CommitTerms): Promise<DriveOutcome<CommitResponse>> {
+    const op = operationOf(change);
+    const commit = (): Promise<DriveOutcome<CommitResponse>> => this.log.commits.commit(key, change, terms);
+    if (op !== null && this.staging.has(op)) return this.staging.commit(op, commit);
+    if (change.kind !== "put" || change.data.kind !== "upload") return commit();
+
+    const { path, keepParts, attempts } = change.data;
+    const isDone = async (): Promise<boolean> => {
+      const state = await this.log.commits.read(key);
+      return state.ok && state.value.stamp === terms.stamp;
+    };
+    return this.uploads.take(path, {
+      dataDir: change.dataDir,
+      attempts: attempts === undefined ? null : new Map(keepParts.map((part, i) => [part, attempts[i] as Stamp])),
+      commit,
+      isDone,
+    });
+  }
+
+  settle(key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>> {
+    return this.log.commits.settle(key, stamp);
+  }
+
+  fence(key: ObjectPath, stamp: Stamp, about?: Stamp): Promise<DriveOutcome<FenceResponse>> {
+    return this.log.commits.fence(key, stamp, about);
+  }
+
+  rollBack(key: ObjectPath, stamp: Stamp, expect: Stamp): Promise<DriveOutcome<boolean>> {
+    return this.log.commits.rollBack(key, stamp, expect);
+  }
+
+  /** For remote callers, which name the data directory that they read. Local callers use `holdNow`. */
+  async hold(key: ObjectPath, dataDir: string): Promise<DriveOutcome<boolean>> {
+    const hold = this.log.commits.holdNow(key);
+    // The stat could overtake a removal that is under way, and promise the reader data that then vanish.
+    await this.log.commits.held.removalsOver(nameOf(key));
+    const { error } = await this.disk.run([step.stat(`${this.files.objectDirectory(key)}/${dataDir}`)], true);
+    if (error === 0) return good(true);
+
+    await hold.release();
+    if (error === Errno.ENOENT || error === Errno.ENOTDIR) return good(false);
+    return bad(this.files.error("stat a data directory", error));
+  }
+
+  async release(key: ObjectPath): Promise<DriveOutcome<void>> {
+    await this.log.commits.held.release(nameOf(key));
+    return good(undefined);
+  }
+
+  rollForward(key: ObjectPath, fence: Stamp, stamp: Stamp, change: Change): Promise<DriveOutcome<boolean>> {
+    const rollForward = (): Promise<DriveOutcome<boolean>> => this.log.commits.rollForward(key, fence, stamp, change);
+    const op = operationOf(change);
+    return op !== null && this.staging.has(op) ? this.staging.commit(op, rollForward) : rollForward();
+  }
+
+  precommit(key: ObjectPath, fence: Stamp, stamp: Stamp): Promise<DriveOutcome<boolean>> {
+    return this.log.commits.precommit(key, fence, stamp);
+  }
+
+  doubts(only: ObjectPath | null): Promise<DriveOutcome<readonly ObjectPath[]>> {
+    return Promise.resolve(good(this.log.commits.doubts(only)));
+  }
+
+  // ---- shards
+
+  async readFrames(file: ShardFile, frames: readonly ShardFrame[]): Promise<DriveOutcome<void>> {
+    const { error } = await this.disk.run([step.openRead(this.shardPath(file)), ...frames.map(readFrameStep)]);
+    return this.files.outcome(`read ${file.bucket}/${file.path} part.${file.part}`, error);
+  }
+
+  async shardSize(file: ShardFile): Promise<DriveOutcome<number | null>> {
+    const { error, results } = await this.disk.run([step.stat(this.shardPath(file))], true);
+    if (error === Errno.ENOENT || error === Errno.ENOTDIR) return await this.files.absent();
+    return error === 0 ? good(results[0] as number) : bad(this.files.error("stat", error));
+  }
+
+  // ---- the key index
+
+  async list(request: IndexListRequest): Promise<DriveOutcome<IndexPage | null>> {
+    const doubts = (): string[] => this.log.overlay.doubtsIn(request.bucket).map(({ key }) => decodeKey(key.path));
+    return good((await this.index?.list(request, doubts)) ?? null);
+  }
+
+  usage(bucket: string): Promise<DriveOutcome<BucketUsage | null>> {
+    return this.usageSum([bucket]);
+  }
+
+  async usageSum(buckets: readonly string[]): Promise<DriveOutcome<BucketUsage | null>> {
+    return good((await this.index?.usage(...buckets)) ?? null);
+  }
+
+  removals(bucket: string, token: string | null): Promise<DriveOutcome<Removals>> {
+    const { session, commits } = this.log;
+    const [tokenSession, count] = token?.split(" ") ?? [];
+    const paths = commits.removals.since(tokenSession === session ? Number(count) : -1, bucket);
+    return Promise.resolve(good({ token: `${session} ${commits.removals.count}`, paths }));
+  }
+
+  // ---- directories and uploads
+
+  async readDirectory(bucket: string, path: string): Promise<DriveOutcome<readonly DirectoryEntry[]>> {
+    const found = await this.folders.someEntries({ bucket, path }, Number.POSITIVE_INFINITY);
+    return found.ok ? good(found.value.entries) : found;
+  }
+
+  readNames(request: NameRequest): Promise<DriveOutcome<NamePage>> {
+    return this.folders.pages.page(request);
+  }
+
+  readWithChildren(key: ObjectPath, isWhole = false): Promise<DriveOutcome<KeyWithChildren>> {
+    return this.folders.readWithChildren(key, isWhole);
+  }
+
+  readParts(
+    uploadPath: string,
+    dataDir: string,
+    only?: PartNumbers,
+  ): Promise<DriveOutcome<ReadonlyMap<number, PartAttempts>>> {
+    return this.uploads.readParts(uploadPath, dataDir, only);
+  }
+
+  putPart(request: Parameters<Drive["putPart"]>[0]): Promise<DriveOutcome<void>> {
+    return this.staging.putPart(request.op, () => this.uploads.putPart(request));
+  }
+
+  removeUpload(uploadPath: string): Promise<DriveOutcome<void>> {
+    return this.uploads.remove(uploadPath);
+  }
+
+  private shardPath(file: ShardFile): string {
+    return `${this.files.root}/${shardPathOf(file)}`;
+  }
+}
+
+/** The operation whose staged data a change takes; null = none. */
+function operationOf(change: Change): string | null {
+  if (change.kind === "replace") return change.op;
+  return change.kind === "put" && change.data.kind === "staged" ? change.data.op : null;
+}
+
+/** The view of the drive from which the index is built. */
+function treeOf(files: DriveFiles, drive: () => LocalDrive): Tree {
+  return {
+    readWithChildren: (key) => drive().readWithChildren(key),
+    buckets: async () => {
+      const entries = await files.readDirectory(files.root);
+      if (!entries.ok) return entries;
+      return good(entries.value.flatMap((e) => (e.isDirectory && isBucketDirectory(e.name) ? [e.name] : [])));
+    },
+    pages: (folder, after) => pagesOnDrive(drive(), folder, after),
+  };
+}
+
+function shownName({ bucket, path }: ObjectPath): string {
+  return withVisibleControls(`${bucket}/${decodeKey(path)}`);
+}

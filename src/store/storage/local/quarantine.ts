@@ -1,0 +1,152 @@
+/**
+ * Quarantine: versions with too few shards to be read, preserved on each drive that has a piece of one.
+ * `.minio.sys/sherd/quarantine/<id>/` holds `version.json`, `xl.meta` and the data directory. The data files are hard
+ * links, so nothing is copied and the data survives the key's removal. Only an operator's command removes a version
+ * from here.
+ */
+import { z } from "zod";
+import { bad, good } from "#base/core/fan-out.ts";
+import { documentType } from "#base/core/formats/document-type.ts";
+import { Errno, Ignore, step } from "#base/sys/disk.ts";
+import { DriveError, type DriveOutcome, type QuarantinedVersion } from "../drive/drive.ts";
+import type { DriveFiles } from "../files/drive-files.ts";
+import { GroupSync } from "../files/group-sync.ts";
+import { DriveNotes } from "./drive-notes.ts";
+
+/** Lists the quarantine of the drive at `files`. It only reads, so it works while a server uses the drive. */
+export function readQuarantine(files: DriveFiles): Promise<DriveOutcome<readonly QuarantinedVersion[]>> {
+  const unused = new GroupSync(files.disk, files.root);
+  return new Quarantine(files, new DriveNotes(files, unused), unused).list();
+}
+
+export const QUARANTINE_FOLDER = "quarantine";
+const LINKS_AT_ONCE = 64;
+
+/** Only the key is required, so that as much as possible can be restored. Times are decimal ns since 1970. */
+const VERSION = z.object({
+  bucket: z.string().min(1),
+  path: z.string().min(1),
+  versionId: z.string().catch(""),
+  dataDir: z.string().catch(""),
+  modTimeNs: z
+    .string()
+    .regex(/^\d{1,20}$/)
+    .catch("0"),
+  movedNs: z
+    .string()
+    .regex(/^\d{1,20}$/)
+    .catch("0"),
+});
+export const DOCUMENT = documentType({
+  name: "sherd/quarantine/<id>/version.json",
+  version: 1,
+  schema: VERSION,
+  ifDamaged: "empty",
+});
+
+export class Quarantine {
+  constructor(
+    private readonly files: DriveFiles,
+    private readonly notes: DriveNotes,
+    private readonly groupSync: GroupSync,
+  ) {}
+
+  /** Quarantines a version. `version.json` is the commit point, and is written once everything else is durable. */
+  async keep(version: QuarantinedVersion): Promise<DriveOutcome<void>> {
+    const folder = `${QUARANTINE_FOLDER}/${version.id}`;
+    const stored = await this.notes.read(`${folder}/version.json`);
+    if (!stored.ok) return stored;
+    if (DOCUMENT.isNewer(stored.value)) return bad(this.newerError(version.id));
+
+    const meta = await this.notes.write(`${folder}/xl.meta`, version.meta, false);
+    if (!meta.ok) return meta;
+
+    const from = `${this.files.objectDirectory(version)}/${version.dataDir}`;
+    const linked =
+      version.dataDir === "" ? good(undefined) : await this.link(from, `${this.notes.pathOf(folder)}/data`);
+    if (!linked.ok) return linked;
+
+    const synced = await this.groupSync.sync();
+    if (synced !== 0) return bad(this.files.error("sync", synced));
+    return await this.notes.write(`${folder}/version.json`, textOf(version), true);
+  }
+
+  ids(): Promise<DriveOutcome<readonly string[]>> {
+    return this.notes.names(QUARANTINE_FOLDER);
+  }
+
+  async list(): Promise<DriveOutcome<readonly QuarantinedVersion[]>> {
+    const ids = await this.notes.names(QUARANTINE_FOLDER);
+    if (!ids.ok) return ids;
+
+    const found: QuarantinedVersion[] = [];
+    for (const id of ids.value) {
+      const [text, meta] = await Promise.all([
+        this.notes.read(`${QUARANTINE_FOLDER}/${id}/version.json`),
+        this.notes.read(`${QUARANTINE_FOLDER}/${id}/xl.meta`),
+      ]);
+      if (!text.ok) return text;
+      if (!meta.ok) return meta;
+      if (DOCUMENT.isNewer(text.value)) return bad(this.newerError(id));
+
+      const version = text.value === null || meta.value === null ? null : versionOf(id, text.value, meta.value);
+      if (version !== null) found.push(version);
+    }
+    return good(found);
+  }
+
+  /** Stages the data as links, so that a restore that fails loses nothing. */
+  async stage(version: QuarantinedVersion, op: string): Promise<DriveOutcome<void>> {
+    if (version.dataDir === "") return good(undefined);
+    const from = `${this.notes.pathOf(`${QUARANTINE_FOLDER}/${version.id}`)}/data`;
+    return await this.link(from, this.files.stageDirectory(op, version.dataDir));
+  }
+
+  async drop(id: string): Promise<DriveOutcome<void>> {
+    const trash = this.files.trash();
+    const { error } = await this.files.disk.run([
+      step.rename(this.notes.pathOf(`${QUARANTINE_FOLDER}/${id}`), trash, Ignore.enoent),
+      step.removeTree(trash, Ignore.any),
+    ]);
+    return error === 0 ? good(undefined) : bad(this.files.error("drop from quarantine", error));
+  }
+
+  private newerError(id: string): DriveError {
+    return new DriveError(
+      "Denied",
+      `${this.notes.pathOf(`${QUARANTINE_FOLDER}/${id}`)} is of a newer release of sherd`,
+    );
+  }
+
+  /** Makes a directory with links to the files of another. If that does not exist, nothing is made. */
+  private async link(from: string, to: string): Promise<DriveOutcome<void>> {
+    const entries = await this.files.readDirectory(from);
+    if (!entries.ok) return entries.error.code === "NotFound" ? good(undefined) : entries;
+
+    const made = await this.files.disk.run([step.mkdir(to, Ignore.eexist)]);
+    if (made.error !== 0) return bad(this.files.error("create a quarantine directory", made.error));
+
+    const names = entries.value.filter((entry) => !entry.isDirectory).map(({ name }) => name);
+    for (let at = 0; at < names.length; at += LINKS_AT_ONCE) {
+      const steps = names
+        .slice(at, at + LINKS_AT_ONCE)
+        .map((name) => step.link(`${from}/${name}`, `${to}/${name}`, Ignore.eexist));
+      const { error } = await this.files.disk.run(steps);
+      if (error !== 0 && error !== Errno.EEXIST) return bad(this.files.error("link into quarantine", error));
+    }
+    return good(undefined);
+  }
+}
+
+function textOf(version: QuarantinedVersion): Uint8Array {
+  const { bucket, path, versionId, dataDir } = version;
+  const times = { modTimeNs: version.modTimeNs.toString(), movedNs: version.movedNs.toString() };
+  return DOCUMENT.encode({ bucket, path, versionId, dataDir, ...times });
+}
+
+/** Decodes `version.json`; null = sherd did not write it. */
+function versionOf(id: string, text: Uint8Array, meta: Uint8Array): QuarantinedVersion | null {
+  const stored = DOCUMENT.decode(text);
+  if (stored === null) return null;
+  return { id, ...stored, modTimeNs: BigInt(stored.modTimeNs), movedNs: BigInt(stored.movedNs), meta };
+}

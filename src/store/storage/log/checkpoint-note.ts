@@ -1,0 +1,145 @@
+/**
+ * NoteFile: the checkpoint file of a commit log (docs/internals/format.md §9). It records that everything up to
+ * `sequence` is in the directory tree. Two slots are written alternately, so one is always intact.
+ *
+ * A slot has 64 bytes, at offset 0 or 4096: magic, CRC32C of the rest, u64 counter, u64 sequence, u64 floor, u16 flags
+ * (1 = clean: the log is empty), u16 version, 16 bytes session, u32 segment, u32 offset, u32 mark. The places of the
+ * slots, magic, checksum and version are frozen, so that every release can tell a later one's slot from a damaged one.
+ */
+import { type Disk, Errno, type Step, step } from "#base/sys/disk.ts";
+import type { Stamp } from "../drive/drive.ts";
+import { uuidBytes, uuidText } from "../xl-meta/uuid.ts";
+import { crc32c } from "./log-record.ts";
+
+const MAGIC = 0x4b_43_48_53; // "SHCK"
+const SLOT_BYTES = 64;
+const SLOT_STRIDE = 4096;
+const CLEAN = 1;
+/** A slot with 0 is from before there were versions, and has version 1. */
+const VERSION = 1;
+const FILE_BYTES = SLOT_STRIDE + SLOT_BYTES;
+
+export interface CheckpointNote {
+  readonly sequence: number;
+  /** Keys that the log does not name may have promised up to this stamp. */
+  readonly floor: Stamp;
+  /** The log has no record after `sequence`. */
+  readonly isClean: boolean;
+  /** A UUID. It names the marker that shows whether another program has used the drive since. */
+  readonly session: string;
+  /** The position of the record after `sequence`, or of the next one to be written. Segment -1 = none yet. */
+  readonly segment: number;
+  readonly offset: number;
+  /** The log's mark, a secret salt in each of its records; 0 = a log that predates marks. */
+  readonly mark: number;
+}
+
+export type FoundNote =
+  | { readonly kind: "intact"; readonly note: CheckpointNote }
+  | { readonly kind: "absent" }
+  /** Neither slot is intact. */
+  | { readonly kind: "damaged" }
+  /** A later release has written a slot. `what` describes it to the operator. */
+  | { readonly kind: "newer"; readonly what: string }
+  | { readonly kind: "unreadable"; readonly errno: number };
+
+export class NoteFile {
+  private counter = 0;
+  /** The slots as they were read, the newer first. A damaged slot is left out. */
+  slots: readonly CheckpointNote[] = [];
+
+  constructor(
+    private readonly disk: Disk,
+    private readonly path: string,
+    /** Steps that run before each write. */
+    private readonly guard: readonly Step[] = [],
+  ) {}
+
+  async read(): Promise<FoundNote> {
+    const bytes = new Uint8Array(new ArrayBuffer(2 * SLOT_STRIDE));
+    const { error, results } = await this.disk.run([step.readFile(this.path, bytes)], true);
+    if (error === Errno.ENOENT) return { kind: "absent" };
+    if (error !== 0) return { kind: "unreadable", errno: error };
+
+    const intact = [0, SLOT_STRIDE].map((at) => bytes.subarray(at, at + SLOT_BYTES)).filter(isIntact);
+    // The other slot must not stand in for a newer one: it may point to a segment that has been reused.
+    const [what] = intact.flatMap((slot) => unknownIn(slot) ?? []);
+    if (what !== undefined) return { kind: "newer", what };
+
+    const slots = intact.map(parseSlot);
+    slots.sort((a, b) => b.counter - a.counter);
+    this.slots = slots.map(({ note }) => note);
+
+    const [best] = slots;
+    this.counter = Math.max(this.counter, best?.counter ?? 0);
+    if (best !== undefined) return { kind: "intact", note: best.note };
+
+    const isWritten = bytes.subarray(0, results[0]).some((byte) => byte !== 0);
+    return isWritten ? { kind: "damaged" } : { kind: "absent" };
+  }
+
+  /**
+   * Writes the note durably. Returns the errno, 0 = none. The name of a new file is durable only with the caller's next
+   * sync.
+   */
+  async write(note: CheckpointNote): Promise<number> {
+    this.counter++;
+    const slot = writeSlot(this.counter, note);
+    const at = (this.counter % 2) * SLOT_STRIDE;
+
+    const steps = [...this.guard, step.openAppend(this.path), step.pwrite(slot, at), step.fdatasync()];
+    const { error } = await this.disk.run(steps);
+    if (error !== 0) this.counter--; // a retry must not overwrite the only slot that is known to be intact
+    return error;
+  }
+}
+
+function writeSlot(counter: number, note: CheckpointNote): Uint8Array {
+  const bytes = new Uint8Array(new ArrayBuffer(FILE_BYTES), 0, SLOT_BYTES);
+  const view = new DataView(bytes.buffer);
+
+  view.setUint32(0, MAGIC, true);
+  view.setBigUint64(8, BigInt(counter), true);
+  view.setBigUint64(16, BigInt(note.sequence), true);
+  view.setBigUint64(24, note.floor, true);
+  view.setUint16(32, note.isClean ? CLEAN : 0, true);
+  view.setUint16(34, VERSION, true);
+  bytes.set(uuidBytes(note.session), 36);
+  view.setInt32(52, note.segment, true);
+  view.setUint32(56, note.offset, true);
+  view.setUint32(60, note.mark, true);
+
+  view.setUint32(4, crc32c(bytes.subarray(8)), true);
+  return bytes;
+}
+
+function isIntact(slot: Uint8Array): boolean {
+  const view = new DataView(slot.buffer, slot.byteOffset, slot.byteLength);
+  return view.getUint32(0, true) === MAGIC && view.getUint32(4, true) === crc32c(slot.subarray(8));
+}
+
+/** Describes what this release does not know of an intact slot; null = it knows all. */
+function unknownIn(slot: Uint8Array): string | null {
+  const view = new DataView(slot.buffer, slot.byteOffset, slot.byteLength);
+  const version = view.getUint16(34, true);
+  if (version > VERSION) return `its checkpoint file has version ${version}, and this release reads up to ${VERSION}`;
+
+  const flags = view.getUint16(32, true) & ~CLEAN;
+  return flags === 0 ? null : `its checkpoint file has the flags ${flags}, which this release does not know`;
+}
+
+function parseSlot(bytes: Uint8Array): { readonly counter: number; readonly note: CheckpointNote } {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  return {
+    counter: Number(view.getBigUint64(8, true)),
+    note: {
+      sequence: Number(view.getBigUint64(16, true)),
+      floor: view.getBigUint64(24, true),
+      isClean: (view.getUint16(32, true) & CLEAN) !== 0,
+      session: uuidText(bytes.subarray(36, 52)),
+      segment: view.getInt32(52, true),
+      offset: view.getUint32(56, true),
+      mark: view.getUint32(60, true),
+    },
+  };
+}

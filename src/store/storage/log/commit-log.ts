@@ -1,0 +1,489 @@
+/**
+ * CommitLog: a drive's write-ahead log, with group commit (docs/internals/special-cases.md §11). Records accumulate
+ * while the previous fsync runs and, if several clients are writing, for a few more event-loop ticks. One write and one
+ * fdatasync then cover them all. There is no timer, so a single client waits for a single fsync.
+ *
+ * Each record's `absorb` callback runs once the record is durable, in sequence order. After a failed fsync nothing is
+ * written until the log is reopened. After ENOSPC or EROFS nothing is written until a retry succeeds. As the log fills
+ * up, appends are increasingly delayed so that applying can keep pace.
+ */
+import { assert } from "#base/core/assert.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import { type Disk, Errno, type Step, step } from "#base/sys/disk.ts";
+import { DriveError } from "../drive/drive.ts";
+import { errnoRemedy, errnoText } from "../drive/errno-text.ts";
+import type { LogHealth } from "./log-health.ts";
+import { HEADER_BYTES, type ImageOffsets, type LogRecord, RecordWriter, recordBytesMax } from "./log-record.ts";
+import type { LogSegment, LogSegments } from "./log-segments.ts";
+
+const BATCH_BYTES = 1024 * 1024;
+const SPARE_BATCHES_MAX = 2;
+const SETTLES_PER_RECORD_MAX = 4096;
+/** A segment with less free space than this is full. A settle record always fits. */
+const ROOM_BYTES_MIN = 64;
+/** The used fraction of the log from which appends are delayed, by up to DELAY_MAX_MS each. */
+const SLOW_FROM = 0.65;
+const DELAY_MAX_MS = 40;
+/**
+ * That is too little for a hard disk. So appends are also spaced, by up to this many times what a key takes to apply.
+ * They match the rate of applying when the log is 77 % full, and wait SPACED_MS_MAX at most.
+ */
+const SPACING_FACTOR = 8;
+const SPACED_MS_MAX = 10_000;
+/** With several writers, how long a batch waits for more records: in event-loop ticks, and at most in milliseconds. */
+const GATHER_TICKS = 5;
+const GATHER_MS_MAX = 10;
+/** A batch with this many records stops waiting, and is synced while the next requests are served (ADR 0020). */
+const GATHERED = 32;
+/** A log that stays full this long refuses the record with "NoSpace". */
+const FULL_WAIT_MS = 10_000;
+/**
+ * How long a commit waits for space that commits in doubt hold. Those may be waiting on another drive for the space
+ * that this one holds there, so it must give up. Its error has `isBusy`, and the writer retries.
+ */
+export const BUSY_AFTER_MS = 200;
+
+/** The location of a record. */
+export interface Placed {
+  readonly sequence: number;
+  readonly segment: LogSegment;
+  readonly offset: number;
+}
+
+/** Called for a durable record with its location and the offsets of its images. */
+export type Absorb = (placed: Placed, images: ImageOffsets) => void;
+/** Receives the outcome of an append. */
+export interface Recorded {
+  readonly absorb: Absorb;
+  /** True if an error with `isBusy` leads to a retry. */
+  readonly retries?: boolean;
+  /** Called at the end. Null: the record and its whole batch are durable and absorbed. */
+  over(failure: DriveError | null): void;
+}
+
+interface Waiting {
+  readonly offset: number;
+  readonly images: ImageOffsets;
+  readonly listener: Recorded;
+}
+
+interface Batch {
+  readonly bytes: Uint8Array;
+  readonly writer: RecordWriter;
+  fill: number;
+  waiting: Waiting[];
+}
+
+export interface CommitLogOptions {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly endpoint: string;
+  readonly segments: LogSegments;
+  readonly health: LogHealth;
+  /** Steps that run before and after each write. They fail with ESTALE if another process owns the drive. */
+  readonly guard: readonly Step[];
+  /** The sequence of the next record. */
+  readonly nextSequence: number;
+  readonly mark: number;
+  /** Called when the log needs space to continue. */
+  readonly expedite: () => void;
+  /** The used fraction of what else limits the log: the memory for its keys, and the space to apply them. */
+  readonly keysFraction?: () => number;
+  /** How long a key has lately taken to apply, in milliseconds. */
+  readonly applyMs?: () => number;
+  /** True if the oldest record cannot be applied because it is in doubt. */
+  readonly isHeldByDoubt?: () => boolean;
+  /** Called when the drive has no space for another segment. Resolves when `segments` may have been capped. */
+  readonly onFull?: (() => Promise<unknown>) | undefined;
+}
+
+const NOTHING = (): void => undefined;
+
+export class CommitLog {
+  /** The number of syncs and of records so far, for the metrics. */
+  syncs = 0;
+  records = 0;
+
+  private next: number;
+  private durable: number;
+  private readonly batches: Batch[] = [];
+  /** Batches that are written first, and that may use the last free segment: they free space. */
+  private readonly urgent: Batch[] = [];
+  private readonly spare: Batch[] = [];
+  private settles: number[] = [];
+  private running: Promise<void> | null = null;
+  /**
+   * Set while the log is full: since when, and a function that wakes the writer for freed space or an urgent record.
+   */
+  private fullSinceMs: number | null = null;
+  private wake: (() => void) | null = null;
+  /** When the delay of the last append ends. */
+  private lastTurnMs = 0;
+  private readonly batchBytes: number;
+  /** True if the last batch had records of several clients. */
+  private isConcurrent = false;
+  /** An urgent record has taken the last free segment. Others must not fill it, or no doubt could be resolved. */
+  private isOnLastSegment = false;
+
+  constructor(private readonly options: CommitLogOptions) {
+    this.next = options.nextSequence;
+    this.durable = options.nextSequence - 1;
+    this.batchBytes = Math.min(BATCH_BYTES, options.segments.segmentBytes);
+  }
+
+  /** Why nothing can be written; null = the log can be written. */
+  get failure(): DriveError | null {
+    return this.options.health.failure;
+  }
+
+  /** Every record up to this sequence is durable and absorbed. */
+  get durableSequence(): number {
+    return this.durable;
+  }
+
+  /** The last sequence in the oldest segment that is full; 0 = no segment is full. */
+  get firstClosedSequence(): number {
+    return this.options.segments.firstClosedSequence;
+  }
+
+  /** Bytes of the full segments that hold no record after `sequence`. */
+  bytesUpTo(sequence: number): number {
+    return this.options.segments.bytesUpTo(sequence);
+  }
+
+  get usedFraction(): number {
+    const { segments, keysFraction } = this.options;
+    return Math.max(segments.usedBytes / segments.totalBytes, Math.min(1, keysFraction?.() ?? 0));
+  }
+
+  get size(): { readonly usedBytes: number; readonly totalBytes: number } {
+    const { usedBytes, totalBytes } = this.options.segments;
+    return { usedBytes, totalBytes };
+  }
+
+  /** True if the log takes records without delay. */
+  get isOpen(): boolean {
+    return this.failure === null && this.usedFraction <= SLOW_FROM;
+  }
+
+  /** Appends a record without delay. Allowed only while `isOpen`. */
+  post(record: LogRecord, listener: Recorded): void {
+    this.enqueue(this.batches, record, listener);
+  }
+
+  /** Appends a record. Resolves to null when it is durable and absorbed. */
+  append(record: LogRecord, absorb: Absorb = NOTHING): Promise<DriveError | null> {
+    return this.isOpen ? this.recorded(this.batches, record, absorb) : this.appendSlowly(record, absorb);
+  }
+
+  private async appendSlowly(record: LogRecord, absorb: Absorb): Promise<DriveError | null> {
+    const over = (this.usedFraction - SLOW_FROM) / (1 - SLOW_FROM);
+    const refusal = this.failure === null ? null : await this.options.health.refusal();
+    if (refusal !== null) return refusal;
+
+    if (over > 0) {
+      this.options.expedite();
+      await this.options.clock.sleep(this.takeTurn(over * over));
+    }
+    return await this.recorded(this.batches, record, absorb);
+  }
+
+  /** Returns how long an append must wait, in milliseconds. `pressure` is between 0 and 1. */
+  private takeTurn(pressure: number): number {
+    const { clock, applyMs } = this.options;
+    const nowMs = clock.elapsedMs();
+    const spacingMs = SPACING_FACTOR * pressure * (applyMs?.() ?? 0);
+
+    this.lastTurnMs = Math.min(Math.max(this.lastTurnMs, nowMs) + spacingMs, nowMs + SPACED_MS_MAX);
+    return Math.max(DELAY_MAX_MS * pressure, this.lastTurnMs - nowMs);
+  }
+
+  /**
+   * Appends a record ahead of others and without delay. For records that resolve an in-doubt operation or free a
+   * segment.
+   */
+  async appendUrgent(record: LogRecord, absorb: Absorb = NOTHING): Promise<DriveError | null> {
+    const done = this.recorded(this.urgent, record, absorb);
+    this.wake?.();
+    return await done;
+  }
+
+  /** True if an urgent record would be written without waiting for the log to be applied. */
+  hasRoomFor(record: LogRecord): boolean {
+    const { active, freeCount } = this.options.segments;
+    if (freeCount > 0) return true;
+
+    const queuedBytes = this.urgent.reduce((sum, batch) => sum + batch.fill, 0);
+    return active !== null && active.fill + queuedBytes + recordBytesMax(record) <= active.sizeBytes;
+  }
+
+  /** Records that the commit at `sequence` is settled. This is piggybacked on the next batch. */
+  settle(sequence: number): void {
+    if (this.failure === null) this.settles.push(sequence);
+  }
+
+  /** Writes the settles that no batch has carried yet. */
+  flush(): void {
+    if (this.settles.length === 0 || this.failure !== null) return;
+    if (this.batches.length === 0) this.batches.push(this.batch());
+    this.start();
+  }
+
+  /** Resolves when nothing is being written. */
+  async quiet(): Promise<void> {
+    while (this.running !== null) await this.running;
+  }
+
+  /** Allows segments without a record after `sequence` to be overwritten. */
+  release(sequence: number): void {
+    const isQuiescent = this.running === null || this.wake !== null;
+    if (!this.options.segments.release(sequence, isQuiescent)) return;
+
+    this.fullSinceMs = null;
+    this.wake?.();
+  }
+
+  /** The position of the next record, for the checkpoint file. Correct only while nothing is being written. */
+  get nextPlace(): { readonly segment: number; readonly offset: number } {
+    const { active } = this.options.segments;
+    return active === null ? { segment: -1, offset: 0 } : { segment: active.index, offset: active.fill };
+  }
+
+  private recorded(queue: Batch[], record: LogRecord, absorb: Absorb): Promise<DriveError | null> {
+    const { failure } = this;
+    if (failure !== null) return Promise.resolve(failure);
+
+    const { promise, resolve } = Promise.withResolvers<DriveError | null>();
+    this.enqueue(queue, record, { absorb, over: resolve, retries: true });
+    return promise;
+  }
+
+  private enqueue(queue: Batch[], record: LogRecord, listener: Recorded): void {
+    const room = recordBytesMax(record);
+    let batch = queue.at(-1);
+    if (batch === undefined || batch.fill + room > batch.bytes.length) {
+      batch = this.batch();
+      queue.push(batch);
+    }
+
+    const offset = batch.fill;
+    const { padded, images } = batch.writer.write(record, offset);
+    batch.fill += padded;
+    batch.waiting.push({ offset, images, listener });
+    this.start();
+  }
+
+  private batch(): Batch {
+    const spare = this.spare.pop();
+    if (spare !== undefined) return spare;
+
+    const bytes = new Uint8Array(new ArrayBuffer(this.batchBytes));
+    return { bytes, writer: new RecordWriter(bytes, this.options.mark), fill: 0, waiting: [] };
+  }
+
+  private start(): void {
+    this.running ??= this.run();
+  }
+
+  private async run(): Promise<void> {
+    for (;;) {
+      await this.gather();
+      const queue = this.urgent.length > 0 ? this.urgent : this.batches;
+      const [batch] = queue;
+      if (batch === undefined) break;
+
+      const room = this.failure ?? (await this.makeRoom(batch, queue === this.urgent));
+      if (room === "wait") continue; // an urgent record may have come
+      if (room === "there" && !this.fits(batch)) continue; // a record has joined the batch during the await
+
+      queue.shift();
+      const error = room === "there" ? await this.write(batch) : room;
+      this.isConcurrent = batch.waiting.length > 1;
+      for (const { listener } of batch.waiting) listener.over(error);
+
+      batch.fill = 0;
+      batch.waiting = [];
+      if (this.spare.length < SPARE_BATCHES_MAX) this.spare.push(batch);
+    }
+    this.running = null;
+  }
+
+  /**
+   * Waits for the records of other clients' requests that have arrived or are arriving. Does not wait if the last batch
+   * had one record.
+   */
+  private async gather(): Promise<void> {
+    if (!this.isConcurrent) return;
+
+    const { clock } = this.options;
+    const beganMs = clock.elapsedMs();
+    for (let tick = 0; tick < GATHER_TICKS && !this.isGathered; tick++) {
+      await clock.yieldNow();
+      if (clock.elapsedMs() - beganMs >= GATHER_MS_MAX) return;
+    }
+  }
+
+  private get isGathered(): boolean {
+    return this.urgent.length > 0 || this.batches.length > 1 || (this.batches[0]?.waiting.length ?? 0) >= GATHERED;
+  }
+
+  private async write(batch: Batch): Promise<DriveError | null> {
+    const segment = this.options.segments.active as LogSegment;
+    const settles = this.takeSettles(batch, segment.sizeBytes - segment.fill);
+    if (batch.fill === 0) return null;
+    assert(segment.fill + batch.fill <= segment.sizeBytes, "a batch ends within its segment");
+
+    const first = this.next;
+    const count = batch.waiting.length + (settles.length > 0 ? 1 : 0);
+    const bytes = batch.bytes.subarray(0, batch.fill);
+    const { disk, guard } = this.options;
+
+    const { error, failedStep } = await disk.run([
+      step.use(segment.descriptor),
+      step.seal(bytes, first),
+      ...guard,
+      step.pwrite(bytes, segment.fill),
+      step.fdatasync(),
+      ...guard,
+    ]);
+    this.syncs++;
+    this.records += count;
+
+    if (error !== 0) {
+      this.settles.unshift(...settles);
+      if (error === Errno.ESTALE && guard.length > 0) return this.taken();
+      const isOfSync = failedStep === 3 + guard.length;
+      return isOfSync ? this.lose(error) : await this.refused(error, segment, bytes);
+    }
+
+    this.next += count;
+    const start = segment.fill;
+    segment.fill += batch.fill;
+    segment.lastSequence = first + count - 1;
+
+    let sequence = first;
+    for (const { offset, images, listener } of batch.waiting) {
+      listener.absorb({ sequence, segment, offset: start + offset }, images);
+      sequence++;
+    }
+
+    this.durable = segment.lastSequence;
+    this.options.segments.prepare(this.options.onFull);
+    return null;
+  }
+
+  /** Adds as many settles as fit into the batch and into the segment. Returns their sequences. */
+  private takeSettles(batch: Batch, roomBytes: number): readonly number[] {
+    const room = Math.floor((Math.min(batch.bytes.length, roomBytes) - batch.fill - HEADER_BYTES) / 8);
+    const taken = this.settles.splice(0, Math.max(0, Math.min(room, SETTLES_PER_RECORD_MAX)));
+    if (taken.length > 0) batch.fill += batch.writer.write({ type: "settle", sequences: taken }, batch.fill).padded;
+    return taken;
+  }
+
+  private fits(batch: Batch): boolean {
+    const { active } = this.options.segments;
+    return active !== null && active.fill + Math.max(batch.fill, ROOM_BYTES_MIN) <= active.sizeBytes;
+  }
+
+  /** Ensures that the active segment has room for the batch. "wait": something has changed, so retry. */
+  private async makeRoom(batch: Batch, isUrgent: boolean): Promise<"there" | "wait" | DriveError> {
+    const { segments } = this.options;
+    const { active } = segments;
+
+    this.isOnLastSegment &&= segments.freeCount === 0;
+    const isThere = this.fits(batch) && (isUrgent || !this.isOnLastSegment);
+    if (isThere) {
+      if (!isUrgent) this.fullSinceMs = null;
+      return "there";
+    }
+
+    // The last free segment is kept for urgent records, unless a capped log has no other.
+    const mayTakeLast = isUrgent || (active === null && segments.isCapped);
+    if (segments.freeCount < (mayTakeLast ? 1 : 2)) {
+      return await this.waitForRoom(!isUrgent && batch.waiting.every(({ listener }) => listener.retries === true));
+    }
+
+    const error = await segments.advance();
+    this.isOnLastSegment = error === 0 && isUrgent && active !== null;
+    if (error === Errno.ENOSPC || error === Errno.EDQUOT) {
+      await this.options.onFull?.();
+      if (segments.isCapped && active !== null) return "wait"; // applying frees a segment that is there
+    }
+    return error === 0 ? "wait" : this.stop(error, async () => (await segments.advance()) === 0);
+  }
+
+  private async waitForRoom(mayGiveUp: boolean): Promise<"wait" | DriveError> {
+    const { clock, endpoint } = this.options;
+    this.options.expedite();
+
+    this.fullSinceMs ??= clock.elapsedMs();
+    const fullMs = clock.elapsedMs() - this.fullSinceMs;
+    const isOver = fullMs >= FULL_WAIT_MS;
+    const isBusy = !isOver && mayGiveUp && fullMs >= BUSY_AFTER_MS && this.options.isHeldByDoubt?.() === true;
+    if (isOver || isBusy) {
+      const explanation =
+        "the commit log is full and applying does not free it: is an operation waiting for a missing drive?";
+      return new DriveError("NoSpace", `${endpoint}: ${explanation}`, { isBusy });
+    }
+
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.wake = resolve;
+    const stop = clock.after(BUSY_AFTER_MS, resolve);
+    await promise;
+    stop();
+    this.wake = null;
+    return "wait";
+  }
+
+  /** Fails the log permanently: another process owns the drive. This batch is not acknowledged. */
+  private taken(): DriveError {
+    const { endpoint, health } = this.options;
+    const failure = new DriveError(
+      "ReadOnly",
+      `${endpoint}: another process has taken over the drive; this one has stopped writing to it`,
+    );
+    health.end(failure);
+    return failure;
+  }
+
+  /** Fails the log after a failed fsync, because the on-disk state is unknown. So is the outcome of this batch. */
+  private lose(errno: number): DriveError {
+    const { endpoint, health } = this.options;
+    const explanation = `the commit log cannot be synced: ${errnoText(errno)}. The drive rejects writes until it is reopened, which is retried automatically; reads continue`;
+    health.end(new DriveError("ReadOnly", `${endpoint}: ${explanation}`, { endpoint, errno }));
+    return new DriveError("Io", `${endpoint}: sync the commit log: ${errnoText(errno)}`, { endpoint, errno });
+  }
+
+  /**
+   * Handles a failed write. If the batch's first record is not in the file, or can be wiped, the batch does not exist
+   * and its clients get a definite error. Otherwise the outcome is unknown.
+   */
+  private async refused(errno: number, segment: LogSegment, bytes: Uint8Array): Promise<DriveError> {
+    const { disk, segments, endpoint } = this.options;
+    const from = segment.fill;
+    const to = from + bytes.length;
+    const wipe = async (): Promise<boolean> => (await segments.wipe(segment, from, to)) === 0;
+
+    const head = new Uint8Array(new ArrayBuffer(4096), 0, HEADER_BYTES);
+    const read = await disk.run([step.use(segment.descriptor), step.pread(head, from)], true);
+    const isAbsent = read.error === 0 && !head.every((byte, i) => byte === bytes[i]);
+
+    const failure = this.stop(errno, wipe);
+    if (isAbsent || (await wipe())) return failure;
+    return new DriveError("Io", `${endpoint}: write the commit log: ${errnoText(errno)}`, { endpoint, errno });
+  }
+
+  /** Stops writing until `attempt` succeeds. If the drive is broken, writing stops until the log is opened again. */
+  private stop(errno: number, attempt: () => Promise<boolean>): DriveError {
+    const { endpoint, health } = this.options;
+    const isFull = errno === Errno.ENOSPC || errno === Errno.EDQUOT;
+    const isTemporary = isFull || errno === Errno.EROFS;
+    const until = isTemporary ? "it is writable again" : "it is reopened, which is retried automatically";
+    const explanation = `the commit log cannot be written: ${errnoText(errno)}. The drive rejects writes until ${until}; reads continue. To fix this, ${errnoRemedy(errno)}`;
+    const failure = new DriveError(isFull ? "NoSpace" : "ReadOnly", `${endpoint}: ${explanation}`, { endpoint, errno });
+
+    if (isTemporary) health.suspend(failure, attempt);
+    else health.end(failure);
+    return failure;
+  }
+}

@@ -1,0 +1,262 @@
+/**
+ * LogImages: stores and reads the commit log's xl.meta images (redo and undo copies). A small image is embedded in its
+ * record. A larger one is an fsynced file beside the segments, which the record names. The file is removed when no
+ * record after the checkpoint names it.
+ */
+import { bad, good } from "#base/core/fan-out.ts";
+import { type Disk, Ignore, step } from "#base/sys/disk.ts";
+import type { Rng } from "#base/sys/rng.ts";
+import { DriveError, type DriveOutcome, type SingleVersion } from "../drive/drive.ts";
+import type { DriveFiles } from "../files/drive-files.ts";
+import type { Placed } from "./commit-log.ts";
+import type { CommitRecord, StoredImage } from "./log-record.ts";
+import type { Image, OverlayEntry, SegmentImage } from "./overlay.ts";
+
+const PREFIX = "image-";
+/** In place of a sequence: keeps a file until the record that names it is written. */
+const UNRECORDED = Number.MAX_SAFE_INTEGER;
+const REMOVE_AT_ONCE = 32;
+/** Smaller images are as cheap to copy from the page cache. */
+const KEPT_IMAGE_BYTES_MIN = 4 * 1024;
+const KEPT_BYTES_MAX = 2 * 1024 * 1024;
+
+export class LogImages {
+  /** File name -> sequence of the last record that names the file. */
+  private readonly files = new Map<string, number>();
+  /** File name -> its size, for the files that this session wrote. */
+  private readonly sizes = new Map<string, number>();
+  /** The sum of those sizes. */
+  fileBytes = 0;
+  /** See `keep`. The oldest first. */
+  private readonly kept = new Map<Image, Uint8Array>();
+  private keptBytes = 0;
+
+  constructor(
+    private readonly parts: {
+      readonly disk: Disk;
+      readonly rng: Rng;
+      readonly drive: DriveFiles;
+      readonly directory: string;
+      /** Larger images become files. */
+      readonly inRecordBytesMax: number;
+      /** For the cache of large images. Default: KEPT_BYTES_MAX. */
+      readonly keptBytesMax?: number | undefined;
+    },
+  ) {}
+
+  isTooLargeForRecord(bytes: number): boolean {
+    return bytes > this.parts.inRecordBytesMax;
+  }
+
+  /** The size of the files that durable records name, and that none of these entries needs. */
+  fileBytesWithout(entries: Iterable<OverlayEntry>): number {
+    const images = [...entries].flatMap(({ image, doubt }) => [image, doubt?.prev.image]);
+    const needed = new Set(images.flatMap((image) => (image?.kind === "file" ? [image.name] : [])));
+
+    let bytes = 0;
+    for (const [name, sequence] of this.files) {
+      if (sequence !== UNRECORDED && !needed.has(name)) bytes += this.sizes.get(name) ?? 0;
+    }
+    return bytes;
+  }
+
+  /** The form in which a record holds `meta`; undefined = it is too large for a record. */
+  storeNow(meta: Uint8Array | SingleVersion | null): StoredImage | null | undefined {
+    if (meta === null) return null;
+    if (this.isTooLargeForRecord(meta.length)) return undefined;
+    return meta instanceof Uint8Array ? { kind: "bytes", bytes: meta } : { kind: "made", bytes: meta };
+  }
+
+  /**
+   * Stores an xl.meta of any size. A file is durable on return. `known`: an image with the same bytes, whose file is
+   * reused.
+   */
+  async store(meta: Uint8Array | null, known: Image | null): Promise<DriveOutcome<StoredImage | null>> {
+    const stored = this.storeNow(meta);
+    if (meta === null || stored !== undefined) return good(stored ?? null);
+    return await this.storeInFile(meta, known);
+  }
+
+  /** Like `store`, but makes a file even of a small xl.meta. */
+  async storeInFile(meta: Uint8Array, known: Image | null): Promise<DriveOutcome<StoredImage>> {
+    const { disk, rng, directory, drive } = this.parts;
+    const name = known?.kind === "file" ? known.name : `${PREFIX}${rng.uuid()}`;
+    this.files.set(name, UNRECORDED);
+    if (known?.kind === "file") return good({ kind: "file", name });
+
+    this.sizes.set(name, meta.length);
+    this.fileBytes += meta.length;
+    const { error } = await disk.run([
+      step.writeFile(`${directory}/${name}`, meta, { exclusive: true, sync: true }),
+      step.openRead(directory),
+      step.fsync(),
+    ]);
+
+    if (error === 0) return good({ kind: "file", name });
+    await this.abandon({ kind: "file", name });
+    return bad(drive.error("write an image of xl.meta", error));
+  }
+
+  /** Removes a file that `store` has just made, and that no record will name. */
+  async abandon(stored: StoredImage | null): Promise<void> {
+    if (stored?.kind !== "file") return;
+    this.files.delete(stored.name);
+    await this.remove([stored.name]);
+  }
+
+  /** For a record that the log has refused. Its files stay as long as a record up to `sequence` may name them too. */
+  disown({ image, prev }: CommitRecord, sequence: number): void {
+    for (const stored of [image, prev]) {
+      if (stored?.kind === "file") this.files.set(stored.name, sequence);
+    }
+  }
+
+  /** The image of a record that has been written. `at`: where the image begins in the record. */
+  of(stored: StoredImage | null, placed: Placed, at: number): Image | null {
+    if (stored === null) return null;
+    if (stored.kind === "file") {
+      this.files.set(stored.name, placed.sequence);
+      return { kind: "file", name: stored.name };
+    }
+
+    const { segment, offset } = placed;
+    const inlineVersion = stored.kind === "made" ? stored.bytes.inlineVersion : null;
+    return { kind: "segment", segment, offset: offset + at, sizeBytes: stored.bytes.length, inlineVersion };
+  }
+
+  /**
+   * The state that a commit replaced. The record either contains it or refers to the key's previous entry, `known`.
+   * Without such an entry it is in the directory tree, because the log frees only what was applied. `needed`: the older
+   * record that this pins.
+   */
+  ofPrev(
+    { key, prev }: CommitRecord,
+    placed: Placed,
+    at: number,
+    known: OverlayEntry | undefined,
+  ): { readonly image: Image | null; readonly needed: Placed | undefined } {
+    if (prev?.kind !== "before") return { image: this.of(prev, placed, at), needed: undefined };
+    return { image: known?.image ?? { kind: "tree", key }, needed: known?.placed };
+  }
+
+  /**
+   * Keeps the image of a key with many versions in memory, in place of the one that it replaces. Such a key is likely
+   * to be read and changed again, and readers of the same buffer share its decoding.
+   */
+  keep(image: Image, meta: Uint8Array, replaced: Image | null): void {
+    if (replaced !== null) this.forget(replaced);
+
+    const { keptBytesMax = KEPT_BYTES_MAX } = this.parts;
+    if (meta.length < KEPT_IMAGE_BYTES_MIN || meta.length > keptBytesMax) return;
+
+    this.keptBytes += meta.length;
+    for (const oldest of this.kept.keys()) {
+      if (this.keptBytes <= keptBytesMax) break;
+      this.forget(oldest);
+    }
+    this.kept.set(image, meta);
+  }
+
+  private forget(image: Image): void {
+    this.keptBytes -= this.kept.get(image)?.length ?? 0;
+    this.kept.delete(image);
+  }
+
+  /** The bytes, if they are in memory, the kernel's page cache included. Undefined: the disk must be read. */
+  readNow(image: Image | null): Uint8Array | null | undefined {
+    if (image === null) return null;
+    const kept = this.kept.get(image);
+    if (kept !== undefined || image.kind === "file") return kept;
+
+    const { disk, drive } = this.parts;
+    if (image.kind === "tree") return drive.readMetaNow(image.key);
+    if (disk.preadCached === undefined) return undefined;
+
+    const bytes = imageBuffer(image);
+    const { segment, offset } = image;
+    return disk.preadCached(segment.descriptor, bytes, offset, bytes.length) === bytes.length ? bytes : undefined;
+  }
+
+  /**
+   * Copies the bytes into the caller's memory if that needs no disk read. Returns the same values as
+   * LocalAccess.copyNow.
+   */
+  copyNow(image: Image, into: Uint8Array): number {
+    if (image.kind === "file") return -1;
+    const { disk, drive } = this.parts;
+    if (image.kind === "tree") return drive.copyMetaNow(image.key, into);
+
+    const { segment, offset, sizeBytes } = image;
+    if (sizeBytes > into.length) return -1;
+    return disk.preadCached?.(segment.descriptor, into, offset, sizeBytes) ?? -1;
+  }
+
+  /**
+   * Reads the bytes into memory that is large enough. Returns their number; -1 = the segment ends before them. The
+   * caller must check the entry afterwards, as for `read`.
+   */
+  async copy({ segment, offset, sizeBytes }: SegmentImage, into: Uint8Array): Promise<DriveOutcome<number>> {
+    const { drive, disk } = this.parts;
+    const read = step.pread(into.subarray(0, sizeBytes), offset);
+    const { error, results } = await disk.run([step.use(segment.descriptor), read], true);
+    if (error !== 0) return bad(drive.error("read the commit log", error));
+    return good(results[1] === sizeBytes ? sizeBytes : -1);
+  }
+
+  /**
+   * Reads the bytes. Afterwards the caller must check that the image's entry is still in the overlay, because the
+   * segment may have been overwritten.
+   */
+  async read(image: Image | null): Promise<DriveOutcome<Uint8Array | null>> {
+    if (image === null) return good(null);
+    const { drive, directory } = this.parts;
+    if (image.kind === "tree") return await drive.readMeta(image.key);
+    if (image.kind === "file") {
+      const found = await drive.readSmall(`${directory}/${image.name}`);
+      if (found.ok && found.value === null) {
+        return bad(new DriveError("Corrupt", `${drive.endpoint}: the commit log lacks ${image.name}`));
+      }
+      return found;
+    }
+
+    const bytes = imageBuffer(image);
+    if (this.copyNow(image, bytes) > 0) return good(bytes);
+    const copied = await this.copy(image, bytes);
+    return copied.ok ? good(bytes) : copied;
+  }
+
+  pathOf(name: string): string {
+    return `${this.parts.directory}/${name}`;
+  }
+
+  /** Removes the files that only records up to `sequence` name. */
+  async release(sequence: number): Promise<void> {
+    const gone = [...this.files].filter(([, last]) => last <= sequence).map(([name]) => name);
+    for (const name of gone) this.files.delete(name);
+    await this.remove(gone);
+  }
+
+  /** Removes files that no record names. Called after the replay. */
+  async sweep(): Promise<void> {
+    const entries = await this.parts.drive.readDirectory(this.parts.directory);
+    if (!entries.ok) return;
+    await this.remove(entries.value.map((e) => e.name).filter((n) => n.startsWith(PREFIX) && !this.files.has(n)));
+  }
+
+  private async remove(names: readonly string[]): Promise<void> {
+    for (const name of names) {
+      this.fileBytes -= this.sizes.get(name) ?? 0;
+      this.sizes.delete(name);
+    }
+
+    const steps = names.map((name) => step.unlink(this.pathOf(name), Ignore.any));
+    for (let at = 0; at < steps.length; at += REMOVE_AT_ONCE) {
+      await this.parts.disk.run(steps.slice(at, at + REMOVE_AT_ONCE), true);
+    }
+  }
+}
+
+/** A buffer that native code can fill, because the runtime never moves it. */
+function imageBuffer({ sizeBytes }: SegmentImage): Uint8Array {
+  return new Uint8Array(new ArrayBuffer(Math.max(1024, sizeBytes)), 0, sizeBytes);
+}

@@ -1,0 +1,218 @@
+/**
+ * Reads the records after the checkpoint in order, and determines where the log ends. A batch is written only once the
+ * previous one is durable, so only the last batch can be torn. An intact record of a later batch after a missing one
+ * therefore means corruption. Segments with the rest of a torn batch are returned, to be wiped.
+ */
+import { type Disk, step } from "#base/sys/disk.ts";
+import type { CheckpointNote } from "./checkpoint-note.ts";
+import {
+  type DecodedRecord,
+  decodeBody,
+  HEADER_BYTES,
+  paddedLength,
+  readHeader,
+  unknownRecordText,
+} from "./log-record.ts";
+import type { LogSegment, LogSegments } from "./log-segments.ts";
+
+/** No sequence can be further ahead than this. It keeps old bytes from passing for later records. */
+const AHEAD_MAX = 2 ** 24;
+
+export interface FoundRecord extends DecodedRecord {
+  readonly sequence: number;
+  readonly segment: LogSegment;
+  readonly offset: number;
+}
+
+export interface LogEnd {
+  /** The sequence of the last record, or of the checkpoint if none follows it. */
+  readonly sequence: number;
+  /** The segment for the next record, with `fill` set; null = a free one. */
+  readonly segment: LogSegment | null;
+  /** Segments with the rest of a torn batch after their `fill`. */
+  readonly torn: readonly LogSegment[];
+  /** A description of the corruption for the operator; null = none. */
+  readonly damage: string | null;
+}
+
+/** Calls `each` for every record, and sets `lastSequence` and `fill` of the segments. A number is an errno. */
+export async function readLog(
+  disk: Disk,
+  segments: LogSegments,
+  note: CheckpointNote,
+  each: (found: FoundRecord) => Promise<void> | void,
+): Promise<LogEnd | number> {
+  if (note.isClean) return { sequence: note.sequence, segment: null, torn: [], damage: null };
+  return await new LogReader(disk, segments, note, each).read();
+}
+
+/**
+ * Describes the first record after the checkpoint that is intact and that this release does not know. Null: there is
+ * none before the log ends, is damaged or cannot be read.
+ */
+export async function findUnknownRecord(
+  disk: Disk,
+  segments: LogSegments,
+  note: CheckpointNote,
+): Promise<string | null> {
+  if (note.isClean) return null;
+
+  const reader = new LogReader(disk, segments, note, () => undefined);
+  await reader.readRecords();
+  return reader.unknown;
+}
+
+/** The bytes of a segment from `from` on. */
+interface Piece {
+  readonly kind: "piece";
+  readonly segment: LogSegment;
+  readonly from: number;
+  readonly bytes: Uint8Array;
+  /** The checksums of records that begin before this offset were verified. */
+  readonly verifiedTo: number;
+}
+
+interface Unreadable {
+  readonly kind: "unreadable";
+  readonly errno: number;
+}
+
+class LogReader {
+  /** Describes the intact record at which reading had to stop; null = there is none. */
+  unknown: string | null = null;
+
+  private expected: number;
+  private readonly mark: number;
+  private readonly visited = new Set<LogSegment>();
+  private damage: string | null = null;
+
+  constructor(
+    private readonly disk: Disk,
+    private readonly segments: LogSegments,
+    private readonly note: CheckpointNote,
+    private readonly each: (found: FoundRecord) => Promise<void> | void,
+  ) {
+    this.expected = note.sequence + 1;
+    this.mark = note.mark;
+  }
+
+  async read(): Promise<LogEnd | number> {
+    const last = await this.readRecords();
+    if (typeof last === "number") return last;
+
+    // A log that is not understood or not whole is never written to, so nothing of it is wiped.
+    const torn = this.damage === null ? await this.scanRest() : [];
+    if (typeof torn === "number") return torn;
+    return { sequence: this.expected - 1, segment: last, torn, damage: this.damage };
+  }
+
+  /** Returns the segment of the last record, null if there is no record, or an errno. */
+  async readRecords(): Promise<LogSegment | null | number> {
+    const { note } = this;
+    const noted = this.segments.all.find((s) => s.index === note.segment);
+    if (noted !== undefined && noted.sizeBytes < note.offset) {
+      this.damage = `segment-${noted.index} ends before the checkpoint`;
+      return null;
+    }
+
+    let last: LogSegment | null = null;
+    let piece = noted === undefined ? await this.startingWith(this.expected) : await this.load(noted, note.offset);
+    while (piece.kind !== "none" && this.damage === null) {
+      if (piece.kind === "unreadable") return piece.errno;
+      const { segment } = piece;
+      segment.fill = await this.run(piece);
+
+      // A segment without a record is not marked as visited: the next record may be at its start.
+      if (segment.lastSequence > 0) {
+        this.visited.add(segment);
+        last = segment;
+      } else {
+        segment.fill = 0;
+      }
+      piece = await this.startingWith(this.expected);
+    }
+    return last;
+  }
+
+  /** Reads records while their sequences are consecutive. Returns where they end in the segment. */
+  private async run({ segment, from, bytes, verifiedTo }: Piece): Promise<number> {
+    for (let at = 0; ; ) {
+      const header = readHeader(bytes, at, this.mark, verifiedTo);
+      if (header === null || header.sequence !== this.expected) return from + at;
+
+      const decoded = decodeBody(bytes, at, header);
+      if (decoded === null) {
+        this.unknown = unknownRecordText(bytes, at, header);
+        this.damage = this.unknown;
+        return from + at;
+      }
+
+      const more = this.each({ ...decoded, sequence: header.sequence, segment, offset: from + at });
+      if (more !== undefined) await more;
+      segment.lastSequence = header.sequence;
+      this.expected++;
+      at += paddedLength(header.length);
+    }
+  }
+
+  private async startingWith(sequence: number): Promise<Piece | Unreadable | { readonly kind: "none" }> {
+    const head = new Uint8Array(new ArrayBuffer(4096), 0, HEADER_BYTES);
+    for (const segment of this.segments.all) {
+      if (this.visited.has(segment)) continue;
+      const { error } = await this.disk.run([step.use(segment.descriptor), step.pread(head, 0)], true);
+      if (error !== 0) return { kind: "unreadable", errno: error };
+
+      const view = new DataView(head.buffer, 0, HEADER_BYTES);
+      if (view.getUint32(8, true) + view.getUint32(12, true) * 2 ** 32 !== sequence) continue;
+
+      const piece = await this.load(segment, 0);
+      if (piece.kind === "unreadable") return piece;
+      if (readHeader(piece.bytes, 0, this.mark, piece.verifiedTo) !== null) return piece;
+    }
+    return { kind: "none" };
+  }
+
+  /** Scans all bytes after the end, for the rest of a torn batch or for records that prove corruption. */
+  private async scanRest(): Promise<LogSegment[] | number> {
+    const torn: LogSegment[] = [];
+    for (const segment of this.segments.all) {
+      const piece = await this.load(segment, this.visited.has(segment) ? segment.fill : 0);
+      if (piece.kind === "unreadable") return piece.errno;
+
+      const rest = this.restOf(piece.bytes);
+      if (rest === "nothing") continue;
+      torn.push(segment);
+      if (rest === "later") {
+        this.damage ??= `record ${this.expected} is damaged or missing, but later records exist (segment-${segment.index})`;
+      }
+    }
+    return torn;
+  }
+
+  private restOf(bytes: Uint8Array): "nothing" | "torn" | "later" {
+    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    let rest: "nothing" | "torn" = "nothing";
+    for (let at = 0; at + HEADER_BYTES <= bytes.length; at += 8) {
+      const length = view.getUint32(at, true);
+      if (length < HEADER_BYTES) continue;
+      const sequence = view.getUint32(at + 8, true) + view.getUint32(at + 12, true) * 2 ** 32;
+      if (sequence < this.expected || sequence > this.expected + AHEAD_MAX) continue;
+
+      const header = readHeader(bytes, at, this.mark);
+      if (header === null) continue;
+      if (header.batchStart > this.expected) return "later";
+      rest = "torn";
+    }
+    return rest;
+  }
+
+  private async load(segment: LogSegment, from: number): Promise<Piece | Unreadable> {
+    const bytes = new Uint8Array(new ArrayBuffer(segment.sizeBytes - from));
+    if (bytes.length === 0) return { kind: "piece", segment, from, bytes, verifiedTo: 0 };
+
+    const steps = [step.use(segment.descriptor), step.pread(bytes, from), step.sound(bytes)];
+    const { error, results } = await this.disk.run(steps);
+    if (error !== 0) return { kind: "unreadable", errno: error };
+    return { kind: "piece", segment, from, bytes, verifiedTo: results[2] as number };
+  }
+}

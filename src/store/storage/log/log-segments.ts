@@ -1,0 +1,287 @@
+/**
+ * LogSegments: the files of a commit log, `segment-<n>`. Each is created once, zero-filled and synced, then recycled,
+ * so that the fdatasync of a record writes no file system metadata. A segment's content is identified by its sequences,
+ * not by its name. This class decides which segment is written next and which may be overwritten. Sizes are in bytes,
+ * errors are errnos.
+ */
+import { assert } from "#base/core/assert.ts";
+import { processLocks } from "#base/core/process-locks.ts";
+import { type Disk, Errno, Ignore, step } from "#base/sys/disk.ts";
+
+const ZERO_BYTES = 1024 * 1024;
+/** Blocks of zeros per fsync. This bounds how long a record in the active segment waits for the disk. */
+const ZEROS_AT_ONCE = 2;
+/** The next segment is made when the active one is full to this fraction. */
+const PREPARE_FROM = 0.5;
+
+export interface LogSize {
+  readonly segmentBytes: number;
+  readonly totalBytes: number;
+}
+
+export interface LogSegment {
+  readonly index: number;
+  readonly descriptor: number;
+  sizeBytes: number;
+  /** The sequence of its last record; 0 = it holds nothing that counts. */
+  lastSequence: number;
+  /** The offset of the next record. */
+  fill: number;
+}
+
+export class LogSegments {
+  /** The drive is nearly full: the log makes do with the files that it has. */
+  isCapped = false;
+  /** Held while a file is made. */
+  private readonly making = processLocks();
+  private readonly segments: LogSegment[] = [];
+  private readonly zeros: Uint8Array;
+  private current: LogSegment | null = null;
+  private preparing: Promise<void> | null = null;
+  /** The active segment for which the next one was prepared already. */
+  private preparedFor: LogSegment | null = null;
+
+  private constructor(
+    private readonly disk: Disk,
+    private readonly directory: string,
+    private readonly size: LogSize,
+    /** Makes the name of a new file durable, and returns the errno. */
+    private readonly sync: () => Promise<number>,
+  ) {
+    this.zeros = new Uint8Array(new ArrayBuffer(Math.min(ZERO_BYTES, size.segmentBytes)));
+  }
+
+  /** Opens the existing segments. Creates nothing. */
+  static async open(
+    disk: Disk,
+    directory: string,
+    size: LogSize,
+    sync: () => Promise<number>,
+  ): Promise<LogSegments | number> {
+    assert(size.segmentBytes % 4096 === 0 && size.totalBytes >= 3 * size.segmentBytes, "a log of three segments");
+    const log = new LogSegments(disk, directory, size, sync);
+
+    const names = new Uint8Array(new ArrayBuffer(256 * 1024));
+    const listed = await disk.run([step.readdir(directory, names)]);
+    if (listed.error !== 0) return listed.error === Errno.ENOENT ? log : listed.error;
+
+    const text = Buffer.from(names.buffer, 0, listed.results[0] as number).toString("latin1");
+    const found = [...text.matchAll(/segment-([0-9]{1,6})(?![0-9])/g)].map((match) => Number(match[1]));
+    for (const index of found.sort((a, b) => a - b)) {
+      const error = await log.openSegment(index);
+      if (error !== 0) return error;
+    }
+    return log;
+  }
+
+  get all(): readonly LogSegment[] {
+    return this.segments;
+  }
+
+  get segmentBytes(): number {
+    return this.size.segmentBytes;
+  }
+
+  get active(): LogSegment | null {
+    return this.current;
+  }
+
+  /** Bytes in use, including the unused rest of full segments. */
+  get usedBytes(): number {
+    let used = 0;
+    for (const segment of this.segments) {
+      if (segment === this.current) used += segment.fill;
+      else if (segment.lastSequence > 0) used += segment.sizeBytes;
+    }
+    return used;
+  }
+
+  /** The last sequence in the oldest full segment; 0 = no segment is full. */
+  get firstClosedSequence(): number {
+    let first = 0;
+    for (const segment of this.segments) {
+      const { lastSequence } = segment;
+      if (segment !== this.current && lastSequence > 0 && (first === 0 || lastSequence < first)) first = lastSequence;
+    }
+    return first;
+  }
+
+  /** Bytes of the full segments that hold no record after `sequence`. */
+  bytesUpTo(sequence: number): number {
+    let bytes = 0;
+    for (const segment of this.segments) {
+      const isFull = segment !== this.current && segment.lastSequence > 0;
+      if (isFull && segment.lastSequence <= sequence) bytes += segment.sizeBytes;
+    }
+    return bytes;
+  }
+
+  get totalBytes(): number {
+    if (this.isCapped) return this.limit * this.size.segmentBytes;
+    return Math.max(this.size.totalBytes, this.segments.length * this.size.segmentBytes);
+  }
+
+  /** The number of segments that can be taken, including those that do not exist yet. */
+  get freeCount(): number {
+    const made = this.segments.filter((s) => s.lastSequence === 0 && s !== this.current).length;
+    return made + Math.max(0, this.limit - this.segments.length);
+  }
+
+  private get limit(): number {
+    if (this.isCapped) return Math.max(1, this.segments.length);
+    return Math.floor(this.size.totalBytes / this.size.segmentBytes);
+  }
+
+  /** Makes a segment that recovery found the active one. Writing continues after its last record. */
+  resume(segment: LogSegment): void {
+    this.current = segment;
+  }
+
+  /**
+   * Creates the next segment ahead of time, so that no record waits for it. If that fails, `advance` tries again.
+   * `onFull` hears of a full drive while half of the active segment is left for deletes.
+   */
+  prepare(onFull?: () => Promise<unknown>): void {
+    const { current } = this;
+    if (current === null || current === this.preparedFor || current.fill < current.sizeBytes * PREPARE_FROM) return;
+    this.preparedFor = current;
+
+    const isThere = this.segments.some(
+      (s) => s !== current && s.sizeBytes === this.size.segmentBytes && s.lastSequence === 0,
+    );
+    if (isThere || this.segments.length >= this.limit) return;
+
+    this.preparing = this.allocate(this.segments.length + 1).then(async (error) => {
+      if (error === Errno.ENOSPC || error === Errno.EDQUOT) await onFull?.();
+      this.preparing = null;
+    });
+  }
+
+  /** The bytes that `allocate(count)` would take. */
+  missingBytes(count: number): number {
+    const { totalBytes, segmentBytes } = this.size;
+    const wanted = Math.min(count, Math.floor(totalBytes / segmentBytes));
+    return Math.max(0, wanted - this.segments.length) * segmentBytes;
+  }
+
+  /** Creates segments until there are `count`, or as many as the configured size allows. Returns the errno. */
+  async allocate(count: number): Promise<number> {
+    using _ = this.making.take("") ?? (await this.making.acquire(""));
+    while (this.missingBytes(count) > 0) {
+      const unmade = await this.make();
+      if (unmade !== 0) return unmade;
+      const unfilled = await this.enlarge(this.segments.at(-1) as LogSegment);
+      if (unfilled !== 0) return unfilled;
+    }
+    return 0;
+  }
+
+  /** Makes a free segment the active one, and creates it if necessary. Returns the errno. */
+  async advance(): Promise<number> {
+    await this.preparing;
+    using _ = this.making.take("") ?? (await this.making.acquire(""));
+
+    let next = this.segments.find((s) => s.lastSequence === 0 && s !== this.current);
+    if (next === undefined) {
+      if (this.isCapped && this.current !== null) return Errno.ENOSPC;
+      assert(this.isCapped || this.segments.length < this.limit, "a free segment");
+      const error = await this.make();
+      if (error !== 0) return error;
+      next = this.segments.at(-1) as LogSegment;
+    }
+
+    // The file is new, or a crash interrupted its creation.
+    const error = next.sizeBytes < this.size.segmentBytes ? await this.enlarge(next) : 0;
+    if (error !== 0) return error;
+
+    next.fill = 0;
+    this.current = next;
+    return 0;
+  }
+
+  /**
+   * Frees segments without a record after `sequence`. Returns true if that freed anything. `rewind`: nothing is being
+   * written, so the active segment may start again too.
+   */
+  release(sequence: number, rewind: boolean): boolean {
+    let freed = false;
+    for (const segment of this.segments) {
+      if (segment.lastSequence === 0 || segment.lastSequence > sequence || segment === this.current) continue;
+      segment.lastSequence = 0;
+      segment.fill = 0;
+      freed = true;
+    }
+
+    const { current } = this;
+    if (rewind && current !== null && current.lastSequence > 0 && current.lastSequence <= sequence) {
+      // The active segment is written from its start again. Its old records have lower sequences than the new ones.
+      current.lastSequence = 0;
+      current.fill = 0;
+      freed = true;
+    }
+    return freed;
+  }
+
+  /** Overwrites a range with zeros, durably, so that the rest of a torn write is never read again. */
+  async wipe(segment: LogSegment, from: number, to: number): Promise<number> {
+    return await this.fillWithZeros(segment.descriptor, from, to);
+  }
+
+  async close(): Promise<void> {
+    await this.preparing;
+    for (const segment of this.segments) await this.disk.run([step.use(segment.descriptor, true)], true);
+    this.segments.length = 0;
+    this.current = null;
+  }
+
+  private async make(): Promise<number> {
+    const index = (this.segments.at(-1)?.index ?? -1) + 1;
+    const { error } = await this.disk.run([step.openCreate(this.path(index))], true);
+    return error === 0 ? await this.openSegment(index) : error;
+  }
+
+  /** Fills the file with zeros to its full size, and makes the file and its name durable. */
+  private async enlarge(segment: LogSegment): Promise<number> {
+    const filled = await this.fillWithZeros(segment.descriptor, 0, this.size.segmentBytes);
+    if (filled === Errno.ENOSPC || filled === Errno.EDQUOT) await this.remove(segment);
+    if (filled !== 0) return filled;
+
+    const synced = await this.sync();
+    if (synced === 0) segment.sizeBytes = this.size.segmentBytes; // until then `advance` repeats this
+    return synced;
+  }
+
+  /** Removes a free segment that cannot be filled. It would take the last blocks of the drive, and hold no record. */
+  private async remove(segment: LogSegment): Promise<void> {
+    this.segments.splice(this.segments.indexOf(segment), 1);
+    await this.disk.run([step.use(segment.descriptor, true), step.unlink(this.path(segment.index), Ignore.any)]);
+  }
+
+  private async openSegment(index: number): Promise<number> {
+    const steps = [step.openReadWrite(this.path(index)), step.fstat(), step.keep()];
+    const { error, results } = await this.disk.run(steps, true);
+    if (error !== 0) return error;
+
+    const [, sizeBytes, descriptor] = results as [number, number, number];
+    this.segments.push({ index, descriptor, sizeBytes, lastSequence: 0, fill: 0 });
+    return 0;
+  }
+
+  private async fillWithZeros(descriptor: number, from: number, to: number): Promise<number> {
+    for (let at = from; at < to; ) {
+      const steps = [step.use(descriptor)];
+      for (; at < to && steps.length <= ZEROS_AT_ONCE; at += this.zeros.length) {
+        steps.push(step.pwrite(this.zeros.subarray(0, Math.min(this.zeros.length, to - at)), at));
+      }
+      steps.push(step.fdatasync());
+
+      const { error } = await this.disk.run(steps);
+      if (error !== 0) return error;
+    }
+    return 0;
+  }
+
+  private path(index: number): string {
+    return `${this.directory}/segment-${index}`;
+  }
+}

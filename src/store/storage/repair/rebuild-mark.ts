@@ -1,0 +1,59 @@
+/**
+ * The rebuild mark: the file `.minio.sys/sherd/rebuild` exists from a replaced drive's first use until its rebuild is
+ * done. Without it a restart would consider the drive intact, because it is formatted by then. The mark is created and
+ * removed durably. Throws RebuildMarkError with the errno.
+ */
+import { OperatingError } from "#base/core/errors.ts";
+import { type Disk, Errno, Ignore, step } from "#base/sys/disk.ts";
+import { errnoText } from "../drive/errno-text.ts";
+import { SYSTEM_BUCKET, SYSTEM_PATHS } from "../drive/paths.ts";
+
+export class RebuildMarkError extends OperatingError<"CannotMark"> {}
+
+const TEXT = "this drive is being rebuilt; removing this file does not speed it up\n";
+/** The note that names one rebuild of the drive. A new mark removes it, so that the rebuild starts again. */
+export const REBUILD_ID_NOTE = "rebuild-id";
+
+function idPathOf(root: string): string {
+  return `${root}/${SYSTEM_BUCKET}/${SYSTEM_PATHS.sherd}/${REBUILD_ID_NOTE}`;
+}
+
+function pathOf(root: string): string {
+  return `${root}/${SYSTEM_BUCKET}/${SYSTEM_PATHS.sherd}/rebuild`;
+}
+
+/** `root`: absolute path of the drive. */
+export async function markRebuild(disk: Disk, root: string): Promise<void> {
+  const { error } = await disk.run([
+    step.mkdirPath(pathOf(root).slice(0, -"/rebuild".length), root),
+    step.unlink(idPathOf(root), Ignore.enoent),
+    step.writeFile(pathOf(root), new TextEncoder().encode(TEXT), { sync: true }),
+    step.syncfs(root),
+  ]);
+  if (error === 0) return;
+
+  const explanation = `${root} cannot be marked as being rebuilt: ${errnoText(error)}`;
+  throw new RebuildMarkError("CannotMark", explanation, { root, error });
+}
+
+/**
+ * True if the drive has the mark, or if that cannot be read: an unnecessary rebuild costs time, a missing one costs
+ * copies.
+ */
+export async function isMarkedForRebuild(disk: Disk, root: string): Promise<boolean> {
+  const { error } = await disk.run([step.stat(pathOf(root))]);
+  return error !== Errno.ENOENT && error !== Errno.ENOTDIR;
+}
+
+/** Durably removes the rebuild mark. Throws RebuildMarkError. */
+export async function unmarkRebuild(disk: Disk, root: string): Promise<void> {
+  const { error } = await disk.run([
+    step.unlink(pathOf(root), Ignore.enoent),
+    step.unlink(idPathOf(root), Ignore.enoent),
+    step.syncfs(root),
+  ]);
+  if (error === 0) return;
+
+  const explanation = `the mark of a rebuild on ${root} cannot be removed: ${errnoText(error)}`;
+  throw new RebuildMarkError("CannotMark", explanation, { root, error });
+}

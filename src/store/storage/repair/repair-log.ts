@@ -1,0 +1,350 @@
+/**
+ * Turns a corrupt commit log into one that can be replayed (`sherd drive repair`). The intact records are written to
+ * new segments in order. The old segments, the checkpoint file and a report are moved to
+ * `.minio.sys/sherd/damaged-log-<time>/`. Nothing is deleted.
+ *
+ * The drive is first marked for rebuild, so that its missing keys do not count as evidence of absence. The new note
+ * names a session without a marker, so the next start compares each key with the directory tree. An interrupted repair
+ * can be rerun, because the log counts as corrupt until the new note is durable. Throws RepairError.
+ */
+
+import { OperatingError } from "#base/core/errors.ts";
+import { LEVELS } from "#base/core/versions.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import { type Disk, Errno, Ignore, step } from "#base/sys/disk.ts";
+import type { Rng } from "#base/sys/rng.ts";
+import { hadConcurrentOwners, MixedLog, TWO_OWNERS } from "../commit/mixed-log.ts";
+import type { Stamp } from "../drive/drive.ts";
+import { errnoText } from "../drive/errno-text.ts";
+import { later } from "../drive/key-memory.ts";
+import { SYSTEM_BUCKET } from "../drive/paths.ts";
+import { driveLevelRefusal, readLevel } from "../local/drive-level.ts";
+import { type CheckpointNote, type FoundNote, NoteFile } from "../log/checkpoint-note.ts";
+import { decodeRecord, type LogRecord, paddedLength, RecordWriter, sealRecords, setMark } from "../log/log-record.ts";
+import { readLog } from "../log/log-replay.ts";
+import { type LostRecords, readSegment, type Salvage, type SalvagedRecord, salvage } from "../log/log-salvage.ts";
+import { type LogSegment, LogSegments, type LogSize } from "../log/log-segments.ts";
+import { NEWER_LOG_ADVICE } from "../log/newer-log.ts";
+import { markRebuild } from "./rebuild-mark.ts";
+
+export class RepairError extends OperatingError<"CannotRepair"> {}
+
+export interface RepairOptions {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly rng: Rng;
+  /** Absolute path of the drive. */
+  readonly root: string;
+  readonly size: LogSize;
+  /** True: reports only, and changes nothing. */
+  readonly dryRun: boolean;
+  /** Called after each record that was read or written again. */
+  readonly onProgress?: (done: number, total: number) => void;
+}
+
+export interface RepairReport {
+  readonly drive: string;
+  /** The corruption as startup would describe it; null = the log is intact. */
+  readonly damage: string | null;
+  /** The number of intact records after the checkpoint. */
+  readonly kept: number;
+  readonly lost: readonly LostRecords[];
+  /** Keys with an intact record whose image file is missing. */
+  readonly withoutImage: readonly string[];
+  readonly unreadableBytes: number;
+  /**
+   * Two processes wrote the log concurrently. `lost` then lists corrupt ranges, and its record counts are meaningless.
+   */
+  readonly isMixed: boolean;
+  /** The folder with the old log; null = nothing was changed. */
+  readonly movedTo: string | null;
+}
+
+/** Repairs the commit log of the drive at `options.root`. An intact log is left unchanged. Throws RepairError. */
+export async function repairLog(options: RepairOptions): Promise<RepairReport> {
+  const { disk, root, size } = options;
+  const format = await disk.run([step.stat(`${root}/${SYSTEM_BUCKET}/format.json`)]);
+  if (format.error !== 0) fail(root, "there is no format.json: this is not a formatted drive", format.error);
+
+  const ofLevel = driveLevelRefusal(await readLevel(disk, root), LEVELS);
+  if (ofLevel !== null) fail(root, ofLevel, 0);
+
+  const intact = {
+    drive: root,
+    damage: null,
+    kept: 0,
+    lost: [],
+    withoutImage: [],
+    unreadableBytes: 0,
+    isMixed: false,
+    movedTo: null,
+  };
+
+  const directory = logDirectory(root);
+  const segments = await LogSegments.open(disk, directory, size, () => Promise.resolve(0));
+  if (segments === Errno.ENOENT) return intact;
+  if (typeof segments === "number") return fail(root, "the commit log cannot be opened", segments);
+
+  try {
+    const noteFile = new NoteFile(disk, `${directory}/checkpoint`);
+    const found = await noteFile.read();
+    if (found.kind === "newer") refuseNewer(root, found.what);
+    const note = found.kind === "intact" ? found.note : null;
+
+    const mixed = await MixedLog.read(disk, root, segments, noteFile.slots);
+    const isMixed = mixed.isMixed || (await hadConcurrentOwners(disk, root, noteFile.slots));
+    const damage = isMixed ? TWO_OWNERS : await damageOf(disk, segments, found);
+    if (damage === null) return intact;
+
+    const salvaged = isMixed ? await mixed.salvage() : await salvage(disk, segments, note);
+    if (salvaged.unknown !== null) refuseNewer(root, salvaged.unknown);
+    return await new Repair(options, { segments, note, noteFile, damage }).run(salvaged);
+  } finally {
+    await segments.close();
+  }
+}
+
+/** A repair would drop what it cannot decode. */
+function refuseNewer(root: string, what: string): never {
+  fail(root, `${what}. ${NEWER_LOG_ADVICE}`, 0);
+}
+
+async function damageOf(
+  disk: Disk,
+  segments: LogSegments,
+  found: Exclude<FoundNote, { kind: "newer" }>,
+): Promise<string | null> {
+  if (found.kind === "absent") return segments.all.length > 0 ? "its checkpoint file is missing" : null;
+  if (found.kind === "damaged") return "its checkpoint file cannot be read";
+  if (found.kind === "unreadable") return `its checkpoint file cannot be read: ${errnoText(found.errno)}`;
+
+  const end = await readLog(disk, segments, found.note, () => undefined);
+  return typeof end === "number" ? `a part of it cannot be read: ${errnoText(end)}` : end.damage;
+}
+
+interface Before {
+  readonly segments: LogSegments;
+  readonly note: CheckpointNote | null;
+  readonly noteFile: NoteFile;
+  readonly damage: string;
+}
+
+class Repair {
+  private highestStamp: Stamp;
+  /** Image files that intact records name. */
+  private readonly named = new Set<string>();
+  /** Records whose image file is missing, with their keys. */
+  private readonly unusable = new Map<SalvagedRecord, string>();
+
+  constructor(
+    private readonly options: RepairOptions,
+    private readonly before: Before,
+  ) {
+    this.highestStamp = before.note?.floor ?? 0n;
+  }
+
+  async run(found: Salvage): Promise<RepairReport> {
+    const { root, dryRun } = this.options;
+    await this.eachRecord(found, (_, record, place) => this.inspect(record, place));
+
+    const report: RepairReport = {
+      drive: root,
+      damage: this.before.damage,
+      kept: found.kept - this.unusable.size,
+      lost: found.lost,
+      withoutImage: [...this.unusable.values()],
+      unreadableBytes: found.unreadableBytes,
+      isMixed: found.isMixed,
+      movedTo: null,
+    };
+    return dryRun ? report : await this.rewrite(found, report);
+  }
+
+  private async eachRecord(
+    found: Salvage,
+    each: (bytes: Uint8Array, record: LogRecord, place: SalvagedRecord) => Promise<void>,
+  ): Promise<void> {
+    const segments = new Map<LogSegment, Uint8Array>();
+    for (const [index, place] of found.records.entries()) {
+      const { segment, offset, end, mark } = place;
+      // The records of two processes alternate between segments, so all of these stay in memory. Otherwise one segment
+      // is enough.
+      if (!segments.has(segment) && !found.isMixed) segments.clear();
+      const bytes = segments.get(segment) ?? (await readSegment(this.options.disk, segment)).bytes;
+      segments.set(segment, bytes);
+
+      const decoded = decodeRecord(bytes, offset, mark);
+      if (decoded === null) fail(this.options.root, "the log changed during the repair: is a server running?", 0);
+      await each(bytes.subarray(offset, end), decoded.record, place);
+      this.options.onProgress?.(index + 1, found.records.length);
+    }
+  }
+
+  private async inspect(record: LogRecord, place: SalvagedRecord): Promise<void> {
+    if ("stamp" in record) this.highestStamp = later(this.highestStamp, record.stamp);
+    if (record.type !== "commit") return;
+
+    for (const image of [record.image, record.prev]) {
+      if (image?.kind !== "file") continue;
+      this.named.add(image.name);
+      const { error } = await this.options.disk.run([step.stat(`${logDirectory(this.options.root)}/${image.name}`)]);
+      if (error !== 0) this.unusable.set(place, `${record.key.bucket}/${record.key.path}`);
+    }
+  }
+
+  private async rewrite(found: Salvage, report: RepairReport): Promise<RepairReport> {
+    const { disk, root, clock, rng } = this.options;
+    const time = new Date(clock.nowMs()).toISOString();
+    const movedTo = `${root}/${SYSTEM_BUCKET}/sherd/damaged-log-${time.replaceAll(/[:.]/g, "-")}`;
+    const done = { ...report, movedTo };
+
+    await markRebuild(disk, root);
+    await this.refuseStarts(found);
+
+    const text = new TextEncoder().encode(`${JSON.stringify({ time, ...done }, null, 2)}\n`);
+    await this.must("write the report", [
+      step.mkdirPath(movedTo, root),
+      step.writeFile(`${movedTo}/report.json`, text),
+      step.syncfs(root),
+    ]);
+
+    const first = await this.writeSegments(found);
+    await this.moveAside(movedTo);
+
+    // The key index may have seen more or fewer changes than the log now has.
+    await this.must("remove the mark of the key index", [
+      step.unlink(`${root}/${SYSTEM_BUCKET}/tmp/sherd-index`, Ignore.any),
+      step.syncfs(root),
+    ]);
+
+    const noted = await this.before.noteFile.write({
+      sequence: found.highest,
+      floor: later(this.highestStamp, clock.nowNs()), // lost records may have promised any stamp up to now
+      isClean: false,
+      session: rng.uuid(),
+      segment: first,
+      offset: 0,
+      mark: found.mark,
+    });
+    if (noted !== 0) fail(root, "the checkpoint file cannot be written", noted);
+    await this.must("sync", [step.syncfs(root)]);
+    return done;
+  }
+
+  /**
+   * Replaces a "clean" note, which would let a start overwrite the salvaged records. A note of another session prevents
+   * that.
+   */
+  private async refuseStarts({ isMixed }: Salvage): Promise<void> {
+    const { disk, root, rng } = this.options;
+    const { note, noteFile } = this.before;
+    if (!isMixed || note?.isClean !== true || (await hadConcurrentOwners(disk, root, noteFile.slots))) return;
+
+    const noted = await noteFile.write({ ...note, session: rng.uuid() });
+    if (noted !== 0) fail(root, "the checkpoint file cannot be written", noted);
+  }
+
+  /**
+   * Writes the intact records to new segments with new, gapless sequences, each as its own batch. Returns the index of
+   * the first segment.
+   */
+  private async writeSegments(found: Salvage): Promise<number> {
+    const { root, size } = this.options;
+    const first = Math.max(-1, ...this.before.segments.all.map((segment) => segment.index)) + 1;
+    const places = new Map(found.records.map(({ sequence }, i) => [sequence, found.highest + 1 + i]));
+
+    let next = found.highest + 1;
+    let bytes = new Uint8Array(new ArrayBuffer(size.segmentBytes));
+    let fill = 0;
+    let index = first;
+
+    const write = async (): Promise<void> => {
+      // A segment appears atomically: a partial one would hide records that the old segments still have.
+      const aside = `${logDirectory(root)}/repaired`;
+      const path = `${logDirectory(root)}/segment-${index}`;
+      await this.must("write a segment", [step.writeFile(aside, bytes, { sync: true }), step.rename(aside, path)]);
+
+      index++;
+      bytes = new Uint8Array(new ArrayBuffer(size.segmentBytes));
+      fill = 0;
+    };
+
+    const put = async (raw: Uint8Array): Promise<void> => {
+      if (fill + raw.length > bytes.length) await write();
+      bytes.set(raw, fill);
+      const record = bytes.subarray(fill, fill + raw.length);
+      setMark(record, found.mark);
+      sealRecords(record, next);
+      next++;
+      fill += raw.length;
+    };
+
+    // A log without records would not count as damaged while the old segments are moved.
+    if (found.records.length === 0) await put(settleRecord([], found.mark));
+    await this.eachRecord(found, async (raw, record, place) => {
+      if (record.type === "settle") {
+        const sequences = record.sequences.flatMap((sequence) => places.get(sequence) ?? []);
+        await put(settleRecord(sequences, found.mark));
+      } else {
+        await put(this.unusable.has(place) ? settleRecord([], found.mark) : raw);
+      }
+    });
+
+    await write();
+    await this.must("sync", [step.syncfs(root)]);
+    return first;
+  }
+
+  /** Moves the old segments and unnamed images aside, and copies the note. */
+  private async moveAside(movedTo: string): Promise<void> {
+    const { disk, root } = this.options;
+    const directory = logDirectory(root);
+
+    const note = new Uint8Array(new ArrayBuffer(16 * 1024));
+    const read = await disk.run([step.readFile(`${directory}/checkpoint`, note)]);
+    if (read.error === 0) {
+      await this.must("copy the checkpoint file", [
+        step.writeFile(`${movedTo}/checkpoint`, note.subarray(0, read.results[0]), { sync: true }),
+      ]);
+    }
+
+    const names = this.before.segments.all.map(({ index }) => `segment-${index}`);
+    for (const image of await this.images()) {
+      if (!this.named.has(image)) names.push(image);
+    }
+    for (const name of names) {
+      await this.must(`move ${name}`, [step.rename(`${directory}/${name}`, `${movedTo}/${name}`)]);
+    }
+    await this.must("sync", [step.syncfs(root)]);
+  }
+
+  private async images(): Promise<string[]> {
+    const { disk, root } = this.options;
+    const names = new Uint8Array(new ArrayBuffer(1024 * 1024));
+    const { error, results } = await disk.run([step.readdir(logDirectory(root), names)]);
+    if (error !== 0) fail(root, "list the commit log", error);
+
+    const text = Buffer.from(names.buffer, 0, results[0] as number).toString("latin1");
+    return text.match(/image-[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g) ?? [];
+  }
+
+  private async must(what: string, steps: Parameters<Disk["run"]>[0]): Promise<void> {
+    const { error } = await this.options.disk.run(steps);
+    if (error !== 0) fail(this.options.root, what, error);
+  }
+}
+
+function settleRecord(sequences: readonly number[], mark: number): Uint8Array {
+  const bytes = new Uint8Array(new ArrayBuffer(paddedLength(64 + 8 * sequences.length)));
+  const { padded } = new RecordWriter(bytes, mark).write({ type: "settle", sequences }, 0);
+  return bytes.subarray(0, padded);
+}
+
+function logDirectory(root: string): string {
+  return `${root}/${SYSTEM_BUCKET}/sherd/log`;
+}
+
+function fail(root: string, what: string, errno: number): never {
+  const why = errno === 0 ? "" : `: ${errnoText(errno)}`;
+  throw new RepairError("CannotRepair", `${root} is not repaired: ${what}${why}`, { root, errno });
+}

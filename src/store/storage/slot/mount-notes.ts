@@ -1,0 +1,51 @@
+/**
+ * MountNotes remember outside of the drives which of them had a disk of their own. A disk may be mounted over an older
+ * copy of its drive. If no disk is mounted at a start, nothing in those copies shows that they are old.
+ *
+ * A note is a file with the drive's id as its name. If the folder cannot be written, there are none.
+ */
+import { Ignore, step } from "#base/sys/disk.ts";
+import type { DriveRecord } from "./drive-identity.ts";
+import { namesIn, parentOf, type SlotPlace } from "./drive-root.ts";
+
+const NOTE_BYTES_MAX = 8192;
+
+export class MountNotes {
+  private readonly folder: string;
+
+  /** `home`: the user's home folder. */
+  constructor(private readonly home: string) {
+    this.folder = `${home}/.sherd/mounted`;
+  }
+
+  /** Where the disk of this drive was mounted; null = it had none at this path. */
+  async recall({ disk, path }: SlotPlace, driveId: string): Promise<string | null> {
+    const buffer = new Uint8Array(new ArrayBuffer(NOTE_BYTES_MAX));
+    const { error, results } = await disk.run([step.readFile(`${this.folder}/${driveId}`, buffer)]);
+    if (error !== 0) return null;
+
+    const [notedPath, mountPoint = ""] = Buffer.from(buffer.buffer, 0, results[0]).toString().split("\n");
+    return notedPath === path && mountPoint !== "" ? mountPoint : null;
+  }
+
+  /** Where the disks of all drives that were ever at this path were mounted. */
+  async mountPointsOf(place: SlotPlace): Promise<string[]> {
+    const points: string[] = [];
+    for (const driveId of (await namesIn(place.disk, this.folder)) ?? []) {
+      const point = await this.recall(place, driveId);
+      if (point !== null) points.push(point);
+    }
+    return points;
+  }
+
+  /** Called for a drive that has been opened. */
+  async save(place: SlotPlace, driveId: string, { path, mountPoint, isOnRoot }: DriveRecord): Promise<void> {
+    const hasOwnDisk = !isOnRoot && mountPoint !== "/" && (mountPoint === path || mountPoint === parentOf(path));
+    if ((await this.recall(place, driveId)) === (hasOwnDisk ? mountPoint : null)) return;
+
+    const file = `${this.folder}/${driveId}`;
+    const text = Buffer.from(`${path}\n${mountPoint}\n`);
+    const write = [step.mkdirPath(this.folder, this.home), step.writeFile(file, text, { sync: true })];
+    await place.disk.run(hasOwnDisk ? write : [step.unlink(file, Ignore.any)]);
+  }
+}

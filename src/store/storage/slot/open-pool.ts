@@ -1,0 +1,337 @@
+/**
+ * Opens the drives of a pool from its endpoints. Reads every format.json, formats a new pool, restores a replaced
+ * drive's format, and refuses drives that do not belong. Every error message includes a remedy. A refused start leaves
+ * all drives unchanged. Source: docs/internals/format.md §1.1, §1.4.
+ */
+import { present } from "#base/core/assert.ts";
+import { OperatingError } from "#base/core/errors.ts";
+import type { SharedDisk } from "#base/sys/disk.ts";
+import { openDrivesText } from "#base/sys/open-folders.ts";
+import { boxed } from "../files/group-syncs.ts";
+import { whileResponsive } from "../files/while-responsive.ts";
+import type { LocalDrive } from "../local/local-drive.ts";
+import { isMarkedForRebuild } from "../repair/rebuild-mark.ts";
+import type { DriveRecord } from "./drive-identity.ts";
+import { inspectRoot, type Root, type SlotPlace, unreadable, whyNot } from "./drive-root.ts";
+import { type Fault, faultText } from "./empty-slot.ts";
+import {
+  classifyFormats,
+  type DriveFormat,
+  type DriveVerdict,
+  type FormatReading,
+  type PoolVerdict,
+} from "./format.ts";
+import { type Fresh, finishFormats, formatRefusal, prepareFormats, whyNotSets } from "./fresh-pool.ts";
+import {
+  canRebuild,
+  type DriveDeps,
+  open,
+  refusalText,
+  takeFormat,
+  UNRESPONSIVE,
+  type Used,
+  unused,
+  useDrive,
+} from "./use-drive.ts";
+
+export class StartError extends OperatingError<
+  "SameDriveTwice" | "WrongDrive" | "NoQuorum" | "BadFormat" | "NoAccess" | "NotMounted" | "PoolAway" | "WrongLevel"
+> {}
+
+export interface OpenPoolOptions extends DriveDeps {
+  /** The endpoints as the operator wrote them, and their absolute paths, in the same order. */
+  readonly endpoints: readonly string[];
+  readonly paths: readonly string[];
+  readonly setSize: number;
+  /** Its drives say how large its sets are, and `setSize` counts only if none does. Default: false. */
+  readonly hasAnySetSize?: boolean;
+  /** It is never formatted. If all its drives are empty, it counts as offline. Default: false. */
+  readonly mustExist?: boolean;
+  /** The deployment id of the first pool; null = this is the first. */
+  readonly deploymentId: string | null;
+  readonly disk: SharedDisk;
+}
+
+/** A drive's location and what was found there. */
+export interface OpenedPlace extends SlotPlace {
+  /** Null = the drive cannot be used now. */
+  readonly drive: LocalDrive | null;
+  /** The device number of its file system; -1 = unknown. */
+  readonly device: number;
+  /** Why the drive is not used; null = it is. */
+  readonly fault: Fault | null;
+  /** What it is on; null = unknown. */
+  readonly record: DriveRecord | null;
+  /** Set if opening timed out but may still complete. A drive that opens late is closed again before this resolves. */
+  readonly opening: Promise<void> | null;
+}
+
+export interface OpenedPool {
+  readonly format: DriveFormat;
+  /** Drives by position; null = the drive cannot be used now. */
+  readonly drives: readonly (LocalDrive | null)[];
+  readonly places: readonly OpenedPlace[];
+  /** Positions of replaced drives whose rebuild has not finished. */
+  readonly replaced: readonly number[];
+}
+
+/** The result of inspecting a pool's paths, and the verdict. Nothing has been written yet. */
+export interface SeenPool {
+  readonly roots: readonly Root[];
+  readonly verdict: Extract<PoolVerdict, { readonly kind: "fresh" | "ready" }>;
+}
+
+/**
+ * Reads and validates the drives of a pool. In a cluster, waits until enough of them are online. Throws StartError if
+ * they do not form a pool.
+ */
+export async function inspectPool(options: Omit<OpenPoolOptions, "deploymentId">): Promise<SeenPool> {
+  for (;;) {
+    const seen = await inspectOnce(options);
+    if (!("why" in seen)) return seen;
+    if (options.others === undefined) {
+      throw new StartError(
+        "NoQuorum",
+        `${seen.why}; bring more of the drives back and start again. Sets that are whole can be read with --read-only`,
+      );
+    }
+    await options.others.wait(seen.why);
+  }
+}
+
+/** A pool of which too few drives have responded to classify it. */
+export interface UnseenPool {
+  readonly roots: readonly Root[];
+  readonly why: string;
+}
+
+/** As `inspectPool`, but does not wait. */
+export async function inspectOnce(options: Omit<OpenPoolOptions, "deploymentId">): Promise<SeenPool | UnseenPool> {
+  const roots = await inspectRoots(options);
+  refuseTwice(roots);
+  if (await finishFormats(roots)) return await inspectOnce(options);
+
+  const readings = roots.map((root) => root.reading);
+  const verdict = classifyFormats(readings, setSizeOf(options, readings), options.isReadOnly);
+  if (verdict.kind === "fatal") {
+    throw new StartError(
+      "BadFormat",
+      `${options.endpoints[0]}…: ${verdict.reason}: pass the deployment's original arguments, with the drives in the same order`,
+    );
+  }
+
+  if (verdict.kind === "fresh" && options.mustExist === true) {
+    return { roots, why: `none of the drives ${options.endpoints[0]}… is formatted${problemsOf(roots)}` };
+  }
+
+  if (verdict.kind === "fresh") await refuseFresh(options, roots);
+  return verdict.kind === "wait" ? { roots, why: `${verdict.reason}${problemsOf(roots)}` } : { roots, verdict };
+}
+
+function setSizeOf(options: Omit<OpenPoolOptions, "deploymentId">, readings: readonly FormatReading[]): number {
+  if (options.hasAnySetSize !== true) return options.setSize;
+
+  const formats = readings.flatMap((reading) => (reading.kind === "format" ? [reading.format] : []));
+  return formats.find(({ sets }) => sets.flat().length === readings.length)?.sets[0]?.length ?? options.setSize;
+}
+
+async function inspectRoots(options: Omit<OpenPoolOptions, "deploymentId">): Promise<readonly Root[]> {
+  const placeAt = (i: number, known?: DriveFormat): SlotPlace => {
+    const endpoint = options.endpoints[i] as string;
+    const remote = options.others?.remote(endpoint, known) ?? null;
+    return { endpoint, path: options.paths[i] as string, disk: options.disk.lane(), remote };
+  };
+
+  const own = await Promise.all(
+    options.paths.map(async (path, i) => {
+      const place = placeAt(i);
+      if (place.remote !== null) return null;
+
+      const isUnresponsive = options.owners?.isUnresponsive(path) === true;
+      const inspected = isUnresponsive ? null : whileResponsive(place.disk, options.clock, inspectRoot(place));
+      return (await inspected) ?? unreadable(place, { isUnresponsive: true });
+    }),
+  );
+
+  // The own drives come first, so that other nodes need not send what their format says.
+  const [known] = own.flatMap((root) => (root?.reading.kind === "format" ? [root.reading.format] : []));
+  return await Promise.all(own.map((root, i) => root ?? inspectRoot(placeAt(i, known))));
+}
+
+/** `seen`: the result of `inspectPool`, if the caller has it. */
+export async function openPool(options: OpenPoolOptions, seen?: SeenPool): Promise<OpenedPool> {
+  let { roots, verdict } = seen ?? (await inspectPool(options));
+  while (verdict.kind === "fresh") {
+    const formatted = await formatPool(options, roots);
+    if (typeof formatted !== "string") return formatted;
+    if (options.others === undefined) throw new StartError("NoAccess", formatted);
+    await options.others.wait(formatted);
+    ({ roots, verdict } = await inspectPool(options));
+  }
+
+  const reference = verdict.reference;
+  if (options.deploymentId !== null && options.deploymentId !== reference.deploymentId) {
+    throw new StartError(
+      "WrongDrive",
+      `the drives ${options.endpoints[0]}… belong to deployment ${reference.deploymentId}, the first pool to ${options.deploymentId}: check the order and the paths of the arguments`,
+    );
+  }
+
+  const setSize = roots.length / reference.sets.length;
+  const rebuildable = await rebuildableSets(roots, verdict.drives, setSize);
+  const used: Opening[] = [];
+  for (const [i, verdictOfOne] of verdict.drives.entries()) {
+    const isRebuildable = rebuildable[Math.floor(i / setSize)] as boolean;
+    used.push(await use(options, roots[i] as Root, verdictOfOne, isRebuildable));
+  }
+  return opened(options, reference, roots, used);
+}
+
+/** For each set, whether its other drives can rebuild an empty one. Only sets with an empty drive are examined. */
+async function rebuildableSets(
+  roots: readonly Root[],
+  verdicts: readonly DriveVerdict[],
+  setSize: number,
+): Promise<readonly boolean[]> {
+  const sets: boolean[] = [];
+  for (let first = 0; first < roots.length; first += setSize) {
+    const own = verdicts.slice(first, first + setSize);
+    if (!own.some(({ kind }) => kind === "heal")) {
+      sets.push(true);
+      continue;
+    }
+
+    const marks = own.map(async ({ kind }, i) => {
+      const { disk, path, remote } = roots[first + i] as Root;
+      if (remote != null) return kind === "accepted";
+      return kind === "accepted" && !(await isMarkedForRebuild(disk, path));
+    });
+    const intact = (await Promise.all(marks)).filter(Boolean).length;
+    sets.push(canRebuild(intact, setSize));
+  }
+  return sets;
+}
+
+interface Opening extends Used {
+  readonly opening: Promise<void> | null;
+}
+
+function opened(
+  { warn }: Pick<DriveDeps, "warn">,
+  format: DriveFormat,
+  roots: readonly Root[],
+  used: readonly Opening[],
+): OpenedPool {
+  const open = roots.filter((_, i) => used[i]?.hasOpenBuckets === true);
+  if (open.length > 0) warn(openDrivesText(open.map(({ path }) => path)));
+
+  const places = roots.map(({ endpoint, path, disk, remote = null }, i): OpenedPlace => {
+    const { drive, device, fault, record, opening } = used[i] as Opening;
+    return { endpoint, path, disk, remote, drive, device, fault, record, opening };
+  });
+  const replaced = [...used.keys()].filter((i) => used[i]?.drive !== null && used[i]?.isReplaced === true);
+  return { format, drives: places.map(({ drive }) => drive), places, replaced };
+}
+
+/** Opens one drive. If it hangs, the pool starts without it, and a late success is closed again. */
+async function use(
+  options: OpenPoolOptions,
+  root: Root,
+  verdict: DriveVerdict,
+  isRebuildable: boolean,
+): Promise<Opening> {
+  if (root.remote != null) {
+    // The drive's own node logs this too. Log it here with both positions: the operator may have swapped the hosts.
+    if (verdict.kind === "refused") {
+      options.warn(`${root.endpoint} is not used: ${refusalText(root, verdict, options)}`);
+    }
+    return { ...unused(null), opening: null };
+  }
+
+  const opening = root.isUnresponsive
+    ? null
+    : useDrive(options, root, verdict, { endpoints: options.endpoints, isStarting: true, canRebuild: isRebuildable });
+  const used = opening === null ? null : await whileResponsive(root.disk, options.clock, opening);
+
+  const fault = used === null ? UNRESPONSIVE : used.fault;
+  if (fault !== null) options.warn(faultText(root.endpoint, fault));
+  if (used !== null) return { ...used, opening: null };
+
+  const end = opening?.then(({ drive }) => drive?.close()) ?? null;
+  return { ...unused(UNRESPONSIVE), opening: end };
+}
+
+/** Lists why drives could not be read, for the end of a message. */
+function problemsOf(roots: readonly Root[]): string {
+  const reasons = roots.flatMap((root) => {
+    const why = problemOf(root);
+    return why === null ? [] : [`${root.endpoint}: ${why}`];
+  });
+  return reasons.length === 0 ? "" : `; ${reasons.join("; ")}`;
+}
+
+function problemOf({ isUnresponsive, problem, reading, mount, device, remote }: Root): string | null {
+  if (reading.kind === "corrupt") return reading.reason;
+  if (isUnresponsive) return "it is not responding";
+  if (problem !== null) return problem;
+  if (remote != null) return null; // only its own node knows its directory
+  if (device < 0 && reading.kind === "unformatted") return "the directory does not exist: is the drive mounted?";
+  return mount === "root" ? "it is empty and on the root file system: is the drive mounted?" : null;
+}
+
+function refuseTwice(roots: readonly Root[]): void {
+  const seen = new Map<string, string>();
+  for (const root of roots) {
+    if (root.device < 0) continue;
+
+    const name = `${root.device}:${root.inode}`;
+    const other = seen.get(name);
+    if (other !== undefined) {
+      const explanation = `${root.endpoint} and ${other} are the same directory: name each drive once`;
+      throw new StartError("SameDriveTwice", explanation);
+    }
+    seen.set(name, root.endpoint);
+  }
+}
+
+// ---- a fresh pool
+
+async function refuseFresh(deps: DriveDeps & { readonly setSize: number }, roots: readonly Root[]): Promise<void> {
+  const refusal = await formatRefusal(deps, roots, roots.length);
+  if (refusal !== null) throw new StartError(...refusal);
+
+  const why = await whyNotSets(roots, deps.setSize);
+  if (why !== null) throw new StartError("WrongDrive", why);
+}
+
+/**
+ * Formats a new pool. In a cluster, the node of the first drive formats all of them. Returns the reason as a string if
+ * nothing was formatted.
+ */
+async function formatPool(options: OpenPoolOptions, roots: readonly Root[]): Promise<OpenedPool | string> {
+  const first = present(roots[0], "a first drive");
+  if (first.remote != null) return `all drives are empty, and the node of ${first.endpoint} formats them`;
+
+  const fresh = await prepareFormats(options, roots);
+  if (typeof fresh === "string") return fresh;
+
+  const used: Opening[] = [];
+  for (const one of fresh) used.push(await openFresh(options, one));
+  return opened(options, present(fresh[0], "a first drive").format, roots, used);
+}
+
+async function openFresh(options: OpenPoolOptions, { root, format, tmp }: Fresh): Promise<Opening> {
+  if (root.remote != null) return { ...unused(null), opening: null }; // its own node renames the format into place
+
+  const finish = async (): Promise<Used> => {
+    const { error } = await root.disk.run(takeFormat(root.path, tmp));
+    if (error !== 0) return unused(await whyNot(root, error));
+    const there = root.device < 0 ? await inspectRoot(root) : root;
+    return there.device < 0 ? unused(there.problem ?? "it is gone") : await open(options, there, format, false);
+  };
+
+  const opened = await whileResponsive(root.disk, options.clock, finish().then(boxed));
+  const why = opened === null ? "it is not responding" : (opened.value.fault?.reason ?? null);
+  if (opened === null || why !== null) throw new StartError("NoAccess", `${root.endpoint} cannot be formatted: ${why}`);
+  return { ...opened.value, opening: null };
+}

@@ -1,0 +1,292 @@
+/**
+ * Opens the drive found at a path. A formatted drive is opened as is, an empty one is formatted and marked for rebuild,
+ * and anything else is left untouched with a reason. Used at startup and by a running server (drive-slot.ts).
+ */
+
+import { assert } from "#base/core/assert.ts";
+import { LEVELS, type VersionRange } from "#base/core/versions.ts";
+import type { SpanSink } from "#base/observe/live/trace.ts";
+import type { Clock } from "#base/sys/clock.ts";
+import { type DriveDisk, Ignore, type Step, step } from "#base/sys/disk.ts";
+import type { Rng } from "#base/sys/rng.ts";
+import { type CommitLogSettings, LOG_DEFAULTS } from "../commit/drive-log.ts";
+import { SYSTEM_BUCKET } from "../drive/paths.ts";
+import type { GroupSyncs } from "../files/group-syncs.ts";
+import type { IndexOptions } from "../index/drive-index.ts";
+import { driveLevelRefusal, type FoundLevel, readLevel } from "../local/drive-level.ts";
+import { LocalDrive } from "../local/local-drive.ts";
+import { NEWER_LOG_ADVICE, unknownInLog } from "../log/newer-log.ts";
+import { detachLog } from "../repair/detach-log.ts";
+import { isMarkedForRebuild, markRebuild, RebuildMarkError } from "../repair/rebuild-mark.ts";
+import { releaseStartSpace } from "../space/ballast.ts";
+import type { DriveIdentity, DriveRecord } from "./drive-identity.ts";
+import { closeSystemFolder, hasOpenBuckets } from "./drive-modes.ts";
+import { type DriveOwners, inUse } from "./drive-owners.ts";
+import { inspectRoot, outerRefusal, type RemoteSlot, type Root, type SlotPlace, whyNot } from "./drive-root.ts";
+import { emptyFault, type Fault, mountAgain, type Permissions, type SlotFacts } from "./empty-slot.ts";
+import { fileSystemRefusal } from "./file-system.ts";
+import { type DriveFormat, type DriveVerdict, serializeFormat } from "./format.ts";
+import type { MountNotes } from "./mount-notes.ts";
+
+export interface DriveDeps extends Permissions {
+  readonly rng: Rng;
+  readonly clock: Clock;
+  readonly syncs: GroupSyncs;
+  /** The drives are only read, with their commit logs replayed in memory. Default: false. */
+  readonly isReadOnly?: boolean | undefined;
+  /** null = no other process can reach the drives. */
+  readonly owners: DriveOwners | null;
+  /** Finds out what a drive is on. Default: that stays unknown, and each drive counts as a disk of its own. */
+  readonly identify?: ((disk: DriveDisk, path: string) => Promise<DriveIdentity>) | undefined;
+  /** Default: nothing is remembered outside of the drives. */
+  readonly mountNotes?: MountNotes | undefined;
+  /** The levels that this process runs. Default: those of the build. */
+  readonly levels?: VersionRange | undefined;
+  readonly commitLog?: CommitLogSettings | undefined;
+  /** The deadline for one call of a drive, in milliseconds. */
+  readonly deadlineMs?: number | undefined;
+  readonly warn: (message: string) => void;
+  /** null = the drives have no key index. */
+  readonly index?: IndexOptions | null | undefined;
+  /** Absent: all drives are local. */
+  readonly others?: OtherNodes | undefined;
+  /** Receives traces of this work. Default: none are made. */
+  readonly spans?: SpanSink | undefined;
+  /** Does the last renames of a resize, if a returning drive has missed them. Returns why they fail, or null. */
+  readonly makePlain?: ((place: SlotPlace) => Promise<string | null>) | undefined;
+}
+
+/** The peers that hold the cluster's other drives. */
+export interface OtherNodes {
+  /** Finds the remote drive for an endpoint; null = the drive is local. `known`: another format of its pool. */
+  remote(endpoint: string, known?: DriveFormat): RemoteSlot | null;
+  /** Resolves when it is time to check the peers again. `why`: what is missing. */
+  wait(why: string): Promise<void>;
+}
+
+export interface Used {
+  /** Null = the drive is not used. */
+  readonly drive: LocalDrive | null;
+  /** The drive was replaced and its rebuild has not finished. Until then it does not vote. */
+  readonly isReplaced: boolean;
+  /** Null = the drive is used, or is on another node. */
+  readonly fault: Fault | null;
+  /** Null = unknown. */
+  readonly record: DriveRecord | null;
+  readonly device: number;
+  /** Other users of the machine have access to its buckets. */
+  readonly hasOpenBuckets: boolean;
+}
+
+/** `why`: a fault, or a reason that includes what to do. */
+export function unused(why: Fault | string | null): Used {
+  const fault = typeof why === "string" ? { reason: why, advice: "" } : why;
+  return { drive: null, isReplaced: false, fault, record: null, device: -1, hasOpenBuckets: false };
+}
+
+export interface PoolOfSlot extends SlotFacts {
+  readonly endpoints: readonly string[];
+}
+
+/** True if `whole` intact drives in a set of `size` are enough to determine what an empty drive must hold. */
+export function canRebuild(whole: number, size: number): boolean {
+  return whole >= Math.ceil(size / 2);
+}
+
+/** Opens, adopts or refuses a drive according to its verdict. A refusal is reported in `Used.fault`, not thrown. */
+export async function useDrive(deps: DriveDeps, root: Root, verdict: DriveVerdict, pool: PoolOfSlot): Promise<Used> {
+  switch (verdict.kind) {
+    case "accepted": {
+      const fault = await unmountedFault(deps, root, verdict.format, pool);
+      if (fault !== null && deps.isReadOnly !== true) return unused(fault);
+
+      // An old copy may be just what the operator wants to read.
+      if (fault !== null) deps.warn(`${root.endpoint} is served, but ${fault.reason}. ${fault.advice}`);
+      return await open(deps, root, verdict.format, await isMarkedForRebuild(root.disk, root.path));
+    }
+    case "heal":
+      return await takeReplacement(deps, root, verdict.format, pool);
+    case "offline":
+    case "refused":
+      return unused(await faultOf(deps, root, verdict, pool));
+  }
+}
+
+/** Why what is at a drive's path would not be used; null = it would be tried. Writes nothing. */
+export async function faultOf(
+  deps: DriveDeps,
+  root: Root,
+  verdict: DriveVerdict,
+  pool: PoolOfSlot,
+): Promise<Fault | null> {
+  switch (verdict.kind) {
+    case "accepted":
+      return deps.isReadOnly === true ? null : await unmountedFault(deps, root, verdict.format, pool);
+    case "heal":
+      return await emptyFault(deps, root, pool);
+    case "offline":
+      return root.problem === null ? UNRESPONSIVE : { reason: root.problem, advice: "" };
+    case "refused":
+      return { reason: refusalText(root, verdict, pool), advice: "" };
+  }
+}
+
+/** A disk may have been mounted over a directory that was the drive before. That reappears when the disk is gone. */
+async function unmountedFault(
+  deps: DriveDeps,
+  root: Root,
+  format: DriveFormat,
+  pool: PoolOfSlot,
+): Promise<Fault | null> {
+  if (deps.allowRootDrive || deps.identify === undefined) return null;
+
+  const mountPoint = (await deps.mountNotes?.recall(root, format.driveId)) ?? null;
+  const ifNoted = `Mount its disk at ${mountPoint} again. If the drive was moved here, start once with --allow-root-drive.`;
+  const advice = mountAgain(pool) ?? (mountPoint === null ? null : ifNoted);
+  if (advice === null) return null;
+
+  const { record } = await deps.identify(root.disk, root.path);
+  return record.isOnRoot ? { reason: "it is an older copy on the root file system", advice } : null;
+}
+
+function levelFault({ levels = LEVELS }: DriveDeps, found: FoundLevel): Fault | null {
+  const reason = driveLevelRefusal(found, levels);
+  if (reason === null) return null;
+
+  if (found.kind === "unreadable") return { reason, advice: "Check dmesg. If the drive is failing, replace it." };
+  return { reason, advice: "Nothing on it was changed. Do not replace it.", isNewer: true };
+}
+
+export const UNRESPONSIVE: Fault = {
+  reason: "it is not responding",
+  advice: "It will be used as soon as it does. Check its cables and dmesg.",
+};
+
+/** Why a drive is not used, and what to do. */
+export function refusalText(
+  { reading }: Pick<Root, "reading">,
+  { reason, belongsAt }: Extract<DriveVerdict, { readonly kind: "refused" }>,
+  { endpoints }: Pick<PoolOfSlot, "endpoints">,
+): string {
+  if (reading.kind === "corrupt") return reason; // it includes the remedy
+  const owner = belongsAt === null ? "" : `, ${endpoints[belongsAt]}`;
+  return `${reason}${owner}: check the order of the arguments and the mounts`;
+}
+
+/**
+ * Adopts an empty drive. The rebuild mark is written first, because a formatted drive without it would count as intact.
+ */
+async function takeReplacement(deps: DriveDeps, found: Root, format: DriveFormat, pool: PoolOfSlot): Promise<Used> {
+  if (deps.isReadOnly === true) return unused("it is empty or missing");
+
+  const refusal = outerRefusal(found, format) ?? (await emptyFault(deps, found, pool));
+  if (refusal !== null) return unused(refusal);
+
+  // A drive that has lost only its format.json still has the commit log of its level.
+  const ofLevel = levelFault(deps, await readLevel(found.disk, found.path));
+  if (ofLevel !== null) return unused(ofLevel);
+
+  const isAbsent = found.device < 0;
+  if (isAbsent) await found.disk.run([step.mkdirPath(found.path, found.above)]);
+  const root = isAbsent ? await inspectRoot(found) : found;
+  if (root.device < 0) return unused(root.problem ?? "its directory cannot be created");
+
+  try {
+    await markRebuild(root.disk, root.path);
+  } catch (error) {
+    if (!(error instanceof RebuildMarkError)) throw error;
+    return unused(`it is empty and cannot be written: ${await whyNot(root, Number(error.detail["error"]))}`);
+  }
+
+  const tmp = tmpFormat(deps.rng, root.path);
+  const { error } = await root.disk.run([...prepareFormat(root.path, tmp, format), ...takeFormat(root.path, tmp)]);
+  if (error !== 0) return unused(`it is empty and cannot be written: ${await whyNot(root, error)}`);
+  return await open(deps, root, format, true);
+}
+
+// ---- format.json: written to a temporary file, then renamed
+
+/** A new random path in the drive's `.minio.sys`, for a format.json that is not renamed into place yet. */
+export function tmpFormat(rng: Rng, path: string): string {
+  return `${path}/${SYSTEM_BUCKET}/${rng.uuid()}`;
+}
+
+/** The steps that write and fsync format.json under the temporary name `tmp`. */
+export function prepareFormat(path: string, tmp: string, format: DriveFormat): readonly Step[] {
+  return [
+    step.mkdir(`${path}/${SYSTEM_BUCKET}`, Ignore.eexist),
+    step.writeFile(tmp, serializeFormat(format), { exclusive: true, sync: true }),
+  ];
+}
+
+/** The steps that durably rename the temporary file to format.json. */
+export function takeFormat(path: string, tmp: string): readonly Step[] {
+  return [step.rename(tmp, `${path}/${SYSTEM_BUCKET}/format.json`), step.syncfs(path)];
+}
+
+/** Opens a drive that has this format. */
+export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isReplaced: boolean): Promise<Used> {
+  assert(root.device >= 0, "an opened drive was inspected");
+
+  const { rng, clock, syncs, owners, index, commitLog, warn, isReadOnly = false } = deps;
+  const claim = await owners?.take(root.path); // only a folder that was just created is not ours yet
+  if (typeof claim === "object") return unused(inUse(["it"], claim.heldBy));
+
+  // Nothing above these checks may write to the drive.
+  const level = await readLevel(root.disk, root.path);
+  const ofLevel = levelFault(deps, level);
+  if (ofLevel !== null) return unused(ofLevel);
+
+  const unknown = await unknownInLog(root.disk, root.path, commitLog ?? LOG_DEFAULTS);
+  if (unknown !== null) return unused({ reason: unknown, advice: NEWER_LOG_ADVICE, isNewer: true });
+
+  const guard = isReadOnly ? [] : await prepareForWrites(deps, root);
+  if (typeof guard === "string") return unused(guard);
+
+  const identity = deps.identify === undefined ? null : await deps.identify(root.disk, root.path);
+  const drive = await LocalDrive.open({
+    guard,
+    isReadOnly,
+    id: format.driveId,
+    root: root.path,
+    endpoint: root.endpoint,
+    disk: root.disk,
+    rng,
+    clock,
+    groupSync: syncs.of(root.device, root.path),
+    ledger: syncs.ledgerOf(root.device),
+    location: identity?.location,
+    level: level.kind === "noted" ? level.note.level : undefined,
+    index: index ?? null,
+    ...(commitLog === undefined ? {} : { log: commitLog }),
+    warn,
+  });
+  if (!drive.ok) {
+    const errno = drive.error.detail["errno"];
+    return unused(`${drive.error.message}${typeof errno === "number" ? `: ${await whyNot(root, errno)}` : ""}`);
+  }
+
+  await drive.value.remember();
+  const isOpen = await hasOpenBuckets(root.disk, root.path);
+  const record = identity?.record ?? null;
+  if (record !== null) await deps.mountNotes?.save(root, format.driveId, record);
+  return { drive: drive.value, isReplaced, fault: null, record, device: root.device, hasOpenBuckets: isOpen };
+}
+
+/** Returns the steps that guard each write against another owner, or why the drive cannot be written. */
+async function prepareForWrites({ owners, commitLog, warn }: DriveDeps, root: Root): Promise<readonly Step[] | string> {
+  const unfit = await fileSystemRefusal(root);
+  if (unfit !== null) return unfit;
+
+  await root.disk.run([step.unrelatedChildren(root.path)]); // makes the file system place buckets apart from each other
+  if (commitLog?.reservesSpace === true) await releaseStartSpace(root.disk, root.path);
+  const guard = (await owners?.mark(root.path)) ?? [];
+  if (typeof guard === "number") return `its owner file cannot be written: ${await whyNot(root, guard)}`;
+
+  const stillOpen = await closeSystemFolder(root.disk, root.path);
+  if (stillOpen !== null) warn(stillOpen);
+  if (owners?.isTakeover(root.path) === true && (await detachLog(root.disk, root.path)) !== 0) {
+    return "its commit log, which another process may still write to, cannot be copied";
+  }
+  return guard;
+}

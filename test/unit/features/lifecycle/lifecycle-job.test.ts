@@ -1,0 +1,26 @@
+/** What the lifecycle job keeps in memory. Its passes are tested in the simulator. */
+import { expect, test } from "bun:test";
+import type { Buckets } from "#domain/bucket/catalog.ts";
+import { BucketsWithRules } from "#features/lifecycle/buckets-with-rules.ts";
+import { LifecycleJob, type LifecycleJobDeps } from "#features/lifecycle/lifecycle-job.ts";
+import { SimulatedClock } from "../../../sim/seeded.ts";
+
+test("a process without a lease keeps no names of changed buckets, and lists all when it gets one", async () => {
+  const calls: string[] = [];
+  const list = (): never[] => {
+    calls.push("list");
+    return [];
+  };
+  const get = (name: string): null => {
+    calls.push(name);
+    return null;
+  };
+  const bucketsWithRules = new BucketsWithRules({ list, get } as unknown as Buckets, new SimulatedClock());
+  const job = new LifecycleJob({ bucketsWithRules } as LifecycleJobDeps);
+  await bucketsWithRules.current();
+
+  bucketsWithRules.invalidate("deleted");
+  await job.due({ ownsAny: () => false, owns: () => false, isBusy: () => false });
+  await bucketsWithRules.current();
+  expect(calls).toEqual(["list", "list"]);
+});

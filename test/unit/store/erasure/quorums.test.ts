@@ -1,0 +1,102 @@
+/** The truth table of `quorumsOf`, and the table that the protocol's page prints of it. */
+import { expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { type ChangeShape, type QuorumSet, type Quorums, quorumsOf } from "#store/erasure/protocol/quorums.ts";
+
+type Kind = ChangeShape["kind"];
+
+interface Situation {
+  readonly drives: number;
+  readonly parity: number;
+  readonly nodes: number;
+  /** The first drives of the set are offline. */
+  readonly offline: number;
+  readonly k: number;
+}
+
+function quorumsIn({ drives, parity, nodes, offline, k }: Situation, kind: Kind): Quorums {
+  const positions = [...new Array(drives).keys()];
+  const set: QuorumSet = {
+    size: drives,
+    standardParity: parity,
+    nodes: nodes === 1 ? [] : [...Map.groupBy(positions, (at) => Math.floor((at * nodes) / drives)).values()],
+    drives: positions.map((at) => ({ state: at < offline ? "faulty" : "ok" })),
+  };
+
+  return quorumsOf({ kind, k, classParity: parity, available: drives - offline }, set);
+}
+
+const TRUTH = `
+  drives parity nodes offline   k  kind        W fewest   F  awaited
+       1      0     1       0   1  object      1      1   1        1
+       2      1     1       0   1  object      2      2   2        2
+       3      1     1       0   2  object      2      2   2        2
+       4      0     1       0   4  object      4      4   4        4
+       4      1     1       0   3  object      3      3   4        4
+       4      2     1       0   2  object      3      3   3        3
+       5      2     1       0   3  object      3      4   4        4
+       6      3     3       0   3  object      4      4   5        5
+      16      4     1       0  12  object     12     12  13       13
+      16      2     4       0  14  object     14     14  15       15
+      16      4     4       0  12  object     12     12  16       16
+      16      4     4       1  12  object     12     12  15       15
+      16      4     4       4  11  object     11     11  12       12
+
+       3      1     3       0   -  marker      2      2   3        3
+       4      2     1       0   -  marker      3      3   3        3
+       5      2     1       0   -  marker      3      4   4        4
+       6      3     3       0   -  marker      4      4   5        5
+      16      4     1       0   -  marker      9      9   9        9
+      16      2     4       0   -  marker      9      9  12       12
+      16      4     4       0   -  marker      9      9  12       12
+      16      4     4       4   -  marker      9      9   9        9
+
+       5      2     1       0   3  shardless   3      4   4        4
+       6      3     3       0   3  shardless   4      4   4        5
+      16      4     4       0  12  shardless  12     12  12       12
+      16      8     4       0   8  shardless   9      9   9       12
+
+       5      2     1       0   3  moved       3      3   3        3
+       6      3     3       0   3  moved       4      4   4        4
+      16      4     4       0  12  moved      12     12  12       12
+
+       5      2     1       0   -  patch       3      3   3        3
+      16      4     4       0   -  patch       9      9   9        9
+
+       1      0     1       0   -  removal     1      1   1        1
+       5      2     1       0   -  removal     3      3   3        3
+      16      4     4       4   -  removal     9      9   9        9
+`;
+
+test.each(TRUTH.trim().split(/\n+/).slice(1))("%s", (row) => {
+  const cells = row.trim().split(/ +/);
+  const [drives = 0, parity = 0, nodes = 0, offline = 0, k = 0, , ...expected] = cells.map(Number);
+
+  const { quorum, fewest, fastQuorum, awaited } = quorumsIn({ drives, parity, nodes, offline, k }, cells[5] as Kind);
+  expect([quorum, fewest, fastQuorum, awaited]).toEqual(expected);
+});
+
+test("the table in the protocol's page is the code's", () => {
+  const page = readFileSync(join(import.meta.dir, "../../../..", "docs/internals/protocol.md"), "utf8");
+  const table = page.slice(page.indexOf("| kind | change |")).split("\n\n")[0] ?? "";
+  const [head = [], , ...rows] = table.split("\n").map((line) => line.slice(2, -2).split(" | "));
+
+  const situations = head.slice(2).map((title): Situation => {
+    const [k = 0, parity = 0, nodes = 1] = (title.match(/\d+/g) ?? []).map(Number);
+    return { drives: k + parity, parity, nodes, offline: 0, k };
+  });
+  const cellsOf = (kind: Kind): string[] =>
+    situations.map((one) => quorumsIn(one, kind)).map(({ quorum, fastQuorum }) => `${quorum} / ${fastQuorum}`);
+  const expected: Record<Kind, string[]> = {
+    object: cellsOf("object"),
+    marker: cellsOf("marker"),
+    shardless: cellsOf("shardless"),
+    moved: cellsOf("moved"),
+    patch: cellsOf("patch"),
+    removal: cellsOf("removal"),
+  };
+
+  const printed = Object.fromEntries(rows.map(([kind = "", , ...cells]) => [kind.replaceAll("`", ""), cells]));
+  expect(printed).toEqual(expected);
+});
