@@ -105,6 +105,11 @@ describe("the console's forms", () => {
   });
 });
 
+test("ARCHITECTURE.md can be read in one sitting", () => {
+  const words = readFileSync(resolve(ROOT, "ARCHITECTURE.md"), "utf8").trim().split(/\s+/);
+  expect(words.length).toBeLessThanOrEqual(2000);
+});
+
 test("every ADR is in the index", () => {
   const index = readFileSync(resolve(ROOT, "docs/internals/adr/README.md"), "utf8");
   const names = filesOf("docs/internals/adr/0*.md").map(({ path }) => posix.basename(path));
