@@ -1,6 +1,6 @@
 /**
  * Node is what a feature is opened with: the open store, the ways out of the process, and the places where the feature
- * registers its hooks, jobs, metrics and stops. `node/build-node.ts` builds it, and `node/features.ts` lists the
+ * registers its hooks, jobs, metrics and stops. `node/assembly/` builds it, and `node/features/` lists the
  * features. What one feature needs of another is an argument of its `open`.
  */
 import type { Codec } from "#base/codec/native.ts";
@@ -21,7 +21,7 @@ import type { Rng } from "#base/sys/rng.ts";
 import type { ConfigDocuments } from "#domain/iam/config-documents.ts";
 import type { PasswordEnvelope } from "#domain/iam/password-envelope.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
-import type { ChangeRegister } from "#store/erasure/pools/change-register.ts";
+import type { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import type { JobTable } from "#store/jobs/job-table.ts";

@@ -9,7 +9,7 @@ import { DocumentError } from "#domain/bucket/document-error.ts";
 import { decodeBucketMetadata, encodeBucketMetadata } from "#domain/bucket/metadata-format.ts";
 import { defaultRetention } from "#domain/bucket/object-lock.ts";
 import { parseStoredVersioning, storedVersioning } from "#domain/bucket/versioning.ts";
-import { decodePoolMeta, encodePoolMeta } from "#store/erasure/pools/pool-meta.ts";
+import { decodePoolMeta, encodePoolMeta } from "#store/erasure/layout/pool-meta.ts";
 import { decodeRecord, RecordWriter, sealRecords } from "#store/storage/log/log-record.ts";
 import { parseFormat, serializeFormat } from "#store/storage/slot/format.ts";
 import { decodePartMeta, encodePartMeta } from "#store/storage/xl-meta/part-meta.ts";

@@ -17,7 +17,7 @@ import { PasswordEnvelope } from "#domain/iam/password-envelope.ts";
 import { addServiceAccount } from "#domain/iam/service-accounts.ts";
 import { addSession } from "#domain/iam/sessions.ts";
 import { putUser } from "#domain/iam/users.ts";
-import { ChangeRegister } from "#store/erasure/pools/change-register.ts";
+import { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 
 const clock = realClock();
 const rng = realRng();

@@ -4,7 +4,7 @@ import { loadCodec } from "#base/codec/native.ts";
 import { present } from "#base/core/assert.ts";
 import type { VersionRange } from "#base/core/versions.ts";
 import { Errno, step } from "#base/sys/disk.ts";
-import { POOL_META_PATH } from "#store/erasure/pools/pool-meta.ts";
+import { POOL_META_PATH } from "#store/erasure/layout/pool-meta.ts";
 import { rejectionOf } from "./rejection-of.ts";
 import { type Machine, newMachine, type ResizingNode, startNode, untilDrained } from "./resizing-node.ts";
 

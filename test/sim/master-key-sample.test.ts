@@ -1,7 +1,7 @@
 /** The first start with a master key tries it on a sample of the objects, which must not hold that start up. */
 import { expect, spyOn, test } from "bun:test";
-import type { BuiltNode } from "#app/node/build-node.ts";
-import { MasterKeys } from "#app/node/master-keys.ts";
+import type { BuiltNode } from "#app/node/assembly/build-node.ts";
+import { MasterKeys } from "#app/node/features/master-keys.ts";
 import { loadCodec } from "#base/codec/native.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { BuiltinKms } from "#domain/kms/builtin-kms.ts";

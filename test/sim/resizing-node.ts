@@ -1,6 +1,6 @@
 /** A single node on a simulated disk that starts like a server: from its arguments, its flag and its drives' notes. */
 
-import { Maintenance } from "#app/node/maintenance.ts";
+import { Maintenance } from "#app/node/assembly/maintenance.ts";
 import { type AssembledStore, assembleStore } from "#app/node/store/assemble-store.ts";
 import { makeDrivesPlain } from "#app/node/store/resize-keeper.ts";
 import type { StoreDeps } from "#app/node/store/store-deps.ts";

@@ -1,8 +1,8 @@
 /** A drain into a pool of another shape on the same small drives: parity, room, and what it leaves to clients. */
 import { expect, test } from "bun:test";
-import type { Maintenance } from "#app/node/maintenance.ts";
+import type { Maintenance } from "#app/node/assembly/maintenance.ts";
 import { present } from "#base/core/assert.ts";
-import type { Pool } from "#store/erasure/pools/pool-layout.ts";
+import type { Pool } from "#store/erasure/layout/pool-layout.ts";
 import { StoreSpace, storeParity } from "#store/erasure/pools/set-space.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
 import type { DriveDeps } from "#store/storage/slot/use-drive.ts";

@@ -1,8 +1,8 @@
 /** What `buildNode` needs of a process, for a simulated one. */
 import { createHash } from "node:crypto";
-import type { Facilities } from "#app/node/facilities.ts";
+import type { Facilities } from "#app/node/facilities/facilities.ts";
 import { memoryBudget } from "#app/node/limits/memory-budget.ts";
-import type { Runtime } from "#app/node/runtime.ts";
+import type { Runtime } from "#app/node/runtime/runtime.ts";
 import type { RunningCodec } from "#app/node/store/open-store.ts";
 import type { Codec } from "#base/codec/native.ts";
 import { Stops } from "#base/core/stops.ts";

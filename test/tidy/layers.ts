@@ -8,10 +8,41 @@ export const FOLDER_FILES_MAX = 25;
 
 export const LAYERS: Readonly<Record<string, readonly string[]>> = {
   "src/store/storage": ["xl-meta", "drive", "files", "log", "space", "commit", "index", "local", "repair", "slot"],
-  "src/store/erasure": [".", "set", "shards", "protocol", "read", "write", "repair", "list", "pools", "level", "move"],
+  "src/store/erasure": [
+    ".",
+    "set",
+    "shards",
+    "protocol",
+    "read",
+    "write",
+    "repair",
+    "list",
+    "layout",
+    "uploads",
+    "pools",
+    "membership",
+    "level",
+    "move",
+  ],
   "src/domain/object": ["context", "coding", "archive", ".", "replica"],
   "src/domain/select": ["values", "syntax", "formats", "parquet", "."],
   "src/api/s3": ["wire", "auth", "call", "rights", "operations", "."],
+  "src/app/node": [
+    "runtime",
+    "readiness",
+    "limits",
+    "store",
+    "banner",
+    "facilities",
+    "preflight",
+    "assembly",
+    "diagnostics",
+    "takeover",
+    "features",
+    "ports",
+    ".",
+    "processes",
+  ],
 };
 
 /** The layers of `target` that a file at `path` may import from, when `target` is not in one of them; else null. */

@@ -2,9 +2,9 @@
 
 import { formatRfc3339, GO_ZERO_TIME } from "#base/core/formats/go-time.ts";
 import type { MoveFacts, PoolMoveFacts } from "#base/observe/status/pool-facts.ts";
+import { entryOf } from "#store/erasure/layout/layout.ts";
+import type { Pool } from "#store/erasure/layout/pool-layout.ts";
 import { LayoutChangeError } from "#store/erasure/move/layout-changes.ts";
-import { entryOf } from "#store/erasure/pools/layout.ts";
-import type { Pool } from "#store/erasure/pools/pool-layout.ts";
 import type { Operator } from "#store/move/pool-moves.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";

@@ -4,7 +4,7 @@ import type { GivenFlags } from "#app/client/flags.ts";
 import { EndpointsError } from "#app/config/endpoints.ts";
 import { isUrl } from "#app/config/node-endpoints.ts";
 import type { ServerOptions } from "#app/config/options.ts";
-import type { Runtime } from "#app/node/runtime.ts";
+import type { Runtime } from "#app/node/runtime/runtime.ts";
 import type { Progress } from "#base/observe/progress.ts";
 import { type Disk, step } from "#base/sys/disk.ts";
 import { innerSlotOf, SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";

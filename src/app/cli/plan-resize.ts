@@ -25,7 +25,7 @@ import {
 import { holdUpsOn } from "#app/node/preflight/hold-ups.ts";
 import { peekReport } from "#app/node/preflight/old-arguments.ts";
 import { drivePlacesOf, lastNoteOn, type NodeView, ownDriveAt, surveyDrives } from "#app/node/preflight/own-drives.ts";
-import type { Runtime } from "#app/node/runtime.ts";
+import type { Runtime } from "#app/node/runtime/runtime.ts";
 import { findShape, type StoreShape, wantedPools } from "#app/node/store/store-shape.ts";
 import { loadCodec } from "#base/codec/native.ts";
 import { NativePool } from "#base/codec/pool.ts";

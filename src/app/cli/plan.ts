@@ -7,7 +7,7 @@ import { layoutPools } from "#app/config/endpoints.ts";
 import { nodeEndpoints } from "#app/config/node-endpoints.ts";
 import { ESCAPED_COUNTED_MAX, type PlanClassesOf, type PlannedDrive, planText } from "#app/config/plan-text.ts";
 import { checkStorageClasses, storageClassesOf } from "#app/config/storage-class.ts";
-import { trustStoreOf } from "#app/node/ports/certificate-watch.ts";
+import { trustStoreOf } from "#app/node/facilities/certificate-watch.ts";
 import { planAdvice } from "#app/node/takeover/plan-advice.ts";
 import { loadCodec } from "#base/codec/native.ts";
 import { NativePool } from "#base/codec/pool.ts";

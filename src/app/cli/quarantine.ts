@@ -4,7 +4,7 @@
  */
 
 import { layoutPools } from "#app/config/endpoints.ts";
-import type { Runtime } from "#app/node/runtime.ts";
+import type { Runtime } from "#app/node/runtime/runtime.ts";
 import { openStore } from "#app/node/store/open-store.ts";
 import { loadCodec } from "#base/codec/native.ts";
 import { NativePool } from "#base/codec/pool.ts";

@@ -8,20 +8,20 @@ import type { ServerOptions } from "#app/config/options.ts";
 import { AssertionError } from "#base/core/assert.ts";
 import { messageOf } from "#base/core/message-of.ts";
 import { Stops } from "#base/core/stops.ts";
+import { type BuiltNode, buildNode } from "./assembly/build-node.ts";
+import { HttpServers } from "./assembly/http-servers.ts";
+import { joinStore } from "./assembly/join-store.ts";
 import { servedStoreOf } from "./banner/banner.ts";
-import type { ServedStore } from "./banner/served-store.ts";
-import { type BuiltNode, buildNode } from "./build-node.ts";
 import { openHistory } from "./diagnostics/history.ts";
-import { openFacilities } from "./facilities.ts";
-import { openFeatures } from "./features.ts";
+import { openFacilities } from "./facilities/facilities.ts";
+import { openFeatures } from "./features/features.ts";
 import { makeInitialBuckets } from "./initial-buckets.ts";
 import { checkDescriptorLimit } from "./limits/descriptors.ts";
 import { frontOf } from "./ports/front.ts";
-import { HttpServers } from "./ports/http-servers.ts";
 import { openPorts } from "./ports/open-ports.ts";
-import type { StopReason } from "./processes/messages.ts";
-import { isFirstProcess, type Runtime } from "./runtime.ts";
-import { joinStore } from "./store/join-store.ts";
+import type { StopReason } from "./runtime/messages.ts";
+import { isFirstProcess, type Runtime } from "./runtime/runtime.ts";
+import type { ServedStore } from "./runtime/served-store.ts";
 import { startTakeoverNotice } from "./takeover/takeover-notice.ts";
 
 export interface RunningSherd {

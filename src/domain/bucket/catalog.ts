@@ -18,7 +18,7 @@ import { processLocks } from "#base/core/process-locks.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import type { Log } from "#base/observe/log.ts";
 import type { Clock } from "#base/sys/clock.ts";
-import type { ChangeRegister } from "#store/erasure/pools/change-register.ts";
+import type { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 import { isCorruptMetaError } from "#store/erasure/repair/clear-damage.ts";
 import type { ForeignFile, Store } from "#store/erasure/store.ts";
 import { BucketCache, type CacheEntry } from "./bucket-cache.ts";

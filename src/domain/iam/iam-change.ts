@@ -10,7 +10,7 @@ import type { Log } from "#base/observe/log.ts";
 import type { Loops } from "#base/observe/loops.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import type { Rng } from "#base/sys/rng.ts";
-import type { ChangeRegister } from "#store/erasure/pools/change-register.ts";
+import type { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 import type { ConfigDocuments } from "./config-documents.ts";
 import {
   encodeGroup,

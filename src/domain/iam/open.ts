@@ -13,7 +13,7 @@ import { fetchJson } from "#base/sys/net/fetch-json.ts";
 import { ldapDirectory } from "#base/sys/net/ldap-directory.ts";
 import type { TrustStore } from "#base/sys/net/trust-store.ts";
 import type { Rng } from "#base/sys/rng.ts";
-import type { ChangeRegister } from "#store/erasure/pools/change-register.ts";
+import type { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 import type { JobTable } from "#store/jobs/job-table.ts";
 import type { ConfigDocuments } from "./config-documents.ts";
 import { IamStore } from "./iam-store.ts";

@@ -3,8 +3,8 @@
  * keys, and reads the uploads of its own keys only. Source: docs/s3.md §4.5.
  */
 import { compareKeys } from "#base/core/key-order.ts";
-import { initiatedNsOf } from "#store/erasure/pools/uploads.ts";
 import type { UploadState } from "#store/erasure/store.ts";
+import { initiatedNsOf } from "#store/erasure/uploads/uploads.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { ObjectError } from "./context/errors.ts";
 import type { ListUploadsRequest, ListUploadsResult, UploadInfo } from "./context/types.ts";

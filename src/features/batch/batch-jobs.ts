@@ -12,7 +12,7 @@ import { messageOf } from "#base/core/message-of.ts";
 import { Semaphore } from "#base/core/semaphore.ts";
 import { LogLimiter, ONCE } from "#base/observe/log-limiter.ts";
 import { newObjectKey } from "#domain/object/context/object-key.ts";
-import type { ChangeRegister } from "#store/erasure/pools/change-register.ts";
+import type { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 import type { JobTable } from "#store/jobs/job-table.ts";
 import { type TaskId, type TaskKind, type TaskPass, type TaskShare, WHOLE_STORE } from "#store/jobs/task.ts";
 import type { TaskRunner } from "#store/jobs/task-runner.ts";

@@ -21,7 +21,7 @@ import type { Transport } from "#base/sys/net/transport.ts";
 import type { CommittedChange } from "#domain/object/context/commit-hooks.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
 import { listQueues, mayHaveQueuesHere, type QueueListing } from "#store/erasure/list/outbox-queues.ts";
-import type { ChangeRegister } from "#store/erasure/pools/change-register.ts";
+import type { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import type { JobTable } from "#store/jobs/job-table.ts";
 import { parseQueueName, parseQueuePosition, type QueueId, queueName } from "#store/storage/xl-meta/outbox-queue.ts";

@@ -7,7 +7,7 @@ import { documentType } from "#base/core/formats/document-type.ts";
 import { mapLimit } from "#base/core/map-limit.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import type { ConfigDocuments } from "#domain/iam/config-documents.ts";
-import type { ChangeRegister } from "#store/erasure/pools/change-register.ts";
+import type { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 import { digestOf, isExpired, SHARDS, type ShardDigest, SubjectState, type Subjects } from "./records.ts";
 
 const FOLDER = "config/sherd-sites/ledger/";

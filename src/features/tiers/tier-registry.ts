@@ -4,7 +4,7 @@ import { QuorumError } from "#base/core/quorum-error.ts";
 import type { Transport } from "#base/sys/net/transport.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
 import { ObjectError } from "#domain/object/context/errors.ts";
-import type { ChangeRegister } from "#store/erasure/pools/change-register.ts";
+import type { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 import { TierClient } from "./tier-client.ts";
 import { type Backend, backendOf, CONFIG_PLACE, readTiers, type TierConfig, writeTiers } from "./tier-config.ts";
 

@@ -18,7 +18,7 @@ import type { Transport } from "#base/sys/net/transport.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
 import { ObjectError } from "#domain/object/context/errors.ts";
 import type { KeyName, RemoteData, TierAccess } from "#domain/object/context/remote-data.ts";
-import type { ChangeRegister } from "#store/erasure/pools/change-register.ts";
+import type { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import type { StoredVersion } from "#store/erasure/store.ts";
 import type { JobTable } from "#store/jobs/job-table.ts";

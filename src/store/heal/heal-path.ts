@@ -4,8 +4,8 @@
  */
 import { messageOf } from "#base/core/message-of.ts";
 import type { Log } from "#base/observe/log.ts";
+import { POOL_META_PATH } from "#store/erasure/layout/pool-meta.ts";
 import { addMissingRow, recheckPrefix } from "#store/erasure/list/stale-rows.ts";
-import { POOL_META_PATH } from "#store/erasure/pools/pool-meta.ts";
 import { type CopyState, type VersionCopies, versionCopies } from "#store/erasure/repair/version-copies.ts";
 import { readViews, walkSet } from "#store/erasure/repair/walk-set.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";

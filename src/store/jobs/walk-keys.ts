@@ -5,7 +5,7 @@
 import { delayAfter } from "#base/core/backoff.ts";
 import { compareKeys } from "#base/core/key-order.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
-import { POOL_META_PATH } from "#store/erasure/pools/pool-meta.ts";
+import { POOL_META_PATH } from "#store/erasure/layout/pool-meta.ts";
 import { walkSet } from "#store/erasure/repair/walk-set.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { isOnline } from "#store/erasure/set/health.ts";

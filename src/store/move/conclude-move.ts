@@ -6,11 +6,11 @@
 import { messageOf } from "#base/core/message-of.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import type { Log } from "#base/observe/log.ts";
+import { entryOf, type Layout } from "#store/erasure/layout/layout.ts";
+import type { Pool } from "#store/erasure/layout/pool-layout.ts";
+import type { LayoutStore } from "#store/erasure/membership/layout-store.ts";
 import { finishDrain, finishRebalanceSource, sealPool } from "#store/erasure/move/layout-changes.ts";
 import { sealAndProve } from "#store/erasure/move/prove-empty.ts";
-import { entryOf, type Layout } from "#store/erasure/pools/layout.ts";
-import type { LayoutStore } from "#store/erasure/pools/layout-store.ts";
-import type { Pool } from "#store/erasure/pools/pool-layout.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import { countQuarantine } from "#store/erasure/repair/quarantine-version.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";

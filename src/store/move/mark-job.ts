@@ -5,7 +5,7 @@
  */
 
 import type { Log } from "#base/observe/log.ts";
-import { isMoving } from "#store/erasure/pools/layout.ts";
+import { isMoving } from "#store/erasure/layout/layout.ts";
 import { markKey } from "#store/erasure/pools/mark-key.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";

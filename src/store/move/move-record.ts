@@ -1,6 +1,6 @@
 /** The progress of a set's mover, stored in its job status so that every node can read it. Times are ms since 1970. */
 import { z } from "zod";
-import { entryOf, type Layout, type PoolName } from "#store/erasure/pools/layout.ts";
+import { entryOf, type Layout, type PoolName } from "#store/erasure/layout/layout.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { type JobStatus, loadStatus, noteOf } from "#store/jobs/status.ts";
 

@@ -7,9 +7,9 @@
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { Semaphore } from "#base/core/semaphore.ts";
 import type { TraceSpan } from "#base/observe/live/trace.ts";
+import type { Pool } from "#store/erasure/layout/pool-layout.ts";
 import { type MoveControl, moveKey } from "#store/erasure/move/move-key.ts";
 import { bucketDirectoryTime } from "#store/erasure/pools/bucket-directories.ts";
-import type { Pool } from "#store/erasure/pools/pool-layout.ts";
 import { usableSpaceOf } from "#store/erasure/pools/set-space.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { majorityOf, readQuorum } from "#store/erasure/set/quorum.ts";

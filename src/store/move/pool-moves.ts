@@ -14,7 +14,17 @@ import type { Log } from "#base/observe/log.ts";
 import type { MoveFacts, PoolMoveFacts } from "#base/observe/status/pool-facts.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import type { Rng } from "#base/sys/rng.ts";
+import {
+  entryOf,
+  isMoving,
+  type Layout,
+  mayHoldKeys,
+  type PoolState,
+  type WantedResize,
+} from "#store/erasure/layout/layout.ts";
+import type { Pool } from "#store/erasure/layout/pool-layout.ts";
 import { storedOn } from "#store/erasure/list/bucket-usage.ts";
+import type { LayoutStore } from "#store/erasure/membership/layout-store.ts";
 import {
   cancelDrain,
   type LayoutChange,
@@ -26,16 +36,6 @@ import {
   stopRebalance,
 } from "#store/erasure/move/layout-changes.ts";
 import { resizeCommand, startResize } from "#store/erasure/move/resize-changes.ts";
-import {
-  entryOf,
-  isMoving,
-  type Layout,
-  mayHoldKeys,
-  type PoolState,
-  type WantedResize,
-} from "#store/erasure/pools/layout.ts";
-import type { LayoutStore } from "#store/erasure/pools/layout-store.ts";
-import type { Pool } from "#store/erasure/pools/pool-layout.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import { StoreSpace } from "#store/erasure/pools/set-space.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";

@@ -9,12 +9,12 @@ import { type Loop, type Loops, UNTIL_WOKEN } from "#base/observe/loops.ts";
 import type { PoolMoveFacts } from "#base/observe/status/pool-facts.ts";
 import { type ResizeFacts, type ResizeWait, resizeFacts } from "#base/observe/status/resize-facts.ts";
 import type { Clock } from "#base/sys/clock.ts";
+import { isMoving, type PoolState, type WantedResize } from "#store/erasure/layout/layout.ts";
+import type { Pool } from "#store/erasure/layout/pool-layout.ts";
+import type { LayoutStore } from "#store/erasure/membership/layout-store.ts";
+import type { PoolMembership, Surveyed } from "#store/erasure/membership/membership.ts";
 import { LayoutChangeError } from "#store/erasure/move/layout-changes.ts";
 import { abandonPool, isRecorded } from "#store/erasure/move/resize-changes.ts";
-import { isMoving, type PoolState, type WantedResize } from "#store/erasure/pools/layout.ts";
-import type { LayoutStore } from "#store/erasure/pools/layout-store.ts";
-import type { PoolMembership, Surveyed } from "#store/erasure/pools/membership.ts";
-import type { Pool } from "#store/erasure/pools/pool-layout.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import type { PoolMoves } from "./pool-moves.ts";
 

@@ -1,6 +1,6 @@
 /** An expire job on four simulated nodes with two pools outlives its node, and spares what is written meanwhile. */
 import { expect, test } from "bun:test";
-import { Maintenance } from "#app/node/maintenance.ts";
+import { Maintenance } from "#app/node/assembly/maintenance.ts";
 import { loadCodec } from "#base/codec/native.ts";
 import { createLog } from "#base/observe/log.ts";
 import { ConfigDocuments } from "#domain/iam/config-documents.ts";

@@ -7,7 +7,7 @@ import { bad, good } from "#base/core/fan-out.ts";
 import type { Peer, Peers, PeerTopic } from "#base/core/peers.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { Loops } from "#base/observe/loops.ts";
-import { ChangeRegister } from "#store/erasure/pools/change-register.ts";
+import { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 import type { DocumentChange } from "#store/erasure/store.ts";
 import { IS_DEEP } from "../depth.ts";
 import { seededRng, seedsToRun } from "../seeded.ts";

@@ -4,7 +4,7 @@ import { bad, good, type Outcome } from "#base/core/fan-out.ts";
 import { PEER_TOPIC, type Peer, type Peers, type PeerTopic } from "#base/core/peers.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { Loops } from "#base/observe/loops.ts";
-import { ChangeRegister } from "#store/erasure/pools/change-register.ts";
+import { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 import type { DocumentChange } from "#store/erasure/store.ts";
 import { NodeClock, SimulatedTime } from "./simulated-time.ts";
 

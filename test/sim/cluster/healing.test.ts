@@ -5,7 +5,7 @@ import { AdminCall, type AdminRequest } from "#api/admin/call.ts";
 import type { AdminContext } from "#api/admin/context.ts";
 import type { AdminError } from "#api/admin/errors.ts";
 import { heal } from "#api/admin/heal-operations.ts";
-import type { Maintenance } from "#app/node/maintenance.ts";
+import type { Maintenance } from "#app/node/assembly/maintenance.ts";
 import { healthRoute } from "#app/node/ports/probe-routes.ts";
 import { loadCodec } from "#base/codec/native.ts";
 import { bad } from "#base/core/fan-out.ts";

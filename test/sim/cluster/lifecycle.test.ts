@@ -1,6 +1,6 @@
 /** Lifecycle on four simulated nodes with two pools: schedule, holds, a dead node, and races with clients. */
 import { expect, spyOn, test } from "bun:test";
-import { Maintenance } from "#app/node/maintenance.ts";
+import { Maintenance } from "#app/node/assembly/maintenance.ts";
 import { loadCodec } from "#base/codec/native.ts";
 import { OperatingError } from "#base/core/errors.ts";
 import { processLocks } from "#base/core/process-locks.ts";

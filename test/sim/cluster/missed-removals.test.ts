@@ -3,7 +3,7 @@
  * whose other holders are on that node (ADR 0050). Four nodes with two drives each.
  */
 import { expect, spyOn, test } from "bun:test";
-import type { Maintenance } from "#app/node/maintenance.ts";
+import type { Maintenance } from "#app/node/assembly/maintenance.ts";
 import { loadCodec } from "#base/codec/native.ts";
 import { bad } from "#base/core/fan-out.ts";
 import { NO_PEERS } from "#base/core/peers.ts";

@@ -1,9 +1,9 @@
 /** Moves keys between pools during a cluster run, and checks that no client notices. */
 import { QuorumError } from "#base/core/quorum-error.ts";
+import type { Pool } from "#store/erasure/layout/pool-layout.ts";
 import { LayoutChangeError, startDrain } from "#store/erasure/move/layout-changes.ts";
 import { moveKey } from "#store/erasure/move/move-key.ts";
 import { markKey } from "#store/erasure/pools/mark-key.ts";
-import type { Pool } from "#store/erasure/pools/pool-layout.ts";
 import { readKey } from "#store/erasure/protocol/read-version.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { listRequest } from "../simulated-store.ts";

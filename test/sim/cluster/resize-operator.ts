@@ -1,7 +1,7 @@
 /** The operator of a simulated resize. The seed decides the order and the times of all restarts, and their commands. */
 
 import type { AssembledStore } from "#app/node/store/assemble-store.ts";
-import type { Pool } from "#store/erasure/pools/pool-layout.ts";
+import type { Pool } from "#store/erasure/layout/pool-layout.ts";
 import { ALLOWED } from "./movers.ts";
 import type { Command, Resize, ServerCluster, ServerNode } from "./server-cluster.ts";
 import type { NodeProcess } from "./simulated-cluster.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { PoolLayout } from "#app/config/endpoints.ts";
-import { Maintenance } from "#app/node/maintenance.ts";
+import { Maintenance } from "#app/node/assembly/maintenance.ts";
 import { type AssembledStore, assembleStore } from "#app/node/store/assemble-store.ts";
 import type { StoreDeps, StoreSettings } from "#app/node/store/store-deps.ts";
 import type { Codec } from "#base/codec/native.ts";

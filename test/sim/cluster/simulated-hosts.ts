@@ -6,7 +6,7 @@
 import type { PoolLayout } from "#app/config/endpoints.ts";
 import type { NodeEndpoints } from "#app/config/node-endpoints.ts";
 import { readOptions } from "#app/config/options.ts";
-import { factsOf } from "#app/node/store/find-peers.ts";
+import { factsOf } from "#app/node/assembly/find-peers.ts";
 import type { ClusterHosts } from "#app/node/store/store-deps.ts";
 import { bad, good, type Outcome } from "#base/core/fan-out.ts";
 import type { Peer, Peers, PeerTopic } from "#base/core/peers.ts";

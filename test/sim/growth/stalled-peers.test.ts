@@ -1,6 +1,6 @@
 /** What a node reports about itself and its drives while peers stall for a moment, as on a busy machine. */
 import { expect, test } from "bun:test";
-import type { BuiltNode } from "#app/node/build-node.ts";
+import type { BuiltNode } from "#app/node/assembly/build-node.ts";
 import { startTakeoverNotice } from "#app/node/takeover/takeover-notice.ts";
 import { loadCodec } from "#base/codec/native.ts";
 import type { ConfigStore } from "#features/settings/config-store.ts";

@@ -3,9 +3,9 @@
  * lifecycle, tiers, identities, site replication and all background jobs. Its operator uses the admin API.
  */
 import { readOptions } from "#app/config/options.ts";
-import { type BuiltNode, buildNode } from "#app/node/build-node.ts";
-import type { Facilities } from "#app/node/facilities.ts";
-import { type Features, openFeatures } from "#app/node/features.ts";
+import { type BuiltNode, buildNode } from "#app/node/assembly/build-node.ts";
+import type { Facilities } from "#app/node/facilities/facilities.ts";
+import { type Features, openFeatures } from "#app/node/features/features.ts";
 import { type AdminExtras, frontOf } from "#app/node/ports/front.ts";
 import type { OpenedStore } from "#app/node/store/open-store.ts";
 import { CautiousTime } from "#base/core/cautious-time.ts";

@@ -24,7 +24,7 @@ import {
   type SubjectState,
   shardOf,
 } from "#features/sites/records.ts";
-import { ChangeRegister } from "#store/erasure/pools/change-register.ts";
+import { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 import { seededRng, seedsToRun } from "../seeded.ts";
 
 const SILENT = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };

@@ -1,7 +1,7 @@
 /** A simulated deployment that also keeps histories and sends events, and whose parts can be counted. */
-import type { BuiltNode } from "#app/node/build-node.ts";
+import type { BuiltNode } from "#app/node/assembly/build-node.ts";
 import { openHistory } from "#app/node/diagnostics/history.ts";
-import { type Features, openFeatures } from "#app/node/features.ts";
+import { type Features, openFeatures } from "#app/node/features/features.ts";
 import type { TargetType } from "#base/sys/targets/target-types.ts";
 import type { SimulatedNode } from "../cluster/simulated-cluster.ts";
 import { Deployment } from "../sites/deployment.ts";

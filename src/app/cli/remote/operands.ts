@@ -15,7 +15,7 @@ import type { Environment } from "#app/config/environment-files.ts";
 import { reachableHost } from "#app/config/option-values.ts";
 import { type GivenFlags as GivenSettings, readOption } from "#app/config/options.ts";
 import { UsageError } from "#app/config/usage-error.ts";
-import { trustedPaths } from "#app/node/ports/certificate-watch.ts";
+import { trustedPaths } from "#app/node/facilities/certificate-watch.ts";
 import { withEscapedControls } from "#base/core/formats/visible-name.ts";
 import { RemoteError } from "#base/remote/errors.ts";
 import { Interrupted, type Shell } from "#base/sys/shell.ts";

@@ -15,9 +15,9 @@ import { driveOf } from "#store/storage/drive/paths.ts";
 import { whileResponsive } from "#store/storage/files/while-responsive.ts";
 import { mountKindOf } from "#store/storage/slot/drive-root.ts";
 import type { DriveSlot } from "#store/storage/slot/drive-slot.ts";
+import type { ServedStore } from "../runtime/served-store.ts";
 import type { OpenedStore } from "../store/open-store.ts";
 import type { PeerNodes } from "../store/peer-nodes.ts";
-import type { ServedStore } from "./served-store.ts";
 
 type BannerOptions = Pick<ServerOptions, "rootUser" | "rootPassword" | "rootIsDefault">;
 

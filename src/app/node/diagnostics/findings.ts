@@ -2,7 +2,7 @@
 
 import type { Finding } from "#base/observe/status/status-summary.ts";
 import type { IamStore } from "#domain/iam/iam-store.ts";
-import type { BuiltNode } from "../build-node.ts";
+import type { BuiltNode } from "../assembly/build-node.ts";
 
 export function findingsOf(node: BuiltNode, iam: IamStore): Finding[] {
   return [

@@ -9,7 +9,7 @@ import type { KeyUse } from "#domain/iam/key-use.ts";
 import { usageOfBuckets } from "#store/erasure/list/bucket-usage.ts";
 import { usableSpaceOf } from "#store/erasure/pools/set-space.ts";
 import type { DriveSlot } from "#store/storage/slot/drive-slot.ts";
-import type { BuiltNode } from "../build-node.ts";
+import type { BuiltNode } from "../assembly/build-node.ts";
 
 /** Starts recording. */
 export function openHistory(node: BuiltNode, keyUse: KeyUse): AdminContext["history"] {

@@ -7,7 +7,7 @@ import { mapLimit } from "#base/core/map-limit.ts";
 import { messageOf } from "#base/core/message-of.ts";
 import { measureDrive } from "#base/sys/drive-speed.ts";
 import { SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
-import type { BuiltNode } from "../build-node.ts";
+import type { BuiltNode } from "../assembly/build-node.ts";
 
 /** The share of a drive's free space that the test may fill. */
 const FREE_SHARE_MAX = 0.5;

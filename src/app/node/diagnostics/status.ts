@@ -10,7 +10,7 @@ import type { DiskLabel } from "#base/observe/status/status-summary.ts";
 import type { Replicator } from "#features/replication/replicator.ts";
 import type { HealJobs } from "#store/heal/heal-jobs.ts";
 import type { DriveSlot } from "#store/storage/slot/drive-slot.ts";
-import type { BuiltNode } from "../build-node.ts";
+import type { BuiltNode } from "../assembly/build-node.ts";
 
 /** From now on the peers can ask for this node's samples. */
 export function openStatus(node: BuiltNode, replicator: Replicator, findings: Samplers["findings"]): StatusCollector {

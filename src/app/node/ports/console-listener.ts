@@ -13,7 +13,7 @@ import type { HttpHandler, HttpRequest, RunningServer } from "#base/http/server.
 import type { OpenedIdentities } from "#domain/iam/open.ts";
 import type { ConfigStore } from "#features/settings/config-store.ts";
 import { DEFAULT_TARGET } from "#features/settings/config-table.ts";
-import { isFirstProcess, type Runtime } from "../runtime.ts";
+import { isFirstProcess, type Runtime } from "../runtime/runtime.ts";
 
 const S3_PORT = 9000;
 const CONSOLE_PORT = 9001;

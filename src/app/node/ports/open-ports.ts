@@ -1,11 +1,11 @@
 /** Starts serving clients: on the S3 port and on that of the console. */
 import type { HttpHandler } from "#base/http/server.ts";
-import type { BuiltNode } from "../build-node.ts";
-import type { Features } from "../features.ts";
-import { CertificateWatch } from "./certificate-watch.ts";
+import type { BuiltNode } from "../assembly/build-node.ts";
+import type { HttpServers } from "../assembly/http-servers.ts";
+import type { ServerListener } from "../assembly/server-listener.ts";
+import { CertificateWatch } from "../facilities/certificate-watch.ts";
+import type { Features } from "../features/features.ts";
 import { ConsoleListener } from "./console-listener.ts";
-import type { HttpServers } from "./http-servers.ts";
-import type { ServerListener } from "./server-listener.ts";
 
 /** A browser opens six connections. These come out of the descriptors that `limits/descriptors.ts` reserves. */
 const CONSOLE_CONNECTIONS_MAX = 256;

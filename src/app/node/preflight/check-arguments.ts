@@ -12,7 +12,7 @@ import { resizeCommand } from "#store/erasure/move/resize-changes.ts";
 import { driveOf, freedMarkOf } from "#store/storage/drive/paths.ts";
 import { positionOf } from "#store/storage/slot/format.ts";
 import { StartError } from "#store/storage/slot/open-pool.ts";
-import type { Runtime } from "../runtime.ts";
+import type { Runtime } from "../runtime/runtime.ts";
 import type { LockedDrives } from "../store/open-store.ts";
 import { type StoreShape, wantedPools } from "../store/store-shape.ts";
 import { askedResizeOf, assessResize, hasBegun } from "./assess-resize.ts";

@@ -9,9 +9,9 @@ import { EndpointsError, hasEllipses, layoutPools, type PoolLayout } from "#app/
 import { isUrl, nodeEndpoints } from "#app/config/node-endpoints.ts";
 import type { Codec } from "#base/codec/native.ts";
 import { FormatError } from "#base/core/format-error.ts";
-import { LAYOUT_DOCUMENT } from "#store/erasure/pools/layout.ts";
-import { decodePoolMeta, layoutInPoolMeta, POOL_META_PATH } from "#store/erasure/pools/pool-meta.ts";
-import type { Reports } from "#store/erasure/pools/pool-report.ts";
+import { LAYOUT_DOCUMENT } from "#store/erasure/layout/layout.ts";
+import { decodePoolMeta, layoutInPoolMeta, POOL_META_PATH } from "#store/erasure/layout/pool-meta.ts";
+import type { Reports } from "#store/erasure/layout/pool-report.ts";
 import { peekDocument, type ReadOnlyFiles } from "#store/erasure/read/peek-document.ts";
 import { readingAt } from "#store/erasure/read/peek-formats.ts";
 import { peekRecord } from "#store/heal/drives/drive-records.ts";

@@ -3,13 +3,13 @@
 import { once } from "node:events";
 import type { ServerOptions } from "#app/config/options.ts";
 import { crash } from "#base/core/assert.ts";
+import { checkStore } from "../assembly/join-store.ts";
 import { hasBanner } from "../banner/banner.ts";
-import type { Runtime } from "../runtime.ts";
+import type { Assignment } from "../runtime/messages.ts";
+import type { Runtime } from "../runtime/runtime.ts";
+import type { SupervisorLink } from "../runtime/supervisor-link.ts";
 import { startServer } from "../server.ts";
-import { checkStore } from "../store/join-store.ts";
-import type { Assignment } from "./messages.ts";
 import { memoryShare, workerOptions } from "./process-count.ts";
-import type { SupervisorLink } from "./supervisor-link.ts";
 
 /** Resolves when the worker may exit. Throws like `startServer`. */
 export async function runWorker(

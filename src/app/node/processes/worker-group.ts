@@ -18,10 +18,10 @@ import type { Clock } from "#base/sys/clock.ts";
 import { residentBytes } from "#base/sys/machine.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import { ClusterError } from "#store/cluster/cluster.ts";
-import type { ServedStore } from "../banner/served-store.ts";
+import { freePort } from "../runtime/free-port.ts";
+import type { Assignment, FromWorker, Query, StopReason, WorkerPlace } from "../runtime/messages.ts";
+import type { ServedStore } from "../runtime/served-store.ts";
 import type { RunningSherd } from "../server.ts";
-import { freePort } from "./free-port.ts";
-import type { Assignment, FromWorker, Query, StopReason, WorkerPlace } from "./messages.ts";
 import { WorkerProcess } from "./worker-process.ts";
 
 const RESTART: Backoff = { firstMs: 100, maxMs: 30_000 };

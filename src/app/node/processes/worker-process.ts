@@ -10,7 +10,7 @@ import {
   type Query,
   type ToWorker,
   WORKER_COMMAND,
-} from "./messages.ts";
+} from "../runtime/messages.ts";
 
 /** A worker is killed after this many pings without a response. They are counted, so a pause of the machine is none. */
 const WATCHDOG = { everyMs: 5_000, missesMax: 12 } as const;

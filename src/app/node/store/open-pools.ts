@@ -10,7 +10,6 @@ import type { Emitter } from "#base/core/emitter.ts";
 import { FIRST_LEVEL, levelRefusal } from "#base/core/level.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { LEVELS } from "#base/core/versions.ts";
-import { floorOf } from "#store/erasure/level/store-level.ts";
 import {
   entryOf,
   KnownLayout,
@@ -18,11 +17,12 @@ import {
   NO_LAYOUT,
   type PoolEntry,
   withPools,
-} from "#store/erasure/pools/layout.ts";
-import { singlePoolStore } from "#store/erasure/pools/layout-store.ts";
-import { numberHosts, numberLimit } from "#store/erasure/pools/node-numbers.ts";
-import type { Pool } from "#store/erasure/pools/pool-layout.ts";
-import { type Reports, readReports } from "#store/erasure/pools/pool-report.ts";
+} from "#store/erasure/layout/layout.ts";
+import { numberHosts, numberLimit } from "#store/erasure/layout/node-numbers.ts";
+import type { Pool } from "#store/erasure/layout/pool-layout.ts";
+import { type Reports, readReports } from "#store/erasure/layout/pool-report.ts";
+import { floorOf } from "#store/erasure/level/store-level.ts";
+import { singlePoolStore } from "#store/erasure/membership/layout-store.ts";
 import { Pools } from "#store/erasure/pools/pools.ts";
 import { resolveAll } from "#store/erasure/protocol/resolve-doubt.ts";
 import type { BackgroundWork } from "#store/erasure/set/background-work.ts";

@@ -34,7 +34,7 @@ import {
   memoryBudget,
   nameBytesOfDrive,
 } from "../limits/memory-budget.ts";
-import { isFirstProcess, type Runtime } from "../runtime.ts";
+import { isFirstProcess, type Runtime } from "../runtime/runtime.ts";
 import { type AssembledStore, assembleStore } from "./assemble-store.ts";
 import type { PeerNodes } from "./peer-nodes.ts";
 import { makeDrivesPlain } from "./resize-keeper.ts";

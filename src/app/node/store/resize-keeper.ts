@@ -5,8 +5,8 @@
 import { present } from "#base/core/assert.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { type Loop, UNTIL_WOKEN } from "#base/observe/loops.ts";
-import type { WantedResize } from "#store/erasure/pools/layout.ts";
-import type { LayoutStore } from "#store/erasure/pools/layout-store.ts";
+import type { WantedResize } from "#store/erasure/layout/layout.ts";
+import type { LayoutStore } from "#store/erasure/membership/layout-store.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import type { ManagedSet } from "#store/heal/drives/managed-set.ts";
 import { driveOf, innerSlotOf } from "#store/storage/drive/paths.ts";

@@ -5,9 +5,9 @@
 
 import type { PoolLayout } from "#app/config/endpoints.ts";
 import type { SharedDisk } from "#base/sys/disk.ts";
-import { isRequired, type PoolName } from "#store/erasure/pools/layout.ts";
-import { omittedPools } from "#store/erasure/pools/pool-meta.ts";
-import type { Reports } from "#store/erasure/pools/pool-report.ts";
+import { isRequired, type PoolName } from "#store/erasure/layout/layout.ts";
+import { omittedPools } from "#store/erasure/layout/pool-meta.ts";
+import type { Reports } from "#store/erasure/layout/pool-report.ts";
 import { driveOf } from "#store/storage/drive/paths.ts";
 import { nestedPaths } from "#store/storage/slot/nested-drives.ts";
 import { inspectPool, type OpenPoolOptions, type SeenPool, StartError } from "#store/storage/slot/open-pool.ts";

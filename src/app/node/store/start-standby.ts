@@ -1,11 +1,11 @@
-/** Connects the standby snapshot (erasure/pools/standby.ts) to the documents of identities and buckets. */
+/** Connects the standby snapshot (erasure/membership/standby.ts) to the documents of identities and buckets. */
 
 import { rankOf } from "#base/core/peers.ts";
 import { documentPath } from "#domain/bucket/catalog.ts";
 import { ownDocumentsPath } from "#domain/bucket/own-documents.ts";
 import { documentName, FORMAT_PATH, IAM_FOLDER, isLeafPath } from "#domain/iam/iam-state.ts";
+import { Standby, type StandbyDeps, type StandbyScope } from "#store/erasure/membership/standby.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
-import { Standby, type StandbyDeps, type StandbyScope } from "#store/erasure/pools/standby.ts";
 import type { AssembledStore } from "./assemble-store.ts";
 
 /** Call it before the first read of an identity or a bucket. */

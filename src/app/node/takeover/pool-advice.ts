@@ -1,9 +1,9 @@
 /** What the states of the pools mean for a takeover from MinIO and for a return to it. */
 
 import { hasEllipses } from "#app/config/endpoints.ts";
-import { LAYOUT_DOCUMENT, type PoolEntry } from "#store/erasure/pools/layout.ts";
-import { withRebalanceStopped } from "#store/erasure/pools/minio-rebalance.ts";
-import { decodePoolMeta, layoutInPoolMeta } from "#store/erasure/pools/pool-meta.ts";
+import { LAYOUT_DOCUMENT, type PoolEntry } from "#store/erasure/layout/layout.ts";
+import { withRebalanceStopped } from "#store/erasure/layout/minio-rebalance.ts";
+import { decodePoolMeta, layoutInPoolMeta } from "#store/erasure/layout/pool-meta.ts";
 
 /** Notes for `sherd plan`. `reports`: the pool.bin of every pool that has one. Throws FormatError. */
 export function advisePools(reports: readonly Uint8Array[]): string[] {

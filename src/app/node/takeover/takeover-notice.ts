@@ -13,8 +13,8 @@ import { MINIO_STATE_PATH, minioPeersIn } from "#features/sites/minio-state.ts";
 import { clusterHealth } from "#store/erasure/set/health.ts";
 import type { Store } from "#store/erasure/store.ts";
 import { SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
-import type { BuiltNode } from "../build-node.ts";
-import { isFirstProcess } from "../runtime.ts";
+import type { BuiltNode } from "../assembly/build-node.ts";
+import { isFirstProcess } from "../runtime/runtime.ts";
 
 /** `sherd plan` names all buckets. */
 const BUCKET_LINES_MAX = 100;

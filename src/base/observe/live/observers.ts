@@ -1,5 +1,5 @@
 /**
- * Observers holds what lets an operator watch a running node. `node/facilities.ts` builds it before all else.
+ * Observers holds what lets an operator watch a running node. `node/facilities/` builds it before all else.
  *
  * It receives requests, spans and log entries. feed.ts streams them between nodes, and `observe/targets/` sends audit
  * and log entries to webhooks and Kafka.

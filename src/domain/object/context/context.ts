@@ -1,5 +1,5 @@
 /**
- * ObjectContext has what all operations of the object layer need. The server has one, built in node/build-node.ts.
+ * ObjectContext has what all operations of the object layer need. The server has one, built in node/assembly/.
  */
 
 import type { Codec } from "#base/codec/native.ts";

@@ -1,7 +1,7 @@
 /**
  * Transforms holds what encryption and compression need: the KMS, native threads and memory. Reads and writes have
  * separate pools, because a copy holds a block from each and could otherwise deadlock with itself. The server has one
- * Transforms, built in node/build-node.ts.
+ * Transforms, built in node/assembly/.
  */
 
 import type { Codec } from "#base/codec/native.ts";

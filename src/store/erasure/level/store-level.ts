@@ -24,8 +24,8 @@ import type { Clock } from "#base/sys/clock.ts";
 import { boxed } from "#store/storage/files/group-syncs.ts";
 import { whileResponsive } from "#store/storage/files/while-responsive.ts";
 import type { DriveSlot } from "#store/storage/slot/drive-slot.ts";
-import { type Layout, withPools } from "../pools/layout.ts";
-import type { LayoutStore } from "../pools/layout-store.ts";
+import { type Layout, withPools } from "../layout/layout.ts";
+import type { LayoutStore } from "../membership/layout-store.ts";
 import type { Pools } from "../pools/pools.ts";
 
 const RETRY_MS = 2_000;

@@ -2,7 +2,7 @@
 
 import { OperatingError } from "#base/core/errors.ts";
 import { bytesText } from "#base/core/formats/bytes-text.ts";
-import { type Drain, entryOf, type Layout, type PoolEntry, type Rebalance, withEntry } from "../pools/layout.ts";
+import { type Drain, entryOf, type Layout, type PoolEntry, type Rebalance, withEntry } from "../layout/layout.ts";
 
 /** A pool is a rebalance source if its utilization is this far above that of all open pools together. */
 const IMBALANCE = 0.05;

@@ -1,6 +1,6 @@
 /** Layout transitions of a resize (docs/internals/special-cases.md §8). Pure functions. Times are ms since 1970. */
 import { shellWord } from "#base/core/formats/shell-word.ts";
-import { entryOf, type Layout, type PoolName, type WantedResize, withEntry, withNewPool } from "../pools/layout.ts";
+import { entryOf, type Layout, type PoolName, type WantedResize, withEntry, withNewPool } from "../layout/layout.ts";
 import { type LayoutChange, startDrain } from "./layout-changes.ts";
 
 /** The command that resizes a store, for an operator to copy. */

@@ -8,6 +8,7 @@ import { NEVER_ABORTED } from "#base/core/cancellation.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import type { ObjectPath, Stamp } from "#store/storage/drive/drive.ts";
 import { decodeKey } from "#store/storage/drive/key-path.ts";
+import type { UploadHost } from "../layout/pool-layout.ts";
 import { shardSources } from "../protocol/shard-sources.ts";
 import { type PlacedVersion, storedVersion } from "../read/locate.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -16,7 +17,6 @@ import { ReadPin } from "../set/read-pin.ts";
 import { countAvailable, parityFor } from "../set/redundancy.ts";
 import type { CommitRequest, StoredVersion } from "../store.ts";
 import { ensureRedundancy, StagedShards } from "../write/staged-shards.ts";
-import type { UploadHost } from "./pool-layout.ts";
 
 /**
  * Replaces the version that the commit `stamp` put by a coding with spare shards, and keeps its id, time and metadata.

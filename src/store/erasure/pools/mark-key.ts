@@ -4,6 +4,7 @@
  */
 import { assert } from "#base/core/assert.ts";
 import { nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
+import type { UploadHost } from "../layout/pool-layout.ts";
 import { commitChange } from "../protocol/commit-version.ts";
 import { otherPools } from "../protocol/other-pools.ts";
 import { holdsNothing, MARK_KEY, markEntry, markedVersion, markPlan } from "../protocol/pool-mark.ts";
@@ -11,7 +12,6 @@ import { writeOnRead } from "../protocol/write-on-read.ts";
 import { highestOf, type LocatedKey, placedEntries } from "../read/locate.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { changed } from "./confirm-reading.ts";
-import type { UploadHost } from "./pool-layout.ts";
 import { dropShadowed } from "./shadowed-copies.ts";
 
 const LEGACY_VERSION = 3;

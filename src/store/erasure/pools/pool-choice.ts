@@ -8,9 +8,9 @@ import { QuorumError } from "#base/core/quorum-error.ts";
 import { countSharers, type Sharers } from "#base/core/shared-space.ts";
 import { nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
+import type { PoolState } from "../layout/layout.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { drawPool, hasRoomFor, isMeasured, type PoolSpace, poolWeights } from "../set/placement.ts";
-import type { PoolState } from "./layout.ts";
 import { type Spaces, sharesOf, spacesOf } from "./set-space.ts";
 
 const FRESH_MS = 5_000;

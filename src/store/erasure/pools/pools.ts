@@ -20,6 +20,8 @@ import {
 } from "#store/storage/drive/drive.ts";
 import { dataDirectoryName, storedAs } from "#store/storage/drive/key-path.ts";
 import { isUploadKey, SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
+import { KnownLayout, mayHoldKeys, type PoolState } from "../layout/layout.ts";
+import type { Pool, PoolsOptions } from "../layout/pool-layout.ts";
 import { bucketUsage } from "../list/bucket-usage.ts";
 import { pageOverPools } from "../list/concurrent-removals.ts";
 import { listPage } from "../list/list-page.ts";
@@ -74,6 +76,7 @@ import type {
   VersionChange,
   VersionReader,
 } from "../store.ts";
+import { Uploads } from "../uploads/uploads.ts";
 import {
   changeOld,
   type LockedKey,
@@ -91,14 +94,11 @@ import { bucketDirectoryTime, listBucketDirectories } from "./bucket-directories
 import { CommitAttempts } from "./commit-attempts.ts";
 import { changed, decideOn } from "./confirm-reading.ts";
 import { type DocumentFallback, Documents, fallBack } from "./documents.ts";
-import { KnownLayout, mayHoldKeys, type PoolState } from "./layout.ts";
 import { markKey, withMark } from "./mark-key.ts";
 import { openKey, openVersion } from "./open-readers.ts";
 import { removeWithoutRead } from "./optimistic-removal.ts";
 import { PoolChooser } from "./pool-choice.ts";
-import type { Pool, PoolsOptions } from "./pool-layout.ts";
 import { dropShadowed, mayHold } from "./shadowed-copies.ts";
-import { Uploads } from "./uploads.ts";
 
 /** How long the removal of a bucket waits for its deletes to be settled. Milliseconds. */
 const SETTLED_MS = 5000;

@@ -17,11 +17,11 @@ import { withTimeout } from "#base/core/timeout.ts";
 import type { DriveOutcome } from "#store/storage/drive/drive.ts";
 import type { DriveSpace } from "#store/storage/drive/drive-space.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
+import { type PoolState, takesData } from "../layout/layout.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { DriveFacts } from "../set/metrics.ts";
 import { takeArrived } from "../set/overdue-calls.ts";
 import { pollDrives } from "../set/query-drives.ts";
-import { type PoolState, takesData } from "./layout.ts";
 
 /** By position; null = no drive, or it timed out. */
 export type Spaces = readonly (DriveSpace | null)[];

@@ -1,7 +1,7 @@
 /** The drives of a store as an operator counts them. During a resize a drive has a slot in each of two sets. */
 import { resolve } from "node:path";
 import type { SlotPlace } from "#base/observe/status/status-summary.ts";
-import { takesData } from "#store/erasure/pools/layout.ts";
+import { takesData } from "#store/erasure/layout/layout.ts";
 import type { SetsOfStore } from "#store/erasure/pools/set-space.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { driveOf } from "#store/storage/drive/paths.ts";

@@ -1,7 +1,7 @@
 /** The banner says what is served, and gives advice only where it applies. */
 import { expect, test } from "bun:test";
 import { bannerText } from "#app/node/banner/banner.ts";
-import type { ServedStore } from "#app/node/banner/served-store.ts";
+import type { ServedStore } from "#app/node/runtime/served-store.ts";
 
 const GIB = 2 ** 30;
 const ADDRESSES = { url: "http://127.0.0.1:9000", consoleUrl: "http://127.0.0.1:9001" };

@@ -1,7 +1,7 @@
 /** A server's parts as the metrics see them, with a value for every metric, and a clock that is moved by hand. */
 
 import { BUILD } from "#app/config/version.ts";
-import { addCertificateMetrics } from "#app/node/ports/certificate-metrics.ts";
+import { addCertificateMetrics } from "#app/node/facilities/certificate-metrics.ts";
 import { EventLoopLag } from "#base/observe/event-loop-lag.ts";
 import { addFeedMetrics } from "#base/observe/live/metrics.ts";
 import { createLog } from "#base/observe/log.ts";

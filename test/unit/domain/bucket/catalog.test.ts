@@ -5,7 +5,7 @@ import { Loops } from "#base/observe/loops.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import { BucketCatalog } from "#domain/bucket/catalog.ts";
 import { encodeBucketMetadata, newBucketMetadata, withDocument } from "#domain/bucket/metadata-format.ts";
-import { ChangeRegister } from "#store/erasure/pools/change-register.ts";
+import { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 import type { DocumentChange, Store } from "#store/erasure/store.ts";
 
 const SILENT = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };

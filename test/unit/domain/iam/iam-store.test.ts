@@ -18,7 +18,7 @@ import { evaluate } from "#domain/iam/policy/policy.ts";
 import { addSession } from "#domain/iam/sessions.ts";
 import { addMembers, putUser, removeUser, setGroupStatus } from "#domain/iam/users.ts";
 import { BuiltinKms } from "#domain/kms/builtin-kms.ts";
-import { ChangeRegister } from "#store/erasure/pools/change-register.ts";
+import { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 
 const codec = loadCodec({ isa: -1 });
 const rng = realRng();

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { TierRegistry } from "#features/tiers/tier-registry.ts";
-import type { ChangeReader } from "#store/erasure/pools/change-register.ts";
+import type { ChangeReader } from "#store/erasure/membership/change-register.ts";
 
 /** `store.readVersion` stands for the read of the configuration. At first there is none. */
 function setUp() {

@@ -1,6 +1,6 @@
 /** What clients get from a cluster node before its store is open, and while it must not write. */
 import { expect, test } from "bun:test";
-import { StartupGate } from "#app/node/ports/startup-gate.ts";
+import { StartupGate } from "#app/node/assembly/startup-gate.ts";
 import type { HttpExchange } from "#base/http/server.ts";
 
 async function ask(door: StartupGate, method: string, rawPath: string): Promise<string> {

@@ -5,7 +5,7 @@ import { PEER_TOPIC, type Peers } from "#base/core/peers.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { Loops } from "#base/observe/loops.ts";
 import type { Clock } from "#base/sys/clock.ts";
-import { ChangeRegister } from "#store/erasure/pools/change-register.ts";
+import { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 import type { DocumentChange } from "#store/erasure/store.ts";
 
 const SILENT = { info: () => undefined, warn: () => undefined, error: () => undefined, debug: () => undefined };

@@ -1,9 +1,9 @@
 /** Changes of the layout: operators' commands, and what is taken over from MinIO. */
 import { expect, test } from "bun:test";
+import { type Layout, NO_LAYOUT, withPools } from "#store/erasure/layout/layout.ts";
+import { withRebalanceStopped } from "#store/erasure/layout/minio-rebalance.ts";
+import { type PoolDocuments, readReports, withMinioReport, writeReport } from "#store/erasure/layout/pool-report.ts";
 import { cancelDrain, finishDrain, sealPool, startDrain } from "#store/erasure/move/layout-changes.ts";
-import { type Layout, NO_LAYOUT, withPools } from "#store/erasure/pools/layout.ts";
-import { withRebalanceStopped } from "#store/erasure/pools/minio-rebalance.ts";
-import { type PoolDocuments, readReports, withMinioReport, writeReport } from "#store/erasure/pools/pool-report.ts";
 
 const POOLS = ["a", "b", "c"].map((id) => ({ id, argument: `/${id}{1...4}` }));
 const OPEN = withPools({ ...NO_LAYOUT, revision: 1 }, POOLS, 0);

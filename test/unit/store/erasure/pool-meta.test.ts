@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { FormatError } from "#base/core/format-error.ts";
-import { decodePoolMeta, encodePoolMeta, omittedPools, type PoolStatus } from "#store/erasure/pools/pool-meta.ts";
+import { decodePoolMeta, encodePoolMeta, omittedPools, type PoolStatus } from "#store/erasure/layout/pool-meta.ts";
 import { takeoverDocuments } from "../storage/takeover-drives.ts";
 import { hex } from "../storage/xl-meta-fixtures.ts";
 

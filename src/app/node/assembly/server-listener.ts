@@ -12,8 +12,8 @@ import { closeSocket, type ListeningSocket, listeningSocket, PortListener } from
 import type { HttpHandler, RunningServer } from "#base/http/server.ts";
 import { SocketConnection } from "#base/http/socket-connection.ts";
 import type { NodeListener } from "#store/cluster/node-connections.ts";
-import type { Facilities } from "../facilities.ts";
-import { INHERITED } from "../processes/messages.ts";
+import type { Facilities } from "../facilities/facilities.ts";
+import { INHERITED } from "../runtime/messages.ts";
 import type { PeerNodes } from "../store/peer-nodes.ts";
 import type { HttpServers } from "./http-servers.ts";
 import { StartupGate } from "./startup-gate.ts";

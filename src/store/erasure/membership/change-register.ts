@@ -26,10 +26,10 @@ import { LogLimiter, ONCE } from "#base/observe/log-limiter.ts";
 import type { Loop, Loops } from "#base/observe/loops.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import { SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
+import { mayHoldKeys } from "../layout/layout.ts";
+import type { Pools } from "../pools/pools.ts";
 import type { Store } from "../store.ts";
-import { mayHoldKeys } from "./layout.ts";
 import { singlePoolStore } from "./layout-store.ts";
-import type { Pools } from "./pools.ts";
 
 const PATH = "config/.sherd-changes";
 const COPIES_MAX = 3;

@@ -11,11 +11,11 @@ import { SpareBuffers } from "#base/core/memory/spare-buffers.ts";
 import type { OwnProcesses } from "#store/cluster/cluster.ts";
 import type { NodeFacts } from "#store/cluster/hello.ts";
 import { type ClusterKeys, clusterKey, ProcessKey } from "#store/cluster/proof.ts";
-import type { Facilities } from "../facilities.ts";
-import type { WorkerPlace } from "../processes/messages.ts";
-import { groupSecret } from "../processes/supervisor-link.ts";
-import { PeerNodes } from "./peer-nodes.ts";
-import { wantedPools } from "./store-shape.ts";
+import type { Facilities } from "../facilities/facilities.ts";
+import type { WorkerPlace } from "../runtime/messages.ts";
+import { groupSecret } from "../runtime/supervisor-link.ts";
+import { PeerNodes } from "../store/peer-nodes.ts";
+import { wantedPools } from "../store/store-shape.ts";
 
 /**
  * Returns null if this process owns all drives. `connected` is called when a peer connects or starts serving more

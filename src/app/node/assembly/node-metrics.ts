@@ -29,11 +29,11 @@ import { addMoveMetrics } from "#store/move/metrics.ts";
 import { addDriveCallMetrics } from "#store/storage/drive/metrics.ts";
 import { addFileMetrics } from "#store/storage/files/metrics.ts";
 import { addCommitLogMetrics } from "#store/storage/log/metrics.ts";
-import type { Facilities } from "../facilities.ts";
-import type { Maintenance } from "../maintenance.ts";
-import { addCertificateMetrics } from "../ports/certificate-metrics.ts";
+import { addCertificateMetrics } from "../facilities/certificate-metrics.ts";
+import type { Facilities } from "../facilities/facilities.ts";
 import type { OpenedStore, RunningCodec } from "../store/open-store.ts";
 import type { PeerNodes } from "../store/peer-nodes.ts";
+import type { Maintenance } from "./maintenance.ts";
 
 interface Measured {
   readonly store: OpenedStore;

@@ -20,8 +20,8 @@ import { KMS_KEY_ID, type ObjectPlace, openObjectKey } from "#domain/object/cont
 import { changeStoredTargets, storedTargetsOf } from "#features/replication/stored-targets.ts";
 import { CONFIG_PLACE, readTiers } from "#features/tiers/tier-config.ts";
 import type { Tiers } from "#features/tiers/tiers.ts";
-import type { BuiltNode } from "./build-node.ts";
-import { isFirstProcess } from "./runtime.ts";
+import type { BuiltNode } from "../assembly/build-node.ts";
+import { isFirstProcess } from "../runtime/runtime.ts";
 
 const PATH = "config/sherd-master-keys.json";
 /** A check value is a data key that the master key has sealed, in base64. It reveals nothing of the master key. */

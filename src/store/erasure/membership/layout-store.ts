@@ -9,11 +9,19 @@ import { QuorumError } from "#base/core/quorum-error.ts";
 import type { Log } from "#base/observe/log.ts";
 import type { Loop, Loops } from "#base/observe/loops.ts";
 import type { Clock } from "#base/sys/clock.ts";
-import { isMoving, LAYOUT_DOCUMENT, LAYOUT_PATH, type Layout, mayHoldKeys, withNewEra, withPools } from "./layout.ts";
-import { REBALANCE_PATH, withRebalanceStopped } from "./minio-rebalance.ts";
-import type { Pool } from "./pool-layout.ts";
-import { type Reports, readReports, withMinioReport, writeReport } from "./pool-report.ts";
-import { Pools } from "./pools.ts";
+import {
+  isMoving,
+  LAYOUT_DOCUMENT,
+  LAYOUT_PATH,
+  type Layout,
+  mayHoldKeys,
+  withNewEra,
+  withPools,
+} from "../layout/layout.ts";
+import { REBALANCE_PATH, withRebalanceStopped } from "../layout/minio-rebalance.ts";
+import type { Pool } from "../layout/pool-layout.ts";
+import { type Reports, readReports, withMinioReport, writeReport } from "../layout/pool-report.ts";
+import { Pools } from "../pools/pools.ts";
 
 const POLL_MS = 2_000;
 

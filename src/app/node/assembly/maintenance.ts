@@ -25,8 +25,8 @@ import { addMoveJobs, type MoveJobs } from "#store/move/move-jobs.ts";
 import type { MoveSettings } from "#store/move/mover.ts";
 import { PoolMoves } from "#store/move/pool-moves.ts";
 import { Resizer } from "#store/move/resizer.ts";
-import { Readiness } from "./readiness/readiness.ts";
-import type { AssembledStore } from "./store/assemble-store.ts";
+import { Readiness } from "../readiness/readiness.ts";
+import type { AssembledStore } from "../store/assemble-store.ts";
 
 /**
  * Triggers hint replay on the peers. A drive that missed a delete cannot remove the bucket, and only the node that

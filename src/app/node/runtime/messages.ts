@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { RESIZE_NOTE } from "#store/storage/slot/resize-note.ts";
-import { SERVED_STORE } from "../banner/served-store.ts";
+import { SERVED_STORE } from "./served-store.ts";
 
 /** The first argument of a worker. It is no command for users. */
 export const WORKER_COMMAND = "worker";

@@ -20,9 +20,9 @@ import { openSites } from "#features/sites/open.ts";
 import type { SiteReplication } from "#features/sites/site-replication.ts";
 import { openTiers } from "#features/tiers/open.ts";
 import type { Tiers } from "#features/tiers/tiers.ts";
-import type { BuiltNode } from "./build-node.ts";
-import { findingsOf } from "./diagnostics/findings.ts";
-import { openStatus } from "./diagnostics/status.ts";
+import type { BuiltNode } from "../assembly/build-node.ts";
+import { findingsOf } from "../diagnostics/findings.ts";
+import { openStatus } from "../diagnostics/status.ts";
 import { MasterKeys } from "./master-keys.ts";
 
 /** The features that the APIs call. */

@@ -17,13 +17,13 @@ import { RpcTopic } from "#base/core/rpc-topic.ts";
 import type { Log } from "#base/observe/log.ts";
 import { type Loop, type Loops, UNTIL_WOKEN } from "#base/observe/loops.ts";
 import type { Clock } from "#base/sys/clock.ts";
+import { entryOf, type Layout, type PoolState, type WantedResize, withEntry, withNewPool } from "../layout/layout.ts";
+import type { Pool } from "../layout/pool-layout.ts";
+import { POOL_META_PATH } from "../layout/pool-meta.ts";
+import type { Pools } from "../pools/pools.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { setHealth } from "../set/health.ts";
-import { entryOf, type Layout, type PoolState, type WantedResize, withEntry, withNewPool } from "./layout.ts";
 import { type LayoutStore, singlePoolStore } from "./layout-store.ts";
-import type { Pool } from "./pool-layout.ts";
-import { POOL_META_PATH } from "./pool-meta.ts";
-import type { Pools } from "./pools.ts";
 
 const ROUND_MS = 500;
 /** A join that has not advanced for this long is explained in the log. */

@@ -1,13 +1,13 @@
 /** Reads the xl.meta of an open upload on its set. Throws QuorumError. */
 import { QuorumError } from "#base/core/quorum-error.ts";
 import type { ObjectPath } from "#store/storage/drive/drive.ts";
+import type { UploadHost } from "../layout/pool-layout.ts";
 import { agreeing } from "../protocol/reconcile-key.ts";
 import { whenDecided } from "../protocol/when-decided.ts";
 import { combine, findVersion, locateKey, type PlacedVersion } from "../read/locate.ts";
 import { isCorruptMetaError, isUnrecoverable } from "../repair/clear-damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { pollDrives } from "../set/query-drives.ts";
-import type { UploadHost } from "./pool-layout.ts";
 
 /** For a request that uses the upload. A creation that is in doubt is resolved first. Undefined: there is none. */
 export async function findUpload(

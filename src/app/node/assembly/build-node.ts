@@ -18,15 +18,15 @@ import type { ObjectContext } from "#domain/object/context/context.ts";
 import { QuotaLedger } from "#domain/object/context/quota.ts";
 import { newTransforms } from "#domain/object/context/transforms.ts";
 import type { Node } from "#features/node.ts";
+import type { Facilities } from "../facilities/facilities.ts";
+import { buffersOf, trimLoop } from "../limits/trim-buffers.ts";
+import { isOfThisNode } from "../store/assemble-store.ts";
+import type { OpenedStore } from "../store/open-store.ts";
+import type { PeerNodes } from "../store/peer-nodes.ts";
+import { startStandby } from "../store/start-standby.ts";
 import { CopyGuard } from "./copy-guard.ts";
-import { openMetrics } from "./diagnostics/node-metrics.ts";
-import type { Facilities } from "./facilities.ts";
-import { buffersOf, trimLoop } from "./limits/trim-buffers.ts";
 import { Maintenance } from "./maintenance.ts";
-import { isOfThisNode } from "./store/assemble-store.ts";
-import type { OpenedStore } from "./store/open-store.ts";
-import type { PeerNodes } from "./store/peer-nodes.ts";
-import { startStandby } from "./store/start-standby.ts";
+import { openMetrics } from "./node-metrics.ts";
 
 /** A store that this process has opened, and where it is served. */
 export interface JoinedStore {

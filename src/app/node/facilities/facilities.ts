@@ -17,11 +17,11 @@ import { PasswordEnvelope } from "#domain/iam/password-envelope.ts";
 import { CountedKms } from "#domain/kms/counted-kms.ts";
 import { openKms } from "#domain/kms/open-kms.ts";
 import { validateIdentityEnvironment } from "#features/settings/identity-environment.ts";
-import { type MemoryBudget, memoryBudget } from "./limits/memory-budget.ts";
-import { certificatesOf, trustStoreOf } from "./ports/certificate-watch.ts";
-import { groupSecret } from "./processes/supervisor-link.ts";
-import type { Runtime } from "./runtime.ts";
-import { type RunningCodec, startCodec } from "./store/open-store.ts";
+import { type MemoryBudget, memoryBudget } from "../limits/memory-budget.ts";
+import type { Runtime } from "../runtime/runtime.ts";
+import { groupSecret } from "../runtime/supervisor-link.ts";
+import { type RunningCodec, startCodec } from "../store/open-store.ts";
+import { certificatesOf, trustStoreOf } from "./certificate-watch.ts";
 
 export interface Facilities {
   /** Its log, its traces and its long turns are observed. */

@@ -14,12 +14,12 @@ import { LogLimiter, ONCE } from "#base/observe/log-limiter.ts";
 import { type Loop, type Loops, UNTIL_WOKEN } from "#base/observe/loops.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import { SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
+import { mayHoldKeys } from "../layout/layout.ts";
+import type { Pool } from "../layout/pool-layout.ts";
+import type { DocumentFallback } from "../pools/documents.ts";
+import type { Pools } from "../pools/pools.ts";
 import type { ChangeRegister, RegisterHistory } from "./change-register.ts";
-import type { DocumentFallback } from "./documents.ts";
-import { mayHoldKeys } from "./layout.ts";
 import { singlePoolStore } from "./layout-store.ts";
-import type { Pool } from "./pool-layout.ts";
-import type { Pools } from "./pools.ts";
 
 const PATH = "config/.sherd-changes-standby";
 const PLACES_MAX = 3;

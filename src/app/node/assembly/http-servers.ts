@@ -3,7 +3,7 @@ import type { ServerOptions } from "#app/config/options.ts";
 import { SlowClients } from "#base/core/memory/slow-clients.ts";
 import { type BulkSender, threadSender } from "#base/http/bulk-sender.ts";
 import { type HttpHandler, type HttpServerOptions, type RunningServer, startHttpServer } from "#base/http/server.ts";
-import type { Facilities } from "../facilities.ts";
+import type { Facilities } from "../facilities/facilities.ts";
 import { connectionsMaxOf } from "../limits/descriptors.ts";
 
 const HEADER_BYTES_MAX = 64 * 1024;

@@ -3,17 +3,17 @@ import { EndpointsError } from "#app/config/endpoints.ts";
 import type { ServerOptions } from "#app/config/options.ts";
 import { Emitter } from "#base/core/emitter.ts";
 import { type StopCause, Stops } from "#base/core/stops.ts";
-import type { JoinedStore } from "../build-node.ts";
-import { type Facilities, openFacilities } from "../facilities.ts";
-import type { HttpServers } from "../ports/http-servers.ts";
-import { type ServerListener, serverListenerOf } from "../ports/server-listener.ts";
+import { type Facilities, openFacilities } from "../facilities/facilities.ts";
 import { checkArguments } from "../preflight/check-arguments.ts";
-import { freePort } from "../processes/free-port.ts";
-import { adoptRetiredHints } from "../processes/retired-hints.ts";
-import type { Runtime } from "../runtime.ts";
+import { freePort } from "../runtime/free-port.ts";
+import type { Runtime } from "../runtime/runtime.ts";
+import { isOfCluster, lockDrives, type OpenedStore, openLocked, shapeOfNode } from "../store/open-store.ts";
+import type { PeerNodes } from "../store/peer-nodes.ts";
+import type { JoinedStore } from "./build-node.ts";
 import { peerNodesOf } from "./find-peers.ts";
-import { isOfCluster, lockDrives, type OpenedStore, openLocked, shapeOfNode } from "./open-store.ts";
-import type { PeerNodes } from "./peer-nodes.ts";
+import type { HttpServers } from "./http-servers.ts";
+import { adoptRetiredHints } from "./retired-hints.ts";
+import { type ServerListener, serverListenerOf } from "./server-listener.ts";
 
 /** Throws an OperatingError for locked or unusable drives, or an address that cannot be bound. */
 export async function joinStore(

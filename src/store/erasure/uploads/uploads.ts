@@ -26,6 +26,7 @@ import {
 import { encodePartMeta } from "#store/storage/xl-meta/part-meta.ts";
 import { INLINE_DATA_KEY } from "#store/storage/xl-meta/xl-meta-header.ts";
 import { decodeVersion, type ObjectVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
+import type { PoolsOptions, UploadHost } from "../layout/pool-layout.ts";
 import { commitChange } from "../protocol/commit-version.ts";
 import { Contention } from "../protocol/contention.ts";
 import { quorumsOf } from "../protocol/quorums.ts";
@@ -54,7 +55,6 @@ import type {
 import { putChanges, requireSpareCopy } from "../write/change-version.ts";
 import { isCodingOf, type StagedShards } from "../write/staged-shards.ts";
 import { findListedUpload, findUpload } from "./find-upload.ts";
-import type { PoolsOptions, UploadHost } from "./pool-layout.ts";
 import { stageUpload } from "./stage-upload.ts";
 
 const BUCKET_KEY = "x-minio-internal-sherd-upload-bucket";
