@@ -3,7 +3,7 @@
  * and the committed versions, so a version that was written, tagged or locked since the search stays (ADR 0095).
  */
 
-import { present } from "#base/core/assert.ts";
+import { assert, present } from "#base/core/assert.ts";
 import type { Cancellation } from "#base/core/cancellation.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
@@ -208,7 +208,14 @@ function plannedVersions(
  * and would then uncover an older version.
  */
 function decide(ctx: ObjectContext, bucket: Bucket, key: string, stored: readonly StoredVersion[]): Decision {
-  const plan = planOf(ctx, bucket, key, stored, ctx.time.nowMs());
+  const nowMs = ctx.time.nowMs();
+  const plan = planOf(ctx, bucket, key, stored, nowMs);
+
+  const planned = new Set(plan.steps.map(({ version }) => version.versionId));
+  const isLocked = ({ versionId, isPurged, metaUsr }: StoredVersion): boolean =>
+    !isPurged && planned.has(versionId) && isProtected(metaUsr, nowMs, false);
+  assert(!stored.some(isLocked), "no version expires under an object lock");
+
   const latest = stored.find(({ isLatest }) => isLatest);
   const older = plan.steps.map(({ version }) => version.versionId).filter((id) => id !== latest?.versionId);
   if (older.length > 0) {

@@ -5,6 +5,7 @@
  * canceled.
  */
 
+import { assert, present } from "#base/core/assert.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
 import { later } from "#store/storage/drive/key-memory.ts";
@@ -148,7 +149,9 @@ class KeyMove implements AsyncDisposable {
       .map(({ merged }) => merged.header);
 
     for (const { versionId, modTime } of sameCopies) {
-      const copy = shown.get(versionId) as PlacedVersion;
+      const copy = present(shown.get(versionId), "the copy that shadows a version");
+      assert(copy.set !== own.set, "a version is dropped only for a copy in another pool");
+
       const isChecked = this.acknowledged?.set === copy.set && this.acknowledged.versionId === versionId;
       if (copy.merged.header.modTime === modTime && !isChecked) requireSpareShards(copy);
     }

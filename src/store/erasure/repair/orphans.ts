@@ -3,6 +3,7 @@
  * majority of the set responds, no drive has the key in doubt, the data is older than the limit, and a second check
  * under the key's lock finds the same. A drive refuses to remove what its own xl.meta names.
  */
+import { assert } from "#base/core/assert.ts";
 import { FormatError } from "#base/core/format-error.ts";
 import type { Locks } from "#base/core/locks.ts";
 import { type Drive, nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
@@ -57,6 +58,8 @@ export async function removeOrphans(
     const drive = set.drives[position];
     if (drive == null || !still.some((s) => s.position === position && s.name === name)) continue;
     if (!(await isOldData(drive, key, name, how))) continue;
+
+    assert(isUuidText(name), "a folder that is discarded has the name of a data directory");
     if ((await drive.maintenance.discardData(key, name)).ok) removed++;
   }
   return removed;

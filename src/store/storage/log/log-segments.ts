@@ -194,6 +194,7 @@ export class LogSegments {
     const error = next.sizeBytes < this.size.segmentBytes ? await this.enlarge(next) : 0;
     if (error !== 0) return error;
 
+    assert(next.lastSequence === 0, "a segment is reused only when the tree has all of its records");
     next.fill = 0;
     this.current = next;
     return 0;
@@ -253,6 +254,7 @@ export class LogSegments {
 
   /** Removes a free segment that cannot be filled. It would take the last blocks of the drive, and hold no record. */
   private async remove(segment: LogSegment): Promise<void> {
+    assert(segment.lastSequence === 0 && segment !== this.current, "only a free segment is removed");
     this.segments.splice(this.segments.indexOf(segment), 1);
     await this.disk.run([step.use(segment.descriptor, true), step.unlink(this.path(segment.index), Ignore.any)]);
   }
