@@ -87,7 +87,7 @@ test("exports restore root's access keys and a website, and name the access sett
   const website = "<WebsiteConfiguration><IndexDocument><Suffix>i.html</Suffix></IndexDocument></WebsiteConfiguration>";
   const block =
     "<PublicAccessBlockConfiguration><BlockPublicAcls>true</BlockPublicAcls></PublicAccessBlockConfiguration>";
-  for (const bucket of ["/site", "/blocked"]) await from.s3("PUT", bucket);
+  for (const bucket of ["/site", "/blocked", "/plain"]) await from.s3("PUT", bucket);
   await from.s3("PUT", "/site", { query: "website", body: website });
   await from.s3("PUT", "/blocked", { query: "publicAccessBlock", body: block });
 
@@ -98,6 +98,7 @@ test("exports restore root's access keys and a website, and name the access sett
     undefined,
     expect.stringContaining("public access block"),
   ]);
+  expect((await to.s3("HEAD", "/plain")).status).toBe(200);
 
   const restored = new AdminClient(servers[1] as S3Server, key.accessKey, key.secretKey);
   expect((await restored.s3("GET", "/site", { query: "website" })).text).toContain("i.html");

@@ -13,6 +13,8 @@ import { zipped } from "./zip-archive.ts";
 /** Files with a sentence for the operator. An import reports it as the bucket's error. */
 export const UNREADABLE_FILE = "UNREADABLE";
 export const LEFT_OUT_FILE = "LEFT-OUT";
+/** An import makes the buckets that have a file. This one stands for a bucket that has no other. */
+const PLAIN_FILE = "NO-SETTINGS";
 
 const FILES: readonly (readonly [file: string, document: BucketDocument])[] = [
   ["policy.json", "policy"],
@@ -40,6 +42,7 @@ export async function exportBucketMetadata(call: AdminCall): Promise<AdminReply>
 
     const { metadata } = settings;
     const { documents, own } = metadata;
+    const filesBefore = files.size;
     const add = (file: string, content: Uint8Array | undefined): void => {
       if (content !== undefined && content.length > 0) files.set(`${name}/${file}`, content);
     };
@@ -51,6 +54,7 @@ export async function exportBucketMetadata(call: AdminCall): Promise<AdminReply>
     add(LEFT_OUT_FILE, leftOutOf(metadata));
     if (documents.policy.length === 0) add("policy.json", own.get("ownPolicy"));
     add("tagging.xml", taggingOf(metadata));
+    if (files.size === filesBefore) add(PLAIN_FILE, Buffer.from("This bucket has the default settings.\n"));
   }
 
   return { status: 200, headers: [["Content-Type", "application/zip"]], body: zipped(files) };
