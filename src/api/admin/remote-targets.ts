@@ -344,7 +344,8 @@ function fieldsOf(requested: JsonObject) {
 /** Throws if there is another target with the same endpoint, as in MinIO. */
 function requireUniqueEndpoint(targets: readonly StoredTarget[], target: StoredTarget, arn: string): void {
   if (targets.some((known) => known["arn"] !== arn && known["endpoint"] === target["endpoint"])) {
-    throw new AdminError("XMinioAdminBucketRemoteAlreadyExists", "The remote target already exists");
+    const explanation = "The remote target already exists: each target of a bucket needs an address of its own";
+    throw new AdminError("XMinioAdminBucketRemoteAlreadyExists", explanation);
   }
 }
 
