@@ -57,7 +57,7 @@ export async function removeEvents(call: Call): Promise<void> {
   if (isNarrowed && kept.length === elements.length) throw new ClientError("the bucket has no such rule");
 
   await putRules(place, kept.map(contentOf));
-  await call.say(`Successfully removed ${arn === "" ? "all rules" : arn}`, { arn });
+  await call.say(`Successfully removed ${arn}`, { arn });
 }
 
 function eventWords(call: Call): string[] {
