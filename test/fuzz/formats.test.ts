@@ -250,12 +250,12 @@ fuzz("checksum records", {
   },
 });
 
-const MARK = 0xc0ff_ee42;
+const SALT = 0xc0ff_ee42;
 /** Log records: what a crash or a stale segment leaves is a record that was written, or none. */
 function logSample(image: Uint8Array | null, kind: "file" | "before" = "file"): Uint8Array {
   const bytes = new Uint8Array(new ArrayBuffer(2048));
   const prev = kind === "file" ? ({ kind, name: "image-1" } as const) : ({ kind } as const);
-  const { padded } = new RecordWriter(bytes, MARK).write(
+  const { padded } = new RecordWriter(bytes, SALT).write(
     {
       type: "commit",
       key: { bucket: "b", path: "k/ü" },
@@ -279,7 +279,7 @@ fuzz("log record", {
   errors: [],
   words: ["\xff\xff\xff\xff", "\x02\0\0\0"],
   run(bytes) {
-    const found = decodeRecord(bytes, 0, MARK);
+    const found = decodeRecord(bytes, 0, SALT);
     if (found?.record.type === "commit")
       expect({ key: found.record.key, stamp: found.record.stamp }).toEqual({
         key: { bucket: "b", path: "k/ü" },
@@ -289,7 +289,7 @@ fuzz("log record", {
     if (bytes.length < 25) return;
     const sealed = new Uint8Array(bytes);
     sealRecords(sealed, 9);
-    decodeRecord(sealed, 0, MARK);
+    decodeRecord(sealed, 0, SALT);
   },
 });
 

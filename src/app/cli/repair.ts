@@ -8,7 +8,7 @@ import { expandArgument, hasEllipses } from "#app/config/endpoints.ts";
 import { loadCodec } from "#base/codec/native.ts";
 import { NativePool } from "#base/codec/pool.ts";
 import { LOG_DEFAULTS } from "#store/storage/commit/drive-log.ts";
-import { RebuildMarkError } from "#store/storage/repair/rebuild-mark.ts";
+import { RebuildFlagError } from "#store/storage/repair/rebuild-flag.ts";
 import { RepairError, repairLog } from "#store/storage/repair/repair-log.ts";
 import { repairText } from "#store/storage/repair/repair-text.ts";
 import { DriveOwners, OwnerError } from "#store/storage/slot/drive-owners.ts";
@@ -58,5 +58,5 @@ export const repair: RunCommand = async ({ endpoints, flags }, runtime, print) =
 };
 
 function isExpected(error: unknown): error is Error {
-  return [RepairError, RebuildMarkError, OwnerError].some((kind) => error instanceof kind);
+  return [RepairError, RebuildFlagError, OwnerError].some((kind) => error instanceof kind);
 }

@@ -13,7 +13,7 @@ import { realRng } from "#base/sys/rng.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import { type HealProgress, healDrives } from "#store/heal/drives/drive-healer.ts";
 import { LOG_DEFAULTS } from "#store/storage/commit/drive-log.ts";
-import { isMarkedForRebuild, markRebuild, unmarkRebuild } from "#store/storage/repair/rebuild-mark.ts";
+import { clearRebuildFlag, hasRebuildFlag, setRebuildFlag } from "#store/storage/repair/rebuild-flag.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { IS_DEEP } from "../depth.ts";
 import { seededRng } from "../seeded.ts";
@@ -266,7 +266,7 @@ test("an interrupted rebuild resumes after a restart, also a second time", async
   }
   await flushed();
   expect(paths.map(census)).toEqual(before);
-  await unmarkRebuild(disk, paths[2] as string);
+  await clearRebuildFlag(disk, paths[2] as string);
   expect((await open(paths)).replaced).toEqual([]);
 });
 
@@ -355,15 +355,15 @@ test("the mark of an unfinished rebuild survives a restart and is removed at its
   const paths = freshDrives();
   await filled(paths);
   const drive = paths[0] as string;
-  expect(await isMarkedForRebuild(disk, drive)).toBe(false);
-  await markRebuild(disk, drive);
-  await markRebuild(disk, drive);
+  expect(await hasRebuildFlag(disk, drive)).toBe(false);
+  await setRebuildFlag(disk, drive);
+  await setRebuildFlag(disk, drive);
   await open(paths);
-  expect(await isMarkedForRebuild(disk, drive)).toBe(true);
-  await unmarkRebuild(disk, drive);
-  await unmarkRebuild(disk, drive);
-  expect(await isMarkedForRebuild(disk, drive)).toBe(false);
+  expect(await hasRebuildFlag(disk, drive)).toBe(true);
+  await clearRebuildFlag(disk, drive);
+  await clearRebuildFlag(disk, drive);
+  expect(await hasRebuildFlag(disk, drive)).toBe(false);
   cpSync(drive, `${drive}-copy`, { recursive: true });
   rmSync(drive, { recursive: true });
-  expect(markRebuild(disk, drive)).rejects.toThrow("no such file or directory (ENOENT)");
+  expect(setRebuildFlag(disk, drive)).rejects.toThrow("no such file or directory (ENOENT)");
 });

@@ -8,7 +8,7 @@ import { healKey } from "#store/erasure/repair/heal-version.ts";
 import { healDrives } from "#store/heal/drives/drive-healer.ts";
 import { HealQueue } from "#store/heal/heal-queue.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
-import { unmarkRebuild } from "#store/storage/repair/rebuild-mark.ts";
+import { clearRebuildFlag } from "#store/storage/repair/rebuild-flag.ts";
 import {
   clock,
   codec,
@@ -87,7 +87,7 @@ async function replaceTheOthers(
     now.wipe(prefix);
     store = await reopen(now, 21 + i);
     expect((await healDrives(store.pools, { deep: false, signal })).failed).toBe(0);
-    await unmarkRebuild(now, prefix);
+    await clearRebuildFlag(now, prefix);
     store.set.rebuilding.clear();
     await evaluate(store);
   }

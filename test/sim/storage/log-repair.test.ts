@@ -10,7 +10,7 @@ import type { Rng } from "#base/sys/rng.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
 import { healDrives } from "#store/heal/drives/drive-healer.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
-import { isMarkedForRebuild, markRebuild, unmarkRebuild } from "#store/storage/repair/rebuild-mark.ts";
+import { clearRebuildFlag, hasRebuildFlag, setRebuildFlag } from "#store/storage/repair/rebuild-flag.ts";
 import { repairLog } from "#store/storage/repair/repair-log.ts";
 import { IS_DEEP } from "../depth.ts";
 import { SimulatedClock, seededRng } from "../seeded.ts";
@@ -78,7 +78,7 @@ async function rebuilt(store: SimulatedStore, disk: SimulatedDisk): Promise<void
     onFailure: (bucket, path, error) => failures.push(`${bucket}/${path}: ${String(error)}`),
   });
   expect(failures).toEqual([]);
-  for (const root of DRIVES) await unmarkRebuild(disk, root);
+  for (const root of DRIVES) await clearRebuildFlag(disk, root);
   store.set.rebuilding.clear();
 }
 
@@ -99,7 +99,7 @@ test("logs damaged anywhere on up to two of four drives are repaired, and nothin
     const reports = await Promise.all(
       DRIVES.map((root) => repairLog({ disk, clock, rng, root, size: SIZE, dryRun: false })),
     );
-    const marks = await Promise.all(DRIVES.map((root) => isMarkedForRebuild(disk, root)));
+    const marks = await Promise.all(DRIVES.map((root) => hasRebuildFlag(disk, root)));
     expect({ seed, marks }).toEqual({ seed, marks: reports.map(({ damage }) => damage !== null) });
     const damaged = marks.filter((marked) => marked).length;
     repaired += damaged;
@@ -139,7 +139,7 @@ test("a drive with a gap in its log does not vote against what it may have lost"
   await putBytes(store.pools, "k", bytesOf(1, 2)); // acknowledged by three
   const crashed = disk.fork(2);
   crashed.putBack("/d3", before); // its log lost the record
-  await markRebuild(crashed, "/d3");
+  await setRebuildFlag(crashed, "/d3");
   const clock = new SimulatedClock(START_MS + 60_000);
   const again = await simulatedStore(codec, crashed, { clock, rng: seededRng(2) });
   expect(same(await getBytes(again.pools, "k"), bytesOf(1, 2))).toBe(true);

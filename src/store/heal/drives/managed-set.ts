@@ -10,7 +10,7 @@ import { HintStore } from "#store/erasure/repair/hint-store.ts";
 import type { BackgroundWork } from "#store/erasure/set/background-work.ts";
 import { ErasureSet, type SetLinks, type SetResources } from "#store/erasure/set/erasure-set.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
-import { unmarkRebuild } from "#store/storage/repair/rebuild-mark.ts";
+import { clearRebuildFlag } from "#store/storage/repair/rebuild-flag.ts";
 import type { DriveRecord } from "#store/storage/slot/drive-identity.ts";
 import { type Arrival, DriveSlot, type DriveSlotOptions, type SetOfSlot } from "#store/storage/slot/drive-slot.ts";
 import { canRebuild } from "#store/storage/slot/use-drive.ts";
@@ -96,7 +96,7 @@ export class ManagedSet implements SetOfSlot {
     for (const slot of whole) {
       if (!slot.isReplaced || slot.drive === null || (await slot.drive.missing()) !== null) continue;
 
-      await unmarkRebuild(slot.disk, slot.path);
+      await clearRebuildFlag(slot.disk, slot.path);
       slot.isReplaced = false;
       if (!slot.isIncomplete) this.set.rebuilding.delete(this.slots.indexOf(slot));
     }

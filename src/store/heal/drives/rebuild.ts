@@ -12,7 +12,7 @@ import type { Entry, Job, Pass } from "#store/jobs/job.ts";
 import type { JobKind } from "#store/jobs/runner.ts";
 import { hasPassed, type JobStatus } from "#store/jobs/status.ts";
 import { SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
-import { REBUILD_ID_NOTE } from "#store/storage/repair/rebuild-mark.ts";
+import { REBUILD_ID_NOTE } from "#store/storage/repair/rebuild-flag.ts";
 import type { DriveSlot } from "#store/storage/slot/drive-slot.ts";
 import { type HealWork, NO_WORK } from "../heal-work.ts";
 import type { RepairDeps } from "../repair-key.ts";

@@ -70,7 +70,7 @@ export interface ApplyParts {
   readonly guard: readonly Step[];
   readonly note: NoteFile;
   readonly session: string;
-  readonly mark: number;
+  readonly salt: number;
   readonly clock: Clock;
   readonly health: LogHealth;
   readonly changes: CommitSink | null;
@@ -525,7 +525,7 @@ export class ApplyLog {
   }
 
   private async checkpoint(): Promise<DriveError | null> {
-    const { overlay, log, note, memory, images, files, session, mark } = this.parts;
+    const { overlay, log, note, memory, images, files, session, salt } = this.parts;
     const oldest = overlay.oldest();
     const sequence = oldest === undefined ? log.durableSequence : oldest.placed.sequence - 1;
     if (sequence <= this.checkpointSequence) return null;
@@ -537,7 +537,7 @@ export class ApplyLog {
     if (unsynced !== null) return unsynced;
 
     const floor = memory.floorAfterRestart;
-    const next: CheckpointNote = { sequence, floor, isClean: false, session, mark, ...place };
+    const next: CheckpointNote = { sequence, floor, isClean: false, session, salt, ...place };
     const noted = await note.write(next);
     if (noted !== 0) return files.error("write the checkpoint", noted);
 

@@ -91,10 +91,10 @@ export class DriveLog {
 
   private constructor(
     private readonly options: DriveLogOptions,
-    private readonly at: Opened & Replayed & { readonly session: string; readonly mark: number },
+    private readonly at: Opened & Replayed & { readonly session: string; readonly salt: number },
   ) {
     const { files, disk, clock, groupSync, changes, warn } = options;
-    const { overlay, memory, images, segments, note, noteFile, end, session, mark } = at;
+    const { overlay, memory, images, segments, note, noteFile, end, session, salt } = at;
     this.overlay = overlay;
     this.memory = memory;
     this.images = images;
@@ -115,7 +115,7 @@ export class DriveLog {
       health: this.health,
       guard: options.guard,
       nextSequence: end.sequence + 1,
-      mark,
+      salt,
       expedite: () => this.apply.expedite(),
       keysFraction: () => Math.max((overlay.settledSize - stuck.size) / keysMax, reserve?.backlogFraction ?? 0),
       applyMs: () => this.apply.keyMs,
@@ -136,7 +136,7 @@ export class DriveLog {
       guard: options.guard,
       note: noteFile,
       session,
-      mark,
+      salt,
       clock,
       health: this.health,
       changes,
@@ -203,9 +203,9 @@ export class DriveLog {
 
     const { end } = replayed.value;
     const session = options.rng.uuid();
-    // An empty log starts over with a new mark.
-    const mark = end.segment === null ? newMark(options.rng) : opened.value.note.mark;
-    const drive = new DriveLog(options, { ...opened.value, ...replayed.value, session, mark });
+    // An empty log starts over with a new salt.
+    const salt = end.segment === null ? newSalt(options.rng) : opened.value.note.salt;
+    const drive = new DriveLog(options, { ...opened.value, ...replayed.value, session, salt });
 
     if (end.damage !== null) {
       drive.damagedAt = await drive.notedAt();
@@ -231,7 +231,7 @@ export class DriveLog {
   /** Prepares the log for writing: durably wipes the rest of a torn batch and records the new session. */
   private async begin(): Promise<DriveError | null> {
     const { files, groupSync } = this.options;
-    const { end, segments, note, noteFile, session, mark, memory, images } = this.at;
+    const { end, segments, note, noteFile, session, salt, memory, images } = this.at;
     for (const segment of end.torn) {
       const error = await segments.wipe(segment, segment.fill, segment.sizeBytes);
       if (error !== 0) return files.error("wipe the torn end of the commit log", error);
@@ -253,7 +253,7 @@ export class DriveLog {
       session,
       segment: isEmpty ? -1 : note.segment,
       offset: isEmpty ? 0 : note.offset,
-      mark,
+      salt,
     };
 
     // After a crash, a clean note beside this session's marker would pass for the work of two owners.
@@ -338,12 +338,12 @@ export class DriveLog {
     await this.health.close();
     await this.reserve?.close();
 
-    const { noteFile, segments, memory, session, mark } = this.at;
+    const { noteFile, segments, memory, session, salt } = this.at;
     const { files, disk } = this.options;
     if (isEmpty) {
       const sequence = this.log.durableSequence;
       const floor = memory.floorAfterRestart;
-      await noteFile.write({ sequence, floor, isClean: true, session, segment: -1, offset: 0, mark });
+      await noteFile.write({ sequence, floor, isClean: true, session, segment: -1, offset: 0, salt });
 
       // A clean log needs no markers.
       const markers = [markerOf(files.root, session), `${files.system}/tmp/${await inodeMarkerOf(files)}`];
@@ -360,8 +360,8 @@ function damagedLog(endpoint: string, damage: string): DriveError {
   );
 }
 
-/** A random mark (the salt in each record). Never 0, which denotes a log without marks. */
-function newMark(rng: Rng): number {
+/** A random salt. Never 0, which denotes a log without salts. */
+function newSalt(rng: Rng): number {
   const word = rng.fill(new Uint8Array(4));
   return new DataView(word.buffer).getUint32(0, true) || 1;
 }
@@ -423,7 +423,7 @@ async function openFiles(options: DriveLogOptions): Promise<DriveOutcome<Opened>
     session: rng.uuid(),
     segment: -1,
     offset: 0,
-    mark: 0,
+    salt: 0,
   };
   const note = found.kind === "intact" ? found.note : fresh;
 

@@ -11,7 +11,7 @@ import { META_FILE, SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { CheckpointNote } from "../log/checkpoint-note.ts";
 import {
   type CommitRecord,
-  claimedMark,
+  claimedSalt,
   decodeBody,
   guessKey,
   HEADER_BYTES,
@@ -62,7 +62,7 @@ interface Found extends SalvagedRecord {
 
 interface Head {
   readonly sequence: number;
-  readonly mark: number;
+  readonly salt: number;
   readonly segment: LogSegment | null;
 }
 
@@ -73,7 +73,7 @@ export class MixedLog {
   private unreadableBytes = 0;
   private unknown: string | null = null;
   /**
-   * True if the log had two writers. The evidence is any of: two marks in one use of a segment, a sequence that occurs
+   * True if the log had two writers. The evidence is any of: two salts in one use of a segment, a sequence that occurs
    * twice or follows an empty gap, or records after a clean checkpoint.
    */
   isMixed = false;
@@ -93,15 +93,15 @@ export class MixedLog {
   ): Promise<MixedLog> {
     const log = new MixedLog(disk, root, slots);
     const [note] = slots;
-    // In a log without marks, client data could pass for a record.
-    if (note === undefined || note.mark === 0) return log;
+    // In a log without salts, client data could pass for a record.
+    if (note === undefined || note.salt === 0) return log;
 
     const heads = await log.heads(segments);
-    const newest = heads.reduce((a, b) => (b.sequence > a.sequence ? b : a), { sequence: 0, mark: 0, segment: null });
-    const marks = new Set([newest.mark, ...slots.map(({ mark }) => mark)].filter((mark) => mark !== 0));
+    const newest = heads.reduce((a, b) => (b.sequence > a.sequence ? b : a), { sequence: 0, salt: 0, segment: null });
+    const salts = new Set([newest.salt, ...slots.map(({ salt }) => salt)].filter((salt) => salt !== 0));
     for (const segment of segments.all) {
       const from = segment === newest.segment ? newest.sequence : note.sequence + 1;
-      await log.scan(segment, marks, from);
+      await log.scan(segment, salts, from);
     }
 
     if (note.isClean && log.found.some(({ sequence }) => sequence > note.sequence)) log.isMixed = true;
@@ -113,15 +113,15 @@ export class MixedLog {
     const heads: Head[] = [];
     for (const segment of segments.all) {
       const { bytes } = await readSegment(this.disk, segment);
-      const mark = claimedMark(bytes, 0);
-      const header = mark === null ? null : readHeader(bytes, 0, mark);
-      if (mark !== null && header !== null) heads.push({ sequence: header.sequence, mark, segment });
+      const salt = claimedSalt(bytes, 0);
+      const header = salt === null ? null : readHeader(bytes, 0, salt);
+      if (salt !== null && header !== null) heads.push({ sequence: header.sequence, salt, segment });
     }
     return heads;
   }
 
   /** Collects every intact record of a segment. Those below `from` are left over from an earlier use of the segment. */
-  private async scan(segment: LogSegment, marks: ReadonlySet<number>, from: number): Promise<void> {
+  private async scan(segment: LogSegment, salts: ReadonlySet<number>, from: number): Promise<void> {
     const { bytes, unreadable } = await readSegment(this.disk, segment);
     this.unreadableBytes += unreadable;
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -130,18 +130,18 @@ export class MixedLog {
     let stamp = 0n;
     let hole = -1;
     let behind = 0;
-    let lastMark = 0;
+    let lastSalt = 0;
 
     for (let at = 0; at + HEADER_BYTES <= bytes.length; ) {
       const length = view.getUint32(at, true);
-      const mark = length < HEADER_BYTES ? undefined : intactMark(bytes, at, marks);
-      if (mark === undefined) {
+      const salt = length < HEADER_BYTES ? undefined : intactSalt(bytes, at, salts);
+      if (salt === undefined) {
         if (hole < 0 && length > 0) hole = at;
         at += 8;
         continue;
       }
 
-      const header = readHeader(bytes, at, mark) as RecordHeader;
+      const header = readHeader(bytes, at, salt) as RecordHeader;
       const { sequence } = header;
       const decoded = decodeBody(bytes, at, header);
       if (sequence >= from && decoded === null) this.unknown ??= unknownRecordText(bytes, at, header);
@@ -149,15 +149,15 @@ export class MixedLog {
       const end = at + paddedLength(length);
       if (sequence >= from && decoded !== null) {
         if (hole >= 0) this.holes.push(holeAt(bytes, segment, hole, sequence));
-        // A single writer uses one mark, and puts each record directly after the one before.
+        // A single writer uses one salt, and puts each record directly after the one before.
         const isNext = sequence > highest && (sequence > highest + 1 || behind === at);
-        if (highest > 0 && (!isNext || mark !== lastMark)) this.isMixed = true;
-        lastMark = mark;
+        if (highest > 0 && (!isNext || salt !== lastSalt)) this.isMixed = true;
+        lastSalt = salt;
         highest = Math.max(highest, sequence);
 
         const { record } = decoded;
         if ("stamp" in record) stamp = record.stamp;
-        this.found.push({ segment, offset: at, end, sequence, mark, record, stamp });
+        this.found.push({ segment, offset: at, end, sequence, salt, record, stamp });
       }
 
       hole = -1;
@@ -182,7 +182,7 @@ export class MixedLog {
     records.sort(byStamp);
     const highest = Math.max(...this.slots.map((slot) => slot.sequence), ...this.found.map((r) => r.sequence));
     const { holes: lost, unreadableBytes, unknown } = this;
-    return { records, lost, highest, kept: records.length, unreadableBytes, mark: note.mark, isMixed: true, unknown };
+    return { records, lost, highest, kept: records.length, unreadableBytes, salt: note.salt, isMixed: true, unknown };
   }
 
   /** True if the directory tree lacks the change, and never had it. */
@@ -218,8 +218,8 @@ function isSameRun(a: Stamp, b: Stamp): boolean {
   return (apart < 0n ? apart + MS_NS : apart) <= 2n * RUN_SPREAD_NS;
 }
 
-function intactMark(bytes: Uint8Array, at: number, marks: ReadonlySet<number>): number | undefined {
-  for (const mark of marks) if (readHeader(bytes, at, mark) !== null) return mark;
+function intactSalt(bytes: Uint8Array, at: number, salts: ReadonlySet<number>): number | undefined {
+  for (const salt of salts) if (readHeader(bytes, at, salt) !== null) return salt;
   return undefined;
 }
 

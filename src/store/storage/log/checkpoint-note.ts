@@ -3,7 +3,7 @@
  * `sequence` is in the directory tree. Two slots are written alternately, so one is always intact.
  *
  * A slot has 64 bytes, at offset 0 or 4096: magic, CRC32C of the rest, u64 counter, u64 sequence, u64 floor, u16 flags
- * (1 = clean: the log is empty), u16 version, 16 bytes session, u32 segment, u32 offset, u32 mark. The places of the
+ * (1 = clean: the log is empty), u16 version, 16 bytes session, u32 segment, u32 offset, u32 salt. The places of the
  * slots, magic, checksum and version are frozen, so that every release can tell a later one's slot from a damaged one.
  */
 import { type Disk, Errno, type Step, step } from "#base/sys/disk.ts";
@@ -30,8 +30,8 @@ export interface CheckpointNote {
   /** The position of the record after `sequence`, or of the next one to be written. Segment -1 = none yet. */
   readonly segment: number;
   readonly offset: number;
-  /** The log's mark, a secret salt in each of its records; 0 = a log that predates marks. */
-  readonly mark: number;
+  /** A secret number in each record of the log; 0 = a log that predates salts. */
+  readonly salt: number;
 }
 
 export type FoundNote =
@@ -107,7 +107,7 @@ function writeSlot(counter: number, note: CheckpointNote): Uint8Array {
   bytes.set(uuidBytes(note.session), 36);
   view.setInt32(52, note.segment, true);
   view.setUint32(56, note.offset, true);
-  view.setUint32(60, note.mark, true);
+  view.setUint32(60, note.salt, true);
 
   view.setUint32(4, crc32c(bytes.subarray(8)), true);
   return bytes;
@@ -139,7 +139,7 @@ function parseSlot(bytes: Uint8Array): { readonly counter: number; readonly note
       session: uuidText(bytes.subarray(36, 52)),
       segment: view.getInt32(52, true),
       offset: view.getUint32(56, true),
-      mark: view.getUint32(60, true),
+      salt: view.getUint32(60, true),
     },
   };
 }

@@ -84,7 +84,7 @@ export interface CommitLogOptions {
   readonly guard: readonly Step[];
   /** The sequence of the next record. */
   readonly nextSequence: number;
-  readonly mark: number;
+  readonly salt: number;
   /** Called when the log needs space to continue. */
   readonly expedite: () => void;
   /** The used fraction of what else limits the log: the memory for its keys, and the space to apply them. */
@@ -278,7 +278,7 @@ export class CommitLog {
     if (spare !== undefined) return spare;
 
     const bytes = new Uint8Array(new ArrayBuffer(this.batchBytes));
-    return { bytes, writer: new RecordWriter(bytes, this.options.mark), fill: 0, waiting: [] };
+    return { bytes, writer: new RecordWriter(bytes, this.options.salt), fill: 0, waiting: [] };
   }
 
   private start(): void {

@@ -2,13 +2,13 @@
  * The encoding of commit log records (docs/internals/format.md §9). No I/O. Little-endian.
  *
  * The header has 24 bytes: u32 length of header and body (0 = end of segment), u32 CRC32C of everything after it, u64
- * sequence, u24 position in its batch, u8 of the mark, u8 type, u24 of the mark. A record starts at a multiple of 8.
+ * sequence, u24 position in its batch, u8 of the salt, u8 type, u24 of the salt. A record starts at a multiple of 8.
  * Sequence, position and checksum are filled in when the batch is written: by `sealRecords`, or on real disks by native
  * code.
  *
  * The header is frozen, so that every release can tell an intact record of a later one from the end of the log.
  *
- * The mark is a secret per-log salt. Without it a client could store bytes that recovery would take for a record.
+ * Each log has a secret salt. Without it a client could store bytes that recovery would take for a record.
  */
 import type { NewDirectory, ObjectPath, SingleVersion, Stamp } from "../drive/drive.ts";
 import { fromStored, storedAs } from "../drive/key-path.ts";
@@ -134,10 +134,10 @@ export class RecordWriter {
   private readonly buffer: Buffer;
   private at = 0;
 
-  /** `mark`: the log's mark, a u32; 0 for logs from before there were marks. */
+  /** `salt`: the log's salt, a u32; 0 for logs from before there were salts. */
   constructor(
     readonly bytes: Uint8Array,
-    private readonly mark: number,
+    private readonly salt: number,
   ) {
     this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     this.buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -154,8 +154,8 @@ export class RecordWriter {
     view.setUint32(offset + 4, 0, true);
     view.setUint32(offset + 8, 0, true);
     view.setUint32(offset + 12, 0, true);
-    view.setUint32(offset + 16, (this.mark & 255) << 24, true);
-    view.setUint32(offset + 20, (this.mark & ~255) | TYPE[record.type], true);
+    view.setUint32(offset + 16, (this.salt & 255) << 24, true);
+    view.setUint32(offset + 20, (this.salt & ~255) | TYPE[record.type], true);
 
     const padded = paddedLength(end - offset);
     this.bytes.fill(0, end, offset + padded);
@@ -297,7 +297,7 @@ export function sealRecords(bytes: Uint8Array, first: number): void {
  * The header of the record at `at`, of whatever type; null = no intact record of this log is there. `verifiedTo`: the
  * checksums of records that begin before this offset are already verified.
  */
-export function readHeader(bytes: Uint8Array, at: number, mark: number, verifiedTo = 0): RecordHeader | null {
+export function readHeader(bytes: Uint8Array, at: number, salt: number, verifiedTo = 0): RecordHeader | null {
   if (at + HEADER_BYTES > bytes.length) return null;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const length = view.getUint32(at, true);
@@ -305,7 +305,7 @@ export function readHeader(bytes: Uint8Array, at: number, mark: number, verified
 
   const high = view.getUint32(at + 12, true);
   const type = view.getUint8(at + 20);
-  if (high >= 2 ** 21 || type === 0 || markAt(view, at) !== mark) return null;
+  if (high >= 2 ** 21 || type === 0 || saltAt(view, at) !== salt) return null;
 
   const sequence = high * 2 ** 32 + view.getUint32(at + 8, true);
   const position = view.getUint32(at + 16, true) & 0x00ff_ffff;
@@ -314,22 +314,22 @@ export function readHeader(bytes: Uint8Array, at: number, mark: number, verified
   return { length, sequence, batchStart: sequence - position };
 }
 
-function markAt(view: DataView, at: number): number {
+function saltAt(view: DataView, at: number): number {
   return ((view.getUint32(at + 20, true) & ~255) | view.getUint8(at + 19)) >>> 0;
 }
 
-/** Gives a record another log's mark. `sealRecords` must then compute its checksum again. */
-export function setMark(record: Uint8Array, mark: number): void {
+/** Gives a record another log's salt. `sealRecords` must then compute its checksum again. */
+export function setSalt(record: Uint8Array, salt: number): void {
   const view = new DataView(record.buffer, record.byteOffset, record.byteLength);
-  view.setUint8(19, mark & 255);
-  view.setUint32(20, ((mark & ~255) | view.getUint8(20)) >>> 0, true);
+  view.setUint8(19, salt & 255);
+  view.setUint32(20, ((salt & ~255) | view.getUint8(20)) >>> 0, true);
 }
 
-/** The unverified mark of the record at `at`; null = no intact record is there. */
-export function claimedMark(bytes: Uint8Array, at: number): number | null {
+/** The unverified salt of the record at `at`; null = no intact record is there. */
+export function claimedSalt(bytes: Uint8Array, at: number): number | null {
   if (at + HEADER_BYTES > bytes.length) return null;
-  const mark = markAt(new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength), at);
-  return readHeader(bytes, at, mark) === null ? null : mark;
+  const salt = saltAt(new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength), at);
+  return readHeader(bytes, at, salt) === null ? null : salt;
 }
 
 export interface DecodedRecord {
@@ -338,8 +338,8 @@ export interface DecodedRecord {
 }
 
 /** Decodes the record at `at`. Null: no intact record is there, or it is malformed. Its images are views of `bytes`. */
-export function decodeRecord(bytes: Uint8Array, at: number, mark: number): DecodedRecord | null {
-  const header = readHeader(bytes, at, mark);
+export function decodeRecord(bytes: Uint8Array, at: number, salt: number): DecodedRecord | null {
+  const header = readHeader(bytes, at, salt);
   return header === null ? null : decodeBody(bytes, at, header);
 }
 

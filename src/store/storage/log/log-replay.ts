@@ -82,7 +82,7 @@ class LogReader {
   unknown: string | null = null;
 
   private expected: number;
-  private readonly mark: number;
+  private readonly salt: number;
   private readonly visited = new Set<LogSegment>();
   private damage: string | null = null;
 
@@ -93,7 +93,7 @@ class LogReader {
     private readonly each: (found: FoundRecord) => Promise<void> | void,
   ) {
     this.expected = note.sequence + 1;
-    this.mark = note.mark;
+    this.salt = note.salt;
   }
 
   async read(): Promise<LogEnd | number> {
@@ -137,7 +137,7 @@ class LogReader {
   /** Reads records while their sequences are consecutive. Returns where they end in the segment. */
   private async run({ segment, from, bytes, verifiedTo }: Piece): Promise<number> {
     for (let at = 0; ; ) {
-      const header = readHeader(bytes, at, this.mark, verifiedTo);
+      const header = readHeader(bytes, at, this.salt, verifiedTo);
       if (header === null || header.sequence !== this.expected) return from + at;
 
       const decoded = decodeBody(bytes, at, header);
@@ -167,7 +167,7 @@ class LogReader {
 
       const piece = await this.load(segment, 0);
       if (piece.kind === "unreadable") return piece;
-      if (readHeader(piece.bytes, 0, this.mark, piece.verifiedTo) !== null) return piece;
+      if (readHeader(piece.bytes, 0, this.salt, piece.verifiedTo) !== null) return piece;
     }
     return { kind: "none" };
   }
@@ -198,7 +198,7 @@ class LogReader {
       const sequence = view.getUint32(at + 8, true) + view.getUint32(at + 12, true) * 2 ** 32;
       if (sequence < this.expected || sequence > this.expected + AHEAD_MAX) continue;
 
-      const header = readHeader(bytes, at, this.mark);
+      const header = readHeader(bytes, at, this.salt);
       if (header === null) continue;
       if (header.batchStart > this.expected) return "later";
       rest = "torn";

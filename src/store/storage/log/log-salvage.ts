@@ -6,7 +6,7 @@
 import { type Disk, step } from "#base/sys/disk.ts";
 import type { CheckpointNote } from "./checkpoint-note.ts";
 import {
-  claimedMark,
+  claimedSalt,
   decodeRecord,
   guessKey,
   HEADER_BYTES,
@@ -39,7 +39,7 @@ export interface SalvagedRecord {
   readonly offset: number;
   /** The offset of its end, padding included. */
   readonly end: number;
-  readonly mark: number;
+  readonly salt: number;
 }
 
 /** The intact records of one segment after the checkpoint, in order. */
@@ -64,8 +64,8 @@ export interface Salvage {
   readonly kept: number;
   /** Bytes of the log that the drive could not read. */
   readonly unreadableBytes: number;
-  /** The mark for the new log. */
-  readonly mark: number;
+  /** The salt for the new log. */
+  readonly salt: number;
   /** Two processes wrote the log at the same time. */
   readonly isMixed: boolean;
   /** Describes an intact record after the checkpoint that this release does not know; null = there is none. */
@@ -78,12 +78,12 @@ export async function salvage(disk: Disk, segments: LogSegments, note: Checkpoin
   let highest = note?.sequence ?? 0;
   let unreadableBytes = 0;
   let unknown: string | null = null;
-  const mark = note?.mark ?? (await currentMark(disk, segments));
+  const salt = note?.salt ?? (await currentSalt(disk, segments));
 
   for (const segment of segments.all) {
     const { bytes, unreadable } = await readSegment(disk, segment);
     unreadableBytes += unreadable;
-    const part = intactRecords(segment, bytes, note?.sequence ?? 0, mark);
+    const part = intactRecords(segment, bytes, note?.sequence ?? 0, salt);
     unknown ??= part.unknown;
     if (part.sequences.length === 0) continue;
     highest = Math.max(highest, part.sequences.at(-1) as number);
@@ -93,40 +93,40 @@ export async function salvage(disk: Disk, segments: LogSegments, note: Checkpoin
   parts.sort((a, b) => (a.sequences[0] as number) - (b.sequences[0] as number));
   const present = note === null ? latestEra(parts) : parts;
   const lost = missing(present, note);
-  const records = present.flatMap((part) => recordsOf(part, mark));
-  return { records, lost, highest, kept: records.length, unreadableBytes, mark, isMixed: false, unknown };
+  const records = present.flatMap((part) => recordsOf(part, salt));
+  return { records, lost, highest, kept: records.length, unreadableBytes, salt, isMixed: false, unknown };
 }
 
-function recordsOf({ segment, sequences, offsets, ends }: SalvagedPart, mark: number): SalvagedRecord[] {
+function recordsOf({ segment, sequences, offsets, ends }: SalvagedPart, salt: number): SalvagedRecord[] {
   return sequences.map((sequence, i) => {
     const offset = offsets[i] as number;
     const end = ends[i] as number;
-    return { segment, sequence, offset, end, mark };
+    return { segment, sequence, offset, end, salt };
   });
 }
 
 /**
- * Finds the log's mark without the checkpoint file: the mark of the newest record at the head of a segment, which
+ * Finds the log's salt without the checkpoint file: the salt of the newest record at the head of a segment, which
  * cannot be client data. If all heads are corrupt, the newest first record of a segment decides.
  */
-async function currentMark(disk: Disk, segments: LogSegments): Promise<number> {
-  let best = { mark: 0, sequence: -1, isHead: false };
+async function currentSalt(disk: Disk, segments: LogSegments): Promise<number> {
+  let best = { salt: 0, sequence: -1, isHead: false };
   for (const segment of segments.all) {
     const { bytes } = await readSegment(disk, segment);
     let at = 0;
-    let mark = claimedMark(bytes, at);
-    while (mark === null && at + HEADER_BYTES < bytes.length) {
+    let salt = claimedSalt(bytes, at);
+    while (salt === null && at + HEADER_BYTES < bytes.length) {
       at += 8;
-      mark = claimedMark(bytes, at);
+      salt = claimedSalt(bytes, at);
     }
-    if (mark === null) continue;
+    if (salt === null) continue;
 
-    const { sequence } = readHeader(bytes, at, mark) as RecordHeader;
+    const { sequence } = readHeader(bytes, at, salt) as RecordHeader;
     const isHead = at === 0;
     const isBetter = isHead === best.isHead ? sequence > best.sequence : isHead;
-    if (isBetter) best = { mark, sequence, isHead };
+    if (isBetter) best = { salt, sequence, isHead };
   }
-  return best.mark;
+  return best.salt;
 }
 
 /** Reads a segment. Parts that cannot be read are zeros, and counted. */
@@ -153,18 +153,18 @@ export async function readSegment(
  * Finds the intact records of a segment. Stops at a record older than its predecessor, which is left from an earlier
  * use of the segment.
  */
-function intactRecords(segment: LogSegment, bytes: Uint8Array, after: number, mark: number): SalvagedPart {
+function intactRecords(segment: LogSegment, bytes: Uint8Array, after: number, salt: number): SalvagedPart {
   const part: SalvagedPart = { segment, sequences: [], offsets: [], ends: [], probableKeys: new Map(), unknown: null };
   let last = after;
   let isHole = false;
 
   for (let at = 0; at + HEADER_BYTES <= bytes.length; ) {
-    const header = readHeader(bytes, at, mark);
-    if (header === null || decodeRecord(bytes, at, mark) === null) {
+    const header = readHeader(bytes, at, salt);
+    if (header === null || decodeRecord(bytes, at, salt) === null) {
       if (header !== null && header.sequence > last) part.unknown ??= unknownRecordText(bytes, at, header);
       if (!isHole) part.probableKeys.set(at, guessKey(bytes, at));
       isHole = true;
-      at = afterHole(bytes, at, last, mark);
+      at = afterHole(bytes, at, last, salt);
       continue;
     }
 
@@ -183,16 +183,16 @@ function intactRecords(segment: LogSegment, bytes: Uint8Array, after: number, ma
 }
 
 /**
- * Where to resume scanning after a corrupt range: eight bytes further. In a log without a mark, client data may
+ * Where to resume scanning after a corrupt range: eight bytes further. In a log without a salt, client data may
  * resemble a record, so the corrupt record is skipped entirely if its length leads to an intact one.
  */
-function afterHole(bytes: Uint8Array, at: number, last: number, mark: number): number {
-  if (mark !== 0) return at + 8;
+function afterHole(bytes: Uint8Array, at: number, last: number, salt: number): number {
+  if (salt !== 0) return at + 8;
 
   const length = new DataView(bytes.buffer, bytes.byteOffset + at, 4).getUint32(0, true);
   const next = at + paddedLength(length);
   if (length >= HEADER_BYTES && next < bytes.length) {
-    const header = readHeader(bytes, next, mark);
+    const header = readHeader(bytes, next, salt);
     if (header !== null && header.sequence > last) return next;
   }
   return at + 8;

@@ -3,7 +3,7 @@
  * new segments in order. The old segments, the checkpoint file and a report are moved to
  * `.minio.sys/sherd/damaged-log-<time>/`. Nothing is deleted.
  *
- * The drive is first marked for rebuild, so that its missing keys do not count as evidence of absence. The new note
+ * The drive is first flagged for rebuild, so that its missing keys do not count as evidence of absence. The new note
  * names a session without a marker, so the next start compares each key with the directory tree. An interrupted repair
  * can be rerun, because the log counts as corrupt until the new note is durable. Throws RepairError.
  */
@@ -20,12 +20,12 @@ import { later } from "../drive/key-memory.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import { driveLevelRefusal, readLevel } from "../local/drive-level.ts";
 import { type CheckpointNote, type FoundNote, NoteFile } from "../log/checkpoint-note.ts";
-import { decodeRecord, type LogRecord, paddedLength, RecordWriter, sealRecords, setMark } from "../log/log-record.ts";
+import { decodeRecord, type LogRecord, paddedLength, RecordWriter, sealRecords, setSalt } from "../log/log-record.ts";
 import { readLog } from "../log/log-replay.ts";
 import { type LostRecords, readSegment, type Salvage, type SalvagedRecord, salvage } from "../log/log-salvage.ts";
 import { type LogSegment, LogSegments, type LogSize } from "../log/log-segments.ts";
 import { NEWER_LOG_ADVICE } from "../log/newer-log.ts";
-import { markRebuild } from "./rebuild-mark.ts";
+import { setRebuildFlag } from "./rebuild-flag.ts";
 
 export class RepairError extends OperatingError<"CannotRepair"> {}
 
@@ -166,14 +166,14 @@ class Repair {
   ): Promise<void> {
     const segments = new Map<LogSegment, Uint8Array>();
     for (const [index, place] of found.records.entries()) {
-      const { segment, offset, end, mark } = place;
+      const { segment, offset, end, salt } = place;
       // The records of two processes alternate between segments, so all of these stay in memory. Otherwise one segment
       // is enough.
       if (!segments.has(segment) && !found.isMixed) segments.clear();
       const bytes = segments.get(segment) ?? (await readSegment(this.options.disk, segment)).bytes;
       segments.set(segment, bytes);
 
-      const decoded = decodeRecord(bytes, offset, mark);
+      const decoded = decodeRecord(bytes, offset, salt);
       if (decoded === null) fail(this.options.root, "the log changed during the repair: is a server running?", 0);
       await each(bytes.subarray(offset, end), decoded.record, place);
       this.options.onProgress?.(index + 1, found.records.length);
@@ -198,7 +198,7 @@ class Repair {
     const movedTo = `${root}/${SYSTEM_BUCKET}/sherd/damaged-log-${time.replaceAll(/[:.]/g, "-")}`;
     const done = { ...report, movedTo };
 
-    await markRebuild(disk, root);
+    await setRebuildFlag(disk, root);
     await this.refuseStarts(found);
 
     const text = new TextEncoder().encode(`${JSON.stringify({ time, ...done }, null, 2)}\n`);
@@ -224,7 +224,7 @@ class Repair {
       session: rng.uuid(),
       segment: first,
       offset: 0,
-      mark: found.mark,
+      salt: found.salt,
     });
     if (noted !== 0) fail(root, "the checkpoint file cannot be written", noted);
     await this.must("sync", [step.syncfs(root)]);
@@ -273,20 +273,20 @@ class Repair {
       if (fill + raw.length > bytes.length) await write();
       bytes.set(raw, fill);
       const record = bytes.subarray(fill, fill + raw.length);
-      setMark(record, found.mark);
+      setSalt(record, found.salt);
       sealRecords(record, next);
       next++;
       fill += raw.length;
     };
 
     // A log without records would not count as damaged while the old segments are moved.
-    if (found.records.length === 0) await put(settleRecord([], found.mark));
+    if (found.records.length === 0) await put(settleRecord([], found.salt));
     await this.eachRecord(found, async (raw, record, place) => {
       if (record.type === "settle") {
         const sequences = record.sequences.flatMap((sequence) => places.get(sequence) ?? []);
-        await put(settleRecord(sequences, found.mark));
+        await put(settleRecord(sequences, found.salt));
       } else {
-        await put(this.unusable.has(place) ? settleRecord([], found.mark) : raw);
+        await put(this.unusable.has(place) ? settleRecord([], found.salt) : raw);
       }
     });
 
@@ -334,9 +334,9 @@ class Repair {
   }
 }
 
-function settleRecord(sequences: readonly number[], mark: number): Uint8Array {
+function settleRecord(sequences: readonly number[], salt: number): Uint8Array {
   const bytes = new Uint8Array(new ArrayBuffer(paddedLength(64 + 8 * sequences.length)));
-  const { padded } = new RecordWriter(bytes, mark).write({ type: "settle", sequences }, 0);
+  const { padded } = new RecordWriter(bytes, salt).write({ type: "settle", sequences }, 0);
   return bytes.subarray(0, padded);
 }
 

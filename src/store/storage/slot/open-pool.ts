@@ -10,7 +10,7 @@ import { openDrivesText } from "#base/sys/open-folders.ts";
 import { boxed } from "../files/group-syncs.ts";
 import { whileResponsive } from "../files/while-responsive.ts";
 import type { LocalDrive } from "../local/local-drive.ts";
-import { isMarkedForRebuild } from "../repair/rebuild-mark.ts";
+import { hasRebuildFlag } from "../repair/rebuild-flag.ts";
 import type { DriveRecord } from "./drive-identity.ts";
 import { inspectRoot, type Root, type SlotPlace, unreadable, whyNot } from "./drive-root.ts";
 import { type Fault, faultText } from "./empty-slot.ts";
@@ -204,7 +204,7 @@ async function rebuildableSets(
     const marks = own.map(async ({ kind }, i) => {
       const { disk, path, remote } = roots[first + i] as Root;
       if (remote != null) return kind === "accepted";
-      return kind === "accepted" && !(await isMarkedForRebuild(disk, path));
+      return kind === "accepted" && !(await hasRebuildFlag(disk, path));
     });
     const intact = (await Promise.all(marks)).filter(Boolean).length;
     sets.push(canRebuild(intact, setSize));

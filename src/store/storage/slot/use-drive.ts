@@ -1,6 +1,7 @@
 /**
- * Opens the drive found at a path. A formatted drive is opened as is, an empty one is formatted and marked for rebuild,
- * and anything else is left untouched with a reason. Used at startup and by a running server (drive-slot.ts).
+ * Opens the drive found at a path. A formatted drive is opened as is, an empty one is formatted and flagged for
+ * rebuild, and anything else is left untouched with a reason. Used at startup and by a running server
+ * (drive-slot.ts).
  */
 
 import { assert } from "#base/core/assert.ts";
@@ -17,7 +18,7 @@ import { driveLevelRefusal, type FoundLevel, readLevel } from "../local/drive-le
 import { LocalDrive } from "../local/local-drive.ts";
 import { NEWER_LOG_ADVICE, unknownInLog } from "../log/newer-log.ts";
 import { detachLog } from "../repair/detach-log.ts";
-import { isMarkedForRebuild, markRebuild, RebuildMarkError } from "../repair/rebuild-mark.ts";
+import { hasRebuildFlag, RebuildFlagError, setRebuildFlag } from "../repair/rebuild-flag.ts";
 import { releaseStartSpace } from "../space/ballast.ts";
 import type { DriveIdentity, DriveRecord } from "./drive-identity.ts";
 import { closeSystemFolder, hasOpenBuckets } from "./drive-modes.ts";
@@ -102,7 +103,7 @@ export async function useDrive(deps: DriveDeps, root: Root, verdict: DriveVerdic
 
       // An old copy may be just what the operator wants to read.
       if (fault !== null) deps.warn(`${root.endpoint} is served, but ${fault.reason}. ${fault.advice}`);
-      return await open(deps, root, verdict.format, await isMarkedForRebuild(root.disk, root.path));
+      return await open(deps, root, verdict.format, await hasRebuildFlag(root.disk, root.path));
     }
     case "heal":
       return await takeReplacement(deps, root, verdict.format, pool);
@@ -174,7 +175,7 @@ export function refusalText(
 }
 
 /**
- * Adopts an empty drive. The rebuild mark is written first, because a formatted drive without it would count as intact.
+ * Adopts an empty drive. The rebuild flag is written first, because a formatted drive without it would count as intact.
  */
 async function takeReplacement(deps: DriveDeps, found: Root, format: DriveFormat, pool: PoolOfSlot): Promise<Used> {
   if (deps.isReadOnly === true) return unused("it is empty or missing");
@@ -192,9 +193,9 @@ async function takeReplacement(deps: DriveDeps, found: Root, format: DriveFormat
   if (root.device < 0) return unused(root.problem ?? "its directory cannot be created");
 
   try {
-    await markRebuild(root.disk, root.path);
+    await setRebuildFlag(root.disk, root.path);
   } catch (error) {
-    if (!(error instanceof RebuildMarkError)) throw error;
+    if (!(error instanceof RebuildFlagError)) throw error;
     return unused(`it is empty and cannot be written: ${await whyNot(root, Number(error.detail["error"]))}`);
   }
 

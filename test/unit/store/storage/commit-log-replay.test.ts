@@ -4,7 +4,7 @@ import { step } from "#base/sys/disk.ts";
 import type { Change } from "#store/storage/drive/drive.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { NoteFile } from "#store/storage/log/checkpoint-note.ts";
-import { claimedMark, HEADER_BYTES, paddedLength, RecordWriter, sealRecords } from "#store/storage/log/log-record.ts";
+import { claimedSalt, HEADER_BYTES, paddedLength, RecordWriter, sealRecords } from "#store/storage/log/log-record.ts";
 import {
   erase,
   keyOf,
@@ -114,7 +114,7 @@ test("damage in the middle stops writes and names the command, and reads and the
   expect(await bytesOf(damaged, SEGMENT)).toEqual(before);
 });
 
-/** Whole records of a batch to come, without this log's mark, at every alignment. */
+/** Whole records of a batch to come, without this log's salt, at every alignment. */
 function craftedRecords(sequence: number): Uint8Array<ArrayBuffer> {
   const crafted = new Uint8Array(new ArrayBuffer(8 * (HEADER_BYTES + 9)));
   const record = new Uint8Array(new ArrayBuffer(HEADER_BYTES));
@@ -139,20 +139,20 @@ test("a client's data that looks like a record is not replayed", async () => {
   await write(again, "more", 13n, "z");
 });
 
-test("a log gets a new mark after a clean stop and keeps its mark after a crash", async () => {
-  const markOf = async (disk: SimulatedDisk): Promise<number> => claimedMark(await bytesOf(disk, SEGMENT), 0) ?? 0;
+test("a log gets a new salt after a clean stop and keeps its salt after a crash", async () => {
+  const saltOf = async (disk: SimulatedDisk): Promise<number> => claimedSalt(await bytesOf(disk, SEGMENT), 0) ?? 0;
   const { disk, drive } = await opened();
   await write(drive, "key", 10n, "x");
-  const first = await markOf(disk);
+  const first = await saltOf(disk);
   const crashed = disk.fork(2);
   await openDrive(crashed);
-  expect([await markOf(crashed), first === 0]).toEqual([first, false]);
+  expect([await saltOf(crashed), first === 0]).toEqual([first, false]);
   await drive.close();
   await write(await openDrive(disk), "key", 20n, "y");
-  expect(await markOf(disk)).not.toBe(first);
+  expect(await saltOf(disk)).not.toBe(first);
 });
 
-test("a log from before there were marks is read, and gets one when it is stopped clean", async () => {
+test("a log from before there were salts is read, and gets one when it is stopped clean", async () => {
   const { disk, drive } = await opened();
   await write(drive, "key", 10n, "x");
   const old = disk.fork(2);
@@ -167,7 +167,7 @@ test("a log from before there were marks is read, and gets one when it is stoppe
   const known = found.note;
   sealRecords(log, known.sequence + 1);
   await old.run([step.openAppend(SEGMENT), step.pwrite(log, 0)]);
-  for (let slot = 0; slot < 2; slot++) await note.write({ ...known, mark: 0 });
+  for (let slot = 0; slot < 2; slot++) await note.write({ ...known, salt: 0 });
 
   const again = await openDrive(old);
   expect(await tagAt(again, "key")).toBe("x");
@@ -177,7 +177,7 @@ test("a log from before there were marks is read, and gets one when it is stoppe
   expect({ key: await tagAt(crashed, "key"), more: await tagAt(crashed, "more") }).toEqual({ key: "x", more: "y" });
   await again.close();
   await write(await openDrive(old), "key", 20n, "z");
-  expect(claimedMark(await bytesOf(old, SEGMENT), 0)).toBeGreaterThan(0);
+  expect(claimedSalt(await bytesOf(old, SEGMENT), 0)).toBeGreaterThan(0);
 });
 
 test("writes in doubt, promises and fences survive a crash, and rolled-back changes do not come back", async () => {

@@ -4,7 +4,7 @@ import { loadCodec } from "#base/codec/native.ts";
 import { NativePool } from "#base/codec/pool.ts";
 import { step } from "#base/sys/disk.ts";
 import {
-  claimedMark,
+  claimedSalt,
   crc32c,
   decodeRecord,
   type LogRecord,
@@ -18,7 +18,7 @@ import { seededRng } from "../../../sim/seeded.ts";
 import { soundRecords } from "../../../sim/sound-records.ts";
 
 const native = new NativePool(loadCodec(), { threads: 1, threadsMax: 4 });
-const MARK = 0xc0ff_ee42;
+const SALT = 0xc0ff_ee42;
 const key = { bucket: "bucket", path: "a/ключ" };
 const bytes = (length: number): Uint8Array => Uint8Array.from({ length }, (_, i) => (i * 31) & 255);
 const RECORDS: readonly LogRecord[] = [
@@ -74,7 +74,7 @@ const RECORDS: readonly LogRecord[] = [
 
 function written(records: readonly LogRecord[], first: number): { log: Uint8Array<ArrayBuffer>; starts: number[] } {
   const log = new Uint8Array(new ArrayBuffer(8192));
-  const writer = new RecordWriter(log, MARK);
+  const writer = new RecordWriter(log, SALT);
   const starts: number[] = [];
   let at = 0;
   for (const record of records) {
@@ -96,10 +96,10 @@ test("every kind of record is read as it was written, with its sequence and batc
   const { log, starts } = written(RECORDS, 2 ** 33 + 7);
   for (const [i, record] of RECORDS.entries()) {
     const at = starts[i] as number;
-    expect(readHeader(log, at, MARK)).toMatchObject({ sequence: 2 ** 33 + 7 + i, batchStart: 2 ** 33 + 7 });
-    expect(decodeRecord(log, at, MARK)?.record).toEqual(record);
+    expect(readHeader(log, at, SALT)).toMatchObject({ sequence: 2 ** 33 + 7 + i, batchStart: 2 ** 33 + 7 });
+    expect(decodeRecord(log, at, SALT)?.record).toEqual(record);
   }
-  const commit = decodeRecord(log, 0, MARK);
+  const commit = decodeRecord(log, 0, SALT);
   const image = commit?.images.image as number;
   expect(Buffer.from(log.subarray(image, image + 300))).toEqual(Buffer.from(bytes(300)));
 });
@@ -129,30 +129,30 @@ test("the native pool finds the first corrupt record like the portable code", as
   }
 });
 
-test("a record of another log is refused, and its mark can be read", () => {
+test("a record of another log is refused, and its salt can be read", () => {
   const { log, starts } = written(RECORDS, 5);
   for (const at of starts) {
-    expect([claimedMark(log, at), readHeader(log, at, MARK) === null]).toEqual([MARK, false]);
-    for (const other of [0, MARK ^ 1, MARK ^ 0x100, MARK ^ 0x8000_0000].map((mark) => mark >>> 0))
+    expect([claimedSalt(log, at), readHeader(log, at, SALT) === null]).toEqual([SALT, false]);
+    for (const other of [0, SALT ^ 1, SALT ^ 0x100, SALT ^ 0x8000_0000].map((salt) => salt >>> 0))
       expect({ header: readHeader(log, at, other), record: decodeRecord(log, at, other) }).toEqual({
         header: null,
         record: null,
       });
   }
-  expect(claimedMark(log, 8)).toBeNull();
+  expect(claimedSalt(log, 8)).toBeNull();
 });
 
 test("a record that is cut or changed at any byte is refused", () => {
   const { log } = written(RECORDS.slice(0, 1), 5);
-  const { length } = readHeader(log, 0, MARK) as { length: number };
+  const { length } = readHeader(log, 0, SALT) as { length: number };
   for (let cut = 0; cut < length; cut++) {
     const torn = new Uint8Array(log);
     torn.fill(0, cut);
     if (torn.every((byte, i) => byte === log[i])) continue; // zeros were there
-    expect(decodeRecord(torn, 0, MARK)).toBeNull();
+    expect(decodeRecord(torn, 0, SALT)).toBeNull();
     const flipped = new Uint8Array(log);
     flipped[cut] = (flipped[cut] as number) ^ 0x10;
-    const found = decodeRecord(flipped, 0, MARK);
+    const found = decodeRecord(flipped, 0, SALT);
     expect(found).toBeNull();
   }
 });
@@ -160,12 +160,12 @@ test("a record that is cut or changed at any byte is refused", () => {
 test("random bodies with a valid checksum are read or refused without an exception", () => {
   const rng = seededRng(7);
   const { log } = written(RECORDS.slice(0, 1), 5);
-  const { length } = readHeader(log, 0, MARK) as { length: number };
+  const { length } = readHeader(log, 0, SALT) as { length: number };
   for (let round = 0; round < 3000; round++) {
     const mutant = new Uint8Array(log);
     for (let n = 0; n < 4; n++) mutant[24 + Math.floor(rng.next() * 100)] = Math.floor(rng.next() * 256);
     mutant[20] = Math.floor(rng.next() * 10);
     new DataView(mutant.buffer).setUint32(4, crc32c(mutant.subarray(8, length)), true);
-    decodeRecord(mutant, 0, MARK);
+    decodeRecord(mutant, 0, SALT);
   }
 });

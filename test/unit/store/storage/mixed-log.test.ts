@@ -27,7 +27,7 @@ interface Pair {
   readonly first: LocalDrive;
   readonly second: LocalDrive;
 }
-/** Two owners without a lock. With `isEmpty` each draws a mark of its own. */
+/** Two owners without a lock. With `isEmpty` each draws a salt of its own. */
 async function two(isEmpty: boolean): Promise<Pair> {
   const disk = simulatedDisk();
   const warn = (): void => undefined;
@@ -41,7 +41,7 @@ async function two(isEmpty: boolean): Promise<Pair> {
   return { disk, first, second: await openDrive(disk, { warn }) };
 }
 
-test("the repair keeps the last record written at each place, if its mark is known", async () => {
+test("the repair keeps the last record written at each place, if its salt is known", async () => {
   for (const isEmpty of [true, false])
     for (const end of ENDS) {
       const { disk, first, second } = await two(isEmpty);
@@ -56,7 +56,7 @@ test("the repair keeps the last record written at each place, if its mark is kno
       const report = await repair(after);
       const again = await openDrive(after, { warn: () => undefined });
       const tags = await Promise.all(["a8", "a9", "a10", "a11"].map((key) => tagAt(again, key)));
-      // After a kill neither the checkpoint nor the head of the segment tells the mark of that process.
+      // After a kill neither the checkpoint nor the head of the segment tells the salt of that process.
       const isVouchedFor = !isEmpty || end !== "kill/stop";
       const expected = ["a8", "a9", "a10", "a11"].map((tag) => (isVouchedFor ? tag : null));
       expect({ isEmpty, end, tags }).toEqual({ isEmpty, end, tags: expected });

@@ -130,7 +130,7 @@ test("a changed setting of a bucket keeps the unknown fields of its file", () =>
   expect(JSON.parse(textOf(after))).toEqual({ version: 1, created: "1", documents: { later: "x" }, field: 2 });
 });
 
-const MARK = 0xc0ff_ee42;
+const SALT = 0xc0ff_ee42;
 const key = { bucket: "bucket", path: "a/ключ" };
 const COMMIT: CommitRecord = {
   type: "commit",
@@ -173,14 +173,14 @@ const RECORDS: Readonly<Record<string, LogRecord>> = {
 
 function encodeRecord(record: LogRecord): Buffer {
   const bytes = Buffer.alloc(512);
-  const { padded } = new RecordWriter(bytes, MARK).write(record, 0);
+  const { padded } = new RecordWriter(bytes, SALT).write(record, 0);
   sealRecords(bytes, 2 ** 33 + 7);
   return bytes.subarray(0, padded);
 }
 
 test.each(Object.entries(RECORDS))("the record `%s` is written and read as its sample", (name, record) => {
   const sample = expectSample(`record ${name}`, encodeRecord(record));
-  expect(decodeRecord(sample, 0, MARK)?.record, ADVICE).toEqual(record);
+  expect(decodeRecord(sample, 0, SALT)?.record, ADVICE).toEqual(record);
 });
 
 test("every type and every flag of a record has a sample", () => {
@@ -203,7 +203,7 @@ test("a checkpoint is written and read as its sample", async () => {
     session,
     segment: 2,
     offset: 4096,
-    mark: MARK,
+    salt: SALT,
   };
   const disk = simulatedDisk();
   const file = new NoteFile(disk, `${ROOT}/checkpoint`);

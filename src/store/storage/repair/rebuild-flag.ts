@@ -1,17 +1,17 @@
 /**
- * The rebuild mark: the file `.minio.sys/sherd/rebuild` exists from a replaced drive's first use until its rebuild is
- * done. Without it a restart would consider the drive intact, because it is formatted by then. The mark is created and
- * removed durably. Throws RebuildMarkError with the errno.
+ * The rebuild flag: the file `.minio.sys/sherd/rebuild` exists from a replaced drive's first use until its rebuild is
+ * done. Without it a restart would consider the drive intact, because it is formatted by then. The flag is created and
+ * removed durably. Throws RebuildFlagError with the errno.
  */
 import { OperatingError } from "#base/core/errors.ts";
 import { type Disk, Errno, Ignore, step } from "#base/sys/disk.ts";
 import { errnoText } from "../drive/errno-text.ts";
 import { SYSTEM_BUCKET, SYSTEM_PATHS } from "../drive/paths.ts";
 
-export class RebuildMarkError extends OperatingError<"CannotMark"> {}
+export class RebuildFlagError extends OperatingError<"CannotMark"> {}
 
 const TEXT = "this drive is being rebuilt; removing this file does not speed it up\n";
-/** The note that names one rebuild of the drive. A new mark removes it, so that the rebuild starts again. */
+/** The note that names one rebuild of the drive. A new flag removes it, so that the rebuild starts again. */
 export const REBUILD_ID_NOTE = "rebuild-id";
 
 function idPathOf(root: string): string {
@@ -23,7 +23,7 @@ function pathOf(root: string): string {
 }
 
 /** `root`: absolute path of the drive. */
-export async function markRebuild(disk: Disk, root: string): Promise<void> {
+export async function setRebuildFlag(disk: Disk, root: string): Promise<void> {
   const { error } = await disk.run([
     step.mkdirPath(pathOf(root).slice(0, -"/rebuild".length), root),
     step.unlink(idPathOf(root), Ignore.enoent),
@@ -33,20 +33,20 @@ export async function markRebuild(disk: Disk, root: string): Promise<void> {
   if (error === 0) return;
 
   const explanation = `${root} cannot be marked as being rebuilt: ${errnoText(error)}`;
-  throw new RebuildMarkError("CannotMark", explanation, { root, error });
+  throw new RebuildFlagError("CannotMark", explanation, { root, error });
 }
 
 /**
- * True if the drive has the mark, or if that cannot be read: an unnecessary rebuild costs time, a missing one costs
+ * True if the drive has the flag, or if that cannot be read: an unnecessary rebuild costs time, a missing one costs
  * copies.
  */
-export async function isMarkedForRebuild(disk: Disk, root: string): Promise<boolean> {
+export async function hasRebuildFlag(disk: Disk, root: string): Promise<boolean> {
   const { error } = await disk.run([step.stat(pathOf(root))]);
   return error !== Errno.ENOENT && error !== Errno.ENOTDIR;
 }
 
-/** Durably removes the rebuild mark. Throws RebuildMarkError. */
-export async function unmarkRebuild(disk: Disk, root: string): Promise<void> {
+/** Durably removes the rebuild flag. Throws RebuildFlagError. */
+export async function clearRebuildFlag(disk: Disk, root: string): Promise<void> {
   const { error } = await disk.run([
     step.unlink(pathOf(root), Ignore.enoent),
     step.unlink(idPathOf(root), Ignore.enoent),
@@ -55,5 +55,5 @@ export async function unmarkRebuild(disk: Disk, root: string): Promise<void> {
   if (error === 0) return;
 
   const explanation = `the mark of a rebuild on ${root} cannot be removed: ${errnoText(error)}`;
-  throw new RebuildMarkError("CannotMark", explanation, { root, error });
+  throw new RebuildFlagError("CannotMark", explanation, { root, error });
 }
