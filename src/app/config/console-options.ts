@@ -1,7 +1,7 @@
 /** Options of the web console. They are part of the table in `options.ts`. */
 import { z } from "zod";
 import { row } from "./option-row.ts";
-import { onOff, optionalListenAddress, optionalText } from "./option-values.ts";
+import { onOff, optionalDurationMs, optionalListenAddress, optionalText } from "./option-values.ts";
 
 const optionalUrl = optionalText.pipe(
   z.url({ protocol: /^https?$/, error: "expected an http or https URL" }).nullable(),
@@ -50,6 +50,14 @@ export const CONSOLE_OPTIONS = {
     ifInvalid: "",
     value: "URL",
     help: "public URL of the console, as the target of that redirect",
+  }),
+  browserSessionMs: row({
+    flag: null,
+    env: "BROWSER_SESSION_DURATION",
+    schema: optionalDurationMs,
+    fallback: "",
+    value: "DURATION",
+    help: "longest life of a session of the console, from 15m to 12h",
   }),
   serverUrl: row({
     flag: null,

@@ -120,6 +120,14 @@ const OPTIONS = {
     help: "secret key of the administrator",
     secret: true,
   }),
+  stsDurationMs: row({
+    flag: null,
+    env: "STS_DURATION",
+    schema: optionalDurationMs,
+    fallback: "",
+    value: "DURATION",
+    help: "longest life of temporary keys, from 15m; a request for more gets this",
+  }),
   domains: row({
     flag: null,
     env: "DOMAIN",

@@ -224,4 +224,12 @@ export interface IamOptions {
   readonly roles: ReadonlyMap<string, readonly string[]>;
   /** Default: none. */
   readonly peers?: Peers;
+  /** Default: a session lasts as long as it asks for. */
+  readonly sessionLimits?: SessionLimits;
+}
+
+/** The longest life of temporary keys, and of those of the console, in ms. Null = no limit. */
+export interface SessionLimits {
+  readonly stsDurationMs: number | null;
+  readonly browserSessionMs: number | null;
 }

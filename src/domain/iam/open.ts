@@ -2,6 +2,7 @@
  * Opens identities and their providers. Identities are read before the first request is served. While they cannot be
  * read, only root can sign in.
  */
+
 import { messageOf } from "#base/core/message-of.ts";
 import type { Peers } from "#base/core/peers.ts";
 import type { Stops } from "#base/core/stops.ts";
@@ -16,6 +17,7 @@ import type { Rng } from "#base/sys/rng.ts";
 import type { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 import type { JobTable } from "#store/jobs/job-table.ts";
 import type { ConfigDocuments } from "./config-documents.ts";
+import type { SessionLimits } from "./iam-change.ts";
 import { IamStore } from "./iam-store.ts";
 import { ldapOptions } from "./ldap.ts";
 import { addLdapReview } from "./ldap-review.ts";
@@ -64,15 +66,15 @@ export interface OpenedIdentities {
 
 export async function openIdentities(
   node: IamNode,
-  { rootUser, rootPassword }: { readonly rootUser: string; readonly rootPassword: string },
+  options: SessionLimits & { readonly rootUser: string; readonly rootPassword: string },
   readSettings: () => Promise<ProviderSettings>,
 ): Promise<OpenedIdentities> {
   const { documents, register, peers, clock, rng, log, loops, trust } = node;
   const providers = await openProviders(node, readSettings);
 
-  const root = { accessKey: rootUser, secretKey: rootPassword };
+  const root = { accessKey: options.rootUser, secretKey: options.rootPassword };
   const { roles } = providers.openId;
-  const iam = new IamStore({ documents, register, peers, root, clock, rng, log, loops, roles });
+  const iam = new IamStore({ documents, register, peers, root, clock, rng, log, loops, roles, sessionLimits: options });
   addIdentityMetrics(node.metrics, iam.reloads, clock);
   addLdapReview(node.jobs, iam, providers.ldap, log);
   node.stops.add("services", () => iam.stop());

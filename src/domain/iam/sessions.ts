@@ -10,6 +10,7 @@ import type { IamState } from "./iam-state.ts";
 import type { IamStore } from "./iam-store.ts";
 import { newAccessKey, newSecretKey } from "./key-text.ts";
 import { policyDocument } from "./policies.ts";
+import { CONSOLE_SESSION } from "./revoke-types.ts";
 import { makingSessionOf, secretTagOf } from "./secret-binding.ts";
 import { newClientSignature, signToken } from "./session-token.ts";
 import { userIdForKey } from "./users.ts";
@@ -161,10 +162,14 @@ function encodedPolicy(text: string): string {
 }
 
 /**
- * Returns the end of a session of `duration` seconds, in ms since 1970, but at most `latestMs`. "" stands for the
- * default duration.
+ * Returns the end of a session of `duration` seconds, in ms since 1970, but at most `latestMs` and what the server's
+ * limits allow. "" stands for the default duration.
  */
-export function sessionEnd(duration: string, nowMs: number, latestMs: number | null = null): number {
+export function sessionEnd(
+  { options }: IamStore,
+  { duration, tokenRevokeType }: { readonly duration: string; readonly tokenRevokeType: string },
+  latestMs: number | null = null,
+): number {
   const seconds = duration === "" ? SESSION_SECONDS.usual : Number(duration);
   if (!Number.isInteger(seconds) || seconds < SESSION_SECONDS.min || seconds > SESSION_SECONDS.max) {
     throw new IamError(
@@ -173,6 +178,10 @@ export function sessionEnd(duration: string, nowMs: number, latestMs: number | n
     );
   }
 
-  const end = nowMs + seconds * 1000;
+  const { stsDurationMs, browserSessionMs } = options.sessionLimits ?? {};
+  const limitsMs = tokenRevokeType.startsWith(CONSOLE_SESSION) ? [stsDurationMs, browserSessionMs] : [stsDurationMs];
+  const lifeMs = Math.min(seconds * 1000, ...limitsMs.filter((limitMs) => typeof limitMs === "number"));
+
+  const end = options.clock.nowMs() + Math.max(lifeMs, SESSION_SECONDS.min * 1000);
   return latestMs === null ? end : Math.min(end, latestMs);
 }

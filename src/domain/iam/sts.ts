@@ -69,7 +69,7 @@ export async function assumeRole(
     parent: principal.userName,
     groups: [],
     claims: {},
-    expiresMs: sessionEnd(request.duration, iam.options.clock.nowMs()),
+    expiresMs: sessionEnd(iam, request),
     attach: null,
     isOurs: true,
     confirm() {
@@ -133,7 +133,7 @@ export async function assumeRoleWithWebIdentity(
     parent: verifiedToken.parent,
     groups: [],
     claims: role === null ? { ...claims, [claimName]: policies.join(",") } : { ...claims, roleArn: role.arn },
-    expiresMs: sessionEnd(request.duration, iam.options.clock.nowMs(), verifiedToken.expiresMs),
+    expiresMs: sessionEnd(iam, request, verifiedToken.expiresMs),
     attach: role === null ? policies : null,
   });
   return { identity, subject: verifiedToken.subject };
@@ -183,7 +183,7 @@ export async function assumeRoleWithLdapIdentity(
   }
   if (from.name.length > LDAP_NAME_MAX) throw new StsError("InvalidParameterValue", "LDAPUsername is too long");
 
-  const expiresMs = sessionEnd(request.duration, iam.options.clock.nowMs());
+  const expiresMs = sessionEnd(iam, request);
   const attempt = loginLimiter.begin(from.name, from.address);
   if (attempt === null) throw new StsError("Throttling", "Too many wrong passwords: try again in a minute.");
   const user = await loggedIn(ldap, from, attempt);
@@ -237,7 +237,7 @@ export async function assumeRoleWithCertificate(
     throw new StsError("InvalidParameterValue", `There is no policy with the name of the certificate, ${name}.`);
   }
 
-  const expiresMs = sessionEnd(request.duration, iam.options.clock.nowMs(), certificate.expiresMs);
+  const expiresMs = sessionEnd(iam, request, certificate.expiresMs);
   return await addSession(iam, {
     ...request,
     parent: `tls:${name}`,

@@ -381,3 +381,17 @@ test("LDAP users get access keys, which follow the directory's groups and end wi
   await waitFor("carl-key to be shown as disabled", async () => (await status("carl-key")) === "off");
   expect(await status("bert-key")).toBe("on");
 });
+
+test("MinIO's settings limit the life of temporary keys, and of the console's", async () => {
+  await s3.restart(undefined, { MINIO_STS_DURATION: "5h", MINIO_BROWSER_SESSION_DURATION: "2h" });
+
+  async function hoursOf(fields: Record<string, string>): Promise<number> {
+    const answer = await sts({ Action: "AssumeRole", ...fields }, KEYS);
+    const [expiration = ""] = texts(answer.text, "Expiration");
+    return Math.round((Date.parse(expiration) - Date.now()) / 3_600_000);
+  }
+
+  expect(await hoursOf({})).toBe(1);
+  expect(await hoursOf({ DurationSeconds: "604800" })).toBe(5);
+  expect(await hoursOf({ DurationSeconds: "43200", TokenRevokeType: "console-x" })).toBe(2);
+});

@@ -2,7 +2,9 @@
  * The session: temporary keys from STS, kept in memory only. An HttpOnly cookie lets a reload or another tab fetch them
  * again. When the session ends, requests wait until the person has signed in again, so that no work is lost.
  */
+
 import { Sha256 } from "@aws-crypto/sha256-js";
+import { CONSOLE_SESSION } from "#domain/iam/revoke-types.ts";
 import { type ProviderTokens, SESSION_PROOF_TEXT, type SessionKeys } from "../../protocol.ts";
 import { ApiError, errorOf } from "./errors.ts";
 import { consoleCall, hello, reach } from "./server.ts";
@@ -118,7 +120,7 @@ export function signInWithTokens(tokens: ProviderTokens, revokeType = newRevokeT
 }
 
 function newRevokeType(): string {
-  return `console-${randomText(16)}`;
+  return CONSOLE_SESSION + randomText(16);
 }
 
 async function assumeRole(parameters: Record<string, string>, signer?: Keys): Promise<void> {
