@@ -455,10 +455,11 @@ export interface GivenFlags {
 }
 
 /** Returns an option's environment variables, in order of precedence. */
-export const namesOf = (option: OptionRow): readonly string[] => [
-  `SHERD_${option.env}`,
-  ...(option.isOurs === true ? [] : [`MINIO_${option.env}`]),
-  ...(option.aliases ?? []),
+export const namesOf = ({ env, isOurs, aliases = [] }: OptionRow): readonly string[] => [
+  `SHERD_${env}`,
+  ...aliases.filter((name) => name.startsWith("SHERD_")),
+  ...(isOurs === true ? [] : [`MINIO_${env}`]),
+  ...aliases.filter((name) => !name.startsWith("SHERD_")),
 ];
 
 /** Returns the text of an option and the name of its source for messages. */
