@@ -6,7 +6,7 @@
  */
 import { Ignore, step } from "#base/sys/disk.ts";
 import type { DriveRecord } from "./drive-identity.ts";
-import { namesIn, parentOf, type SlotPlace } from "./drive-root.ts";
+import { namesIn, parentOf, type SlotPlace, statOf } from "./drive-root.ts";
 
 const NOTE_BYTES_MAX = 8192;
 
@@ -40,7 +40,7 @@ export class MountNotes {
 
   /** Called for a drive that has been opened. */
   async save(place: SlotPlace, driveId: string, { path, mountPoint, isOnRoot }: DriveRecord): Promise<void> {
-    const hasOwnDisk = !isOnRoot && mountPoint !== "/" && (mountPoint === path || mountPoint === parentOf(path));
+    const hasOwnDisk = !isOnRoot && mountPoint !== "/" && (await isAtTop(place, mountPoint));
     if ((await this.recall(place, driveId)) === (hasOwnDisk ? mountPoint : null)) return;
 
     const file = `${this.folder}/${driveId}`;
@@ -48,4 +48,16 @@ export class MountNotes {
     const write = [step.mkdirPath(this.folder, this.home), step.writeFile(file, text, { sync: true })];
     await place.disk.run(hasOwnDisk ? write : [step.unlink(file, Ignore.any)]);
   }
+}
+
+/** Whether the drive is the mount point or a folder directly in it. A symbolic link may be in its path. */
+async function isAtTop({ disk, path }: SlotPlace, mountPoint: string): Promise<boolean> {
+  if (mountPoint === path || mountPoint === parentOf(path)) return true;
+  if (mountPoint === "") return false;
+
+  const top = await statOf(disk, mountPoint);
+  const folders = [await statOf(disk, path), await statOf(disk, `${path}/..`)];
+  const isTop = ({ error, device, inode }: typeof top): boolean =>
+    error === 0 && device === top.device && inode === top.inode;
+  return top.error === 0 && folders.some(isTop);
 }
