@@ -427,6 +427,19 @@ test("--rewind decides each key once, also across pages, and copies the version 
   };
   await ok("cp -r --rewind 2022.06.01 fake/bucket ~/rewound");
   expect([readdirSync(join(home, "rewound")), read("rewound/a")]).toEqual([["a"], "a2"]);
+
+  const tooEarly = await mc("cp -r --rewind 2001.01.01 fake/bucket ~/rewound");
+  expect(tooEarly).toMatchObject({ code: 1, error: expect.stringContaining("no objects at that time") });
+});
+
+test.each([
+  ["rm -r --force fake/bucket", { SHERD_DRY_RUN: "on" }, "SHERD_DRY_RUN is no setting"],
+  ["find fake/bucket --name [^a]*", {}, "--name knows only"],
+  ["find fake/bucket --regex ^[[:alpha:]]+$", {}, "--regex knows no classes"],
+  ["version info key:hidden@host/bucket", {}, "that is no alias"],
+])("%s with %j is refused, not misunderstood", async (line, variables, reason) => {
+  const { code, error } = await mc(line, { env: { ...environment(), ...variables } });
+  expect([code, error]).toEqual([1, expect.stringContaining(reason)]);
 });
 
 test("a job is not started again if the server may have started it", async () => {

@@ -1,4 +1,5 @@
 /** Runs the client (ADR 0147): one command line, from the arguments to the exit code. */
+import { UsageError } from "#app/config/usage-error.ts";
 import { VERSION } from "#app/config/version.ts";
 import { Interrupted, type Shell } from "#base/sys/shell.ts";
 import { type Arguments, commandsIn, readArguments } from "./arguments.ts";
@@ -21,6 +22,8 @@ export async function runMc(program: string, argv: readonly string[], shell: She
       await call.print(helpOf(program, given));
       return call.has("help") ? 0 : 1;
     }
+
+    if (shell.env["SHERD_DRY_RUN"]) throw new UsageError("SHERD_DRY_RUN is no setting: unset it, and give --dry-run");
 
     await given.command.run(call);
     return call.hasFailed ? 1 : 0;

@@ -141,8 +141,10 @@ export async function importIdentities(call: Call): Promise<void> {
 export async function importBuckets(call: Call): Promise<void> {
   type Result = { readonly error?: string } & Record<string, { readonly error?: string }>;
   const { buckets } = await sendArchive<{ buckets?: Record<string, Result> }>(call, "import-bucket-metadata");
+  const results = Object.entries(buckets ?? {});
+  if (results.length === 0) call.warn("The archive has no such buckets, so nothing was imported.");
 
-  for (const [bucket, { error, ...settings }] of Object.entries(buckets ?? {})) {
+  for (const [bucket, { error, ...settings }] of results) {
     const problems = Object.entries(settings).flatMap(([name, one]) => (one.error ? [`${name}: ${one.error}`] : []));
     if (error) problems.push(error);
 

@@ -91,12 +91,17 @@ async function* sourcesOf(call: Call, operand: string): AsyncGenerator<Source> {
 
   const isContent = operand.endsWith("/") || (place.kind === "remote" && place.key === "");
   const above = isContent ? "" : `${basename(nameOf(place))}/`;
+  let isEmpty = single === null;
   for await (const { key, versionId, size, modTimeMs, problem } of walk(place, "follow")) {
+    isEmpty = false;
+
     // A folder that cannot be read has a slash at its end.
     const file = below(place, key.replace(/\/$/, ""));
     const isPast = file.kind === "remote" && file.atMs !== undefined;
     yield { place: isPast ? { ...file, versionId } : file, key: above + key, size, modTimeMs, problem };
   }
+
+  if (isEmpty && call.rewindMs() !== undefined) throw new ClientError(`${operand} had no objects at that time`);
 }
 
 async function singleSource(place: Place): Promise<Source | null> {

@@ -31,6 +31,9 @@ export async function find(call: Call): Promise<void> {
 /** Patterns see the key below the folder. As in `mc`, --name also takes the exact name of a folder above it. */
 function filterOf(call: Call): (entry: Entry) => boolean {
   const name = call.text("name-pattern") ?? "*";
+  if (/\[.+\]/.test(name)) throw new UsageError("--name knows only * and ?: for […], use --regex");
+  if (/\[:\w+:\]/.test(call.text("regex") ?? "")) throw new UsageError("--regex knows no classes such as [:alpha:]");
+
   const nameGlob = Glob.of(name);
   const pathGlob = Glob.of(call.text("path-pattern") ?? "*");
   const ignored = call.texts("ignore").map((pattern) => Glob.of(pattern));
