@@ -56,6 +56,7 @@ export const CONSOLE_OPTIONS = {
     env: "BROWSER_SESSION_DURATION",
     schema: optionalDurationMs,
     fallback: "",
+    ifInvalid: "12h",
     value: "DURATION",
     help: "longest life of a session of the console, from 15m to 12h",
   }),

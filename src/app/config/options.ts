@@ -125,6 +125,7 @@ const OPTIONS = {
     env: "STS_DURATION",
     schema: optionalDurationMs,
     fallback: "",
+    ifInvalid: "1h",
     value: "DURATION",
     help: "longest life of temporary keys, from 15m; a request for more gets this",
   }),
