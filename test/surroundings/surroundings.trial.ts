@@ -5,7 +5,7 @@
 
 import { afterAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
-import { chmodSync, chownSync, cpSync, existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { chmodSync, chownSync, cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { MountedDrive, mountRefusal } from "../process/mounted-drive.ts";
@@ -162,6 +162,21 @@ test.skipIf(!canMount)("old folders below disks that are not mounted are not ser
 
   await using reader = await ServerProcess.start({ ...options, flags: ["--read-only"] });
   expect(JSON.stringify(await reader.stopForWarnings())).toContain("is served, but it is an older copy");
+});
+
+test.skipIf(!canMount)("a drive behind a link is not formatted without its disk (needs mounts)", async () => {
+  const cwd = newFolder();
+  const options = { cwd, endpoints: ["link/store"], env: { HOME: cwd } };
+  symlinkSync("disk", `${cwd}/link`);
+
+  {
+    using _disk = mountDrives(cwd, ["disk"]);
+    await fillAndEnd(options, "stop");
+  }
+
+  mkdirSync(`${cwd}/disk`, { recursive: true });
+  const isOnRoot = must("stat", "-c", "%m", cwd) === "/";
+  if (isOnRoot) expect(await refusalOf(options)).toContain(`nothing is mounted at ${cwd}/disk`);
 });
 
 test.skipIf(FAKETIME === undefined)(
