@@ -105,3 +105,17 @@ test("a key that MinIO stored under the name of a layout file is listed, read, r
   await flush(store);
   expect([String(await getBytes(store.pools, "kept")), await shown(store)]).toEqual(["free", ["kept", "kept/xl.meta"]]);
 });
+
+test("half of the drives can read every key, and prove none absent", async () => {
+  const disk = SimulatedDisk.create(codec, 5, DRIVES);
+  const store = await opened(disk, 5, new SimulatedClock());
+  await store.pools.makeBucket("bucket");
+  for (const key of KEYS) await putBytes(store.pools, key, bodyOf(key));
+  await flush(store);
+
+  const { pools } = await opened(disk, 6, new SimulatedClock());
+  for (const prefix of ["/d3", "/d4"]) disk.fail({ prefix, effect: Errno.EIO });
+
+  for (const key of KEYS) expect([key, (await getBytes(pools, key))?.equals(bodyOf(key))]).toEqual([key, true]);
+  await expect(getBytes(pools, "other/xl.meta")).rejects.toThrow("quorum");
+});

@@ -5,6 +5,7 @@
  */
 
 import { assert } from "#base/core/assert.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
 import type { ObjectPath, Stamp } from "#store/storage/drive/drive.ts";
 import { later } from "#store/storage/drive/key-memory.ts";
 import { formerPath, pathOf } from "#store/storage/drive/key-path.ts";
@@ -20,7 +21,8 @@ import { type PoolReading, readKey } from "../protocol/read-version.ts";
 import { type KeyReading, UndecidedVersion, UnstableKey } from "../protocol/reconcile-key.ts";
 import { storedParts, versionOn } from "../protocol/shard-sources.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { versionQuorum } from "../set/quorum.ts";
+import { queryDrives } from "../set/query-drives.ts";
+import { readQuorum, versionQuorum } from "../set/quorum.ts";
 import type { StoredVersion } from "../store.ts";
 import { pickVersion } from "./pick-version.ts";
 
@@ -227,8 +229,33 @@ export function placeOf(sets: SetsOfKeys, bucket: string, key: string): ObjectPa
 }
 
 async function formerOr(sets: SetsOfKeys, former: ObjectPath, place: ObjectPath): Promise<ObjectPath> {
-  const { versions } = await locateKey(sets.setsOf(former), former);
-  return versions.length > 0 ? former : place;
+  try {
+    const { versions } = await locateKey(sets.setsOf(former), former);
+    return versions.length > 0 ? former : place;
+  } catch (error) {
+    if (error instanceof QuorumError && (await isOnlyAt(sets, place, former))) return place;
+    throw error;
+  }
+}
+
+/**
+ * Half of a set can read a key, and cannot prove that `former` is empty. They need not: the key was written to `place`
+ * when that was proved, and only MinIO can have written `former` since. Such a write reaches more than half of a set.
+ */
+async function isOnlyAt(sets: SetsOfKeys, place: ObjectPath, former: ObjectPath): Promise<boolean> {
+  for (const set of sets.setsOf(former)) {
+    const needed = readQuorum(set.size);
+    const states = await queryDrives(set, {
+      needed,
+      ofAll: true,
+      call: (drive) => drive.read(former),
+      extract: (outcome) => (outcome.ok ? outcome.value : null),
+    });
+    if (states.length < needed || states.some(({ meta, prev }) => meta !== null || prev !== null)) return false;
+  }
+
+  const { versions } = await locateKey(sets.setsOf(place), place);
+  return versions.length > 0;
 }
 
 // ---- versions as the layers above see them
