@@ -5,6 +5,7 @@
 import { drainMicrotasks } from "bun:jsc";
 import { loadCodec } from "#base/codec/native.ts";
 import { good } from "#base/core/fan-out.ts";
+import { SpareBuffers } from "#base/core/memory/spare-buffers.ts";
 import type { LogFields } from "#base/observe/log.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import type { Rng } from "#base/sys/rng.ts";
@@ -14,6 +15,7 @@ import { BackgroundWork } from "#store/erasure/set/background-work.ts";
 import { ErasureSet, type SetLinks, type SetResources } from "#store/erasure/set/erasure-set.ts";
 import { Stamps } from "#store/erasure/set/stamps.ts";
 import type { Drive, DriveOutcome } from "#store/storage/drive/drive.ts";
+import { MetaCopier } from "#store/storage/local/meta-copier.ts";
 import { CALLS, type CallKind } from "./memory-drive.ts";
 import type { World } from "./world.ts";
 
@@ -157,6 +159,7 @@ export class Node {
       stamps: new Stamps(clock, rng, { number, count: NODES_MAX }),
       background: new BackgroundWork((error) => world.fail(`exception: ${error}`)),
       damage: { report: () => undefined },
+      copier: new MetaCopier(new SpareBuffers(), clock), // it finds no local drive, so a quick read declines
       inlineBytesMax: 4096,
     };
     return resources as SetResources;

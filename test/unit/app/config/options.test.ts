@@ -161,6 +161,8 @@ describe("values", () => {
       consoleAdmin: true,
       browserRedirect: true,
       browserRedirectUrl: null,
+      browserSessionMs: null,
+      stsDurationMs: null,
       serverUrl: null,
       siteName: null,
       node: null,
