@@ -458,9 +458,8 @@ export interface GivenFlags {
 /** Returns an option's environment variables, in order of precedence. */
 export const namesOf = ({ env, isOurs, aliases = [] }: OptionRow): readonly string[] => [
   `SHERD_${env}`,
-  ...aliases.filter((name) => name.startsWith("SHERD_")),
   ...(isOurs === true ? [] : [`MINIO_${env}`]),
-  ...aliases.filter((name) => !name.startsWith("SHERD_")),
+  ...aliases,
 ];
 
 /** Returns the text of an option and the name of its source for messages. */
@@ -564,7 +563,15 @@ const OLD_ROOT_VARIABLE = /^(?:SHERD|MINIO)_(?:ACCESS|SECRET)_KEY$/;
  */
 function withoutOldCredentials(env: Environment): Environment {
   const set = Object.entries(env).filter(([, value]) => (value ?? "") !== "");
-  if (!set.some(([name]) => ROOT_VARIABLE.test(name))) return env;
+  const [current] = set.find(([name]) => ROOT_VARIABLE.test(name)) ?? [];
+  if (current === undefined) return env;
+
+  // Whoever sets one with SHERD_ expects it to win over a default of an image.
+  const [own] = set.find(([name]) => OLD_ROOT_VARIABLE.test(name) && name.startsWith("SHERD_")) ?? [];
+  if (own !== undefined && current.startsWith("MINIO_")) {
+    throw new UsageError(`${own} would be ignored beside ${current}: set SHERD_ROOT_USER and SHERD_ROOT_PASSWORD`);
+  }
+
   return Object.fromEntries(set.filter(([name]) => !OLD_ROOT_VARIABLE.test(name)));
 }
 

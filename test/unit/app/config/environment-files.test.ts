@@ -244,8 +244,8 @@ describe("credentials in variables", () => {
   });
 });
 
-test("every name with SHERD_ comes before those with MINIO_", () => {
+test("an old name with SHERD_ does not silently lose to a current one with MINIO_", () => {
   const image = { MINIO_ROOT_USER: "minioadmin", MINIO_ROOT_PASSWORD: "minioadmin" };
   const own = { SHERD_ACCESS_KEY: "keeper", SHERD_SECRET_KEY: "keeper-secret" };
-  expect(options({ ...image, ...own })).toMatchObject({ rootUser: "keeper", rootPassword: "keeper-secret" });
+  expect(refusal({ ...image, ...own })).toContain("SHERD_ACCESS_KEY would be ignored");
 });
