@@ -79,9 +79,9 @@ export const PEER_CALLS = {
       /** Buckets with versions that some site has not confirmed. */
       behind: z.array(z.string()),
       /** Buckets that were not compared with every other site, or in which one of them differs. */
-      unverified: z.array(z.string()).default([]),
-      /** Of all buckets with all other sites. An older release sends none. */
-      comparison: VERDICT.default({ state: "unknown", endedMs: null, differences: 0 }),
+      unverified: z.array(z.string()),
+      /** Of all buckets with all other sites. */
+      comparison: VERDICT,
       /** By the id of the receiving site. */
       backlog: z.array(z.object({ site: z.string(), pending: Amount, failed: Amount })),
     }),

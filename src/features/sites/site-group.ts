@@ -245,7 +245,7 @@ export class SiteGroup {
       link.failures = errors.size;
       for (const [subject, error] of errors) this.warn(link.site.name, subject, error);
 
-      // A peer of an earlier release does not know the call. That only keeps markers and tombstones longer.
+      // A failure only keeps markers and tombstones longer.
       await link.backlog.refresh(link.client).catch((error: unknown) => this.warn(link.site.name, "", error));
       if ((await this.differing(digests)).length > 0) return false;
 

@@ -51,19 +51,13 @@ const READS_MAX = 64;
 const NOTHING = new Uint8Array(0);
 const place: Shape<DrivePlace> = record<DrivePlace>({ pool: count, position: count });
 const prepareRequest: Shape<PrepareRequest> = record<PrepareRequest>({ place, format: bytes });
-const readRequest: Shape<ReadRequest> = record<ReadRequest>(
-  { pool: count, position: count, known: text },
-  { known: "" },
-);
-const readResponse: Shape<ReadResponse> = record<ReadResponse>(
-  {
-    kind: oneOf(["format", "unformatted", "offline", "corrupt", "known"], "offline"),
-    format: bytes,
-    reason: text,
-    driveId: text,
-  },
-  { driveId: "" },
-);
+const readRequest: Shape<ReadRequest> = record<ReadRequest>({ pool: count, position: count, known: text });
+const readResponse: Shape<ReadResponse> = record<ReadResponse>({
+  kind: oneOf(["format", "unformatted", "offline", "corrupt", "known"], "offline"),
+  format: bytes,
+  reason: text,
+  driveId: text,
+});
 
 function written<T>(shape: Shape<T>, value: T): Uint8Array {
   const to = new MsgpackWriter(1024);

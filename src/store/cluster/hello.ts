@@ -53,9 +53,6 @@ export interface NodeFacts {
   readonly floor: number;
 }
 
-/** For the facts that older releases do not send. */
-const DEFAULT_FACTS = { processes: 1, group: "", isStopping: false, floor: FIRST_LEVEL };
-
 const NO_VERSIONS: VersionRange = { lowest: 0, highest: 0 };
 
 export const NO_FACTS: NodeFacts = {
@@ -66,7 +63,10 @@ export const NO_FACTS: NodeFacts = {
   build: { version: "", commit: "", wire: NO_VERSIONS, levels: NO_VERSIONS, driveFormat: 0 },
   startedMs: 0,
   hosts: [],
-  ...DEFAULT_FACTS,
+  processes: 1,
+  group: "",
+  isStopping: false,
+  floor: FIRST_LEVEL,
 };
 
 /** What a process tells its peers about links (shard-links.ts). */
@@ -87,7 +87,7 @@ export interface Hello {
 export interface Heartbeat {
   /** In the order of the hello. */
   readonly states: readonly DriveState[];
-  /** The node's clock: ms since 1970; 0 = not sent. */
+  /** The node's clock: ms since 1970. */
   readonly nowMs: number;
   /** In the order of the hello. */
   readonly progress: readonly WriteProgress[];
@@ -97,48 +97,36 @@ export interface Heartbeat {
 const driveState: Shape<DriveState> = oneOf(DRIVE_STATES, "suspect");
 const range = record<VersionRange>({ lowest: count, highest: count });
 
-const poolFacts = record<PoolFacts>(
-  {
-    drives: count,
-    setSize: count,
-    argument: text,
-    hosts: list(count),
-    need: oneOf(["unknown", "required", "optional"], "required"),
-  },
-  { argument: "", hosts: [], need: "unknown" },
-);
+const poolFacts = record<PoolFacts>({
+  drives: count,
+  setSize: count,
+  argument: text,
+  hosts: list(count),
+  need: oneOf(["unknown", "required", "optional"], "required"),
+});
 
-export const heartbeat: Shape<Heartbeat> = record<Heartbeat>(
-  {
-    states: list(driveState),
-    nowMs: count,
-    progress: list(oneOf(WRITE_PROGRESS, "slow")),
-  },
-  { nowMs: 0, progress: [] },
-);
+export const heartbeat: Shape<Heartbeat> = record<Heartbeat>({
+  states: list(driveState),
+  nowMs: count,
+  progress: list(oneOf(WRITE_PROGRESS, "slow")),
+});
 
-const nodeFacts = record<NodeFacts>(
-  {
-    start: text,
-    deployment: text,
-    pools: list(poolFacts),
-    settings: mapOf(text, text),
-    build: record<Build>({ version: text, commit: text, wire: range, levels: range, driveFormat: count }),
-    startedMs: count,
-    hosts: list(count),
-    processes: count,
-    group: text,
-    isStopping: flag,
-    floor: count,
-  },
-  DEFAULT_FACTS,
-);
+const nodeFacts = record<NodeFacts>({
+  start: text,
+  deployment: text,
+  pools: list(poolFacts),
+  settings: mapOf(text, text),
+  build: record<Build>({ version: text, commit: text, wire: range, levels: range, driveFormat: count }),
+  startedMs: count,
+  hosts: list(count),
+  processes: count,
+  group: text,
+  isStopping: flag,
+  floor: count,
+});
 
-export const hello: Shape<Hello> = record<Hello>(
-  {
-    drives: list(record<DriveStatus>({ id: text, endpoint: text, state: driveState })),
-    facts: nodeFacts,
-    links: optional(record<LinkOffer>({ key: bytes, allowsClear: flag })),
-  },
-  { links: undefined },
-);
+export const hello: Shape<Hello> = record<Hello>({
+  drives: list(record<DriveStatus>({ id: text, endpoint: text, state: driveState })),
+  facts: nodeFacts,
+  links: optional(record<LinkOffer>({ key: bytes, allowsClear: flag })),
+});

@@ -47,8 +47,6 @@ export function matchPools(own: readonly PoolFacts[], other: readonly PoolFacts[
  * The index that the other node gives to the host with the index `host` here. Null: it names none of the host's pools.
  */
 export function hostIndexAt(own: NodeFacts, other: NodeFacts, host: number): number | null {
-  if (other.pools.every(({ hosts }) => hosts.length === 0)) return host; // an older release, with the same arguments
-
   for (const [i, index] of matchPools(own.pools, other.pools).entries()) {
     const position = own.pools[i]?.hosts.indexOf(host) ?? -1;
     const there = other.pools[index]?.hosts[position];

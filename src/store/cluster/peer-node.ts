@@ -336,7 +336,6 @@ export class PeerNode implements Peer {
   /** The peer's clock was read between `sentMs` and now. */
   private compareClocks({ nowMs }: Heartbeat, sentMs: number): void {
     const { clock, log, time, process = 0 } = this.options;
-    if (nowMs === 0) return;
     if (this.isConnected) time.sample(this.name, nowMs);
 
     // All processes of a node have one clock.

@@ -11,8 +11,8 @@ const COUNTERS = z.record(text, count);
 const TIMED = z.object({ count, ms: count });
 
 const PARTS = {
-  /** Drives that are not in order. `advice` is "" if the reason includes it. An older node sends only the reason. */
-  faults: z.array(z.object({ driveId: text, reason: text, advice: text.optional(), disk: DISK.optional() })),
+  /** Drives that are not in order. `advice` is "" if the reason includes it. */
+  faults: z.array(z.object({ driveId: text, reason: text, advice: text, disk: DISK.optional() })),
   details: z.array(z.object({ driveId: text, disk: DISK.optional(), errors: count, latencyMs: count.nullable() })),
   stuckQueues: z.array(
     z.object({

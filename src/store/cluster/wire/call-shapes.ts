@@ -68,19 +68,16 @@ const usage = record<BucketUsage>({
   sizes: mapOf(text, count),
   versionCounts: mapOf(text, count),
 });
-const space = record<DriveSpace>(
-  {
-    totalBytes: count,
-    freeBytes: count,
-    usedBytes: count,
-    freeInodes: count,
-    totalInodes: count,
-    fileSystem: optional(text),
-    disk: optional(text),
-    isOnRoot: optional(flag),
-  },
-  { fileSystem: undefined, disk: undefined, isOnRoot: undefined }, // an older node does not send them
-);
+const space = record<DriveSpace>({
+  totalBytes: count,
+  freeBytes: count,
+  usedBytes: count,
+  freeInodes: count,
+  totalInodes: count,
+  fileSystem: optional(text),
+  disk: optional(text),
+  isOnRoot: optional(flag),
+});
 const queueRange = record<QueueRange>({ name: text, after: text, limit: count });
 const partNumbers = record<{ readonly first: number; readonly last: number }>({ first: count, last: count });
 const attempts = record<PartAttempts>({ inPlace: nullable(bytes), aside: list(bytes) });

@@ -119,14 +119,8 @@ export function since<T>(version: number, inner: Shape<T>, absent: T): Shape<T> 
   };
 }
 
-/**
- * A record with its members in the order of `members`. Extra members that a newer node appended are skipped.
- * `defaults`: for the last members before those with `since`, if a node does not send them.
- */
-export function record<T extends object>(
-  members: { readonly [K in keyof T]-?: Shape<T[K]> },
-  defaults: Partial<T> = {},
-): Shape<T> {
+/** A record with its members in the order of `members`. Extra members that a newer node appended are skipped. */
+export function record<T extends object>(members: { readonly [K in keyof T]-?: Shape<T[K]> }): Shape<T> {
   const each = Object.entries(members) as [keyof T, Shape<T[keyof T]>][];
   const versions = each.map(([, { added }]) => added?.version ?? 0);
   assert(
@@ -138,7 +132,7 @@ export function record<T extends object>(
   const countAt = (version: number): number =>
     version >= newest ? each.length : versions.findIndex((added) => added > version);
 
-  const absent = { ...defaults };
+  const absent: Partial<T> = {};
   for (const [name, { added }] of each) if (added !== undefined) absent[name] = added.absent;
   const required = each.length - Object.keys(absent).length;
 

@@ -18,7 +18,8 @@ import { waitFor } from "../../../wait-for.ts";
 import { peerOptions } from "./peer-options.ts";
 
 const KEY = await clusterKey("secret", true);
-const POOL = { drives: 4, setSize: 4, argument: "", hosts: [], need: "unknown" } as const;
+const HOSTS = Array.from({ length: 32 }, (_, index) => index);
+const POOL = { drives: 4, setSize: 4, argument: "", hosts: HOSTS, need: "unknown" } as const;
 const POOLS = [POOL];
 
 interface Node {

@@ -260,7 +260,6 @@ describe("a client", () => {
   });
 
   test.each<[string, Value[], string[]]>([
-    ["fewer members", [[0]], ["ok", "ok"]],
     ["more members", [[0], 5, [2], ["x"]], ["ok", "stalled"]],
     ["unknown words", [[99], 5, [99]], ["suspect", "slow"]],
   ])("drops an unknown frame, and reads a heartbeat with %s", async (_, heartbeat, expected) => {
