@@ -84,7 +84,7 @@ export function grantsIn(document: unknown): Grant[] | null {
   return [made, withoutDeny].map(canonical).includes(canonical(document)) ? grants : null;
 }
 
-/** Returns a stored policy as it is enforced. Earlier builds wrote grants without the Deny, and promised the same. */
+/** Returns a stored policy as it is enforced. 1.0.0-rc.1 wrote grants without the Deny, and promised the same. */
 export function withCurrentGrants(document: object): object {
   const grants = grantsIn(document);
   return grants === null ? document : policyOf(grants);

@@ -17,7 +17,7 @@ export function ownerEntry({ storedCreated }: Bucket): readonly [string, Uint8Ar
 /** False if the upload was begun in another bucket of the same name. */
 export function belongsTo({ storedCreated }: Bucket, { metaSys, initiatedNs }: UploadState): boolean {
   const entry = metaSys.get(BUCKET_CREATED_KEY);
-  // Uploads of MinIO and of earlier releases have only their time.
+  // Uploads of MinIO have only their time.
   if (entry === undefined) return initiatedNs >= storedCreated;
   // An old bucket of MinIO has no creation time until its first setting is stored.
   return [String(storedCreated), String(GO_ZERO_TIME)].includes(Buffer.from(entry).toString());

@@ -500,7 +500,7 @@ export class HintStore implements HintSink {
   }
 }
 
-/** The directory keeps the name that earlier builds gave it, so that their hints are still replayed. */
+/** The directory of a node's hints. Its name is part of the format (docs/internals/format.md §10). */
 function folderOf(node: number): string {
   return node === 0 ? "debt" : `debt-${node}`;
 }

@@ -23,6 +23,7 @@ import { type CheckpointNote, NoteFile } from "../log/checkpoint-note.ts";
 import { CommitLog } from "../log/commit-log.ts";
 import { LOG_RETRY_MS, LogHealth } from "../log/log-health.ts";
 import { LogImages } from "../log/log-images.ts";
+import { newSalt } from "../log/log-record.ts";
 import { type LogEnd, readLog } from "../log/log-replay.ts";
 import { LogSegments, type LogSize } from "../log/log-segments.ts";
 import { Overlay } from "../log/overlay.ts";
@@ -360,12 +361,6 @@ function damagedLog(endpoint: string, damage: string): DriveError {
   );
 }
 
-/** A random salt. Never 0, which denotes a log without salts. */
-function newSalt(rng: Rng): number {
-  const word = rng.fill(new Uint8Array(4));
-  return new DataView(word.buffer).getUint32(0, true) || 1;
-}
-
 interface Opened {
   readonly note: CheckpointNote;
   readonly noteFile: NoteFile;
@@ -387,12 +382,8 @@ async function openFiles(options: DriveLogOptions): Promise<DriveOutcome<Opened>
   const space = options.size.reservesSpace === true ? await files.space() : null;
   const size = space?.ok === true ? logSizeFor(options.size, space.value.totalBytes) : options.size;
 
-  const system = `${files.root}/${SYSTEM_BUCKET}`;
-  const directory = `${system}/sherd/log`;
-  const { error } = await disk.run([
-    step.mkdirPath(directory, files.root),
-    step.removeTree(`${system}/sherd/undo`, Ignore.any), // left by versions without a commit log
-  ]);
+  const directory = `${files.system}/sherd/log`;
+  const { error } = await disk.run([step.mkdirPath(directory, files.root)]);
   // A full drive that never had a log opens read-only: `begin` creates the directory once it can.
   if (error !== 0 && error !== Errno.ENOSPC && !options.isReadOnly)
     return bad(files.error("prepare the commit log", error));
@@ -400,7 +391,9 @@ async function openFiles(options: DriveLogOptions): Promise<DriveOutcome<Opened>
   const noteFile = new NoteFile(disk, `${directory}/checkpoint`, options.guard);
   const found = await noteFile.read();
   if (found.kind === "unreadable") return bad(files.error("read the checkpoint of the commit log", found.errno));
-  if (found.kind === "newer") return bad(new DriveError("Faulty", `${files.endpoint}: ${found.what}`));
+  if (found.kind === "newer" || found.kind === "older") {
+    return bad(new DriveError("Faulty", `${files.endpoint}: ${found.what}`));
+  }
 
   const segments = await LogSegments.open(disk, directory, size, () => groupSync.sync());
   if (typeof segments === "number") return bad(files.error("open the commit log", segments));

@@ -93,12 +93,12 @@ export class MixedLog {
   ): Promise<MixedLog> {
     const log = new MixedLog(disk, root, slots);
     const [note] = slots;
-    // In a log without salts, client data could pass for a record.
-    if (note === undefined || note.salt === 0) return log;
+    if (note === undefined) return log;
 
     const heads = await log.heads(segments);
-    const newest = heads.reduce((a, b) => (b.sequence > a.sequence ? b : a), { sequence: 0, salt: 0, segment: null });
-    const salts = new Set([newest.salt, ...slots.map(({ salt }) => salt)].filter((salt) => salt !== 0));
+    const none: Head = { sequence: 0, salt: note.salt, segment: null };
+    const newest = heads.reduce((a, b) => (b.sequence > a.sequence ? b : a), none);
+    const salts = new Set([newest.salt, ...slots.map(({ salt }) => salt)]);
     for (const segment of segments.all) {
       const from = segment === newest.segment ? newest.sequence : note.sequence + 1;
       await log.scan(segment, salts, from);

@@ -15,9 +15,9 @@ const MAGIC = 0x4b_43_48_53; // "SHCK"
 const SLOT_BYTES = 64;
 const SLOT_STRIDE = 4096;
 const CLEAN = 1;
-/** A slot with 0 is from before there were versions, and has version 1. */
 const VERSION = 1;
 const FILE_BYTES = SLOT_STRIDE + SLOT_BYTES;
+const OLDER_LOG = "its commit log is from a build before 1.0.0-rc.1: start that build, and stop it with SIGTERM";
 
 export interface CheckpointNote {
   readonly sequence: number;
@@ -30,7 +30,7 @@ export interface CheckpointNote {
   /** The position of the record after `sequence`, or of the next one to be written. Segment -1 = none yet. */
   readonly segment: number;
   readonly offset: number;
-  /** A secret number in each record of the log; 0 = a log that predates salts. */
+  /** A secret number in each record of the log. */
   readonly salt: number;
 }
 
@@ -41,6 +41,8 @@ export type FoundNote =
   | { readonly kind: "damaged" }
   /** A later release has written a slot. `what` describes it to the operator. */
   | { readonly kind: "newer"; readonly what: string }
+  /** A build that was never released has left records. It wrote the version 0. */
+  | { readonly kind: "older"; readonly what: string }
   | { readonly kind: "unreadable"; readonly errno: number };
 
 export class NoteFile {
@@ -72,6 +74,7 @@ export class NoteFile {
 
     const [best] = slots;
     this.counter = Math.max(this.counter, best?.counter ?? 0);
+    if (best?.version === 0 && !best.note.isClean) return { kind: "older", what: OLDER_LOG };
     if (best !== undefined) return { kind: "intact", note: best.note };
 
     const isWritten = bytes.subarray(0, results[0]).some((byte) => byte !== 0);
@@ -128,10 +131,11 @@ function unknownIn(slot: Uint8Array): string | null {
   return flags === 0 ? null : `its checkpoint file has the flags ${flags}, which this release does not know`;
 }
 
-function parseSlot(bytes: Uint8Array): { readonly counter: number; readonly note: CheckpointNote } {
+function parseSlot(bytes: Uint8Array): { counter: number; version: number; note: CheckpointNote } {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   return {
     counter: Number(view.getBigUint64(8, true)),
+    version: view.getUint16(34, true),
     note: {
       sequence: Number(view.getBigUint64(16, true)),
       floor: view.getBigUint64(24, true),

@@ -10,6 +10,7 @@
  *
  * Each log has a secret salt. Without it a client could store bytes that recovery would take for a record.
  */
+import type { Rng } from "#base/sys/rng.ts";
 import type { NewDirectory, ObjectPath, SingleVersion, Stamp } from "../drive/drive.ts";
 import { fromStored, storedAs } from "../drive/key-path.ts";
 
@@ -134,7 +135,7 @@ export class RecordWriter {
   private readonly buffer: Buffer;
   private at = 0;
 
-  /** `salt`: the log's salt, a u32; 0 for logs from before there were salts. */
+  /** `salt`: the log's salt, a u32. */
   constructor(
     readonly bytes: Uint8Array,
     private readonly salt: number,
@@ -312,6 +313,12 @@ export function readHeader(bytes: Uint8Array, at: number, salt: number, verified
   if (position > sequence) return null;
   if (at >= verifiedTo && crc32c(bytes.subarray(at + 8, at + length)) !== view.getUint32(at + 4, true)) return null;
   return { length, sequence, batchStart: sequence - position };
+}
+
+/** A random salt. Never 0, which a client would guess. */
+export function newSalt(rng: Rng): number {
+  const word = rng.fill(new Uint8Array(4));
+  return new DataView(word.buffer).getUint32(0, true) || 1;
 }
 
 function saltAt(view: DataView, at: number): number {

@@ -4,12 +4,14 @@
  * current records from those left by an earlier use of a segment.
  */
 import { type Disk, step } from "#base/sys/disk.ts";
+import type { Rng } from "#base/sys/rng.ts";
 import type { CheckpointNote } from "./checkpoint-note.ts";
 import {
   claimedSalt,
   decodeRecord,
   guessKey,
   HEADER_BYTES,
+  newSalt,
   paddedLength,
   type RecordHeader,
   readHeader,
@@ -73,12 +75,17 @@ export interface Salvage {
 }
 
 /** `note`: null = the checkpoint file is lost. */
-export async function salvage(disk: Disk, segments: LogSegments, note: CheckpointNote | null): Promise<Salvage> {
+export async function salvage(
+  disk: Disk,
+  rng: Rng,
+  segments: LogSegments,
+  note: CheckpointNote | null,
+): Promise<Salvage> {
   const parts: SalvagedPart[] = [];
   let highest = note?.sequence ?? 0;
   let unreadableBytes = 0;
   let unknown: string | null = null;
-  const salt = note?.salt ?? (await currentSalt(disk, segments));
+  const salt = note?.salt ?? (await currentSalt(disk, segments)) ?? newSalt(rng);
 
   for (const segment of segments.all) {
     const { bytes, unreadable } = await readSegment(disk, segment);
@@ -107,10 +114,10 @@ function recordsOf({ segment, sequences, offsets, ends }: SalvagedPart, salt: nu
 
 /**
  * Finds the log's salt without the checkpoint file: the salt of the newest record at the head of a segment, which
- * cannot be client data. If all heads are corrupt, the newest first record of a segment decides.
+ * cannot be client data. If all heads are corrupt, the newest first record of a segment decides. Null: no record.
  */
-async function currentSalt(disk: Disk, segments: LogSegments): Promise<number> {
-  let best = { salt: 0, sequence: -1, isHead: false };
+async function currentSalt(disk: Disk, segments: LogSegments): Promise<number | null> {
+  let best = { salt: null as number | null, sequence: -1, isHead: false };
   for (const segment of segments.all) {
     const { bytes } = await readSegment(disk, segment);
     let at = 0;
@@ -164,7 +171,7 @@ function intactRecords(segment: LogSegment, bytes: Uint8Array, after: number, sa
       if (header !== null && header.sequence > last) part.unknown ??= unknownRecordText(bytes, at, header);
       if (!isHole) part.probableKeys.set(at, guessKey(bytes, at));
       isHole = true;
-      at = afterHole(bytes, at, last, salt);
+      at += 8;
       continue;
     }
 
@@ -180,22 +187,6 @@ function intactRecords(segment: LogSegment, bytes: Uint8Array, after: number, sa
     at = end;
   }
   return part;
-}
-
-/**
- * Where to resume scanning after a corrupt range: eight bytes further. In a log without a salt, client data may
- * resemble a record, so the corrupt record is skipped entirely if its length leads to an intact one.
- */
-function afterHole(bytes: Uint8Array, at: number, last: number, salt: number): number {
-  if (salt !== 0) return at + 8;
-
-  const length = new DataView(bytes.buffer, bytes.byteOffset + at, 4).getUint32(0, true);
-  const next = at + paddedLength(length);
-  if (length >= HEADER_BYTES && next < bytes.length) {
-    const header = readHeader(bytes, next, salt);
-    if (header !== null && header.sequence > last) return next;
-  }
-  return at + 8;
 }
 
 /**

@@ -89,6 +89,7 @@ export async function repairLog(options: RepairOptions): Promise<RepairReport> {
     const noteFile = new NoteFile(disk, `${directory}/checkpoint`);
     const found = await noteFile.read();
     if (found.kind === "newer") refuseNewer(root, found.what);
+    if (found.kind === "older") fail(root, found.what, 0);
     const note = found.kind === "intact" ? found.note : null;
 
     const mixed = await MixedLog.read(disk, root, segments, noteFile.slots);
@@ -96,7 +97,7 @@ export async function repairLog(options: RepairOptions): Promise<RepairReport> {
     const damage = isMixed ? TWO_OWNERS : await damageOf(disk, segments, found);
     if (damage === null) return intact;
 
-    const salvaged = isMixed ? await mixed.salvage() : await salvage(disk, segments, note);
+    const salvaged = isMixed ? await mixed.salvage() : await salvage(disk, options.rng, segments, note);
     if (salvaged.unknown !== null) refuseNewer(root, salvaged.unknown);
     return await new Repair(options, { segments, note, noteFile, damage }).run(salvaged);
   } finally {
@@ -112,7 +113,7 @@ function refuseNewer(root: string, what: string): never {
 async function damageOf(
   disk: Disk,
   segments: LogSegments,
-  found: Exclude<FoundNote, { kind: "newer" }>,
+  found: Exclude<FoundNote, { kind: "newer" | "older" }>,
 ): Promise<string | null> {
   if (found.kind === "absent") return segments.all.length > 0 ? "its checkpoint file is missing" : null;
   if (found.kind === "damaged") return "its checkpoint file cannot be read";

@@ -7,7 +7,7 @@ import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 import { MIB } from "./space-rule.ts";
 
-/** Earlier builds wrote the first two, with other sizes. */
+/** The names are part of the format: release 1.0.0-rc.1 looks for these. */
 const PIECES = ["ballast", "ballast-images", "ballast-3", "ballast-4"];
 /** Several files, because a start needs inodes too. */
 const START_FILES = 8;

@@ -152,7 +152,7 @@ test("a log gets a new salt after a clean stop and keeps its salt after a crash"
   expect(await saltOf(disk)).not.toBe(first);
 });
 
-test("a log from before there were salts is read, and gets one when it is stopped clean", async () => {
+test("a log with the salt 0, as a repair by 1.0.0-rc.1 could leave it, is read, and gets a new salt", async () => {
   const { disk, drive } = await opened();
   await write(drive, "key", 10n, "x");
   const old = disk.fork(2);
@@ -253,14 +253,4 @@ test("a replay of a full log finds every key's last state", async () => {
   await again.close();
   const third = await openDrive(disk.fork(3));
   for (const [path, tag] of last) expect({ path, tag: await tagAt(third, path) }).toEqual({ path, tag });
-});
-
-test("an undo directory of earlier versions is removed", async () => {
-  const disk = simulatedDisk();
-  await disk.run([
-    step.mkdirPath(`${ROOT}/.minio.sys/sherd/undo`, ROOT),
-    step.writeFile(`${ROOT}/.minio.sys/sherd/undo/a`, new Uint8Array(99)),
-  ]);
-  await openDrive(disk);
-  expect(disk.tree(`${ROOT}/.minio.sys/sherd`).some((name) => name.includes("undo"))).toBe(false);
 });

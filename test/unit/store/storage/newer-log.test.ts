@@ -1,7 +1,9 @@
 /** A commit log of a later release: neither a start nor a repair changes anything on its drive. */
+
 import { describe, expect, test } from "bun:test";
 import { step } from "#base/sys/disk.ts";
 import { GroupSyncs } from "#store/storage/files/group-syncs.ts";
+import { NoteFile } from "#store/storage/log/checkpoint-note.ts";
 import { crc32c, paddedLength } from "#store/storage/log/log-record.ts";
 import { repairLog } from "#store/storage/repair/repair-log.ts";
 import { type OpenedPlace, openPool } from "#store/storage/slot/open-pool.ts";
@@ -119,6 +121,39 @@ describe.each([
     await expect(repair(disk)).rejects.toThrow(words);
     expect(await treeOf(disk)).toEqual(before);
   });
+});
+
+test("the log of a build that was never released is refused, unless it is empty", async () => {
+  const withoutVersion = async (disk: SimulatedDisk): Promise<void> => {
+    const file = await bytesOf(disk, CHECKPOINT);
+    for (const at of [0, 4096].filter((start) => file[start] !== 0)) {
+      file.writeUInt16LE(0, at + 34);
+      seal(file.subarray(at, at + 64));
+    }
+    await disk.run([step.writeFile(CHECKPOINT, file)]);
+  };
+
+  const disk = await killed();
+  await withoutVersion(disk);
+  const before = await treeOf(disk);
+  const { drive, fault } = await start(disk);
+  expect([drive, fault?.reason]).toEqual([null, expect.stringContaining("stop it with SIGTERM")]);
+  await expect(repair(disk)).rejects.toThrow("stop it with SIGTERM");
+  expect(await treeOf(disk)).toEqual(before);
+
+  const stopped = simulatedDisk();
+  await (await start(stopped)).drive?.close();
+  await withoutVersion(stopped);
+  expect((await start(stopped)).drive?.writeFailure).toBeNull();
+});
+
+test("a repair that finds neither checkpoint nor record gives the log a salt", async () => {
+  const disk = await killed();
+  await disk.run([step.unlink(CHECKPOINT), step.writeFile(SEGMENT, new Uint8Array(SMALL_LOG.segmentBytes))]);
+
+  await repair(disk);
+  const found = await new NoteFile(disk, CHECKPOINT).read();
+  expect(found.kind === "intact" ? found.note.salt : 0).not.toBe(0);
 });
 
 test("a repair does not drop an unknown record that lies behind damage", async () => {
