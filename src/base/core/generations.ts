@@ -41,6 +41,16 @@ export class Generations<V> {
     this.forgotten(gone);
   }
 
+  delete(key: string): void {
+    this.young.delete(key);
+    this.old.delete(key);
+  }
+
+  clear(): void {
+    this.young.clear();
+    this.old.clear();
+  }
+
   get size(): number {
     return this.young.size + this.old.size;
   }

@@ -2,6 +2,7 @@
  * LogLimiter keeps a single cause from flooding the log: a drive that rejects writes fails every key with the same
  * message. Its owner asks `shouldLog` before it writes the line.
  */
+import { Generations } from "#base/core/generations.ts";
 import type { Clock } from "#base/sys/clock.ts";
 
 /** At most `lines` for each cause, within `periodMs` of the first of them. */
@@ -16,10 +17,10 @@ export const ONCE_A_MINUTE: LogLimit = { lines: 1, periodMs: 60_000 };
 /** For a condition that lasts. Call `reset` when it has ended. */
 export const ONCE: LogLimit = { lines: 1, periodMs: Number.POSITIVE_INFINITY };
 
-const CAUSES_MAX = 100;
+const CAUSES_MAX = 200;
 
 export class LogLimiter {
-  private readonly causes = new Map<string, { count: number; readonly sinceMs: number }>();
+  private readonly causes = new Generations<{ count: number; readonly sinceMs: number }>(CAUSES_MAX);
 
   constructor(
     private readonly clock: Pick<Clock, "elapsedMs">,
@@ -35,7 +36,6 @@ export class LogLimiter {
       return known.count <= this.limit.lines;
     }
 
-    if (this.causes.size >= CAUSES_MAX) this.causes.clear();
     this.causes.set(cause, { count: 1, sinceMs: nowMs });
     return true;
   }

@@ -4,6 +4,7 @@
  */
 
 import { assert } from "#base/core/assert.ts";
+import { Generations } from "#base/core/generations.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import { entryText, type Log, type LogFields } from "./log.ts";
 
@@ -33,12 +34,12 @@ export const RETRIED_EVENTS: ReadonlySet<string> = new Set([
 
 /** A failure that has not recurred for this long is news again. */
 const FORGOTTEN_MS = 15 * 60_000;
-const REMEMBERED_MAX = 256;
+const REMEMBERED_MAX = 512;
 
 export class RetryLog implements Log {
   private isSettling: (() => boolean) | null = null;
   /** By the text of a warning: when it last occurred. */
-  private readonly lastMs = new Map<string, number>();
+  private readonly lastMs = new Generations<number>(REMEMBERED_MAX);
 
   constructor(
     private readonly output: Log,
@@ -69,7 +70,6 @@ export class RetryLog implements Log {
     const nowMs = this.clock.elapsedMs();
     const lastMs = this.lastMs.get(text);
 
-    if (lastMs === undefined && this.lastMs.size >= REMEMBERED_MAX) this.lastMs.clear();
     this.lastMs.set(text, nowMs);
     return lastMs !== undefined && nowMs - lastMs < FORGOTTEN_MS;
   }

@@ -5,6 +5,7 @@
  * are dropped first. Times are in milliseconds.
  */
 import { networkOf } from "#base/core/formats/network-of.ts";
+import { Generations } from "#base/core/generations.ts";
 
 interface Allowance {
   readonly tries: number;
@@ -15,7 +16,8 @@ const OF_ADDRESS: Allowance = { tries: 30, msForOne: 2_000 };
 const OF_NAME_THERE: Allowance = { tries: 6, msForOne: 30_000 };
 /** A name with more attempts is under attack. */
 const OF_NAME: Allowance = { tries: 100, msForOne: 1_000 };
-const KNOWN_MAX = 10_000;
+/** An attacker needs half as many other names or addresses to make one forgotten. */
+const KNOWN_MAX = 20_000;
 
 interface Spent {
   readonly tries: number;
@@ -24,13 +26,13 @@ interface Spent {
 
 /** Attempts by address or name. */
 class Tries {
-  private readonly spent = new Map<string, Spent>();
+  private readonly spent = new Generations<Spent>(KNOWN_MAX);
 
   constructor(private readonly allowance: Allowance) {}
 
   /** Returns the attempts that have not expired yet, possibly a fraction. */
   count(key: string, nowMs: number): number {
-    const known = this.spent.get(key);
+    const known = this.spent.peek(key);
     return known === undefined ? 0 : Math.max(0, known.tries - (nowMs - known.atMs) / this.allowance.msForOne);
   }
 
@@ -40,13 +42,8 @@ class Tries {
 
   add(key: string, tries: number, nowMs: number): void {
     const left = Math.max(0, this.count(key, nowMs) + tries);
-    this.spent.delete(key);
-    if (left === 0) return;
-
-    this.spent.set(key, { tries: left, atMs: nowMs });
-    if (this.spent.size <= KNOWN_MAX) return;
-    const oldest = this.spent.keys().next().value as string;
-    this.spent.delete(oldest);
+    if (left === 0) this.spent.delete(key);
+    else this.spent.set(key, { tries: left, atMs: nowMs });
   }
 }
 

@@ -6,6 +6,7 @@
  */
 
 import { parseStrictJson } from "#base/core/formats/strict-json.ts";
+import { Generations } from "#base/core/generations.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import { claimsOf, isObject, type JsonObject, policyNames, type StoredIdentity } from "./documents.ts";
 import { IamError } from "./iam-error.ts";
@@ -71,7 +72,7 @@ interface Kept {
 }
 
 export class Principals implements Identities {
-  private readonly kept = new Map<string, Kept>();
+  private readonly kept = new Generations<Kept>(KEPT_MAX);
   private readonly compiled = new Map<string, Policy>();
   private accounts: Map<string, Account> | null = null;
   private readonly rootFound: FoundIdentity;
@@ -115,7 +116,6 @@ export class Principals implements Identities {
       return null;
     }
 
-    if (this.kept.size >= KEPT_MAX) this.kept.delete(this.kept.keys().next().value as string);
     this.kept.set(accessKey, made);
     return made.found;
   }

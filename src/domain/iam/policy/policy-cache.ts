@@ -1,10 +1,11 @@
-/** PolicyCache keeps compiled policy documents, up to DOCUMENTS_MAX. The oldest one is dropped first. */
+/** PolicyCache keeps compiled policy documents that were used recently. */
+import { Generations } from "#base/core/generations.ts";
 import { type Policy, type PolicyKind, parsePolicy } from "./policy.ts";
 
 const DOCUMENTS_MAX = 1000;
 
 export class PolicyCache {
-  private readonly compiled = new Map<string, Policy>();
+  private readonly compiled = new Generations<Policy>(DOCUMENTS_MAX);
 
   /** Compiles a document. Throws PolicyError. */
   get(document: string, kind: PolicyKind): Policy {
@@ -13,7 +14,6 @@ export class PolicyCache {
     if (known !== undefined) return known;
 
     const policy = parsePolicy(document, kind);
-    if (this.compiled.size >= DOCUMENTS_MAX) this.compiled.delete(this.compiled.keys().next().value as string);
     this.compiled.set(key, policy);
     return policy;
   }

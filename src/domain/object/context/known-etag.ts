@@ -60,7 +60,7 @@ export async function openEtag(
   const objectKey = await openObjectKey(transforms, place, version.metaSys, null);
   try {
     const shown = shownEtag(transforms.codec, "SSE-S3", objectKey, sealed);
-    transforms.etags.remember(sealed, shown);
+    transforms.etags.set(sealed, shown);
     return shown;
   } finally {
     objectKey.fill(0);

@@ -5,6 +5,7 @@
  */
 
 import type { Codec } from "#base/codec/native.ts";
+import { Generations } from "#base/core/generations.ts";
 import { BlockPool } from "#base/core/memory/block-pool.ts";
 import { MemoryPressure } from "#base/core/memory/memory-pressure.ts";
 import type { SlowSenders } from "#base/core/memory/slow-senders.ts";
@@ -54,7 +55,8 @@ export interface Transforms {
    * request.
    */
   readonly unpackBlocks: BlockPool;
-  readonly etags: KnownEtags;
+  /** Decrypted ETags by their encrypted form, which is unique. */
+  readonly etags: Generations<string>;
   /** Recently read members of zip archives. */
   readonly members: KnownMembers;
   /** Bytes for the directories of zip archives that are being downloaded. */
@@ -95,7 +97,7 @@ export function newTransforms(
 
   return {
     ...deps,
-    etags: new KnownEtags(),
+    etags: new Generations(ETAGS_MAX),
     members: new KnownMembers(),
     zipMemory: new Semaphore(sizes.readBytes),
     parquetMemory: new Semaphore(sizes.parquetBytes, HAS_LONG_WORK),
@@ -111,18 +113,4 @@ export function newTransforms(
 }
 
 const HAS_LONG_WORK = true;
-const KNOWN_MAX = 32_768;
-
-/** Caches decrypted ETags by their encrypted form, which is unique. */
-export class KnownEtags {
-  private readonly known = new Map<string, string>();
-
-  get(sealed: string): string | undefined {
-    return this.known.get(sealed);
-  }
-
-  remember(sealed: string, shown: string): void {
-    if (this.known.size >= KNOWN_MAX) this.known.clear();
-    this.known.set(sealed, shown);
-  }
-}
+const ETAGS_MAX = 32_768;

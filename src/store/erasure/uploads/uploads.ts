@@ -60,7 +60,7 @@ import { stageUpload } from "./stage-upload.ts";
 const BUCKET_KEY = "x-minio-internal-sherd-upload-bucket";
 const KEY_KEY = "x-minio-internal-sherd-upload-key";
 const TEXT = new TextEncoder();
-const ENDED_MAX = 4096;
+const ENDED_MAX = 8192;
 const NAMES_MAX = 32_768;
 const READS_AT_ONCE = 16;
 /** Length of a UUID as text. The name of an upload's directory begins with its UUID. */
@@ -82,7 +82,7 @@ interface Folder extends Named {
 
 export class Uploads {
   /** Paths of recently ended uploads. A slow or offline drive may still show them. */
-  private readonly ended = new Set<string>();
+  private readonly ended = new Generations<true>(ENDED_MAX);
   /** Bucket -> tests for the uploads that the next sweep aborts. */
   private pendingAborts = new Map<string, readonly ((upload: UploadState) => boolean)[]>();
   private isSweeping = false;
@@ -155,7 +155,7 @@ export class Uploads {
     let failure: unknown = null;
     for (const set of sets) {
       try {
-        const found = this.ended.has(path) ? undefined : await findUpload(this.pools, set, systemKey(path));
+        const found = this.ended.peek(path) ? undefined : await findUpload(this.pools, set, systemKey(path));
         if (found !== undefined) return stateOf(found, { bucket, key, uploadId, path });
       } catch (error) {
         if (!(error instanceof QuorumError) || sets.length === 1) throw error;
@@ -248,7 +248,7 @@ export class Uploads {
 
       const uploadId = encodeUploadId(this.options.deploymentId, uploadDir);
       const path = `multipart/${parent}/${uploadDir}`;
-      const found = this.ended.has(path) ? undefined : await findListedUpload(set, systemKey(path));
+      const found = this.ended.peek(path) ? undefined : await findListedUpload(set, systemKey(path));
       const state = found === undefined ? null : stateOf(found, { bucket, key, uploadId, path });
       if (state !== null) yield state;
     }
@@ -256,7 +256,7 @@ export class Uploads {
 
   /** Null: there is no such upload, or it does not record its name. */
   async nameOf(set: ErasureSet, path: string): Promise<Named | null> {
-    if (this.ended.has(path)) return null;
+    if (this.ended.peek(path)) return null;
     const found = await findListedUpload(set, systemKey(path));
     if (found === undefined) return null;
 
@@ -307,7 +307,7 @@ export class Uploads {
     for (;;) {
       const { fastQuorum: wanted } = await shards.makeRedundant();
       const { record, holders } = await sendPart(place, shards, part, wanted);
-      assert(!this.ended.has(place.path), "an upload does not end on this node while it stores a part");
+      assert(!this.ended.peek(place.path), "an upload does not end on this node while it stores a part");
       noteMissed(place, holders, []);
       if (holders.length >= wanted) return record;
 
@@ -382,7 +382,7 @@ export class Uploads {
     this.requireOpen(place);
 
     const committed = await this.commitParts(request, place);
-    this.markEnded(place.path);
+    this.ended.set(place.path, true);
     try {
       await this.remove(place);
     } catch (error) {
@@ -396,12 +396,7 @@ export class Uploads {
 
   /** Called under the upload's lock. */
   private requireOpen({ path }: UploadPlace): void {
-    if (this.ended.has(path)) throw new QuorumError("WriteQuorum", "the upload has ended");
-  }
-
-  private markEnded(path: string): void {
-    if (this.ended.size >= ENDED_MAX) this.ended.delete(this.ended.values().next().value as string);
-    this.ended.add(path);
+    if (this.ended.peek(path)) throw new QuorumError("WriteQuorum", "the upload has ended");
   }
 
   /** A Complete is a put whose data are an upload. Null: it is completed already. Called under the upload's lock. */
@@ -425,7 +420,7 @@ export class Uploads {
     const place = ref.handle as UploadPlace;
     using _ = await this.pools.locks.acquire(`${SYSTEM_BUCKET}/${place.path}`);
     await this.remove(place);
-    this.markEnded(place.path);
+    this.ended.set(place.path, true);
   }
 
   private async remove(place: UploadPlace): Promise<void> {

@@ -1,6 +1,7 @@
 /** RecordImages: stores the new and the old xl.meta for the record of a commit, and knows which are large. */
 
 import { good } from "#base/core/fan-out.ts";
+import { Generations } from "#base/core/generations.ts";
 import { type DriveOutcome, type KeyState, nameOf, type ObjectPath } from "../drive/drive.ts";
 import type { CommitRecord } from "../log/log-record.ts";
 import type { Applied } from "./commit-rules.ts";
@@ -11,13 +12,13 @@ const LARGE_KEYS_MAX = 1024;
 type Images = Pick<CommitRecord, "image" | "prev">;
 
 export class RecordImages {
-  /** Names of keys whose last xl.meta was too large for a record, the oldest first. */
-  private readonly large = new Set<string>();
+  /** Names of keys whose last xl.meta was too large for a record. */
+  private readonly large = new Generations<true>(LARGE_KEYS_MAX);
 
   constructor(private readonly deps: Pick<KeyReadsParts, "images" | "overlay">) {}
 
   isLarge(key: ObjectPath): boolean {
-    return this.large.size > 0 && this.large.has(nameOf(key));
+    return this.large.size > 0 && this.large.peek(nameOf(key)) === true;
   }
 
   /** The images for a record; null = one of them is too large for it. */
@@ -37,9 +38,8 @@ export class RecordImages {
     const image = await images.store(applied.meta, null);
     if (!image.ok) return image;
 
-    this.large.delete(name);
-    if (image.value?.kind === "file") this.large.add(name);
-    if (this.large.size > LARGE_KEYS_MAX) this.large.delete(this.large.values().next().value as string);
+    if (image.value?.kind === "file") this.large.set(name, true);
+    else this.large.delete(name);
 
     const prev = await images.store(state.meta, overlay.get(name)?.image ?? null);
     if (!prev.ok) await images.abandon(image.value);
