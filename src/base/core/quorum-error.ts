@@ -25,6 +25,12 @@ interface QuorumFlags {
 
 export class QuorumError extends OperatingError<QuorumErrorCode, QuorumFlags> {}
 
+/** For `catch`: turns a QuorumError into null, and throws any other error. */
+export function nullIfUnavailable(error: unknown): null {
+  if (error instanceof QuorumError) return null;
+  throw error;
+}
+
 /** Returns each drive's response, for the log. The error's message goes to clients and names no drives. */
 export function drivesOf(error: unknown): string | undefined {
   const drives = error instanceof QuorumError ? error.detail["drives"] : undefined;

@@ -16,7 +16,7 @@ import { messageOf } from "#base/core/message-of.ts";
 import { Pace } from "#base/core/pace.ts";
 import { NO_PEERS, rankOf } from "#base/core/peers.ts";
 import { processLocks } from "#base/core/process-locks.ts";
-import { QuorumError } from "#base/core/quorum-error.ts";
+import { nullIfUnavailable, QuorumError } from "#base/core/quorum-error.ts";
 import { LogLimiter, ONCE } from "#base/observe/log-limiter.ts";
 import type { Loop } from "#base/observe/loops.ts";
 import { KmsError } from "#domain/kms/kms.ts";
@@ -317,10 +317,8 @@ export class IamStore implements Identities, IamWriter {
   private async dateBarePolicies(state: IamState): Promise<void> {
     for (const [name, policy] of state.policies) {
       if (policy.createdNs !== GO_ZERO_TIME || isCanned(name, policy.document)) continue;
-      const writtenNs = await this.options.documents.writtenNs(policyPath(name)).catch((error: unknown) => {
-        if (error instanceof QuorumError) return null; // the policy came from the standby snapshot
-        throw error;
-      });
+      // Without a quorum, the policy came from the standby snapshot.
+      const writtenNs = await this.options.documents.writtenNs(policyPath(name)).catch(nullIfUnavailable);
       if (writtenNs !== null) state.setPolicy(name, { ...policy, createdNs: writtenNs, updatedNs: writtenNs });
     }
   }

@@ -4,7 +4,7 @@
  * the target utilization. The job of the pool's first set also concludes the move (conclude-move.ts).
  */
 
-import { QuorumError } from "#base/core/quorum-error.ts";
+import { nullIfUnavailable, QuorumError } from "#base/core/quorum-error.ts";
 import { Semaphore } from "#base/core/semaphore.ts";
 import type { TraceSpan } from "#base/observe/live/trace.ts";
 import type { Pool } from "#store/erasure/layout/pool-layout.ts";
@@ -359,10 +359,7 @@ export class MoveJob implements Job {
     this.uploadCount++;
     if (this.uploadCount > UPLOAD_KEYS_MAX) return;
 
-    const named = await this.deps.pools.uploads.nameOf(this.set, path).catch((error: unknown) => {
-      if (error instanceof QuorumError) return null;
-      throw error;
-    });
+    const named = await this.deps.pools.uploads.nameOf(this.set, path).catch(nullIfUnavailable);
     if (named !== null) this.uploads.push(`${named.bucket}/${named.key}`);
   }
 

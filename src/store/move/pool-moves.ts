@@ -8,7 +8,7 @@
  */
 
 import { present } from "#base/core/assert.ts";
-import { QuorumError } from "#base/core/quorum-error.ts";
+import { nullIfUnavailable } from "#base/core/quorum-error.ts";
 import { type SharedSpace, type Space, VERSION_BYTES } from "#base/core/shared-space.ts";
 import type { Log } from "#base/observe/log.ts";
 import type { MoveFacts, PoolMoveFacts } from "#base/observe/status/pool-facts.ts";
@@ -253,7 +253,7 @@ export class PoolMoves {
 
   /** Null: the key indexes are incomplete, or too few drives respond. */
   private async storedIn({ sets }: Pool): Promise<{ versions: number; bytes: number } | null> {
-    const buckets = await orNull(bucketsOfSet(sets[0] as ErasureSet));
+    const buckets = await bucketsOfSet(sets[0] as ErasureSet).catch(nullIfUnavailable);
     if (buckets === null) return null;
 
     const names = buckets.map(({ name }) => name);
@@ -267,7 +267,7 @@ export class PoolMoves {
     const { pools, layoutStore } = this.deps;
     // "Drained" tells the operator to unplug the pool. A node that missed the state change must then find it in
     // pool.bin.
-    const isReported = (await orNull(layoutStore.publish())) !== null;
+    const isReported = (await layoutStore.publish().catch(nullIfUnavailable)) !== null;
     const sets = this.poolsInUse.flatMap((pool) => pool.sets);
     const space = await StoreSpace.measure(pools, sets);
 
@@ -347,7 +347,7 @@ export class PoolMoves {
     const leavesQuarantine = entryOf(this.deps.layoutStore.current, pool)?.drain?.leavesQuarantine === true;
     const nowMs = this.deps.clock.nowMs();
 
-    const loaded = await Promise.all(sets.map((set) => orNull(loadMoverStatus(set))));
+    const loaded = await Promise.all(sets.map((set) => loadMoverStatus(set).catch(nullIfUnavailable)));
     const statuses = loaded.filter((status): status is JobStatus => status?.id === id);
     const records = statuses.map((status) => recordIn(status, id));
     const fresh = records.filter(({ measuredMs }) => !hasPassed(RATE_FRESH_MS, measuredMs, nowMs));
@@ -441,13 +441,4 @@ function emptySpace(totalBytes: number): { totalBytes: number; freeBytes: number
 
 function total<K extends string>(records: readonly Readonly<Record<K, number>>[], field: K): number {
   return records.reduce((sum, record) => sum + record[field], 0);
-}
-
-async function orNull<T>(work: Promise<T>): Promise<T | null> {
-  try {
-    return await work;
-  } catch (error) {
-    if (error instanceof QuorumError) return null;
-    throw error;
-  }
 }

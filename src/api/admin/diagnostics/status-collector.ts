@@ -7,7 +7,7 @@
 
 import { type Build, buildName, versionsText } from "#base/core/build.ts";
 import { isStuck } from "#base/core/queue-state.ts";
-import { QuorumError } from "#base/core/quorum-error.ts";
+import { nullIfUnavailable } from "#base/core/quorum-error.ts";
 import { SharedResult } from "#base/core/shared-result.ts";
 import { partsOfQueues, type QueueFacts } from "#base/observe/status/queues.ts";
 import type { StatusFacts, StatusSummary } from "#base/observe/status/status-summary.ts";
@@ -152,10 +152,7 @@ async function measureDrives({ pools, samples, endpoint }: StatusSources) {
 }
 
 function unlessNoQuorum<T>(work: Promise<T>): Promise<T | null> {
-  return work.catch((error: unknown) => {
-    if (error instanceof QuorumError) return null;
-    throw error;
-  });
+  return work.catch(nullIfUnavailable);
 }
 
 function sum<T>(items: readonly T[], of: (item: T) => number): number {

@@ -4,7 +4,7 @@ import type { ServerOptions } from "#app/config/options.ts";
 import { VERSION } from "#app/config/version.ts";
 import { bytesText } from "#base/core/formats/bytes-text.ts";
 import { counted } from "#base/core/formats/counted.ts";
-import { QuorumError } from "#base/core/quorum-error.ts";
+import { nullIfUnavailable } from "#base/core/quorum-error.ts";
 import { changeText } from "#base/observe/status/resize-facts.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import { shortPaths } from "#base/sys/open-folders.ts";
@@ -67,12 +67,8 @@ async function isOnRoot({ disk, path }: DriveSlot, clock: Clock): Promise<boolea
 }
 
 async function hasNoBucket({ pools }: OpenedStore): Promise<boolean> {
-  try {
-    return (await pools.listBuckets()).length === 0;
-  } catch (error) {
-    if (error instanceof QuorumError) return false;
-    throw error;
-  }
+  const buckets = await pools.listBuckets().catch(nullIfUnavailable);
+  return buckets?.length === 0;
 }
 
 /** Returns the text, with an empty line at its end. It shows the secret key only if that is the default. */

@@ -7,7 +7,7 @@ import { z } from "zod";
 import { OperatingError } from "#base/core/errors.ts";
 import { documentType } from "#base/core/formats/document-type.ts";
 import { messageOf } from "#base/core/message-of.ts";
-import { QuorumError } from "#base/core/quorum-error.ts";
+import { nullIfUnavailable, QuorumError } from "#base/core/quorum-error.ts";
 import { withTimeout } from "#base/core/timeout.ts";
 import { type Loop, UNTIL_WOKEN } from "#base/observe/loops.ts";
 import type { Finding } from "#base/observe/status/status-summary.ts";
@@ -65,9 +65,7 @@ export class MasterKeys {
     const { kms } = node.objects.transforms;
     const keys = new MasterKeys(node, kms, kms?.kind === "builtin" ? await kms.listKeys("") : []);
 
-    await keys.check().catch((error: unknown) => {
-      if (!(error instanceof QuorumError)) throw error;
-    });
+    await keys.check().catch(nullIfUnavailable);
     if (node.options.acceptKeyLoss) await keys.setAside();
     if (node.facilities.kms !== null) node.facilities.kms.missingKey = null;
     return keys;

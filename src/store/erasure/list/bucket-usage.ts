@@ -5,7 +5,7 @@
  */
 
 import { Pace } from "#base/core/pace.ts";
-import { QuorumError } from "#base/core/quorum-error.ts";
+import { nullIfUnavailable, QuorumError } from "#base/core/quorum-error.ts";
 import type { Drive, DriveOutcome } from "#store/storage/drive/drive.ts";
 import { addUsage, type BucketUsage, countsOf, usageOf } from "#store/storage/drive/usage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -159,12 +159,8 @@ export async function totalUsage(pools: Usages, names: readonly string[]): Promi
 
 /** The names of all buckets. Null while the drives cannot list them. */
 export async function bucketNames(pools: Pick<Store, "listBuckets">): Promise<readonly string[] | null> {
-  try {
-    return (await pools.listBuckets()).map(({ name }) => name);
-  } catch (error) {
-    if (error instanceof QuorumError) return null;
-    throw error;
-  }
+  const buckets = await pools.listBuckets().catch(nullIfUnavailable);
+  return buckets?.map(({ name }) => name) ?? null;
 }
 
 /** The usage of every bucket for which it is known. Empty while the drives cannot list the buckets. */

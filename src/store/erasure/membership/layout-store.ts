@@ -5,7 +5,7 @@
  */
 import { FormatError } from "#base/core/format-error.ts";
 import { messageOf } from "#base/core/message-of.ts";
-import { QuorumError } from "#base/core/quorum-error.ts";
+import { nullIfUnavailable, QuorumError } from "#base/core/quorum-error.ts";
 import type { Log } from "#base/observe/log.ts";
 import type { Loop, Loops } from "#base/observe/loops.ts";
 import type { Clock } from "#base/sys/clock.ts";
@@ -87,7 +87,7 @@ export class LayoutStore {
     }
 
     if (reports.minioHash !== "") await this.stopMinioRebalance();
-    await this.beginEra().catch(ignoreUnavailable);
+    await this.beginEra().catch(nullIfUnavailable);
     await this.publish().catch((error: unknown) => this.logUnreported(error));
   }
 
@@ -97,7 +97,7 @@ export class LayoutStore {
 
     for (const pool of this.readablePools()) {
       const stopped = await pool.changeDocument(REBALANCE_PATH, stop).catch((error: unknown) => {
-        if (!(error instanceof FormatError)) ignoreUnavailable(error); // sherd itself does not need the file
+        if (!(error instanceof FormatError)) nullIfUnavailable(error); // sherd itself does not need the file
         return null;
       });
       if (stopped !== null) log.warn("MinIO's rebalance was stopped");
@@ -117,7 +117,7 @@ export class LayoutStore {
   private async commitAndAnnounce(change: (current: Layout) => Layout): Promise<void> {
     const { pools, register } = this.deps;
     const { isChanged } = await this.commit(change);
-    if (isChanged) pools.background.track(register.announce([LAYOUT_PATH]).catch(ignoreUnavailable));
+    if (isChanged) pools.background.track(register.announce([LAYOUT_PATH]).catch(nullIfUnavailable));
   }
 
   /** Starts to poll for changes that the ChangeRegister cannot deliver. */
@@ -135,8 +135,8 @@ export class LayoutStore {
     const isBusy = this.current.pools.some(({ state }) => isMoving(state));
     if (pools.isShared && (isBusy || !register.isGood)) await this.refresh();
 
-    await this.beginEra().catch(ignoreUnavailable);
-    await this.publish().catch(ignoreUnavailable);
+    await this.beginEra().catch(nullIfUnavailable);
+    await this.publish().catch(nullIfUnavailable);
   }
 
   /** Adopts the newest layout that can be read now. */
@@ -161,7 +161,7 @@ export class LayoutStore {
     if (!isChanged) return layout;
 
     // The change is made. The ChangeRegister retries the announcement, and `poll` retries the reports.
-    await this.deps.register.announce([LAYOUT_PATH]).catch(ignoreUnavailable);
+    await this.deps.register.announce([LAYOUT_PATH]).catch(nullIfUnavailable);
     await this.publish().catch((error: unknown) => this.logUnreported(error));
     return layout;
   }
@@ -194,7 +194,7 @@ export class LayoutStore {
     // awaited.
     for (const [pool, store] of this.singlePoolStores) {
       if (pools.layout.stateOf(pool) !== "drained") continue;
-      pools.background.track(writeReport(store, layout).catch(ignoreUnavailable));
+      pools.background.track(writeReport(store, layout).catch(nullIfUnavailable));
     }
 
     const outcomes = await Promise.allSettled(this.readablePools().map((pool) => writeReport(pool, layout)));
@@ -209,7 +209,7 @@ export class LayoutStore {
   }
 
   private logUnreported(error: unknown): void {
-    ignoreUnavailable(error);
+    nullIfUnavailable(error);
     this.deps.log.warn("pool.bin cannot be written", { message: messageOf(error) });
   }
 }
@@ -230,8 +230,4 @@ function storedLayout(bytes: Uint8Array | null): Layout | null {
     if (error instanceof FormatError) return null;
     throw error;
   }
-}
-
-function ignoreUnavailable(error: unknown): void {
-  if (!(error instanceof QuorumError)) throw error;
 }

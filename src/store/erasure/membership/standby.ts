@@ -7,7 +7,7 @@
 import { z } from "zod";
 import { forEachLimit } from "#base/core/map-limit.ts";
 import { messageOf } from "#base/core/message-of.ts";
-import { QuorumError } from "#base/core/quorum-error.ts";
+import { nullIfUnavailable, QuorumError } from "#base/core/quorum-error.ts";
 import { decodeMessage, encodeMessage } from "#base/core/rpc-topic.ts";
 import type { Log } from "#base/observe/log.ts";
 import { LogLimiter, ONCE } from "#base/observe/log-limiter.ts";
@@ -309,9 +309,4 @@ async function writeIfChanged({ pool, path }: Place, bytes: Uint8Array): Promise
 async function onAll(places: readonly Place[], work: (place: Place) => Promise<void>): Promise<void> {
   const outcomes = await Promise.allSettled(places.map(work));
   for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
-}
-
-function nullIfUnavailable(error: unknown): null {
-  if (error instanceof QuorumError) return null;
-  throw error;
 }

@@ -8,7 +8,7 @@ import { assert, present } from "#base/core/assert.ts";
 import { NEVER_ABORTED } from "#base/core/cancellation.ts";
 import { Emitter } from "#base/core/emitter.ts";
 import { processLocks } from "#base/core/process-locks.ts";
-import { QuorumError } from "#base/core/quorum-error.ts";
+import { nullIfUnavailable, QuorumError } from "#base/core/quorum-error.ts";
 import {
   type Drive,
   type DriveErrorCode,
@@ -512,7 +512,8 @@ export class Pools implements Store {
 
     if (marked.metaSys?.has(MARK_KEY) === true) this.locator.remember(key, set);
     if (located.pools.some((pool) => pool.set !== set && mayHold(pool, change.versionId))) {
-      const dropping = markKey(this, key, true).then(() => undefined, leaveToNextWrite);
+      // Without a quorum, the next write or removal of the version drops the shadowed copy.
+      const dropping = markKey(this, key, true).catch(nullIfUnavailable);
       this.background.track(dropping, key.bucket);
     }
     return committed;
@@ -587,11 +588,6 @@ export class Pools implements Store {
     if (sets.length > 1) return whenDecided(this, nameOf(path), () => this.locator.read(sets, path, true));
     return whenDecided(this, nameOf(path), () => readPools(sets, path, true));
   }
-}
-
-/** The next write or removal of the version drops a shadowed copy that could not be dropped now. */
-function leaveToNextWrite(error: unknown): void {
-  if (!(error instanceof QuorumError)) throw error;
 }
 
 const SEARCHES_MAX = 8;

@@ -73,7 +73,7 @@ export class KeyLocator {
     const guessing = this.guess(sets, key);
     const guess = guessing instanceof Promise ? await guessing : guessing;
     if (typeof guess !== "string") {
-      const reading = await readKey(guess, key, all).catch(nullIfUnavailable);
+      const reading = await readKey(guess, key, all).catch(nullIfUnreachable);
       if (reading !== null && markedVersion(reading, era) !== undefined) return combine([guess], [reading]);
     }
 
@@ -189,7 +189,7 @@ function placeInCache(key: ObjectPath): { readonly slot: number; readonly tag: n
 }
 
 /** The cache may name an offline pool that the key has left, so that failure is not final. */
-function nullIfUnavailable(error: unknown): null {
+function nullIfUnreachable(error: unknown): null {
   if (!(error instanceof QuorumError) || error instanceof InDoubt || error instanceof UnstableKey) throw error;
   return null;
 }

@@ -4,7 +4,7 @@
  */
 import { formatRfc3339 } from "#base/core/formats/go-time.ts";
 import { mapLimit } from "#base/core/map-limit.ts";
-import { QuorumError } from "#base/core/quorum-error.ts";
+import { nullIfUnavailable } from "#base/core/quorum-error.ts";
 import type { DriveCopy, KeyReport, SetReport, VersionReport } from "#base/observe/status/key-report-shape.ts";
 import type { DriveOutcome, KeyState, ObjectPath } from "#store/storage/drive/drive.ts";
 import { storedAs } from "#store/storage/drive/key-path.ts";
@@ -49,10 +49,7 @@ async function reportSet(set: ErasureSet, key: ObjectPath, versionId: string, ho
   using _pin = new ReadPin([set], key);
   const [outcomes, verdict] = await Promise.all([
     set.each((drive) => drive.read(key)),
-    readKeyUnreported(set, key).catch((error: unknown) => {
-      if (error instanceof QuorumError) return null;
-      throw error;
-    }),
+    readKeyUnreported(set, key).catch(nullIfUnavailable),
   ]);
 
   const metas = outcomes.map((outcome) => (outcome.ok ? readMeta(outcome.value.meta) : "offline"));

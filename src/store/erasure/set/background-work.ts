@@ -19,7 +19,7 @@ export class BackgroundWork {
 
   constructor(private readonly failed: (error: unknown) => void) {}
 
-  track(work: Promise<void>, bucket = ""): void {
+  track(work: Promise<unknown>, bucket = ""): void {
     const tracked = work.then(
       () => {
         this.running.delete(tracked);

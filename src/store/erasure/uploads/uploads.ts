@@ -11,7 +11,7 @@
 import { assert, present } from "#base/core/assert.ts";
 import { Generations } from "#base/core/generations.ts";
 import { compareKeys } from "#base/core/key-order.ts";
-import { QuorumError } from "#base/core/quorum-error.ts";
+import { nullIfUnavailable, QuorumError } from "#base/core/quorum-error.ts";
 import { type DriveOutcome, nameOf, type ObjectPath, type PartNumbers } from "#store/storage/drive/drive.ts";
 import { dataDirectoryName } from "#store/storage/drive/key-path.ts";
 import {
@@ -223,7 +223,7 @@ export class Uploads {
         await pause();
         const some = unknown.slice(at, at + READS_AT_ONCE);
         const learning = some.map(async (parent) => add(parent, await this.learnName(set, parent)));
-        await Promise.all(guess === null ? learning.map((one) => one.catch(skipUnavailable)) : learning);
+        await Promise.all(guess === null ? learning.map((one) => one.catch(nullIfUnavailable)) : learning);
       }
     }
     return folders;
@@ -291,7 +291,8 @@ export class Uploads {
           }
         };
 
-        for (const folder of await this.folders(isWanted, null, pause)) await abortIn(folder).catch(skipUnavailable);
+        // An upload without a quorum is removed later, as stale.
+        for (const folder of await this.folders(isWanted, null, pause)) await abortIn(folder).catch(nullIfUnavailable);
       }
     } finally {
       this.isSweeping = false;
@@ -492,11 +493,6 @@ async function sendPart(
 export function initiatedNsOf(uploadId: string): bigint | null {
   const uploadDir = decodeUploadId(uploadId);
   return uploadDir === null ? null : uploadInitiatedNs(uploadDir);
-}
-
-/** An upload without a quorum does not end a sweep. It is removed later as stale. */
-function skipUnavailable(error: unknown): void {
-  if (!(error instanceof QuorumError)) throw error;
 }
 
 function systemKey(path: string): ObjectPath {
