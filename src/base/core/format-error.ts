@@ -8,3 +8,13 @@ export class FormatError extends Error {
     this.name = "FormatError";
   }
 }
+
+/** Returns what `decode` returns, or null if it throws FormatError. */
+export function unlessMalformed<T>(decode: () => T): T | null {
+  try {
+    return decode();
+  } catch (error) {
+    if (error instanceof FormatError) return null;
+    throw error;
+  }
+}

@@ -4,7 +4,7 @@
  * fields get defaults, because older releases wrote fewer. Throws FormatError. Source: docs/internals/format.md §7.4.
  */
 
-import { FormatError } from "#base/core/format-error.ts";
+import { FormatError, unlessMalformed } from "#base/core/format-error.ts";
 import { NewerDocumentError } from "#base/core/formats/document-type.ts";
 import { formatRfc3339, GO_ZERO_TIME, parseRfc3339 } from "#base/core/formats/go-time.ts";
 import { messageOf } from "#base/core/message-of.ts";
@@ -294,12 +294,7 @@ function newerText({ sherdVersion }: JsonObject): string | null {
 
 /** A damaged document has no fields. */
 function objectIn(bytes: Uint8Array): JsonObject {
-  try {
-    return objectOf(parsed(bytes), "a document");
-  } catch (error) {
-    if (error instanceof FormatError) return {};
-    throw error;
-  }
+  return unlessMalformed(() => objectOf(parsed(bytes), "a document")) ?? {};
 }
 
 function parsed(bytes: Uint8Array): unknown {

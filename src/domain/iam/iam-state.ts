@@ -4,7 +4,7 @@
  * docs/internals/format.md §7.4.
  */
 
-import { FormatError } from "#base/core/format-error.ts";
+import { unlessMalformed } from "#base/core/format-error.ts";
 import { GO_ZERO_TIME } from "#base/core/formats/go-time.ts";
 import { CANNED_POLICIES } from "./canned-policies.ts";
 import {
@@ -87,12 +87,7 @@ const DECODERS = { identity: decodeIdentity, group: decodeGroup, policy: decodeP
 
 /** The time in a document. Documents of old releases have none, and damaged ones count as if they had none. */
 function writtenNs({ type }: DocumentName, bytes: Uint8Array): bigint {
-  try {
-    return DECODERS[type](bytes).updatedNs;
-  } catch (error) {
-    if (error instanceof FormatError) return GO_ZERO_TIME;
-    throw error;
-  }
+  return unlessMalformed(() => DECODERS[type](bytes).updatedNs) ?? GO_ZERO_TIME;
 }
 
 function link(index: Map<string, Set<string>>, key: string, value: string): void {

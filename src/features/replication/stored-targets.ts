@@ -1,6 +1,6 @@
 /** The remote targets of a bucket as they are stored, in MinIO's format. Source: docs/admin.md §3.4. */
 
-import { FormatError } from "#base/core/format-error.ts";
+import { unlessMalformed } from "#base/core/format-error.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import { targetEntries } from "#domain/bucket/replication.ts";
 import { openTargets, sealTargets } from "#domain/object/coding/sealed-targets.ts";
@@ -47,12 +47,7 @@ export async function storedTargetsOf({ transforms }: ObjectContext, bucket: Buc
 
 /** A damaged document has none. */
 export function storedTargetsIn(document: Uint8Array): readonly StoredTarget[] {
-  try {
-    return targetEntries(document);
-  } catch (error) {
-    if (error instanceof FormatError) return [];
-    throw error;
-  }
+  return unlessMalformed(() => targetEntries(document)) ?? [];
 }
 
 /** Replaces the targets of a bucket. `change` gets the current ones with the current settings, and may throw. */

@@ -3,7 +3,7 @@
  * transitions. Those name tiers, which are local, so they stay as they are on each site. Pure.
  */
 import { z } from "zod";
-import { FormatError } from "#base/core/format-error.ts";
+import { unlessMalformed } from "#base/core/format-error.ts";
 import {
   allChildren,
   contentOf,
@@ -117,12 +117,7 @@ function rulesOf(bucket: Bucket): Rule[] {
 function ruleElementsIn(document: Uint8Array): readonly XmlElement[] {
   if (document.length === 0) return [];
 
-  try {
-    return allChildren(parseXmlDocument(document, "LifecycleConfiguration"), "Rule");
-  } catch (error) {
-    if (error instanceof FormatError) return [];
-    throw error;
-  }
+  return unlessMalformed(() => allChildren(parseXmlDocument(document, "LifecycleConfiguration"), "Rule")) ?? [];
 }
 
 function ruleOf(id: string, children: readonly XmlContent[]): Rule {

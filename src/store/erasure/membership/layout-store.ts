@@ -3,7 +3,7 @@
  * announced through the ChangeRegister and copied to the pool.bin of every pool (its "report"). A node that cannot read
  * the document, for example because it missed that a pool was drained and unplugged, falls back to those reports.
  */
-import { FormatError } from "#base/core/format-error.ts";
+import { FormatError, unlessMalformed } from "#base/core/format-error.ts";
 import { messageOf } from "#base/core/message-of.ts";
 import { nullIfUnavailable, QuorumError } from "#base/core/quorum-error.ts";
 import type { Log } from "#base/observe/log.ts";
@@ -224,10 +224,5 @@ function statesOf({ pools }: Layout): string {
 }
 
 function storedLayout(bytes: Uint8Array | null): Layout | null {
-  try {
-    return LAYOUT_DOCUMENT.decode(bytes);
-  } catch (error) {
-    if (error instanceof FormatError) return null;
-    throw error;
-  }
+  return unlessMalformed(() => LAYOUT_DOCUMENT.decode(bytes));
 }

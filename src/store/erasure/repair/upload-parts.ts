@@ -3,7 +3,7 @@
  * a missing shard is rebuilt. Used by ListParts, CompleteMultipartUpload and heals.
  */
 import { present } from "#base/core/assert.ts";
-import { FormatError } from "#base/core/format-error.ts";
+import { unlessMalformed } from "#base/core/format-error.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import type { Drive, DriveOutcome, ObjectPath, PartAttempts } from "#store/storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
@@ -138,12 +138,7 @@ export function sourcesOf(part: Pick<UploadPart, "number">, held: readonly (Held
 
 /** Decodes the record of a part. Null: it is damaged on this drive. */
 function readPartRecord(bytes: Uint8Array): PartRecord | null {
-  try {
-    return decodePartMeta(bytes);
-  } catch (error) {
-    if (error instanceof FormatError) return null;
-    throw error;
-  }
+  return unlessMalformed(() => decodePartMeta(bytes));
 }
 
 /** The wanted attempts that a drive has; null = the drive did not respond. */

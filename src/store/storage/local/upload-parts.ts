@@ -4,7 +4,7 @@
  * that reached few drives must not destroy one that was acknowledged. A shard without its record does not exist.
  */
 import { good } from "#base/core/fan-out.ts";
-import { FormatError } from "#base/core/format-error.ts";
+import { unlessMalformed } from "#base/core/format-error.ts";
 import { type Disk, Errno, Ignore, type Step, step } from "#base/sys/disk.ts";
 import type { DriveOutcome, PartAttempts, PartNumbers } from "../drive/drive.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
@@ -15,12 +15,7 @@ const READS_AT_ONCE = 64;
 
 /** When the part was sent, in ns since 1970. A record that cannot be read is older than all others. */
 export function sentNs(record: Uint8Array): bigint {
-  try {
-    return decodePartMeta(record).modTime;
-  } catch (error) {
-    if (error instanceof FormatError) return 0n;
-    throw error;
-  }
+  return unlessMalformed(() => decodePartMeta(record).modTime) ?? 0n;
 }
 
 /** The file name of an attempt that is not the current one. */
