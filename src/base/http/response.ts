@@ -3,11 +3,13 @@
  * SLOW.pieceBytes in addition to the kernel's buffers. Its response is preempted: it releases the rest to waiting
  * requests. Sizes are in bytes, times in milliseconds.
  */
+
 import { closeSync } from "node:fs";
 import { STATUS_CODES } from "node:http";
 import { assert } from "#base/core/assert.ts";
 import type { Client } from "#base/core/client-queue.ts";
 import type { SlowClients } from "#base/core/memory/slow-clients.ts";
+import { noop } from "#base/core/noop.ts";
 import type { ByteSink, SentOnLoan, SocketLoan } from "#base/core/streams/byte-stream.ts";
 import type { BulkSender } from "./bulk-sender.ts";
 import { HttpError } from "./error.ts";
@@ -178,7 +180,7 @@ export class ConnectionResponder implements HttpResponder, ByteSink {
       const unread = { drop };
 
       rules.unread.set(client.user, unread, bytes.buffer.byteLength);
-      await this.taken(false).then(ignored, ignored); // a failure shows in `clientLeft`
+      await this.taken(false).then(noop, noop); // a failure shows in `clientLeft`
       rules.unread.remove(client.user, unread);
     }
     await this.end();
@@ -422,7 +424,7 @@ export class ConnectionResponder implements HttpResponder, ByteSink {
 
       const preempt = (): void => {
         const later = Promise.withResolvers<void>();
-        later.promise.then(ignored, ignored); // `stream` awaits it after the memory is released
+        later.promise.then(noop, noop); // `stream` awaits it after the memory is released
         this.taking = later.promise;
         waiting = later;
         reject(new Preempted());
@@ -470,10 +472,6 @@ function joined(before: string, bytes: Uint8Array | null, after: string): Uint8A
   if (bytes !== null) all.set(bytes, before.length);
   if (after !== "") all.write(after, all.length - after.length, "latin1");
   return all;
-}
-
-function ignored(): void {
-  /* intentionally empty: a writer gets the error from `write` */
 }
 
 export interface HttpResponder {

@@ -12,6 +12,7 @@ import { DeadlineWatch } from "#base/core/deadline-watch.ts";
 import type { IpRange } from "#base/core/formats/ip-range.ts";
 import { networkOf } from "#base/core/formats/network-of.ts";
 import { SlowClients } from "#base/core/memory/slow-clients.ts";
+import { noop } from "#base/core/noop.ts";
 import type { ByteSource } from "#base/core/streams/byte-stream.ts";
 import type { TurnWatch } from "#base/core/turn-watch.ts";
 import type { FlowThreads } from "#base/sys/flow-threads.ts";
@@ -207,7 +208,7 @@ function servingOptions(options: HttpServerOptions): ServingOptions {
     slowClients: options.slowClients ?? new SlowClients([]),
     calls: options.calls,
     sendBulk: options.sendBulk ?? NO_BULK_SENDER,
-    cutOff: options.cutOff ?? ignored,
+    cutOff: options.cutOff ?? noop,
     idle: watch(options.idleMs),
     headTime: watch(options.headerMs),
     bodyIdle: watch(options.bodyIdleMs),
@@ -426,7 +427,7 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
   }
 
   onAbort(run: (reason: Error) => void): Disposable {
-    return this.content?.onFailure(run) ?? { [Symbol.dispose]: ignored };
+    return this.content?.onFailure(run) ?? { [Symbol.dispose]: noop };
   }
 
   async turnToParse(bytes: number): Promise<void> {
@@ -494,8 +495,4 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
   throwIfAborted(): void {
     if (this.response.clientLeft) throw new HttpError("ClientGone", "the client disconnected");
   }
-}
-
-function ignored(): void {
-  /* intentionally empty: the default for an optional callback */
 }

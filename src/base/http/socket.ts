@@ -1,4 +1,5 @@
 /** Socket: a TCP connection, with or without TLS, and what accepts it. Sizes are in bytes. */
+import { noop } from "#base/core/noop.ts";
 
 export interface Socket {
   /** Gets the events of the socket. It is replaced when the connection changes to another protocol. */
@@ -76,7 +77,7 @@ export interface SocketCalls {
 }
 
 /** No-op event handlers for a socket that has no owner yet. */
-export const NO_EVENTS: SocketEvents = { received: ignored, drained: ignored, closed: ignored };
+export const NO_EVENTS: SocketEvents = { received: noop, drained: noop, closed: noop };
 
 /** Received bytes up to this size are left to the garbage collector, which costs less than freeing them. */
 const SMALL_BYTES = 16 * 1024;
@@ -89,8 +90,4 @@ export function freeReceived(bytes: Uint8Array): void {
   if (bytes.length <= SMALL_BYTES) return;
   const { buffer } = bytes;
   if (buffer instanceof ArrayBuffer && buffer.byteLength === bytes.length) buffer.transfer(0);
-}
-
-function ignored(): void {
-  /* intentionally empty */
 }

@@ -10,6 +10,7 @@
 import { assert, crash } from "../assert.ts";
 import type { Cancellation } from "../cancellation.ts";
 import type { Client } from "../client-queue.ts";
+import { noop } from "../noop.ts";
 import { Semaphore } from "../semaphore.ts";
 
 const GRAIN = 64 * 1024;
@@ -74,7 +75,7 @@ export class BlockPool implements Lender {
   private keptBytes = 0;
   private readonly strays = new Set<Block>();
   private bytesOfStrays = 0;
-  private awaited: () => void = nobodyListens;
+  private awaited: () => void = noop;
   /** Number of blocks lent since startup. */
   lendings = 0;
   private lastFresh: Promise<void> = Promise.resolve();
@@ -258,10 +259,6 @@ export class BlockPool implements Lender {
 
 function dispose(block: Block): void {
   block[Symbol.dispose]();
-}
-
-function nobodyListens(): void {
-  /* intentionally empty */
 }
 
 /** Frees the buffer now. Until a garbage collection, unused blocks of other sizes would add to the memory in use. */

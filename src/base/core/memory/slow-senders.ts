@@ -7,6 +7,7 @@
 
 import type { Cancellation } from "../cancellation.ts";
 import type { Client } from "../client-queue.ts";
+import { noop } from "../noop.ts";
 import type { ByteSource } from "../streams/byte-stream.ts";
 import { fill, inOnePiece } from "../streams/fill.ts";
 import { BlockPool } from "./block-pool.ts";
@@ -74,7 +75,7 @@ export class SlowSenders {
     const { first, body, by, holder } = filling;
     const source = new InterruptibleSource(body, holder);
     const { bytes, rest } = await fill(inOnePiece(into), first, source);
-    if (!source.wasPreempted) return { pieces: [into.subarray(0, bytes)], rest, [Symbol.dispose]: ignored };
+    if (!source.wasPreempted) return { pieces: [into.subarray(0, bytes)], rest, [Symbol.dispose]: noop };
 
     const pieces = [into.slice(0, bytes)];
     const keptBytes = bytes + (await filling.release());
@@ -144,8 +145,4 @@ class InterruptibleSource implements ByteSource {
     this.pending = reading;
     return null;
   }
-}
-
-function ignored(): void {
-  /* intentionally empty: the caller still has the memory */
 }

@@ -4,6 +4,7 @@
  * reservations older than its own. Concurrent writes therefore cannot exceed the quota together, and none is rejected
  * because bytes were counted twice. Source: docs/s3.md §4.23.
  */
+import { noop } from "#base/core/noop.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import { quotaBytes } from "#domain/bucket/quota.ts";
 import type { Store } from "#store/erasure/store.ts";
@@ -119,8 +120,4 @@ async function reserveBelow(
 }
 
 /** The reservation of writes that need none: the bucket has no quota, or they add no content. */
-export const NO_RESERVATION: QuotaReservation = { committing: nothing, [Symbol.dispose]: nothing };
-
-function nothing(): void {
-  /* intentionally empty: there is nothing to count */
-}
+export const NO_RESERVATION: QuotaReservation = { committing: noop, [Symbol.dispose]: noop };

@@ -9,6 +9,7 @@
 
 import type { Cancellation } from "#base/core/cancellation.ts";
 import { compareKeys } from "#base/core/key-order.ts";
+import { noop } from "#base/core/noop.ts";
 import type { DriveOutcome, KeyState, ObjectPath } from "#store/storage/drive/drive.ts";
 import { groupOf } from "#store/storage/drive/index-page.ts";
 import { decodeKey, ESCAPED, encodeKey, isEscaped, isWholeKey, unescaped } from "#store/storage/drive/key-path.ts";
@@ -236,15 +237,11 @@ class ReadAhead {
       // The walk has passed the oldest entry. If it is a directory that is still to be entered, it is read again.
       if (this.reads.size >= READ_AHEAD * 2) this.reads.delete(this.reads.keys().next().value as string);
       read = readDirectory(this.options, this.base + name);
-      read.then(nothing, nothing); // marks a rejection as handled: the promise is awaited later
+      read.then(noop, noop); // marks a rejection as handled: the promise is awaited later
       this.reads.set(name, read);
     }
     return read;
   }
-}
-
-function nothing(): void {
-  /* deliberately nothing */
 }
 
 async function readDirectory(options: WalkOptions, path: string): Promise<DirectoryRead> {

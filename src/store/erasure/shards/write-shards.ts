@@ -16,6 +16,7 @@ import { assert, present } from "#base/core/assert.ts";
 import { type Cancellation, NEVER_ABORTED } from "#base/core/cancellation.ts";
 import { good, isFulfilled } from "#base/core/fan-out.ts";
 import type { Block } from "#base/core/memory/block-pool.ts";
+import { noop } from "#base/core/noop.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import type { ByteSource } from "#base/core/streams/byte-stream.ts";
 import { PAGE_BYTES, step } from "#base/sys/disk.ts";
@@ -539,8 +540,4 @@ function after(before: Promise<void>, work: () => Promise<void>): Promise<void> 
   const next = before.then(work);
   next.then(noop, noop); // marks a failure as handled: the caller awaits the promise later
   return next;
-}
-
-function noop(): void {
-  /* deliberately nothing */
 }
