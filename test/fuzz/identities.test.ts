@@ -5,6 +5,7 @@ import { expect } from "bun:test";
 import { formOf } from "#api/s3/sts.ts";
 import { loadCodec } from "#base/codec/native.ts";
 import { FormatError } from "#base/core/format-error.ts";
+import { isSignedBy, signToken, tokenClaims } from "#base/core/formats/jwt.ts";
 import { realRng } from "#base/sys/rng.ts";
 import { ConfigSeal } from "#domain/iam/config-seal.ts";
 import {
@@ -16,13 +17,11 @@ import {
   encodeIdentity,
   encodeMapping,
   encodePolicy,
-  tokenClaims,
 } from "#domain/iam/documents.ts";
 import { documentName } from "#domain/iam/iam-state.ts";
 import { normalDn } from "#domain/iam/ldap.ts";
 import { PasswordEnvelope, SealError } from "#domain/iam/password-envelope.ts";
 import { compiledOrDenied, inlineDocument, isEmptyPolicy } from "#domain/iam/principals.ts";
-import { isSignedBy, signToken } from "#domain/iam/session-token.ts";
 import { StsError } from "#domain/iam/sts.ts";
 import { BuiltinKms } from "#domain/kms/builtin-kms.ts";
 import { KmsError } from "#domain/kms/kms.ts";

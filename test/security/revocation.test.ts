@@ -1,6 +1,7 @@
 /** Revocation under races, on one node and on four simulated ones, and the tokens of temporary keys. */
 import { expect, test } from "bun:test";
 import { wholeBody } from "#api/s3/auth/signed-call.ts";
+import { isSignedBy, signToken } from "#base/core/formats/jwt.ts";
 import { sourceOf } from "#base/core/streams/byte-stream.ts";
 import type { HttpRequest } from "#base/http/server.ts";
 import type { Bucket, Buckets } from "#domain/bucket/catalog.ts";
@@ -11,7 +12,7 @@ import { putPolicy, setAttached } from "#domain/iam/policies.ts";
 import { ROOT_ACCOUNT_ID } from "#domain/iam/principal.ts";
 import { followRootName } from "#domain/iam/root-keys.ts";
 import { addServiceAccount } from "#domain/iam/service-accounts.ts";
-import { clientTokenOf, isSignedBy, signToken } from "#domain/iam/session-token.ts";
+import { clientTokenOf } from "#domain/iam/session-token.ts";
 import { addSession, removeSessions, sessionsOf } from "#domain/iam/sessions.ts";
 import { assumeRole, type StsDeps } from "#domain/iam/sts.ts";
 import { putUser, removeKeysOfOldSecrets, removeUser, setUserStatus } from "#domain/iam/users.ts";

@@ -7,6 +7,7 @@
 import { FormatError, unlessMalformed } from "#base/core/format-error.ts";
 import { NewerDocumentError } from "#base/core/formats/document-type.ts";
 import { formatRfc3339, GO_ZERO_TIME, parseRfc3339 } from "#base/core/formats/go-time.ts";
+import { tokenClaims } from "#base/core/formats/jwt.ts";
 import { messageOf } from "#base/core/message-of.ts";
 
 export type JsonObject = Readonly<Record<string, unknown>>;
@@ -251,20 +252,6 @@ export function policyNames(list: string): string[] {
 /** The claims of an identity: those that are stored with it, and those that only its token has. */
 export function claimsOf({ sessionToken, claims }: Pick<StoredIdentity, "sessionToken" | "claims">): JsonObject {
   return { ...tokenClaims(sessionToken), ...claims };
-}
-
-/** Returns the claims of a stored JWT without checking its signature, or {} if there are none. */
-export function tokenClaims(token: string): JsonObject {
-  const part = token.split(".")[1];
-  if (part === undefined) return {};
-
-  try {
-    const claims: unknown = JSON.parse(Buffer.from(part, "base64url").toString("utf8"));
-    return isObject(claims) ? claims : {};
-  } catch (error) {
-    if (error instanceof SyntaxError) return {};
-    throw error;
-  }
 }
 
 /** Whether a parsed JSON value is an object, and not null or an array. */

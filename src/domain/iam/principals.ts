@@ -5,6 +5,7 @@
  * cannot be parsed denies everything to its holders. Source: docs/internals/format.md §7.4, docs/s3.md §2.10.
  */
 
+import { isSignedBy } from "#base/core/formats/jwt.ts";
 import { parseStrictJson } from "#base/core/formats/strict-json.ts";
 import { Generations } from "#base/core/generations.ts";
 import type { Clock } from "#base/sys/clock.ts";
@@ -27,7 +28,7 @@ import {
   rootPrincipal,
 } from "./principal.ts";
 import { isLinkKey, isOfOldSecret, makerOf } from "./secret-binding.ts";
-import { clientTokenOf, isSignedBy } from "./session-token.ts";
+import { clientTokenOf } from "./session-token.ts";
 import { sharedBy } from "./shared-link.ts";
 
 const KEPT_MAX = 10_000;

@@ -2,6 +2,7 @@
  * Service accounts are additional keys of a user, of root or of a provider's identity. An inline policy can restrict
  * them. Throws IamError. Source: docs/admin.md §3.3.
  */
+import { signToken } from "#base/core/formats/jwt.ts";
 import { claimsOf, type JsonObject, type StoredIdentity } from "./documents.ts";
 import type { IamWriter } from "./iam-change.ts";
 import { IamError } from "./iam-error.ts";
@@ -10,7 +11,6 @@ import { newAccessKey, newSecretKey } from "./key-text.ts";
 import { policyDocument } from "./policies.ts";
 import { isEmptyPolicy } from "./principals.ts";
 import { isLinkKey, makerClaims, secretTagOf } from "./secret-binding.ts";
-import { signToken } from "./session-token.ts";
 import { requireAccessKey, requireNoSiteKey, requireSecretKey, userIdForKey } from "./users.ts";
 
 const INLINE_BYTES_MAX = 4096;

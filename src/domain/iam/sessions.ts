@@ -3,6 +3,7 @@
  * MinIO's, so they survive a restart. The stored tokens are signed with root's secret key and become invalid when it
  * changes; clients get them without that signature (session-token.ts). Throws IamError. Source: docs/s3.md §6.3.
  */
+import { signToken } from "#base/core/formats/jwt.ts";
 import { claimsOf, type JsonObject, type StoredIdentity } from "./documents.ts";
 import { BATCH, type IamChange, type IamWriter, IDENTITIES_MAX, inBatches, KEYS_OF_USER_MAX } from "./iam-change.ts";
 import { IamError } from "./iam-error.ts";
@@ -12,7 +13,7 @@ import { newAccessKey, newSecretKey } from "./key-text.ts";
 import { policyDocument } from "./policies.ts";
 import { CONSOLE_SESSION } from "./revoke-types.ts";
 import { makingSessionOf, secretTagOf } from "./secret-binding.ts";
-import { newClientSignature, signToken } from "./session-token.ts";
+import { newClientSignature } from "./session-token.ts";
 import { userIdForKey } from "./users.ts";
 
 const SESSION_POLICY_BYTES_MAX = 2048;

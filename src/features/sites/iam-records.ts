@@ -4,6 +4,7 @@
  * and root's signature of a session token.
  */
 import { FormatError } from "#base/core/format-error.ts";
+import { isSignedBy, resignToken } from "#base/core/formats/jwt.ts";
 import { Pace } from "#base/core/pace.ts";
 import { isCanned } from "#domain/iam/canned-policies.ts";
 import {
@@ -33,7 +34,6 @@ import {
   policyPath,
 } from "#domain/iam/iam-state.ts";
 import type { IamStore } from "#domain/iam/iam-store.ts";
-import { isSignedBy, resignToken } from "#domain/iam/session-token.ts";
 import { isSiteKey } from "#domain/iam/users.ts";
 import { SiteError } from "./errors.ts";
 import { meaningOfDocument } from "./meaning.ts";

@@ -1,6 +1,6 @@
 /** The command `admin prometheus generate`. It calls no server: the token is signed with the keys of the alias. */
-import { createHmac } from "node:crypto";
-import { type Call, ClientError, type Fields } from "../call.ts";
+import { signToken } from "#base/core/formats/jwt.ts";
+import { type Call, ClientError } from "../call.ts";
 import { remotePlaceOf } from "../places.ts";
 
 const METRICS_PATH = "/minio/v2/metrics/cluster";
@@ -13,8 +13,7 @@ export async function scrapeConfig(call: Call): Promise<void> {
   if (!accessKey || !secretKey) throw new ClientError(`the alias "${name}" has no keys to sign a token with`);
 
   const exp = Math.floor(call.shell.clock.nowMs() / 1000) + LIFE_SECONDS;
-  const signed = `${encoded({ alg: "HS512", typ: "JWT" })}.${encoded({ iss: "prometheus", sub: accessKey, exp })}`;
-  const bearerToken = `${signed}.${createHmac("sha512", secretKey).update(signed).digest("base64url")}`;
+  const bearerToken = signToken({ iss: "prometheus", sub: accessKey, exp }, secretKey);
 
   const { protocol, host } = new URL(alias.url);
   const scheme = protocol.slice(0, -1);
@@ -30,8 +29,4 @@ export async function scrapeConfig(call: Call): Promise<void> {
 
   const staticConfigs = [{ targets: [host] }];
   await call.say(lines, { jobName: "sherd", bearerToken, metricsPath: METRICS_PATH, scheme, staticConfigs });
-}
-
-function encoded(part: Fields): string {
-  return Buffer.from(JSON.stringify(part)).toString("base64url");
 }

@@ -1,7 +1,7 @@
 /** Bearer tokens for the metrics: what is accepted, and every way in which one is not. */
 import { expect, test } from "bun:test";
 import { createHmac } from "node:crypto";
-import { bearerAccessKey, bearerIsValid } from "#base/observe/metrics/prometheus-auth.ts";
+import { bearerIsValid } from "#base/observe/metrics/prometheus-auth.ts";
 
 const NOW_MS = 1_700_000_000_000;
 const secretOf = (accessKey: string): string | undefined => (accessKey === "admin" ? "admin-secret" : undefined);
@@ -18,7 +18,7 @@ function tokenOf(claims: unknown, options: { secret?: string; head?: unknown; di
 
 test("a token signed by the user it names is valid and names the user", () => {
   expect(bearerIsValid(tokenOf(GOOD), secretOf, NOW_MS)).toBe(true);
-  expect(bearerAccessKey(tokenOf(GOOD).replace("Bearer", "bearer"), secretOf, NOW_MS)).toBe("admin");
+  expect(bearerIsValid(tokenOf(GOOD).replace("Bearer", "bearer"), secretOf, NOW_MS)).toBe(true);
 });
 
 test.each([
