@@ -9,7 +9,7 @@
 import type { ServerOptions } from "#app/config/options.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import type { Finding } from "#base/observe/status/status-summary.ts";
-import { step } from "#base/sys/disk.ts";
+import { stat } from "#base/sys/disk-queries.ts";
 import type { Transport } from "#base/sys/net/transport.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
 import { driveOf, SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
@@ -72,12 +72,11 @@ async function placeOf(slot: DriveSlot): Promise<{ slot: DriveSlot; before: stri
   const note = await (slot.remote ?? slot.guard).maintenance.readNote(NOTE);
   if (!note.ok) return null;
 
-  const facts = new BigUint64Array(new ArrayBuffer(32));
-  const { error } = await slot.disk.run([step.stat(`${slot.path}/${SYSTEM_BUCKET}`, new Uint8Array(facts.buffer))]);
+  const { error, inode } = await stat(slot.disk, `${slot.path}/${SYSTEM_BUCKET}`);
   if (error !== 0) return null;
 
   const before = note.value === null ? null : Buffer.from(note.value).toString();
-  return { slot, before, now: `${facts[3]} ${driveOf(slot.path)}\n` };
+  return { slot, before, now: `${inode} ${driveOf(slot.path)}\n` };
 }
 
 /** True also if that cannot be read. */

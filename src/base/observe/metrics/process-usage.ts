@@ -4,6 +4,7 @@
  * seconds and counts.
  */
 import { type Disk, type DiskResult, Ignore, step } from "#base/sys/disk.ts";
+import { readdir } from "#base/sys/disk-queries.ts";
 
 const FILE_BYTES = 16 * 1024;
 const LISTING_BYTES = 512 * 1024;
@@ -37,17 +38,17 @@ export interface ProcessUsage {
 /** Reads the current resource usage from /proc, using `disk` so that the event loop is not blocked. */
 export async function readProcessUsage(disk: Disk): Promise<ProcessUsage> {
   const buffers = FILES.map(() => new Uint8Array(new ArrayBuffer(FILE_BYTES)));
-  const listing = new Uint8Array(new ArrayBuffer(LISTING_BYTES));
   const [files, descriptors] = await Promise.all([
     disk.run(FILES.map((path, i) => step.readFile(path, buffers[i] as Uint8Array, Ignore.any))),
-    disk.run([step.readdir("/proc/self/fd", listing)]),
+    readdir(disk, "/proc/self/fd", LISTING_BYTES),
   ]);
 
   const texts = buffers.map((buffer, i) =>
     new TextDecoder().decode(buffer.subarray(0, lengthOf(files, i, FILE_BYTES))),
   );
   const [stat = "", status = "", io = "", limits = "", memory = "", load = ""] = texts;
-  return { ...parseProcess({ stat, status, io, limits, memory, load }), openFiles: countEntries(descriptors, listing) };
+  const openFiles = descriptors.error === 0 ? descriptors.names.length : null;
+  return { ...parseProcess({ stat, status, io, limits, memory, load }), openFiles };
 }
 
 export interface ProcessTexts {
@@ -91,19 +92,4 @@ function numberOf(text: string | undefined): number | null {
 
 function lengthOf(result: DiskResult, index: number, most: number): number {
   return Math.min(most, Math.max(0, result.results[index] ?? 0));
-}
-
-/** Counts the entries of a readdir step: {u8 type, u16 LE length, name}. */
-function countEntries(result: DiskResult, listing: Uint8Array): number | null {
-  if (result.error !== 0) return null;
-
-  const end = lengthOf(result, 0, listing.length);
-  let count = 0;
-  let at = 0;
-  while (at + 3 <= end) {
-    const nameLength = (listing[at + 1] as number) + 256 * (listing[at + 2] as number);
-    at += 3 + nameLength;
-    count++;
-  }
-  return count;
 }

@@ -11,6 +11,7 @@
 import { bad, good } from "#base/core/fan-out.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import { type Disk, Errno, Ignore, type Step, step } from "#base/sys/disk.ts";
+import { stat } from "#base/sys/disk-queries.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import { DriveError, type DriveOutcome } from "../drive/drive.ts";
 import { KeyMemory } from "../drive/key-memory.ts";
@@ -300,11 +301,8 @@ export class DriveLog {
 
   /** When the checkpoint file was written; 0 = there is none. */
   private async notedAt(): Promise<bigint> {
-    const out = new BigUint64Array(new ArrayBuffer(32));
     const { files, disk } = this.options;
-    const path = `${files.root}/${SYSTEM_BUCKET}/sherd/log/checkpoint`;
-    await disk.run([step.stat(path, new Uint8Array(out.buffer), Ignore.any)], true);
-    return out[1] ?? 0n;
+    return (await stat(disk, `${files.system}/sherd/log/checkpoint`, true)).modTimeNs;
   }
 
   /** Stops as if the process had been killed. The next open recovers what is durable. */
@@ -503,9 +501,8 @@ function markerOf(root: string, session: string): string {
 }
 
 async function inodeMarkerOf({ disk, system }: DriveFiles): Promise<string> {
-  const facts = new BigUint64Array(new ArrayBuffer(32));
-  await disk.run([step.stat(system, new Uint8Array(facts.buffer))], true);
-  return `${INODE_MARKER}${facts[3]}`;
+  const { inode } = await stat(disk, system, true);
+  return `${INODE_MARKER}${inode}`;
 }
 
 /** False also for the log of a release that made no such marker. */

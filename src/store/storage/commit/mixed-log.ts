@@ -6,6 +6,7 @@
  * the directory tree has no such key, the key was deleted later.
  */
 import { type Disk, step } from "#base/sys/disk.ts";
+import { readdir } from "#base/sys/disk-queries.ts";
 import type { Stamp } from "../drive/drive.ts";
 import { META_FILE, SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { CheckpointNote } from "../log/checkpoint-note.ts";
@@ -46,12 +47,8 @@ export async function hadConcurrentOwners(
   if (note?.isClean !== true) return false;
   if (before !== undefined && before.session !== note.session) return true;
 
-  const names = new Uint8Array(new ArrayBuffer(NAMES_BYTES));
-  const { error, results } = await disk.run([step.readdir(`${root}/${SYSTEM_BUCKET}/tmp`, names)], true);
-  if (error !== 0) return false;
-
-  const text = Buffer.from(names.buffer, 0, results[0]).toString("latin1");
-  return [...text.matchAll(/\.sherd-([0-9a-f-]{36})/g)].some(([, session]) => session !== note.session);
+  const { names } = await readdir(disk, `${root}/${SYSTEM_BUCKET}/tmp`, NAMES_BYTES, true);
+  return names.some((name) => /^\.sherd-[0-9a-f-]{36}$/.test(name) && name !== `.sherd-${note.session}`);
 }
 
 interface Found extends SalvagedRecord {

@@ -8,6 +8,7 @@
 
 import { OperatingError } from "#base/core/errors.ts";
 import type { Outcome } from "#base/core/fan-out.ts";
+import { type DirectoryEntry } from "#base/sys/disk-queries.ts";
 import type { QueueEntry, QueueRange, QueueSummary } from "../xl-meta/outbox-queue.ts";
 import type { XlMeta } from "../xl-meta/xl-meta.ts";
 import type { XlHeader } from "../xl-meta/xl-meta-header.ts";
@@ -255,11 +256,6 @@ export interface ShardReader {
   readonly access: ShardAccess;
   /** Like `readFrames`. False: it has failed or declined, and the caller should ask the owner. */
   readFrame(file: ShardFile, frame: ShardFrame): Promise<DriveOutcome<boolean>>;
-}
-
-export interface DirectoryEntry {
-  readonly name: string;
-  readonly isDirectory: boolean;
 }
 
 /** A range of part numbers, both ends included. */

@@ -5,15 +5,9 @@
 import { bad, good } from "#base/core/fan-out.ts";
 import { Semaphore } from "#base/core/semaphore.ts";
 import { type Disk, Errno, Ignore, step } from "#base/sys/disk.ts";
+import { type DirectoryEntry, parseEntries, stat } from "#base/sys/disk-queries.ts";
 import type { Rng } from "#base/sys/rng.ts";
-import {
-  type Change,
-  type DirectoryEntry,
-  DriveError,
-  type DriveOutcome,
-  type NewDirectory,
-  type ObjectPath,
-} from "../drive/drive.ts";
+import { type Change, DriveError, type DriveOutcome, type NewDirectory, type ObjectPath } from "../drive/drive.ts";
 import { driveError } from "../drive/drive-errors.ts";
 import type { DriveSpace } from "../drive/drive-space.ts";
 import { errnoText } from "../drive/errno-text.ts";
@@ -65,9 +59,8 @@ export class DriveFiles {
   }
 
   private async statSystem(): Promise<{ readonly error: number; readonly folder: string }> {
-    const out = new BigUint64Array(new ArrayBuffer(32));
-    const { error } = await this.disk.run([step.stat(this.system, new Uint8Array(out.buffer))], true);
-    return { error, folder: `${out[2]}:${out[3]}` };
+    const { error, device, inode } = await stat(this.disk, this.system, true);
+    return { error, folder: `${device}:${inode}` };
   }
 
   /** Why the path does not lead to this drive: it was unmounted, or another drive is there. Null = it does. */
@@ -377,15 +370,4 @@ export class DriveFiles {
       freeInodes: at(4),
     });
   }
-}
-
-function parseEntries(bytes: Uint8Array): DirectoryEntry[] {
-  const view = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  const entries: DirectoryEntry[] = [];
-  for (let at = 0; at + 3 <= view.length; ) {
-    const length = view.readUInt16LE(at + 1);
-    entries.push({ name: view.toString("utf8", at + 3, at + 3 + length), isDirectory: view[at] === 2 });
-    at += 3 + length;
-  }
-  return entries;
 }

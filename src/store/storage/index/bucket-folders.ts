@@ -1,9 +1,9 @@
 /** Notices that a bucket's folder was put back from a backup, or changed by hand, while the server was stopped. */
 import { step } from "#base/sys/disk.ts";
+import { parseStat, STAT_BYTES } from "#base/sys/disk-queries.ts";
 import { isBucketDirectory } from "../drive/paths.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 
-const STAT_BYTES = 32;
 const STATS_PER_TASK = 64;
 
 /**
@@ -27,8 +27,8 @@ export async function bucketFoldersHash(files: DriveFiles): Promise<string | nul
     if ((await files.disk.run(steps)).error !== 0) return null;
 
     for (const [i, name] of some.entries()) {
-      const [, changedNs, , inode] = new BigUint64Array(facts, i * STAT_BYTES, 4);
-      hash = Bun.hash.xxHash64(`${name} ${inode} ${changedNs}`, hash) as bigint;
+      const { inode, modTimeNs } = parseStat(new Uint8Array(facts, i * STAT_BYTES));
+      hash = Bun.hash.xxHash64(`${name} ${inode} ${modTimeNs}`, hash) as bigint;
     }
   }
   return hash.toString(16);

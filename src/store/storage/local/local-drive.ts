@@ -10,6 +10,7 @@ import { withVisibleControls } from "#base/core/formats/visible-name.ts";
 import { FIRST_LEVEL } from "#base/core/level.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import { type Disk, Errno, Ignore, type Step, step } from "#base/sys/disk.ts";
+import { type DirectoryEntry, stat } from "#base/sys/disk-queries.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import type { CommitSink } from "../commit/commit-sink.ts";
 import { type CommitLogSettings, DriveLog, LOG_DEFAULTS } from "../commit/drive-log.ts";
@@ -17,7 +18,6 @@ import {
   type Change,
   type CommitResponse,
   type CommitTerms,
-  type DirectoryEntry,
   type Drive,
   DriveError,
   type DriveOutcome,
@@ -445,11 +445,9 @@ export class LocalDrive implements Drive {
   async statBucket(bucket: string): Promise<DriveOutcome<bigint | null>> {
     if (!isBucketDirectory(bucket)) return good(null);
 
-    const statBuffer = new BigUint64Array(new ArrayBuffer(1024));
-    const stat = step.stat(`${this.files.bucketDirectory(bucket)}/.`, new Uint8Array(statBuffer.buffer));
-    const { error } = await this.disk.run([stat], true);
+    const { error, modTimeNs } = await stat(this.disk, `${this.files.bucketDirectory(bucket)}/.`, true);
     if (error === Errno.ENOENT || error === Errno.ENOTDIR) return await this.files.absent();
-    return error === 0 ? good(statBuffer[1] ?? 0n) : bad(this.files.error(`stat bucket ${bucket}`, error));
+    return error === 0 ? good(modTimeNs) : bad(this.files.error(`stat bucket ${bucket}`, error));
   }
 
   // ---- staging

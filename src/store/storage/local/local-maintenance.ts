@@ -2,6 +2,7 @@
 
 import { bad, good } from "#base/core/fan-out.ts";
 import { type Disk, Errno, Ignore, step } from "#base/sys/disk.ts";
+import { stat } from "#base/sys/disk-queries.ts";
 import type { TableChange } from "#base/sys/ordered-table.ts";
 import type { DriveLog } from "../commit/drive-log.ts";
 import { dataDirsIn } from "../commit/key-writes.ts";
@@ -248,8 +249,7 @@ export class LocalMaintenance implements DriveMaintenance {
 
   async dataDirectory(key: ObjectPath, name: string): Promise<DriveOutcome<DataDirectory | null>> {
     const path = `${this.files.objectDirectory(key)}/${name}`;
-    const statBuffer = new BigUint64Array(new ArrayBuffer(1024));
-    const { error } = await this.disk.run([step.stat(path, new Uint8Array(statBuffer.buffer))], true);
+    const { error, modTimeNs } = await stat(this.disk, path, true);
     if (error === Errno.ENOENT || error === Errno.ENOTDIR) return await this.files.absent();
     if (error !== 0) return bad(this.files.error("stat a data directory", error));
 
@@ -257,7 +257,7 @@ export class LocalMaintenance implements DriveMaintenance {
     if (!some.ok) return some;
     const { entries, hasMore } = some.value;
     const onlyParts = !hasMore && entries.every((entry) => !entry.isDirectory && /^part\.\d{1,5}$/.test(entry.name));
-    return good({ changedNs: statBuffer[1] ?? 0n, onlyParts });
+    return good({ changedNs: modTimeNs, onlyParts });
   }
 
   async discardData(key: ObjectPath, name: string): Promise<DriveOutcome<void>> {
@@ -324,10 +324,8 @@ export class LocalMaintenance implements DriveMaintenance {
       for (const { name } of entries.ok ? entries.value : []) {
         if (!isOurs(name) || this.options.isWanted(name.split(".")[0] as string)) continue;
 
-        const statBuffer = new BigUint64Array(new ArrayBuffer(1024));
-        const stat = step.stat(`${folder}/${name}`, new Uint8Array(statBuffer.buffer));
-        const { error } = await this.disk.run([stat], true);
-        if (error !== 0 || (statBuffer[1] ?? 0n) > untouchedSinceNs) continue;
+        const { error, modTimeNs } = await stat(this.disk, `${folder}/${name}`, true);
+        if (error !== 0 || modTimeNs > untouchedSinceNs) continue;
 
         const failed = await this.discard(`${folder}/${name}`);
         if (failed !== 0) return bad(this.files.error("sweep staged data", failed));

@@ -7,6 +7,7 @@
 import { assert } from "#base/core/assert.ts";
 import { processLocks } from "#base/core/process-locks.ts";
 import { type Disk, Errno, Ignore, step } from "#base/sys/disk.ts";
+import { readdir } from "#base/sys/disk-queries.ts";
 
 const ZERO_BYTES = 1024 * 1024;
 /** Blocks of zeros per fsync. This bounds how long a record in the active segment waits for the disk. */
@@ -61,12 +62,10 @@ export class LogSegments {
     assert(size.segmentBytes % 4096 === 0 && size.totalBytes >= 3 * size.segmentBytes, "a log of three segments");
     const log = new LogSegments(disk, directory, size, sync);
 
-    const names = new Uint8Array(new ArrayBuffer(256 * 1024));
-    const listed = await disk.run([step.readdir(directory, names)]);
+    const listed = await readdir(disk, directory, 256 * 1024);
     if (listed.error !== 0) return listed.error === Errno.ENOENT ? log : listed.error;
 
-    const text = Buffer.from(names.buffer, 0, listed.results[0] as number).toString("latin1");
-    const found = [...text.matchAll(/segment-([0-9]{1,6})(?![0-9])/g)].map((match) => Number(match[1]));
+    const found = listed.names.flatMap((name) => /^segment-([0-9]{1,6})$/.exec(name)?.[1] ?? []).map(Number);
     for (const index of found.sort((a, b) => a - b)) {
       const error = await log.openSegment(index);
       if (error !== 0) return error;

@@ -3,6 +3,7 @@
  * open then writes to files without a name. Returns an errno, 0 = none. If it is interrupted, it can run again.
  */
 import { type Disk, Errno, step } from "#base/sys/disk.ts";
+import { readdir } from "#base/sys/disk-queries.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 
 /** Enough for the names of a log of 4 GiB in segments of 16 MiB, and of its images. */
@@ -11,13 +12,11 @@ const PIECE_BYTES = 1024 * 1024;
 
 export async function detachLog(disk: Disk, root: string): Promise<number> {
   const directory = `${root}/${SYSTEM_BUCKET}/sherd/log`;
-  const names = new Uint8Array(new ArrayBuffer(NAMES_BYTES));
-  const listed = await disk.run([step.readdir(directory, names)]);
+  const listed = await readdir(disk, directory, NAMES_BYTES);
   if (listed.error === Errno.ENOENT) return 0;
   if (listed.error !== 0) return listed.error;
 
-  const text = Buffer.from(names.buffer, 0, listed.results[0]).toString("latin1");
-  for (const name of text.match(/segment-[0-9]{1,6}|checkpoint/g) ?? []) {
+  for (const name of listed.names.filter((one) => /^(segment-[0-9]{1,6}|checkpoint)$/.test(one))) {
     const error = await copyOver(disk, `${directory}/${name}`, `${directory}-copy`);
     if (error !== 0) return error;
   }

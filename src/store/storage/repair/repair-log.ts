@@ -12,6 +12,7 @@ import { OperatingError } from "#base/core/errors.ts";
 import { LEVELS } from "#base/core/versions.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import { type Disk, Errno, Ignore, step } from "#base/sys/disk.ts";
+import { readdir } from "#base/sys/disk-queries.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import { hadConcurrentOwners, MixedLog, TWO_OWNERS } from "../commit/mixed-log.ts";
 import type { Stamp } from "../drive/drive.ts";
@@ -321,12 +322,10 @@ class Repair {
 
   private async images(): Promise<string[]> {
     const { disk, root } = this.options;
-    const names = new Uint8Array(new ArrayBuffer(1024 * 1024));
-    const { error, results } = await disk.run([step.readdir(logDirectory(root), names)]);
+    const { error, names } = await readdir(disk, logDirectory(root), 1024 * 1024);
     if (error !== 0) fail(root, "list the commit log", error);
 
-    const text = Buffer.from(names.buffer, 0, results[0] as number).toString("latin1");
-    return text.match(/image-[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g) ?? [];
+    return names.filter((name) => /^image-[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(name));
   }
 
   private async must(what: string, steps: Parameters<Disk["run"]>[0]): Promise<void> {

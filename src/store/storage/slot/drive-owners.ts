@@ -10,6 +10,7 @@
 import { OperatingError } from "#base/core/errors.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import { type DriveDisk, Errno, Ignore, type SharedDisk, type Step, step } from "#base/sys/disk.ts";
+import { stat } from "#base/sys/disk-queries.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import { boxed } from "../files/group-syncs.ts";
@@ -144,11 +145,10 @@ export class DriveOwners {
     const seen = new Map<string, string>();
 
     const places = roots.map(async (root) => {
-      const facts = new BigUint64Array(new ArrayBuffer(32));
       const disk = this.laneOf(root);
-      const stat = await whileResponsive(disk, clock, disk.run([step.stat(root, new Uint8Array(facts.buffer))]));
-      if (stat === null) this.unresponsive.add(root);
-      return stat?.error === 0 ? `${facts[2]}:${facts[3]}` : root;
+      const found = await whileResponsive(disk, clock, stat(disk, root));
+      if (found === null) this.unresponsive.add(root);
+      return found?.error === 0 ? `${found.device}:${found.inode}` : root;
     });
 
     for (const [i, place] of (await Promise.all(places)).entries()) {

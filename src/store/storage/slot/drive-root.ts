@@ -8,6 +8,7 @@
  */
 import { FormatError } from "#base/core/format-error.ts";
 import { type DriveDisk, Errno, step } from "#base/sys/disk.ts";
+import { readdir, stat } from "#base/sys/disk-queries.ts";
 import type { Drive } from "../drive/drive.ts";
 import { errnoRemedy, errnoText } from "../drive/errno-text.ts";
 import { driveOf, SYSTEM_BUCKET } from "../drive/paths.ts";
@@ -73,19 +74,6 @@ export interface Root extends SlotPlace {
   readonly outer?: DriveFormat;
 }
 
-interface Stat {
-  readonly error: number;
-  readonly device: number;
-  readonly inode: number;
-  readonly owner: number;
-}
-
-export async function statOf(disk: DriveDisk, path: string): Promise<Stat> {
-  const out = new BigUint64Array(new ArrayBuffer(32));
-  const { error } = await disk.run([step.stat(path, new Uint8Array(out.buffer))]);
-  return { error, device: Number(out[2]), inode: Number(out[3]), owner: Number((out[0] as bigint) >> 32n) };
-}
-
 export function unreadable(place: SlotPlace, { isUnresponsive = false, problem = null as string | null }): Root {
   const nowhere = { device: -1, inode: -1, mount: null, above: "" };
   return { ...place, ...nowhere, isUnresponsive, problem, reading: { kind: "offline" } };
@@ -122,17 +110,17 @@ export function outerRefusal({ outer }: Root, format: DriveFormat): string | nul
 
 async function inspectFolder(place: SlotPlace): Promise<Root> {
   const { path, disk } = place;
-  const folder = await statOf(disk, path);
+  const folder = await stat(disk, path);
   if (folder.error === Errno.ENOENT) return await absent(place);
   // Stat through the directory, not just the directory itself, to trigger an automounter.
-  const inside = folder.error === 0 ? await statOf(disk, `${path}/.`) : folder;
+  const inside = folder.error === 0 ? await stat(disk, `${path}/.`) : folder;
   if (inside.error !== 0) return unreadable(place, { problem: await whyNot(place, inside.error) });
 
   const { error, bytes } = await readFormat(disk, `${path}/${SYSTEM_BUCKET}/format.json`);
   const found = {
     ...place,
-    device: inside.device,
-    inode: inside.inode,
+    device: Number(inside.device),
+    inode: Number(inside.inode),
     above: "",
     isUnresponsive: false,
     problem: null,
@@ -183,7 +171,7 @@ async function absent(place: SlotPlace): Promise<Root> {
   const { disk, path } = place;
   const parent = parentOf(path);
   let above = parent;
-  while (above !== "/" && (await statOf(disk, above)).error === Errno.ENOENT) above = parentOf(above);
+  while (above !== "/" && (await stat(disk, above)).error === Errno.ENOENT) above = parentOf(above);
 
   const names = above === "/" ? null : await namesIn(disk, above);
   const isEmpty = names?.every((name) => OF_FILE_SYSTEMS.has(name)) === true;
@@ -209,32 +197,22 @@ export async function namesIn(
   path: string,
   capacity = NAMES_BYTES_MAX,
 ): Promise<readonly string[] | null> {
-  const buffer = new Uint8Array(new ArrayBuffer(capacity));
-  const { error, results } = await disk.run([step.readdir(path, buffer)]);
-  if (error !== 0) return null;
-
-  const view = Buffer.from(buffer.buffer, 0, results[0]);
-  const names: string[] = [];
-  for (let at = 0; at + 3 <= view.length; ) {
-    const length = view.readUInt16LE(at + 1);
-    names.push(view.toString("utf8", at + 3, at + 3 + length));
-    at += 3 + length;
-  }
-  return names;
+  const { error, names } = await readdir(disk, path, capacity);
+  return error === 0 ? names : null;
 }
 
 /** Whether an existing directory is on the root file system or on another mount. */
 export async function mountKindOf(disk: DriveDisk, path: string): Promise<"mounted" | "root"> {
-  const own = await statOf(disk, path);
-  const root = await statOf(disk, "/");
+  const own = await stat(disk, path);
+  const root = await stat(disk, "/");
   if (own.device !== root.device) return "mounted";
   return (await mountOf(disk, path)) === (await mountOf(disk, "/")) ? "root" : "mounted";
 }
 
 /** Whether a file system is mounted at this existing directory. */
 export async function isTopOfMount(disk: DriveDisk, path: string): Promise<boolean> {
-  const own = await statOf(disk, path);
-  const above = await statOf(disk, parentOf(path));
+  const own = await stat(disk, path);
+  const above = await stat(disk, parentOf(path));
   return own.device !== above.device || (await mountOf(disk, path)) !== (await mountOf(disk, parentOf(path)));
 }
 
@@ -259,9 +237,9 @@ export async function mountOf(disk: DriveDisk, path: string): Promise<string> {
 export async function whyNot({ disk, path }: Pick<SlotPlace, "disk" | "path">, errno: number): Promise<string> {
   if (errno !== Errno.EACCES && errno !== Errno.EPERM) return `${errnoText(errno)}: ${errnoRemedy(errno)}`;
 
-  const own = (await statOf(disk, "/proc/self")).owner;
+  const own = (await stat(disk, "/proc/self")).owner;
   for (const part of [path, `${path}/${SYSTEM_BUCKET}`, `${path}/${SYSTEM_BUCKET}/format.json`]) {
-    const { error, owner } = await statOf(disk, part);
+    const { error, owner } = await stat(disk, part);
     if (error !== 0 || owner === own) continue;
     const who = `${part} belongs to user ${userName(owner)}, sherd runs as user ${userName(own)}`;
     return `${errnoText(errno)}: ${who}: chown -R ${own} ${path}`;

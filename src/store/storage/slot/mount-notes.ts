@@ -5,8 +5,9 @@
  * A note is a file with the drive's id as its name. If the folder cannot be written, there are none.
  */
 import { Ignore, step } from "#base/sys/disk.ts";
+import { stat } from "#base/sys/disk-queries.ts";
 import type { DriveRecord } from "./drive-identity.ts";
-import { namesIn, parentOf, type SlotPlace, statOf } from "./drive-root.ts";
+import { namesIn, parentOf, type SlotPlace } from "./drive-root.ts";
 
 const NOTE_BYTES_MAX = 8192;
 
@@ -55,8 +56,8 @@ async function isAtTop({ disk, path }: SlotPlace, mountPoint: string): Promise<b
   if (mountPoint === path || mountPoint === parentOf(path)) return true;
   if (mountPoint === "") return false;
 
-  const top = await statOf(disk, mountPoint);
-  const folders = [await statOf(disk, path), await statOf(disk, `${path}/..`)];
+  const top = await stat(disk, mountPoint);
+  const folders = [await stat(disk, path), await stat(disk, `${path}/..`)];
   const isTop = ({ error, device, inode }: typeof top): boolean =>
     error === 0 && device === top.device && inode === top.inode;
   return top.error === 0 && folders.some(isTop);

@@ -4,8 +4,9 @@
  */
 import { readProcFile } from "#base/observe/metrics/kernel-counters.ts";
 import type { DriveDisk } from "#base/sys/disk.ts";
+import { stat } from "#base/sys/disk-queries.ts";
 import { unescapedPath } from "./drive-identity.ts";
-import { isTopOfMount, namesIn, type Root, statOf } from "./drive-root.ts";
+import { isTopOfMount, namesIn, type Root } from "./drive-root.ts";
 import type { MountNotes } from "./mount-notes.ts";
 
 const UNITS = "/etc/systemd/system";
@@ -24,7 +25,7 @@ export async function missingMountPoint(root: Root, notes?: MountNotes): Promise
   for (const point of known) {
     if (point === "" || mounted.includes(point)) continue;
 
-    const { error, device, inode } = await statOf(disk, point);
+    const { error, device, inode } = await stat(disk, point);
     const isAbove = `${path}/`.startsWith(`${point}/`) || (error === 0 && folders.has(`${device}:${inode}`));
     if (!isAbove) continue;
     if (error !== 0 || !(await isTopOfMount(disk, point))) return point;
@@ -50,7 +51,7 @@ async function pointsIn(disk: DriveDisk, file: string, pattern: RegExp): Promise
 async function foldersFrom(disk: DriveDisk, start: string): Promise<Set<string>> {
   const folders = new Set<string>();
   for (let path = start; ; path += "/..") {
-    const { error, device, inode } = await statOf(disk, path);
+    const { error, device, inode } = await stat(disk, path);
     const folder = `${device}:${inode}`;
     if (error !== 0 || folders.has(folder)) return folders;
     folders.add(folder);

@@ -9,8 +9,9 @@
  * After a resize that was turned back, `new` itself is drained and becomes `old-<uuid>`.
  */
 import { type DriveDisk, Errno, Ignore, type Step, step } from "#base/sys/disk.ts";
+import { type DirectoryEntry } from "#base/sys/disk-queries.ts";
 import type { Rng } from "#base/sys/rng.ts";
-import { type DirectoryEntry, DriveError } from "../drive/drive.ts";
+import { DriveError } from "../drive/drive.ts";
 import {
   freedMarkOf,
   innerSlotOf,
