@@ -500,6 +500,16 @@ export class MsgpackReader {
     return count;
   }
 
+  /** Reads an array with `item`. Nil is an empty one, as in Go. */
+  list<T>(item: (reader: MsgpackReader) => T): T[] {
+    if (this.takeNil()) return [];
+
+    const count = this.arrayHeader();
+    const items: T[] = [];
+    for (let index = 0; index < count; index++) items.push(item(this));
+    return items;
+  }
+
   mapHeader(): number {
     const tag = this.#u8();
     let count: number;

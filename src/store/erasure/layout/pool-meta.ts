@@ -61,20 +61,12 @@ export function decodePoolMeta(bytes: Uint8Array): PoolStatus[] {
       const version = reader.int();
       if (version !== META_VERSION) throw new FormatError(`pool.bin: version ${version} is not known`);
     } else if (key === "pls") {
-      pools = readList(reader, readPool);
+      pools = reader.list(readPool);
     } else {
       reader.skip();
     }
   }
   return pools;
-}
-
-function readList<T>(reader: MsgpackReader, item: (reader: MsgpackReader) => T): T[] {
-  if (reader.takeNil()) return [];
-  const count = reader.arrayHeader();
-  const out: T[] = [];
-  for (let index = 0; index < count; index++) out.push(item(reader));
-  return out;
 }
 
 function readPool(reader: MsgpackReader): PoolStatus {
@@ -153,7 +145,7 @@ function readDecommission(reader: MsgpackReader): Decommission {
     if (key === "st") out.startTime = reader.time();
     else if (isKeyOf(COUNTERS, key)) out[COUNTERS[key]] = reader.int();
     else if (isKeyOf(FLAGS, key)) out[FLAGS[key]] = reader.bool();
-    else if (isKeyOf(LISTS, key)) out[LISTS[key]] = readList(reader, (r) => r.str());
+    else if (isKeyOf(LISTS, key)) out[LISTS[key]] = reader.list((r) => r.str());
     else if (isKeyOf(TEXTS, key)) out[TEXTS[key]] = reader.str();
     else reader.skip();
   }

@@ -86,14 +86,6 @@ function readFields(reader: MsgpackReader, field: (key: string) => boolean): voi
   }
 }
 
-function readList<T>(reader: MsgpackReader, item: () => T): T[] {
-  if (reader.takeNil()) return [];
-  const count = reader.arrayHeader();
-  const out: T[] = [];
-  for (let index = 0; index < count; index++) out.push(item());
-  return out;
-}
-
 export function readLegacy(reader: MsgpackReader): LegacyVersion {
   const out: Mutable<LegacyVersion> = { ...EMPTY };
   readFields(reader, (key) => {
@@ -103,7 +95,7 @@ export function readLegacy(reader: MsgpackReader): LegacyVersion {
     else if (key === "Erasure") readErasure(reader, out);
     else if (key === "Minio") out.release = readTextMap(reader).get("Release") ?? "";
     else if (key === "Meta") out.meta = readTextMap(reader);
-    else if (key === "Parts") out.parts = readList(reader, () => readPartRecord(reader));
+    else if (key === "Parts") out.parts = reader.list(readPartRecord);
     else if (key === "VersionID") out.versionId = reader.str() || "null";
     else if (key === "DataDir") out.dataDir = checkedDataDir(reader.str());
     else return false;
@@ -131,8 +123,8 @@ function readErasure(reader: MsgpackReader, out: Mutable<LegacyVersion>): void {
     else if (key === "ParityBlocks") out.parityShards = reader.uint();
     else if (key === "BlockSize") out.blockSizeBytes = reader.uint();
     else if (key === "Index") out.erasureIndex = reader.uint();
-    else if (key === "Distribution") out.distribution = readList(reader, () => reader.int());
-    else if (key === "Checksums") out.checksums = readList(reader, () => readChecksum(reader));
+    else if (key === "Distribution") out.distribution = reader.list(() => reader.int());
+    else if (key === "Checksums") out.checksums = reader.list(readChecksum);
     else return false;
     return true;
   });

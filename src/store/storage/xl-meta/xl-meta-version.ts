@@ -271,7 +271,7 @@ function readObjectKey(reader: MsgpackReader, out: Mutable<ObjectVersion>, key: 
       out.partNumbers = readInts(reader);
       return;
     case "PartETags":
-      out.partEtags = reader.takeNil() ? null : readTexts(reader);
+      out.partEtags = reader.takeNil() ? null : reader.list((from) => from.str());
       return;
     case "PartSizes":
       out.partSizes = readInts(reader);
@@ -280,7 +280,7 @@ function readObjectKey(reader: MsgpackReader, out: Mutable<ObjectVersion>, key: 
       out.partActualSizes = readInts(reader);
       return;
     case "PartIdx":
-      out.partIndices = reader.takeNil() ? null : readBytes(reader);
+      out.partIndices = reader.takeNil() ? null : reader.list((from) => from.bin());
       return;
     case "Size":
       out.sizeBytes = reader.int();
@@ -327,20 +327,6 @@ function readUuid(reader: MsgpackReader): string {
   const hex = reader.binHex();
   if (hex.length !== 2 * UUID_BYTES) throw new FormatError(`xl.meta: UUID of ${hex.length / 2} bytes`);
   return uuidOfHex(hex);
-}
-
-function readTexts(reader: MsgpackReader): string[] {
-  const count = reader.arrayHeader();
-  const out: string[] = [];
-  for (let index = 0; index < count; index++) out.push(reader.str());
-  return out;
-}
-
-function readBytes(reader: MsgpackReader): Uint8Array[] {
-  const count = reader.arrayHeader();
-  const out: Uint8Array[] = [];
-  for (let index = 0; index < count; index++) out.push(reader.bin());
-  return out;
 }
 
 function readInts(reader: MsgpackReader): number[] {
