@@ -3,8 +3,8 @@
  * there are several endpoints, the first one that can be reached is used.
  */
 import type { HttpCall } from "#base/sys/net/http-client.ts";
-import { contextText, type DataKey, type Kms, type KmsContext, type KmsStatus } from "./kms.ts";
-import { base64Of, fromFirst, isOnline, jsonOf, type KmsResponse } from "./remote-response.ts";
+import type { DataKey, Kms, KmsContext, KmsStatus } from "./kms.ts";
+import { base64Of, contextBase64, fromFirst, isOnline, jsonOf, type KmsResponse } from "./remote-response.ts";
 
 const KEY_BYTES = 32;
 
@@ -20,7 +20,7 @@ export class KesKms implements Kms {
   async generateKey(keyId: string | null, context: KmsContext): Promise<DataKey> {
     const name = keyId ?? this.defaultKeyId;
     const response = await this.request("POST", `key/generate/${encodeURIComponent(name)}`, {
-      context: encoded(context),
+      context: contextBase64(context),
     });
     return {
       keyId: name,
@@ -30,7 +30,7 @@ export class KesKms implements Kms {
   }
 
   async decryptKey(keyId: string, ciphertext: Uint8Array, context: KmsContext): Promise<Uint8Array> {
-    const body = { ciphertext: Buffer.from(ciphertext).toString("base64"), context: encoded(context) };
+    const body = { ciphertext: Buffer.from(ciphertext).toString("base64"), context: contextBase64(context) };
     const response = await this.request("POST", `key/decrypt/${encodeURIComponent(keyId)}`, body, {
       400: "CannotDecrypt",
       404: "KeyNotFound",
@@ -71,8 +71,4 @@ export class KesKms implements Kms {
     const result = await fromFirst(this.endpoints, (endpoint) => this.call(method, `${endpoint}/v1/${path}`, options));
     return jsonOf(result, codes);
   }
-}
-
-function encoded(context: KmsContext): string {
-  return Buffer.from(contextText(context)).toString("base64");
 }

@@ -3,7 +3,7 @@
  * secrets of a response.
  */
 import { type HttpCall, HttpClientError, type HttpResult } from "#base/sys/net/http-client.ts";
-import { KmsError, type KmsErrorCode } from "./kms.ts";
+import { contextText, type KmsContext, KmsError, type KmsErrorCode } from "./kms.ts";
 
 export type KmsResponse = Readonly<Record<string, unknown>>;
 
@@ -75,4 +75,8 @@ export async function isOnline(call: HttpCall, url: string, headers: Record<stri
     if (error instanceof HttpClientError) return { online: false, reason: error.message };
     throw error;
   }
+}
+
+export function contextBase64(context: KmsContext): string {
+  return Buffer.from(contextText(context)).toString("base64");
 }

@@ -6,8 +6,8 @@
 
 import type { HttpCall } from "#base/sys/net/http-client.ts";
 import type { Rng } from "#base/sys/rng.ts";
-import { contextText, type DataKey, type Kms, type KmsContext, KmsError, type KmsStatus } from "./kms.ts";
-import { base64Of, fromFirst, isOnline, jsonOf, type KmsResponse } from "./remote-response.ts";
+import { type DataKey, type Kms, type KmsContext, KmsError, type KmsStatus } from "./kms.ts";
+import { base64Of, contextBase64, fromFirst, isOnline, jsonOf, type KmsResponse } from "./remote-response.ts";
 
 const KEY_BYTES = 32;
 
@@ -38,7 +38,7 @@ export class VaultKms implements Kms {
     const plaintext = this.rng.fill(new Uint8Array(KEY_BYTES));
     const data = await this.request("POST", `encrypt/${encodeURIComponent(name)}`, {
       plaintext: Buffer.from(plaintext).toString("base64"),
-      associated_data: encoded(context),
+      associated_data: contextBase64(context),
     });
 
     const { ciphertext } = data;
@@ -49,7 +49,7 @@ export class VaultKms implements Kms {
   }
 
   async decryptKey(keyId: string, ciphertext: Uint8Array, context: KmsContext): Promise<Uint8Array> {
-    const body = { ciphertext: Buffer.from(ciphertext).toString("utf8"), associated_data: encoded(context) };
+    const body = { ciphertext: Buffer.from(ciphertext).toString("utf8"), associated_data: contextBase64(context) };
     const data = await this.request("POST", `decrypt/${encodeURIComponent(keyId)}`, body, {
       400: "CannotDecrypt",
       404: "KeyNotFound",
@@ -102,8 +102,4 @@ export class VaultKms implements Kms {
   private get headers(): Record<string, string> {
     return { "X-Vault-Token": this.options.token };
   }
-}
-
-function encoded(context: KmsContext): string {
-  return Buffer.from(contextText(context)).toString("base64");
 }

@@ -1,4 +1,5 @@
 /** Metrics of bucket replication. MinIO has none for the lag, so those have names of sherd's own. */
+import { sum } from "#base/core/sum.ts";
 import type { Families, Family, MetricRow } from "#base/observe/metrics/families.ts";
 import type { Metrics } from "#base/observe/metrics/metrics.ts";
 
@@ -150,10 +151,6 @@ export function addReplicationMetrics(metrics: Metrics, sources: ReplicationSour
     replicationLagFamilies(families, ofAllNodes);
     if (hasSites) siteReplicationFamilies(families, ofAllNodes);
   });
-}
-
-function sum<T>(all: readonly T[], of: (one: T) => number): number {
-  return all.reduce((total, one) => total + of(one), 0);
 }
 
 /** `rows` returns the rows for one count of a bucket's proxied reads. */

@@ -6,7 +6,8 @@
 import { OperatingError } from "#base/core/errors.ts";
 import type { ByteSink } from "#base/core/streams/byte-stream.ts";
 import { headerValue } from "#base/remote/client.ts";
-import type { Replica, ReplicaPart, ReplicaSettings, Setting, TargetKind } from "#base/remote/replica.ts";
+import { evenParts } from "#base/remote/copy/version-copy.ts";
+import type { Replica, ReplicaSettings, Setting, TargetKind } from "#base/remote/replica.ts";
 import { contentOf } from "#domain/object/coding/content.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
 import { ENCRYPTED_MULTIPART, encryptionKind, type ObjectPlace } from "#domain/object/context/object-key.ts";
@@ -39,7 +40,6 @@ export interface ReplicaSource extends Disposable {
 const MIB = 1024 * 1024;
 const PART_BYTES_MIN = 5 * MIB;
 const PUT_BYTES_MAX = 5 * 1024 * MIB;
-const SPLIT_BYTES = 1024 * MIB;
 const COPIED_HEADER =
   /^(?:content-(?:type|language|encoding|disposition)|cache-control|expires|x-(?:amz|minio)-meta-(?!x-amz-unencrypted-).*)$/;
 const REDIRECT = "x-amz-website-redirect-location";
@@ -110,14 +110,6 @@ function layoutOf(info: VersionInfo, kind: TargetKind): Pick<Replica, "parts" | 
 
   if (kind === "s3" && info.sizeBytes > PUT_BYTES_MAX) return { parts: evenParts(info.sizeBytes), checksum: null };
   return { parts: null, checksum: checksum?.type === "FULL_OBJECT" ? checksum : null };
-}
-
-function evenParts(sizeBytes: number): ReplicaPart[] {
-  return Array.from({ length: Math.ceil(sizeBytes / SPLIT_BYTES) }, (_, i) => ({
-    number: i + 1,
-    size: Math.min(SPLIT_BYTES, sizeBytes - i * SPLIT_BYTES),
-    checksum: null,
-  }));
 }
 
 function metadataHeaders({ metaUsr }: StoredVersion, to: Destination): Record<string, string> {

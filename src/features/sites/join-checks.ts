@@ -1,7 +1,7 @@
 /** Decides whether sites can be joined without giving a bucket or a permission to the wrong user. Pure. */
 import { documentName, identityPath, policyPath } from "#domain/iam/iam-state.ts";
 import { type Drift, type DriftingSite, driftBetween, subjectText } from "./drift.ts";
-import { SiteError } from "./errors.ts";
+import { invalid } from "./errors.ts";
 import type { ResponseOf } from "./peer-protocol.ts";
 
 /** A message names this many things, and counts the others. */
@@ -125,8 +125,4 @@ function listed(texts: readonly string[]): string {
   const distinct = [...new Set(texts)];
   const more = distinct.length > NAMED_MAX ? `; and ${distinct.length - NAMED_MAX} more` : "";
   return distinct.slice(0, NAMED_MAX).join("; ") + more;
-}
-
-function invalid(message: string): SiteError {
-  return new SiteError("Invalid", message);
 }

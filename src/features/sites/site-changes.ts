@@ -5,7 +5,7 @@ import { RemoteClient } from "#base/remote/client.ts";
 import { credentialsProblem, RemoteError } from "#base/remote/errors.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import { newSecretKey } from "#domain/iam/key-text.ts";
-import { SiteError } from "./errors.ts";
+import { invalid } from "./errors.ts";
 import { IamRecords } from "./iam-records.ts";
 import { checkJoin } from "./join-checks.ts";
 import { type Membership, type PairSecrets, type PeerSite, SITES_MAX, type Site } from "./membership.ts";
@@ -309,8 +309,4 @@ function originOf(endpoint: string): string {
     throw invalid("The address of a site must have the form https://host:port.");
   }
   return url.origin;
-}
-
-function invalid(message: string): SiteError {
-  return new SiteError("Invalid", message);
 }

@@ -10,6 +10,7 @@
 import { present } from "#base/core/assert.ts";
 import { nullIfUnavailable } from "#base/core/quorum-error.ts";
 import { type SharedSpace, type Space, VERSION_BYTES } from "#base/core/shared-space.ts";
+import { sum } from "#base/core/sum.ts";
 import type { Log } from "#base/observe/log.ts";
 import type { MoveFacts, PoolMoveFacts } from "#base/observe/status/pool-facts.ts";
 import type { Clock } from "#base/sys/clock.ts";
@@ -365,15 +366,15 @@ export class PoolMoves {
 
     return {
       ...NO_PROGRESS,
-      versions: total(records, "versions"),
-      bytes: total(records, "bytes"),
-      versionsPerSecond: total(fresh, "versionsPerSecond"),
-      bytesPerSecond: total(fresh, "bytesPerSecond"),
+      versions: sum(records, (one) => one.versions),
+      bytes: sum(records, (one) => one.bytes),
+      versionsPerSecond: sum(fresh, (one) => one.versionsPerSecond),
+      bytesPerSecond: sum(fresh, (one) => one.bytesPerSecond),
       bucket: at?.bucket ?? "",
       key: decodeKey(at?.path ?? ""),
-      uploads: total(records, "uploads"),
+      uploads: sum(records, (one) => one.uploads),
       uploadKeys: records.flatMap(({ uploadKeys }) => uploadKeys).slice(0, NAMED_MAX),
-      failedKeys: failures.length + total(statuses, "dropped"),
+      failedKeys: failures.length + sum(statuses, (one) => one.dropped),
       failures: failures
         .slice(0, NAMED_MAX)
         .map(({ bucket, path, message }) => ({ bucket, key: decodeKey(path), message })),
@@ -437,8 +438,4 @@ function lastChangeMs({ pools }: Layout): number {
 
 function emptySpace(totalBytes: number): { totalBytes: number; freeBytes: number } {
   return { totalBytes, freeBytes: totalBytes };
-}
-
-function total<K extends string>(records: readonly Readonly<Record<K, number>>[], field: K): number {
-  return records.reduce((sum, record) => sum + record[field], 0);
 }

@@ -9,6 +9,7 @@ import { type Build, buildName, versionsText } from "#base/core/build.ts";
 import { isStuck } from "#base/core/queue-state.ts";
 import { nullIfUnavailable } from "#base/core/quorum-error.ts";
 import { SharedResult } from "#base/core/shared-result.ts";
+import { sum } from "#base/core/sum.ts";
 import { partsOfQueues, type QueueFacts } from "#base/observe/status/queues.ts";
 import type { StatusFacts, StatusSummary } from "#base/observe/status/status-summary.ts";
 import { evaluateStatus } from "#base/observe/status/status-verdict.ts";
@@ -153,10 +154,6 @@ async function measureDrives({ pools, samples, endpoint }: StatusSources) {
 
 function unlessNoQuorum<T>(work: Promise<T>): Promise<T | null> {
   return work.catch(nullIfUnavailable);
-}
-
-function sum<T>(items: readonly T[], of: (item: T) => number): number {
-  return items.reduce((total, item) => total + of(item), 0);
 }
 
 function troubledDrives(

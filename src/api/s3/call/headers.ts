@@ -9,7 +9,14 @@ import { type Header, headerValue } from "#base/http/response.ts";
 import { isTagText, TAG_KEY_MAX, TAG_VALUE_MAX } from "#domain/bucket/tagging.ts";
 import { shownStorageClass } from "#domain/object/context/remote-data.ts";
 import { replicationStatusOf } from "#domain/object/context/replication-meta.ts";
-import type { ChecksumName, ChecksumType, Conditions, NewMetadata, VersionInfo } from "#domain/object/context/types.ts";
+import type {
+  ChecksumName,
+  ChecksumType,
+  Conditions,
+  NewMetadata,
+  TaggingRequest,
+  VersionInfo,
+} from "#domain/object/context/types.ts";
 import { REDIRECT_LOCATION_KEY } from "#domain/object/context/version-info.ts";
 import { PART_NUMBER_MAX } from "#domain/object/multipart.ts";
 import { decodeTags, tagsOfHeader } from "../wire/header-text.ts";
@@ -499,4 +506,10 @@ export function integerFrom(
     throw new WireError("InvalidArgument", message, { argumentName: name, argumentValue: value });
   }
   return Math.min(number, bounds.max);
+}
+
+/** The key of a request, with the version that its query names. */
+export function requestedVersion(call: Call): TaggingRequest {
+  const versionId = versionIdFrom(call.query.get("versionId"));
+  return { bucket: call.bucket, key: call.key, by: call, ...(versionId === undefined ? {} : { versionId }) };
 }

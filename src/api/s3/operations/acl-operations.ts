@@ -21,7 +21,7 @@ import { ROOT_ACCOUNT_ID } from "#domain/iam/principal.ts";
 import { getObjectAcl as readAcl, storedAcl, putObjectAcl as writeAcl } from "#domain/object/acl.ts";
 import { bucketOf, knownBucket, settingsTarget } from "#domain/object/context/context.ts";
 import { type Call, reply, type S3Reply, xmlReply } from "../call/call.ts";
-import { versionIdFrom, versionIdHeader } from "../call/headers.ts";
+import { requestedVersion, versionIdHeader } from "../call/headers.ts";
 import { readDocument } from "../call/request-body.ts";
 import { type AclOwners, aclDocument, aclFromDocument, aclFromHeaders, GRANT_HEADERS } from "../rights/acl-document.ts";
 import { requireNotBlocked } from "../rights/authorize.ts";
@@ -70,16 +70,6 @@ export async function putBucketAcl(call: Call): Promise<S3Reply> {
 /** Returns the ACL as it is stored. Empty means the default, a private ACL. */
 export function bucketAclDocument(acl: Acl): Uint8Array {
   return isPrivate(acl) ? new Uint8Array(0) : encodeAcl(acl);
-}
-
-function requestedVersion(call: Call): Parameters<typeof readAcl>[1] {
-  const versionId = versionIdFrom(call.query.get("versionId"));
-  return {
-    bucket: call.bucket,
-    key: call.key,
-    by: call,
-    ...(versionId === undefined ? {} : { versionId }),
-  };
 }
 
 export async function getObjectAcl(call: Call): Promise<S3Reply> {

@@ -22,7 +22,7 @@ import { hasObjectLock } from "#domain/object/object-lock.ts";
 import { requestRestore } from "#domain/object/restore-object.ts";
 import { getTagging, putTagging } from "#domain/object/tagging.ts";
 import { type Call, reply, type S3Reply, xmlReply } from "../call/call.ts";
-import { checkTags, encodeTags, isoDate, versionIdFrom, versionIdHeader } from "../call/headers.ts";
+import { checkTags, encodeTags, isoDate, requestedVersion, versionIdHeader } from "../call/headers.ts";
 import { readDocument, readXmlRequest, xmlOf } from "../call/request-body.ts";
 import { onObject, requireTagging, visibleBuckets } from "../rights/authorize.ts";
 import { ownerNode } from "../rights/owners.ts";
@@ -243,13 +243,9 @@ function tagSet(tags: readonly (readonly [string, string])[]): XmlNode {
 }
 
 export async function getObjectTagging(call: Call): Promise<S3Reply | null> {
-  const versionId = versionIdFrom(call.query.get("versionId"));
-  const info = await getTagging(call.objects, {
-    bucket: call.bucket,
-    key: call.key,
-    by: call,
-    ...(versionId === undefined ? {} : { versionId }),
-  }).catch((error: unknown) => readThrough(call, error, "tagging"));
+  const info = await getTagging(call.objects, requestedVersion(call)).catch((error: unknown) =>
+    readThrough(call, error, "tagging"),
+  );
   if (info === null) return null;
 
   return xmlReply(200, xmlDocument("Tagging", [tagSet(decodeTags(info.tagging))]), {
@@ -315,14 +311,7 @@ export async function deleteObjectTagging(call: Call): Promise<S3Reply> {
 }
 
 async function setTags(call: Call, tagging: string, status: number): Promise<S3Reply> {
-  const versionId = versionIdFrom(call.query.get("versionId"));
-  const result = await putTagging(call.objects, {
-    bucket: call.bucket,
-    key: call.key,
-    by: call,
-    tagging,
-    ...(versionId === undefined ? {} : { versionId }),
-  });
+  const result = await putTagging(call.objects, { ...requestedVersion(call), tagging });
   return reply(status, { "x-amz-version-id": versionIdHeader(result) });
 }
 
@@ -332,8 +321,7 @@ export async function restoreObject(call: Call): Promise<S3Reply> {
   const days = childText(root, "Days") ?? "";
   if (!/^[1-9]\d{0,5}$/.test(days)) throw new WireError("MalformedXML", "Days must be at least 1.");
 
-  const versionId = versionIdFrom(call.query.get("versionId"));
-  const request = { bucket: call.bucket, key: call.key, by: call, ...(versionId === undefined ? {} : { versionId }) };
+  const request = requestedVersion(call);
   await getTagging(call.objects, request); // refuses a missing bucket, and an expired object
 
   const hasCopy = await requestRestore(call.objects, request, Number(days));

@@ -5,10 +5,9 @@
 
 import { legalHoldOf, parseLockConfiguration, retentionOf } from "#domain/bucket/object-lock.ts";
 import { putLockConfiguration } from "#domain/object/buckets.ts";
-import type { TaggingRequest } from "#domain/object/context/types.ts";
 import { lockedVersion, putLegalHold, putRetention } from "#domain/object/object-lock.ts";
 import { type Call, reply, type S3Reply, xmlReply } from "../call/call.ts";
-import { versionIdFrom, versionIdHeader } from "../call/headers.ts";
+import { requestedVersion, versionIdHeader } from "../call/headers.ts";
 import { retentionFrom } from "../call/lock-headers.ts";
 import { hasBodyDigest, readXmlRequest } from "../call/request-body.ts";
 import { isBypassRequested, requireLock } from "../rights/authorize.ts";
@@ -26,7 +25,7 @@ export async function putObjectLockConfiguration(call: Call): Promise<S3Reply> {
 }
 
 export async function getObjectRetention(call: Call): Promise<S3Reply> {
-  const info = await lockedVersion(call.objects, versionOf(call));
+  const info = await lockedVersion(call.objects, requestedVersion(call));
   const retention = retentionOf(info.metadata);
   if (retention === null) {
     throw new WireError("NoSuchObjectLockConfiguration", S3_ERRORS.NoSuchObjectLockConfiguration.message);
@@ -56,7 +55,7 @@ export async function putObjectRetention(call: Call): Promise<S3Reply> {
   });
 
   const result = await putRetention(call.objects, {
-    ...versionOf(call),
+    ...requestedVersion(call),
     retention,
     bypassGovernance: isBypassRequested(call),
   });
@@ -64,7 +63,7 @@ export async function putObjectRetention(call: Call): Promise<S3Reply> {
 }
 
 export async function getObjectLegalHold(call: Call): Promise<S3Reply> {
-  const info = await lockedVersion(call.objects, versionOf(call));
+  const info = await lockedVersion(call.objects, requestedVersion(call));
   const hold = legalHoldOf(info.metadata);
   if (hold === null) {
     throw new WireError("NoSuchObjectLockConfiguration", S3_ERRORS.NoSuchObjectLockConfiguration.message);
@@ -81,18 +80,8 @@ export async function putObjectLegalHold(call: Call): Promise<S3Reply> {
   if (hold !== "ON" && hold !== "OFF") throw new WireError("MalformedXML", "The status must be ON or OFF.");
 
   await requireLock(call, "s3:PutObjectLegalHold", { "x-amz-object-lock-legal-hold": hold });
-  const result = await putLegalHold(call.objects, { ...versionOf(call), legalHold: hold });
+  const result = await putLegalHold(call.objects, { ...requestedVersion(call), legalHold: hold });
   return reply(200, { "x-amz-version-id": versionIdHeader(result) });
-}
-
-function versionOf(call: Call): TaggingRequest {
-  const versionId = versionIdFrom(call.query.get("versionId"));
-  return {
-    bucket: call.bucket,
-    key: call.key,
-    by: call,
-    ...(versionId === undefined ? {} : { versionId }),
-  };
 }
 
 function requireDigest(call: Call): void {

@@ -257,7 +257,7 @@ function rangesOf(replica: Replica): { readonly offset: number; readonly size: n
   return ranges;
 }
 
-function evenParts(size: number): ReplicaPart[] {
+export function evenParts(size: number): ReplicaPart[] {
   return Array.from({ length: Math.ceil(size / PART_BYTES) }, (_, index) => ({
     number: index + 1,
     size: Math.min(PART_BYTES, size - index * PART_BYTES),

@@ -4,7 +4,7 @@
  * only at the field's start. Blank lines and comments are skipped. "\r" before "\n" belongs to the end of a line.
  * Throws SelectError.
  */
-import { SelectError } from "../values/errors.ts";
+import { recordTooLong, SelectError } from "../values/errors.ts";
 import type { InputRow } from "../values/row.ts";
 import { RECORD_CHARACTERS_MAX } from "../values/value.ts";
 
@@ -63,7 +63,7 @@ export class CsvReader {
 
       if (end === Number.POSITIVE_INFINITY && !this.ended) return this.more(start);
       const stop = Math.min(end, this.text.length);
-      if (stop - start > RECORD_CHARACTERS_MAX) throw tooLong();
+      if (stop - start > RECORD_CHARACTERS_MAX) throw recordTooLong();
       this.at = stop + this.format.recordDelimiter.length;
 
       const last = this.withoutReturn(start, stop);
@@ -76,7 +76,7 @@ export class CsvReader {
 
   /** Keeps the incomplete record that begins at `start`. */
   private more(start: number): false {
-    if (this.text.length - start > RECORD_CHARACTERS_MAX) throw tooLong();
+    if (this.text.length - start > RECORD_CHARACTERS_MAX) throw recordTooLong();
     this.at = start;
     return false;
   }
@@ -151,7 +151,7 @@ export class CsvReader {
       if (!isLast) continue;
 
       fields.length = count;
-      if (at - this.at > RECORD_CHARACTERS_MAX) throw tooLong();
+      if (at - this.at > RECORD_CHARACTERS_MAX) throw recordTooLong();
       this.at = at;
       return true;
     }
@@ -202,8 +202,4 @@ export class CsvReader {
 
 function found(index: number): number {
   return index < 0 ? Number.POSITIVE_INFINITY : index;
-}
-
-function tooLong(): SelectError {
-  return new SelectError("OverMaxRecordSize", "The length of a record in the input is greater than 1 MiB.");
 }

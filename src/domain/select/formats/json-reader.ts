@@ -4,7 +4,7 @@
  * DOCUMENT are read in the same way. If the path does not exist in a value, there is one record that is MISSING. If the
  * path ends with the name of an array, each element is a record, as in MinIO. Throws SelectError.
  */
-import { SelectError } from "../values/errors.ts";
+import { recordTooLong, SelectError } from "../values/errors.ts";
 import type { InputRow } from "../values/row.ts";
 import type { PathStep } from "../values/statement.ts";
 import { RECORD_CHARACTERS_MAX } from "../values/value.ts";
@@ -78,9 +78,7 @@ export class JsonReader {
     if (this.recordFrom >= 0) this.recordFrom -= from;
     if (this.nameFrom >= 0) this.nameFrom -= from;
 
-    if (Math.max(this.text.length - text.length, 0) > RECORD_CHARACTERS_MAX) {
-      throw new SelectError("OverMaxRecordSize", "The length of a record in the input is greater than 1 MiB.");
-    }
+    if (Math.max(this.text.length - text.length, 0) > RECORD_CHARACTERS_MAX) throw recordTooLong();
   }
 
   end(): void {
@@ -215,9 +213,7 @@ export class JsonReader {
 
     const record = this.text.slice(this.recordFrom, this.at);
     this.recordFrom = -1;
-    if (record.length > RECORD_CHARACTERS_MAX) {
-      throw new SelectError("OverMaxRecordSize", "The length of a record in the input is greater than 1 MiB.");
-    }
+    if (record.length > RECORD_CHARACTERS_MAX) throw recordTooLong();
     return record;
   }
 

@@ -3,7 +3,7 @@
  * how much is allocated or how long a call takes. Throws SelectError. Source: the Parquet format, "Encodings".
  */
 import { Encodings } from "hyparquet/src/constants.js";
-import { SelectError } from "../values/errors.ts";
+import { recordTooLong, SelectError } from "../values/errors.ts";
 import { RECORD_CHARACTERS_MAX } from "../values/value.ts";
 import { Cursor, damaged } from "./cursor.ts";
 import type { Element } from "./schema.ts";
@@ -259,10 +259,6 @@ function byteStreamSplit(cursor: Cursor, element: Element): Decoder {
     joined.at = 0;
     return decode();
   };
-}
-
-export function recordTooLong(): SelectError {
-  return new SelectError("OverMaxRecordSize", "The length of a record in the input is greater than 1 MiB.");
 }
 
 /** The bytes of each value, for a type that has a fixed number. */

@@ -2,9 +2,9 @@
  * Assembles records from the columns of a Parquet file, one record at a time. Each column adds its values to the record
  * at the places that their levels name. Throws SelectError or Shortage. Source: Melnik et al., "Dremel" (2010).
  */
+import { recordTooLong } from "../values/errors.ts";
 import { csvText, RECORD_CHARACTERS_MAX, type StructValue, type Value } from "../values/value.ts";
 import { damaged } from "./cursor.ts";
-import { recordTooLong } from "./encodings.ts";
 import { type Convert, converterOf } from "./logical-types.ts";
 import type { Page, PageReader } from "./pages.ts";
 import type { NestingStep } from "./schema.ts";

@@ -71,3 +71,7 @@ export type SelectErrorCode =
   | "ValueParseFailure";
 
 export class SelectError extends OperatingError<SelectErrorCode> {}
+
+export function recordTooLong(): SelectError {
+  return new SelectError("OverMaxRecordSize", "The length of a record in the input is greater than 1 MiB.");
+}

@@ -8,7 +8,7 @@
 
 import { OperatingError } from "#base/core/errors.ts";
 import type { Outcome } from "#base/core/fan-out.ts";
-import { type DirectoryEntry } from "#base/sys/disk-queries.ts";
+import type { DirectoryEntry } from "#base/sys/disk-queries.ts";
 import type { QueueEntry, QueueRange, QueueSummary } from "../xl-meta/outbox-queue.ts";
 import type { XlMeta } from "../xl-meta/xl-meta.ts";
 import type { XlHeader } from "../xl-meta/xl-meta-header.ts";

@@ -9,7 +9,7 @@
  * After a resize that was turned back, `new` itself is drained and becomes `old-<uuid>`.
  */
 import { type DriveDisk, Errno, Ignore, type Step, step } from "#base/sys/disk.ts";
-import { type DirectoryEntry } from "#base/sys/disk-queries.ts";
+import type { DirectoryEntry } from "#base/sys/disk-queries.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import { DriveError } from "../drive/drive.ts";
 import {
