@@ -188,18 +188,6 @@ export function withoutSiloCors(file: BucketMetadataFile): BucketMetadataFile {
   return { ...file, unknownKeys };
 }
 
-/** Returns the metadata with one own document replaced. An empty document removes it. */
-export function withOwnDocument(
-  file: BucketMetadataFile,
-  which: OwnDocument,
-  document: Uint8Array,
-): BucketMetadataFile {
-  const own = new Map(file.own);
-  if (document.length > 0) own.set(which, document);
-  else own.delete(which);
-  return { ...file, own };
-}
-
 /** Decodes `.metadata.bin` (docs/internals/format.md §7.2). Documents are views of `bytes`. Throws FormatError. */
 export function decodeBucketMetadata(bytes: Uint8Array): BucketMetadataFile {
   const [format0, format1, version0, version1] = bytes;

@@ -1,31 +1,20 @@
 /** Metrics about the contents of buckets, under MinIO's names (docs/s3.md §6.2). */
 import type { Families, MetricRow } from "#base/observe/metrics/families.ts";
 import type { Metrics } from "#base/observe/metrics/metrics.ts";
+import type { BucketUsage } from "#store/storage/drive/usage.ts";
 
 /** Per-bucket distributions are omitted above this many buckets: at 17 series each, they would dominate a scrape. */
 const DISTRIBUTIONS_MAX = 1000;
 
-export interface BucketUsageFacts extends UsageFacts {
+export interface BucketUsageFacts extends BucketUsage {
   readonly bucket: string;
-}
-
-export interface UsageFacts {
-  readonly objects: number;
-  /** Number of versions without delete markers. */
-  readonly versions: number;
-  readonly deleteMarkers: number;
-  readonly bytes: number;
-  /** Range of sizes → number of versions. */
-  readonly sizes: ReadonlyMap<string, number>;
-  /** Range of version counts → number of keys. */
-  readonly versionCounts: ReadonlyMap<string, number>;
 }
 
 export interface UsageSources {
   /** Of the buckets whose key indexes are complete. */
   buckets(): Promise<readonly BucketUsageFacts[]>;
   /** The number of buckets and their contents together. Each is null if it is not known now. */
-  contents(): Promise<{ readonly buckets: number; readonly usage: UsageFacts | null } | null>;
+  contents(): Promise<{ readonly buckets: number; readonly usage: BucketUsage | null } | null>;
 }
 
 export function addUsageMetrics(metrics: Metrics, sources: UsageSources): void {
@@ -78,9 +67,9 @@ function bucketUsageFamilies({ gauge }: Families, buckets: readonly BucketUsageF
   );
 }
 
-function clusterUsageFamilies({ gauge }: Families, usage: UsageFacts): void {
-  const sum = (of: (b: UsageFacts) => number): MetricRow[] => [[{}, of(usage)]];
-  const ranges = (of: (b: UsageFacts) => ReadonlyMap<string, number>): MetricRow[] =>
+function clusterUsageFamilies({ gauge }: Families, usage: BucketUsage): void {
+  const sum = (of: (b: BucketUsage) => number): MetricRow[] => [[{}, of(usage)]];
+  const ranges = (of: (b: BucketUsage) => ReadonlyMap<string, number>): MetricRow[] =>
     [...of(usage)].map(([range, count]) => [{ range }, count]);
   gauge(
     "minio_cluster_usage_total_bytes",

@@ -1,6 +1,7 @@
 /** Metrics of the erasure sets: their drives, capacity, health and parity, mostly under MinIO's names. */
 import type { Families, Labels, MetricRow, MetricsKind } from "#base/observe/metrics/families.ts";
 import type { Metrics } from "#base/observe/metrics/metrics.ts";
+import type { ClusterHealth, SetHealth } from "./health.ts";
 
 export interface DriveFacts {
   readonly endpoint: string;
@@ -21,24 +22,6 @@ export interface DriveFacts {
   } | null;
 }
 
-/** The part of `clusterHealth` that is shown. */
-interface HealthFacts {
-  readonly writable: boolean;
-  readonly writeQuorum: number;
-  readonly sets: readonly SetFacts[];
-}
-
-interface SetFacts {
-  readonly poolIndex: number;
-  readonly setIndex: number;
-  readonly drives: number;
-  readonly online: number;
-  readonly healing: number;
-  readonly writeQuorum: number;
-  readonly readQuorum: number;
-  readonly writable: boolean;
-}
-
 /** State of a BlockPool. */
 interface BlockMemory {
   readonly lentBytes: number;
@@ -48,7 +31,7 @@ interface BlockMemory {
 
 export interface SetSources {
   drives(): Promise<readonly DriveFacts[]>;
-  health(): HealthFacts;
+  health(): ClusterHealth;
   parity(): { readonly standardParity: number; readonly reducedParity: number };
   readonly blocks: Readonly<Record<"writes" | "reads", BlockMemory>>;
 }
@@ -131,7 +114,7 @@ function driveLabels(d: DriveFacts): Labels {
   };
 }
 
-function capacityFamilies({ gauge }: Families, drives: readonly DriveFacts[], health: HealthFacts): void {
+function capacityFamilies({ gauge }: Families, drives: readonly DriveFacts[], health: ClusterHealth): void {
   const online = drives.filter((d) => d.online).length;
   const share = (d: DriveFacts): number => {
     const set = health.sets.find((s) => s.poolIndex === d.poolIndex && s.setIndex === d.setIndex);
@@ -166,11 +149,11 @@ function capacityFamilies({ gauge }: Families, drives: readonly DriveFacts[], he
   gauge("minio_cluster_drive_offline_total", "Offline drives", [[{}, drives.length - online]]);
 }
 
-function healthFamilies({ gauge }: Families, health: HealthFacts): void {
+function healthFamilies({ gauge }: Families, health: ClusterHealth): void {
   gauge("minio_cluster_health_status", "1 if every erasure set has a write quorum", [[{}, health.writable ? 1 : 0]]);
   gauge("minio_cluster_write_quorum", "Largest write quorum of any set", [[{}, health.writeQuorum]]);
 
-  const sets = (of: (s: SetFacts) => number): MetricRow[] =>
+  const sets = (of: (s: SetHealth) => number): MetricRow[] =>
     health.sets.map((s) => [{ pool: String(s.poolIndex), set: String(s.setIndex) }, of(s)]);
   const NAME = "minio_cluster_health_erasure_set";
   gauge(
@@ -200,10 +183,10 @@ function healthFamilies({ gauge }: Families, health: HealthFacts): void {
   );
 }
 
-function toleranceFamilies({ gauge }: Families, sets: readonly SetFacts[]): void {
+function toleranceFamilies({ gauge }: Families, sets: readonly SetHealth[]): void {
   const tolerances = {
-    read: (set: SetFacts) => set.online - set.healing - set.readQuorum,
-    write: (set: SetFacts) => set.online - set.writeQuorum,
+    read: (set: SetHealth) => set.online - set.healing - set.readQuorum,
+    write: (set: SetHealth) => set.online - set.writeQuorum,
   };
   for (const [what, toleranceOf] of Object.entries(tolerances)) {
     const each = (of: (tolerance: number) => number): MetricRow[] =>

@@ -69,7 +69,6 @@ type GuardedResult = Promise<DriveOutcome<unknown>>;
 export interface GuardOptions {
   readonly clock: Clock;
   readonly deadlineMs?: number;
-  readonly probeMs?: number;
   readonly inFlightMax?: number;
   /** `cause`: the error with which the drive itself has said that it is not there. */
   readonly onState: (endpoint: string, state: DriveState, cause: DriveError | null) => void;
@@ -506,7 +505,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   }
 
   private probeLater(): void {
-    this.options.clock.after(this.options.probeMs ?? PROBE_MS, () => {
+    this.options.clock.after(PROBE_MS, () => {
       const { drive } = this;
       if (drive === null || this.isOut) return;
 

@@ -32,8 +32,6 @@ export interface DriveOwnersOptions {
   readonly clock: Clock;
   readonly rng: Rng;
   readonly identity: OwnerIdentity;
-  /** The `f_type` (statfs(2)) of file systems that only this machine can mount, so that its kernel knows every lock. */
-  readonly localTypes?: ReadonlySet<number>;
 }
 
 /**
@@ -181,7 +179,7 @@ export class DriveOwners {
     if (locked.error === Errno.EAGAIN) return { heldBy: await this.describeOwner(root) };
     if (locked.error !== 0 && !UNLOCKABLE.includes(locked.error)) return "absent";
 
-    const isEnforced = locked.error === 0 && (this.options.localTypes ?? LOCAL_TYPES).has(type);
+    const isEnforced = locked.error === 0 && LOCAL_TYPES.has(type);
     const descriptors = locked.error === 0 ? [descriptor] : [];
     const mine = {
       disk,

@@ -2,11 +2,11 @@
  * States that MinIO's tiering and replication leave in a version: data that are in a remote tier, and a deletion that
  * waits to be replicated. Source: docs/internals/format.md §5.10.
  */
+import { PURGE_STATUS_KEY } from "./replication-status.ts";
 import { decodedVersion, type XlVersion } from "./xl-meta-container.ts";
 import type { XlHeader } from "./xl-meta-header.ts";
 import type { AnyVersion } from "./xl-meta-version.ts";
 
-const PURGE_KEY = "x-minio-internal-purgestatus";
 /** The key in releases of 2021, and the end of the current one. */
 const BARE_PURGE_KEY = "purgestatus";
 const PURGE_MARK = Buffer.from(BARE_PURGE_KEY);
@@ -17,7 +17,7 @@ const PURGE_MARK = Buffer.from(BARE_PURGE_KEY);
  */
 export function isPurged(body: AnyVersion): boolean {
   if (body.type === 3) return false;
-  const status = body.metaSys.get(PURGE_KEY) ?? body.metaSys.get(BARE_PURGE_KEY);
+  const status = body.metaSys.get(PURGE_STATUS_KEY) ?? body.metaSys.get(BARE_PURGE_KEY);
   return status !== undefined && /PENDING|FAILED|COMPLETE/.test(Buffer.from(status).toString("latin1"));
 }
 

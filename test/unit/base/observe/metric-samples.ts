@@ -144,7 +144,7 @@ function replicationFacts(): ReplicationFacts {
 function addStoreSamples(metrics: Metrics, clock: Clock): void {
   addSetMetrics(metrics, {
     drives: () => Promise.resolve([drive, { ...drive, endpoint: "/d2", driveIndex: 1, online: false, space: null }]),
-    health: () => ({ writable: true, writeQuorum: 3, sets: [set] }),
+    health: () => ({ ...set, readable: true, sets: [{ ...set, readable: true }] }),
     parity: () => ({ standardParity: 2, reducedParity: 1 }),
     blocks: {
       writes: { lentBytes: 65536, strayBytes: 0, capacityBytes: 1e8 },

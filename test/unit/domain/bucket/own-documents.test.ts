@@ -1,15 +1,13 @@
 import { expect, test } from "bun:test";
 import { FormatError } from "#base/core/format-error.ts";
 import { GO_ZERO_TIME } from "#base/core/formats/go-time.ts";
-import { newBucketMetadata, withOwnDocument } from "#domain/bucket/metadata-format.ts";
 import { decodeOwnDocuments, encodeOwnDocuments } from "#domain/bucket/own-documents.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
-const one = withOwnDocument(newBucketMetadata("b", 5n), "cors", bytes("<CORSConfiguration>ü</CORSConfiguration>")).own;
+const one = new Map([["cors", bytes("<CORSConfiguration>ü</CORSConfiguration>")] as const]);
 
-test("documents are read as they were written, and are absent after their removal", () => {
+test("documents are read as they were written", () => {
   expect(decodeOwnDocuments(encodeOwnDocuments(one, 5n), 5n)).toEqual(one);
-  expect(withOwnDocument({ ...newBucketMetadata("b", 5n), own: one }, "cors", bytes("")).own.size).toBe(0);
 });
 
 test("documents of an earlier bucket of the same name are ignored if the time of creation is known", () => {
