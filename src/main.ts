@@ -21,7 +21,7 @@ import { runWorker } from "#app/node/processes/run-worker.ts";
 import { WorkerGroup, WorkerStartError } from "#app/node/processes/worker-group.ts";
 import { type Assignment, WORKER_COMMAND } from "#app/node/runtime/messages.ts";
 import type { Runtime } from "#app/node/runtime/runtime.ts";
-import { SupervisorLink } from "#app/node/runtime/supervisor-link.ts";
+import { SupervisorChannel } from "#app/node/runtime/supervisor-channel.ts";
 import { type RunningSherd, startServer } from "#app/node/server.ts";
 import { codecOf, shapeOfNode } from "#app/node/store/open-store.ts";
 import { ISA_NAMES, loadCodec, setParentDeathSignal } from "#base/codec/native.ts";
@@ -260,19 +260,19 @@ async function serveAsWorker(): Promise<void> {
   endWithParent();
   holdProcess();
 
-  const link = new SupervisorLink();
-  const { argv, files, place } = await link.assignment;
+  const supervisor = new SupervisorChannel();
+  const { argv, files, place } = await supervisor.assignment;
   const command = parseCommandLine(argv, process.env, (path) => files[path] ?? readSettingFile(path)) as OnDrives;
-  const runtime = { ...runtimeOf(command, { process: place?.index }), stop: link.stop };
+  const runtime = { ...runtimeOf(command, { process: place?.index }), stop: supervisor.stop };
 
   try {
-    await runWorker(command, runtime, link, place);
+    await runWorker(command, runtime, supervisor, place);
   } catch (error) {
     const isMistaken = error instanceof ClusterError && error.code === "WrongHost";
-    link.send({ kind: "failed", message: explanationOf(error), exitCode: isMistaken ? null : exitCodeOf(error) });
+    supervisor.send({ kind: "failed", message: explanationOf(error), exitCode: isMistaken ? null : exitCodeOf(error) });
   }
 
-  await link.askAll("ping"); // the supervisor has then received everything
+  await supervisor.askAll("ping"); // the supervisor has then received everything
   exitFlushed(0);
 }
 

@@ -32,7 +32,7 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   "SFTP uploads": ["api/sftp/child.ts shares"],
   "downloads of restores": ["domain/object/context/transforms.ts tierWorkBlocks"],
   "replication to one server": ["keys", "versionsOfKeys", "largeBodies", "largeBodies", "queues"].map(
-    (name) => `features/replication/replication-link.ts ${name}`,
+    (name) => `features/replication/target-state.ts ${name}`,
   ),
   "key derivations": ["domain/iam/password-envelope.ts slots"],
 };

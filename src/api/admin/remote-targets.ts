@@ -91,15 +91,15 @@ export async function listRemoteTargets(call: AdminCall): Promise<AdminReply> {
   return jsonReply(found.filter((target) => type === "" || target["type"] === type).map(shown));
 }
 
-/** Adds the state of each link. mc has no column for the lag, so the current latency is at least the backlog's age. */
+/** Adds each target's state. mc has no column for the lag, so the current latency is at least the backlog's age. */
 async function withHealth(call: AdminCall, bucket: Bucket, targets: readonly StoredTarget[]): Promise<StoredTarget[]> {
   const { status } = call.context.replicator;
-  const [links, lag] = await Promise.all([status.health(bucket), status.lag(bucket.name)]);
+  const [healths, lag] = await Promise.all([status.health(bucket), status.lag(bucket.name)]);
   const ns = (ms: number): number => Math.round(ms * 1e6);
 
   return targets.map((target) => {
     const arn = textField(target, "arn");
-    const health = links.get(arn);
+    const health = healths.get(arn);
     if (health === undefined) return target;
 
     const { last, average, max } = health.latencyMs;

@@ -3,16 +3,16 @@
  * take constant time as long as there are few distinct delays. Times are elapsed milliseconds.
  */
 
-interface Link<T> {
+interface Entry<T> {
   readonly item: T;
   readonly dueMs: number;
-  next: Link<T> | null;
+  next: Entry<T> | null;
 }
 
 interface List<T> {
   readonly delayMs: number;
-  first: Link<T>;
-  last: Link<T>;
+  first: Entry<T>;
+  last: Entry<T>;
 }
 
 export class DelayQueue<T> {
@@ -21,16 +21,16 @@ export class DelayQueue<T> {
   private readonly lists: List<T>[] = [];
 
   add(item: T, delayMs: number, nowMs: number): void {
-    const link = { item, dueMs: nowMs + delayMs, next: null };
+    const entry = { item, dueMs: nowMs + delayMs, next: null };
     const list = this.lists.find((one) => one.delayMs === delayMs);
     this.length++;
 
     if (list === undefined) {
-      this.lists.push({ delayMs, first: link, last: link });
+      this.lists.push({ delayMs, first: entry, last: entry });
       this.lists.sort((a, b) => a.delayMs - b.delayMs);
     } else {
-      list.last.next = link;
-      list.last = link;
+      list.last.next = entry;
+      list.last = entry;
     }
   }
 

@@ -38,7 +38,7 @@ export const PEER_TOPIC = {
   wakeReplication: 30,
   /** Reports what the node has sent to replication targets, and received. */
   replicationTraffic: 31,
-  /** Does the node have a working direct link to the named host? */
+  /** Does the node have a working direct connection to the named host? */
   reaches: 40,
   /** Which pools does the node name, and which does it read? */
   poolMembership: 50,

@@ -4,7 +4,7 @@ import type { Destinations } from "#base/core/formats/destinations.ts";
 import { parseGoDuration } from "#base/core/formats/go-time.ts";
 import type { TrustStore } from "#base/sys/net/trust-store.ts";
 import { sendMail } from "#base/sys/targets/mail.ts";
-import { reasonOf } from "#base/sys/targets/target-link.ts";
+import { reasonOf } from "#base/sys/targets/target-connector.ts";
 import { openWebhook, rejection } from "#base/sys/targets/webhook.ts";
 import { requireDestinations } from "#features/settings/config-destinations.ts";
 import { DEFAULT_TARGET } from "#features/settings/config-table.ts";

@@ -5,7 +5,7 @@ import { messageOf } from "#base/core/message-of.ts";
 import { LogLimiter, ONCE } from "#base/observe/log-limiter.ts";
 import { type Loop, UNTIL_WOKEN } from "#base/observe/loops.ts";
 import type { ConnectOptions, Message } from "#base/sys/targets/connection.ts";
-import { type Connector, reasonOf, TargetLink } from "#base/sys/targets/target-link.ts";
+import { type Connector, reasonOf, TargetConnector } from "#base/sys/targets/target-connector.ts";
 import type { TargetType } from "#base/sys/targets/target-types.ts";
 import type { ConfigStore } from "#features/settings/config-store.ts";
 import { SettingsError } from "#features/settings/errors.ts";
@@ -126,12 +126,12 @@ export class Targets {
     const type = this.typeOf(subSystem);
     assert(type !== undefined, "the sub-system has event targets");
 
-    const link = this.linkTo(type, values);
+    const connector = this.connectorFor(type, values);
     try {
-      await link.connect();
-      await link.send([{ event }]);
+      await connector.connect();
+      await connector.send([{ event }]);
     } finally {
-      link.close();
+      connector.close();
     }
   }
 
@@ -171,7 +171,7 @@ export class Targets {
 
   private open({ name, id, type, values }: { name: string; id: string; type: TargetType; values: Values }): void {
     const queue = this.queueOf(name);
-    queue.delivery.connectTo(this.linkTo(type, values));
+    queue.delivery.connectTo(this.connectorFor(type, values));
 
     const directory = values.get("queue_dir") ?? "";
     queue.start(async (signal) => {
@@ -179,7 +179,7 @@ export class Targets {
     });
   }
 
-  private linkTo(type: TargetType, values: Values): TargetLink<Pick<JournalEntry, "event">> {
+  private connectorFor(type: TargetType, values: Values): TargetConnector<Pick<JournalEntry, "event">> {
     const { trust, hash, clock } = this.deps;
     const setting = (key: string): string => values.get(key) ?? "";
 
@@ -190,7 +190,7 @@ export class Targets {
         send: (entries) => connection.send(entries.map(({ event }) => this.deps.messageOf(event))),
       };
     };
-    return new TargetLink(connect, clock, TIMEOUTS);
+    return new TargetConnector(connect, clock, TIMEOUTS);
   }
 
   /** Throws SettingsError unless the target accepts a connection with these settings. */
@@ -202,13 +202,13 @@ export class Targets {
     const type = this.typeOf(subSystem);
     if (type === undefined || !isEnabled(values)) return;
 
-    const link = this.linkTo(type, values);
+    const connector = this.connectorFor(type, values);
     try {
-      await link.connect();
+      await connector.connect();
     } catch (error) {
       throw new SettingsError("XMinioAdminConfigBadJSON", `error (${id}:${type.name}): ${reasonOf(error)}`);
     } finally {
-      link.close();
+      connector.close();
     }
   }
 

@@ -22,8 +22,8 @@ import type { TaskRunner } from "#store/jobs/task-runner.ts";
 import { queueName } from "#store/storage/xl-meta/outbox-queue.ts";
 import { needsMark, scanPage } from "./backfill-scan.ts";
 import { changeScans, newScan, readScans, type Scan, scansPath } from "./backfill-state.ts";
-import type { Links } from "./links.ts";
 import type { RuleCache } from "./rule-cache.ts";
+import type { TargetStates } from "./target-states.ts";
 
 /** By then every node marks its commits by a new rule. A pass that began earlier is repeated. */
 const RULES_SETTLED_MS = 30_000;
@@ -46,7 +46,7 @@ export interface BackfillDeps {
   readonly objects: ObjectContext;
   readonly pools: Pick<Pools, "activeSets">;
   readonly ruleCache: RuleCache;
-  readonly links: Links;
+  readonly targetStates: TargetStates;
   readonly jobs: Pick<JobTable, "addTasks">;
   readonly log: Log;
   /** Called with the name of a queue that has new entries. */
@@ -179,10 +179,10 @@ export class Backfill implements TaskJob {
 
   /** Reads the bucket's scans, or removes them if it has no rule left. Returns the time until the next visit. */
   private async visit(name: string, recheckMs: number): Promise<number | null> {
-    const { objects, ruleCache, links } = this.deps;
+    const { objects, ruleCache, targetStates } = this.deps;
     const bucket = await objects.buckets.get(name);
     if (bucket === null || ruleCache.rules(bucket).length === 0) {
-      links.forget(name);
+      targetStates.forget(name);
       if (this.scansByBucket.has(name)) await objects.store.changeDocument(scansPath(name), () => null);
       this.scansByBucket.delete(name);
       return null;
@@ -190,7 +190,7 @@ export class Backfill implements TaskJob {
 
     const scans = await this.scans(bucket);
     this.scansByBucket.set(name, scans);
-    await links.of(bucket); // so that the metrics know its targets
+    await targetStates.of(bucket); // so that the metrics know its targets
     if (!scans.some(isScanning)) this.finished.emit(name);
 
     const soonestMs = Math.min(...scans.map((scan) => this.waitMs(scan)));

@@ -9,12 +9,12 @@ import { isScanning } from "./backfill.ts";
 import { comparisonWith, readComparisons, verdictOf } from "./comparison/comparison-state.ts";
 import { describeRange, type RangeRequest, type RangeResponse } from "./comparison/key-range.ts";
 import { ReplicationError } from "./errors.ts";
-import { type Amount, addAmounts, addProxiedReads, addTraffic, type Traffic } from "./link-stats.ts";
 import { ReadThrough } from "./read-through.ts";
 import type { Replicator } from "./replicator.ts";
 import { type ResyncRequest, resyncStatus, startResync } from "./resync.ts";
 import { lagOf, type NodeTraffic, type TargetLag } from "./status.ts";
 import { checkRules } from "./target-check.ts";
+import { type Amount, addAmounts, addProxiedReads, addTraffic, type Traffic } from "./target-stats.ts";
 
 const NEVER = "0001-01-01T00:00:00Z";
 
@@ -53,7 +53,7 @@ export class BucketReplicationApi {
 
   /** The document of `?replication-metrics=2`. Its `currStats` is that of the first version. */
   async metrics(bucket: Bucket): Promise<{ readonly currStats: object }> {
-    const { status, links, backfill } = this.replicator;
+    const { status, targetStates, backfill } = this.replicator;
     const { store, clock } = this.objects;
 
     // Scans first: one that ends between the two reads has filled the queue by then.
@@ -61,13 +61,13 @@ export class BucketReplicationApi {
     const [lag, nodes, targets, comparisons] = await Promise.all([
       status.lag(bucket.name),
       status.traffic(bucket.name),
-      links.of(bucket),
+      targetStates.of(bucket),
       readComparisons(store, bucket),
     ]);
 
     const all = nodes.flatMap((node) => node.links);
     const stats = [...targets].map(([arn, { target }]) => {
-      const traffic = addTraffic(all.filter((link) => link.arn === arn).map((link) => link.traffic));
+      const traffic = addTraffic(all.filter((one) => one.arn === arn).map((one) => one.traffic));
       const own = lagOf(lag, bucket.name, arn);
       const ofTarget = {
         ...counters(traffic, [own]),

@@ -16,9 +16,9 @@ import { DeliveryBatch } from "./delivery-batch.ts";
 import { markerToSendAhead } from "./late-versions.ts";
 import { editMarks, isDue, type KeyContext, REMOTE_ID_KEY, statusesOf } from "./marks.ts";
 import { sealedObstacle, UnsendableVersion } from "./replica-source.ts";
-import type { ReplicationLink } from "./replication-link.ts";
 import type { RuleCache } from "./rule-cache.ts";
 import { type Sent, sendVersion, type VersionTransfer } from "./send-version.ts";
+import type { TargetState } from "./target-state.ts";
 
 /** Larger versions use the slots for large bodies, so that they cannot delay small ones. */
 export const SMALL_BYTES_MAX = 1024 * 1024;
@@ -29,7 +29,7 @@ const PARTS_AT_ONCE = 4;
 export interface DeliveryJob extends KeyContext {
   readonly signal: AbortSignal;
   readonly ruleCache: RuleCache;
-  readonly link: ReplicationLink;
+  readonly targetState: TargetState;
   readonly remote: ReplicaTarget;
   readonly log: Log;
   /** From the queue entry that led to this key. */
@@ -58,8 +58,8 @@ export async function deliverKey(job: DeliveryJob): Promise<DeliveryOutcome> {
 }
 
 async function deliverVersions(job: KeyJob): Promise<DeliveryOutcome> {
-  const { objects, bucket, key, hint, link, remote, batch } = job;
-  const { arn } = link.target;
+  const { objects, bucket, key, hint, targetState, remote, batch } = job;
+  const { arn } = targetState.target;
   const nowNs = objects.clock.nowNs();
 
   if (hint.bytes <= SMALL_BYTES_MAX && remote.kind !== "s3") {
@@ -80,10 +80,10 @@ async function deliverVersions(job: KeyJob): Promise<DeliveryOutcome> {
 
     if (isDue(version, arn, nowNs)) {
       const newer = remote.kind === "s3" ? versions.slice(0, i) : [];
-      await batch.acquireSlots(link.slots.versionsOfKeys, versions.length);
+      await batch.acquireSlots(targetState.slots.versionsOfKeys, versions.length);
       const result = await deliverInSlot(job, version, newer);
       if (outcome !== "retry" && result !== "idle") outcome = result;
-      if (result === "retry" && link.remote === null) break;
+      if (result === "retry" && targetState.remote === null) break;
     }
 
     if (batch.isFull || remote.kind === "s3") await batch.commit();
@@ -98,8 +98,8 @@ async function deliverVersions(job: KeyJob): Promise<DeliveryOutcome> {
  * again after them, because they can take longer than the target keeps it. Returns false if the versions must wait.
  */
 async function sendMarkerAhead(job: KeyJob, nowNs: bigint): Promise<boolean> {
-  const { ruleCache, bucket, key, link, remote, batch } = job;
-  const { arn } = link.target;
+  const { ruleCache, bucket, key, targetState, remote, batch } = job;
+  const { arn } = targetState.target;
   // Plain S3 orders by arrival: there the marker would end up below the versions.
   if (remote.kind === "s3") return true;
 
@@ -136,11 +136,15 @@ function isLost(error: unknown): error is QuorumError {
 }
 
 /** Plain S3 orders versions by arrival, so newer ones wait until this one is there or can never be. */
-async function blocksNewer({ objects, bucket, key, link }: DeliveryJob, version: StoredVersion): Promise<boolean> {
-  if (version.isPurged || sealedObstacle(version, bucket.name, { ...link.target, kind: "s3" }) !== null) return false;
+async function blocksNewer(
+  { objects, bucket, key, targetState }: DeliveryJob,
+  version: StoredVersion,
+): Promise<boolean> {
+  if (version.isPurged || sealedObstacle(version, bucket.name, { ...targetState.target, kind: "s3" }) !== null)
+    return false;
 
   const now = await objects.store.readVersion(bucket.name, key, version.versionId);
-  return now !== null && isOutstanding(statusesOf(now).get(link.target.arn));
+  return now !== null && isOutstanding(statusesOf(now).get(targetState.target.arn));
 }
 
 async function deliverInSlot(
@@ -153,22 +157,22 @@ async function deliverInSlot(
   // A large version can take hours. The earlier ones must not count as lag meanwhile.
   await job.batch.commit();
 
-  const { link } = job;
-  const { slots } = link;
-  if (!link.admitsLargeVersion(2 * LARGE_VERSIONS_MAX)) return "retry";
+  const { targetState } = job;
+  const { slots } = targetState;
+  if (!targetState.admitsLargeVersion(2 * LARGE_VERSIONS_MAX)) return "retry";
 
   const bodies = Math.max(1, Math.min(PARTS_AT_ONCE, version.parts.length));
   slots.largeVersions++;
   job.releaseSlot();
-  await link.largeBodies.acquire(bodies);
+  await targetState.largeBodies.acquire(bodies);
   await slots.largeBodies.acquire(bodies);
 
   try {
     job.signal.throwIfAborted();
-    return link.remote === null ? "retry" : await deliverVersion(job, version, newer);
+    return targetState.remote === null ? "retry" : await deliverVersion(job, version, newer);
   } finally {
     slots.largeBodies.release(bodies);
-    link.largeBodies.release(bodies);
+    targetState.largeBodies.release(bodies);
     slots.largeVersions--;
     await job.batch.commit();
   }
@@ -180,7 +184,7 @@ async function deliverVersion(
   newer: readonly StoredVersion[],
   reader?: VersionReader,
 ): Promise<DeliveryOutcome> {
-  const { link } = job;
+  const { targetState } = job;
   const open = (): Promise<VersionReader | null> => job.batch.open(version.versionId);
   const transfer: VersionTransfer = { ...job, version, newer, reader, open };
   const beganMs = job.objects.clock.elapsedMs();
@@ -190,11 +194,11 @@ async function deliverVersion(
     sent = await sendVersion(transfer);
   } catch (error) {
     job.signal.throwIfAborted();
-    link.stats.failed(bytesOf(version));
+    targetState.stats.failed(bytesOf(version));
 
     const reason = await refusalIn(job, error);
     if (reason === null) {
-      if (link.health.isOnline !== false) logDelay(job, error);
+      if (targetState.health.isOnline !== false) logDelay(job, error);
       return "retry";
     }
 
@@ -204,10 +208,10 @@ async function deliverVersion(
 
   if (sent.outcome === "superseded") return "progress";
 
-  link.succeeded();
-  link.stats.confirmed(sent.outcome === "stored" ? bytesOf(version) : 0);
+  targetState.succeeded();
+  targetState.stats.confirmed(sent.outcome === "stored" ? bytesOf(version) : 0);
   if (sent.outcome === "stored" && !version.isDeleteMarker) {
-    link.stats.uploaded(bytesOf(version), job.objects.clock.elapsedMs() - beganMs);
+    targetState.stats.uploaded(bytesOf(version), job.objects.clock.elapsedMs() - beganMs);
   }
 
   await recordSuccess(job, version, sent);
@@ -215,9 +219,14 @@ async function deliverVersion(
 }
 
 /** Logs, at a limited rate, why a key stays in the queue. */
-export function logDelay({ bucket, key, link, log }: DeliveryJob, error: unknown): void {
-  if (!link.limiter.shouldLog()) return;
-  log.warn("replication delayed", { bucket: bucket.name, key, target: link.target.arn, message: messageOf(error) });
+export function logDelay({ bucket, key, targetState, log }: DeliveryJob, error: unknown): void {
+  if (!targetState.limiter.shouldLog()) return;
+  log.warn("replication delayed", {
+    bucket: bucket.name,
+    key,
+    target: targetState.target.arn,
+    message: messageOf(error),
+  });
 }
 
 function bytesOf(version: StoredVersion): number {
@@ -225,8 +234,9 @@ function bytesOf(version: StoredVersion): number {
 }
 
 /** Returns why the version cannot be delivered, or null if the target may take it later. Rethrows local errors. */
-async function refusalIn({ link, isFirstAttempt }: DeliveryJob, error: unknown): Promise<string | null> {
-  if (error instanceof RemoteError) return (await link.isTransient(error, isFirstAttempt)) ? null : error.message;
+async function refusalIn({ targetState, isFirstAttempt }: DeliveryJob, error: unknown): Promise<string | null> {
+  if (error instanceof RemoteError)
+    return (await targetState.isTransient(error, isFirstAttempt)) ? null : error.message;
 
   const isUnreadable = error instanceof ObjectError && ["NotImplemented", "ObjectTampered"].includes(error.code);
   if (error instanceof UnsendableVersion || isUnreadable || isLost(error)) return error.message;
@@ -234,7 +244,7 @@ async function refusalIn({ link, isFirstAttempt }: DeliveryJob, error: unknown):
 }
 
 async function recordSuccess(job: KeyJob, sentVersion: StoredVersion, sent: Sent): Promise<void> {
-  const { arn } = job.link.target;
+  const { arn } = job.targetState.target;
   if (sent.outcome !== "skipped") await publishOutcome(job, sentVersion, "COMPLETED");
 
   job.batch.add(sentVersion.versionId, (marks, version) => {
@@ -248,8 +258,8 @@ async function recordSuccess(job: KeyJob, sentVersion: StoredVersion, sent: Sent
 }
 
 async function recordFailure(job: DeliveryJob, sentVersion: StoredVersion, reason: string): Promise<void> {
-  const { objects, bucket, key, link, log } = job;
-  const { arn } = link.target;
+  const { objects, bucket, key, targetState, log } = job;
+  const { arn } = targetState.target;
   const { versionId } = sentVersion;
 
   await publishOutcome(job, sentVersion, "FAILED");
@@ -257,7 +267,7 @@ async function recordFailure(job: DeliveryJob, sentVersion: StoredVersion, reaso
     if (isStillDue(version, sentVersion, arn)) marks.failed(arn, reason, objects.clock.nowNs());
   });
 
-  if (isRecorded && link.limiter.shouldLog()) {
+  if (isRecorded && targetState.limiter.shouldLog()) {
     log.warn("replication failed", { bucket: bucket.name, key, versionId, target: arn, message: reason });
   }
 }

@@ -18,11 +18,11 @@ import {
   SMALL_BYTES_MAX,
 } from "./delivery.ts";
 import { settledNs } from "./late-versions.ts";
-import type { Links } from "./links.ts";
 import { changeVersion, editMarks, hasOutstanding, type KeyContext, RETRY_FAILED_NS } from "./marks.ts";
 import type { Dispatcher, Opening, QueueHandler, QueueTask } from "./queue-worker.ts";
-import type { ReplicationLink } from "./replication-link.ts";
 import type { RuleCache } from "./rule-cache.ts";
+import type { TargetState } from "./target-state.ts";
+import type { TargetStates } from "./target-states.ts";
 
 /** A tombstone outlives every request that was in flight when its version was purged. */
 const TOMBSTONE_GRACE_NS = 3_600_000_000_000n;
@@ -33,7 +33,7 @@ const RECHECK_MS = 5_000;
 export interface HandlerDeps {
   readonly objects: ObjectContext;
   readonly ruleCache: RuleCache;
-  readonly links: Links;
+  readonly targetStates: TargetStates;
   readonly log: Log;
   /** Limits the commits of all local cleanup together. */
   readonly cleanupSlots: Semaphore;
@@ -59,16 +59,16 @@ export class OutboxHandler implements QueueHandler {
   }
 
   async open(): Promise<Opening> {
-    const { objects, links, ruleCache } = this.deps;
+    const { objects, targetStates, ruleCache } = this.deps;
     const { state, arn } = this.queue;
     const bucket = await objects.buckets.get(this.queue.bucket);
     if (bucket === null) return { kind: "end" };
 
     if (state === "confirmed") return this.cleanup(bucket, (key, id) => removeTombstone(key, id, this.dueBeforeNs()));
 
-    const link = (await links.of(bucket)).get(arn);
+    const targetState = (await targetStates.of(bucket)).get(arn);
     // Without a target or a rule nothing would ever send these versions, and a pending version does not expire.
-    if (link === undefined || ruleCache.lacksRuleFor(bucket, arn)) {
+    if (targetState === undefined || ruleCache.lacksRuleFor(bucket, arn)) {
       this.missingSinceMs ??= objects.clock.elapsedMs();
       const missingMs = objects.clock.elapsedMs() - this.missingSinceMs;
       if (missingMs < MISSING_TARGET_GRACE_MS) return { kind: "wait", waitMs: RECHECK_MS };
@@ -79,35 +79,35 @@ export class OutboxHandler implements QueueHandler {
     this.missingSinceMs = null;
     // A disabled rule pauses its backlog.
     if (!ruleCache.rules(bucket).some((rule) => rule.arn === arn && rule.isEnabled)) return { kind: "end" };
-    if (link.pauseMs > 0) return { kind: "wait", waitMs: link.pauseMs };
-    return await this.sending(bucket, link);
+    if (targetState.pauseMs > 0) return { kind: "wait", waitMs: targetState.pauseMs };
+    return await this.sending(bucket, targetState);
   }
 
-  private async sending(bucket: Bucket, link: ReplicationLink): Promise<Opening> {
-    const { queues } = link.slots;
+  private async sending(bucket: Bucket, targetState: TargetState): Promise<Opening> {
+    const { queues } = targetState.slots;
     await queues.acquire(1);
 
     let isConnected = false;
     try {
-      isConnected = (await link.connect()) !== null;
+      isConnected = (await targetState.connect()) !== null;
     } finally {
       if (!isConnected) queues.release(1);
     }
-    if (!isConnected) return { kind: "wait", waitMs: link.pauseMs };
+    if (!isConnected) return { kind: "wait", waitMs: targetState.pauseMs };
 
     const dispatcher: Dispatcher = {
-      epoch: link.epoch,
-      start: (task) => this.send(bucket, link, task),
+      epoch: targetState.epoch,
+      start: (task) => this.send(bucket, targetState, task),
       [Symbol.dispose]: () => queues.release(1),
     };
     return { kind: "ready", dispatcher };
   }
 
-  private async send(bucket: Bucket, link: ReplicationLink, task: QueueTask): ReturnType<Dispatcher["start"]> {
-    const { slots, busyKeys } = link;
+  private async send(bucket: Bucket, targetState: TargetState, task: QueueTask): ReturnType<Dispatcher["start"]> {
+    const { slots, busyKeys } = targetState;
     const { key, signal, isFirstAttempt } = task;
     if (busyKeys.has(key)) return "skip";
-    if (task.bytes > SMALL_BYTES_MAX && !link.admitsLargeVersion(LARGE_VERSIONS_MAX)) return "skip";
+    if (task.bytes > SMALL_BYTES_MAX && !targetState.admitsLargeVersion(LARGE_VERSIONS_MAX)) return "skip";
 
     busyKeys.add(key);
     await slots.keys.acquire(1);
@@ -122,7 +122,7 @@ export class OutboxHandler implements QueueHandler {
       busyKeys.delete(key);
     };
 
-    const { remote } = link;
+    const { remote } = targetState;
     if (remote === null || signal.aborted) {
       end();
       return "halt";
@@ -136,7 +136,7 @@ export class OutboxHandler implements QueueHandler {
       bucket,
       key,
       signal,
-      link,
+      targetState,
       remote,
       hint: task,
       isFirstAttempt,

@@ -17,8 +17,8 @@ import { generationOf } from "#domain/bucket/metadata-format.ts";
 import type { ReplicationRule } from "#domain/bucket/replication-rules.ts";
 import { knownBucket, type ObjectContext } from "#domain/object/context/context.ts";
 import { expiryOfVersion, isExpired } from "#domain/object/context/expiry.ts";
-import { addProxiedReads, type ProxiedReads } from "./link-stats.ts";
 import type { RuleCache } from "./rule-cache.ts";
+import { addProxiedReads, type ProxiedReads } from "./target-stats.ts";
 import type { RemoteTarget } from "./targets.ts";
 
 const LOOKUP_TIMEOUT_MS = 2_000;

@@ -30,13 +30,13 @@ import { Backfill } from "./backfill.ts";
 import { removeTombstonesOf } from "./bucket-removal.ts";
 import { Lanes } from "./lanes.ts";
 import { mustKeepMarker } from "./late-versions.ts";
-import type { Amount, ProxiedReads } from "./link-stats.ts";
-import { Links } from "./links.ts";
 import { markChange } from "./marking.ts";
 import { dueBeforeNs, OutboxHandler } from "./queue-handlers.ts";
 import { QueueWorker } from "./queue-worker.ts";
 import { RuleCache, type RuleSource } from "./rule-cache.ts";
 import { ReplicationStatus } from "./status.ts";
+import { TargetStates } from "./target-states.ts";
+import type { Amount, ProxiedReads } from "./target-stats.ts";
 
 const POLL_MS = 10_000;
 /** While key indexes are being built or drives are missing, and at the start. */
@@ -68,7 +68,7 @@ export interface ReplicatorDeps {
 
 export class Replicator {
   readonly ruleCache: RuleCache;
-  readonly links: Links;
+  readonly targetStates: TargetStates;
   readonly backfill: Backfill;
   readonly status: ReplicationStatus;
   /** Replicas that this node has stored since it started, by bucket. */
@@ -106,11 +106,19 @@ export class Replicator {
     pools.layout.changes.listen(() => this.lanes.followNodes());
 
     const { ruleCache, lanes, received, proxied } = this;
-    const links = new Links(ruleCache, { transport, clock, log, stopping, share: () => lanes.share });
+    const targetStates = new TargetStates(ruleCache, { transport, clock, log, stopping, share: () => lanes.share });
     const onQueued = (queue: string): void => this.queued(queue);
-    this.links = links;
-    this.backfill = new Backfill({ objects, pools, jobs: deps.jobs, log, ruleCache, links, onQueued });
-    this.status = new ReplicationStatus({ pools, peers, clock, links, backfill: this.backfill, received, proxied });
+    this.targetStates = targetStates;
+    this.backfill = new Backfill({ objects, pools, jobs: deps.jobs, log, ruleCache, targetStates, onQueued });
+    this.status = new ReplicationStatus({
+      pools,
+      peers,
+      clock,
+      targetStates,
+      backfill: this.backfill,
+      received,
+      proxied,
+    });
     this.failures = new LogLimiter(clock, ONCE_A_MINUTE);
 
     this.polling = loops.add({
@@ -162,7 +170,7 @@ export class Replicator {
   rulesChanged(bucket: string | null): void {
     this.backfill.changed(bucket);
     this.wakeAll(bucket);
-    if (bucket === null || this.links.known(bucket).length > 0) this.polling.wake();
+    if (bucket === null || this.targetStates.known(bucket).length > 0) this.polling.wake();
   }
 
   /** Forgets the counters of all other buckets. */
@@ -171,8 +179,8 @@ export class Replicator {
       for (const name of counts.keys()) if (!names.has(name)) counts.delete(name);
     }
 
-    // A worker that read its bucket before the deletion may have made the links again. The visit removes them.
-    for (const { bucket } of this.links.known(null)) if (!names.has(bucket)) this.backfill.changed(bucket);
+    // A worker that read its bucket before the deletion may have made their states again. The visit removes them.
+    for (const { bucket } of this.targetStates.known(null)) if (!names.has(bucket)) this.backfill.changed(bucket);
   }
 
   /** Notifies the workers of all nodes that a pending queue has new entries. */
@@ -233,9 +241,9 @@ export class Replicator {
     const stopping = this.stopping.signal;
     if (stopping.aborted || this.workers.has(queue)) return;
 
-    const { ruleCache, links, lanes, cleanupSlots } = this;
+    const { ruleCache, targetStates, lanes, cleanupSlots } = this;
     const { objects, pools, log, loops } = this.deps;
-    const handler = new OutboxHandler(parseQueueName(queue), { objects, log, ruleCache, links, cleanupSlots });
+    const handler = new OutboxHandler(parseQueueName(queue), { objects, log, ruleCache, targetStates, cleanupSlots });
     const worker: QueueWorker = new QueueWorker(queue, handler, {
       pools,
       lanes,
@@ -276,7 +284,7 @@ export class Replicator {
   private async findQueues(): Promise<QueueListing> {
     const { activeSets } = this.deps.pools;
     const { queues, isComplete } = this.lastPoll;
-    const isUnused = isComplete && queues === 0 && this.links.known(null).length === 0;
+    const isUnused = isComplete && queues === 0 && this.targetStates.known(null).length === 0;
 
     if (isUnused && !(await mayHaveQueuesHere(activeSets))) return { queues: [], isComplete };
     return await listQueues(activeSets, "");
@@ -285,7 +293,7 @@ export class Replicator {
   /** False also if this node's caches do not know. The worker then reads the bucket. */
   private hasTargetAndRule({ bucket: name, arn }: QueueId): boolean {
     const bucket = this.deps.objects.buckets.known(name);
-    if (!this.links.known(name).some(({ target }) => target.arn === arn)) return false;
+    if (!this.targetStates.known(name).some(({ target }) => target.arn === arn)) return false;
     return !!bucket && !this.ruleCache.lacksRuleFor(bucket, arn);
   }
 

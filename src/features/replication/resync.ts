@@ -3,9 +3,9 @@ import type { Bucket } from "#domain/bucket/catalog.ts";
 import { isScanning } from "./backfill.ts";
 import { changeScans, newScan, type Scan, scansPath } from "./backfill-state.ts";
 import { ReplicationError } from "./errors.ts";
-import type { Amount } from "./link-stats.ts";
 import type { Replicator } from "./replicator.ts";
 import { lagOf } from "./status.ts";
+import type { Amount } from "./target-stats.ts";
 
 export interface ResyncRequest {
   /** May be "" if only one target replicates existing objects. */

@@ -17,14 +17,14 @@ import { SETTING_NAMES, SETTINGS, settingOf, timeOf, UPLOAD_KEY } from "#domain/
 import type { StoredVersion, VersionReader } from "#store/erasure/store.ts";
 import { editMarks, type KeyContext, noteOf, REMOTE_ID_KEY } from "./marks.ts";
 import { openReplica, type ReplicaSource } from "./replica-source.ts";
-import type { ReplicationLink } from "./replication-link.ts";
+import type { TargetState } from "./target-state.ts";
 
 /** The upload of a larger version is recorded, so that it survives a failure. That costs one commit. */
 const RESUMABLE_BYTES_MIN = 16 * 1024 * 1024;
 
 export interface VersionTransfer extends KeyContext {
   readonly signal: AbortSignal;
-  readonly link: ReplicationLink;
+  readonly targetState: TargetState;
   readonly remote: ReplicaTarget;
   readonly version: StoredVersion;
   /** The key's newer versions. Needed for plain S3 only. */
@@ -58,9 +58,9 @@ export async function sendVersion(transfer: VersionTransfer): Promise<Sent> {
 }
 
 async function sendTo(transfer: VersionTransfer): Promise<Sent> {
-  const { version, remote, link, key, signal } = transfer;
+  const { version, remote, targetState, key, signal } = transfer;
   const versionId = remote.kind === "minio" ? await idAtMinio(transfer) : version.versionId;
-  const remoteId = remote.kind === "s3" ? noteOf(version, REMOTE_ID_KEY, link.target.arn) : versionId;
+  const remoteId = remote.kind === "s3" ? noteOf(version, REMOTE_ID_KEY, targetState.target.arn) : versionId;
   if (version.isPurged) return await sendPurge(transfer, remoteId);
 
   const isAtPlainTarget =
@@ -97,10 +97,10 @@ async function idAtMinio({ version, remote, key, signal }: VersionTransfer): Pro
 }
 
 async function sendPurge(
-  { version, remote, link, key, signal }: VersionTransfer,
+  { version, remote, targetState, key, signal }: VersionTransfer,
   remoteId: string | undefined,
 ): Promise<Sent> {
-  const uploadId = noteOf(version, UPLOAD_KEY, link.target.arn);
+  const uploadId = noteOf(version, UPLOAD_KEY, targetState.target.arn);
   if (uploadId !== undefined) await remote.abortUpload(key, uploadId);
 
   const holdTimeNs = timeOf(version.metaSys, SETTINGS.legalHold.timeKey);
@@ -111,9 +111,9 @@ async function sendPurge(
 }
 
 /** On plain S3 an old version that arrives late would become the latest. */
-async function wouldHideNewer({ newer, remote, link, key, signal }: VersionTransfer): Promise<boolean> {
+async function wouldHideNewer({ newer, remote, targetState, key, signal }: VersionTransfer): Promise<boolean> {
   for (const version of newer) {
-    const remoteId = version.isPurged ? undefined : noteOf(version, REMOTE_ID_KEY, link.target.arn);
+    const remoteId = version.isPurged ? undefined : noteOf(version, REMOTE_ID_KEY, targetState.target.arn);
     if (remoteId !== undefined && (await remote.head(key, remoteId, signal)) !== null) return true;
   }
   return false;
@@ -121,12 +121,12 @@ async function wouldHideNewer({ newer, remote, link, key, signal }: VersionTrans
 
 /** `versionId`: the id to send it under. `plainId`: the id under which a plain S3 target already has the version. */
 async function sendObject(transfer: VersionTransfer, versionId: string, plainId: string | undefined): Promise<Sent> {
-  const { objects, bucket, key, version, remote, link, signal } = transfer;
+  const { objects, bucket, key, version, remote, targetState, signal } = transfer;
   await using opened = transfer.reader === undefined ? await transfer.open() : null;
   const reader = transfer.reader ?? opened;
   if (reader?.version.modTimeNs !== version.modTimeNs) return { outcome: "superseded" };
 
-  const destination = { ...link.target, kind: remote.kind };
+  const destination = { ...targetState.target, kind: remote.kind };
   using source = await openReplica(objects, { bucket: bucket.name, key }, reader, destination);
 
   if (plainId !== undefined) {
@@ -134,7 +134,7 @@ async function sendObject(transfer: VersionTransfer, versionId: string, plainId:
     return { outcome: copied === "copied" ? "present" : "superseded" };
   }
 
-  const content: ReplicaContent = (index, sink) => source.write(index, link.metered(sink, signal));
+  const content: ReplicaContent = (index, sink) => source.write(index, targetState.metered(sink, signal));
   const partChecksum = (index: number, name: string) => checksumOfPart(transfer, source, index, name as ChecksumName);
 
   const options = { ...putOptions(transfer, source.replica), partChecksum };
@@ -178,8 +178,8 @@ function sentOf({ kind }: ReplicaTarget, { outcome, versionId }: PutResult): Sen
 }
 
 function putOptions(transfer: VersionTransfer, { size }: Replica): PutOptions {
-  const { version, link, signal } = transfer;
-  const { arn } = link.target;
+  const { version, targetState, signal } = transfer;
+  const { arn } = targetState.target;
   if (size <= RESUMABLE_BYTES_MIN) return { signal };
 
   const onUpload = async (uploadId: string): Promise<void> => {

@@ -12,10 +12,18 @@ import type { Pools } from "#store/erasure/pools/pools.ts";
 import { parseQueueName, parseQueuePosition } from "#store/storage/xl-meta/outbox-queue.ts";
 import { type Backfill, isScanning } from "./backfill.ts";
 import { TARGET_VERDICT, type TargetVerdict, verdictOf } from "./comparison/comparison-state.ts";
-import { Amount, addAmounts, addProxiedReads, addTraffic, GaugeHistory, ProxiedReads, Traffic } from "./link-stats.ts";
-import type { Links } from "./links.ts";
 import type { BucketTargetFacts, ReplicationFacts } from "./metrics.ts";
-import type { LinkHealth, ReplicationLink } from "./replication-link.ts";
+import type { TargetHealth, TargetState } from "./target-state.ts";
+import type { TargetStates } from "./target-states.ts";
+import {
+  Amount,
+  addAmounts,
+  addProxiedReads,
+  addTraffic,
+  GaugeHistory,
+  ProxiedReads,
+  Traffic,
+} from "./target-stats.ts";
 
 /** Bounds the size of a response between nodes. */
 const REPORTED_MAX = 3_000;
@@ -26,6 +34,7 @@ const HEALTH_WAIT_MS = 2_000;
 
 const NodeTraffic = z.object({
   uptimeMs: z.number(),
+  /** By target. The name is part of the wire. */
   links: z.array(z.object({ bucket: z.string(), arn: z.string(), traffic: Traffic })),
   received: z.array(z.object({ bucket: z.string(), amount: Amount })),
   proxied: z.array(z.object({ bucket: z.string(), reads: ProxiedReads })).default([]),
@@ -74,7 +83,7 @@ export interface StatusDeps {
   readonly pools: Pick<Pools, "activeSets">;
   readonly peers: Peers;
   readonly clock: Clock;
-  readonly links: Links;
+  readonly targetStates: TargetStates;
   readonly backfill: Backfill;
   /** Replicas that this node has stored, by bucket. */
   readonly received: ReadonlyMap<string, Amount>;
@@ -138,7 +147,7 @@ export class ReplicationStatus {
   }
 
   private activeKeys(): number {
-    return this.deps.links.known(null).reduce((sum, { busyKeys }) => sum + busyKeys.size, 0);
+    return this.deps.targetStates.known(null).reduce((sum, { busyKeys }) => sum + busyKeys.size, 0);
   }
 
   /** The age of a target's oldest pending change in ms; 0 only if it has none. */
@@ -162,11 +171,11 @@ export class ReplicationStatus {
   }
 
   /** The health of each target of a bucket as this node sees it. Stale ones are probed, with a short timeout. */
-  async health(bucket: Bucket): Promise<ReadonlyMap<string, LinkHealth>> {
-    const links = [...(await this.deps.links.of(bucket))];
-    const probes = links.map(([, link]) => link.refresh(HEALTH_MAX_AGE_MS));
+  async health(bucket: Bucket): Promise<ReadonlyMap<string, TargetHealth>> {
+    const targetStates = [...(await this.deps.targetStates.of(bucket))];
+    const probes = targetStates.map(([, state]) => state.refresh(HEALTH_MAX_AGE_MS));
     await withTimeout(this.deps.clock, HEALTH_WAIT_MS, Promise.allSettled(probes));
-    return new Map(links.map(([arn, link]) => [arn, link.health]));
+    return new Map(targetStates.map(([arn, state]) => [arn, state.health]));
   }
 
   /** The counters of all nodes that respond. The first entry is this node, whose name is "". */
@@ -192,8 +201,8 @@ export class ReplicationStatus {
 
   /** For the metrics. `ofAllNodes`: counters are summed over the deployment instead of being this node's. */
   async facts(ofAllNodes: boolean): Promise<ReplicationFacts> {
-    const { links } = this.deps;
-    const known = links.known(null);
+    const { targetStates } = this.deps;
+    const known = targetStates.known(null);
     const isUnused = known.length === 0 && this.deps.received.size === 0 && !this.hasQueues;
     const lag = isUnused ? { targets: [], isComplete: true, tombstones: null } : await this.lag(null);
     const nodes = ofAllNodes ? await this.traffic(null) : [this.ownTraffic(null)];
@@ -222,7 +231,7 @@ export class ReplicationStatus {
   }
 
   private targetFacts(
-    links: readonly ReplicationLink[],
+    targetStates: readonly TargetState[],
     backlogs: readonly TargetLag[],
     nodes: readonly NodeTraffic[],
   ): BucketTargetFacts[] {
@@ -232,7 +241,7 @@ export class ReplicationStatus {
     const reported = nodes.flatMap((node) => node.links);
     const sent = Map.groupBy(reported, idOf);
 
-    return links.map(({ bucket, target: { arn, endpoint }, health }) => {
+    return targetStates.map(({ bucket, target: { arn, endpoint }, health }) => {
       const id = idOf({ bucket, arn });
       const own = lags.get(id) ?? noLag(bucket, arn);
       const traffic = addTraffic((sent.get(id) ?? []).map((one) => one.traffic));
@@ -244,18 +253,18 @@ export class ReplicationStatus {
   }
 
   private ownTraffic(bucket: string | null): NodeTraffic {
-    const { links, received, proxied } = this.deps;
+    const { targetStates, received, proxied } = this.deps;
     const wanted = <T>(all: ReadonlyMap<string, T>): [string, T][] =>
       [...all].filter(([name]) => bucket === null || name === bucket).slice(0, REPORTED_MAX);
 
     return {
       uptimeMs: this.uptimeMs,
-      links: links
+      links: targetStates
         .known(bucket)
-        .map((link) => ({
-          bucket: link.bucket,
-          arn: link.target.arn,
-          traffic: link.stats.snapshot(link.busyKeys.size),
+        .map((state) => ({
+          bucket: state.bucket,
+          arn: state.target.arn,
+          traffic: state.stats.snapshot(state.busyKeys.size),
         }))
         .filter(({ traffic }) => traffic.sent.count + traffic.errors.totals.count + traffic.active > 0)
         .slice(0, REPORTED_MAX),

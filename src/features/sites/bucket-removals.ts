@@ -29,7 +29,7 @@ const ASK_TIMEOUT_MS = 5_000;
 const PAGE_KEYS = 250;
 const KEYS_AT_ONCE = 16;
 
-interface Link {
+interface Peer {
   readonly site: PeerSite;
   readonly client: PeerClient;
 }
@@ -54,7 +54,7 @@ export class BucketRemovals {
 
   constructor(
     private readonly deps: RemovalsDeps,
-    private readonly peers: readonly Link[],
+    private readonly peers: readonly Peer[],
     private readonly signal: AbortSignal,
   ) {
     this.objects = deps.objects;

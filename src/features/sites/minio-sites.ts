@@ -188,7 +188,7 @@ export class MinioSites {
     }
 
     // A peer that has missed its join still sends with MinIO's key, and the next attempt needs MinIO's rules.
-    const joining = group.links.filter(({ site }) => peers.some(({ id }) => id === site.id));
+    const joining = group.peers.filter(({ site }) => peers.some(({ id }) => id === site.id));
     const joined = joining.filter(({ lastOnlineMs }) => lastOnlineMs !== null).map(({ site }) => site.id);
     if (joined.length > 0) await this.retire(joined);
     return joined.length === joining.length;

@@ -57,7 +57,7 @@ interface Recipient {
 export async function describeSite(sites: SiteReplication, providers: string): Promise<Description> {
   const { id, iam, objects } = sites.deps;
   const identities = await new IamRecords(iam).fingerprints();
-  const peers = sites.group?.links.map(({ site }) => site) ?? [];
+  const peers = sites.group?.peers.map(({ site }) => site) ?? [];
 
   return {
     site: id,
@@ -213,7 +213,7 @@ export async function updateSite(sites: SiteReplication, update: SiteUpdate): Pr
 
   const endpoint = update.endpoint === undefined ? known.endpoint : originOf(update.endpoint);
   const changed = { ...known, endpoint, bytesPerSecond: update.bytesPerSecond ?? known.bytesPerSecond };
-  const peers = group.links.map(({ site }) => (site.id === known.id ? { ...site, endpoint } : site));
+  const peers = group.peers.map(({ site }) => (site.id === known.id ? { ...site, endpoint } : site));
 
   if (endpoint !== known.endpoint && known.id !== group.own.id) {
     const peer = peers.find(({ id }) => id === known.id);
@@ -233,7 +233,7 @@ export async function updateSite(sites: SiteReplication, update: SiteUpdate): Pr
 /** Starts or stops the replication of expiry rules. Every site keeps the rules that it has. Returns the failures. */
 export async function setExpiryReplication(sites: SiteReplication, isOn: boolean): Promise<string[]> {
   const group = sites.requireGroup();
-  const peers = group.links.map(({ site }) => site);
+  const peers = group.peers.map(({ site }) => site);
   return await publish(sites, group, group.membership.sites, peers, isOn);
 }
 
@@ -254,7 +254,7 @@ export async function removeSites(sites: SiteReplication, names: readonly string
   if (group === null) return [];
 
   const staying = names === null ? [] : all.filter(({ name }) => !names.includes(name));
-  const peers = group.links.map(({ site }) => site);
+  const peers = group.peers.map(({ site }) => site);
   return await publish(sites, group, staying, peers);
 }
 

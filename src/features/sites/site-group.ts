@@ -52,7 +52,7 @@ export interface GroupHost {
 }
 
 /** This node's view of a peer. Times are in ms since 1970. */
-export interface PeerLink {
+export interface PeerState {
   readonly site: PeerSite;
   readonly client: PeerClient;
   /** Compares the records with those of the peer, and pulls what differs. */
@@ -75,7 +75,7 @@ export interface PeerLink {
 
 export class SiteGroup {
   readonly membership: Membership;
-  readonly links: readonly PeerLink[];
+  readonly peers: readonly PeerState[];
   readonly rules: SiteRules;
   readonly identities: IamRecords;
   readonly removals: BucketRemovals;
@@ -97,10 +97,10 @@ export class SiteGroup {
     this.membership = stored.membership;
 
     const peers = peersOf(stored);
-    this.links = peers.map((site, i) => ({
+    this.peers = peers.map((site, i) => ({
       site,
       client: new PeerClient(endpointOf(own, site), { transport, clock, envelope, signal }),
-      loop: this.loopOf("site-compare", site.name, () => this.compare(this.links[i] as PeerLink)),
+      loop: this.loopOf("site-compare", site.name, () => this.compare(this.peers[i] as PeerState)),
       backlog: new PeerBacklog(clock),
       hasNews: true,
       isOnline: null,
@@ -114,7 +114,7 @@ export class SiteGroup {
     this.observing = this.loopOf("site-records", own.name, () => this.maintain());
 
     this.identities = new IamRecords(iam);
-    this.removals = new BucketRemovals(deps, this.links, signal);
+    this.removals = new BucketRemovals(deps, this.peers, signal);
     const replicatesExpiry = this.membership.replicatesExpiry === true;
     const buckets = new BucketRecords(objects, this.removals, { replicatesExpiry, enablesVersioning: true });
 
@@ -124,14 +124,14 @@ export class SiteGroup {
   }
 
   start(): void {
-    for (const { loop } of this.links) loop.start();
+    for (const { loop } of this.peers) loop.start();
     this.observing.start();
   }
 
   /** Aborts the requests in flight, and resolves when the loops have ended. */
   async stop(): Promise<void> {
     this.stopping.abort(new Error("site replication stops"));
-    await Promise.all([this.observing.stop(), ...this.links.map(({ loop }) => loop.stop())]);
+    await Promise.all([this.observing.stop(), ...this.peers.map(({ loop }) => loop.stop())]);
   }
 
   /** The listed sites for which this one has no secret, because it has missed the `add` that joined them. */
@@ -143,7 +143,7 @@ export class SiteGroup {
   /** Called when a bucket or an identity may have changed. */
   changed(what: "bucket" | "identity"): void {
     if (what === "bucket") {
-      for (const link of this.links) link.resends = RESENDS;
+      for (const peer of this.peers) peer.resends = RESENDS;
     }
     this.observing.wake();
   }
@@ -181,9 +181,9 @@ export class SiteGroup {
   private announced(result: SyncResult): SyncResult {
     if (!result.hasNews) return result;
 
-    for (const link of this.links) {
-      link.hasNews = true;
-      link.loop.wake();
+    for (const peer of this.peers) {
+      peer.hasNews = true;
+      peer.loop.wake();
     }
     return result;
   }
@@ -222,41 +222,41 @@ export class SiteGroup {
     return errors.size === 0;
   }
 
-  private async compare(link: PeerLink): Promise<boolean> {
+  private async compare(peer: PeerState): Promise<boolean> {
     const { clock } = this.deps.objects;
     const { place } = this.deps.peers;
-    const { hasNews } = link;
-    link.hasNews = false;
+    const { hasNews } = peer;
+    peer.hasNews = false;
 
     try {
-      const { site, membership, digests } = await link.client.call("compare", { hasNews });
-      if (site !== link.site.id) throw new RemoteError("BadResponse", `${link.site.endpoint} is another site`);
+      const { site, membership, digests } = await peer.client.call("compare", { hasNews });
+      if (site !== peer.site.id) throw new RemoteError("BadResponse", `${peer.site.endpoint} is another site`);
 
-      link.isOnline = true;
-      link.lastOnlineMs = clock.nowMs();
-      link.digests = digests;
+      peer.isOnline = true;
+      peer.lastOnlineMs = clock.nowMs();
+      peer.digests = digests;
       await this.host.adopt(membership);
 
       // Each node begins at another shard, so that the nodes share a long pull instead of colliding on every subject.
       const shards = await this.differing(digests);
       const start = Math.floor((shards.length * place.number) / place.count);
       const rotated = [...shards.slice(start), ...shards.slice(0, start)];
-      const { errors } = this.announced(await this.sync.pull(link.client, rotated));
-      link.failures = errors.size;
-      for (const [subject, error] of errors) this.warn(link.site.name, subject, error);
+      const { errors } = this.announced(await this.sync.pull(peer.client, rotated));
+      peer.failures = errors.size;
+      for (const [subject, error] of errors) this.warn(peer.site.name, subject, error);
 
       // A failure only keeps markers and tombstones longer.
-      await link.backlog.refresh(link.client).catch((error: unknown) => this.warn(link.site.name, "", error));
+      await peer.backlog.refresh(peer.client).catch((error: unknown) => this.warn(peer.site.name, "", error));
       if ((await this.differing(digests)).length > 0) return false;
 
-      link.lastEqualMs = clock.nowMs();
+      peer.lastEqualMs = clock.nowMs();
       await this.confirmShared();
-      await this.resendRefused(link);
+      await this.resendRefused(peer);
       return true;
     } catch (error) {
-      link.hasNews ||= hasNews;
-      link.digests = null;
-      if (error instanceof RemoteError) link.isOnline = false;
+      peer.hasNews ||= hasNews;
+      peer.digests = null;
+      if (error instanceof RemoteError) peer.isOnline = false;
       throw error;
     }
   }
@@ -272,7 +272,7 @@ export class SiteGroup {
 
   /** Whether every peer had this digest of the shard at its last comparison. */
   private isShared(shard: number, hash: string): boolean {
-    return this.links.every(({ digests }) => digests?.[shard] === hash);
+    return this.peers.every(({ digests }) => digests?.[shard] === hash);
   }
 
   /** The shards in which this site has another digest. */
@@ -282,15 +282,15 @@ export class SiteGroup {
   }
 
   /** A version can overtake the setting that it needs, such as object lock. Now the peer has the same settings. */
-  private async resendRefused(link: PeerLink): Promise<void> {
+  private async resendRefused(peer: PeerState): Promise<void> {
     const { replicator, objects } = this.deps;
     // The refusal may be recorded after the setting has arrived, so the next comparison resends too.
-    if (link.resends === 0) return;
-    link.resends--;
+    if (peer.resends === 0) return;
+    peer.resends--;
 
     const { targets } = await replicator.status.lag(null);
     for (const { bucket: name, arn, failed } of targets) {
-      if (failed.count === 0 || arn !== arnOf(link.site, name)) continue;
+      if (failed.count === 0 || arn !== arnOf(peer.site, name)) continue;
 
       const bucket = await objects.buckets.get(name);
       if (bucket !== null) await retryFailed(replicator, { bucket, prefix: "", arn, signal: this.stopping.signal });

@@ -122,7 +122,7 @@ export class SiteReplication implements RuleSource, GroupHost {
 
   /** Whether a peer signs its requests with this access key. */
   isPeerKey(accessKey: string): boolean {
-    return this.current?.links.some(({ site }) => accessKeyOf(site) === accessKey) === true;
+    return this.current?.peers.some(({ site }) => accessKeyOf(site) === accessKey) === true;
   }
 
   rulesOf(bucket: Bucket): RuleSet | null {
@@ -141,7 +141,7 @@ export class SiteReplication implements RuleSource, GroupHost {
 
   receivedUntilMs(bucket: string): number {
     if (this.current === undefined) return 0;
-    return Math.min(...(this.current?.links ?? []).map(({ backlog }) => backlog.sentUntilMs(bucket)));
+    return Math.min(...(this.current?.peers ?? []).map(({ backlog }) => backlog.sentUntilMs(bucket)));
   }
 
   /**
@@ -187,7 +187,7 @@ export class SiteReplication implements RuleSource, GroupHost {
   /** For the metrics. */
   facts(): readonly SiteFacts[] {
     const nowMs = this.deps.clock.nowMs();
-    return (this.current?.links ?? []).map(({ site, isOnline, lastEqualMs, failures }) => ({
+    return (this.current?.peers ?? []).map(({ site, isOnline, lastEqualMs, failures }) => ({
       name: site.name,
       isOnline: isOnline === true,
       sinceEqualMs: Math.max(0, nowMs - lastEqualMs),

@@ -53,7 +53,7 @@ async function forEachBucket(
   peerId: string,
   work: (bucket: Bucket, arn: string) => Promise<void>,
 ): Promise<BucketFailures> {
-  const peer = sites.requireGroup().links.find(({ site }) => site.id === peerId)?.site;
+  const peer = sites.requireGroup().peers.find(({ site }) => site.id === peerId)?.site;
   if (peer === undefined) throw new SiteError("Invalid", `No other site has the deployment id ${peerId}.`);
 
   const { objects } = sites.deps;

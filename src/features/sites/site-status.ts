@@ -10,14 +10,14 @@ import {
   sumOfVerdicts,
   verdictOf,
 } from "#features/replication/comparison/comparison-state.ts";
-import { addAmounts } from "#features/replication/link-stats.ts";
+import { addAmounts } from "#features/replication/target-stats.ts";
 import { BUCKET_PREFIX } from "./bucket-fields.ts";
 import { asUnreadable } from "./errors.ts";
 import { ALL_SHARDS } from "./ledger.ts";
 import type { Site } from "./membership.ts";
 import type { ResponseOf } from "./peer-protocol.ts";
 import { areEqual, type Hashes, isExpired, liveHashes, type Subjects, shardOf } from "./records.ts";
-import type { PeerLink, SiteGroup } from "./site-group.ts";
+import type { PeerState, SiteGroup } from "./site-group.ts";
 import type { SiteReplication } from "./site-replication.ts";
 import { arnOf, isSiteArn } from "./site-rules.ts";
 
@@ -69,7 +69,7 @@ export async function reportOf(sites: SiteReplication): Promise<SiteReport> {
   // Scans first: one that ends between the two reads has filled the queue by then.
   await forEachLimit(objects.buckets.list(), READS_AT_ONCE, async ({ name, settings }) => {
     const scans = settings === null ? null : await replicator.backfill.scans(settings).catch(asUnreadable);
-    const isQueueing = scans?.some((scan) => isSiteArn(scan.arn, name, group.links) && isScanning(scan)) ?? true;
+    const isQueueing = scans?.some((scan) => isSiteArn(scan.arn, name, group.peers) && isScanning(scan)) ?? true;
     if (isQueueing) behind.add(name);
 
     const ofBucket = await verdictsOf(sites, name, settings);
@@ -80,7 +80,7 @@ export async function reportOf(sites: SiteReplication): Promise<SiteReport> {
   const { targets, isComplete } = await replicator.status.lag(null);
   if (!isComplete || group.unpaired.length > 0) unreadable.push(BUCKET_PREFIX);
 
-  const backlog = group.links.map(({ site }) => {
+  const backlog = group.peers.map(({ site }) => {
     const own = targets.filter(({ arn, bucket }) => arn === arnOf(site, bucket));
     for (const { bucket } of own) behind.add(bucket);
     const sum = (state: "pending" | "failed") => addAmounts(own.map((lag) => lag[state]));
@@ -101,7 +101,7 @@ export async function reportOf(sites: SiteReplication): Promise<SiteReport> {
 async function verdictsOf(sites: SiteReplication, name: string, bucket: Bucket | null): Promise<ComparisonVerdict[]> {
   const { objects } = sites.deps;
   const comparisons = bucket === null ? null : await readComparisons(objects.store, bucket).catch(asUnreadable);
-  return sites.requireGroup().links.map(({ site }) => {
+  return sites.requireGroup().peers.map(({ site }) => {
     const comparison = comparisons?.find(({ arn }) => arn === arnOf(site, name));
     return verdictOf(comparison, objects.clock.nowMs());
   });
@@ -116,7 +116,7 @@ export async function groupStatus(sites: SiteReplication): Promise<GroupStatus> 
   const report = await reportOf(sites);
   const shards = await Promise.all(ALL_SHARDS.map((shard) => group.sync.ledger.shard(shard)));
   const own: SiteView = { site: group.own, report, error: "", latencyMs: 0, shards };
-  const peers = await Promise.all(group.links.map((link) => viewOf(sites, group, link, own)));
+  const peers = await Promise.all(group.peers.map((peer) => viewOf(sites, group, peer, own)));
   const views = [own, ...peers, ...group.unpaired.map(unpairedView)];
 
   const doubts = views.map(({ report: seen }) => doubtsOf(seen));
@@ -146,9 +146,9 @@ function areAllEqual(hashes: readonly Hashes[]): boolean {
   return hashes.every((one) => areEqual(one, hashes[0] as Hashes));
 }
 
-async function viewOf(sites: SiteReplication, group: SiteGroup, link: PeerLink, own: SiteView): Promise<SiteView> {
+async function viewOf(sites: SiteReplication, group: SiteGroup, peer: PeerState, own: SiteView): Promise<SiteView> {
   const { clock } = sites.deps;
-  const { site, client } = link;
+  const { site, client } = peer;
   try {
     const beganMs = clock.elapsedMs();
     const report = await client.call("report", {});

@@ -1,7 +1,7 @@
 /**
- * CallClient: the RPC client on one link. Every call completes, whatever the peer does. If the link is lost, a call
- * already written fails with Timeout (its effect is unknown), and any other with Faulty (nothing changed). A call that
- * outlasts the remote drive's own deadline times out, and a cancellation is sent.
+ * CallClient: the RPC client on one connection. Every call completes, whatever the peer does. If the connection is
+ * lost, a call already written fails with Timeout (its effect is unknown), and any other with Faulty (nothing changed).
+ * A call that outlasts the remote drive's own deadline times out, and a cancellation is sent.
  */
 import { DeadlineWatch, type Watched } from "#base/core/deadline-watch.ts";
 import { bad, good } from "#base/core/fan-out.ts";
@@ -15,7 +15,7 @@ import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import { type Heartbeat, type Hello, heartbeat, hello } from "./hello.ts";
 import { readError, unknownOutcome } from "./wire/drive-error-shape.ts";
 import { FRAME, type Frame, type FrameHead } from "./wire/frame.ts";
-import { FrameLink, type FrameLinkOptions, type LinkUser } from "./wire/frame-link.ts";
+import { FramedConnection, type FrameUser, type FramingOptions } from "./wire/framed-connection.ts";
 import { bytes, text, UnknownValueError } from "./wire/shape.ts";
 
 const CALLS_MAX = 4_096;
@@ -30,11 +30,11 @@ const FIELDS_REUSED_MAX = 1024 * 1024;
 
 /** The heartbeat interval while calls are in flight or a pong is overdue. */
 const BUSY_MS = 100;
-/** The interval between the pings of a link whose calls are answered. */
+/** The interval between the pings of a connection whose calls are answered. */
 const IN_USE_MS = 1_000;
-/** The same for a link without calls. A peer closes it after 16 s of silence (drive-service.ts). */
+/** The same for a connection without calls. A peer closes it after 16 s of silence (drive-service.ts). */
 export const IDLE_MS = { min: 2_000, max: 8_000 } as const;
-/** The pong of an idle link is overdue after this time. */
+/** The pong of an idle connection is overdue after this time. */
 const PONG_MS = 500;
 /** Missed heartbeats after which the peer's drives count as hung, a relay is tried, and the peer is offline. */
 const MISSED = { hanging: 2, stalled: 5, offline: 20 } as const;
@@ -47,7 +47,7 @@ export interface CallRequest<T> {
   /** Default: a call to a drive. */
   readonly kind?: typeof FRAME.request;
   readonly number: number;
-  /** The first wire version that has the call. On an older link it fails with Unsupported, and is not sent. */
+  /** The first wire version that has the call. On an older connection it fails with Unsupported, and is not sent. */
   readonly since?: number | undefined;
   /** The call's name in errors. */
   readonly name: string;
@@ -65,9 +65,9 @@ export interface CallRequest<T> {
   readonly bulk?: Uint8Array | null;
 }
 
-export interface ClientOptions extends FrameLinkOptions {
+export interface ClientOptions extends FramingOptions {
   readonly deadlineMs?: number;
-  /** The interval between the pings of a link without calls. Default: `IDLE_MS.min`. */
+  /** The interval between the pings of a connection without calls. Default: `IDLE_MS.min`. */
   readonly idleMs?: () => number;
   /** Called for each hello from the peer. Returns why the peer is refused, or null. */
   readonly evaluate?: (message: Hello) => string | null;
@@ -82,8 +82,8 @@ export interface ClientOptions extends FrameLinkOptions {
 
 const NO_HEAD = { id: 0, number: 0, drive: 0, place: 0 } as const;
 
-export class CallClient implements LinkUser {
-  private readonly link: FrameLink;
+export class CallClient implements FrameUser {
+  private readonly connection: FramedConnection;
   private readonly calls = new Map<number, PendingCall>();
   private fields: MsgpackWriter;
   private readonly watch: DeadlineWatch;
@@ -95,7 +95,7 @@ export class CallClient implements LinkUser {
   private isIdle = false;
   private missedHeartbeats = 0;
   private pingedMs = Number.NEGATIVE_INFINITY;
-  /** When each unanswered ping was sent, by the wall clock. Pongs come in order; a slow link has several due. */
+  /** When each unanswered ping was sent, by the wall clock. Pongs come in order; a slow connection has several due. */
   private readonly pings: number[] = [];
   /** No call was pending at the last heartbeat, and no ping was sent. So silence until the next one means nothing. */
   private isDrained = false;
@@ -110,14 +110,14 @@ export class CallClient implements LinkUser {
     connection: Connection,
     private readonly options: ClientOptions,
   ) {
-    this.link = new FrameLink(connection, this, options);
-    this.fields = this.link.newFields();
+    this.connection = new FramedConnection(connection, this, options);
+    this.fields = this.connection.newFields();
 
     const after = (ms: number, run: () => void): unknown => options.clock.after(ms, run);
     this.watch = new DeadlineWatch(after, options.deadlineMs ?? DEADLINE_MS);
     this.quickWatch = new DeadlineWatch(after, QUICK_MS);
 
-    this.link.start();
+    this.connection.start();
     this.scheduleHeartbeat();
   }
 
@@ -127,19 +127,19 @@ export class CallClient implements LinkUser {
   }
 
   get isOpen(): boolean {
-    return this.link.isOpen;
+    return this.connection.isOpen;
   }
 
   close(reason = "no longer needed"): void {
-    this.link.close(reason);
+    this.connection.close(reason);
   }
 
   get isUnresponsive(): boolean {
-    return !this.link.isOpen || this.missedHeartbeats >= MISSED.hanging;
+    return !this.connection.isOpen || this.missedHeartbeats >= MISSED.hanging;
   }
 
   stateOf(drive: number): DriveState {
-    if (!this.link.isOpen) return "faulty";
+    if (!this.connection.isOpen) return "faulty";
     if (this.isUnresponsive) return "suspect";
     return this.states[drive] ?? "faulty";
   }
@@ -156,20 +156,20 @@ export class CallClient implements LinkUser {
 
   /** Sends a call. `drive`: the peer's number for the drive. `endpoint`: its name in errors; "" = none. */
   call<T>(request: CallRequest<T>, drive = 0, endpoint = ""): Promise<DriveOutcome<T>> {
-    if (!this.link.isOpen || this.calls.size >= CALLS_MAX) {
-      const why = this.link.isOpen ? `${CALLS_MAX} calls are already in flight` : this.reason;
+    if (!this.connection.isOpen || this.calls.size >= CALLS_MAX) {
+      const why = this.connection.isOpen ? `${CALLS_MAX} calls are already in flight` : this.reason;
       return Promise.resolve(bad(new DriveError("Faulty", `${nameOfCall(request, endpoint)}: ${why}`)));
     }
 
-    if (request.since !== undefined && request.since > this.link.wireVersion) {
-      const why = `it needs wire version ${request.since}, and the connection has ${this.link.wireVersion}`;
+    if (request.since !== undefined && request.since > this.connection.wireVersion) {
+      const why = `it needs wire version ${request.since}, and the connection has ${this.connection.wireVersion}`;
       return Promise.resolve(bad(new DriveError("Unsupported", `${nameOfCall(request, endpoint)}: ${why}`)));
     }
 
     const { kind = FRAME.call, number, place = 0, bulk = null } = request;
     const id = this.nextId();
 
-    if (this.fields.length > FIELDS_REUSED_MAX) this.fields = this.link.newFields();
+    if (this.fields.length > FIELDS_REUSED_MAX) this.fields = this.connection.newFields();
     else this.fields.clear();
     request.write(this.fields);
 
@@ -177,7 +177,7 @@ export class CallClient implements LinkUser {
     if (this.recentCalls === 1 && this.isIdle) this.leaveIdle();
 
     const { promise, resolve } = Promise.withResolvers<DriveOutcome<T>>();
-    const frame = this.link.writer.send({ kind, id, number, drive, place }, this.fields, bulk);
+    const frame = this.connection.writer.send({ kind, id, number, drive, place }, this.fields, bulk);
     const call = new PendingCall(this, { id, frame, request: request as CallRequest<unknown>, endpoint, resolve });
     this.calls.set(id, call);
 
@@ -207,7 +207,7 @@ export class CallClient implements LinkUser {
 
   /** Used by PendingCall. */
   cancel(id: number): void {
-    if (this.link.isOpen) this.link.writer.send({ ...NO_HEAD, kind: FRAME.cancel, id }, null);
+    if (this.connection.isOpen) this.connection.writer.send({ ...NO_HEAD, kind: FRAME.cancel, id }, null);
   }
 
   private nextId(): number {
@@ -216,7 +216,7 @@ export class CallClient implements LinkUser {
     return this.lastId;
   }
 
-  // ---- LinkUser
+  // ---- FrameUser
 
   boundOf(): number {
     return RESPONSE_BYTES_MAX;
@@ -259,7 +259,7 @@ export class CallClient implements LinkUser {
 
     for (const call of open) {
       this.endWatch(call);
-      const code = this.link.writer.isWritten(call.frame) ? "Timeout" : "Faulty";
+      const code = this.connection.writer.isWritten(call.frame) ? "Timeout" : "Faulty";
       call.end(bad(new DriveError(code, `${call.name}: ${reason}`)));
     }
 
@@ -285,7 +285,7 @@ export class CallClient implements LinkUser {
   private onHello(message: Hello): void {
     const refused = this.options.evaluate?.(message) ?? null;
     if (refused !== null) {
-      this.link.close(refused);
+      this.connection.close(refused);
       return;
     }
 
@@ -323,10 +323,10 @@ export class CallClient implements LinkUser {
       return;
     }
 
-    const isAlive = this.link.takeTraffic() || this.isDrained;
+    const isAlive = this.connection.takeTraffic() || this.isDrained;
     this.missedHeartbeats = isAlive ? 0 : this.missedHeartbeats + 1;
     if (this.missedHeartbeats >= MISSED.offline) {
-      this.link.close("heartbeat timeout");
+      this.connection.close("heartbeat timeout");
       return;
     }
     if (this.missedHeartbeats === MISSED.stalled) this.options.stalled?.();
@@ -357,7 +357,7 @@ export class CallClient implements LinkUser {
 
     this.pingedMs = clock.elapsedMs();
     this.pings.push(clock.nowMs());
-    this.link.writer.send({ ...NO_HEAD, kind: FRAME.ping }, null);
+    this.connection.writer.send({ ...NO_HEAD, kind: FRAME.ping }, null);
   }
 }
 

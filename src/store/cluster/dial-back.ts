@@ -11,7 +11,7 @@ const WAIT_MS = 8_000;
 const STARTING_WAIT_MS = 20_000;
 
 export class DialBack {
-  /** By host: the key that last responded there. It outlasts the connection, since a link may fail in one direction. */
+  /** By host: the key that last responded there. It outlasts the connection: a route may fail in one direction. */
   private readonly keys = new Map<string, string>();
   private readonly waiting = new Set<() => void>();
 

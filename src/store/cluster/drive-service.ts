@@ -1,5 +1,5 @@
 /**
- * DriveService: the RPC server on one link, which serves a peer's calls to this node's drives. Calls that arrive
+ * DriveService: the RPC server on one connection, which serves a peer's calls to this node's drives. Calls that arrive
  * together reach the drives in one event-loop tick, so that their records share an fsync, and the responses of a tick
  * are sent together. A malformed frame closes the connection before it reaches a drive. A call that only
  * a later release knows is refused with Unsupported.
@@ -29,7 +29,7 @@ import { checkVersions, readChange, terms } from "./wire/commit-shapes.ts";
 import { BULK_BYTES_MAX, DATA_CALL, WINDOW_BYTES } from "./wire/data-calls.ts";
 import { errorNumber, writeError } from "./wire/drive-error-shape.ts";
 import { FRAME, type Frame, type FrameHead } from "./wire/frame.ts";
-import { FrameLink, type FrameLinkOptions, type LinkUser } from "./wire/frame-link.ts";
+import { FramedConnection, type FrameUser, type FramingOptions } from "./wire/framed-connection.ts";
 import { changedKey, objectPath } from "./wire/name-shapes.ts";
 import { bytes, nothing, type Shape, text, UnknownValueError } from "./wire/shape.ts";
 
@@ -103,14 +103,14 @@ export interface ServedSelf {
   readonly handlers?: PeerHandlers;
 }
 
-export interface ServiceOptions extends FrameLinkOptions {
+export interface ServiceOptions extends FramingOptions {
   readonly self: ServedSelf;
   readonly linkOffer?: LinkOffer | undefined;
   readonly ended?: () => void;
 }
 
-export class DriveService implements LinkUser, Responder {
-  private readonly link: FrameLink;
+export class DriveService implements FrameUser, Responder {
+  private readonly connection: FramedConnection;
   private readonly files: ServedFiles;
   private readonly nodeDeps: NodeDeps;
   private readonly calls = new Map<number, ServedCall>();
@@ -128,14 +128,14 @@ export class DriveService implements LinkUser, Responder {
     connection: Connection,
     private readonly options: ServiceOptions,
   ) {
-    this.link = new FrameLink(connection, this, options);
-    this.fields = this.link.newFields();
+    this.connection = new FramedConnection(connection, this, options);
+    this.fields = this.connection.newFields();
     this.files = new ServedFiles(options.spareBuffers, this.failed);
 
     const { clock, spareBuffers } = options;
     this.nodeDeps = { clock, spareBuffers, holds: this.holds, copier: new MetaCopier(spareBuffers, clock) };
 
-    this.link.start();
+    this.connection.start();
     this.greet();
     this.checkHeartbeats();
   }
@@ -149,14 +149,14 @@ export class DriveService implements LinkUser, Responder {
   }
 
   get isOpen(): boolean {
-    return this.link.isOpen;
+    return this.connection.isOpen;
   }
 
   close(): void {
-    this.link.close("this node is shutting down");
+    this.connection.close("this node is shutting down");
   }
 
-  // ---- LinkUser
+  // ---- FrameUser
 
   boundOf({ kind, number }: FrameHead): number {
     if (kind === FRAME.request) return REQUEST_BYTES;
@@ -199,7 +199,9 @@ export class DriveService implements LinkUser, Responder {
 
     const row = ROWS[frame.number];
     const isKnown =
-      row === undefined ? isNodeCall(frame.number) || this.files.has(frame.number) : row.since <= this.link.wireVersion;
+      row === undefined
+        ? isNodeCall(frame.number) || this.files.has(frame.number)
+        : row.since <= this.connection.wireVersion;
     if (!isKnown) {
       this.refuseUnknown(frame, "unknown call");
       return;
@@ -229,7 +231,7 @@ export class DriveService implements LinkUser, Responder {
     const call = new ServedCall(this, id, nothing, 0);
     this.begin(call); // the peer may not be reading its responses
     call.onResponded(
-      bad(new DriveError("Unsupported", `call ${number} on wire version ${this.link.wireVersion}: ${why}`)),
+      bad(new DriveError("Unsupported", `call ${number} on wire version ${this.connection.wireVersion}: ${why}`)),
     );
   }
 
@@ -330,16 +332,16 @@ export class DriveService implements LinkUser, Responder {
     if (this.heldBytes <= this.heldMax && this.calls.size <= HELD_CALLS && !this.isBehind()) return;
 
     this.isPaused = true;
-    this.link.pause();
+    this.connection.pause();
   }
 
   /** True if the peer is not reading its responses. */
   private isBehind(): boolean {
-    return this.link.writer.waitingBytes > this.heldMax;
+    return this.connection.writer.waitingBytes > this.heldMax;
   }
 
   private isFarBehind(): boolean {
-    return this.link.writer.waitingBytes > REFUSED_AT * this.heldMax;
+    return this.connection.writer.waitingBytes > REFUSED_AT * this.heldMax;
   }
 
   private mayResume(): void {
@@ -347,13 +349,13 @@ export class DriveService implements LinkUser, Responder {
     if (this.heldBytes > this.heldMax / 2 || this.calls.size > HELD_CALLS / 2 || this.isBehind()) return;
 
     this.isPaused = false;
-    this.link.resume();
+    this.connection.resume();
   }
 
   // ---- Responder
 
   finish(call: ServedCall): boolean {
-    if (!this.link.isOpen || !this.calls.delete(call.id)) return false;
+    if (!this.connection.isOpen || !this.calls.delete(call.id)) return false;
     this.heldBytes -= call.heldBytes;
     return true;
   }
@@ -361,7 +363,7 @@ export class DriveService implements LinkUser, Responder {
   respond<T>(call: ServedCall, shape: Shape<T>, value: T): void {
     shape.write(this.fields, value);
     if (this.fields.length > SMALL_RESPONSE_BYTES && this.isFarBehind()) {
-      this.fields = this.link.newFields();
+      this.fields = this.connection.newFields();
       this.refuse(call, new DriveError("Timeout", NOT_READ));
       return;
     }
@@ -384,13 +386,13 @@ export class DriveService implements LinkUser, Responder {
     }
 
     const head = { kind: FRAME.response, id: call.id, number: 0, drive: 0, place: 0 };
-    this.link.writer.send(head, null, bulk, () => this.options.spareBuffers.give(bulk));
+    this.connection.writer.send(head, null, bulk, () => this.options.spareBuffers.give(bulk));
     this.mayResume();
   }
 
   private send(kind: number, id: number, number: number): void {
-    this.link.writer.send({ kind, id, number, drive: 0, place: 0 }, this.fields);
-    if (this.fields.length > FIELDS_REUSED_MAX) this.fields = this.link.newFields();
+    this.connection.writer.send({ kind, id, number, drive: 0, place: 0 }, this.fields);
+    if (this.fields.length > FIELDS_REUSED_MAX) this.fields = this.connection.newFields();
     else this.fields.clear();
   }
 
@@ -403,12 +405,12 @@ export class DriveService implements LinkUser, Responder {
     this.send(FRAME.pong, 0, 0);
   }
 
-  /** Closes the link if the peer, which pings every few seconds, misses too many heartbeats. */
+  /** Closes the connection if the peer, which pings every few seconds, misses too many heartbeats. */
   private checkHeartbeats(): void {
     const { clock } = this.options;
     this.stopHeartbeatCheck = clock.after(untilNextTick(clock, HEARTBEAT_CHECK_MS), () => {
-      this.missedChecks = this.link.takeTraffic() ? 0 : this.missedChecks + 1;
-      if (this.missedChecks >= MISSED_CHECKS_MAX) this.link.close("heartbeat timeout");
+      this.missedChecks = this.connection.takeTraffic() ? 0 : this.missedChecks + 1;
+      if (this.missedChecks >= MISSED_CHECKS_MAX) this.connection.close("heartbeat timeout");
       else this.checkHeartbeats();
     });
   }

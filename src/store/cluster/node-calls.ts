@@ -19,7 +19,7 @@ import type { CallClient, CallRequest } from "./call-client.ts";
 import type { ShardLinks } from "./flows/shard-links.ts";
 import { refuseStamp, type ServedCall } from "./served-call.ts";
 import type { Frame } from "./wire/frame.ts";
-import type { FrameLinkOptions } from "./wire/frame-link.ts";
+import type { FramingOptions } from "./wire/framed-connection.ts";
 import { objectPath } from "./wire/name-shapes.ts";
 
 /** Distinct from the numbers of PLAIN_CALLS and DATA_CALL; never reused. */
@@ -45,7 +45,7 @@ export class NodeCalls implements DriveNode {
 
   constructor(
     private readonly lanes: PeerLanes,
-    private readonly spareBuffers: FrameLinkOptions["spareBuffers"],
+    private readonly spareBuffers: FramingOptions["spareBuffers"],
   ) {}
 
   settle(drives: readonly Drive[], key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>> {
@@ -130,7 +130,7 @@ export function isNodeCall(number: number): boolean {
 }
 
 /** The handler for the calls of one connection. */
-export interface NodeDeps extends Pick<FrameLinkOptions, "clock" | "spareBuffers"> {
+export interface NodeDeps extends Pick<FramingOptions, "clock" | "spareBuffers"> {
   readonly copier: MetaCopier;
   readonly holds: CallerHolds;
 }

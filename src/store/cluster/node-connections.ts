@@ -29,7 +29,7 @@ import {
 } from "./proof.ts";
 import { type OpenHost, Tunnel, tunnelRequest } from "./relay.ts";
 import type { RemoteNode } from "./remote-node.ts";
-import type { FrameLinkOptions } from "./wire/frame-link.ts";
+import type { FramingOptions } from "./wire/framed-connection.ts";
 
 const DIAL_MS = 5_000;
 /** Attempts to reach one process through a shared port, for each process of the node. They fail once in 3,000. */
@@ -43,7 +43,7 @@ const NO_HOST =
   "it has the root credentials, but is not reachable at any of the drives' hosts. " +
   "If it is a node, check its name and the firewall";
 
-export interface PeerOptions extends FrameLinkOptions, NodeCredentials {
+export interface PeerOptions extends FramingOptions, NodeCredentials {
   readonly rng: Rng;
   /** Called for each connection that is closed because its other end is not, or is no longer, a node. */
   readonly refused: (address: string, why: string) => void;
@@ -243,7 +243,7 @@ export function dialLink(
 }
 
 /** Connects to a host without a handshake. */
-export function dialHost(target: UpgradeTarget, { clock }: FrameLinkOptions): Promise<Outcome<SocketConnection>> {
+export function dialHost(target: UpgradeTarget, { clock }: FramingOptions): Promise<Outcome<SocketConnection>> {
   return dialUpgrade(target, (giveUp) => clock.after(DIAL_MS, giveUp));
 }
 

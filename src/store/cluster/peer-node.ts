@@ -1,7 +1,8 @@
 /**
  * PeerNode: one process of a host on the command line. It is dialled until it responds, and again whenever the
  * connection is lost. A host that turns out to be this node is redialled until that is confirmed, because its name may
- * have been stale. While the direct link is down, the host is reached through another node if possible (ADR 0068).
+ * have been stale. While the direct connection is down, the host is reached through another node if possible (ADR
+ * 0068).
  */
 
 import { crash } from "#base/core/assert.ts";
@@ -15,10 +16,10 @@ import { DriveError } from "#store/storage/drive/drive.ts";
 import type { NativeLink } from "#store/storage/files/native-link.ts";
 import { IDLE_MS } from "./call-client.ts";
 import { ClockDifference, type CommonTime } from "./clock-difference.ts";
+import { ConnectionLog } from "./connection-log.ts";
 import type { LinkSetup } from "./flows/served-links.ts";
 import { ShardLinks } from "./flows/shard-links.ts";
 import type { Heartbeat, Hello } from "./hello.ts";
-import { LinkLog } from "./link-log.ts";
 import { type ConnectionPair, type DialOptions, dialLink, dialPair, isIncompatible } from "./node-connections.ts";
 import { type RemoteHost, RemoteNode } from "./remote-node.ts";
 
@@ -30,7 +31,8 @@ const HEAD_START_MS = 200;
 /** Nodes that start together are slow to accept, and a relay would triple their handshakes. */
 const STARTING_HEAD_START_MS = 2_000;
 /**
- * Interval between retries of the direct link while a relay is in use. Changing the route fails the calls in flight.
+ * Interval between retries of the direct connection while a relay is in use. Changing the route fails the calls in
+ * flight.
  */
 const DIRECT_RETRY_MS = 2_000;
 
@@ -68,9 +70,9 @@ export interface PeerNodeOptions extends DialOptions {
   readonly idleMs: () => number;
   /** Whether a host that led to this node has to be dialled again. */
   readonly isInDoubt: () => boolean;
-  /** Finds a node that has a working direct link to this host; null = there is none. */
+  /** Finds a node that has a working direct connection to this host; null = there is none. */
   readonly findRelay: () => Promise<Pick<PeerNode, "name" | "target"> | null>;
-  /** Whether so many hosts are missing heartbeats that load is a likelier cause than a cut link. */
+  /** Whether so many hosts are missing heartbeats that load is a likelier cause than a cut route. */
   readonly isLoad: () => boolean;
   /** Called after each attempt to dial. */
   readonly dialled: () => void;
@@ -91,14 +93,14 @@ export class PeerNode implements Peer {
   private readonly first = Promise.withResolvers<void>();
   private isStopped = false;
   private wake: () => void = () => undefined;
-  private readonly linkLog: LinkLog;
+  private readonly connectionLog: ConnectionLog;
   /** The node that relays the present connections; null = they are direct. */
   private via: string | null = null;
   private onStall: () => void = () => undefined;
 
   constructor(private readonly options: PeerNodeOptions) {
     this.number = options.number;
-    this.linkLog = new LinkLog(options);
+    this.connectionLog = new ConnectionLog(options);
 
     const evaluate = (hello: Hello): string | null => {
       const { isSelf, refusal } = options.evaluate(hello, options.name);
@@ -143,7 +145,7 @@ export class PeerNode implements Peer {
     return this.options.target;
   }
 
-  /** Whether the host responds over a direct link. */
+  /** Whether the host responds over a direct connection. */
   get isDirect(): boolean {
     return this.via === null && this.remote.calls?.isUnresponsive === false;
   }
@@ -151,7 +153,7 @@ export class PeerNode implements Peer {
   /** Whether the host is starting or stopping, or has not been away for long enough to be reported. */
   get isSettling(): boolean {
     if (this.isSelf) return false;
-    if (!this.isConnected) return !this.linkLog.isReported;
+    if (!this.isConnected) return !this.connectionLog.isReported;
     return this.remote.isStopping || !this.remote.hasOpened;
   }
 
@@ -205,7 +207,7 @@ export class PeerNode implements Peer {
         this.options.connected();
         this.onLost(await this.followRoutes());
       } else {
-        this.linkLog.dialFailed(dialled.error);
+        this.connectionLog.dialFailed(dialled.error);
       }
 
       failures++;
@@ -217,7 +219,7 @@ export class PeerNode implements Peer {
     this.remote.close(reason); // the other connection, too
     this.clock.forget();
     this.options.time.forget(this.name);
-    if (!this.isStopped) this.linkLog.lost(reason, this.remote.isStopping);
+    if (!this.isStopped) this.connectionLog.lost(reason, this.remote.isStopping);
   }
 
   /** Dials directly, and through a relay too if that fails or is slow. The first to succeed is taken. */
@@ -264,13 +266,13 @@ export class PeerNode implements Peer {
     if (!attached.ok || this.isStopped) return attached;
 
     this.via = via;
-    this.linkLog.connected(via);
+    this.connectionLog.connected(via);
     return attached;
   }
 
   /**
-   * Changes to a relay when the direct link stalls, and back when it works again. Resolves with the reason when the
-   * connections in use are lost.
+   * Changes to a relay when the direct connection stalls, and back when it works again. Resolves with the reason when
+   * the connections in use are lost.
    */
   private async followRoutes(): Promise<string> {
     for (;;) {
@@ -302,14 +304,15 @@ export class PeerNode implements Peer {
     while (!isLost() && !this.isStopped) {
       await (isRelayed ? this.pause(DIRECT_RETRY_MS) : this.nextStall());
       if (isLost() || this.isStopped) break;
-      // Relays would add their handshakes to the load. If the link is cut after all, it is lost soon, and relayed then.
+      // Relays would add their handshakes to the load. If the route is cut after all, it is lost soon, and relayed
+      // then.
       if (!isRelayed && this.options.isLoad()) continue;
 
       const path = await (isRelayed ? this.dialDirectly() : this.dialRelayed());
-      // A host that merely paused responds on the direct link again before a new handshake completes.
+      // A host that merely paused responds on the direct connection again before a new handshake completes.
       if (path.ok && (isRelayed || !this.isDirect)) return path.value;
 
-      if (this.via !== null && !isLost() && !this.remote.isStopping) this.linkLog.directDialFailed(this.via);
+      if (this.via !== null && !isLost() && !this.remote.isStopping) this.connectionLog.directDialFailed(this.via);
       discard(path);
     }
     return null;

@@ -21,7 +21,7 @@ import type { Rng } from "#base/sys/rng.ts";
 import { type LockRequest, LockTable } from "./lock-table.ts";
 
 const RENEW_MS = 500;
-/** The interval of an idle link's pings (call-client.ts), so that both leave together. */
+/** The interval of an idle connection's pings (call-client.ts), so that both leave together. */
 const STANDING_RENEW_MS = 2_000;
 /** The holder releases a lease this long before its voters expire it. */
 const EARLY_MS = 300;

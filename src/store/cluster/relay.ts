@@ -1,5 +1,5 @@
 /**
- * Relays: if the link between two nodes is down and a third node reaches both, that node forwards their bytes (ADR
+ * Relays: if the route between two nodes is down and a third node reaches both, that node forwards their bytes (ADR
  * 0068). The two run their own handshake through the tunnel and encrypt end to end.
  */
 import type { Clock } from "#base/sys/clock.ts";
@@ -11,7 +11,7 @@ const NAME_BYTES = 272;
 /** Nodes send heartbeats every second, so a tunnel without traffic for this long has lost one of its ends. */
 const IDLE_MS = 30_000;
 
-/** Connects to a host of the cluster. Null: this node has no direct link to it. */
+/** Connects to a host of the cluster. Null: this node has no direct connection to it. */
 export type OpenHost = (name: string) => Promise<Connection | null>;
 
 /** The first message of a tunnel. */

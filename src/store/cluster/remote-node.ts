@@ -80,7 +80,7 @@ export class RemoteNode implements PeerLanes {
     return this.lost.promise;
   }
 
-  /** Replaces the lost connections with two new ones. See `FrameLinkOptions.wireVersion`. */
+  /** Replaces the lost connections with two new ones. See `FramingOptions.wireVersion`. */
   async attach(calls: Connection, data: Connection, wireVersion?: number): Promise<DriveOutcome<void>> {
     const lost = Promise.withResolvers<string>();
     const ended = (reason: string): void => lost.resolve(reason);

@@ -184,7 +184,7 @@ export class SealedConnection implements Connection, ConnectionEnd {
       }
     }
 
-    // On a slow link a record takes a while. Its pieces show that the peer is alive.
+    // On a slow network a record takes a while. Its pieces show that the peer is alive.
     if (this.partialBytes >= piece.length && !this.isClosed) this.end?.received(NO_BYTES);
   }
 

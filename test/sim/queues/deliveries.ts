@@ -4,7 +4,7 @@ import { NO_PEERS } from "#base/core/peers.ts";
 import { Loops } from "#base/observe/loops.ts";
 import { LogTarget } from "#base/observe/targets/log-target.ts";
 import type { Spool, SpoolFile } from "#base/sys/targets/spool.ts";
-import { TargetLink } from "#base/sys/targets/target-link.ts";
+import { TargetConnector } from "#base/sys/targets/target-connector.ts";
 import { newRecord } from "#features/batch/job-store.ts";
 import { RunningJob } from "#features/batch/running-job.ts";
 import type { JournalEntry, JournalStore } from "#features/events/journal.ts";
@@ -46,7 +46,7 @@ function events(name: string, limits: { batchMax: number; requestsMax: number })
         const deps = { store, rng, clock, log, loops, peers: NO_PEERS, hasHappened: null as never };
         const queue = new TargetQueue("target:webhook", deps, () => bytesMax);
         const connect = () => Promise.resolve({ ...limits, send });
-        queue.delivery.connectTo(new TargetLink(connect, clock, { connectMs: 10_000, sendMs: 30_000 }));
+        queue.delivery.connectTo(new TargetConnector(connect, clock, { connectMs: 10_000, sendMs: 30_000 }));
         queue.start(() => Promise.resolve());
 
         const common = { name: "s3:ObjectCreated:Put", bucket: "bucket", sequencer: "1", origin: "", agent: "" };

@@ -1,6 +1,7 @@
 /**
- * The outbox of replication: the worker, its handler and the link that ship. The rows of the key index are a list, and
- * the sending of one key is the world's. test/sim/sites/stuck-queues.test.ts has the whole of it, with fewer items.
+ * The outbox of replication: the worker, its handler and the targetState that ship. The rows of the key index are a
+ * list, and the sending of one key is the world's. test/sim/sites/stuck-queues.test.ts has the whole of it, with fewer
+ * items.
  */
 import { spyOn } from "bun:test";
 import { sourceOf } from "#base/core/streams/byte-stream.ts";
@@ -10,7 +11,7 @@ import type { Clock } from "#base/sys/clock.ts";
 import * as delivery from "#features/replication/delivery.ts";
 import { OutboxHandler } from "#features/replication/queue-handlers.ts";
 import { QueueWorker } from "#features/replication/queue-worker.ts";
-import { ReplicationLink, ServerSlots } from "#features/replication/replication-link.ts";
+import { ServerSlots, TargetState } from "#features/replication/target-state.ts";
 import * as index from "#store/erasure/list/outbox-queues.ts";
 import { type QueueEntry, queuePosition } from "#store/storage/xl-meta/outbox-queue.ts";
 import { type Queue, type Subject, silentLog, type World } from "./subject.ts";
@@ -36,14 +37,14 @@ export const OUTBOX: Subject = {
   install(world) {
     const rows: (QueueEntry & { readonly key: string })[] = [];
     serveRows(world, rows);
-    spyOn(delivery, "deliverKey").mockImplementation(async ({ key, link, isFirstAttempt }) => {
+    spyOn(delivery, "deliverKey").mockImplementation(async ({ key, targetState, isFirstAttempt }) => {
       try {
         await world.take(key);
       } catch {
-        await link.isTransient(REFUSAL, isFirstAttempt);
+        await targetState.isTransient(REFUSAL, isFirstAttempt);
         return "retry";
       }
-      link.succeeded();
+      targetState.succeeded();
       return "progress";
     });
 
@@ -79,7 +80,7 @@ function startWorker(clock: Clock): Queue {
   const log = silentLog(clock);
   const transport = () => Promise.resolve({ status: 200, headers: new Map(), body: sourceOf(VERSIONED) });
   const target = { arn: ARN, bucket: "copy", endpoint: ENDPOINT } as never;
-  const link = new ReplicationLink("bucket", target, new ServerSlots(), {
+  const targetState = new TargetState("bucket", target, new ServerSlots(), {
     transport,
     clock,
     log,
@@ -89,11 +90,11 @@ function startWorker(clock: Clock): Queue {
 
   const objects = { clock, buckets: { get: () => ({ name: "bucket" }) } };
   const ruleCache = { lacksRuleFor: () => false, rules: () => [{ arn: ARN, isEnabled: true }] };
-  const deps = { objects, ruleCache, log, links: { of: () => new Map([[ARN, link]]) } } as never;
+  const deps = { objects, ruleCache, log, links: { of: () => new Map([[ARN, targetState]]) } } as never;
   const handler = new OutboxHandler({ bucket: "bucket", state: "pending", arn: ARN }, deps);
   const lanes = { use: () => ({ [Symbol.dispose]() {} }), leaseFor: () => stopping } as never;
 
-  const root = { link, worker: null as QueueWorker | null, running: Promise.resolve() };
+  const root = { targetState, worker: null as QueueWorker | null, running: Promise.resolve() };
   const loops = new Loops(clock, log);
   const wake = (): void => {
     root.worker?.wake();

@@ -47,7 +47,7 @@ test("the first version of an idle cluster is found on the drives if every wake-
   for (const { replicator } of a.running) spyOn(replicator, "queued").mockReturnValue();
 
   const id = await a.put("key", "content");
-  for (const { replicator } of a.running) replicator.links.forget(BUCKET);
+  for (const { replicator } of a.running) replicator.targetStates.forget(BUCKET);
   await sites.time.pass(13_000);
   expect(await b.status("key", id)).toBe("REPLICA");
 });

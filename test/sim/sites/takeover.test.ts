@@ -184,7 +184,7 @@ if (IS_LONG)
       expect(await hasMinioParts(site)).toEqual([true, true, true, true]);
       await site.expel(lost);
       expect(await hasMinioParts(site)).toEqual([false, false, false, false]);
-      expect(site.parts.sites.group?.links).toHaveLength(2);
+      expect(site.parts.sites.group?.peers).toHaveLength(2);
     }
   });
 

@@ -3,7 +3,7 @@ import { redactUrls } from "#base/core/formats/url-secrets.ts";
 import { logRecordOf } from "#base/observe/live/server-log.ts";
 import { auditOfTest } from "#base/observe/targets/audit-entry.ts";
 import { streamOf } from "#base/observe/targets/log-targets.ts";
-import { reasonOf } from "#base/sys/targets/target-link.ts";
+import { reasonOf } from "#base/sys/targets/target-connector.ts";
 import { testEventOf } from "#features/events/event.ts";
 import { parseConfigText, parseTarget } from "#features/settings/config-text.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";

@@ -4,7 +4,7 @@ import { backlogFor } from "#features/sites/peer-backlog.ts";
 import { PEER_CALLS, type PeerCall, type RequestOf, type ResponseOf } from "#features/sites/peer-protocol.ts";
 import { hashOf } from "#features/sites/records.ts";
 import { describeSite } from "#features/sites/site-changes.ts";
-import type { PeerLink } from "#features/sites/site-group.ts";
+import type { PeerState } from "#features/sites/site-group.ts";
 import { accessKeyOf } from "#features/sites/site-keys.ts";
 import { reportOf } from "#features/sites/site-status.ts";
 import type { AdminCall, AdminReply } from "../call.ts";
@@ -72,8 +72,8 @@ async function dispatch<Call extends PeerCall>(call: AdminCall, name: Call): Pro
   return await HANDLERS[name](call, request.data as RequestOf<Call>);
 }
 
-function callerOf({ context, request: { signer } }: AdminCall): PeerLink | undefined {
-  return context.sites.group?.links.find(
+function callerOf({ context, request: { signer } }: AdminCall): PeerState | undefined {
+  return context.sites.group?.peers.find(
     ({ site }) => accessKeyOf(site) === signer.principal.accessKey && site.secretKey === signer.secretKey,
   );
 }

@@ -3,7 +3,7 @@
  * differs, that has unconfirmed objects, or that a site has not confirmed. Source: docs/admin.md §3.4.
  */
 import { documentName } from "#domain/iam/iam-state.ts";
-import { addAmounts } from "#features/replication/link-stats.ts";
+import { addAmounts } from "#features/replication/target-stats.ts";
 import { BUCKET_PREFIX, EXISTS, unscoped } from "#features/sites/bucket-fields.ts";
 import { RULE_PREFIX } from "#features/sites/expiry-rules.ts";
 import { areEqual, type Hashes } from "#features/sites/records.ts";
@@ -206,7 +206,7 @@ async function metricsOf({ context }: AdminCall, group: SiteGroup, { views }: Gr
   const queued = addAmounts(backlog.map(({ pending }) => pending));
 
   const replMetrics = peers.map(({ site, report, latencyMs }) => {
-    const peer = group.links.filter((link) => link.site.id === site.id);
+    const peer = group.peers.filter((one) => one.site.id === site.id);
     const links = nodes.flatMap((node) => node.links).filter(({ arn, bucket }) => isSiteArn(arn, bucket, peer));
     const sent = addAmounts(links.map(({ traffic }) => traffic.sent));
     const errors = (period: "lastMinute" | "lastHour" | "totals") =>

@@ -101,7 +101,7 @@ export async function objectSpeed(call: AdminCall): Promise<AdminReply> {
   return streamReply(withKeepAlive(call, lines));
 }
 
-/** Discards an endless body, so that `mc` can measure its link to this node. */
+/** Discards an endless body, so that `mc` can measure its connection to this node. */
 export async function discardUpload(call: AdminCall): Promise<AdminReply> {
   const { clock, observers } = call.node;
   const endMs = clock.elapsedMs() + DURATION_MS.max;

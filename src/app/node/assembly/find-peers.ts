@@ -13,7 +13,7 @@ import type { NodeFacts } from "#store/cluster/hello.ts";
 import { type ClusterKeys, clusterKey, ProcessKey } from "#store/cluster/proof.ts";
 import type { Facilities } from "../facilities/facilities.ts";
 import type { WorkerPlace } from "../runtime/messages.ts";
-import { groupSecret } from "../runtime/supervisor-link.ts";
+import { groupSecret } from "../runtime/supervisor-channel.ts";
 import { PeerNodes } from "../store/peer-nodes.ts";
 import { wantedPools } from "../store/store-shape.ts";
 

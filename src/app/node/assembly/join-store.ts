@@ -66,8 +66,8 @@ async function closeStore(store: OpenedStore, { worker }: Runtime, cause: StopCa
   if (worker === undefined || cause === "failed start") return await store.close();
 
   // The workers of a node use each other's drives: first for their requests and jobs, then to close their stores.
-  await worker.link.barrier();
-  await store.close(() => worker.link.barrier());
+  await worker.supervisor.barrier();
+  await store.close(() => worker.supervisor.barrier());
 }
 
 /** Validates the settings, and opens and closes the store of a single node, as a start would. Throws like it. */

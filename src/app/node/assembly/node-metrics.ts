@@ -49,7 +49,7 @@ export function openMetrics(options: ServerOptions, facilities: Facilities, meas
   const metrics = newMetrics(options, facilities, maintenance);
   existingBuckets.listen((names) => {
     metrics.requests.keepBuckets(names);
-    facilities.runtime.worker?.link.send({ kind: "buckets", names: [...names] });
+    facilities.runtime.worker?.supervisor.send({ kind: "buckets", names: [...names] });
   });
 
   const usage = () => readProcessUsage(threads.native);
@@ -77,9 +77,12 @@ function newMetrics({ address }: ServerOptions, { runtime }: Facilities, { readi
   const server = `${reachableHost(address)}:${address.port}`;
   if (runtime.worker === undefined) return new Metrics({ server });
 
-  const { link } = runtime.worker;
-  const metrics = new Metrics({ server, totals: async (kind) => RECORDED_FAMILIES.parse(await link.askAll(kind)) });
-  link.respondWith((query) => (query === "ready" ? readiness.isCaughtUp() : metrics.part(query)));
+  const { supervisor } = runtime.worker;
+  const metrics = new Metrics({
+    server,
+    totals: async (kind) => RECORDED_FAMILIES.parse(await supervisor.askAll(kind)),
+  });
+  supervisor.respondWith((query) => (query === "ready" ? readiness.isCaughtUp() : metrics.part(query)));
   return metrics;
 }
 

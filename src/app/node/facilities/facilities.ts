@@ -19,7 +19,7 @@ import { openKms } from "#domain/kms/open-kms.ts";
 import { validateIdentityEnvironment } from "#features/settings/identity-environment.ts";
 import { type MemoryBudget, memoryBudget } from "../limits/memory-budget.ts";
 import type { Runtime } from "../runtime/runtime.ts";
-import { groupSecret } from "../runtime/supervisor-link.ts";
+import { groupSecret } from "../runtime/supervisor-channel.ts";
 import { type RunningCodec, startCodec } from "../store/open-store.ts";
 import { certificatesOf, trustStoreOf } from "./certificate-watch.ts";
 

@@ -91,7 +91,7 @@ export class ConsoleListener {
 
   /** Null if no process of the node serves the console. */
   private get port(): number | null {
-    return this.http?.port ?? this.deps.worker?.link.consolePort ?? null;
+    return this.http?.port ?? this.deps.worker?.supervisor.consolePort ?? null;
   }
 
   private isBrowserAtRoot(request: HttpRequest): boolean {

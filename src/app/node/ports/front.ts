@@ -96,7 +96,7 @@ function healthRouteOf({ pools, objects, maintenance, facilities }: BuiltNode): 
   const { readiness } = maintenance;
   const { worker } = facilities.runtime;
   const isCaughtUp = async (): Promise<boolean> =>
-    worker === undefined ? await readiness.isCaughtUp() : (await worker.link.askAll("ready")) === true;
+    worker === undefined ? await readiness.isCaughtUp() : (await worker.supervisor.askAll("ready")) === true;
 
   return healthRoute({ pools, readiness, kms: objects.transforms.kms, isCaughtUp });
 }

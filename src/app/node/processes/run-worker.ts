@@ -7,7 +7,7 @@ import { checkStore } from "../assembly/join-store.ts";
 import { hasBanner } from "../banner/banner.ts";
 import type { Assignment } from "../runtime/messages.ts";
 import type { Runtime } from "../runtime/runtime.ts";
-import type { SupervisorLink } from "../runtime/supervisor-link.ts";
+import type { SupervisorChannel } from "../runtime/supervisor-channel.ts";
 import { startServer } from "../server.ts";
 import { memoryShare, workerOptions } from "./process-count.ts";
 
@@ -15,7 +15,7 @@ import { memoryShare, workerOptions } from "./process-count.ts";
 export async function runWorker(
   { options, endpoints }: { readonly options: ServerOptions; readonly endpoints: readonly string[] },
   runtime: Runtime,
-  link: SupervisorLink,
+  supervisor: SupervisorChannel,
   place: Assignment["place"],
 ): Promise<void> {
   if (place === null) return await checkStore(options, endpoints, runtime);
@@ -24,14 +24,14 @@ export async function runWorker(
   const server = await startServer(workerOptions(options, place.index, processes, place.s3Port), endpoints, {
     ...runtime,
     memoryLimitBytes: memoryShare(runtime.memoryLimitBytes ?? Number.POSITIVE_INFINITY, processes),
-    worker: { place, link },
+    worker: { place, supervisor },
   });
 
-  link.hangups.listen(() => server.inspectCertificates());
+  supervisor.hangups.listen(() => server.inspectCertificates());
   const store = hasBanner(options) ? await server.describe() : null;
-  link.send({ kind: "serving", url: server.url, consoleUrl: server.consoleUrl, store });
-  server.serviceRequested.then((reason) => link.send({ kind: "stopNode", reason }), crash);
+  supervisor.send({ kind: "serving", url: server.url, consoleUrl: server.consoleUrl, store });
+  server.serviceRequested.then((reason) => supervisor.send({ kind: "stopNode", reason }), crash);
 
-  if (!link.stop.aborted) await once(link.stop, "abort");
-  link.send({ kind: "stopped", isFinished: await server.stop() });
+  if (!supervisor.stop.aborted) await once(supervisor.stop, "abort");
+  supervisor.send({ kind: "stopped", isFinished: await server.stop() });
 }

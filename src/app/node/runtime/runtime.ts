@@ -6,7 +6,7 @@ import type { Clock } from "#base/sys/clock.ts";
 import type { SystemTrust } from "#base/sys/net/trust-store.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import type { OwnerIdentity } from "#store/storage/slot/drive-owners.ts";
-import type { WorkerRole } from "./supervisor-link.ts";
+import type { WorkerRole } from "./supervisor-channel.ts";
 
 export interface Runtime {
   readonly clock: Clock;

@@ -10,7 +10,7 @@ import type { Clock } from "#base/sys/clock.ts";
 import { Delivery } from "#base/sys/targets/delivery.ts";
 import type { SendEntries } from "#base/sys/targets/log-sinks.ts";
 import type { Spool } from "#base/sys/targets/spool.ts";
-import { type Channel, TargetLink } from "#base/sys/targets/target-link.ts";
+import { type Channel, TargetConnector } from "#base/sys/targets/target-connector.ts";
 import type { Log } from "../log.ts";
 import { type LogLimit, LogLimiter, ONCE } from "../log-limiter.ts";
 import { LogBacklog, type QueuedEntry, queuedEntryOf } from "./log-backlog.ts";
@@ -79,7 +79,7 @@ export class LogTarget {
     });
 
     const timeouts = { connectMs: timeoutMs, sendMs: timeoutMs };
-    this.delivery.connectTo(new TargetLink((signal) => this.connect(signal), clock, timeouts));
+    this.delivery.connectTo(new TargetConnector((signal) => this.connect(signal), clock, timeouts));
     this.flushing = this.start();
   }
 

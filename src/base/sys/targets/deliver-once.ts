@@ -3,7 +3,7 @@ import type { Backoff } from "#base/core/backoff.ts";
 import type { Clock } from "../clock.ts";
 import { MemoryBacklog } from "./backlog.ts";
 import { Delivery } from "./delivery.ts";
-import { TargetLink } from "./target-link.ts";
+import { TargetConnector } from "./target-connector.ts";
 
 export interface OnceOptions {
   readonly clock: Clock;
@@ -36,7 +36,7 @@ export async function deliverOnce(
     },
   });
   const connect = (closed: AbortSignal) => Promise.resolve({ batchMax: 1, requestsMax: 1, send: () => send(closed) });
-  delivery.connectTo(new TargetLink(connect, clock, { connectMs: timeoutMs, sendMs: timeoutMs }));
+  delivery.connectTo(new TargetConnector(connect, clock, { connectMs: timeoutMs, sendMs: timeoutMs }));
   delivery.start();
 
   const aborted = Promise.withResolvers<void>();

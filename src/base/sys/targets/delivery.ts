@@ -10,7 +10,7 @@ import type { Clock } from "../clock.ts";
 import type { Backlog } from "./backlog.ts";
 import { Brake, PAUSE_MIN_MS } from "./brake.ts";
 import { MessageRejected } from "./connection.ts";
-import { type Channel, reasonOf, type TargetLink } from "./target-link.ts";
+import { type Channel, reasonOf, type TargetConnector } from "./target-connector.ts";
 
 const FETCHED_MIN = 256;
 /** Entries of one lane that are recalled for one request. Each may need another part of the backlog in memory. */
@@ -80,7 +80,7 @@ export class Delivery<E, T> {
   /** Why the target counts as offline: it cannot be reached, or has failed the last new entry. Otherwise null. */
   failure: string | null = null;
 
-  private link: TargetLink<E> | null = null;
+  private connector: TargetConnector<E> | null = null;
   private connects = { failures: 0, notBeforeMs: 0 };
   /** From the backlog, and not tried yet. */
   private ready: E[] = [];
@@ -114,9 +114,9 @@ export class Delivery<E, T> {
   }
 
   /** Replaces the connection. With null the entries stay in the backlog. */
-  connectTo(link: TargetLink<E> | null): void {
-    this.link?.close();
-    this.link = link;
+  connectTo(connector: TargetConnector<E> | null): void {
+    this.connector?.close();
+    this.connector = connector;
     this.connects = { failures: 0, notBeforeMs: 0 };
     this.failure = null;
     this.brakes.first.release();
@@ -183,12 +183,13 @@ export class Delivery<E, T> {
 
   /** Connects, or starts one request. Returns the elapsed time at which the next step is due. */
   private async step(): Promise<number> {
-    const { link } = this;
+    const { connector } = this;
     const nowMs = this.options.clock.elapsedMs();
-    if (link === null) return NEVER;
+    if (connector === null) return NEVER;
 
-    const { channel } = link;
-    if (channel === null) return this.connects.notBeforeMs > nowMs ? this.connects.notBeforeMs : this.connect(link);
+    const { channel } = connector;
+    if (channel === null)
+      return this.connects.notBeforeMs > nowMs ? this.connects.notBeforeMs : this.connect(connector);
 
     const slotMs = this.slotFreeMs(channel);
     if (slotMs > nowMs) return slotMs;
@@ -198,9 +199,9 @@ export class Delivery<E, T> {
     const mayTryNew = this.brakes.first.untilMs <= nowMs;
     const isLanesTurn = laneMs <= nowMs && this.prefersLanes;
     if (mayTryNew && !isLanesTurn && (await this.fetch(channel))) {
-      this.sendNew(link);
+      this.sendNew(connector);
     } else if (laneMs <= nowMs) {
-      await this.sendFromLane(link, channel);
+      await this.sendFromLane(connector, channel);
     } else {
       const isEmpty = mayTryNew && this.requests.size + this.waiting.length === 0;
       if (isEmpty && !this.isWoken) this.onEmpty?.();
@@ -210,10 +211,10 @@ export class Delivery<E, T> {
   }
 
   /** Also without entries, so that a dead target is not reported as online. */
-  private async connect(link: TargetLink<E>): Promise<number> {
+  private async connect(connector: TargetConnector<E>): Promise<number> {
     const { connects } = this;
-    const failure = await link.connect().then(() => null, reasonOf);
-    if (link !== this.link) return 0;
+    const failure = await connector.connect().then(() => null, reasonOf);
+    if (connector !== this.connector) return 0;
 
     if (failure === null) {
       if (connects.failures > 0) this.setFailure(null);
@@ -259,8 +260,8 @@ export class Delivery<E, T> {
     return this.ready.length > 0;
   }
 
-  private sendNew(link: TargetLink<E>): void {
-    const { channel } = link;
+  private sendNew(connector: TargetConnector<E>): void {
+    const { channel } = connector;
     if (channel === null || this.isStopped) return; // it was closed during the fetch
 
     const items: Item<E, T>[] = [];
@@ -281,10 +282,10 @@ export class Delivery<E, T> {
     }
 
     this.prefersLanes = true;
-    if (items.length > 0) this.begin(link, items, false);
+    if (items.length > 0) this.begin(connector, items, false);
   }
 
-  private async sendFromLane(link: TargetLink<E>, { batchMax }: Channel<E>): Promise<void> {
+  private async sendFromLane(connector: TargetConnector<E>, { batchMax }: Channel<E>): Promise<void> {
     const { clock } = this.options;
     const lane = this.waiting.takeDue(clock.elapsedMs()) as Lane<T>;
     const isRetry = lane.failures > 0;
@@ -302,14 +303,14 @@ export class Delivery<E, T> {
       else items.push({ entry, lane });
     }
 
-    if (items.length > 0) this.begin(link, items, isRetry);
+    if (items.length > 0) this.begin(connector, items, isRetry);
     else if (lane.tickets.length > 0) this.waiting.add(lane, UNREADABLE_RETRY_MS, clock.elapsedMs());
     else this.closeLane(lane);
   }
 
-  private begin(link: TargetLink<E>, items: readonly Item<E, T>[], isRetry: boolean): void {
+  private begin(connector: TargetConnector<E>, items: readonly Item<E, T>[], isRetry: boolean): void {
     this.sending += items.length;
-    const request: Promise<void> = this.transmit(link, items).then((unsent) => {
+    const request: Promise<void> = this.transmit(connector, items).then((unsent) => {
       this.requests.delete(request);
       this.sending -= items.length;
 
@@ -321,18 +322,18 @@ export class Delivery<E, T> {
   }
 
   /** Sends the items, and records the outcomes. Returns those that are still to be sent. */
-  private async transmit(link: TargetLink<E>, items: readonly Item<E, T>[]): Promise<readonly Item<E, T>[]> {
-    if (link.channel === null || this.isStopped) return items;
+  private async transmit(connector: TargetConnector<E>, items: readonly Item<E, T>[]): Promise<readonly Item<E, T>[]> {
+    if (connector.channel === null || this.isStopped) return items;
     const isFirstAttempt = items.some(({ lane }) => lane.failures === 0);
 
     try {
-      await link.send(items.map(({ entry }) => entry));
+      await connector.send(items.map(({ entry }) => entry));
     } catch (error) {
-      if (link !== this.link) return items;
+      if (connector !== this.connector) return items;
       this.requestFailed(error, items.length, isFirstAttempt);
 
       const mayBlameOne = items.length > 1 && mayBlameEntry(error);
-      if (mayBlameOne) return await this.transmitSingly(link, items);
+      if (mayBlameOne) return await this.transmitSingly(connector, items);
 
       // An attempt counts for the oldest entry of each lane.
       const oldest = new Map(items.toReversed().map((item) => [item.lane, item]));
@@ -351,16 +352,19 @@ export class Delivery<E, T> {
   }
 
   /** Finds the entries for which a batch was rejected. */
-  private async transmitSingly(link: TargetLink<E>, items: readonly Item<E, T>[]): Promise<readonly Item<E, T>[]> {
+  private async transmitSingly(
+    connector: TargetConnector<E>,
+    items: readonly Item<E, T>[],
+  ): Promise<readonly Item<E, T>[]> {
     const { clock } = this.options;
     const unsent: Item<E, T>[] = [];
     const blocked = new Set<Lane<T>>();
 
     for (const item of items) {
       const isBraked = this.brakes.first.untilMs > clock.elapsedMs();
-      if (isBraked && link.channel !== null && !this.isStopped) await clock.sleep(PAUSE_MIN_MS);
+      if (isBraked && connector.channel !== null && !this.isStopped) await clock.sleep(PAUSE_MIN_MS);
 
-      const left = blocked.has(item.lane) ? [item] : await this.transmit(link, [item]);
+      const left = blocked.has(item.lane) ? [item] : await this.transmit(connector, [item]);
       if (left.length > 0) blocked.add(item.lane);
       unsent.push(...left);
     }

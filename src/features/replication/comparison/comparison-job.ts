@@ -15,8 +15,8 @@ import { DRIVE_SHARE } from "#store/jobs/throttle.ts";
 import { queueName } from "#store/storage/xl-meta/outbox-queue.ts";
 import { isScanning } from "../backfill.ts";
 import type { Scan } from "../backfill-state.ts";
-import type { ReplicationLink } from "../replication-link.ts";
 import type { Replicator, ReplicatorDeps } from "../replicator.ts";
+import type { TargetState } from "../target-state.ts";
 import type { RemoteTarget } from "../targets.ts";
 import {
   addDifference,
@@ -53,13 +53,13 @@ const TARGET_COMPARISON: TaskKind = {
 
 /** Adds the job, and lets the status of replication report its results. */
 export function addComparisons(replicator: Replicator, jobs: Pick<JobTable, "addTasks">): void {
-  const { ruleCache, links, backfill, status } = replicator;
+  const { ruleCache, targetStates, backfill, status } = replicator;
   const { objects, transport, log } = replicator.deps;
   const job = new ComparisonJob(objects.clock, {
     objects,
     transport,
     ruleCache,
-    links,
+    targetStates,
     backfill,
     status,
     servers: new TargetServers({ transport, clock: objects.clock }, replicator.stopSignal),
@@ -75,7 +75,7 @@ export function addComparisons(replicator: Replicator, jobs: Pick<JobTable, "add
 }
 
 interface ComparisonDeps
-  extends Pick<Replicator, "ruleCache" | "links" | "backfill" | "status">,
+  extends Pick<Replicator, "ruleCache" | "targetStates" | "backfill" | "status">,
     Pick<ReplicatorDeps, "objects" | "transport" | "log"> {
   readonly servers: TargetServers;
   /** Called with the name of a queue that has new entries. */
@@ -120,68 +120,70 @@ class ComparisonJob implements TaskJob {
     const { servers } = this.deps;
     await this.forgetStale(share);
 
-    const links = this.deps.links.known(null).filter(({ bucket }) => share.owns(bucket));
-    const compared = links.filter((link) => this.visitOf(link)?.comparison.last != null).map(({ target }) => target);
+    const targetStates = this.deps.targetStates.known(null).filter(({ bucket }) => share.owns(bucket));
+    const compared = targetStates
+      .filter((state) => this.visitOf(state)?.comparison.last != null)
+      .map(({ target }) => target);
     await servers.probe(compared);
 
-    const ready: ReplicationLink[] = [];
-    const isRepeating = links.some((link) => (this.visitOf(link)?.comparison.repeats ?? 0) > 0);
+    const ready: TargetState[] = [];
+    const isRepeating = targetStates.some((state) => (this.visitOf(state)?.comparison.repeats ?? 0) > 0);
     let soonestMs = isRepeating ? PAUSE_MS : Number.POSITIVE_INFINITY;
-    for (const link of links.filter((one) => this.isDue(one))) {
-      const waitMs = this.waitMs(link);
-      if (waitMs === 0) ready.push(link);
+    for (const state of targetStates.filter((one) => this.isDue(one))) {
+      const waitMs = this.waitMs(state);
+      if (waitMs === 0) ready.push(state);
       else soonestMs = Math.min(soonestMs, waitMs);
     }
     this.dueInMs = Math.max(RETRY.firstMs, soonestMs);
 
-    const lastVisitMs = (link: ReplicationLink): number => this.visitOf(link)?.atMs ?? -1;
+    const lastVisitMs = (state: TargetState): number => this.visitOf(state)?.atMs ?? -1;
     ready.sort((a, b) => lastVisitMs(a) - lastVisitMs(b));
     return ready.map(({ bucket, target }) => ({ bucket, name: target.arn }));
   }
 
   async run({ bucket: name, name: arn }: TaskId, pass: TaskPass): Promise<void> {
-    const { links, objects } = this.deps;
-    const link = links.known(name).find(({ target }) => target.arn === arn);
-    if (link === undefined || this.waitMs(link) > 0) return;
+    const { targetStates, objects } = this.deps;
+    const state = targetStates.known(name).find(({ target }) => target.arn === arn);
+    if (state === undefined || this.waitMs(state) > 0) return;
 
     // Counted as a failure until it has succeeded, so that no error can make the job spin.
-    const before = this.visitOf(link);
+    const before = this.visitOf(state);
     const failures = (before?.failures ?? 0) + 1;
-    this.remember(link, before?.comparison ?? comparisonWith(link.target, []), failures, pass.signal);
+    this.remember(state, before?.comparison ?? comparisonWith(state.target, []), failures, pass.signal);
 
     const bucket = await objects.buckets.get(name);
     if (bucket === null) return;
 
-    const stored = comparisonWith(link.target, await readComparisons(objects.store, bucket));
+    const stored = comparisonWith(state.target, await readComparisons(objects.store, bucket));
     const comparison = structuredClone(stored);
-    comparison.problem = await this.attemptSlice(bucket, link, comparison, pass);
+    comparison.problem = await this.attemptSlice(bucket, state, comparison, pass);
 
-    const arns = links.known(name).map(({ target }) => target.arn);
+    const arns = targetStates.known(name).map(({ target }) => target.arn);
     if (!Bun.deepEquals(comparison, stored)) await saveComparison(objects.store, bucket, comparison, arns);
-    this.remember(link, comparison, comparison.problem === "" ? 0 : failures, pass.signal);
+    this.remember(state, comparison, comparison.problem === "" ? 0 : failures, pass.signal);
   }
 
   /** Advances `comparison` if a pass is due. Returns why that failed, or "". */
   private async attemptSlice(
     bucket: Bucket,
-    link: ReplicationLink,
+    state: TargetState,
     comparison: Comparison,
     pass: TaskPass,
   ): Promise<string> {
     const { clock } = this;
-    const scans = this.finishedScans(link);
-    if (scans === null || !this.isPassDue(link, comparison, scans)) return "";
-    if (link.target.kind === "s3") return "the target is not sherd";
+    const scans = this.finishedScans(state);
+    if (scans === null || !this.isPassDue(state, comparison, scans)) return "";
+    if (state.target.kind === "s3") return "the target is not sherd";
 
     const beganMs = clock.elapsedMs();
     try {
-      await this.runSlice(bucket, link.target, comparison, scans, pass);
+      await this.runSlice(bucket, state.target, comparison, scans, pass);
       return "";
     } catch (error) {
       if (!(error instanceof OperatingError)) throw error;
 
       const isUnanswered = error instanceof RemoteError && (error.code === "Unreachable" || error.code === "Timeout");
-      if (isUnanswered) this.deps.servers.unreachable(link.target, clock.elapsedMs() - beganMs);
+      if (isUnanswered) this.deps.servers.unreachable(state.target, clock.elapsedMs() - beganMs);
 
       return error.message;
     }
@@ -241,28 +243,28 @@ class ComparisonJob implements TaskJob {
     if (isNews) this.deps.log.warn("replication target differs", fields);
   }
 
-  private isDue(link: ReplicationLink): boolean {
-    const visited = this.visitOf(link);
+  private isDue(state: TargetState): boolean {
+    const visited = this.visitOf(state);
     if (visited === undefined || visited.failures > 0) return true;
 
-    const scans = this.finishedScans(link);
-    return scans !== null && this.isPassDue(link, visited.comparison, scans);
+    const scans = this.finishedScans(state);
+    return scans !== null && this.isPassDue(state, visited.comparison, scans);
   }
 
-  private isPassDue({ target }: ReplicationLink, comparison: Comparison, { revision }: FinishedScans): boolean {
+  private isPassDue({ target }: TargetState, comparison: Comparison, { revision }: FinishedScans): boolean {
     const { status, servers } = this.deps;
     const nowMs = this.clock.nowMs();
     const startedMs = nowMs - status.uptimeMs;
     return isPassDue(comparison, { revision, nowMs, startedMs, targetStartedMs: servers.startedMs(target) });
   }
 
-  private waitMs(link: ReplicationLink): number {
-    const backoffMs = (this.visitOf(link)?.notBeforeMs ?? 0) - this.clock.elapsedMs();
-    return Math.max(0, backoffMs, this.deps.servers.pauseMs(link.target));
+  private waitMs(state: TargetState): number {
+    const backoffMs = (this.visitOf(state)?.notBeforeMs ?? 0) - this.clock.elapsedMs();
+    return Math.max(0, backoffMs, this.deps.servers.pauseMs(state.target));
   }
 
   /** Null while a backfill or resync still queues versions, which a comparison would find missing. */
-  private finishedScans({ bucket, target }: ReplicationLink): FinishedScans | null {
+  private finishedScans({ bucket, target }: TargetState): FinishedScans | null {
     const scans = this.deps.backfill.knownScans(bucket).filter(({ arn }) => arn === target.arn);
     const backfill = scans.find(({ kind }) => kind === "backfill");
     if (backfill === undefined || scans.some(isScanning)) return null;
@@ -272,12 +274,12 @@ class ComparisonJob implements TaskJob {
     return { backfill, revision: [placeOf(target), ...names].join() };
   }
 
-  private visitOf({ bucket, target }: ReplicationLink): Visited | undefined {
+  private visitOf({ bucket, target }: TargetState): Visited | undefined {
     return this.visited.get(bucket)?.get(target.arn);
   }
 
   private remember(
-    { bucket, target }: ReplicationLink,
+    { bucket, target }: TargetState,
     comparison: Comparison,
     failures: number,
     lease: AbortSignal,
@@ -293,19 +295,19 @@ class ComparisonJob implements TaskJob {
   }
 
   private async forgetStale(share: TaskShare): Promise<void> {
-    const { links, objects } = this.deps;
+    const { targetStates, objects } = this.deps;
     for (const [bucket, targets] of this.visited) {
       // A slice that is still running would save its comparison again.
       if (share.isBusy(bucket)) continue;
 
-      const arns = share.owns(bucket) ? links.known(bucket).map(({ target }) => target.arn) : [];
+      const arns = share.owns(bucket) ? targetStates.known(bucket).map(({ target }) => target.arn) : [];
       for (const [arn, { lease }] of targets) {
         if (lease.aborted || !arns.includes(arn)) targets.delete(arn);
       }
       if (targets.size > 0) continue;
 
       this.visited.delete(bucket);
-      if (links.known(bucket).length === 0) await removeComparisons(objects.store, bucket);
+      if (targetStates.known(bucket).length === 0) await removeComparisons(objects.store, bucket);
     }
   }
 }

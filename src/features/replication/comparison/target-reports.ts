@@ -39,7 +39,7 @@ export async function targetReports(replicator: Replicator, bucket: Bucket): Pro
     const { arn } = target;
     const comparison = comparisonWith(target, comparisons);
     const backlog = lagOf(lag, bucket.name, arn);
-    const link = health.get(arn);
+    const state = health.get(arn);
 
     return {
       bucket: bucket.name,
@@ -50,7 +50,7 @@ export async function targetReports(replicator: Replicator, bucket: Bucket): Pro
       lagMs: status.ageMs(backlog),
       isBacklogComplete: lag.isComplete && !scans.some((scan) => scan.arn === arn && isScanning(scan)),
       verdict: verdictOf(comparison, objects.clock.nowMs()),
-      outage: link?.isOnline === false ? link.lastError || "it does not respond" : "",
+      outage: state?.isOnline === false ? state.lastError || "it does not respond" : "",
       running: comparison.running,
       last: comparison.last,
       problem: comparison.problem,

@@ -4,7 +4,7 @@ import type { Clock } from "#base/sys/clock.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import type { LinkKeys, NativeLink, NativeLinks } from "#store/storage/files/native-link.ts";
 import type { LinkOffer } from "../hello.ts";
-import type { FrameLinkOptions } from "../wire/frame-link.ts";
+import type { FramingOptions } from "../wire/framed-connection.ts";
 
 const KEY_BYTES = 32;
 /** A link ends if its peer has sent or read nothing for this long. Peers close idle links sooner. */
@@ -23,7 +23,7 @@ export interface LinkSetup {
 export interface ServedLinksDeps extends LinkSetup {
   readonly clock: Clock;
   readonly rng: Rng;
-  readonly traffic?: FrameLinkOptions["traffic"];
+  readonly traffic?: FramingOptions["traffic"];
 }
 
 export class ServedLinks {

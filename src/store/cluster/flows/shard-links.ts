@@ -10,7 +10,7 @@ import { type Backoff, delayAfter } from "#base/core/backoff.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import type { LinkPool, ShardLink } from "#store/storage/drive/shard-access.ts";
 import type { NativeLink, NativeLinks } from "#store/storage/files/native-link.ts";
-import type { FrameLinkOptions } from "../wire/frame-link.ts";
+import type { FramingOptions } from "../wire/framed-connection.ts";
 
 const LINKS_MAX = 64;
 const DIALS_MAX = 8;
@@ -25,7 +25,7 @@ export interface ShardLinksDeps {
   readonly dial: () => Promise<NativeLink | null>;
   readonly native: NativeLinks;
   readonly clock: Clock;
-  readonly traffic?: FrameLinkOptions["traffic"];
+  readonly traffic?: FramingOptions["traffic"];
 }
 
 export class ShardLinks implements LinkPool {

@@ -1,5 +1,5 @@
 /**
- * ReplicationLink is one node's connection to one target: whether it is online, when to try again, and its bandwidth.
+ * TargetState is one node's connection to one target: whether it is online, when to try again, and its bandwidth.
  * While a target is offline only probes go to it, so an outage costs neither memory nor reads of the queue.
  */
 import { Semaphore } from "#base/core/semaphore.ts";
@@ -11,7 +11,7 @@ import { RemoteClient, type RemoteDeps } from "#base/remote/client.ts";
 import { RemoteError } from "#base/remote/errors.ts";
 import { probeTarget, type TargetFacts } from "#base/remote/probe.ts";
 import type { ReplicaTarget } from "#base/remote/replica-target.ts";
-import { LinkStats } from "./link-stats.ts";
+import { TargetStats } from "./target-stats.ts";
 import { REDACTED, type RemoteTarget } from "./targets.ts";
 
 const BACKOFF_MS_MIN = 1_000;
@@ -27,7 +27,7 @@ const BURST_SECONDS = 0.25;
 /** Sending counts as one user of the read buffers, so a stalled target cannot take all of them from clients. */
 const AS_CLIENT = { user: "\0replication", address: "" };
 
-/** Limits that all links to one server share, so that many buckets do not multiply the load. */
+/** Limits that all targets on one server share, so that many buckets do not multiply the load. */
 export class ServerSlots {
   /** Keys that are being sent, other than large versions. */
   readonly keys = new Semaphore(32);
@@ -41,7 +41,7 @@ export class ServerSlots {
   largeVersions = 0;
 }
 
-export interface LinkDeps extends RemoteDeps {
+export interface TargetStateDeps extends RemoteDeps {
   readonly log: Log;
   /** This node's fraction of a target's bandwidth limit. */
   readonly share: () => number;
@@ -49,7 +49,7 @@ export interface LinkDeps extends RemoteDeps {
   readonly stopping: AbortSignal;
 }
 
-export interface LinkHealth {
+export interface TargetHealth {
   /** Null until the first probe has ended. */
   readonly isOnline: boolean | null;
   /** Why the last request failed; "" after a success. */
@@ -64,8 +64,8 @@ export interface LinkHealth {
   readonly latencyMs: { readonly last: number; readonly average: number; readonly max: number };
 }
 
-export class ReplicationLink {
-  readonly stats: LinkStats;
+export class TargetState {
+  readonly stats: TargetStats;
   /** For log lines about single versions. */
   readonly limiter: LogLimiter;
   /** Keys that are being sent. A key has one sender at a time, which keeps its versions in order. */
@@ -88,9 +88,9 @@ export class ReplicationLink {
     readonly bucket: string,
     public target: RemoteTarget,
     public slots: ServerSlots,
-    private readonly deps: LinkDeps,
+    private readonly deps: TargetStateDeps,
   ) {
-    this.stats = new LinkStats(deps.clock);
+    this.stats = new TargetStats(deps.clock);
     this.limiter = new LogLimiter(deps.clock, ONCE_A_MINUTE);
     this.tokens = new TokenBucket(0, deps.clock.elapsedMs());
   }
@@ -107,7 +107,7 @@ export class ReplicationLink {
     this.epoch++;
   }
 
-  /** Whether a large version may wait for a slot, if the server has at most `max`. One of each link always may. */
+  /** Whether a large version may wait for a slot, if the server has at most `max`. One for each target always may. */
   admitsLargeVersion(max: number): boolean {
     return this.slots.largeVersions < max || this.largeBodies.inUse === 0;
   }
@@ -122,7 +122,7 @@ export class ReplicationLink {
     return this.pauseMs === 0 ? (this.facts?.target ?? null) : null;
   }
 
-  get health(): LinkHealth {
+  get health(): TargetHealth {
     const { offlineSinceMs, history, latency } = this;
     const outageMs = offlineSinceMs === null ? 0 : this.deps.clock.elapsedMs() - offlineSinceMs;
 

@@ -1,4 +1,4 @@
-/** SupervisorLink: a worker's connection to the supervisor of its node. */
+/** SupervisorChannel: a worker's connection to the supervisor of its node. */
 import { createHmac } from "node:crypto";
 import { assert } from "#base/core/assert.ts";
 import { Emitter } from "#base/core/emitter.ts";
@@ -15,7 +15,7 @@ import {
 /** What a server needs to know when it is one of several processes of a node. */
 export interface WorkerRole {
   readonly place: WorkerPlace;
-  readonly link: SupervisorLink;
+  readonly supervisor: SupervisorChannel;
 }
 
 /** Returns 32 bytes for one purpose, which are the same in all workers of a node and unknown outside of them. */
@@ -25,7 +25,7 @@ export function groupSecret({ secret }: WorkerPlace, purpose: string): Uint8Arra
 
 type Respond = (query: Exclude<Query, "ping">) => Promise<unknown>;
 
-export class SupervisorLink {
+export class SupervisorChannel {
   private readonly assigned = Promise.withResolvers<Assignment>();
   readonly assignment = this.assigned.promise;
   private readonly stopping = new AbortController();

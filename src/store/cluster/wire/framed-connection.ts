@@ -1,4 +1,4 @@
-/** FrameLink: frames over a connection, until one side closes it. An invalid frame closes it too. */
+/** FramedConnection: frames over a connection, until one side closes it. An invalid frame closes it too. */
 
 import { crash } from "#base/core/assert.ts";
 import { MsgpackWriter } from "#base/core/formats/msgpack.ts";
@@ -13,15 +13,15 @@ import { FrameWriter } from "./frame-writer.ts";
 /** At first. It grows on demand, and most connections carry little. */
 const FIELDS_BYTES = 1024;
 
-export interface LinkUser extends FrameReceiver {
+export interface FrameUser extends FrameReceiver {
   /** Called when everything queued has been sent. */
   drained(): void;
   /** Called once, when nothing more will be received or sent. */
   ended(reason: string): void;
 }
 
-export interface FrameLinkOptions {
-  /** Counts the bytes of all links, for the metrics. */
+export interface FramingOptions {
+  /** Counts the bytes of all connections, for the metrics. */
   readonly traffic?: { sentBytes: number; receivedBytes: number };
   readonly clock: Clock;
   readonly spareBuffers: SpareBuffers;
@@ -31,7 +31,7 @@ export interface FrameLinkOptions {
   readonly badFrame?: (why: string) => void;
 }
 
-export class FrameLink implements ConnectionEnd {
+export class FramedConnection implements ConnectionEnd {
   readonly wireVersion: number;
   readonly writer: FrameWriter;
   private readonly reader: FrameReader;
@@ -41,8 +41,8 @@ export class FrameLink implements ConnectionEnd {
 
   constructor(
     private readonly connection: Connection,
-    private readonly user: LinkUser,
-    private readonly options: FrameLinkOptions,
+    private readonly user: FrameUser,
+    private readonly options: FramingOptions,
   ) {
     const { clock, spareBuffers } = options;
     const later = (run: () => void): void => {
@@ -57,7 +57,7 @@ export class FrameLink implements ConnectionEnd {
     this.connection.start(this);
   }
 
-  /** An empty buffer for the fields of this link's frames. */
+  /** An empty buffer for the fields of this connection's frames. */
   newFields(): MsgpackWriter {
     return new MsgpackWriter(FIELDS_BYTES, this.wireVersion);
   }

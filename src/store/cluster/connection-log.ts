@@ -1,6 +1,7 @@
 /**
- * LinkLog writes the log lines about the link to one peer. Nodes start one after the other, stop in order, and pause on
- * a busy machine. None of that is a warning: a peer is reported only when it stays away, once for each cause.
+ * ConnectionLog writes the log lines about the connection to one peer. Nodes start one after the other, stop in order,
+ * and pause on a busy machine. None of that is a warning: a peer is reported only when it stays away, once for each
+ * cause.
  */
 import type { Log } from "#base/observe/log.ts";
 import type { Clock } from "#base/sys/clock.ts";
@@ -12,7 +13,7 @@ const GRACE_MS = 60_000;
 const REFUSALS_MIN = 3;
 const SILENCE = "silence";
 
-export interface LinkLogDeps {
+export interface ConnectionLogDeps {
   /** The name of the peer. */
   readonly name: string;
   readonly log: Log;
@@ -21,14 +22,14 @@ export interface LinkLogDeps {
   readonly isStopping: () => boolean;
 }
 
-export class LinkLog {
+export class ConnectionLog {
   private graceEndMs: number;
   private refusals = 0;
   /** The causes that were logged since the last connection. */
   private readonly reported = new Set<string>();
   private isRelayReported = false;
 
-  constructor(private readonly deps: LinkLogDeps) {
+  constructor(private readonly deps: ConnectionLogDeps) {
     this.graceEndMs = deps.clock.elapsedMs() + GRACE_MS;
   }
 

@@ -1,4 +1,4 @@
-/** TargetLink owns the connections to one target: it connects on demand, and applies the timeouts. */
+/** TargetConnector owns the connections to one target: it connects on demand, and applies the timeouts. */
 import { messageOf } from "#base/core/message-of.ts";
 import type { Clock } from "../clock.ts";
 import { MessageRejected } from "./connection.ts";
@@ -29,7 +29,7 @@ interface Session<E> {
   readonly calls: Set<(reason: unknown) => void>;
 }
 
-export class TargetLink<E> {
+export class TargetConnector<E> {
   private current: Session<E> | null = null;
   /** The current session, and those that have had an error and still have running calls. */
   private readonly sessions = new Set<Session<E>>();

@@ -89,7 +89,7 @@ class SlidingWindow {
   }
 }
 
-export class LinkStats {
+export class TargetStats {
   private readonly sentTotal = { count: 0, bytes: 0 };
   private readonly errorTotal = { count: 0, bytes: 0 };
   private readonly errorMinute = new SlidingWindow(MINUTE_MS / 6, 6);

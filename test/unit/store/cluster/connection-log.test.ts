@@ -2,23 +2,23 @@
 import { expect, test } from "bun:test";
 import { HttpError } from "#base/http/error.ts";
 import type { Log } from "#base/observe/log.ts";
-import { LinkLog } from "#store/cluster/link-log.ts";
+import { ConnectionLog } from "#store/cluster/connection-log.ts";
 
 const REFUSED = new HttpError("Unreachable", "connection refused");
 const SILENT = new HttpError("Unreachable", "it is not responding");
 
-function link() {
+function connection() {
   const state = { nowMs: 0, isStopping: false };
   const warnings: string[] = [];
   const warn: Log["warn"] = (event, fields) =>
     void warnings.push(`${event}: ${fields?.["message"] ?? fields?.["relay"]}`);
   const log = { info: () => undefined, warn } as unknown as Log;
   const clock = { elapsedMs: () => state.nowMs };
-  return { state, warnings, lines: new LinkLog({ name: "two", log, clock, isStopping: () => state.isStopping }) };
+  return { state, warnings, lines: new ConnectionLog({ name: "two", log, clock, isStopping: () => state.isStopping }) };
 }
 
 test.each(["has not started", "has stopped"])("a peer that %s is reported after a minute, once", (how) => {
-  const { state, warnings, lines } = link();
+  const { state, warnings, lines } = connection();
   if (how === "has stopped") lines.lost("closed", true);
 
   state.nowMs = 59_000;
@@ -31,7 +31,7 @@ test.each(["has not started", "has stopped"])("a peer that %s is reported after 
 });
 
 test("a lost connection is reported when the next dial fails, unless this node stops", () => {
-  const { state, warnings, lines } = link();
+  const { state, warnings, lines } = connection();
   lines.lost("heartbeat timeout", false);
   lines.connected(null);
   expect(warnings).toEqual([]);
@@ -48,7 +48,7 @@ test("a lost connection is reported when the next dial fails, unless this node s
 });
 
 test("a refusal is reported when it repeats, also at the start", () => {
-  const { warnings, lines } = link();
+  const { warnings, lines } = connection();
   lines.dialFailed(new Error("cluster secret mismatch"));
   expect(warnings).toEqual([]);
 
@@ -57,7 +57,7 @@ test("a refusal is reported when it repeats, also at the start", () => {
 });
 
 test("a relay is reported only when the direct link stays down", () => {
-  const { warnings, lines } = link();
+  const { warnings, lines } = connection();
   lines.connected("three");
   expect(warnings).toEqual([]);
 
