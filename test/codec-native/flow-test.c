@@ -283,8 +283,8 @@ static void plan_download(const char *places, uint64_t from, uint64_t to) {
     }
 }
 
-/* Exactly as much as `turnBytesOf` in src/store/storage/drive/flows.ts, so that AddressSanitizer sees a byte more. */
-static uint8_t *turn_memory(uint64_t blocks) {
+/* Exactly as much as `sliceBytesOf` in src/store/storage/drive/flows.ts, so that AddressSanitizer sees a byte more. */
+static uint8_t *slice_memory(uint64_t blocks) {
     uint64_t bytes = (blocks - 1) * part.block_bytes + part.k * shard_bytes_of(smaller(part.block_bytes, part.bytes));
     for (uint32_t i = 0; i < download.source_count; i++) {
         bytes += (uint64_t)__builtin_popcountll(download.source[i].shards >> part.k) * shard_bytes_of(part.block_bytes);
@@ -292,20 +292,20 @@ static uint8_t *turn_memory(uint64_t blocks) {
     return malloc(bytes);
 }
 
-static struct step turn(uint8_t *memory, uint64_t blocks, const char *head, uint64_t wait_ms) {
+static struct step slice(uint8_t *memory, uint64_t blocks, const char *head, uint64_t wait_ms) {
     return (struct step){
         STEP_DOWNLOAD, .a = {address(&download), address(memory), blocks, address(head), strlen(head), wait_ms}};
 }
 
-/* Runs turns until the download is over, and sends what they leave, as JavaScript does. Returns its error. */
+/* Runs slices until the download is over, and sends what they leave, as JavaScript does. Returns its error. */
 static int download_to(int socket, bool is_lent, uint64_t blocks, uint64_t wait_ms) {
-    uint8_t *memory = turn_memory(is_lent ? 1 : blocks);
+    uint8_t *memory = slice_memory(is_lent ? 1 : blocks);
     const char *head = HEAD;
 
     int error = 0;
     while (!error && download.at < download.to) {
         const uint64_t before = download.at;
-        error = run(is_lent ? socket : -1, turn(memory, blocks, head, wait_ms));
+        error = run(is_lent ? socket : -1, slice(memory, blocks, head, wait_ms));
         CHECK(download.at - before == download.sent_bytes + download.unsent_bytes);
         CHECK(download.at - before <= blocks * part.block_bytes);
 
@@ -432,11 +432,11 @@ static void a_missing_file_sends_nothing(void) {
 static void a_slow_client_gets_the_rest_from_memory(void) {
     store_part(2, 2, 1024 * 1024, PART_BYTES_MAX);
     plan_download("L-L", 7, part.bytes);
-    uint8_t *memory = turn_memory(1);
+    uint8_t *memory = slice_memory(1);
     open_pair(reader.pair);
     CHECK(setsockopt(reader.pair[0], SOL_SOCKET, SO_SNDBUF, &(int){64 * 1024}, sizeof(int)) == 0);
 
-    CHECK(run(reader.pair[0], turn(memory, 2, HEAD, 5)) == 0);
+    CHECK(run(reader.pair[0], slice(memory, 2, HEAD, 5)) == 0);
     CHECK(download.sent_head_bytes == HEAD_BYTES && download.sent_bytes > 0 && download.unsent_bytes > 0);
     CHECK(download.at == part.block_bytes && 7 + download.sent_bytes + download.unsent_bytes == download.at);
 
@@ -450,9 +450,9 @@ static void a_slow_client_gets_the_rest_from_memory(void) {
 static void bytes_in_the_socket_do_not_follow_their_file(void) {
     store_part(2, 2, 8000, 8000);
     plan_download("LL", 0, part.bytes);
-    uint8_t *memory = turn_memory(1);
+    uint8_t *memory = slice_memory(1);
     open_pair(reader.pair);
-    CHECK(run(reader.pair[0], turn(memory, 1, HEAD, PATIENT_MS)) == 0 && download.unsent_bytes == 0);
+    CHECK(run(reader.pair[0], slice(memory, 1, HEAD, PATIENT_MS)) == 0 && download.unsent_bytes == 0);
 
     const int fd = open(shard_path(0), O_WRONLY);
     CHECK(pwrite(fd, "rotten", 6, 100) == 6);
@@ -468,12 +468,12 @@ static void a_client_that_has_left_is_no_fault(void) {
 
     for (int has_head = 0; has_head < 2; has_head++) {
         plan_download("LL", 0, part.bytes);
-        uint8_t *memory = turn_memory(1);
+        uint8_t *memory = slice_memory(1);
         int pair[2];
         open_pair(pair);
         close(pair[1]);
 
-        CHECK(run(pair[0], turn(memory, 1, has_head ? HEAD : "", PATIENT_MS)) == 0);
+        CHECK(run(pair[0], slice(memory, 1, has_head ? HEAD : "", PATIENT_MS)) == 0);
         CHECK(download.sent_head_bytes == 0 && download.sent_bytes == 0 && download.unsent_bytes == part.bytes);
         close(pair[0]);
         free(memory);
@@ -494,9 +494,9 @@ static void a_download_that_hangs_is_abandoned(void) {
 
     for (uint32_t round = 0; round < 40; round++) {
         plan_download("LL", 0, part.bytes);
-        uint8_t *memory = turn_memory(1);
+        uint8_t *memory = slice_memory(1);
         struct job job;
-        start(&job, connect_reader(), 0, turn(memory, 4, HEAD, PATIENT_MS));
+        start(&job, connect_reader(), 0, slice(memory, 4, HEAD, PATIENT_MS));
 
         const uint32_t ticket = ticket_for(1);
         CHECK(!sherd_download_abandon(&download, ticket - 256) && !sherd_download_abandon(&download, GATE_OPEN));
@@ -519,9 +519,9 @@ static void an_abandoned_download_sends_no_more(void) {
 
     for (uint32_t round = 0; round < 40; round++) {
         plan_download("LL", 0, part.bytes);
-        uint8_t *memory = turn_memory(1);
+        uint8_t *memory = slice_memory(1);
         struct job job;
-        start(&job, connect_reader(), 0, turn(memory, 64, HEAD, PATIENT_MS));
+        start(&job, connect_reader(), 0, slice(memory, 64, HEAD, PATIENT_MS));
 
         const uint32_t first_ticket = noise_below(100) << 8;
         bool is_abandoned = false;
@@ -546,9 +546,9 @@ static void a_silent_peer_is_abandoned_or_times_out(void) {
         init_link(&peers[0].dialled, pair[0], AES, true);
         if (!is_abandoned) CHECK(sherd_link_socket(pair[0], 1) == 0);
         plan_download("La", 0, part.bytes);
-        uint8_t *memory = turn_memory(1);
+        uint8_t *memory = slice_memory(1);
         struct job job;
-        start(&job, connect_reader(), 0, turn(memory, 4, HEAD, PATIENT_MS));
+        start(&job, connect_reader(), 0, slice(memory, 4, HEAD, PATIENT_MS));
 
         if (is_abandoned) {
             CHECK(sherd_download_abandon(&download, ticket_for(1)));

@@ -52,7 +52,7 @@ const OF_THE_SERVER = [
   "store/move/move-jobs.ts streams",
   "store/move/move-pacer.ts queue",
   "store/move/mover.ts files",
-  "store/move/mover.ts roomTurn",
+  "store/move/mover.ts roomLock",
   "base/remote/copy/version-copy.ts unnamed",
   "features/replication/replicator.ts cleanupSlots",
   "store/storage/files/drive-files.ts listings",

@@ -14,8 +14,8 @@ import {
   type DownloadPlan,
   type Flows,
   NOTHING_SENT,
-  type TurnResult,
-  turnBytesOf,
+  type SliceResult,
+  sliceBytesOf,
 } from "#store/storage/drive/flows.ts";
 
 export class SimulatedFlows implements Flows {
@@ -46,10 +46,10 @@ class SimulatedDownload implements Download {
     this.at = plan.from;
   }
 
-  async turn(memory: Uint8Array, blocks: number, loan: SocketLoan | null): Promise<TurnResult> {
+  async slice(memory: Uint8Array, blocks: number, loan: SocketLoan | null): Promise<SliceResult> {
     const { blockBytes, to } = this.plan;
     assert(loan === null && !this.isOver && this.at < to, "a simulated download has no socket, and bytes left");
-    assert(memory.length >= turnBytesOf(this.plan, blocks), "the memory holds the turn");
+    assert(memory.length >= sliceBytesOf(this.plan, blocks), "the memory holds the slice");
 
     const from = this.at % blockBytes;
     let bytes = 0;

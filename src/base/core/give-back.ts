@@ -12,7 +12,7 @@ const STARVED_MS = 1_000;
 /** The same for a request that keeps the server busy, which may well end by itself. */
 const STARVED_BY_WORK_MS = 3_000;
 /** In a pool for long work, even a user's only request makes way after others have waited for it this long. */
-const TURN_MS = 20_000;
+const HOLD_MS = 20_000;
 /** Requests that wait for their clients may keep this fraction of a pool, less what a waiter needs. */
 const IDLE_MAX = 3 / 4;
 
@@ -98,20 +98,20 @@ export function whoGivesBack(
 }
 
 /**
- * Returns the request whose turn in a pool for long work is over, if a waiter has nothing at all. `awaitedMs` has for
+ * Returns the request whose time in a pool for long work is over, if a waiter has nothing at all. `awaitedMs` has for
  * how long each holder has kept others waiting. Only the newest is ever chosen, so in a crowd the older ones finish.
  */
-export function whoseTurnIsOver(
+export function whoseTimeIsUp(
   held: ReadonlyMap<Client, number>,
   awaitedMs: WeakMap<Client, number>,
   waiters: readonly Waiter[],
 ): Client | undefined {
   const holdings = new Holdings(held);
-  const starved = waiters.filter(({ nextForMs }) => nextForMs >= TURN_MS);
+  const starved = waiters.filter(({ nextForMs }) => nextForMs >= HOLD_MS);
   const isOwing = (holder: Client): boolean => starved.some(({ client }) => holdings.hasNothing(client, holder));
 
   const newest = [...held.keys()].findLast(isOwing);
-  return newest !== undefined && (awaitedMs.get(newest) ?? 0) >= TURN_MS ? newest : undefined;
+  return newest !== undefined && (awaitedMs.get(newest) ?? 0) >= HOLD_MS ? newest : undefined;
 }
 
 function patienceOf({ preempt }: Client): number {

@@ -268,8 +268,8 @@ export class KeyQueue {
 
   /** One retry goes ahead of new keys, which could otherwise keep it waiting for as long as they keep coming. */
   private takeDue({ waiting, retries, retrying }: Group, nowMs: number): Entry {
-    const isRetrysTurn = retrying === 0 && this.mayRetry;
-    const entry = (isRetrysTurn ? retries.takeDue(nowMs) : null) ?? waiting.takeDue(nowMs) ?? retries.takeDue(nowMs);
+    const isRetryNext = retrying === 0 && this.mayRetry;
+    const entry = (isRetryNext ? retries.takeDue(nowMs) : null) ?? waiting.takeDue(nowMs) ?? retries.takeDue(nowMs);
     return present(entry, "a key of a group that is due");
   }
 

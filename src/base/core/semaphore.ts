@@ -6,7 +6,7 @@
 
 import { assert } from "./assert.ts";
 import { type Client, ClientQueue } from "./client-queue.ts";
-import { type Waiter, whoGivesBack, whoseTurnIsOver } from "./give-back.ts";
+import { type Waiter, whoGivesBack, whoseTimeIsUp } from "./give-back.ts";
 
 const SHARE = 7 / 8;
 
@@ -92,7 +92,7 @@ export class Semaphore {
     for (const waiter of waiters) waiter.nextForMs += everyMs;
 
     const chosen = whoGivesBack(this, this.heldBy, waiters);
-    if (this.hasLongWork && chosen.length === 0) this.endTurn(waiters, everyMs);
+    if (this.hasLongWork && chosen.length === 0) this.endHold(waiters, everyMs);
 
     for (const { preempt, request } of chosen) {
       if (preempt !== undefined) preempt();
@@ -100,11 +100,11 @@ export class Semaphore {
     }
   }
 
-  private endTurn(waiters: readonly Waiter[], everyMs: number): void {
+  private endHold(waiters: readonly Waiter[], everyMs: number): void {
     const { heldBy, awaitedMs } = this;
     for (const client of heldBy.keys()) awaitedMs.set(client, (awaitedMs.get(client) ?? 0) + everyMs);
 
-    whoseTurnIsOver(heldBy, awaitedMs, waiters)?.request?.cutOff("its turn was over, and others had nothing");
+    whoseTimeIsUp(heldBy, awaitedMs, waiters)?.request?.cutOff("its turn was over, and others had nothing");
   }
 
   private serve(): void {

@@ -3,7 +3,6 @@
  * SLOW.pieceBytes in addition to the kernel's buffers. Its response is preempted: it releases the rest to waiting
  * requests. Sizes are in bytes, times in milliseconds.
  */
-
 import { closeSync } from "node:fs";
 import { STATUS_CODES } from "node:http";
 import { assert } from "#base/core/assert.ts";
@@ -38,7 +37,7 @@ const SLOW = {
    */
   cutMs: 5_000,
   /** A response that has sent this much without a pause is preempted. */
-  turnBytes: 16 * 1024 * 1024,
+  burstBytes: 16 * 1024 * 1024,
 };
 /** How long a flow has the socket at most. Only then is it known what was sent, and may others get its memory. */
 const LOAN = { bytesMax: 64 * 1024 * 1024, waitMs: 250 };
@@ -142,7 +141,7 @@ export class ConnectionResponder implements HttpResponder, ByteSink {
   /** A flow has sent the last byte. The client may have read it and left before JavaScript learns of that. */
   private isDelivered = false;
   /** Value of `bytesSent` when `stream` last called its sender. Null for a body that is not streamed. */
-  private turnStart: number | null = null;
+  private burstStart: number | null = null;
   /** Resolves when the client has read everything that was written. */
   private taking: Promise<void> = SENT;
   /** Buffer of the piece that was written last. */
@@ -221,7 +220,7 @@ export class ConnectionResponder implements HttpResponder, ByteSink {
 
   async stream(send: (sink: ByteSink, from: number) => Promise<void>): Promise<void> {
     for (let isSent = false; !isSent; ) {
-      this.turnStart = this.bytesSent;
+      this.burstStart = this.bytesSent;
       try {
         await send(this, this.bytesSent);
         isSent = true;
@@ -231,7 +230,7 @@ export class ConnectionResponder implements HttpResponder, ByteSink {
         await this.taking;
       }
     }
-    this.turnStart = null;
+    this.burstStart = null;
   }
 
   end(): Promise<void> {
@@ -294,8 +293,8 @@ export class ConnectionResponder implements HttpResponder, ByteSink {
     this.reviewProbation();
 
     for (let rest = bytes; rest.length > 0; ) {
-      if (this.turnStart !== null && this.rules.slowClients.isUnderPressure) {
-        return await this.writeCopies(rest, this.turnStart);
+      if (this.burstStart !== null && this.rules.slowClients.isUnderPressure) {
+        return await this.writeCopies(rest, this.burstStart);
       }
 
       const isPlain = this.unsentHead === "" && !this.isChunked && !this.isOver;
@@ -355,9 +354,9 @@ export class ConnectionResponder implements HttpResponder, ByteSink {
   }
 
   /** Writes under memory pressure. Throws Preempted if the client is slow, or has used its quantum. */
-  private async writeCopies(bytes: Uint8Array, turnStart: number): Promise<void> {
+  private async writeCopies(bytes: Uint8Array, burstStart: number): Promise<void> {
     const { slowClients } = this.rules;
-    if (slowClients.isWantedFrom(this.client) && this.bytesSent - turnStart >= SLOW.turnBytes) throw new Preempted();
+    if (slowClients.isWantedFrom(this.client) && this.bytesSent - burstStart >= SLOW.burstBytes) throw new Preempted();
 
     for (let at = 0; at < bytes.length; at += SLOW.pieceBytes) {
       const turn = this.rules.sending.spend(SLOW.pieceBytes, this);

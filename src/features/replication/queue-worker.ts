@@ -103,8 +103,8 @@ class Overflow {
     return compareKeys(position, this.end) <= 0;
   }
 
-  /** Returns whether it is this entry's turn. Call it in the order of the queue. */
-  takeTurn(position: string, nowMs: number): boolean {
+  /** Returns whether this entry may be tried now. Call it in the order of the queue. */
+  claimAttempt(position: string, nowMs: number): boolean {
     if (compareKeys(position, this.retried) <= 0) return false;
 
     this.isBraked ||= this.brake.untilMs > nowMs;
@@ -246,7 +246,7 @@ export class QueueWorker {
       const isInOverflow = deferral === undefined && this.overflow.has(position);
       const isFirstAttempt = deferral === undefined && !isInOverflow;
       const nowMs = clock.elapsedMs();
-      const isDue = isInOverflow ? this.overflow.takeTurn(position, nowMs) : (deferral?.untilMs ?? 0) <= nowMs;
+      const isDue = isInOverflow ? this.overflow.claimAttempt(position, nowMs) : (deferral?.untilMs ?? 0) <= nowMs;
 
       const signal = isDue ? lanes.leaseFor(entry.key) : null;
       const started = signal === null ? "skip" : await dispatcher.start({ ...entry, bytes, signal, isFirstAttempt });

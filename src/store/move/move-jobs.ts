@@ -3,11 +3,11 @@ import { Semaphore } from "#base/core/semaphore.ts";
 import type { JobTable } from "#store/jobs/job-table.ts";
 import { MARKING, MarkJob } from "./mark-job.ts";
 import type { MarkingFacts } from "./metrics.ts";
-import { KeyTurns, type TurnsDeps } from "./move-pacer.ts";
+import { KeyPacer, type KeyPacerDeps } from "./move-pacer.ts";
 import { MoveRoom } from "./move-room.ts";
 import { MOVE, type MoveDeps, MoveJob, STREAMS_MAX } from "./mover.ts";
 
-export type MoveJobsDeps = MoveDeps & Omit<TurnsDeps, "clock">;
+export type MoveJobsDeps = MoveDeps & Omit<KeyPacerDeps, "clock">;
 
 export interface MoveJobs {
   /** For the sets whose jobs this node runs. */
@@ -20,9 +20,9 @@ export function addMoveJobs(jobs: JobTable, deps: MoveJobsDeps): MoveJobs {
   if (pools.options.pools.length === 1) return { markingFacts: () => [] };
 
   const streams = new Semaphore(STREAMS_MAX);
-  const turns = new KeyTurns({ clock: deps.clockOf(MOVE.name), load, eventLoopLag, threadCpuMs });
+  const keyPacer = new KeyPacer({ clock: deps.clockOf(MOVE.name), load, eventLoopLag, threadCpuMs });
   const room = new MoveRoom(pools);
-  const moveJobs = pools.configuredSets.map((set) => new MoveJob(set, deps, { streams, turns, room }));
+  const moveJobs = pools.configuredSets.map((set) => new MoveJob(set, deps, { streams, keyPacer, room }));
   const markJobs = pools.configuredSets.map((set) => new MarkJob(set, deps));
 
   const mover = jobs.add(MOVE, moveJobs);

@@ -1,7 +1,7 @@
 /**
  * MovePacer paces the mover of one set. Bytes follow the operator's limit, which may change at any time. Unlike the
  * scanner, the mover keeps that speed while clients are served: at a tenth, draining 100 TB would take months.
- * Small keys cost the JavaScript thread rather than bandwidth. KeyTurns limits the share that they take from clients.
+ * Small keys cost the JavaScript thread rather than bandwidth. KeyPacer limits the share that they take from clients.
  */
 import { Semaphore } from "#base/core/semaphore.ts";
 import { TokenBucket } from "#base/core/token-bucket.ts";
@@ -23,7 +23,7 @@ const BUSY_BURST_SECONDS = 0.005;
 
 export interface PacerDeps {
   readonly clock: Clock;
-  readonly turns: KeyTurns;
+  readonly keyPacer: KeyPacer;
   /** Returns the limit; 0 = none. */
   readonly bytesPerSecond: () => number;
 }
@@ -42,7 +42,7 @@ export class MovePacer {
 
     const nowMs = clock.elapsedMs();
     if (this.bucket?.rate !== rate) this.bucket = { tokens: new TokenBucket(rate * BUSY_BURST_SECONDS, nowMs), rate };
-    const burst = this.deps.turns.hasClients() ? 0 : rate * BURST_SECONDS;
+    const burst = this.deps.keyPacer.hasClients() ? 0 : rate * BURST_SECONDS;
     const untilMs = nowMs + this.bucket.tokens.spend(bytes, rate, nowMs, burst);
 
     while (clock.elapsedMs() < untilMs && bytesPerSecond() === rate) {
@@ -51,7 +51,7 @@ export class MovePacer {
   }
 }
 
-export interface TurnsDeps {
+export interface KeyPacerDeps {
   readonly clock: Clock;
   readonly load: ClientLoadFacts;
   /** Returns the event-loop lag, in seconds. */
@@ -64,12 +64,12 @@ export interface TurnsDeps {
  * Spaces out the keys of all movers of a node while it serves clients. The interval follows CPU time, not the duration
  * of a move: that is mostly fsyncs and round trips, which overlap and delay no client.
  */
-export class KeyTurns {
+export class KeyPacer {
   private readonly queue = new Semaphore(1);
   private last = { atMs: Number.NEGATIVE_INFINITY, cpuMs: 0 };
   private readonly clients: ClientActivity;
 
-  constructor(private readonly deps: TurnsDeps) {
+  constructor(private readonly deps: KeyPacerDeps) {
     this.clients = new ClientActivity(deps.load);
   }
 

@@ -21,7 +21,7 @@ import { nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
 import { isPoolLocal, isUploadKey, SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
 import { type ConcludeDeps, concludeMove } from "./conclude-move.ts";
 import { indexedKeys } from "./indexed-keys.ts";
-import { type KeyTurns, MovePacer } from "./move-pacer.ts";
+import { type KeyPacer, MovePacer } from "./move-pacer.ts";
 import { MOVER, type MoveRecord, moveIdOf, recordIn } from "./move-record.ts";
 import { type MoveRoom, NoRoom, type RoomClaim, type WantedRoom } from "./move-room.ts";
 
@@ -60,7 +60,7 @@ export interface MoveDeps extends ConcludeDeps, Pick<RunnerDeps, "clockOf"> {
 export interface SharedByMovers {
   /** Slots for large objects. */
   readonly streams: Semaphore;
-  readonly turns: KeyTurns;
+  readonly keyPacer: KeyPacer;
   readonly room: MoveRoom;
 }
 
@@ -74,7 +74,7 @@ export class MoveJob implements Job {
   private readonly pacer: MovePacer;
   private readonly files = new Semaphore(FILES_MAX);
   /** One key at a time looks for room, and the others that lack it queue. */
-  private readonly roomTurn = new Semaphore(1);
+  private readonly roomLock = new Semaphore(1);
   /** For the current pass. */
   private commits = 0;
   private uploads: string[] = [];
@@ -96,7 +96,7 @@ export class MoveJob implements Job {
     const { pools, settings } = deps;
     this.pool = pools.poolOf(set);
     const bytesPerSecond = (): number => pools.layout.current.bandwidth ?? settings.moveBytesPerSecond;
-    this.pacer = new MovePacer({ turns: shared.turns, clock: deps.clockOf(MOVER), bytesPerSecond });
+    this.pacer = new MovePacer({ keyPacer: shared.keyPacer, clock: deps.clockOf(MOVER), bytesPerSecond });
   }
 
   get tracedAs(): Pick<TraceSpan, "type" | "name"> {
@@ -229,7 +229,7 @@ export class MoveJob implements Job {
     }
 
     try {
-      await this.shared.turns.next(pass.signal);
+      await this.shared.keyPacer.next(pass.signal);
       await this.moveWhenRoom(key, pass);
     } catch (error) {
       if (this.moveId === pass.status.id) throw error;
@@ -257,7 +257,7 @@ export class MoveJob implements Job {
     const { revision } = layout.current;
     const record = this.recordOf(pass.status);
 
-    await this.roomTurn.acquire(1);
+    await this.roomLock.acquire(1);
     try {
       while (layout.current.revision === revision) {
         const shortage = await this.shared.room.shortageOf(wanted);
@@ -271,7 +271,7 @@ export class MoveJob implements Job {
       }
     } finally {
       record.pause = null;
-      this.roomTurn.release(1);
+      this.roomLock.release(1);
     }
   }
 
@@ -306,7 +306,7 @@ export class MoveJob implements Job {
         }
 
         // The blocks of several streams would queue up in front of the clients' small requests.
-        const slots = this.shared.turns.hasClients() ? STREAMS_MAX : 1;
+        const slots = this.shared.keyPacer.hasClients() ? STREAMS_MAX : 1;
         await this.shared.streams.acquire(slots);
         return { [Symbol.dispose]: () => this.shared.streams.release(slots) };
       },

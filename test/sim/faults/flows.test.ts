@@ -26,7 +26,7 @@ const KEY = { bucket: "bucket", path: "key" };
 /** A hung drive is noticed after the read timeout, and two polls of the flow. */
 const ONCE_MS = 1.25 * WAIT_MS.read + 50;
 const FAILING: Download = {
-  turn: () => Promise.resolve({ sent: NOTHING_SENT, unsent: new Uint8Array(0), hasFailed: true }),
+  slice: () => Promise.resolve({ sent: NOTHING_SENT, unsent: new Uint8Array(0), hasFailed: true }),
   awaited: null,
   abandon: () => null,
   close: () => undefined,
@@ -113,7 +113,7 @@ test("short ranges and small objects use no flow", async () => {
 test.each([
   ["is slow", (at: Scene) => () => at.clock.sleep(WAIT_MS.read / 4)],
   ["hangs", () => "hang" as const],
-])("a sink that throws while a turn reads ahead and %s leaves nothing open", async (_, effectOf) => {
+])("a sink that throws while a slice reads ahead and %s leaves nothing open", async (_, effectOf) => {
   const at = await scene();
   const lift = at.disk.fail({ prefix: at.files[0], ops: [Op.readFrame], effect: effectOf(at), skip: 1 });
   const { readBlocks } = at.set.resources;
@@ -144,7 +144,7 @@ test.each<[string, (at: Scene) => unknown]>([
   await expectAllBack(at);
 });
 
-test("a shard that hangs in the middle is waited for once and not reported, and keeps the turn's memory", async () => {
+test("a shard that hangs in the middle is waited for once and not reported, and keeps the slice's memory", async () => {
   const at = await scene();
   const { readBlocks } = at.set.resources;
   const lift = at.disk.fail({ prefix: at.files[0], ops: [Op.readFrame], effect: "hang", skip: 5 });

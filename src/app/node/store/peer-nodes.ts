@@ -178,7 +178,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     do {
       this.logWait(why);
       await this.unlessStopped(this.options.clock.sleep(POLL_MS.peers));
-    } while (!this.pace.takeTurn(this.peerCounts()));
+    } while (!this.pace.claimAttempt(this.peerCounts()));
   }
 
   private peerCounts(): PeerCounts {

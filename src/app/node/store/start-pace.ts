@@ -24,7 +24,7 @@ export class StartPace {
   private polls = 0;
 
   /** Called at each poll of the peers. True: it is time for an attempt, which is counted. */
-  takeTurn(peers: PeerCounts): boolean {
+  claimAttempt(peers: PeerCounts): boolean {
     const stage = stageOf(peers);
     if (stage !== this.stage) this.attempts = 0;
     this.stage = stage;

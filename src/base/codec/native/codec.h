@@ -151,7 +151,7 @@ SHERD_API void sherd_close(int32_t descriptor);
 
 /* flow/link.c — makes a socket blocking, with this timeout for each call, for use as a link. Returns 0 or -errno. */
 SHERD_API int32_t sherd_link_socket(int32_t fd, uint32_t timeout_ms);
-/* flow/download.c — these two may be called during a turn. The first returns the state of the download's gate
+/* flow/download.c — these two may be called during a slice. The first returns the state of the download's gate
    (flow/gate.h). The second returns 1 if that was still `ticket`: the download will never touch its client again. */
 SHERD_API uint32_t sherd_download_ticket(const void *download);
 SHERD_API int32_t sherd_download_abandon(void *download, uint32_t ticket);

@@ -197,8 +197,8 @@ export class Delivery<E, T> {
     // Lanes and new entries take turns, so that neither starves the other.
     const laneMs = this.laneDueMs(channel);
     const mayTryNew = this.brakes.first.untilMs <= nowMs;
-    const isLanesTurn = laneMs <= nowMs && this.prefersLanes;
-    if (mayTryNew && !isLanesTurn && (await this.fetch(channel))) {
+    const isLaneNext = laneMs <= nowMs && this.prefersLanes;
+    if (mayTryNew && !isLaneNext && (await this.fetch(channel))) {
       this.sendNew(connector);
     } else if (laneMs <= nowMs) {
       await this.sendFromLane(connector, channel);

@@ -150,11 +150,11 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
       await this.reserve();
     }
 
-    const turn = this.round % 2;
+    const side = this.round % 2;
     this.round++;
-    await this.digesting[turn];
-    const block = await this.fill(turn);
-    this.digesting[turn] = this.lane.update(inOnePiece(block));
+    await this.digesting[side];
+    const block = await this.fill(side);
+    this.digesting[side] = this.lane.update(inOnePiece(block));
 
     const isLast = await this.atEnd();
     if (!this.coding.isCompressed) return await this.seal(block, isLast);
@@ -206,10 +206,10 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
     this.whole = carve(wholeBytes);
   }
 
-  /** Reads the next block into `plain[turn]`. A slow client is waited for without the memory, if others need that. */
-  private async fill(turn: number): Promise<Uint8Array> {
+  /** Reads the next block into `plain[side]`. A slow client is waited for without the memory, if others need that. */
+  private async fill(side: number): Promise<Uint8Array> {
     const wanted = Math.min(BLOCK_BYTES, this.sizeBytes - this.taken);
-    const block = (): Uint8Array => (this.plain[turn] as Uint8Array).subarray(0, wanted);
+    const block = (): Uint8Array => (this.plain[side] as Uint8Array).subarray(0, wanted);
 
     let kept: readonly [coded: Uint8Array, whole: Uint8Array] | undefined;
     const release = async (): Promise<number> => {

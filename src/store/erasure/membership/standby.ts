@@ -31,7 +31,7 @@ const RETRY_MS = 10_000;
 /** A node can die between a change and its entry in the register. Only reading all documents finds such a change. */
 const RESCAN_MS = 3_600_000;
 /** Nodes that start together check the snapshot one after the other, so that their writes do not conflict. */
-const TURN_MS = 5_000;
+const STAGGER_MS = 5_000;
 /** How long a snapshot stays in memory after it was read for a request. */
 const CACHED_MS = 60_000;
 
@@ -118,12 +118,12 @@ export class Standby implements DocumentFallback {
   }
 
   start(): void {
-    const turnMs = this.deps.rank * TURN_MS;
-    const isUrgent = turnMs === 0 || !this.isTrusted;
+    const staggerMs = this.deps.rank * STAGGER_MS;
+    const isUrgent = staggerMs === 0 || !this.isTrusted;
 
-    this.saving.start(isUrgent ? UNTIL_WOKEN : turnMs);
+    this.saving.start(isUrgent ? UNTIL_WOKEN : staggerMs);
     if (isUrgent) this.saveIn(0);
-    this.rescanning.start(RESCAN_MS + turnMs);
+    this.rescanning.start(RESCAN_MS + staggerMs);
   }
 
   /** Saves what has changed, so that the next start finds the snapshot complete. */

@@ -1,6 +1,6 @@
 /**
- * Moves a range of one part by a flow (ADR 0143): chooses k shards, gives the download its turns, and abandons it if a
- * drive hangs. Each turn takes its memory from the read pool, so downloads share that as fairly as all other reads.
+ * Moves a range of one part by a flow (ADR 0143): chooses k shards, gives the download its slices, and abandons it if a
+ * drive hangs. Each slice takes its memory from the read pool, so downloads share that as fairly as all other reads.
  */
 import type { Block } from "#base/core/memory/block-pool.ts";
 import type { ByteSink, SentOnLoan, SocketLoan } from "#base/core/streams/byte-stream.ts";
@@ -9,21 +9,21 @@ import {
   type Download,
   type DownloadPlan,
   type ShardSource,
-  type TurnResult,
-  turnBytesOf,
+  type SliceResult,
+  sliceBytesOf,
 } from "#store/storage/drive/flows.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import type { PartRange, RangeReadState } from "./read-block.ts";
 import type { ShardPlace } from "./shard-layout.ts";
 
-/** A sink that lends no socket gets this many blocks from a turn, while memory is plentiful. */
+/** A sink that lends no socket gets this many blocks from a slice, while memory is plentiful. */
 const RUN_BLOCKS = 4;
 /**
  * The used fractions of the read pool up to which blocks are read in runs, and read ahead. Concurrent downloads keep
  * the threads busy without read-ahead, and what they send at once is still in the CPU cache.
  */
 const LENT_MAX = { run: 1 / 3, ahead: 1 / 8 };
-/** How often a turn is checked for progress. */
+/** How often a slice is checked for progress. */
 const POLL_MS = WAIT_MS.read / 8;
 /** Under load a read is abandoned only after this. Only the plain reader's calls can take a drive offline. */
 const LOADED_WAIT_MS = WAIT_MS.transfer;
@@ -38,7 +38,7 @@ export async function flowRange(state: RangeReadState, range: PartRange, sink: B
   const plan = planOf(state, range);
   if (plan === null) return 0;
 
-  const block = await readBlocks.acquire(turnBytesOf(plan, 1), sink.client);
+  const block = await readBlocks.acquire(sliceBytesOf(plan, 1), sink.client);
   const download = isStillUsable(state, plan) ? flows.download(plan) : null;
   if (download === null) {
     block[Symbol.dispose]();
@@ -47,7 +47,7 @@ export async function flowRange(state: RangeReadState, range: PartRange, sink: B
 
   const startedMs = state.set.clock.elapsedMs();
   try {
-    return await new Turns(state, plan, download, sink).run(block);
+    return await new Slices(state, plan, download, sink).run(block);
   } finally {
     download.close();
     trace(state, plan, startedMs);
@@ -80,7 +80,7 @@ function isUsable(state: RangeReadState, shard: number): boolean {
   return !broken.has(shard) && set.drives[position]?.state !== "faulty" && !set.readTimeout.isHanging(position);
 }
 
-/** Checked before each turn. A drive that has begun to hang must not pin more memory and threads. */
+/** Checked before each slice. A drive that has begun to hang must not pin more memory and threads. */
 function isStillUsable(state: RangeReadState, plan: DownloadPlan): boolean {
   return plan.sources.every(({ shard }) => isUsable(state, shard));
 }
@@ -97,13 +97,13 @@ function trace({ set, layout }: RangeReadState, plan: DownloadPlan, startedMs: n
   }
 }
 
-/** A turn that has ended or was abandoned. Its memory has the unsent bytes. */
-interface Turn extends TurnResult {
+/** A slice that has ended or was abandoned. Its memory has the unsent bytes. */
+interface Slice extends SliceResult {
   readonly block: Block;
   readonly hadLoan: boolean;
 }
 
-class Turns {
+class Slices {
   constructor(
     private readonly state: RangeReadState,
     private readonly plan: DownloadPlan,
@@ -111,24 +111,24 @@ class Turns {
     private readonly sink: ByteSink,
   ) {}
 
-  /** `first` is the memory of the first turn. Returns the bytes that were sent. */
+  /** `first` is the memory of the first slice. Returns the bytes that were sent. */
   async run(first: Block): Promise<number> {
     const totalBytes = this.plan.to - this.plan.from;
     let movedBytes = 0;
 
-    for (let turn: Turn | null = await this.turn(first, 1, this.lend()); turn !== null; ) {
-      movedBytes += turn.sent.bodyBytes + turn.unsent.length;
-      const goesOn: boolean = movedBytes < totalBytes && !turn.hasFailed;
-      const ahead: Promise<Turn> | null = goesOn && !turn.hadLoan ? this.tryRun(LENT_MAX.ahead) : null;
+    for (let slice: Slice | null = await this.slice(first, 1, this.lend()); slice !== null; ) {
+      movedBytes += slice.sent.bodyBytes + slice.unsent.length;
+      const goesOn: boolean = movedBytes < totalBytes && !slice.hasFailed;
+      const ahead: Promise<Slice> | null = goesOn && !slice.hadLoan ? this.tryRun(LENT_MAX.ahead) : null;
 
       try {
-        await this.sendUnsent(turn);
+        await this.sendUnsent(slice);
       } catch (error) {
         (await ahead)?.block[Symbol.dispose]();
         throw error;
       }
 
-      turn = goesOn ? await (ahead ?? this.nextTurn(turn)) : null;
+      slice = goesOn ? await (ahead ?? this.nextSlice(slice)) : null;
     }
 
     return movedBytes;
@@ -138,38 +138,38 @@ class Turns {
     return this.sink.lend?.() ?? null;
   }
 
-  private async sendUnsent({ unsent, block }: Turn): Promise<void> {
+  private async sendUnsent({ unsent, block }: Slice): Promise<void> {
     using _ = block;
     if (unsent.length > 0) await this.sink.write(unsent);
   }
 
   /** Null: the plan no longer holds. */
-  private async nextTurn(last: Turn): Promise<Turn | null> {
+  private async nextSlice(last: Slice): Promise<Slice | null> {
     const run = last.hadLoan ? null : this.tryRun(LENT_MAX.run);
     if (run !== null) return await run;
 
-    const block = await this.state.set.resources.readBlocks.acquire(turnBytesOf(this.plan, 1), this.sink.client);
-    if (isStillUsable(this.state, this.plan)) return await this.turn(block, 1, this.lend());
+    const block = await this.state.set.resources.readBlocks.acquire(sliceBytesOf(this.plan, 1), this.sink.client);
+    if (isStillUsable(this.state, this.plan)) return await this.slice(block, 1, this.lend());
 
     block[Symbol.dispose]();
     return null;
   }
 
-  /** Starts a turn of several blocks into memory, unless more than `lentMax` of the pool is in use. */
-  private tryRun(lentMax: number): Promise<Turn> | null {
+  /** Starts a slice of several blocks into memory, unless more than `lentMax` of the pool is in use. */
+  private tryRun(lentMax: number): Promise<Slice> | null {
     const { readBlocks } = this.state.set.resources;
     if (readBlocks.lentBytes > readBlocks.capacityBytes * lentMax || !isStillUsable(this.state, this.plan)) return null;
 
-    const block = readBlocks.tryAcquire(turnBytesOf(this.plan, RUN_BLOCKS), this.sink.client);
-    return block === null ? null : this.turn(block, RUN_BLOCKS, null);
+    const block = readBlocks.tryAcquire(sliceBytesOf(this.plan, RUN_BLOCKS), this.sink.client);
+    return block === null ? null : this.slice(block, RUN_BLOCKS, null);
   }
 
   /** `keptBlocks`: how many blocks the memory has room for. Never rejects. */
-  private async turn(block: Block, keptBlocks: number, loan: SocketLoan | null): Promise<Turn> {
+  private async slice(block: Block, keptBlocks: number, loan: SocketLoan | null): Promise<Slice> {
     const blocks = loan === null ? keptBlocks : Math.ceil(loan.bytesMax / this.plan.blockBytes);
-    const running = this.download.turn(block.bytes, blocks, loan);
+    const running = this.download.slice(block.bytes, blocks, loan);
 
-    const { promise, resolve, reject } = Promise.withResolvers<TurnResult>();
+    const { promise, resolve, reject } = Promise.withResolvers<SliceResult>();
     const watch = new StallWatch(this.state, this.download, (sent) => {
       block.holdUntil(running.then(() => undefined));
       resolve({ sent, unsent: NO_BYTES, hasFailed: true });
@@ -186,7 +186,7 @@ class Turns {
 }
 
 /**
- * Abandons a turn whose read hangs. The set's read timeout decides that, as for any other read: it tells a hung drive
+ * Abandons a slice whose read hangs. The set's read timeout decides that, as for any other read: it tells a hung drive
  * from load, and counts the drive as hung until the read has ended.
  */
 class StallWatch {
@@ -202,7 +202,7 @@ class StallWatch {
     this.cancelPoll = state.set.clock.after(POLL_MS, () => this.poll());
   }
 
-  /** Called when the turn has ended, abandoned or not. */
+  /** Called when the slice has ended, abandoned or not. */
   end(): void {
     this.cancelPoll();
     this.endStall();

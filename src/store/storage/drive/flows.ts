@@ -33,18 +33,18 @@ export interface ShardSource {
 
 export interface Download {
   /**
-   * Reads, verifies and decodes up to `blocks` blocks, and sends them if there is a loan. `memory` has `turnBytesOf`
+   * Reads, verifies and decodes up to `blocks` blocks, and sends them if there is a loan. `memory` has `sliceBytesOf`
    * bytes: for one block if there is a loan. Never rejects.
    */
-  turn(memory: Uint8Array, blocks: number, loan: SocketLoan | null): Promise<TurnResult>;
-  /** The read that the running turn waits for, or null. */
+  slice(memory: Uint8Array, blocks: number, loan: SocketLoan | null): Promise<SliceResult>;
+  /** The read that the running slice waits for, or null. */
   readonly awaited: AwaitedRead | null;
   /**
-   * Gives the turn up if it still waits for this read, and returns what it has sent. It then never touches the loan
+   * Gives the slice up if it still waits for this read, and returns what it has sent. It then never touches the loan
    * again, but may write to its memory until it ends. Null: it has gone on.
    */
   abandon(read: AwaitedRead): SentOnLoan | null;
-  /** Releases its files and links, as soon as no turn is running. */
+  /** Releases its files and links, as soon as no slice is running. */
   close(): void;
 }
 
@@ -54,18 +54,18 @@ export interface AwaitedRead {
   readonly shard: number;
 }
 
-export interface TurnResult {
+export interface SliceResult {
   readonly sent: SentOnLoan;
-  /** Verified bytes in the turn's memory that follow those that were sent. */
+  /** Verified bytes in the slice's memory that follow those that were sent. */
   readonly unsent: Uint8Array;
-  /** The next block could not be read, and there is no further turn. */
+  /** The next block could not be read, and there is no further slice. */
   readonly hasFailed: boolean;
 }
 
 export const NOTHING_SENT: SentOnLoan = { headBytes: 0, bodyBytes: 0, firstByteMs: 0 };
 
-/** The memory that a turn needs to keep this many blocks: the parity shards in use, and the padded data. */
-export function turnBytesOf({ k, blockBytes, partBytes, sources }: DownloadPlan, blocks: number): number {
+/** The memory that a slice needs to keep this many blocks: the parity shards in use, and the padded data. */
+export function sliceBytesOf({ k, blockBytes, partBytes, sources }: DownloadPlan, blocks: number): number {
   const parityShards = sources.filter(({ shard }) => shard >= k).length;
   const lastBlockBytes = k * Math.ceil(Math.min(blockBytes, partBytes) / k);
   return parityShards * Math.ceil(blockBytes / k) + (blocks - 1) * blockBytes + lastBlockBytes;

@@ -12,8 +12,8 @@ import {
   FLOW_BLOCK_BYTES_MAX,
   type Flows,
   NOTHING_SENT,
-  type TurnResult,
-  turnBytesOf,
+  type SliceResult,
+  sliceBytesOf,
 } from "../drive/flows.ts";
 import type { LinkPool, ShardLink } from "../drive/shard-access.ts";
 import { shardPathOf } from "./frame-steps.ts";
@@ -147,10 +147,10 @@ class NativeDownload implements Download {
     }
   }
 
-  async turn(memory: Uint8Array, blocks: number, loan: SocketLoan | null): Promise<TurnResult> {
-    assert(!this.isRunning && !this.isClosed, "a download has one turn at a time");
-    assert(this.state === "new" || this.state === "open", "a download that is over has no turn");
-    assert(memory.length >= turnBytesOf(this.plan, loan === null ? blocks : 1), "the memory holds the turn");
+  async slice(memory: Uint8Array, blocks: number, loan: SocketLoan | null): Promise<SliceResult> {
+    assert(!this.isRunning && !this.isClosed, "a download has one slice at a time");
+    assert(this.state === "new" || this.state === "open", "a download that is over has no slice");
+    assert(memory.length >= sliceBytesOf(this.plan, loan === null ? blocks : 1), "the memory holds the slice");
     const { struct } = this;
     const { threads } = this.deps;
     if (!threads.admits()) return { sent: NOTHING_SENT, unsent: NO_BYTES, hasFailed: true };

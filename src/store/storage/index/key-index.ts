@@ -32,8 +32,8 @@ const TAIL = { batches: 8, rowsMin: 128, rowsMax: 16_384 } as const;
 const ADMITTED_MIN = 8;
 /** How long a query waits for the tail to be written, in milliseconds. Well below the deadline of a call. */
 const FLUSH_MS = 10_000;
-/** How long a writer waits for its turn, in milliseconds. Likewise. */
-const TURN_MS = 15_000;
+/** How long a writer waits to be admitted, in milliseconds. Likewise. */
+const ADMISSION_MS = 15_000;
 /** Queues, or entries of a queue, that a check reads at once. */
 const CHECKED_ROWS = 1_000;
 
@@ -161,16 +161,16 @@ export class KeyIndex {
     return this.failure === null && (this.tail.size >= this.tailRowsMax || this.waiting.size > 0);
   }
 
-  /** Resolves with true when it is the caller's turn to add a row, and with false if that takes too long. */
+  /** Resolves with true when the caller may add a row, and with false if that takes too long. */
   async backpressure(): Promise<boolean> {
     if (!this.isBehind) return true;
     this.expedite();
 
     const { promise, resolve } = Promise.withResolvers<void>();
     this.waiting.add(resolve);
-    const turn = await (this.clock === null ? promise : withTimeout(this.clock, TURN_MS, promise));
+    const admitted = await (this.clock === null ? promise : withTimeout(this.clock, ADMISSION_MS, promise));
     this.waiting.delete(resolve);
-    return turn !== null;
+    return admitted !== null;
   }
 
   /** Lets so many of the waiting writers go on. Default: all. */

@@ -118,7 +118,7 @@ export class CommitLog {
   private fullSinceMs: number | null = null;
   private wake: (() => void) | null = null;
   /** When the delay of the last append ends. */
-  private lastTurnMs = 0;
+  private lastAdmittedMs = 0;
   private readonly batchBytes: number;
   /** True if the last batch had records of several clients. */
   private isConcurrent = false;
@@ -183,19 +183,19 @@ export class CommitLog {
 
     if (over > 0) {
       this.options.expedite();
-      await this.options.clock.sleep(this.takeTurn(over * over));
+      await this.options.clock.sleep(this.reserveDelay(over * over));
     }
     return await this.recorded(this.batches, record, absorb);
   }
 
   /** Returns how long an append must wait, in milliseconds. `pressure` is between 0 and 1. */
-  private takeTurn(pressure: number): number {
+  private reserveDelay(pressure: number): number {
     const { clock, applyMs } = this.options;
     const nowMs = clock.elapsedMs();
     const spacingMs = SPACING_FACTOR * pressure * (applyMs?.() ?? 0);
 
-    this.lastTurnMs = Math.min(Math.max(this.lastTurnMs, nowMs) + spacingMs, nowMs + SPACED_MS_MAX);
-    return Math.max(DELAY_MAX_MS * pressure, this.lastTurnMs - nowMs);
+    this.lastAdmittedMs = Math.min(Math.max(this.lastAdmittedMs, nowMs) + spacingMs, nowMs + SPACED_MS_MAX);
+    return Math.max(DELAY_MAX_MS * pressure, this.lastAdmittedMs - nowMs);
   }
 
   /**

@@ -175,13 +175,13 @@ export async function prepareFormats(options: NewPool, roots: readonly Root[]): 
   });
 
   const own = fresh.filter(({ root }) => root.remote == null);
-  const ownFailure = await prepareInTurn(options, own);
+  const ownFailure = await prepareSerially(options, own);
   if (ownFailure !== null) return ownFailure;
 
   // A node checks all its drives before it prepares one, so it gets one request at a time.
   const remote = fresh.filter(({ root }) => root.remote != null);
   const byNode = [...Map.groupBy(remote, ({ root }) => root.remote?.host).values()];
-  const failures = await Promise.all(byNode.map((some) => prepareInTurn(options, some)));
+  const failures = await Promise.all(byNode.map((some) => prepareSerially(options, some)));
   const failure = failures.find((why) => why !== null);
   if (failure === undefined) return fresh;
 
@@ -190,7 +190,7 @@ export async function prepareFormats(options: NewPool, roots: readonly Root[]): 
 }
 
 /** Returns the reason for a failure, after which these drives are as before, or null. */
-async function prepareInTurn(options: NewPool, some: readonly Fresh[]): Promise<string | null> {
+async function prepareSerially(options: NewPool, some: readonly Fresh[]): Promise<string | null> {
   for (const [i, one] of some.entries()) {
     const why = await prepare(options, one);
     if (why === null) continue;

@@ -368,11 +368,11 @@ export class SpaceReserve implements LedgerDrive {
 
   /** Callers share the next measurement. One that has begun may have missed the space that they have freed. */
   private measure(): Promise<void> {
-    this.nextMeasurement ??= this.measureInTurn();
+    this.nextMeasurement ??= this.measureSerially();
     return this.nextMeasurement;
   }
 
-  private async measureInTurn(): Promise<void> {
+  private async measureSerially(): Promise<void> {
     using _ = await this.ballastLock.acquire("");
     this.nextMeasurement = null;
     this.measuredMs = this.deps.clock.elapsedMs();

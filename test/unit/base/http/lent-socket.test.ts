@@ -10,7 +10,7 @@ import type { ByteSink, SocketLoan } from "#base/core/streams/byte-stream.ts";
 import type { HttpResponder } from "#base/http/response.ts";
 import type { HttpHandler } from "#base/http/server.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
-import { type Download, type DownloadPlan, turnBytesOf } from "#store/storage/drive/flows.ts";
+import { type Download, type DownloadPlan, sliceBytesOf } from "#store/storage/drive/flows.ts";
 import { shardPathOf } from "#store/storage/files/frame-steps.ts";
 import { type FlowDeps, NativeFlows } from "#store/storage/files/native-flows.ts";
 import { waitFor } from "../../../wait-for.ts";
@@ -56,16 +56,16 @@ function stored(name: string, corruptBlock: number | null): DownloadPlan {
   };
 }
 
-/** Returns whether the whole body was sent. `onLoan` runs between each loan and its turn. */
+/** Returns whether the whole body was sent. `onLoan` runs between each loan and its slice. */
 async function sendByFlow(deps: FlowDeps, plan: DownloadPlan, sink: ByteSink, onLoan?: () => unknown) {
   const download = new NativeFlows(deps).download(plan) as Download;
-  const memory = new Uint8Array(new ArrayBuffer(turnBytesOf(plan, 1)));
+  const memory = new Uint8Array(new ArrayBuffer(sliceBytesOf(plan, 1)));
 
   try {
     for (let at = 0; at < plan.to; ) {
       const loan = sink.lend?.() as SocketLoan;
       await onLoan?.();
-      const { sent, unsent, hasFailed } = await download.turn(memory, Math.ceil(loan.bytesMax / BLOCK_BYTES), loan);
+      const { sent, unsent, hasFailed } = await download.slice(memory, Math.ceil(loan.bytesMax / BLOCK_BYTES), loan);
       loan.end(sent);
       if (hasFailed) return false;
 

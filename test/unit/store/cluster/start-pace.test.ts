@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { type PeerCounts, StartPace } from "#app/node/store/start-pace.ts";
 
 function attempts(pace: StartPace, polls: number, peersAt: (poll: number) => PeerCounts): number {
-  return Array.from({ length: polls }, (_, poll) => pace.takeTurn(peersAt(poll))).filter(Boolean).length;
+  return Array.from({ length: polls }, (_, poll) => pace.claimAttempt(peersAt(poll))).filter(Boolean).length;
 }
 
 test("a node of a small cluster tries at every poll", () => {
@@ -17,7 +17,7 @@ test.each([31, 255])("%d peers that connect one after the other cause a few atte
 
 test("a node that has waited for long tries as soon as it may get further, and every 40 polls anyway", () => {
   const pace = new StartPace();
-  const tries = (connected: number, serving: number): boolean => pace.takeTurn({ all: 31, connected, serving });
+  const tries = (connected: number, serving: number): boolean => pace.claimAttempt({ all: 31, connected, serving });
   const waiting = (): PeerCounts => ({ all: 31, connected: 3, serving: 0 });
   attempts(pace, 1_000, waiting);
   expect(attempts(pace, 400, waiting)).toBe(10);

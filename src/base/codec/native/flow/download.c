@@ -180,37 +180,37 @@ static uint64_t send_memory(const struct client *client, const uint8_t *data, ui
 
 /* Returns how many of the block's wanted bytes were sent. They leave from the verified copy, not by sendfile: a socket
    refers to the pages of a file until the client has read them, and a write to the file would change them there. */
-static uint64_t send_block(struct download *d, const struct turn *turn, const struct block *block) {
-    if (d->sent_head_bytes < turn->head.iov_len) {
-        d->sent_head_bytes = send_memory(&turn->client, turn->head.iov_base, turn->head.iov_len, MSG_MORE);
-        if (d->sent_head_bytes < turn->head.iov_len) return 0;
+static uint64_t send_block(struct download *d, const struct slice *slice, const struct block *block) {
+    if (d->sent_head_bytes < slice->head.iov_len) {
+        d->sent_head_bytes = send_memory(&slice->client, slice->head.iov_base, slice->head.iov_len, MSG_MORE);
+        if (d->sent_head_bytes < slice->head.iov_len) return 0;
     }
 
-    return send_memory(&turn->client, block->shard[0] + block->from, block->to - block->from, 0);
+    return send_memory(&slice->client, block->shard[0] + block->from, block->to - block->from, 0);
 }
 
-/* ---- turns */
+/* ---- slices */
 
 static uint64_t data_offset(const struct download *d) {
     return (uint64_t)__builtin_popcount(shards_in_use(d) >> d->k) * full_shard_bytes(d);
 }
 
-static int turn_to_client(struct download *d, const struct turn *turn) {
+static int slice_to_client(struct download *d, const struct slice *slice) {
     const int64_t began_ns = monotonic_ns();
-    const int64_t halftime_ns = began_ns + (turn->client.deadline_ns - began_ns) / 2;
+    const int64_t halftime_ns = began_ns + (slice->client.deadline_ns - began_ns) / 2;
 
-    for (uint64_t count = 0; count < turn->blocks && d->at < d->to; count++) {
+    for (uint64_t count = 0; count < slice->blocks && d->at < d->to; count++) {
         /* No block is begun that would miss the deadline and have to be sent by JavaScript. */
-        const struct client until_halftime = {turn->client.fd, halftime_ns};
+        const struct client until_halftime = {slice->client.fd, halftime_ns};
         if (count > 0 && !client_wait(&until_halftime, POLLOUT)) break;
 
         struct block block;
-        place_block(d, turn->memory + data_offset(d), turn->memory, &block);
+        place_block(d, slice->memory + data_offset(d), slice->memory, &block);
         const int error = read_block(d, &block);
         if (error) return error;
         if (count == 0) d->first_byte_ns = (uint64_t)(monotonic_ns() - began_ns);
 
-        const uint64_t sent = send_block(d, turn, &block);
+        const uint64_t sent = send_block(d, slice, &block);
         d->at += block.to - block.from;
         d->sent_bytes += sent;
         d->unsent_offset = data_offset(d) + block.from + sent;
@@ -220,13 +220,13 @@ static int turn_to_client(struct download *d, const struct turn *turn) {
     return 0;
 }
 
-static int turn_to_memory(struct download *d, const struct turn *turn) {
+static int slice_to_memory(struct download *d, const struct slice *slice) {
     d->unsent_offset = data_offset(d) + d->at % d->block_bytes;
 
     /* Each block overwrites the padding of the one before. */
-    for (uint64_t count = 0; count < turn->blocks && d->at < d->to; count++) {
+    for (uint64_t count = 0; count < slice->blocks && d->at < d->to; count++) {
         struct block block;
-        place_block(d, turn->memory + data_offset(d) + count * d->block_bytes, turn->memory, &block);
+        place_block(d, slice->memory + data_offset(d) + count * d->block_bytes, slice->memory, &block);
         const int error = read_block(d, &block);
         if (error) return error;
 
@@ -236,11 +236,11 @@ static int turn_to_memory(struct download *d, const struct turn *turn) {
     return 0;
 }
 
-int download_turn(struct download *d, const struct turn *turn) {
+int download_slice(struct download *d, const struct slice *slice) {
     d->sent_head_bytes = d->sent_bytes = d->unsent_bytes = 0;
 
     int error = d->is_open ? 0 : download_open(d);
-    if (!error) error = turn->client.fd < 0 ? turn_to_memory(d, turn) : turn_to_client(d, turn);
+    if (!error) error = slice->client.fd < 0 ? slice_to_memory(d, slice) : slice_to_client(d, slice);
 
     if (error || d->at == d->to) download_close(d);
     return error;

@@ -215,8 +215,8 @@ static int run_flow_step(int socket, struct step *s) {
     const uint64_t *a = s->a;
     switch (s->op) {
     case STEP_DOWNLOAD: {
-        const struct turn turn = {memory_of(a[1]), a[2], client_for(socket, a[5]), {memory_of(a[3]), a[4]}};
-        return download_turn(memory_of(a[0]), &turn);
+        const struct slice slice = {memory_of(a[1]), a[2], client_for(socket, a[5]), {memory_of(a[3]), a[4]}};
+        return download_slice(memory_of(a[0]), &slice);
     }
     case STEP_DOWNLOAD_CLOSE: download_close(memory_of(a[0])); return 0;
     case STEP_RECEIVE: {

@@ -80,7 +80,7 @@ enum step_op {
     STEP_S2_CHUNK = 54,  /* result <- sherd_s2_chunk(in a0, bytes a1, out a2) */
 
     /* Flows (flow/): steps that wait for a socket. One of them ends its task, which gets a thread of its own. */
-    /* A turn of download a0 in memory a1, of a2 blocks. If reg is a socket: after the head a3[a4], for up to a5 ms. */
+    /* A slice of download a0 in memory a1, of a2 blocks. If reg is a socket: after the head a3[a4], for up to a5 ms. */
     STEP_DOWNLOAD = 60,
     /* result <- bytes from socket reg that are stored at [a3, a4) of memory a0, in pieces of a1 that are a2 apart. a5:
        struct chunks, or 0. */
