@@ -7,7 +7,7 @@ import { createHash } from "node:crypto";
 import { BucketSync } from "#app/migration/bucket-sync.ts";
 import { ImportTally } from "#app/migration/report.ts";
 import { RemoteClient } from "#base/remote/client.ts";
-import { connect, type Place } from "#base/remote/copy/server.ts";
+import { connect, type RemotePrefix } from "#base/remote/copy/server.ts";
 import { uploadSlots } from "#base/remote/copy/version-copy.ts";
 import { realClock } from "#base/sys/clock.ts";
 import { fetchTransport } from "#base/sys/net/transport.ts";
@@ -223,7 +223,7 @@ if (IS_MINIO)
 
 test("a later pass with --since does not bring back what an earlier one copied and a client deleted", async () => {
   const clock = realClock();
-  const placeAt = async ({ port }: Server): Promise<Place> => {
+  const placeAt = async ({ port }: Server): Promise<RemotePrefix> => {
     const credentials = { accessKey: KEYS.user, secretKey: KEYS.secret, sessionToken: "" };
     const client = new RemoteClient(
       { origin: `http://127.0.0.1:${port}`, region: "", credentials },

@@ -6,13 +6,13 @@ import { ImportTally } from "#app/migration/report.ts";
 import { sourceOf } from "#base/core/streams/byte-stream.ts";
 import { RemoteClient } from "#base/remote/client.ts";
 import { listKey, listKeys } from "#base/remote/copy/listing.ts";
-import { listBuckets, type Place } from "#base/remote/copy/server.ts";
+import { listBuckets, type RemotePrefix } from "#base/remote/copy/server.ts";
 import { partsOf } from "#base/remote/copy/version-details.ts";
 import { realClock } from "#base/sys/clock.ts";
 import type { Transport } from "#base/sys/net/transport.ts";
 
 /** A source that gives `respond(n)` to its n-th request. It gives up where the importer would go on for ever. */
-function sourceWith(respond: (count: number) => string | Uint8Array, prefix = ""): Place {
+function sourceWith(respond: (count: number) => string | Uint8Array, prefix = ""): RemotePrefix {
   let count = 0;
   const transport: Transport = () => {
     if (count === 100) return Promise.resolve({ status: 400, headers: new Map(), body: sourceOf(Buffer.of()) });
@@ -29,7 +29,7 @@ function page(key: string, { size = "1", next = "" } = {}): string {
   return `<ListVersionsResult><Version>${version}</Version>${more}</ListVersionsResult>`;
 }
 
-const listAll = (source: Place) => Array.fromAsync(listKeys(source, "versions"));
+const listAll = (source: RemotePrefix) => Array.fromAsync(listKeys(source, "versions"));
 
 test("a key outside of the prefix is refused, in a listing and after an event", async () => {
   const source = sourceWith(() => page("private/report"), "public/");

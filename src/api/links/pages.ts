@@ -45,7 +45,7 @@ export interface Anchor {
 }
 
 /** What the pages of files and folders have in common. */
-export interface PagePlace {
+export interface PageHeading {
   readonly name: string;
   /** The folders above it, from the shared one down. */
   readonly parents: readonly Anchor[];
@@ -74,7 +74,7 @@ export function noticePage({ title, text }: Notice): string {
   return page(title, `<div class="card notice"><h1>${title}</h1><p>${text}</p></div>`);
 }
 
-export function filePage(place: PagePlace, file: FileFacts, preview: FilePreview): string {
+export function filePage(place: PageHeading, file: FileFacts, preview: FilePreview): string {
   const facts = `<p>${bytesText(file.sizeBytes)}, changed on ${dayOf(file.changedMs)}</p>`;
   const button = `<a class="button" href="${escapeXml(file.downloadHref)}">Download</a>`;
   const header = `<header><div>${headingOf(place)}${facts}</div>${button}</header>`;
@@ -82,7 +82,7 @@ export function filePage(place: PagePlace, file: FileFacts, preview: FilePreview
   return page(place.name, header + previewOf(place.name, preview) + footerOf(place));
 }
 
-export function folderPage(place: PagePlace, { folders, files, nextHref }: FolderListing): string {
+export function folderPage(place: PageHeading, { folders, files, nextHref }: FolderListing): string {
   const titles = `<th>Name</th><th>Size</th><th class="optional">Changed</th><td></td>`;
   const rows = [...folders.map(folderRow), ...files.map(fileRow)].join("\n");
   const table = `<div class="card"><table><thead><tr>${titles}</tr></thead><tbody>${rows}</tbody></table></div>`;
@@ -124,12 +124,12 @@ function previewOf(name: string, preview: FilePreview): string {
   }
 }
 
-function headingOf({ name, parents }: PagePlace): string {
+function headingOf({ name, parents }: PageHeading): string {
   const path = parents.map((parent) => `${anchorOf(parent)} / `).join("");
   return `${path === "" ? "" : `<nav aria-label="Folders">${path}</nav>`}<h1>${shown(name)}</h1>`;
 }
 
-function footerOf({ expiresMs }: PagePlace): string {
+function footerOf({ expiresMs }: PageHeading): string {
   const time = new Date(expiresMs).toISOString().slice(11, 16);
   return `<footer>This link works until ${dayOf(expiresMs)}, ${time} UTC.</footer>`;
 }

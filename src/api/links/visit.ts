@@ -14,7 +14,7 @@ import {
   folderPage,
   type Notice,
   PAGE_HEADERS,
-  type PagePlace,
+  type PageHeading,
 } from "./pages.ts";
 import { ENDED, FileResponder, headerIn, NOT_THERE, sendNotice, UNAVAILABLE, wantsPage } from "./responses.ts";
 
@@ -143,7 +143,7 @@ export class LinkVisit {
     return { folders, files, nextHref: token === undefined ? null : this.href(this.path, `after=${token}`) };
   }
 
-  private place(): PagePlace {
+  private place(): PageHeading {
     const { link } = this.signer;
     const folders = this.path.replace(/\/$/, "").split("/").slice(0, -1);
     const below = folders.slice(0, PARENTS_MAX).map((name, depth) => {

@@ -47,7 +47,7 @@ const REJECTIONS: ReadonlyMap<string, Rejection> = new Map<S3Code, Rejection>([
   ["MalformedDate", "timestamp"],
   ["RequestTimeTooSkewed", "timestamp"],
 ]);
-const NOWHERE: Place = { bucket: "", key: "", hostBucket: "", isSite: false };
+const NOWHERE: RequestAddress = { bucket: "", key: "", hostBucket: "", isSite: false };
 
 export interface S3Options extends CallDeps, ServingDeps {
   /** Domains for virtual-host requests: `bucket.domain`. */
@@ -59,7 +59,7 @@ export interface S3Options extends CallDeps, ServingDeps {
   readonly hostId: string;
 }
 
-interface Place {
+interface RequestAddress {
   readonly bucket: string;
   readonly key: string;
   /** The bucket if the host names it, otherwise "". */
@@ -318,7 +318,7 @@ function visitOf(
   options: S3Options,
   served: ServedRequest,
   facts: {
-    place: Place;
+    place: RequestAddress;
     query: ReadonlyMap<string, string>;
     pairs: Pairs;
     requestId: string;
@@ -353,10 +353,14 @@ function visitOf(
   };
 }
 
-type PlaceOptions = Pick<S3Options, "domains" | "websiteDomains" | "dropsLeadingSlashes">;
+type AddressOptions = Pick<S3Options, "domains" | "websiteDomains" | "dropsLeadingSlashes">;
 
 /** Finds bucket and key of a path-style or virtual-host request. The key is as the client wrote it. */
-function placeOf(rawPath: string, host: string, { domains, websiteDomains, dropsLeadingSlashes }: PlaceOptions): Place {
+function placeOf(
+  rawPath: string,
+  host: string,
+  { domains, websiteDomains, dropsLeadingSlashes }: AddressOptions,
+): RequestAddress {
   const decoded = decodePercent(rawPath);
   const path = decoded.startsWith("/") ? decoded.slice(1) : decoded;
 
@@ -378,12 +382,12 @@ function placeOf(rawPath: string, host: string, { domains, websiteDomains, drops
   return { bucket, key: dropsLeadingSlashes ? withoutLeadingSlashes(key) : key, hostBucket: "", isSite: false };
 }
 
-function targetOf({ bucket, key }: Place): OperationTarget {
+function targetOf({ bucket, key }: RequestAddress): OperationTarget {
   if (bucket === "") return "service";
   return key === "" ? "bucket" : "object";
 }
 
-function checkRequest(exchange: HttpExchange, place: Place): void {
+function checkRequest(exchange: HttpExchange, place: RequestAddress): void {
   const { request } = exchange;
   if (request.rawPath.length > PATH_BYTES_MAX) throw new WireError("KeyTooLongError", "Your key is too long.");
   requireShortHeaders(request.headers);
@@ -462,6 +466,6 @@ function commonHeadersOf({ fixedHeaders }: Serving, requestId: string, isTls: bo
 }
 
 /** Returns the bucket, whose CORS rules the response to a browser needs. */
-async function bucketOfBrowser(options: S3Options, place: Place): Promise<Bucket | null> {
+async function bucketOfBrowser(options: S3Options, place: RequestAddress): Promise<Bucket | null> {
   return isBucketName(place.bucket) ? await options.objects.buckets.get(place.bucket) : null;
 }

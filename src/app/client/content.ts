@@ -6,7 +6,7 @@ import { PARTS_MAX, type UploadedPart } from "#base/remote/remote-upload.ts";
 import type { StreamedBody } from "#base/sys/net/transport.ts";
 import { ClientError } from "./call.ts";
 import { md5Header } from "./connection.ts";
-import type { RemotePlace } from "./places.ts";
+import type { RemotePath } from "./places.ts";
 
 const MIB = 1024 * 1024;
 const PART_BYTES = 8 * MIB;
@@ -31,7 +31,7 @@ export interface OpenObject extends Content, Disposable {
 }
 
 /** Begins to read an object. After a broken connection it goes on where it was, if the object is still the same. */
-export async function openObject({ server, bucket, key, versionId }: RemotePlace): Promise<OpenObject> {
+export async function openObject({ server, bucket, key, versionId }: RemotePath): Promise<OpenObject> {
   const { signal } = server.shell;
   const get = (headers: Headers) => server.retry(() => server.bucket(bucket).get(key, { versionId, headers, signal }));
 
@@ -73,7 +73,7 @@ export async function openObject({ server, bucket, key, versionId }: RemotePlace
  * removed. `onSent` gets the size of each part that the server has taken.
  */
 export async function upload(
-  { server, bucket, key }: RemotePlace,
+  { server, bucket, key }: RemotePath,
   content: Content,
   headers: Headers,
   onSent: (bytes: number) => void,

@@ -11,7 +11,7 @@ import { readPieces, replaceFile, setAttributes, statOf } from "#base/sys/user-f
 import { type Call, ClientError } from "./call.ts";
 import { tagsOf } from "./commands/bucket-settings.ts";
 import { type Headers, openObject, upload } from "./content.ts";
-import { type LocalPlace, nameOf, type Place, type RemotePlace } from "./places.ts";
+import { type LocalPath, nameOf, type PathOperand, type RemotePath } from "./places.ts";
 
 export const FILES_AT_ONCE = 4;
 /** S3's limit for CopyObject. */
@@ -46,7 +46,7 @@ export class Copier {
   }
 
   /** `size` is null for a device or a pipe. */
-  async copy(from: Place, to: Place, size: number | null): Promise<void> {
+  async copy(from: PathOperand, to: PathOperand, size: number | null): Promise<void> {
     const { call } = this;
     if (to.kind === "remote" && to.key === "") {
       throw new ClientError(`${nameOf(to)} would be a bucket; the target must be ALIAS/BUCKET/KEY`);
@@ -71,7 +71,7 @@ export class Copier {
     await this.call.say(this.showsProgress ? text : [], fields);
   }
 
-  private async transfer(from: Place, to: Place, size: number | null): Promise<void> {
+  private async transfer(from: PathOperand, to: PathOperand, size: number | null): Promise<void> {
     if (from.kind === "remote") {
       return await (to.kind === "local" ? this.download(from, to) : this.copyObject(from, to, size ?? 0));
     }
@@ -82,7 +82,7 @@ export class Copier {
     await upload(to, { size, pieces: readPieces(from.path) }, headers, this.advance);
   }
 
-  private async download(from: RemotePlace, to: LocalPlace): Promise<void> {
+  private async download(from: RemotePath, to: LocalPath): Promise<void> {
     using object = await openObject(from);
     await replaceFile(to.path, this.counting(object.pieces), { rng: this.call.shell.rng });
     if (!this.call.has("preserve")) return;
@@ -93,7 +93,7 @@ export class Copier {
     await setAttributes(to.path, mode, Number(seconds) * 1000 + Number(nanoseconds) / 1e6);
   }
 
-  private async copyObject(from: RemotePlace, to: RemotePlace, size: number): Promise<void> {
+  private async copyObject(from: RemotePath, to: RemotePath, size: number): Promise<void> {
     const { versionId } = from;
     const isPlain = Object.keys(this.headers).length === 0;
 
@@ -143,7 +143,7 @@ export class Copier {
   }
 }
 
-async function attributesHeader({ path }: LocalPlace): Promise<Headers> {
+async function attributesHeader({ path }: LocalPath): Promise<Headers> {
   const found = await statOf(path);
   if (found === null) return {};
 

@@ -5,7 +5,7 @@ import type { ListEntry, ListPosition, RemoteListRequest, RemotePage } from "#ba
 import { type FileEntry, type FolderLinks, filesBelow, statOf } from "#base/sys/user-files.ts";
 import { ClientError } from "./call.ts";
 import type { Connection } from "./connection.ts";
-import { folderPrefix, type Place, type RemotePlace } from "./places.ts";
+import { folderPrefix, type PathOperand, type RemotePath } from "./places.ts";
 
 /** A file, an object, a version, or with a slash at its end a folder. */
 export type Entry = Pick<ListEntry, "key" | "size" | "modTimeMs"> & Partial<ListEntry> & Pick<FileEntry, "problem">;
@@ -21,17 +21,17 @@ export async function bucketsOf(server: Connection): Promise<Entry[]> {
 }
 
 /** The place itself, or each bucket if it is a whole server. */
-export async function eachBucket(place: RemotePlace): Promise<RemotePlace[]> {
+export async function eachBucket(place: RemotePath): Promise<RemotePath[]> {
   if (place.bucket !== "") return [place];
   return (await bucketsOf(place.server)).map(({ key }) => ({ ...place, bucket: key }));
 }
 
-export function pagesOf(place: RemotePlace, request: RemoteListRequest): AsyncGenerator<RemotePage> {
+export function pagesOf(place: RemotePath, request: RemoteListRequest): AsyncGenerator<RemotePage> {
   return place.atMs === undefined ? presentPages(place, request) : pastPages(place, request, place.atMs);
 }
 
 /** A key's versions come newest first, so the first that is old enough was the current one. */
-async function* pastPages(place: RemotePlace, request: RemoteListRequest, atMs: number): AsyncGenerator<RemotePage> {
+async function* pastPages(place: RemotePath, request: RemoteListRequest, atMs: number): AsyncGenerator<RemotePage> {
   let decidedKey: string | undefined;
 
   for await (const page of presentPages(place, { ...request, scope: "versions", keysMax: undefined })) {
@@ -48,7 +48,7 @@ async function* pastPages(place: RemotePlace, request: RemoteListRequest, atMs: 
 }
 
 /** Returns the object with the version that it had at the place's time, or null if it had none. */
-export async function pastObject(place: RemotePlace): Promise<RemotePlace | null> {
+export async function pastObject(place: RemotePath): Promise<RemotePath | null> {
   if (place.atMs === undefined) return place;
 
   // The key itself comes before all others that begin with it.
@@ -59,7 +59,7 @@ export async function pastObject(place: RemotePlace): Promise<RemotePlace | null
   return null;
 }
 
-async function* presentPages({ server, bucket }: RemotePlace, request: RemoteListRequest): AsyncGenerator<RemotePage> {
+async function* presentPages({ server, bucket }: RemotePath, request: RemoteListRequest): AsyncGenerator<RemotePage> {
   const { signal } = server.shell;
   let position: ListPosition | undefined;
 
@@ -76,7 +76,7 @@ async function* presentPages({ server, bucket }: RemotePlace, request: RemoteLis
 }
 
 /** Whether any key begins with the prefix. */
-export async function hasKeys(place: RemotePlace, prefix: string, scope: RemoteListRequest["scope"]): Promise<boolean> {
+export async function hasKeys(place: RemotePath, prefix: string, scope: RemoteListRequest["scope"]): Promise<boolean> {
   for await (const { entries } of pagesOf(place, { scope, prefix, keysMax: 1 })) {
     if (entries.length > 0) return true;
   }
@@ -84,13 +84,13 @@ export async function hasKeys(place: RemotePlace, prefix: string, scope: RemoteL
 }
 
 /** A server and a bucket count as folders without being asked. */
-export async function isFolder(place: Place): Promise<boolean> {
+export async function isFolder(place: PathOperand): Promise<boolean> {
   if (place.kind === "local") return (await statOf(place.path))?.isDirectory() === true;
   return place.key === "" || (await hasKeys(place, folderPrefix(place.key), "current"));
 }
 
 /** Yields the files or objects below a folder, with keys relative to it. Keys that end with a slash are left out. */
-export async function* walk(folder: Place, links: FolderLinks): AsyncGenerator<Entry> {
+export async function* walk(folder: PathOperand, links: FolderLinks): AsyncGenerator<Entry> {
   if (folder.kind === "local") return yield* filesBelow(folder.path, links);
 
   const prefix = folderPrefix(folder.key);

@@ -4,13 +4,13 @@ import { findAlias } from "./aliases.ts";
 import { type Call, ClientError } from "./call.ts";
 import { Connection } from "./connection.ts";
 
-export interface LocalPlace {
+export interface LocalPath {
   readonly kind: "local";
   /** Absolute. */
   readonly path: string;
 }
 
-export interface RemotePlace {
+export interface RemotePath {
   readonly kind: "remote";
   readonly server: Connection;
   /** Empty for the whole server. */
@@ -22,12 +22,12 @@ export interface RemotePlace {
   readonly atMs?: number | undefined;
 }
 
-export type Place = LocalPlace | RemotePlace;
+export type PathOperand = LocalPath | RemotePath;
 
 export const ALIAS_NAME = /^[A-Za-z][\w-]*$/;
 
 /** What does not begin with an alias is a path. */
-export function placeOf(call: Call, operand: string): Place {
+export function placeOf(call: Call, operand: string): PathOperand {
   if (/^https?:\/\//.test(operand)) throw new ClientError('a URL is no operand: give it a name with "alias set"');
   if (operand === "") throw new ClientError("an operand is empty");
 
@@ -41,7 +41,7 @@ export function placeOf(call: Call, operand: string): Place {
 }
 
 /** Returns a place to read from, with the version that --version-id or --rewind asks for. */
-export function asAsked<P extends Place>(call: Call, place: P): P {
+export function asAsked<P extends PathOperand>(call: Call, place: P): P {
   const version = { versionId: call.text("version-id"), atMs: call.rewindMs() };
   if (version.atMs !== undefined && (place.kind === "local" || version.versionId !== undefined)) {
     throw new ClientError("--rewind needs an alias, and excludes --version-id");
@@ -49,7 +49,7 @@ export function asAsked<P extends Place>(call: Call, place: P): P {
   return place.kind === "local" ? place : { ...place, ...version };
 }
 
-export function remotePlaceOf(call: Call, operand: string): RemotePlace {
+export function remotePlaceOf(call: Call, operand: string): RemotePath {
   const place = placeOf(call, operand);
   if (place.kind === "remote") return place;
   if (/^[^/]*:.*@/.test(operand))
@@ -58,29 +58,29 @@ export function remotePlaceOf(call: Call, operand: string): RemotePlace {
 }
 
 /** A bucket, or a key in it. */
-export function placeInBucket(call: Call, operand: string): RemotePlace {
+export function placeInBucket(call: Call, operand: string): RemotePath {
   const place = remotePlaceOf(call, operand);
   if (place.bucket === "") throw new ClientError(`name a bucket, as in ${place.server.name}/photos`);
   return place;
 }
 
 /** A bucket as a whole. */
-export function bucketOf(call: Call, operand: string): RemotePlace {
+export function bucketOf(call: Call, operand: string): RemotePath {
   const place = placeInBucket(call, operand);
   if (place.key !== "") throw new ClientError("this command is for a whole bucket, not for a key in it");
   return place;
 }
 
-export function nameOf(place: Place): string {
+export function nameOf(place: PathOperand): string {
   if (place.kind === "local") return place.path;
   return [place.server.name, place.bucket, place.key].filter((part) => part !== "").join("/");
 }
 
 /** Whether `inner` is the folder `outer` or lies in it, also under another alias of the same URL. */
-export function isInside(inner: Place, outer: Place): boolean {
+export function isInside(inner: PathOperand, outer: PathOperand): boolean {
   if (inner.kind === "local" || outer.kind === "local") return false;
 
-  const pathOf = ({ bucket, key }: RemotePlace): string => folderPrefix(bucket) + folderPrefix(key);
+  const pathOf = ({ bucket, key }: RemotePath): string => folderPrefix(bucket) + folderPrefix(key);
   return inner.server.alias.url === outer.server.alias.url && pathOf(inner).startsWith(pathOf(outer));
 }
 
@@ -90,7 +90,7 @@ export function folderPrefix(key: string): string {
 }
 
 /** Returns the place of `key` below a folder. Throws if a file of that name would lie somewhere else. */
-export function below(folder: Place, key: string): Place {
+export function below(folder: PathOperand, key: string): PathOperand {
   if (folder.kind === "remote" && folder.bucket !== "") return { ...folder, key: folderPrefix(folder.key) + key };
 
   const segments = key.split("/");

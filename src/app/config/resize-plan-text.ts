@@ -16,13 +16,13 @@ export interface PlannedShape {
 }
 
 /** Where the drives of both shapes are. Two endpoints with the same host and path are one drive. */
-export type DrivePlaces = Pick<NodeEndpoints, "pathOf"> & { readonly hostOf: (endpoint: string) => { name: string } };
+export type DriveLocator = Pick<NodeEndpoints, "pathOf"> & { readonly hostOf: (endpoint: string) => { name: string } };
 
 /** A table of the two shapes, and the drives that are kept, added and freed. */
 export function shapeLines(
   before: readonly PlannedShape[],
   after: readonly PlannedShape[],
-  places: DrivePlaces,
+  places: DriveLocator,
 ): string[] {
   const endpointsOf = (pools: readonly PlannedShape[]): string[] => pools.flatMap(({ layout }) => layout.endpoints);
   const hostsOf = (endpoints: readonly string[]): number => new Set(endpoints.map((e) => places.hostOf(e).name)).size;
@@ -53,7 +53,7 @@ export function shapeLines(
   return [...table, "", ...driveLines(endpointsOf(before), endpointsOf(after), places)];
 }
 
-function driveLines(before: readonly string[], after: readonly string[], { hostOf, pathOf }: DrivePlaces): string[] {
+function driveLines(before: readonly string[], after: readonly string[], { hostOf, pathOf }: DriveLocator): string[] {
   const driveOf = (endpoint: string): string => hostOf(endpoint).name + pathOf(endpoint);
   const old = new Set(before.map(driveOf));
   const wanted = new Set(after.map(driveOf));

@@ -1,7 +1,7 @@
 /** Creates a bucket at the target of an import and copies its settings, each by its own S3 operation. */
 import { createHash } from "node:crypto";
 import type { RemoteRequest } from "#base/remote/client.ts";
-import { fetchBody, hasBucket, type Place } from "#base/remote/copy/server.ts";
+import { fetchBody, hasBucket, type RemotePrefix } from "#base/remote/copy/server.ts";
 import { isRefusal, RemoteError } from "#base/remote/errors.ts";
 import type { ImportTally } from "./report.ts";
 
@@ -42,7 +42,7 @@ const SETTINGS: readonly BucketSetting[] = [
 ];
 
 /** Creates the bucket unless it exists, and returns whether it did. Throws RemoteError. */
-export async function createBucket(from: Place, to: Place): Promise<boolean> {
+export async function createBucket(from: RemotePrefix, to: RemotePrefix): Promise<boolean> {
   if (await hasBucket(to)) return false;
 
   const hasLock = from.kind !== "s3" && (await read(from, OBJECT_LOCK)) !== null;
@@ -54,7 +54,12 @@ export async function createBucket(from: Place, to: Place): Promise<boolean> {
 }
 
 /** Copies the settings of one stage. A setting that the source does not have is left at the target, with a note. */
-export async function copyBucketSettings(from: Place, to: Place, stage: Stage, tally: ImportTally): Promise<void> {
+export async function copyBucketSettings(
+  from: RemotePrefix,
+  to: RemotePrefix,
+  stage: Stage,
+  tally: ImportTally,
+): Promise<void> {
   for (const setting of SETTINGS.filter((one) => one.stage === stage)) {
     const subject = `${setting.name} of bucket ${from.bucket}`;
     try {
@@ -76,7 +81,7 @@ export async function copyBucketSettings(from: Place, to: Place, stage: Stage, t
  * Removes the target's bucket policy if the source has none. A bucket that was made private during the move must not
  * stay public. A policy with a Deny is kept, because removing it would grant something. Throws RemoteError.
  */
-export async function removeRevokedPolicy(from: Place, to: Place, tally: ImportTally): Promise<void> {
+export async function removeRevokedPolicy(from: RemotePrefix, to: RemotePrefix, tally: ImportTally): Promise<void> {
   const present = await read(to, POLICY);
   if (present === null || present.includes('"Deny"') || (await read(from, POLICY)) !== null) return;
 
@@ -85,7 +90,7 @@ export async function removeRevokedPolicy(from: Place, to: Place, tally: ImportT
 }
 
 /** The only setting copied from another vendor's bucket. Copying object locks requires it. */
-export async function copyObjectLock(from: Place, to: Place): Promise<void> {
+export async function copyObjectLock(from: RemotePrefix, to: RemotePrefix): Promise<void> {
   const wanted = await read(from, OBJECT_LOCK).catch(nullIfPermanent);
   if (wanted === null || isSame(wanted, await read(to, OBJECT_LOCK))) return;
 
@@ -107,12 +112,12 @@ function isSame(wanted: string, present: string | null): boolean {
   return present !== null && normalized(wanted) === normalized(present);
 }
 
-function requestOf({ bucket }: Place, { name }: BucketSetting, method: "GET" | "PUT"): RemoteRequest {
+function requestOf({ bucket }: RemotePrefix, { name }: BucketSetting, method: "GET" | "PUT"): RemoteRequest {
   if (name !== "quota") return { method, bucket, query: { [name]: "" } };
   return { method, path: `/minio/admin/v3/${method === "GET" ? "get" : "set"}-bucket-quota`, query: { bucket } };
 }
 
-async function read(place: Place, setting: BucketSetting): Promise<string | null> {
+async function read(place: RemotePrefix, setting: BucketSetting): Promise<string | null> {
   try {
     const text = (await fetchBody(place, requestOf(place, setting, "GET"))).toString();
     return setting.isSet.test(text) ? text : null;
@@ -122,7 +127,7 @@ async function read(place: Place, setting: BucketSetting): Promise<string | null
   }
 }
 
-async function write(place: Place, setting: BucketSetting, text: string): Promise<void> {
+async function write(place: RemotePrefix, setting: BucketSetting, text: string): Promise<void> {
   const body = Buffer.from(text);
   const headers = { "content-md5": createHash("md5").update(body).digest("base64") };
   await fetchBody(place, { ...requestOf(place, setting, "PUT"), headers, body });

@@ -13,7 +13,7 @@ import {
   mergeKeys,
   type RemoteListedVersion,
 } from "#base/remote/copy/listing.ts";
-import { type Place, withRetries } from "#base/remote/copy/server.ts";
+import { type RemotePrefix, withRetries } from "#base/remote/copy/server.ts";
 import { VersionCopy } from "#base/remote/copy/version-copy.ts";
 import { type Headers, headVersion, needsCustomerKey } from "#base/remote/copy/version-details.ts";
 import { isRefusal, RemoteError } from "#base/remote/errors.ts";
@@ -50,8 +50,8 @@ export class BucketSync {
   private readonly delivered = new Set<string>();
 
   constructor(
-    readonly from: Place,
-    readonly to: Place,
+    readonly from: RemotePrefix,
+    readonly to: RemotePrefix,
     private readonly rules: SyncRules,
   ) {
     this.copier = new VersionCopy(from, to, rules.uploads);

@@ -5,7 +5,7 @@
 import { z } from "zod";
 import { KeyQueue, placeOf } from "#base/core/key-queue.ts";
 import type { ByteSource } from "#base/core/streams/byte-stream.ts";
-import type { Place } from "#base/remote/copy/server.ts";
+import type { RemotePrefix } from "#base/remote/copy/server.ts";
 import { RemoteError } from "#base/remote/errors.ts";
 
 /** About 100,000 keys. */
@@ -28,7 +28,7 @@ export class ChangeFeed {
 
   /** `source.bucket` is empty for all buckets. */
   constructor(
-    private readonly source: Place,
+    private readonly source: RemotePrefix,
     private readonly queueBytes = QUEUE_BYTES,
   ) {}
 

@@ -5,7 +5,7 @@
  * bucket-sync.ts copies the versions in which the listings of the two sides differ.
  */
 import { z } from "zod";
-import { hasBucket, listBuckets, type Place } from "#base/remote/copy/server.ts";
+import { hasBucket, listBuckets, type RemotePrefix } from "#base/remote/copy/server.ts";
 import { uploadSlots } from "#base/remote/copy/version-copy.ts";
 import { isRefusal, RemoteError } from "#base/remote/errors.ts";
 import { copyBucketSettings, copyObjectLock, createBucket, removeRevokedPolicy } from "./bucket-settings.ts";
@@ -27,8 +27,8 @@ export class Import {
 
   /** The buckets of both sides are empty for an import of the whole server. */
   constructor(
-    private readonly from: Place,
-    private readonly to: Place,
+    private readonly from: RemotePrefix,
+    private readonly to: RemotePrefix,
     rules: Omit<SyncRules, "uploads">,
   ) {
     if (to.kind === "s3") throw new MigrationError("WrongTarget", `${to.name} is not a sherd server`);

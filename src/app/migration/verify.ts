@@ -2,7 +2,7 @@
 import { decodeMetadata } from "#base/core/formats/rfc2047.ts";
 import { forEachLimit } from "#base/core/map-limit.ts";
 import { type KeyPair, listKey, listKeys, mergeKeys, type RemoteListedVersion } from "#base/remote/copy/listing.ts";
-import { hasBucket, listBuckets, type Place, withRetries } from "#base/remote/copy/server.ts";
+import { hasBucket, listBuckets, type RemotePrefix, withRetries } from "#base/remote/copy/server.ts";
 import {
   checksumOf,
   contentHeaders,
@@ -27,7 +27,7 @@ export interface VerifyRules {
 }
 
 /** Compares two buckets, or all buckets if the operands name none. Throws RemoteError if a listing fails. */
-export async function verify(a: Place, b: Place, rules: VerifyRules, tally: ImportTally): Promise<void> {
+export async function verify(a: RemotePrefix, b: RemotePrefix, rules: VerifyRules, tally: ImportTally): Promise<void> {
   const names = a.bucket === "" ? new Set([...(await listBuckets(a)), ...(await listBuckets(b))]) : [a.bucket];
   for (const name of names) {
     const places = [
@@ -35,7 +35,7 @@ export async function verify(a: Place, b: Place, rules: VerifyRules, tally: Impo
       { ...b, bucket: b.bucket || name },
     ] as const;
 
-    const lacking: Place[] = [];
+    const lacking: RemotePrefix[] = [];
     for (const place of places) if (!(await hasBucket(place))) lacking.push(place);
     for (const place of lacking) tally.problem(`bucket ${place.bucket}`, `missing at ${place.name}`);
     if (lacking.length > 0) continue;
@@ -51,8 +51,8 @@ class Comparison {
   private readonly names: readonly [string, string];
 
   constructor(
-    private readonly a: Place,
-    private readonly b: Place,
+    private readonly a: RemotePrefix,
+    private readonly b: RemotePrefix,
     private readonly rules: VerifyRules,
     private readonly tally: ImportTally,
   ) {
@@ -132,7 +132,11 @@ class Comparison {
     }
   }
 
-  private read(place: Place, key: string, id: string | undefined): Promise<{ digest: string; headers: Headers }> {
+  private read(
+    place: RemotePrefix,
+    key: string,
+    id: string | undefined,
+  ): Promise<{ digest: string; headers: Headers }> {
     return withRetries(place, async () => {
       using response = await place.client.send(readRequest(place, "GET", key, id));
       const hash = new Bun.CryptoHasher("sha256");

@@ -118,23 +118,23 @@ export function requireVisible(version: StoredVersion, versionId: string | undef
 
 // ---- the only way for an operation to read a version: a verdict counts only for the version that it has seen
 
-type Place = Pick<ObjectTarget, "bucket" | "key"> & { readonly versionId?: string | undefined };
+type VersionName = Pick<ObjectTarget, "bucket" | "key"> & { readonly versionId?: string | undefined };
 
 /** Like `Store.readVersion`. Throws if the request of this context may not use the version. */
-export function readChecked(ctx: ObjectContext, place: Place): Promise<StoredVersion | null> {
+export function readChecked(ctx: ObjectContext, place: VersionName): Promise<StoredVersion | null> {
   const reading = ctx.store.readVersion(place.bucket, place.key, place.versionId);
   return ctx.versionChecks === undefined ? reading : checkedVersion(ctx, place, reading);
 }
 
 /** Like `Store.openVersion`. Throws if the request of this context may not use the version. */
-export function openChecked(ctx: ObjectContext, place: Place): Promise<VersionReader | null> {
+export function openChecked(ctx: ObjectContext, place: VersionName): Promise<VersionReader | null> {
   const opening = ctx.store.openVersion(place.bucket, place.key, place.versionId);
   return ctx.versionChecks === undefined ? opening : checkedReader(ctx, place, opening);
 }
 
 async function checkedVersion(
   ctx: ObjectContext,
-  place: Place,
+  place: VersionName,
   reading: Promise<StoredVersion | null>,
 ): Promise<StoredVersion | null> {
   const version = await reading;
@@ -144,7 +144,7 @@ async function checkedVersion(
 
 async function checkedReader(
   ctx: ObjectContext,
-  place: Place,
+  place: VersionName,
   opening: Promise<VersionReader | null>,
 ): Promise<VersionReader | null> {
   const reader = await opening;
@@ -157,7 +157,7 @@ async function checkedReader(
   }
 }
 
-function requireReadable({ versionChecks = [] }: ObjectContext, place: Place, version: StoredVersion): void {
+function requireReadable({ versionChecks = [] }: ObjectContext, place: VersionName, version: StoredVersion): void {
   if (version.isDeleteMarker) return; // the request fails as for a missing key
 
   // A copy onto itself has verdicts on two versions. If none is on this one, all count: it may not be used unjudged.

@@ -12,13 +12,13 @@ import { belongsTo } from "./context/upload-owner.ts";
 import { uploadChecksum } from "./multipart.ts";
 
 /** The position of an upload or a common prefix in a listing. A common prefix has the id "". */
-interface Place {
+interface UploadCursor {
   readonly key: string;
   readonly uploadId: string;
   readonly initiatedNs: bigint;
 }
 
-interface Entry extends Place {
+interface Entry extends UploadCursor {
   /** Null for a common prefix. */
   readonly upload: UploadInfo | null;
 }
@@ -74,7 +74,7 @@ export async function listUploads(
 async function markerOf(
   ctx: ObjectContext,
   request: ListUploadsRequest,
-): Promise<(Place & { readonly isOpen: boolean }) | null> {
+): Promise<(UploadCursor & { readonly isOpen: boolean }) | null> {
   const { bucket, keyMarker: key, uploadIdMarker: uploadId } = request;
   if (key === "" || uploadId === "") return null;
 
@@ -104,7 +104,7 @@ function entryOf(state: UploadState, request: ListUploadsRequest): Entry {
 }
 
 /** Orders by key. Uploads of one key are ordered by their beginning, and by their ids if they began together. */
-function compare(a: Place, b: Place): number {
+function compare(a: UploadCursor, b: UploadCursor): number {
   if (a.key !== b.key) return compareKeys(a.key, b.key);
   if (a.initiatedNs !== b.initiatedNs) return a.initiatedNs < b.initiatedNs ? -1 : 1;
   if (a.uploadId !== b.uploadId) return a.uploadId < b.uploadId ? -1 : 1;

@@ -8,7 +8,7 @@ import { trimEndOf } from "#base/core/formats/trim.ts";
 import { textOf } from "#base/core/formats/xml.ts";
 import { RemoteClient } from "#base/remote/client.ts";
 import { listKeys, type RemoteListedVersion } from "#base/remote/copy/listing.ts";
-import { ConnectError, connect, hasBucket, type Place, withRetries } from "#base/remote/copy/server.ts";
+import { ConnectError, connect, hasBucket, type RemotePrefix, withRetries } from "#base/remote/copy/server.ts";
 import { uploadSlots, VersionCopy } from "#base/remote/copy/version-copy.ts";
 import { contentHeaders, headVersion, needsCustomerKey, withTags } from "#base/remote/copy/version-details.ts";
 import { isRefusal } from "#base/remote/errors.ts";
@@ -49,7 +49,7 @@ export async function replicateTask(
     throw new BatchError("Invalid", 'The source has versioning and the target has not: enable it, or use type "s3".');
   }
 
-  const to: Place = keepsVersions ? found : { ...found, kind: "s3" };
+  const to: RemotePrefix = keepsVersions ? found : { ...found, kind: "s3" };
   const folder = target.prefix === "" ? "" : `${trimEndOf(target.prefix, "/")}/`;
   const copier = new KeyCopier(from, to, folder, flags.filter);
 
@@ -64,7 +64,7 @@ export async function replicateTask(
   };
 }
 
-function scopeOf({ kind }: Place): "current" | "versions" {
+function scopeOf({ kind }: RemotePrefix): "current" | "versions" {
   return kind === "s3" ? "current" : "versions";
 }
 
@@ -73,7 +73,7 @@ async function placeOf(
   { endpoint, credentials, bucket, type }: Side,
   ifAbsent: "NoSuchSourceBucket" | "NoSuchTargetBucket",
   { transport, own }: Network,
-): Promise<Place> {
+): Promise<RemotePrefix> {
   const { signal } = context;
   const { clock } = context.objects;
   const client =
@@ -102,7 +102,7 @@ function ownClientOf({ objects, owner, record }: TaskContext, own: Network["own"
   return new RemoteClient(endpoint, { transport: own.transport, clock }, headers);
 }
 
-async function isVersioned(place: Place): Promise<boolean> {
+async function isVersioned(place: RemotePrefix): Promise<boolean> {
   const request = { method: "GET", bucket: place.bucket, query: { versioning: "" }, signal: place.signal } as const;
   const { xml } = await withRetries(place, () => place.client.callXml(request, "VersioningConfiguration"));
   return Boolean(textOf(xml, "Status"));
@@ -113,8 +113,8 @@ class KeyCopier {
 
   /** `folder` is put before each key at the target. */
   constructor(
-    private readonly from: Place,
-    private readonly to: Place,
+    private readonly from: RemotePrefix,
+    private readonly to: RemotePrefix,
     private readonly folder: string,
     private readonly filter: Filter,
   ) {

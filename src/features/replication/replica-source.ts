@@ -10,7 +10,7 @@ import { evenParts } from "#base/remote/copy/version-copy.ts";
 import type { Replica, ReplicaSettings, Setting, TargetKind } from "#base/remote/replica.ts";
 import { contentOf } from "#domain/object/coding/content.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
-import { ENCRYPTED_MULTIPART, encryptionKind, type ObjectPlace } from "#domain/object/context/object-key.ts";
+import { ENCRYPTED_MULTIPART, encryptionKind, type KeyBinding } from "#domain/object/context/object-key.ts";
 import { throughTier } from "#domain/object/context/remote-data.ts";
 import { SETTINGS, type SettingName, settingOf, textOf } from "#domain/object/context/replication-meta.ts";
 import type { EncryptionInfo, VersionInfo } from "#domain/object/context/types.ts";
@@ -53,7 +53,7 @@ const SSE = "x-amz-server-side-encryption";
 /** Throws UnsendableVersion, and ObjectError or KmsError if the content cannot be opened. */
 export async function openReplica(
   objects: ObjectContext,
-  place: ObjectPlace,
+  place: KeyBinding,
   reader: VersionReader,
   to: Destination,
 ): Promise<ReplicaSource> {
@@ -158,7 +158,7 @@ export function sealedObstacle({ metaSys }: StoredVersion, bucket: string, to: D
   return metaSys.has(COMPRESSION_KEY) ? "a compressed SSE-C version would be unreadable at the target" : null;
 }
 
-function sealedFields(version: StoredVersion, place: ObjectPlace, to: Destination) {
+function sealedFields(version: StoredVersion, place: KeyBinding, to: Destination) {
   const { metaSys } = version;
   const obstacle = sealedObstacle(version, place.bucket, to);
   if (obstacle !== null) throw new UnsendableVersion(obstacle);

@@ -18,13 +18,13 @@ import {
 import type { PeerNode } from "./peer-node.ts";
 import { bytes, count, oneOf, record, type Shape, text } from "./wire/shape.ts";
 
-export interface DrivePlace {
+export interface DrivePosition {
   /** Number of the pool, from 0. */
   readonly pool: number;
   readonly position: number;
 }
 
-interface ReadRequest extends DrivePlace {
+interface ReadRequest extends DrivePosition {
   /** The `layoutKey` of a format that the caller has; "" = none. */
   readonly known: string;
 }
@@ -41,7 +41,7 @@ interface ReadResponse {
 }
 
 interface PrepareRequest {
-  readonly place: DrivePlace;
+  readonly place: DrivePosition;
   readonly format: Uint8Array;
 }
 
@@ -49,7 +49,7 @@ interface PrepareRequest {
 const READS_MAX = 64;
 
 const NOTHING = new Uint8Array(0);
-const place: Shape<DrivePlace> = record<DrivePlace>({ pool: count, position: count });
+const place: Shape<DrivePosition> = record<DrivePosition>({ pool: count, position: count });
 const prepareRequest: Shape<PrepareRequest> = record<PrepareRequest>({ place, format: bytes });
 const readRequest: Shape<ReadRequest> = record<ReadRequest>({ pool: count, position: count, known: text });
 const readResponse: Shape<ReadResponse> = record<ReadResponse>({
@@ -74,7 +74,7 @@ export class RemotePosition implements RemoteSlot {
   constructor(
     private readonly node: PeerNode,
     /** `known`: the format of another drive of the pool. */
-    private readonly at: DrivePlace & { readonly endpoint: string; readonly known?: DriveFormat | undefined },
+    private readonly at: DrivePosition & { readonly endpoint: string; readonly known?: DriveFormat | undefined },
     /** The index of the pool in the other node's arguments; -1 = they do not name it. */
     private readonly poolThere: () => number = () => at.pool,
     private readonly shardReader?: Drive["shardReader"],
@@ -125,13 +125,13 @@ export class RemotePosition implements RemoteSlot {
 }
 
 /** The format operations on this node's own drives. */
-export interface OwnPlaces {
-  readFormat(at: DrivePlace): Promise<FormatReading>;
-  prepareFormat(at: DrivePlace, format: DriveFormat): Promise<string | null>;
+export interface OwnFormats {
+  readFormat(at: DrivePosition): Promise<FormatReading>;
+  prepareFormat(at: DrivePosition, format: DriveFormat): Promise<string | null>;
 }
 
 /** Registers the handlers through which peers read and prepare the formats of this node's drives. */
-export function serveFormatRpcs(peers: Peers, own: OwnPlaces, clock: Pick<Clock, "yieldNow">): void {
+export function serveFormatRpcs(peers: Peers, own: OwnFormats, clock: Pick<Clock, "yieldNow">): void {
   const reads = new FormatReads(own, clock);
   peers.handle(PEER_TOPIC.readFormat, async (request) => {
     const { pool, position, known } = readFrom(readRequest, request);
@@ -162,18 +162,18 @@ class FormatReads {
   private open = 0;
 
   constructor(
-    private readonly own: OwnPlaces,
+    private readonly own: OwnFormats,
     private readonly clock: Pick<Clock, "yieldNow">,
   ) {}
 
-  join(at: DrivePlace): Promise<FormatReading> {
+  join(at: DrivePosition): Promise<FormatReading> {
     const name = `${at.pool} ${at.position}`;
     const reading = this.planned.get(name) ?? this.read(at, name);
     this.planned.set(name, reading);
     return reading;
   }
 
-  private async read(at: DrivePlace, name: string): Promise<FormatReading> {
+  private async read(at: DrivePosition, name: string): Promise<FormatReading> {
     await this.clock.yieldNow();
     this.planned.delete(name);
     if (this.open >= READS_MAX) return { kind: "offline" };

@@ -58,7 +58,7 @@ const DRIVES_END = 65_536;
 const BULKY_FROM_BYTES = 16 * 1024;
 const NO_BYTES = { kind: "inline", bytes: new Uint8Array(0) } as const;
 
-export interface RemotePlace {
+export interface RemoteDriveName {
   readonly id: string;
   readonly endpoint: string;
 }
@@ -80,7 +80,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   private lastWriter = 0;
 
   constructor(
-    private place: RemotePlace,
+    private place: RemoteDriveName,
     private lanes: PeerLanes,
     public node: DriveNode,
     readonly host?: string,

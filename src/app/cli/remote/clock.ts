@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import type { Call } from "#app/client/call.ts";
-import type { RemotePlace } from "#app/client/places.ts";
+import type { RemotePath } from "#app/client/places.ts";
 import { CLOCK_FACTS } from "#base/core/cautious-time.ts";
 import { preview, previewLines } from "./lifecycle.ts";
 import type { Print } from "./operands.ts";
@@ -12,7 +12,7 @@ const PATH = "/minio/admin/v3";
 const BUCKETS = z.array(z.object({ bucket: z.string() }));
 
 /** Returns the exit code: 1 if the clock is still not believed. Throws RemoteError. */
-export async function clock({ server }: RemotePlace, call: Call, print: Print): Promise<number> {
+export async function clock({ server }: RemotePath, call: Call, print: Print): Promise<number> {
   const get = (path: string): Promise<unknown> => server.json({ method: "GET", path: `${PATH}/${path}` });
 
   const { clockMs, believedMs, isBelieved } = CLOCK_FACTS.parse(await get("sherd/clock"));

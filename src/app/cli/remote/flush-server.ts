@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import type { Call } from "#app/client/call.ts";
-import type { RemotePlace } from "#app/client/places.ts";
+import type { RemotePath } from "#app/client/places.ts";
 import type { Print } from "./operands.ts";
 
 const RESPONSE = z.object({ failures: z.array(z.string()) });
@@ -10,7 +10,7 @@ const RESPONSE = z.object({ failures: z.array(z.string()) });
 const TIMEOUT_MS = 30 * 60_000;
 
 /** Returns the exit code. Throws RemoteError. */
-export async function flushServer({ server }: RemotePlace, _: Call, print: Print): Promise<number> {
+export async function flushServer({ server }: RemotePath, _: Call, print: Print): Promise<number> {
   const request = { method: "POST", path: "/minio/admin/v3/sherd/flush", timeoutMs: TIMEOUT_MS } as const;
   const { failures } = RESPONSE.parse(await server.json(request));
 

@@ -1,7 +1,7 @@
 /** `sherd import` and `sherd replicate verify`: connects to both servers, runs `migration/`, and reports. */
 
 import type { Call } from "#app/client/call.ts";
-import type { RemotePlace } from "#app/client/places.ts";
+import type { RemotePath } from "#app/client/places.ts";
 import { UsageError } from "#app/config/usage-error.ts";
 import { MigrationError } from "#app/migration/errors.ts";
 import { Import } from "#app/migration/import-run.ts";
@@ -12,13 +12,13 @@ import { counted } from "#base/core/formats/counted.ts";
 import { parseRfc3339 } from "#base/core/formats/go-time.ts";
 import { Generations } from "#base/core/generations.ts";
 import { onOneLine } from "#base/observe/log.ts";
-import { connect, type Place, serverTimeMs } from "#base/remote/copy/server.ts";
+import { connect, type RemotePrefix, serverTimeMs } from "#base/remote/copy/server.ts";
 import { RemoteError } from "#base/remote/errors.ts";
 import { type Print, type RemoteCommand, type RunRemote, rootKeys, serverPlaceOf, type UrlKeys } from "./operands.ts";
 
 interface TwoServers {
-  readonly from: RemotePlace;
-  readonly to: RemotePlace;
+  readonly from: RemotePath;
+  readonly to: RemotePath;
   readonly options: Readonly<Record<"follow" | "final" | "deep" | "json", boolean>> & {
     readonly sinceMs: number | null;
     readonly workers: number;
@@ -95,10 +95,13 @@ function keysOf(side: "FROM" | "TO", command: RemoteCommand): UrlKeys {
 }
 
 /** Connects to both servers, and returns the exit code of `work`, or 1 after a signal. */
-async function withBoth(output: Output, work: (from: Place, to: Place) => Promise<number>): Promise<number> {
+async function withBoth(
+  output: Output,
+  work: (from: RemotePrefix, to: RemotePrefix) => Promise<number>,
+): Promise<number> {
   const { command, call } = output;
   const { signal } = call.shell;
-  const open = async ({ server, bucket, key }: RemotePlace): Promise<Place> => {
+  const open = async ({ server, bucket, key }: RemotePath): Promise<RemotePrefix> => {
     const { client } = server.bucket(bucket);
     const found = await connect({ name: server.name, client, signal, bucket, credentialsFrom: server.alias.source });
     return { ...found, bucket, prefix: key };
@@ -113,7 +116,7 @@ async function withBoth(output: Output, work: (from: Place, to: Place) => Promis
   }
 }
 
-async function runVerify(a: Place, b: Place, { options }: TwoServers, output: Output): Promise<number> {
+async function runVerify(a: RemotePrefix, b: RemotePrefix, { options }: TwoServers, output: Output): Promise<number> {
   const tally = output.newTally();
   await verify(a, b, options, tally);
 
@@ -133,7 +136,12 @@ async function runVerify(a: Place, b: Place, { options }: TwoServers, output: Ou
   return problems === 0 ? 0 : 1;
 }
 
-async function runPasses(run: Import, from: Place, { options, to }: TwoServers, output: Output): Promise<number> {
+async function runPasses(
+  run: Import,
+  from: RemotePrefix,
+  { options, to }: TwoServers,
+  output: Output,
+): Promise<number> {
   let tally: ImportTally;
   let hasChanged: boolean;
   let passes = 0;
@@ -177,7 +185,7 @@ async function runPasses(run: Import, from: Place, { options, to }: TwoServers, 
 }
 
 /** Listings are the only source of keys, for the copy and for its check. */
-function adviseOnUnlisted({ kind, name }: Place, verb: "copied" | "compared", output: Output): void {
+function adviseOnUnlisted({ kind, name }: RemotePrefix, verb: "copied" | "compared", output: Output): void {
   if (kind === "s3") output.line("advice", `Not ${verb}: older versions and delete markers of ${name}.`);
   if (kind !== "minio") return;
   output.line(
@@ -188,7 +196,7 @@ function adviseOnUnlisted({ kind, name }: Place, verb: "copied" | "compared", ou
 }
 
 /** Runs passes and copies events until the source's signal aborts. */
-async function follow(run: Import, from: Place, output: Output): Promise<number> {
+async function follow(run: Import, from: RemotePrefix, output: Output): Promise<number> {
   const { clock } = from.client;
   let since: string | null = null;
 

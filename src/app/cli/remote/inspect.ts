@@ -1,7 +1,7 @@
 /** `sherd inspect`: shows what each drive has of a key. */
 
 import type { Call } from "#app/client/call.ts";
-import type { RemotePlace } from "#app/client/places.ts";
+import type { RemotePath } from "#app/client/places.ts";
 import { bytesText } from "#base/core/formats/bytes-text.ts";
 import { counted } from "#base/core/formats/counted.ts";
 import {
@@ -23,7 +23,7 @@ const COPY_TEXT: Readonly<Record<DriveCopy["state"], string>> = {
 };
 
 /** Returns the exit code: 0 if the key exists and every drive has all of it, otherwise 1. */
-export async function inspect({ server, bucket, key }: RemotePlace, call: Call, print: Print): Promise<number> {
+export async function inspect({ server, bucket, key }: RemotePath, call: Call, print: Print): Promise<number> {
   const query = { bucket, key, deep: String(call.has("deep")), versionId: call.text("version-id") ?? "" };
   const report = KEY_REPORT.parse(await server.json({ method: "GET", path: "/minio/admin/v3/sherd/inspect", query }));
 

@@ -4,7 +4,7 @@ import { z } from "zod";
 import type { Call } from "#app/client/call.ts";
 import type { Connection } from "#app/client/connection.ts";
 import { jsonLines } from "#app/client/json-lines.ts";
-import type { RemotePlace } from "#app/client/places.ts";
+import type { RemotePath } from "#app/client/places.ts";
 import { UsageError } from "#app/config/usage-error.ts";
 import { bytesText } from "#base/core/formats/bytes-text.ts";
 import { counted } from "#base/core/formats/counted.ts";
@@ -26,7 +26,7 @@ const STATUS = z.union([
 ]);
 type Status = z.infer<typeof STATUS>;
 
-export async function previewRules({ server, bucket }: RemotePlace, call: Call, print: Print): Promise<number> {
+export async function previewRules({ server, bucket }: RemotePath, call: Call, print: Print): Promise<number> {
   const at = call.text("at") ?? "";
   if (at !== "" && (!DATE.test(at) || Number.isNaN(Date.parse(at)))) {
     throw new UsageError(`--at "${at}": expected a date such as 2030-01-02 or 2030-01-02T15:04:05Z`);
@@ -41,7 +41,7 @@ export async function previewRules({ server, bucket }: RemotePlace, call: Call, 
   return 0;
 }
 
-export async function startRules({ server, bucket }: RemotePlace, call: Call, print: Print): Promise<number> {
+export async function startRules({ server, bucket }: RemotePath, call: Call, print: Print): Promise<number> {
   const query = { bucket: bucket || undefined };
   const names = z.array(z.string()).parse(await server.json({ method: "POST", path: `${PATH}/start`, query }));
 
@@ -52,7 +52,7 @@ export async function startRules({ server, bucket }: RemotePlace, call: Call, pr
 }
 
 /** Returns the exit code: 1 if a bucket's rules are not carried out, or its state is not known. */
-export async function lifecycleStatus({ server, bucket }: RemotePlace, call: Call, print: Print): Promise<number> {
+export async function lifecycleStatus({ server, bucket }: RemotePath, call: Call, print: Print): Promise<number> {
   const query = { bucket: bucket || undefined };
   const buckets = z.array(STATUS).parse(await server.json({ method: "GET", path: `${PATH}/status`, query }));
 

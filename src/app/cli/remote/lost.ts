@@ -5,7 +5,7 @@
 import { z } from "zod";
 import type { Call } from "#app/client/call.ts";
 import type { Connection } from "#app/client/connection.ts";
-import type { RemotePlace } from "#app/client/places.ts";
+import type { RemotePath } from "#app/client/places.ts";
 import { setName } from "#base/observe/status/status-verdict.ts";
 import type { Print } from "./operands.ts";
 
@@ -22,7 +22,7 @@ const PAGE = z.object({
 type Page = z.infer<typeof PAGE>;
 
 /** Runs `sherd lost`, and returns its exit code. */
-export async function lost({ server }: RemotePlace, call: Call, print: Print): Promise<number> {
+export async function lost({ server }: RemotePath, call: Call, print: Print): Promise<number> {
   const json = call.has("json");
   const warnings = new Set<string>();
   let count = 0;

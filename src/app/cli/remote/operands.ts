@@ -10,7 +10,7 @@ import { Call, ClientError } from "#app/client/call.ts";
 import { Connection } from "#app/client/connection.ts";
 import type { Expectation } from "#app/client/explaining.ts";
 import type { GivenFlags } from "#app/client/flags.ts";
-import type { RemotePlace } from "#app/client/places.ts";
+import type { RemotePath } from "#app/client/places.ts";
 import type { Environment } from "#app/config/environment-files.ts";
 import { reachableHost } from "#app/config/option-values.ts";
 import { type GivenFlags as GivenSettings, readOption } from "#app/config/options.ts";
@@ -41,7 +41,7 @@ export type Print = (text: string) => void;
 export type RunRemote = (command: RemoteCommand, call: Call, print: Print) => Promise<number>;
 
 /** Like RunRemote. `place` is what the first operand names. */
-export type RunOnServer = (place: RemotePlace, call: Call, print: Print) => Promise<number>;
+export type RunOnServer = (place: RemotePath, call: Call, print: Print) => Promise<number>;
 
 /** The credentials that go with a URL, and the variables that set them. */
 export type UrlKeys = Omit<FoundAlias, "url">;
@@ -75,16 +75,16 @@ export function onOneServer(run: RunOnServer): RunRemote {
 }
 
 /** Checks the first operand against its form in the usage line. Where SERVER is left out, this machine's is meant. */
-function firstPlace(command: RemoteCommand, call: Call): RemotePlace {
+function firstPlace(command: RemoteCommand, call: Call): RemotePath {
   const { settings, env } = command;
   const [form = ""] = command.usage.split(" ");
-  const placeAt = (text: string): RemotePlace => serverPlaceOf(text, command, call, () => rootKeys(command), "sherd");
+  const placeAt = (text: string): RemotePath => serverPlaceOf(text, command, call, () => rootKeys(command), "sherd");
   const localOrigin = (): string => {
     const address = readOption("address", settings, env);
     return `http://${reachableHost(address)}:${address.port}`;
   };
 
-  let place: RemotePlace;
+  let place: RemotePath;
   try {
     place = placeAt(call.operands[0] ?? localOrigin());
   } catch (error) {
@@ -113,7 +113,7 @@ export function serverPlaceOf(
   call: Call,
   urlKeys: () => UrlKeys,
   expected: Expectation["expected"],
-): RemotePlace {
+): RemotePath {
   const text = withScheme(typed);
   if (/^https?:\/\/(?:[^/]*@|[^/:]*:(?!\d+(?:\/|$))[\s\S]*@)/.test(text)) {
     throw new UsageError(`credentials in an argument are visible to other users: use an alias, or ${urlKeys().source}`);

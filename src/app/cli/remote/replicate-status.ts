@@ -3,7 +3,7 @@
 import { z } from "zod";
 import type { Call } from "#app/client/call.ts";
 import { jsonLines } from "#app/client/json-lines.ts";
-import type { RemotePlace } from "#app/client/places.ts";
+import type { RemotePath } from "#app/client/places.ts";
 import { counted } from "#base/core/formats/counted.ts";
 import { durationText } from "#base/observe/progress.ts";
 import { RemoteError } from "#base/remote/errors.ts";
@@ -34,7 +34,7 @@ const ADVICE =
   "If the target has lost data, start a resync.";
 
 /** Returns the exit code: 0 only if every target is online, was found complete, and has refused nothing. */
-export async function replicateStatus({ server, bucket }: RemotePlace, call: Call, print: Print): Promise<number> {
+export async function replicateStatus({ server, bucket }: RemotePath, call: Call, print: Print): Promise<number> {
   const request = { path: "/minio/admin/v3/replication/status", query: { bucket: bucket || undefined } };
   using response = await server.send({ ...request, method: "GET" });
 

@@ -3,7 +3,7 @@
 import { z } from "zod";
 import type { Call } from "#app/client/call.ts";
 import { jsonLines } from "#app/client/json-lines.ts";
-import type { RemotePlace } from "#app/client/places.ts";
+import type { RemotePath } from "#app/client/places.ts";
 import type { Print } from "./operands.ts";
 
 /** The server queues all failed versions before it responds. */
@@ -19,7 +19,7 @@ const FailedVersion = z.object({
   reason: z.string(),
 });
 
-export async function retryFailed({ server, bucket, key }: RemotePlace, call: Call, print: Print): Promise<number> {
+export async function retryFailed({ server, bucket, key }: RemotePath, call: Call, print: Print): Promise<number> {
   const request = { method: "POST", path: `${PATH}/retry`, query: { bucket, prefix: key } } as const;
   const { queued } = QUEUED.parse(await server.json({ ...request, timeoutMs: RETRY_TIMEOUT_MS }));
 
@@ -28,7 +28,7 @@ export async function retryFailed({ server, bucket, key }: RemotePlace, call: Ca
 }
 
 /** Returns the exit code: 1 if there are any. */
-export async function listFailed(place: RemotePlace, call: Call, print: Print): Promise<number> {
+export async function listFailed(place: RemotePath, call: Call, print: Print): Promise<number> {
   const query = { bucket: place.bucket, prefix: place.key };
   using response = await place.server.send({ method: "GET", path: `${PATH}/failed`, query });
 

@@ -3,7 +3,7 @@
 import { z } from "zod";
 import type { Call } from "#app/client/call.ts";
 import type { Connection } from "#app/client/connection.ts";
-import type { RemotePlace } from "#app/client/places.ts";
+import type { RemotePath } from "#app/client/places.ts";
 import { buildName, versionsText } from "#base/core/build.ts";
 import { bytesText } from "#base/core/formats/bytes-text.ts";
 import { counted } from "#base/core/formats/counted.ts";
@@ -26,7 +26,7 @@ const STATE_ONLY = z.strictObject({ state: z.string() });
 const LABEL_COLUMNS = 13;
 
 /** Returns the exit code: 0 if all is well, 4 if requests fail or data is lost, otherwise 1. */
-export async function status({ server }: RemotePlace, call: Call, print: Print): Promise<number> {
+export async function status({ server }: RemotePath, call: Call, print: Print): Promise<number> {
   if (call.has("watch")) return await watch(server, call, print);
 
   const summary = await readSummary(server);

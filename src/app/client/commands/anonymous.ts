@@ -3,7 +3,7 @@ import { UsageError } from "#app/config/usage-error.ts";
 import { type Call, type Fields, jsonIn } from "../call.ts";
 import { unless } from "../connection.ts";
 import { openPrefixes, type Permission, permissionOf, type Statement, withPermission } from "../open-access.ts";
-import { bucketOf, placeInBucket, type RemotePlace } from "../places.ts";
+import { bucketOf, placeInBucket, type RemotePath } from "../places.ts";
 
 const PERMISSIONS: readonly Permission[] = ["private", "download", "upload", "public"];
 const RULE_NAMES = {
@@ -72,11 +72,11 @@ export async function setPolicy(call: Call): Promise<void> {
 }
 
 /** Scripts also write the star that the policy will have. */
-function prefixOf({ key }: RemotePlace): string {
+function prefixOf({ key }: RemotePath): string {
   return key.replace(/\*$/, "");
 }
 
-async function policyOf({ server, bucket }: RemotePlace): Promise<Fields | null> {
+async function policyOf({ server, bucket }: RemotePath): Promise<Fields | null> {
   const response = await unless("NoSuchBucketPolicy", server.call({ method: "GET", bucket, query: { policy: "" } }));
   return response && jsonIn(response.body.toString(), "the bucket's policy");
 }

@@ -5,7 +5,7 @@ import { allChildren, firstChild, textOf, writeElement, type XmlContent } from "
 import { AdminApi } from "../admin-api.ts";
 import { type Call, ClientError } from "../call.ts";
 import { md5Header, unless } from "../connection.ts";
-import { asAsked, bucketOf, placeInBucket, type RemotePlace } from "../places.ts";
+import { asAsked, bucketOf, placeInBucket, type RemotePath } from "../places.ts";
 
 const ALGORITHMS = new Map(Object.entries({ "sse-s3": "AES256", "sse-kms": "aws:kms" }));
 const PUBLIC_BLOCKS = ["BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"];
@@ -37,11 +37,11 @@ function sayQuota(call: Call, bucket: string, quota: number): Promise<void> {
 }
 
 /** The tags of a bucket, or of an object. */
-function taggingOf({ bucket, key, versionId }: RemotePlace) {
+function taggingOf({ bucket, key, versionId }: RemotePath) {
   return { bucket, ...(key === "" ? {} : { key }), query: { tagging: "", versionId } };
 }
 
-export async function tagsOf(place: RemotePlace): Promise<[key: string, value: string][]> {
+export async function tagsOf(place: RemotePath): Promise<[key: string, value: string][]> {
   const xml = await unless("NoSuchTagSet", place.server.xml({ method: "GET", ...taggingOf(place) }, "Tagging"));
   const set = xml && firstChild(xml, "TagSet");
   const tags = set ? allChildren(set, "Tag") : [];
@@ -79,7 +79,7 @@ export async function listTags(call: Call): Promise<void> {
   );
 }
 
-export function urlOf({ server, bucket, key }: RemotePlace): string {
+export function urlOf({ server, bucket, key }: RemotePath): string {
   return [server.alias.url, bucket, key].filter(Boolean).join("/");
 }
 

@@ -6,7 +6,7 @@ import { makeFolder } from "#base/sys/user-files.ts";
 import { type Call, ClientError } from "../call.ts";
 import { unless } from "../connection.ts";
 import { eachBucket } from "../listing.ts";
-import { bucketOf, folderPrefix, nameOf, placeInBucket, placeOf, type RemotePlace, remotePlaceOf } from "../places.ts";
+import { bucketOf, folderPrefix, nameOf, placeInBucket, placeOf, type RemotePath, remotePlaceOf } from "../places.ts";
 import { entriesToRemove, removeAll } from "./remove.ts";
 
 /** With a key, the operand is a folder, and its bucket may exist. */
@@ -35,7 +35,7 @@ export async function makeBuckets(call: Call): Promise<void> {
   });
 }
 
-async function makeBucket(call: Call, { server, bucket }: RemotePlace): Promise<void> {
+async function makeBucket(call: Call, { server, bucket }: RemotePath): Promise<void> {
   const region = call.text("region") || "us-east-1";
   const location = writeElement(["CreateBucketConfiguration", [["LocationConstraint", region]]]);
   const body = Buffer.from(region === "us-east-1" ? "" : location);
@@ -59,7 +59,7 @@ export async function removeBuckets(call: Call): Promise<void> {
   });
 }
 
-async function removeBucket(call: Call, place: RemotePlace): Promise<void> {
+async function removeBucket(call: Call, place: RemotePath): Promise<void> {
   if (call.has("force")) await removeAll(call, place, entriesToRemove(place, "versions", true), null);
   await place.server.call({ method: "DELETE", bucket: place.bucket });
 
@@ -84,11 +84,11 @@ export async function versioningInfo(call: Call): Promise<void> {
 }
 
 /** "Enabled", "Suspended" or empty. */
-async function versioningOf({ server, bucket }: RemotePlace): Promise<string> {
+async function versioningOf({ server, bucket }: RemotePath): Promise<string> {
   const xml = await server.setting(bucket, "versioning", "VersioningConfiguration");
   return textOf(xml, "Status") ?? "";
 }
 
-async function putVersioning({ server, bucket }: RemotePlace, status: string): Promise<void> {
+async function putVersioning({ server, bucket }: RemotePath, status: string): Promise<void> {
   await server.putSetting(bucket, "versioning", ["VersioningConfiguration", [["Status", status]]]);
 }

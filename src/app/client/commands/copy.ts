@@ -9,12 +9,12 @@ import { type Call, ClientError } from "../call.ts";
 import { openObject, upload } from "../content.ts";
 import { Copier, FILES_AT_ONCE, headersOfFlags } from "../copier.ts";
 import { isFolder, pastObject, walk } from "../listing.ts";
-import { asAsked, below, folderPrefix, isInside, nameOf, type Place, placeInBucket, placeOf } from "../places.ts";
+import { asAsked, below, folderPrefix, isInside, nameOf, type PathOperand, placeInBucket, placeOf } from "../places.ts";
 import { headOf } from "./list.ts";
 
 /** One file or object to copy. */
 interface Source {
-  readonly place: Place;
+  readonly place: PathOperand;
   /** Its name below a target that is a folder. */
   readonly key: string;
   /** Null for a device or a pipe. */
@@ -57,7 +57,7 @@ export async function copy(call: Call): Promise<void> {
 }
 
 /** With a mistyped alias, `mc` copies to a folder of that name, and a backup seems to have worked. */
-export function checkSides(from: Place, to: Place, isRecursive: boolean): void {
+export function checkSides(from: PathOperand, to: PathOperand, isRecursive: boolean): void {
   if (from.kind === "local" && to.kind === "local") {
     throw new ClientError('neither source nor target begins with an alias; see "alias ls"');
   }
@@ -67,7 +67,7 @@ export function checkSides(from: Place, to: Place, isRecursive: boolean): void {
 }
 
 /** Whoever may only write cannot list. */
-async function isTargetFolder(target: Place): Promise<boolean> {
+async function isTargetFolder(target: PathOperand): Promise<boolean> {
   try {
     return await isFolder(target);
   } catch (error) {
@@ -104,7 +104,7 @@ async function* sourcesOf(call: Call, operand: string): AsyncGenerator<Source> {
   if (isEmpty && call.rewindMs() !== undefined) throw new ClientError(`${operand} had no objects at that time`);
 }
 
-async function singleSource(place: Place): Promise<Source | null> {
+async function singleSource(place: PathOperand): Promise<Source | null> {
   const key = basename(nameOf(place));
 
   if (place.kind === "local") {

@@ -2,7 +2,7 @@
 import { UsageError } from "#app/config/usage-error.ts";
 import { allChildren, contentOf, textOf, type XmlContent, type XmlElement } from "#base/core/formats/xml.ts";
 import { type Call, ClientError } from "../call.ts";
-import { bucketOf, type RemotePlace } from "../places.ts";
+import { bucketOf, type RemotePath } from "../places.ts";
 
 const EVENTS: ReadonlyMap<string, readonly string[]> = new Map([
   ["put", ["s3:ObjectCreated:*"]],
@@ -113,11 +113,11 @@ function elementOf({ event, prefix, suffix, arn }: EventRule): XmlContent {
   ];
 }
 
-async function elementsOf({ server, bucket }: RemotePlace): Promise<readonly XmlElement[]> {
+async function elementsOf({ server, bucket }: RemotePath): Promise<readonly XmlElement[]> {
   return (await server.xml({ method: "GET", bucket, query: { notification: "" } }, "NotificationConfiguration"))
     .children;
 }
 
-async function putRules({ server, bucket }: RemotePlace, rules: readonly XmlContent[]): Promise<void> {
+async function putRules({ server, bucket }: RemotePath, rules: readonly XmlContent[]): Promise<void> {
   await server.putSetting(bucket, "notification", ["NotificationConfiguration", rules]);
 }

@@ -3,7 +3,7 @@ import { UsageError } from "#app/config/usage-error.ts";
 import { allChildren, contentOf, textOf, type XmlContent, type XmlElement } from "#base/core/formats/xml.ts";
 import { type Call, ClientError, type Fields, jsonIn } from "../call.ts";
 import { unless } from "../connection.ts";
-import { bucketOf, placeInBucket, type RemotePlace } from "../places.ts";
+import { bucketOf, placeInBucket, type RemotePath } from "../places.ts";
 
 const NUMBERS =
   "Days NoncurrentDays DaysAfterInitiation NewerNoncurrentVersions ObjectSizeLessThan ObjectSizeGreaterThan";
@@ -57,7 +57,7 @@ function actionsOf(call: Call): Record<string, Fields> {
   };
 }
 
-function filterOf(call: Call, { key }: RemotePlace): Fields {
+function filterOf(call: Call, { key }: RemotePath): Fields {
   // Servers read a limit of 0 as none, so the rule would take every object.
   if (call.bytes("size-lt") === 0) throw new UsageError("--size-lt 0 matches nothing; empty objects are below 1");
 
@@ -124,13 +124,13 @@ export async function removeRules(call: Call): Promise<void> {
   await call.say(`Removed ${all ? "all rules" : `the rule \`${id}\``} of \`${target}\`.`, { id, target, all });
 }
 
-async function rulesOf({ server, bucket }: RemotePlace): Promise<XmlElement[]> {
+async function rulesOf({ server, bucket }: RemotePath): Promise<XmlElement[]> {
   const request = server.setting(bucket, "lifecycle", "LifecycleConfiguration");
   const xml = await unless("NoSuchLifecycleConfiguration", request);
   return xml === null ? [] : allChildren(xml, "Rule");
 }
 
-async function putRules({ server, bucket }: RemotePlace, rules: readonly XmlContent[]): Promise<void> {
+async function putRules({ server, bucket }: RemotePath, rules: readonly XmlContent[]): Promise<void> {
   if (rules.length === 0) await server.removeSetting(bucket, "lifecycle");
   else await server.putSetting(bucket, "lifecycle", ["LifecycleConfiguration", rules]);
 }

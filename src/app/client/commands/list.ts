@@ -14,7 +14,7 @@ import {
   plainEtag,
   walk,
 } from "../listing.ts";
-import { asAsked, folderPrefix, type LocalPlace, placeInBucket, placeOf, type RemotePlace } from "../places.ts";
+import { asAsked, folderPrefix, type LocalPath, placeInBucket, placeOf, type RemotePath } from "../places.ts";
 
 /** The headers that `stat` shows as metadata. */
 const SHOWN_HEADER =
@@ -56,11 +56,11 @@ async function listPlace(call: Call, operand: string): Promise<void> {
   await call.print(call.has("json") ? [JSON.stringify({ totalObjects, totalSize })] : lines);
 }
 
-function urlOf({ server, bucket, key }: RemotePlace): string {
+function urlOf({ server, bucket, key }: RemotePath): string {
   return `${server.alias.url}/${folderPrefix(bucket)}${key}`;
 }
 
-async function* localEntries(call: Call, place: LocalPlace): AsyncGenerator<Entry> {
+async function* localEntries(call: Call, place: LocalPath): AsyncGenerator<Entry> {
   const found = await statOf(place.path);
   if (found === null) throw new ClientError("there is no such alias, file or folder");
 
@@ -69,7 +69,7 @@ async function* localEntries(call: Call, place: LocalPlace): AsyncGenerator<Entr
 }
 
 /** Keys are relative to the last slash of the place. */
-async function* remoteEntries(call: Call, named: RemotePlace): AsyncGenerator<Entry> {
+async function* remoteEntries(call: Call, named: RemotePath): AsyncGenerator<Entry> {
   const isRecursive = call.has("recursive");
   if (named.bucket === "" && !isRecursive) {
     return yield* (await bucketsOf(named.server)).map((bucket) => ({ ...bucket, key: `${bucket.key}/` }));
@@ -137,7 +137,7 @@ export interface ObjectHead extends Pick<Entry, "key" | "size" | "modTimeMs"> {
 }
 
 /** Returns null if there is no such object. */
-export async function headOf(place: RemotePlace): Promise<ObjectHead | null> {
+export async function headOf(place: RemotePath): Promise<ObjectHead | null> {
   const object = await pastObject(place);
   if (object === null) return null;
 
@@ -194,7 +194,7 @@ async function statObject(call: Call, { key, size, modTimeMs, headers }: ObjectH
 }
 
 /** It asks only for what every user of the bucket may see. */
-async function statBucket(call: Call, { server, bucket }: RemotePlace): Promise<void> {
+async function statBucket(call: Call, { server, bucket }: RemotePath): Promise<void> {
   const { headers } = await server.call({ method: "HEAD", bucket });
   const location = headers.get("x-amz-bucket-region") || "us-east-1";
 

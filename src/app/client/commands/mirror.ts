@@ -6,7 +6,7 @@ import { removeFile, statOf } from "#base/sys/user-files.ts";
 import { type Call, ClientError } from "../call.ts";
 import { Copier, FILES_AT_ONCE } from "../copier.ts";
 import { type Entry, isFolder, walk } from "../listing.ts";
-import { below, folderPrefix, nameOf, type Place, placeOf } from "../places.ts";
+import { below, folderPrefix, nameOf, type PathOperand, placeOf } from "../places.ts";
 import { checkSides } from "./copy.ts";
 import { removeAll } from "./remove.ts";
 
@@ -63,7 +63,7 @@ function isDue(call: Call, { source, target }: Pair): boolean {
   return source.size !== target.size || !(hasSameEtag || isNoNewer);
 }
 
-async function* pairsOf(call: Call, from: Place, to: Place): AsyncGenerator<Pair> {
+async function* pairsOf(call: Call, from: PathOperand, to: PathOperand): AsyncGenerator<Pair> {
   const excluded = call.texts("exclude").map((pattern) => Glob.of(pattern));
   const isNew = to.kind === "local" && !(await isFolder(to));
 
@@ -87,7 +87,7 @@ async function* pairsOf(call: Call, from: Place, to: Place): AsyncGenerator<Pair
 }
 
 /** A file behind a link in the target is not listed, and must not be replaced as if it were missing. */
-async function unlistedFile(to: Place, key: string): Promise<Entry | undefined> {
+async function unlistedFile(to: PathOperand, key: string): Promise<Entry | undefined> {
   if (to.kind === "remote") return undefined;
 
   try {
@@ -115,7 +115,7 @@ async function* inOrder(entries: AsyncIterable<Entry> | Iterable<Entry>): AsyncG
   }
 }
 
-async function removeExtra(call: Call, to: Place, keys: readonly string[]): Promise<void> {
+async function removeExtra(call: Call, to: PathOperand, keys: readonly string[]): Promise<void> {
   if (to.kind === "remote") {
     const removals = keys.map((key) => ({ key: folderPrefix(to.key) + key }));
     return await removeAll(call, to, removals, (line, { key }) => call.say(line, { source: "", target: key, size: 0 }));

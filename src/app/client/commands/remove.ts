@@ -5,7 +5,7 @@ import { isRefusal } from "#base/remote/errors.ts";
 import type { ListScope } from "#base/remote/list-page.ts";
 import { type Call, ClientError, type Fields } from "../call.ts";
 import { type Entry, eachBucket, hasKeys, pagesOf } from "../listing.ts";
-import { folderPrefix, nameOf, type RemotePlace, remotePlaceOf } from "../places.ts";
+import { folderPrefix, nameOf, type RemotePath, remotePlaceOf } from "../places.ts";
 import { headOf } from "./list.ts";
 
 const BATCH_ENTRIES = 256;
@@ -30,7 +30,7 @@ export async function remove(call: Call): Promise<void> {
   });
 }
 
-async function removeObject(call: Call, place: RemotePlace): Promise<void> {
+async function removeObject(call: Call, place: RemotePath): Promise<void> {
   const versionId = call.text("version-id");
   const hasAge = (call.text("older-than") ?? call.text("newer-than")) !== undefined;
 
@@ -50,7 +50,7 @@ async function removeObject(call: Call, place: RemotePlace): Promise<void> {
   await removeAll(call, place, [removal], (line, fields) => call.say(line, fields));
 }
 
-async function removeListed(call: Call, place: RemotePlace): Promise<void> {
+async function removeListed(call: Call, place: RemotePath): Promise<void> {
   const scope = call.has("versions") ? "versions" : "current";
   const isOfAge = call.ageFilter();
   let isFound = false;
@@ -71,7 +71,7 @@ async function removeListed(call: Call, place: RemotePlace): Promise<void> {
 
 /** Yields the object of exactly this key, and what is in the folder of this name. Only "versions" have ids. */
 export async function* entriesToRemove(
-  place: RemotePlace,
+  place: RemotePath,
   scope: ListScope,
   isRecursive: boolean,
 ): AsyncGenerator<Entry> {
@@ -89,7 +89,7 @@ export async function* entriesToRemove(
 /** Removes keys or versions of the place's bucket. One that fails is reported, and does not stop the others. */
 export async function removeAll(
   call: Call,
-  place: RemotePlace,
+  place: RemotePath,
   removals: AsyncIterable<Removal> | Iterable<Removal>,
   report: Report | null,
 ): Promise<void> {
@@ -109,7 +109,7 @@ export async function removeAll(
   await flush();
 }
 
-async function removeOne(call: Call, place: RemotePlace, { versionId }: Removal, report: Report | null): Promise<void> {
+async function removeOne(call: Call, place: RemotePath, { versionId }: Removal, report: Report | null): Promise<void> {
   const { server, bucket, key } = place;
   const dryRun = call.has("dry-run");
   const response = dryRun ? null : await server.call({ method: "DELETE", bucket, key, query: { versionId } });

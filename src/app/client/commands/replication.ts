@@ -12,7 +12,7 @@ import { AdminApi, parsed } from "../admin-api.ts";
 import { aliasInUrl, type FoundAlias } from "../aliases.ts";
 import { type Call, ClientError, type Fields } from "../call.ts";
 import { unless } from "../connection.ts";
-import { bucketOf, placeInBucket, type RemotePlace } from "../places.ts";
+import { bucketOf, placeInBucket, type RemotePath } from "../places.ts";
 import { tagElement } from "./bucket-settings.ts";
 import { tagsOfRule } from "./lifecycle.ts";
 
@@ -95,7 +95,7 @@ function changesOf(call: Call, rule: XmlElement, prefix: string): XmlContent[] {
   return changes;
 }
 
-async function updateTarget(call: Call, { bucket }: RemotePlace, arn: string): Promise<void> {
+async function updateTarget(call: Call, { bucket }: RemotePath, arn: string): Promise<void> {
   const bandwidthlimit = call.bytes("bandwidth");
   const address = call.text("remote-bucket") === undefined ? undefined : remoteBucketOf(call);
   if (address === undefined && bandwidthlimit === undefined) return;
@@ -257,7 +257,7 @@ function ruleNamed(rules: readonly XmlElement[], id: string): XmlElement {
   return rule;
 }
 
-async function rulesOf({ server, bucket }: RemotePlace): Promise<XmlElement[]> {
+async function rulesOf({ server, bucket }: RemotePath): Promise<XmlElement[]> {
   const request = server.setting(bucket, "replication", "ReplicationConfiguration");
   const xml = await unless("ReplicationConfigurationNotFoundError", request);
   if (xml === null) return [];
@@ -269,7 +269,7 @@ async function rulesOf({ server, bucket }: RemotePlace): Promise<XmlElement[]> {
   return allChildren(role.startsWith("arn:minio:") ? withRole(xml) : xml, "Rule");
 }
 
-async function putRules({ server, bucket }: RemotePlace, rules: readonly XmlContent[]): Promise<void> {
+async function putRules({ server, bucket }: RemotePath, rules: readonly XmlContent[]): Promise<void> {
   if (rules.length === 0) await server.removeSetting(bucket, "replication");
   else await server.putSetting(bucket, "replication", ["ReplicationConfiguration", rules]);
 }

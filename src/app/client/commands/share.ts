@@ -15,7 +15,7 @@ import { isRefusal } from "#base/remote/errors.ts";
 import { type Call, ClientError } from "../call.ts";
 import type { Connection } from "../connection.ts";
 import { walk } from "../listing.ts";
-import { asAsked, folderPrefix, placeInBucket, type RemotePlace } from "../places.ts";
+import { asAsked, folderPrefix, placeInBucket, type RemotePath } from "../places.ts";
 import { urlOf } from "./bucket-settings.ts";
 import { headOf } from "./list.ts";
 
@@ -26,7 +26,7 @@ const ALGORITHM = "AWS4-HMAC-SHA256";
 /** As with `mc`, the link to a single object names its version, so a later upload does not change what it shows. */
 export async function shareDownload(call: Call): Promise<void> {
   const validMs = validityMs(call);
-  const share = (place: RemotePlace): Promise<void> => show(call, place, presigned(place, validMs), validMs);
+  const share = (place: RemotePath): Promise<void> => show(call, place, presigned(place, validMs), validMs);
 
   await call.forEachOperand(async (operand) => {
     const place = asAsked(call, placeInBucket(call, operand));
@@ -97,7 +97,7 @@ function signingOf({ alias, region, shell }: Connection) {
   return { date, scope, credential, signer: signingKey(scope, secretKey), token: sessionToken };
 }
 
-function presigned({ server, bucket, key, versionId = "" }: RemotePlace, validMs: number): string {
+function presigned({ server, bucket, key, versionId = "" }: RemotePath, validMs: number): string {
   const { date, scope, credential, signer, token } = signingOf(server);
   const query = Object.entries({
     "X-Amz-Algorithm": ALGORITHM,
@@ -119,7 +119,7 @@ function presigned({ server, bucket, key, versionId = "" }: RemotePlace, validMs
 }
 
 /** Scripts read the line `Share:`. */
-function show(call: Call, place: RemotePlace, share: string, validMs: number): Promise<void> {
+function show(call: Call, place: RemotePath, share: string, validMs: number): Promise<void> {
   const url = urlOf(place);
   const lines = [`URL: ${url}`, `Expire: ${durationText(validMs / 1000)}`, `Share: ${share}`, ""];
   return call.say(lines, { url, share, timeLeft: validMs * 1e6, contentType: call.text("content-type") });

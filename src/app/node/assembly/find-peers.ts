@@ -12,7 +12,7 @@ import type { OwnProcesses } from "#store/cluster/cluster.ts";
 import type { NodeFacts } from "#store/cluster/hello.ts";
 import { type ClusterKeys, clusterKey, ProcessKey } from "#store/cluster/proof.ts";
 import type { Facilities } from "../facilities/facilities.ts";
-import type { WorkerPlace } from "../runtime/messages.ts";
+import type { WorkerPosition } from "../runtime/messages.ts";
 import { groupSecret } from "../runtime/supervisor-channel.ts";
 import { PeerNodes } from "../store/peer-nodes.ts";
 import { wantedPools } from "../store/store-shape.ts";
@@ -69,7 +69,7 @@ export async function peerNodesOf(
   });
 }
 
-function ownProcesses(place: WorkerPlace): OwnProcesses {
+function ownProcesses(place: WorkerPosition): OwnProcesses {
   const { index, ports, group } = place;
   return { index, ports, group, keys: [{ bytes: groupSecret(place, "handshake"), isOfRoot: false }] };
 }

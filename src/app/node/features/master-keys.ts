@@ -16,7 +16,7 @@ import { type Kms, KmsError } from "#domain/kms/kms.ts";
 import { masterKeyOf } from "#domain/kms/sealed-document.ts";
 import { keyMetadataDocument, sealTargets } from "#domain/object/coding/sealed-targets.ts";
 import { ObjectError } from "#domain/object/context/errors.ts";
-import { KMS_KEY_ID, type ObjectPlace, openObjectKey } from "#domain/object/context/object-key.ts";
+import { type KeyBinding, KMS_KEY_ID, openObjectKey } from "#domain/object/context/object-key.ts";
 import { changeStoredTargets, storedTargetsOf } from "#features/replication/stored-targets.ts";
 import { CONFIG_PLACE, readTiers } from "#features/tiers/tier-config.ts";
 import type { Tiers } from "#features/tiers/tiers.ts";
@@ -175,7 +175,7 @@ export class MasterKeys {
     return isRight;
   }
 
-  private async *firstKeys(signal: AbortSignal): AsyncGenerator<ObjectPlace> {
+  private async *firstKeys(signal: AbortSignal): AsyncGenerator<KeyBinding> {
     const { pools } = this.node;
     for (const { name: bucket } of (await pools.listBuckets()).slice(0, SAMPLE.buckets)) {
       const page = await pools.list({ ...FIRST_KEYS, bucket, signal }).catch(nullIfUnreadable);
@@ -185,7 +185,7 @@ export class MasterKeys {
   }
 
   /** Null: the object says nothing about the master key of this name. */
-  private async opensObject(name: string, place: ObjectPlace): Promise<boolean | null> {
+  private async opensObject(name: string, place: KeyBinding): Promise<boolean | null> {
     const { pools, objects } = this.node;
     const metaSys = (await pools.readVersion(place.bucket, place.key).catch(nullIfUnreadable))?.metaSys;
     if (metaSys === undefined || Buffer.from(metaSys.get(KMS_KEY_ID) ?? []).toString() !== name) return null;

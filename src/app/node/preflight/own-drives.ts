@@ -3,14 +3,14 @@
 import type { PoolLayout } from "#app/config/endpoints.ts";
 import { nodeEndpoints } from "#app/config/node-endpoints.ts";
 import type { ServerOptions } from "#app/config/options.ts";
-import type { DrivePlaces } from "#app/config/resize-plan-text.ts";
+import type { DriveLocator } from "#app/config/resize-plan-text.ts";
 import type { Codec } from "#base/codec/native.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import { type SharedDisk, step } from "#base/sys/disk.ts";
 import { driveOf, freedMarkOf, innerSlotOf, risingSlotOf } from "#store/storage/drive/paths.ts";
 import { whileResponsive } from "#store/storage/files/while-responsive.ts";
 import type { DriveOwners } from "#store/storage/slot/drive-owners.ts";
-import { inspectRoot, type Root, type SlotPlace, unreadable } from "#store/storage/slot/drive-root.ts";
+import { inspectRoot, type Root, type SlotFolder, unreadable } from "#store/storage/slot/drive-root.ts";
 import { type DriveFormat, poolIdOf } from "#store/storage/slot/format.ts";
 import { type ResizeNote, readResizeNotes } from "#store/storage/slot/resize-note.ts";
 
@@ -32,7 +32,7 @@ export interface NodeView {
   readonly options: ServerOptions;
   readonly absolute: (path: string) => string;
   readonly codec: Codec;
-  readonly places: DrivePlaces;
+  readonly places: DriveLocator;
   /** True if the host is this node, or may be. */
   readonly isOwnHost: (name: string) => boolean;
   /** By absolute path. */
@@ -51,7 +51,7 @@ export function drivePlacesOf(
   layouts: readonly PoolLayout[],
   port: number,
   absolute: (path: string) => string,
-): DrivePlaces {
+): DriveLocator {
   const endpoints = layouts.flatMap((layout) => layout.endpoints);
   return nodeEndpoints(endpoints, port) ?? { hostOf: () => ({ name: "" }), pathOf: absolute };
 }
@@ -83,7 +83,7 @@ export async function surveyDrives(
 }
 
 /** Reads the slots in the order in which a pool moves through them, since another process may be doing the renames. */
-async function readDrive(place: SlotPlace, drained: readonly string[]): Promise<OwnDrive> {
+async function readDrive(place: SlotFolder, drained: readonly string[]): Promise<OwnDrive> {
   const { disk, path } = place;
   const inner: Root[] = [];
   for (const slot of drained.length === 0 ? [] : [innerSlotOf(path), risingSlotOf(path)]) {

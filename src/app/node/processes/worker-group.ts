@@ -19,7 +19,7 @@ import { residentBytes } from "#base/sys/machine.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import { ClusterError } from "#store/cluster/cluster.ts";
 import { freePort } from "../runtime/free-port.ts";
-import type { Assignment, FromWorker, Query, StopReason, WorkerPlace } from "../runtime/messages.ts";
+import type { Assignment, FromWorker, Query, StopReason, WorkerPosition } from "../runtime/messages.ts";
 import type { ServedStore } from "../runtime/served-store.ts";
 import type { RunningSherd } from "../server.ts";
 import { WorkerProcess } from "./worker-process.ts";
@@ -45,7 +45,7 @@ export interface WorkerGroupOptions {
   readonly isSingleNode: boolean;
   readonly command: Pick<Assignment, "argv" | "files">;
   /** Reads the drives. Throws EndpointsError. */
-  readonly findResizeNote: () => Promise<WorkerPlace["resizeNote"]>;
+  readonly findResizeNote: () => Promise<WorkerPosition["resizeNote"]>;
   readonly calls: SocketCalls;
   readonly clock: Clock;
   readonly rng: Rng;
@@ -145,7 +145,7 @@ export class WorkerGroup implements RunningSherd {
     throw failure;
   }
 
-  private async supervise(place: Omit<WorkerPlace, "consolePort">, local: ListeningSocket): Promise<void> {
+  private async supervise(place: Omit<WorkerPosition, "consolePort">, local: ListeningSocket): Promise<void> {
     const { clock, log } = this.options;
     const { signal } = this.stopping;
     let failures = 0;
@@ -166,7 +166,10 @@ export class WorkerGroup implements RunningSherd {
   }
 
   /** Runs a worker until it ends. `exitCode` is null unless it has reported that it cannot start. */
-  private async run(place: WorkerPlace, local: ListeningSocket): Promise<{ message: string; exitCode: number | null }> {
+  private async run(
+    place: WorkerPosition,
+    local: ListeningSocket,
+  ): Promise<{ message: string; exitCode: number | null }> {
     const { address, calls, command, clock } = this.options;
     // Only the worker keeps its S3 socket. The kernel would go on assigning connections to one that outlived it.
     const s3 = listeningSocket({ host: address.host, port: place.s3Port }, calls, true);

@@ -38,7 +38,7 @@ const ASSIGNMENT = z.object({
     .nullable(),
 });
 export type Assignment = z.infer<typeof ASSIGNMENT>;
-export type WorkerPlace = NonNullable<Assignment["place"]>;
+export type WorkerPosition = NonNullable<Assignment["place"]>;
 
 /** What a worker can ask of all workers, itself included. */
 const QUERY = z.enum(["ping", "ready", "node", "cluster", "bucket"]);

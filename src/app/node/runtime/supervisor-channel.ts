@@ -9,17 +9,17 @@ import {
   PendingRequests,
   type Query,
   TO_WORKER,
-  type WorkerPlace,
+  type WorkerPosition,
 } from "./messages.ts";
 
 /** What a server needs to know when it is one of several processes of a node. */
 export interface WorkerRole {
-  readonly place: WorkerPlace;
+  readonly place: WorkerPosition;
   readonly supervisor: SupervisorChannel;
 }
 
 /** Returns 32 bytes for one purpose, which are the same in all workers of a node and unknown outside of them. */
-export function groupSecret({ secret }: WorkerPlace, purpose: string): Uint8Array {
+export function groupSecret({ secret }: WorkerPosition, purpose: string): Uint8Array {
   return createHmac("sha256", secret).update(purpose).digest();
 }
 

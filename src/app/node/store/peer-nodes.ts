@@ -11,7 +11,7 @@ import type { SpareBuffers } from "#base/core/memory/spare-buffers.ts";
 import { withTimeout } from "#base/core/timeout.ts";
 import type { SharedDisk } from "#base/sys/disk.ts";
 import { Cluster, ClusterError, type ClusterOptions } from "#store/cluster/cluster.ts";
-import { type DrivePlace, type OwnPlaces, RemotePosition, serveFormatRpcs } from "#store/cluster/format-rpc.ts";
+import { type DrivePosition, type OwnFormats, RemotePosition, serveFormatRpcs } from "#store/cluster/format-rpc.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { isOnline, setHealth } from "#store/erasure/set/health.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
@@ -50,7 +50,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
    * ClusterError.
    */
   readonly identityMismatched: Promise<"restart">;
-  private readonly places: ReadonlyMap<string, DrivePlace>;
+  private readonly places: ReadonlyMap<string, DrivePosition>;
   /** The drives of this node, each with the index of the process that owns it. Empty until `find` has resolved. */
   private owners: ReadonlyMap<string, number> = new Map();
   /** For the drives of this node's other processes. */
@@ -169,7 +169,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     const node =
       owner === undefined ? cluster.node(this.options.endpoints.hostOf(endpoint).name) : cluster.sibling(owner);
 
-    const place = this.places.get(endpoint) as DrivePlace;
+    const place = this.places.get(endpoint) as DrivePosition;
     const poolThere = (): number => cluster.poolIndexAt(node, place.pool);
     return new RemotePosition(node, { ...place, endpoint, known }, poolThere, this.shardReaders.get(endpoint));
   }
@@ -202,7 +202,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     const inspect = async (endpoint: string): Promise<Root> =>
       await inspectRoot({ endpoint, path: this.pathOf(endpoint), disk: disk.lane() });
 
-    const at = ({ pool, position }: DrivePlace): string => {
+    const at = ({ pool, position }: DrivePosition): string => {
       const endpoint = this.options.layouts[pool]?.endpoints[position];
       if (endpoint === undefined || !this.owners.has(endpoint)) {
         throw new Error(`drive ${position + 1} is not on this node`);
@@ -210,7 +210,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
       return endpoint;
     };
 
-    const places: OwnPlaces = {
+    const places: OwnFormats = {
       readFormat: async (place) => (await this.remote(at(place))?.readFormat()) ?? (await inspect(at(place))).reading,
       prepareFormat: async (place, format) => {
         // New nodes that lack --resize-from may see only empty slots in the new pool, and would make it another store.

@@ -10,7 +10,7 @@ import type { Clock } from "#base/sys/clock.ts";
 import type { SharedDisk } from "#base/sys/disk.ts";
 import type { DamageSink } from "#store/erasure/set/damage.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
-import type { NodePlace } from "#store/erasure/set/stamps.ts";
+import type { NodeNumber } from "#store/erasure/set/stamps.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import type { Flows } from "#store/storage/drive/flows.ts";
 import type { ResizeNote } from "#store/storage/slot/resize-note.ts";
@@ -30,7 +30,7 @@ export interface StoreDeps extends Omit<DriveDeps, "syncs" | "warn" | "makePlain
   /** Yields to the event loop before newly allocated memory is used. Default: no yield. */
   readonly nextTurn?: () => Promise<void>;
   /** This node's position in the cluster. Default: a single node. */
-  readonly node?: NodePlace;
+  readonly node?: NodeNumber;
   /** Keeps stamps and cleanup from following a clock that is far ahead. Default: they follow it. */
   readonly time?: CautiousTime;
   /** The other nodes. Default: none. */

@@ -3,11 +3,11 @@
  * wrote them, and whether sherd can read them. Writes nothing.
  */
 import { FormatError } from "#base/core/format-error.ts";
-import { KMS_KEY_ID, type ObjectPlace } from "#domain/object/context/object-key.ts";
+import { type KeyBinding, KMS_KEY_ID } from "#domain/object/context/object-key.ts";
 import { type PeekedObject, peekObject, type ReadOnlyFiles } from "#store/erasure/read/peek-document.ts";
 
 export interface EncryptedObject {
-  readonly place: ObjectPlace;
+  readonly place: KeyBinding;
   readonly metaSys: ReadonlyMap<string, Uint8Array>;
 }
 

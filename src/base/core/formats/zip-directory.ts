@@ -31,7 +31,7 @@ const FILE_TYPE = 0o170000;
 const REGULAR = 0o100000;
 
 /** The location of the central directory. Offsets are from the archive's first byte. */
-export interface DirectoryPlace {
+export interface DirectoryExtent {
   readonly offset: number;
   readonly sizeBytes: number;
   /** Number of records. Without zip64 it is modulo 2^16. */
@@ -59,7 +59,7 @@ export interface ZipDirectoryEntry {
 
 /** What the end record says: where the directory is, or that the zip64 end record `at` an offset must be read. */
 export type DirectoryEnd =
-  | { readonly kind: "place"; readonly place: DirectoryPlace }
+  | { readonly kind: "place"; readonly place: DirectoryExtent }
   | { readonly kind: "zip64"; readonly at: number };
 
 /** Finds the directory by the last bytes of the archive: TAIL_BYTES_MAX, or the whole archive if it is shorter. */
@@ -89,7 +89,7 @@ export function findDirectory(tail: Uint8Array, archiveBytes: number): Directory
 }
 
 /** Finds the directory by the zip64 end record, which is `at` this offset of the archive. */
-export function findDirectory64(record: Uint8Array, at: number): DirectoryPlace {
+export function findDirectory64(record: Uint8Array, at: number): DirectoryExtent {
   const view = viewOf(record);
   if (record.length < ZIP64_END_BYTES || view.getUint32(0, true) !== ZIP64_END_SIGNATURE) {
     throw new ZipError("the zip64 end record is invalid");
@@ -106,7 +106,7 @@ function placeOf(recorded: {
   readonly sizeBytes: number;
   readonly offset: number;
   readonly isZip64: boolean;
-}): DirectoryPlace {
+}): DirectoryExtent {
   const { end, records, sizeBytes, isZip64 } = recorded;
   const offset = end - sizeBytes;
   const base = offset - recorded.offset;
@@ -124,7 +124,7 @@ export class DirectoryParser {
   private seen = 0;
 
   constructor(
-    private readonly place: DirectoryPlace,
+    private readonly place: DirectoryExtent,
     private readonly visit: (member: ZipDirectoryEntry) => void,
   ) {}
 

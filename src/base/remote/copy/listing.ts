@@ -8,7 +8,7 @@ import { RemoteError } from "../errors.ts";
 import type { ListEntry, ListPosition, ListScope, RemoteListRequest, RemotePage } from "../list-page.ts";
 import { RemoteBucket } from "../remote-bucket.ts";
 import { bareEtag } from "../replica.ts";
-import { type Place, withRetries } from "./server.ts";
+import { type RemotePrefix, withRetries } from "./server.ts";
 import { settingsText } from "./version-details.ts";
 
 export interface RemoteListedVersion {
@@ -40,17 +40,21 @@ const OBJECT_BYTES_MAX = 10_000 * 5 * 1024 ** 3;
 const KEY_PAGES_BYTES_MAX = 256 * 1024 * 1024;
 
 /** Yields the keys of a place in order, beginning after the key `after`. */
-export function listKeys(place: Place, scope: ListScope, after = ""): AsyncGenerator<RemoteListedKey> {
+export function listKeys(place: RemotePrefix, scope: ListScope, after = ""): AsyncGenerator<RemoteListedKey> {
   return keysOf(place, { scope, prefix: place.prefix, after: after || undefined });
 }
 
-export async function isEmpty(place: Place, scope: ListScope): Promise<boolean> {
+export async function isEmpty(place: RemotePrefix, scope: ListScope): Promise<boolean> {
   const { page } = await readPage(place, { scope, prefix: place.prefix, keysMax: 2 });
   return page.entries.length === 0 && !page.isTruncated;
 }
 
 /** Returns the versions that one key has now. */
-export async function listKey(place: Place, scope: ListScope, key: string): Promise<readonly RemoteListedVersion[]> {
+export async function listKey(
+  place: RemotePrefix,
+  scope: ListScope,
+  key: string,
+): Promise<readonly RemoteListedVersion[]> {
   // The key is the first of all that begin with it.
   for await (const listed of keysOf(place, { scope, prefix: key, delimiter: "/", keysMax: 100 })) {
     return listed.key === key ? listed.versions : [];
@@ -77,7 +81,7 @@ export async function* mergeKeys(
   }
 }
 
-async function* keysOf(place: Place, request: RemoteListRequest): AsyncGenerator<RemoteListedKey> {
+async function* keysOf(place: RemotePrefix, request: RemoteListRequest): AsyncGenerator<RemoteListedKey> {
   let current = null as { key: string; versions: RemoteListedVersion[]; pageBytes: number } | null;
   let position: ListPosition | undefined;
   const visited = new Set<number | bigint>();
@@ -109,7 +113,10 @@ async function* keysOf(place: Place, request: RemoteListRequest): AsyncGenerator
   if (current !== null) yield current;
 }
 
-async function readPage(place: Place, request: RemoteListRequest): Promise<{ page: RemotePage; hasSettings: boolean }> {
+async function readPage(
+  place: RemotePrefix,
+  request: RemoteListRequest,
+): Promise<{ page: RemotePage; hasSettings: boolean }> {
   const bucket = new RemoteBucket(place.client, place.bucket);
   const options = { signal: place.signal, timeoutMs: 600_000 };
   const read = async (hasMetadata: boolean) => {
@@ -127,7 +134,7 @@ async function readPage(place: Place, request: RemoteListRequest): Promise<{ pag
 
 /** Undefined after the last page. `visited` has the hashes of the earlier positions, and gets that of the next one. */
 function nextPosition(
-  place: Place,
+  place: RemotePrefix,
   { isTruncated, next }: RemotePage,
   visited: Set<number | bigint>,
 ): ListPosition | undefined {
@@ -139,7 +146,7 @@ function nextPosition(
   return next;
 }
 
-function badListing({ name, bucket }: Place, fault: string): RemoteError {
+function badListing({ name, bucket }: RemotePrefix, fault: string): RemoteError {
   return new RemoteError("BadResponse", `the listing of ${name}/${bucket} ${fault}`);
 }
 

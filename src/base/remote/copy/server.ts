@@ -22,7 +22,7 @@ export interface Server {
 }
 
 /** The keys of a bucket that begin with `prefix`. */
-export interface Place extends Server {
+export interface RemotePrefix extends Server {
   readonly bucket: string;
   readonly prefix: string;
 }
@@ -128,7 +128,7 @@ export async function bucketElements(
   return buckets;
 }
 
-export async function hasBucket(place: Place): Promise<boolean> {
+export async function hasBucket(place: RemotePrefix): Promise<boolean> {
   try {
     await fetchBody(place, { method: "HEAD", bucket: place.bucket });
     return true;

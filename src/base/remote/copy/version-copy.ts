@@ -5,7 +5,7 @@ import { isMissing, isRefusal, RemoteError } from "../errors.ts";
 import { bareEtag, type Replica, type ReplicaPart } from "../replica.ts";
 import { ReplicaTarget } from "../replica-target.ts";
 import type { RemoteListedVersion } from "./listing.ts";
-import { type Place, withRetries } from "./server.ts";
+import { type RemotePrefix, withRetries } from "./server.ts";
 import {
   checksumOf,
   type Headers,
@@ -44,8 +44,8 @@ export class VersionCopy {
   readonly target: ReplicaTarget;
 
   constructor(
-    private readonly from: Place,
-    private readonly to: Place,
+    private readonly from: RemotePrefix,
+    private readonly to: RemotePrefix,
     private readonly uploads: Semaphore,
     /** Put before each key that `copy` writes. */
     private readonly folder = "",
@@ -81,7 +81,7 @@ export class VersionCopy {
   /** Gives the target the tags, retention and hold of the source. Returns whether they differed. */
   copySettings(key: string, version: RemoteListedVersion): Promise<boolean> {
     return withRetries(this.to, async () => {
-      const read = async (place: Place, id: string | undefined): Promise<Headers | null> => {
+      const read = async (place: RemotePrefix, id: string | undefined): Promise<Headers | null> => {
         const headers = await headVersion(place, key, id);
         return headers === null ? null : await withTags(place, key, id, headers);
       };

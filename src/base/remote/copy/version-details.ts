@@ -7,7 +7,7 @@ import type { RemoteRequest } from "../client.ts";
 import { isMissing, isRefusal, RemoteError } from "../errors.ts";
 import { PARTS_MAX } from "../remote-upload.ts";
 import { NO_PROXY, type ReplicaChecksum, type ReplicaPart, type ReplicaSettings } from "../replica.ts";
-import type { Place } from "./server.ts";
+import type { RemotePrefix } from "./server.ts";
 
 export type Headers = ReadonlyMap<string, string>;
 
@@ -19,7 +19,7 @@ const HEADS_AT_ONCE = 4;
 
 /** Returns a GET or HEAD of a version that also shows its tags and checksum, and is not passed on to another site. */
 export function readRequest(
-  place: Place,
+  place: RemotePrefix,
   method: "GET" | "HEAD",
   key: string,
   versionId: string | undefined,
@@ -30,7 +30,11 @@ export function readRequest(
 }
 
 /** Returns the response headers of a version or a delete marker, or null if there is none. */
-export async function headVersion(place: Place, key: string, versionId: string | undefined): Promise<Headers | null> {
+export async function headVersion(
+  place: RemotePrefix,
+  key: string,
+  versionId: string | undefined,
+): Promise<Headers | null> {
   try {
     return (await place.client.call(readRequest(place, "HEAD", key, versionId))).headers;
   } catch (error) {
@@ -48,7 +52,7 @@ export function needsCustomerKey(error: unknown): boolean {
 
 /** Returns `headers` with `x-amz-tagging`. The tags cost a request if the server has only counted them. */
 export async function withTags(
-  place: Place,
+  place: RemotePrefix,
   key: string,
   versionId: string | undefined,
   headers: Headers,
@@ -94,7 +98,7 @@ export function contentHeaders(headers: Headers): [string, string][] {
 }
 
 /** Returns the headers with which a copy is written. Keys and storage classes of other vendors have no meaning here. */
-export function headersOfCopy(from: Place, headers: Headers): Record<string, string> {
+export function headersOfCopy(from: RemotePrefix, headers: Headers): Record<string, string> {
   const encryption = from.kind === "s3" ? [] : [...headers].filter(([name]) => ENCRYPTION_HEADERS.test(name));
   const isReduced = headers.get("x-amz-storage-class") === "REDUCED_REDUNDANCY";
   return {
@@ -117,7 +121,7 @@ export function checksumOf(headers: Headers): ReplicaChecksum | null {
  * version.
  */
 export async function partsOf(
-  place: Place,
+  place: RemotePrefix,
   key: string,
   versionId: string | undefined,
   headers: Headers,
@@ -155,7 +159,7 @@ export async function partsOf(
 }
 
 /** Returns no parts if GetObjectAttributes is unknown or not allowed. */
-async function listParts(place: Place, request: RemoteRequest, algorithm: string): Promise<ReplicaPart[]> {
+async function listParts(place: RemotePrefix, request: RemoteRequest, algorithm: string): Promise<ReplicaPart[]> {
   const parts: ReplicaPart[] = [];
   const root = /^GetObjectAttributes/i; // MinIO spells it with a small g
   try {

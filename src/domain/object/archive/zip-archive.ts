@@ -6,8 +6,8 @@
  */
 import { DIGEST, Digest } from "#base/codec/checksum.ts";
 import {
+  type DirectoryExtent,
   DirectoryParser,
-  type DirectoryPlace,
   findDirectory,
   findDirectory64,
   LOCAL_HEADER_BYTES,
@@ -24,7 +24,7 @@ import { type DecoderBudget, decoded, type Format } from "../coding/decoders.ts"
 import type { ObjectContext } from "../context/context.ts";
 import { ObjectError } from "../context/errors.ts";
 import type { OpenedObject } from "../context/types.ts";
-import { type KnownMembers, type MemberPlace, memberName } from "../context/zip-members.ts";
+import { type KnownMembers, type MemberExtent, memberName } from "../context/zip-members.ts";
 
 const STORED = 0;
 const DEFLATED = 8;
@@ -55,13 +55,13 @@ export async function findMember(
   name: string,
   pause: DirectoryPause,
   known: KnownMembers | null = null,
-): Promise<MemberPlace | null> {
+): Promise<MemberExtent | null> {
   const wanted = Buffer.from(name, "utf8");
   const members = known?.get(archive.info) ?? null;
   if (members !== null) return members.get(memberName(wanted)) ?? null;
 
   using collector = known?.collect(archive.info) ?? null;
-  let found: MemberPlace | null = null;
+  let found: MemberExtent | null = null;
   await readDirectory(
     archive,
     (member) => {
@@ -172,7 +172,7 @@ async function parseDirectory(
   parser.end();
 }
 
-async function directoryOf(archive: Archive): Promise<DirectoryPlace> {
+async function directoryOf(archive: Archive): Promise<DirectoryExtent> {
   const { sizeBytes } = archive.info;
   const tailBytes = Math.min(sizeBytes, TAIL_BYTES_MAX);
   const tail = await bytesOf(archive, sizeBytes - tailBytes, tailBytes);
@@ -200,7 +200,7 @@ async function bytesOf(archive: Archive, offset: number, length: number): Promis
 export async function openMember(
   ctx: ObjectContext,
   archive: Archive,
-  member: MemberPlace,
+  member: MemberExtent,
   budget?: DecoderBudget,
 ): Promise<ByteSource & AsyncDisposable> {
   requireReadable(member);
@@ -229,7 +229,7 @@ function formatOf(method: number): Format | null {
   return method === ZSTD ? "zstd" : null;
 }
 
-function requireReadable({ isEncrypted, method, storedBytes, sizeBytes }: MemberPlace): void {
+function requireReadable({ isEncrypted, method, storedBytes, sizeBytes }: MemberExtent): void {
   if (isEncrypted) throw new ObjectError("InvalidRequest", "The member of the zip archive is encrypted.");
   if (method === STORED && storedBytes !== sizeBytes) throw brokenArchive("a member's two sizes differ");
   if (method === DEFLATED && sizeBytes > storedBytes * DEFLATE_GROWTH_MAX) {
@@ -244,7 +244,7 @@ class CheckedContent implements ByteSource {
   constructor(
     private readonly digest: Digest,
     private readonly content: ByteSource,
-    private readonly member: MemberPlace,
+    private readonly member: MemberExtent,
   ) {
     this.left = member.sizeBytes;
   }

@@ -14,10 +14,10 @@ import { ObjectError } from "../context/errors.ts";
 import {
   ENCRYPTED_MULTIPART,
   encryptionKind,
+  type KeyBinding,
   KMS_CONTEXT,
   KMS_KEY_ID,
   keyMd5,
-  type ObjectPlace,
   opaqueEtag,
   openObjectKey,
   openSide,
@@ -45,7 +45,7 @@ export interface VersionContent {
 /** Opens the content of a version. Throws ObjectError if a key is needed and missing, wrong or not available. */
 export function contentOf(
   ctx: ObjectContext,
-  place: ObjectPlace,
+  place: KeyBinding,
   opened: VersionReader,
   customerKey: Uint8Array | undefined,
 ): VersionContent | Promise<VersionContent> {
@@ -64,7 +64,7 @@ export function contentOf(
 
 async function codedContent(
   ctx: ObjectContext,
-  place: ObjectPlace,
+  place: KeyBinding,
   reader: VersionReader,
   coding: { kind: EncryptionKind | null; isCompressed: boolean; customerKey: Uint8Array | undefined },
 ): Promise<VersionContent> {
@@ -126,7 +126,7 @@ export function encryptionInfo(
 
 function infoWithKey(
   { transforms }: ObjectContext,
-  place: ObjectPlace,
+  place: KeyBinding,
   version: StoredVersion,
   objectKey: Uint8Array,
   customerKey: Uint8Array | undefined,

@@ -13,8 +13,8 @@ import type { ObjectContext } from "../context/context.ts";
 import { ObjectError } from "../context/errors.ts";
 import {
   ENCRYPTED_MULTIPART,
+  type KeyBinding,
   newObjectKey,
-  type ObjectPlace,
   opaqueEtag,
   partKey,
   sealEtag,
@@ -96,7 +96,7 @@ export class VersionCoding implements Disposable {
 }
 
 export interface NewContent {
-  readonly place: ObjectPlace;
+  readonly place: KeyBinding;
   readonly bucket: Bucket;
   readonly contentType: string;
   /** The size, or an upper bound of it. */
@@ -131,7 +131,7 @@ export function newCoding(
 async function encrypted(
   { transforms }: ObjectContext,
   what: {
-    readonly place: ObjectPlace;
+    readonly place: KeyBinding;
     readonly encryption: Encryption;
     readonly compressed: boolean;
     readonly metaSys: ReadonlyMap<string, Uint8Array>;

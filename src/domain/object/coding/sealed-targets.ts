@@ -7,7 +7,7 @@
 import { openStream, sealStream } from "#base/codec/dare.ts";
 import type { BucketDocument } from "#domain/bucket/metadata-format.ts";
 import { ObjectError } from "../context/errors.ts";
-import { newObjectKey, type ObjectPlace, openObjectKey } from "../context/object-key.ts";
+import { type KeyBinding, newObjectKey, openObjectKey } from "../context/object-key.ts";
 import type { Transforms } from "../context/transforms.ts";
 
 const NONCE_BYTES = 12;
@@ -15,7 +15,7 @@ const FILE = "bucket-targets.json";
 
 export type TargetDocuments = Readonly<Record<"targets" | "targetsMeta", Uint8Array>>;
 
-function placeOf(bucket: string): ObjectPlace {
+function placeOf(bucket: string): KeyBinding {
   return { bucket, key: "", bound: new Map([[FILE, FILE]]) };
 }
 

@@ -32,7 +32,7 @@ const CONTEXT_BYTES_MAX = 16 * 1024;
 type Opening = Pick<Transforms, "kms" | "codec">;
 type MetaSys = ReadonlyMap<string, Uint8Array>;
 
-export interface ObjectPlace {
+export interface KeyBinding {
   readonly bucket: string;
   readonly key: string;
   /** More entries of the KMS context. */
@@ -64,7 +64,7 @@ function hmac(key: Uint8Array, ...parts: (string | Uint8Array)[]): Uint8Array {
  * Returns the path that is part of the encryption of the object key. MinIO normalizes it; for valid keys that only
  * removes a trailing slash.
  */
-function pathOf({ bucket, key }: ObjectPlace): string {
+function pathOf({ bucket, key }: KeyBinding): string {
   const path = `${bucket}/${key}`;
   return path.endsWith("/") ? path.slice(0, -1) : path;
 }
@@ -72,7 +72,7 @@ function pathOf({ bucket, key }: ObjectPlace): string {
 /** Creates an object key, or takes `given`. Returns it with the metadata that contain its encrypted form. */
 export async function newObjectKey(
   transforms: Transforms,
-  place: ObjectPlace,
+  place: KeyBinding,
   encryption: Encryption,
   given?: Uint8Array,
 ): Promise<{ readonly objectKey: Uint8Array; readonly metaSys: ReadonlyMap<string, Uint8Array> }> {
@@ -109,7 +109,7 @@ export async function newObjectKey(
  */
 export async function resealObjectKey(
   transforms: Transforms,
-  place: ObjectPlace,
+  place: KeyBinding,
   current: MetaSys,
   encryption: Encryption,
 ): Promise<Map<string, Uint8Array | null>> {
@@ -131,7 +131,7 @@ export function hasSameSeal(a: MetaSys, b: MetaSys): boolean {
   return text(a, IV) === text(b, IV);
 }
 
-async function dataKey(transforms: Transforms, place: ObjectPlace, encryption: Exclude<Encryption, { kind: "SSE-C" }>) {
+async function dataKey(transforms: Transforms, place: KeyBinding, encryption: Exclude<Encryption, { kind: "SSE-C" }>) {
   const keyId = encryption.kind === "SSE-KMS" ? encryption.keyId : null;
   const given = encryption.kind === "SSE-KMS" ? encryption.context : "";
 
@@ -151,7 +151,7 @@ function kmsOf({ kms }: Opening): NonNullable<Transforms["kms"]> {
  * Returns the KMS context: the client's entries and the object's path. `encoded` is JSON in base64, or "". Throws
  * InvalidArgument.
  */
-export function kmsContext(place: ObjectPlace, encoded: string): KmsContext {
+export function kmsContext(place: KeyBinding, encoded: string): KmsContext {
   const context = encoded === "" ? new Map<string, string>() : parseContext(encoded);
 
   for (const [name, value] of place.bound ?? []) context.set(name, value);
@@ -183,7 +183,7 @@ function parseContext(encoded: string): Map<string, string> {
 /** Decrypts the object key. `customerKey` is the client's key for SSE-C. Throws ObjectError. */
 export async function openObjectKey(
   transforms: Opening,
-  place: ObjectPlace,
+  place: KeyBinding,
   metaSys: MetaSys,
   customerKey: Uint8Array | null,
 ): Promise<Uint8Array> {
@@ -217,7 +217,7 @@ export async function openObjectKey(
 
 async function openDataKey(
   kms: NonNullable<Transforms["kms"]>,
-  place: ObjectPlace,
+  place: KeyBinding,
   metaSys: MetaSys,
   kind: EncryptionKind,
 ): Promise<Uint8Array> {
@@ -235,7 +235,7 @@ async function openDataKey(
 
 function unseal(
   { codec }: Opening,
-  place: ObjectPlace,
+  place: KeyBinding,
   metaSys: MetaSys,
   { kind, external }: { kind: EncryptionKind; external: Uint8Array },
 ): Uint8Array | null {

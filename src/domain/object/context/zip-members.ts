@@ -7,10 +7,10 @@
 import type { ZipDirectoryEntry } from "#base/core/formats/zip-directory.ts";
 import type { VersionInfo } from "./types.ts";
 
-export type MemberPlace = Omit<ZipDirectoryEntry, "name">;
+export type MemberExtent = Omit<ZipDirectoryEntry, "name">;
 
 /** Members by name. Each character is one byte of the name (Latin-1). */
-export type MembersByName = ReadonlyMap<string, MemberPlace>;
+export type MembersByName = ReadonlyMap<string, MemberExtent>;
 
 const BYTES_MAX = 32 * 1024 * 1024;
 /** Limit for one archive. If it has more members, its directory is read each time. */
@@ -68,7 +68,7 @@ export class KnownMembers {
 }
 
 export class MemberCollector implements Disposable {
-  private members: Map<string, MemberPlace> | null = new Map();
+  private members: Map<string, MemberExtent> | null = new Map();
   private bytes = 0;
 
   constructor(

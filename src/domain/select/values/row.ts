@@ -65,8 +65,8 @@ export class CsvColumns implements Columns {
   readonly untyped = true;
   /** How many fields the statement needs, counted from the first. */
   fieldsNeeded = 0;
-  private readonly exact: Places;
-  private readonly anyCase: Places;
+  private readonly exact: ColumnIndexes;
+  private readonly anyCase: ColumnIndexes;
 
   constructor(
     private readonly alias: string | null,
@@ -111,9 +111,9 @@ export class CsvColumns implements Columns {
   }
 }
 
-type Places = ReadonlyMap<string, { readonly first: number; readonly isRepeated: boolean }>;
+type ColumnIndexes = ReadonlyMap<string, { readonly first: number; readonly isRepeated: boolean }>;
 
-function placesOf(names: readonly string[]): Places {
+function placesOf(names: readonly string[]): ColumnIndexes {
   const places = new Map<string, { first: number; isRepeated: boolean }>();
   for (const [at, name] of names.entries()) {
     const known = places.get(name);

@@ -280,7 +280,7 @@ export class Standby implements DocumentFallback {
   }
 
   /** Up to PLACES_MAX documents in each pool, no two on the same set. */
-  private places(): readonly Place[] {
+  private places(): readonly PoolDocument[] {
     const { options } = this.deps.pools;
     return this.poolsInUse().flatMap((one) => {
       const pool = singlePoolStore(options, one);
@@ -294,19 +294,19 @@ export class Standby implements DocumentFallback {
   }
 }
 
-interface Place {
+interface PoolDocument {
   readonly pool: Pools;
   readonly path: string;
 }
 
-async function writeIfChanged({ pool, path }: Place, bytes: Uint8Array): Promise<void> {
+async function writeIfChanged({ pool, path }: PoolDocument, bytes: Uint8Array): Promise<void> {
   // Not `changeDocument`, which could not replace a copy that is damaged.
   const stored = await pool.readDocument(path).catch(nullIfUnavailable);
   if (stored === null || Buffer.compare(stored, bytes) !== 0) await pool.writeDocument(path, bytes);
 }
 
 /** Tries all locations, and then throws the first failure. */
-async function onAll(places: readonly Place[], work: (place: Place) => Promise<void>): Promise<void> {
+async function onAll(places: readonly PoolDocument[], work: (place: PoolDocument) => Promise<void>): Promise<void> {
   const outcomes = await Promise.allSettled(places.map(work));
   for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
 }

@@ -45,7 +45,7 @@ import {
 } from "../read/locate.ts";
 import { quickRead } from "../read/quick-read.ts";
 import { clearDamage } from "../repair/clear-damage.ts";
-import { partParityFor, type UploadPlace } from "../repair/upload-parts.ts";
+import { partParityFor, type UploadLocation } from "../repair/upload-parts.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -371,7 +371,7 @@ export class Pools implements Store {
     const place = placeOf(this, request.bucket, request.key);
     const path = place instanceof Promise ? await place : place;
 
-    const pinned = request.upload === undefined ? null : (request.upload.handle as UploadPlace);
+    const pinned = request.upload === undefined ? null : (request.upload.handle as UploadLocation);
     const clientBytes = request.clientBytes?.() ?? request.sizeBytes ?? 0;
     const set = pinned?.set ?? (await this.setForWrite(path, clientBytes));
     const classParity = pinned?.parity ?? set.classParity(request.bucket, request.storageClass);

@@ -43,7 +43,7 @@ export interface RoundRules {
 }
 
 /** The parts of an erasure set that a round needs. */
-export interface RoundPlace {
+export interface RoundSet {
   readonly size: number;
   readonly drives?: readonly (Pick<Drive, "isUnresponsive"> | null)[];
   readonly lateness: Lateness;
@@ -81,7 +81,7 @@ export class CommitRound implements GraceWaiter, Watched {
   private readonly reject: (error: unknown) => void;
 
   constructor(
-    private readonly place: RoundPlace,
+    private readonly place: RoundSet,
     private readonly key: ObjectPath,
     private readonly rules: RoundRules,
   ) {

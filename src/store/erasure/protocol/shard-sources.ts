@@ -6,7 +6,7 @@ import { QuorumError } from "#base/core/quorum-error.ts";
 import type { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { decodedVersion, type XlVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import type { AnyVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
-import type { ShardPlace, ShardSources } from "../shards/shard-layout.ts";
+import type { ShardLocation, ShardSources } from "../shards/shard-layout.ts";
 import type { StoredPart } from "../store.ts";
 import type { MergedVersion } from "./merge-versions.ts";
 import type { KeyReading } from "./reconcile-key.ts";
@@ -29,7 +29,7 @@ export function shardSources(reading: KeyReading, merged: MergedVersion): ShardS
   if (first.type === 2) throw new QuorumError("ReadQuorum", "a delete marker has no data");
 
   const total = first.dataShards + first.parityShards;
-  const places = new Array<ShardPlace | null>(total).fill(null);
+  const places = new Array<ShardLocation | null>(total).fill(null);
   const inline = new Array<Uint8Array | undefined>(total).fill(undefined);
   const consistent = asDistributed > copies.length - Math.max(1, first.parityShards);
   for (let i = 0; i < copies.length; i++) {

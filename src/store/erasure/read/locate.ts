@@ -263,7 +263,7 @@ async function isOnlyAt(sets: SetsOfKeys, place: ObjectPath, former: ObjectPath)
 const NO_BYTES: ReadonlyMap<string, Uint8Array> = new Map();
 const NO_TEXTS: ReadonlyMap<string, string> = new Map();
 
-export interface VersionPlace {
+export interface VersionRank {
   readonly isLatest: boolean;
   readonly versionCount: number;
 }
@@ -306,12 +306,12 @@ export function storedIn(located: LocatedKey, { reading, merged, isLatest }: Fou
 }
 
 /** Decodes a merged version from the xl.meta of one of its holders. */
-export function storedVersion(reading: KeyReading, merged: MergedVersion, place: VersionPlace): StoredVersion {
+export function storedVersion(reading: KeyReading, merged: MergedVersion, place: VersionRank): StoredVersion {
   return asStored(merged.header, decodedOn(reading, merged, merged.holders[0] as number), place);
 }
 
 /** Makes a StoredVersion of a decoded header and body. */
-export function asStored(header: XlHeader, body: AnyVersion, place: VersionPlace): StoredVersion {
+export function asStored(header: XlHeader, body: AnyVersion, place: VersionRank): StoredVersion {
   const hasData = body.type !== 2;
   return {
     versionId: header.versionId,

@@ -32,7 +32,7 @@ import { isWhole, minimalQuorum, votersOf } from "../protocol/read-version.ts";
 import { storedParts } from "../protocol/shard-sources.ts";
 import { type ErasureSet, groupByNode } from "../set/erasure-set.ts";
 import { ReadPin } from "../set/read-pin.ts";
-import type { ShardPlace } from "../shards/shard-layout.ts";
+import type { ShardLocation } from "../shards/shard-layout.ts";
 import type { StoredVersion } from "../store.ts";
 import { asStored } from "./locate.ts";
 import { DataInFiles, DataInMemory, NO_DATA, type OpenedData } from "./open-version.ts";
@@ -191,7 +191,7 @@ function filesOf({ set, key, order }: Query, header: XlHeader, body: ObjectVersi
   const isInFiles = header.usesDataDir && (header.flags & VERSION_FLAG.inlineData) === 0;
   if (!isInFiles || body.sizeBytes <= 0 || body.erasureIndex !== 1 || k + m !== set.size) return null;
 
-  const places = new Array<ShardPlace | null>(k + m).fill(null);
+  const places = new Array<ShardLocation | null>(k + m).fill(null);
   for (let shard = 0; shard < order.length; shard++) {
     const position = order[shard] as number;
     const { from, to } = metaComparer.data(shard);

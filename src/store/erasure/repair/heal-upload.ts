@@ -10,7 +10,7 @@ import { readKeyUnreported } from "../protocol/read-version.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
 import type { HealOutcome } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { agreedParts, heldOf, restorePart, type UploadPlace } from "./upload-parts.ts";
+import { agreedParts, heldOf, restorePart, type UploadLocation } from "./upload-parts.ts";
 
 /** Used in a hint in place of the removed version id: the drive missed the end of the upload. */
 export const UPLOAD_ENDED = "upload";
@@ -47,7 +47,7 @@ async function removeFrom(set: ErasureSet, key: ObjectPath, positions: readonly 
 }
 
 /** Null: there is no such upload. */
-function placeIn(set: ErasureSet, { key, merged, metas }: KeyReading): UploadPlace | null {
+function placeIn(set: ErasureSet, { key, merged, metas }: KeyReading): UploadLocation | null {
   const [version] = merged.versions;
   if (version === undefined) return null;
   const held = metas[version.holders[0] ?? -1]?.find(version.header.versionId);
@@ -59,7 +59,7 @@ function placeIn(set: ErasureSet, { key, merged, metas }: KeyReading): UploadPla
 }
 
 /** Adds to `meta`, the outcome for the upload's xl.meta. */
-async function healParts(place: UploadPlace, meta: HealOutcome): Promise<HealOutcome> {
+async function healParts(place: UploadLocation, meta: HealOutcome): Promise<HealOutcome> {
   const { set, path, dataDir } = place;
   const read = await set.each((drive) => drive.readParts(path, dataDir));
   const responses = read.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));

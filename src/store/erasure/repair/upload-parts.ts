@@ -13,12 +13,12 @@ import { writeQuorum } from "../set/quorum.ts";
 import { countAvailable, parityFor, spareOf } from "../set/redundancy.ts";
 import { FrameAppender, type Frames } from "../shards/frame-appender.ts";
 import { rebuildPart } from "../shards/rebuild-shards.ts";
-import type { ShardLayout, ShardPlace } from "../shards/shard-layout.ts";
+import type { ShardLayout, ShardLocation } from "../shards/shard-layout.ts";
 import { BLOCK_BYTES } from "../shards/write-shards.ts";
 import type { UploadPart } from "../store.ts";
 
 /** The location of an upload. It is the `handle` of UploadRef. */
-export interface UploadPlace {
+export interface UploadLocation {
   readonly set: ErasureSet;
   readonly path: string;
   readonly dataDir: string;
@@ -56,7 +56,7 @@ export interface AgreedParts {
 }
 
 /** `responses`: what each responding drive has. */
-export function agreedParts(place: UploadPlace, responses: readonly DriveParts[]): AgreedParts {
+export function agreedParts(place: UploadLocation, responses: readonly DriveParts[]): AgreedParts {
   const unresponsive = place.set.size - responses.length;
   if (unresponsive > place.set.size - place.k) return { parts: [], isCertain: false };
 
@@ -99,7 +99,7 @@ function addVote({ votes }: Tally, part: UploadPart, response: number): void {
 
 type Newest = { readonly kind: "agreed"; readonly part: UploadPart } | { readonly kind: "absent" | "unknown" };
 
-function newestAttempt(place: UploadPlace, { votes, damaged }: Tally, unresponsive: number): Newest {
+function newestAttempt(place: UploadLocation, { votes, damaged }: Tally, unresponsive: number): Newest {
   const newestFirst = [...votes.values()].sort((a, b) => (a.part.modTimeNs > b.part.modTimeNs ? -1 : 1));
   for (const { part, holders } of newestFirst) {
     const parity = parityOf(place, part);
@@ -121,12 +121,12 @@ function readRecord(bytes: Uint8Array): UploadPart | null {
 }
 
 /** A part's number of parity shards: its own if it is valid and higher than the upload's, else the upload's. */
-export function parityOf({ set, parity }: UploadPlace, part: Pick<UploadPart, "parity">): number {
+export function parityOf({ set, parity }: UploadLocation, part: Pick<UploadPart, "parity">): number {
   return part.parity !== undefined && part.parity > parity && 2 * part.parity <= set.size ? part.parity : parity;
 }
 
 /** The parity of a part uploaded now: that of its upload, unless too few drives are available for spare shards. */
-export function partParityFor({ set, k, parity }: UploadPlace): number {
+export function partParityFor({ set, k, parity }: UploadLocation): number {
   const available = countAvailable(set);
   return available >= k + spareOf(set, parity) ? parity : parityFor(set, parity, available);
 }
@@ -177,7 +177,7 @@ export interface PartRepair {
  * supply the part.
  */
 export async function restorePart(
-  place: UploadPlace,
+  place: UploadLocation,
   part: UploadPart,
   { held, targets, onHang }: PartRepair,
 ): Promise<number> {
@@ -226,7 +226,7 @@ export async function restorePart(
  * to garbage, so the result counts only if the same attempt is still current on every source.
  */
 export async function verifyUnchanged(
-  place: UploadPlace,
+  place: UploadLocation,
   parts: readonly UploadPart[],
   sourcesFor: (part: UploadPart) => readonly number[],
 ): Promise<void> {
@@ -256,12 +256,12 @@ function driveAt(set: ErasureSet, position: number): Drive {
 }
 
 /** The layout of one part's shards. */
-export function layoutOf(place: UploadPlace, part: UploadPart, holders: Iterable<number>): ShardLayout {
+export function layoutOf(place: UploadLocation, part: UploadPart, holders: Iterable<number>): ShardLayout {
   const { dataDir, dist } = place;
   const m = parityOf(place, part);
   const k = place.set.size - m;
   const key: ObjectPath = { bucket: SYSTEM_BUCKET, path: place.path };
-  const places = new Array<ShardPlace | null>(k + m).fill(null);
+  const places = new Array<ShardLocation | null>(k + m).fill(null);
   for (const position of holders) places[(dist[position] as number) - 1] = { position, dataDir };
   return { key, k, m, blockBytes: BLOCK_BYTES, places, parts: [part] };
 }

@@ -17,14 +17,14 @@ const COUNTER_BITS = 20n;
 const COUNTER_MASK = (1n << COUNTER_BITS) - 1n;
 
 /** The place of this process among those that write to the same drives. */
-export interface NodePlace {
+export interface NodeNumber {
   /** See `Peer.number`. */
   readonly number: number;
   readonly count: number;
   /** How many of them belong to this node. Default: 1. */
   readonly processes?: number;
 }
-const SINGLE_NODE: NodePlace = { number: 0, count: 1 };
+const SINGLE_NODE: NodeNumber = { number: 0, count: 1 };
 
 export class Stamps {
   /**
@@ -50,7 +50,7 @@ export class Stamps {
   constructor(
     private readonly clock: Pick<Clock, "nowNs" | "nowMs">,
     rng: Rng,
-    { number, count, processes }: NodePlace = SINGLE_NODE,
+    { number, count, processes }: NodeNumber = SINGLE_NODE,
   ) {
     this.isShared = count > 1;
     this.random = new BigUint64Array(rng.fill(new Uint8Array(16)).slice().buffer);

@@ -51,13 +51,13 @@ export interface RunRequest {
   readonly client: Client | undefined;
 }
 
-interface PlaceInPart {
+interface PositionInPart {
   readonly isFirst: boolean;
   /** The block is known to be the last. */
   readonly isLast: boolean;
 }
 
-interface PlaceInRun {
+interface PositionInRun {
   /** Bytes of the run's earlier frames in each slot. */
   readonly at: number;
   /** Bytes of the body in the run's later blocks. */
@@ -66,7 +66,7 @@ interface PlaceInRun {
   /** The run is the whole body. */
   readonly isWhole: boolean;
 }
-const ALONE: PlaceInRun = { at: 0, restBytes: 0, runBlocks: 1, isWhole: false };
+const ALONE: PositionInRun = { at: 0, restBytes: 0, runBlocks: 1, isWhole: false };
 
 /**
  * The files that take the shards of a block. `regionOf`: the part of `memory` with the frame of the drive at a
@@ -86,7 +86,7 @@ export class BlockInSlots {
     private readonly set: ErasureSet,
     private readonly block: Block,
     private shape: BlockPiece & { readonly shardBytes: number; readonly stride: number },
-    private readonly place: PlaceInRun = ALONE,
+    private readonly place: PositionInRun = ALONE,
   ) {}
 
   /**
@@ -217,7 +217,7 @@ export class BlockInSlots {
   }
 
   /** Hands the run's encoded shards to the files if this block ends it. */
-  async write(files: ShardSink, dist: readonly number[], { isFirst, isLast }: PlaceInPart): Promise<void> {
+  async write(files: ShardSink, dist: readonly number[], { isFirst, isLast }: PositionInPart): Promise<void> {
     if (this.place.restBytes > 0) return;
     const { stride, lead } = this.shape;
     const regionOf = (position: number): Uint8Array => {

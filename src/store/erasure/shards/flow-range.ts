@@ -14,7 +14,7 @@ import {
 } from "#store/storage/drive/flows.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import type { PartRange, RangeReadState } from "./read-block.ts";
-import type { ShardPlace } from "./shard-layout.ts";
+import type { ShardLocation } from "./shard-layout.ts";
 
 /** A sink that lends no socket gets this many blocks from a slice, while memory is plentiful. */
 const RUN_BLOCKS = 4;
@@ -71,7 +71,7 @@ function planOf(state: RangeReadState, { part, from, to }: PartRange): DownloadP
 }
 
 function positionOf({ layout }: RangeReadState, shard: number): number {
-  return (layout.places[shard] as ShardPlace).position;
+  return (layout.places[shard] as ShardLocation).position;
 }
 
 function isUsable(state: RangeReadState, shard: number): boolean {

@@ -14,7 +14,7 @@ import { type DriveOutcome, whenBuffersFreed } from "#store/storage/drive/drive.
 import type { PendingCall } from "../set/drive-timeouts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { takeUntil } from "../set/overdue-calls.ts";
-import { type CodedPart, isShardGone, type ShardLayout, type ShardPlace, tooFewShards } from "./shard-layout.ts";
+import { type CodedPart, isShardGone, type ShardLayout, type ShardLocation, tooFewShards } from "./shard-layout.ts";
 
 /** What the reads of one range share. */
 export interface RangeReadState {
@@ -75,7 +75,8 @@ function firstPiece({ k, blockBytes }: ShardLayout, { part, from, to }: PartRang
 }
 
 function lacksDataShard({ set, layout, broken }: RangeReadState): boolean {
-  const isUnusable = (place: ShardPlace | null): boolean => place === null || set.readTimeout.isHanging(place.position);
+  const isUnusable = (place: ShardLocation | null): boolean =>
+    place === null || set.readTimeout.isHanging(place.position);
   return broken.size > 0 || layout.places.slice(0, layout.k).some(isUnusable);
 }
 
@@ -154,7 +155,7 @@ class BlockRead implements Disposable {
   private candidates(isLastResort: boolean): { readonly candidates: number[]; readonly firstCount: number } {
     const { set, layout, broken } = this.state;
     const { k, places } = layout;
-    const hangs = (shard: number): boolean => set.readTimeout.isHanging((places[shard] as ShardPlace).position);
+    const hangs = (shard: number): boolean => set.readTimeout.isHanging((places[shard] as ShardLocation).position);
     const candidates = [...places.keys()].filter(
       (shard) => places[shard] !== null && shard < this.slots && (isLastResort || !hangs(shard)),
     );
@@ -175,7 +176,7 @@ class BlockRead implements Disposable {
   private async readShards(shards: readonly number[], gone: Set<number>): Promise<void> {
     const { set, layout, broken } = this.state;
     const readings = shards.map((shard) => this.readShard(shard));
-    const positions = shards.map((shard) => (layout.places[shard] as ShardPlace).position);
+    const positions = shards.map((shard) => (layout.places[shard] as ShardLocation).position);
     const outcomes = layout.m === 0 ? await Promise.all(readings) : await set.readTimeout.wait(positions, readings);
 
     for (const [i, outcome] of outcomes.entries()) {
@@ -207,7 +208,7 @@ class BlockRead implements Disposable {
   private readShard(shard: number): Promise<DriveOutcome<void>> {
     const { set, layout } = this.state;
     const { part, block, shardBytes } = this.piece;
-    const { position, dataDir } = layout.places[shard] as ShardPlace;
+    const { position, dataDir } = layout.places[shard] as ShardLocation;
     const drive = set.drives[position];
     if (drive == null) return Promise.resolve(bad(set.noDrive(position)));
 

@@ -4,7 +4,7 @@ import type { DriveError, ObjectPath } from "#store/storage/drive/drive.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 
 /** The location of one shard of every part: the drive's position, and the data directory on that drive. */
-export interface ShardPlace {
+export interface ShardLocation {
   readonly position: number;
   readonly dataDir: string;
 }
@@ -20,7 +20,7 @@ export interface ShardLayout {
   readonly m: number;
   readonly blockBytes: number;
   /** By shard index, 0 to k + m - 1; null = no drive has the shard. */
-  readonly places: readonly (ShardPlace | null)[];
+  readonly places: readonly (ShardLocation | null)[];
   readonly parts: readonly CodedPart[];
   /** Positions of the drives that are known to lack the version. Absent: none is. */
   readonly lacking?: readonly number[];

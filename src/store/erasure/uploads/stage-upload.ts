@@ -16,7 +16,7 @@ import {
   parityOf,
   restorePart,
   sourcesOf,
-  type UploadPlace,
+  type UploadLocation,
   verifyUnchanged,
 } from "../repair/upload-parts.ts";
 import { writeQuorum } from "../set/quorum.ts";
@@ -28,7 +28,7 @@ import { type Elsewhere, ensureRedundancy, StagedShards } from "../write/staged-
 const EMPTY = new Uint8Array(0);
 
 /** Called under the upload's lock. Throws QuorumError. */
-export async function stageUpload(place: UploadPlace, parts: readonly UploadPart[]): Promise<StagedShards> {
+export async function stageUpload(place: UploadLocation, parts: readonly UploadPart[]): Promise<StagedShards> {
   const { set, path, dataDir, dist } = place;
   const content = { classParity: place.parity, dist, parts, digests: new Digest(set.resources.codec, 0).final() };
   if (parts.every(({ sizeBytes }) => sizeBytes === 0)) {
@@ -64,7 +64,7 @@ export async function stageUpload(place: UploadPlace, parts: readonly UploadPart
 }
 
 /** The parts that each drive has, by position. */
-async function readHeld(place: UploadPlace, parts: readonly UploadPart[]): Promise<readonly (Held | null)[]> {
+async function readHeld(place: UploadLocation, parts: readonly UploadPart[]): Promise<readonly (Held | null)[]> {
   const { set } = place;
   const wanted = new Map(parts.map((part) => [part.number, part]));
   const only = { first: Math.min(...wanted.keys()), last: Math.max(...wanted.keys()) };
@@ -84,7 +84,7 @@ async function readHeld(place: UploadPlace, parts: readonly UploadPart[]): Promi
 
 /** Positions of the drives that have all parts, after rebuilding the missing ones. */
 async function completeHolders(
-  place: UploadPlace,
+  place: UploadLocation,
   parts: readonly UploadPart[],
   held: readonly (Held | null)[],
 ): Promise<readonly number[]> {
@@ -104,7 +104,11 @@ async function completeHolders(
 }
 
 /** Rebuilds the parts that a drive lacks. False: not possible now. */
-async function rebuildParts(place: UploadPlace, lacking: readonly UploadPart[], repair: PartRepair): Promise<boolean> {
+async function rebuildParts(
+  place: UploadLocation,
+  lacking: readonly UploadPart[],
+  repair: PartRepair,
+): Promise<boolean> {
   try {
     for (const part of lacking) await restorePart(place, part, repair);
     return true;

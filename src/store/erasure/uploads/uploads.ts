@@ -33,7 +33,13 @@ import { quorumsOf } from "../protocol/quorums.ts";
 import { inPool } from "../read/key-locator.ts";
 import { type PlacedVersion, placeOf, storedVersion } from "../read/locate.ts";
 import { UPLOAD_ENDED } from "../repair/heal-upload.ts";
-import { agreedParts, type DriveParts, layoutOf, type UploadPlace, verifyUnchanged } from "../repair/upload-parts.ts";
+import {
+  agreedParts,
+  type DriveParts,
+  layoutOf,
+  type UploadLocation,
+  verifyUnchanged,
+} from "../repair/upload-parts.ts";
 import { namesInTime } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { isOnline } from "../set/health.ts";
@@ -103,7 +109,7 @@ export class Uploads {
     const uploadDir = uploadDirName(uuid, initiatedNs);
 
     const m = parityFor(set, set.classParity(request.bucket, request.storageClass));
-    const place: UploadPlace = {
+    const place: UploadLocation = {
       set,
       path: uploadPath(request.bucket, request.key, uploadDir),
       dataDir: dataDirectoryName(uuid),
@@ -300,7 +306,7 @@ export class Uploads {
   }
 
   async putPart(ref: UploadRef, staged: Staged, part: Omit<UploadPart, "modTimeNs">): Promise<UploadPart> {
-    const place = ref.handle as UploadPlace;
+    const place = ref.handle as UploadLocation;
     const shards = staged as StagedShards;
     using _ = await this.pools.locks.acquire(`${SYSTEM_BUCKET}/${place.path}`);
     this.requireOpen(place);
@@ -336,7 +342,7 @@ export class Uploads {
     if (first.isPlain) return first.parts;
 
     // Drives with an in-doubt Complete show no parts. They get them back if it is rolled back.
-    const { set } = ref.handle as UploadPlace;
+    const { set } = ref.handle as UploadLocation;
     const object = await placeOf(this.pools, ref.bucket, ref.key);
     using _ = await this.pools.locks.acquire(nameOf(object));
     const isResolved = await new Contention(set, object).clear(this.pools.background);
@@ -352,7 +358,7 @@ export class Uploads {
     ref: UploadRef,
     only?: PartNumbers,
   ): Promise<{ readonly parts: readonly UploadPart[]; readonly isPlain: boolean }> {
-    const place = ref.handle as UploadPlace;
+    const place = ref.handle as UploadLocation;
     const { set, path, dataDir } = place;
     const responses: DriveParts[] = [];
     const take = (_: number, outcome: DriveOutcome<DriveParts>): void => {
@@ -378,7 +384,7 @@ export class Uploads {
    * that came later would be acknowledged and lost.
    */
   async complete(request: CompleteRequest): Promise<Committed> {
-    const place = request.ref.handle as UploadPlace;
+    const place = request.ref.handle as UploadLocation;
     using _ = await this.pools.locks.acquire(`${SYSTEM_BUCKET}/${place.path}`);
     this.requireOpen(place);
 
@@ -396,12 +402,12 @@ export class Uploads {
   }
 
   /** Called under the upload's lock. */
-  private requireOpen({ path }: UploadPlace): void {
+  private requireOpen({ path }: UploadLocation): void {
     if (this.ended.peek(path)) throw new QuorumError("WriteQuorum", "the upload has ended");
   }
 
   /** A Complete is a put whose data are an upload. Null: it is completed already. Called under the upload's lock. */
-  private async commitParts(request: CompleteRequest, place: UploadPlace): Promise<Committed | null> {
+  private async commitParts(request: CompleteRequest, place: UploadLocation): Promise<Committed | null> {
     const { ref, versionId, reads, signal } = request;
     await using staged = await stageUpload(place, request.parts);
     return await this.pools.commit({
@@ -418,13 +424,13 @@ export class Uploads {
   }
 
   async abort(ref: UploadRef): Promise<void> {
-    const place = ref.handle as UploadPlace;
+    const place = ref.handle as UploadLocation;
     using _ = await this.pools.locks.acquire(`${SYSTEM_BUCKET}/${place.path}`);
     await this.remove(place);
     this.ended.set(place.path, true);
   }
 
-  private async remove(place: UploadPlace): Promise<void> {
+  private async remove(place: UploadLocation): Promise<void> {
     const { set, path } = place;
     const done = await writeToQuorum(set, "remove the upload", {
       positions: set.present(),
@@ -447,7 +453,7 @@ function stateOf(found: PlacedVersion, upload: Named & { uploadId: string; path:
   const metaSys = new Map(
     [...version.metaSys].filter(([name]) => name !== BUCKET_KEY && name !== KEY_KEY && name !== INLINE_DATA_KEY),
   );
-  const place: UploadPlace = {
+  const place: UploadLocation = {
     set,
     path: upload.path,
     dataDir: body.dataDir,
@@ -470,7 +476,7 @@ function stateOf(found: PlacedVersion, upload: Named & { uploadId: string; path:
  * Moves a staged part into its upload. `holders`: the drives that stored it. Throws QuorumError below the write quorum.
  */
 async function sendPart(
-  { set, path, dataDir, parity }: UploadPlace,
+  { set, path, dataDir, parity }: UploadLocation,
   { shards, k }: StagedShards,
   part: Omit<UploadPart, "modTimeNs">,
   wanted: number,
@@ -503,7 +509,7 @@ function systemKey(path: string): ObjectPath {
  * Records a hint for every drive that is not in `done`, so that `healKey` brings it up to date. The stamp is taken now:
  * a heal that is already running clears the hints up to the stamp that it saw, and may not have seen this change.
  */
-function noteMissed({ set, path }: UploadPlace, done: readonly number[], removed: readonly string[]): void {
+function noteMissed({ set, path }: UploadLocation, done: readonly number[], removed: readonly string[]): void {
   const missed = [...set.positions].filter((position) => !done.includes(position));
   if (missed.length > 0) {
     set.hints?.addHint({ key: systemKey(path), stamp: set.resources.stamps.above(0n), removed }, missed);

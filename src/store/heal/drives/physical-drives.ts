@@ -7,7 +7,7 @@ import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { driveOf } from "#store/storage/drive/paths.ts";
 
 /** The nodes of a cluster. */
-export interface DrivePlaces {
+export interface DriveHosts {
   placeOf(endpoint: string): { readonly node: string; readonly path: string };
 }
 
@@ -26,11 +26,7 @@ export interface PhysicalDrive {
   readonly slots: readonly [Slot, ...Slot[]];
 }
 
-export function physicalDrives(
-  store: SetsOfStore,
-  nodes: DrivePlaces | null,
-  sets = store.activeSets,
-): PhysicalDrive[] {
+export function physicalDrives(store: SetsOfStore, nodes: DriveHosts | null, sets = store.activeSets): PhysicalDrive[] {
   const each = sets.flatMap((set) =>
     set.drives.map((drive, position): PhysicalDrive => {
       const slots = [{ set, position }] as const;

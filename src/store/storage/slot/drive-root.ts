@@ -22,7 +22,7 @@ const NAMES_BYTES_MAX = 64 * 1024;
 /** Names that file systems create in their own top folder. */
 export const OF_FILE_SYSTEMS: ReadonlySet<string> = new Set(["lost+found"]);
 
-export interface SlotPlace {
+export interface SlotFolder {
   /** The endpoint as the operator wrote it. */
   readonly endpoint: string;
   /** The absolute path. */
@@ -57,7 +57,7 @@ export type MountKind =
   /** The folder does not exist, and may be created. */
   | "to be made";
 
-export interface Root extends SlotPlace {
+export interface Root extends SlotFolder {
   /** The device number; -1 = the folder does not exist. */
   readonly device: number;
   readonly inode: number;
@@ -74,13 +74,13 @@ export interface Root extends SlotPlace {
   readonly outer?: DriveFormat;
 }
 
-export function unreadable(place: SlotPlace, { isUnresponsive = false, problem = null as string | null }): Root {
+export function unreadable(place: SlotFolder, { isUnresponsive = false, problem = null as string | null }): Root {
   const nowhere = { device: -1, inode: -1, mount: null, above: "" };
   return { ...place, ...nowhere, isUnresponsive, problem, reading: { kind: "offline" } };
 }
 
 /** Reads what is at a drive's path. Failures are reported in `problem` and `reading`, not thrown. */
-export async function inspectRoot(place: SlotPlace): Promise<Root> {
+export async function inspectRoot(place: SlotFolder): Promise<Root> {
   const { path, remote = null } = place;
   if (remote !== null) {
     const reading = await remote.readFormat();
@@ -108,7 +108,7 @@ export function outerRefusal({ outer }: Root, format: DriveFormat): string | nul
   return poolIdOf(outer) === poolIdOf(format) ? "the root of its drive has this pool: restart the node" : null;
 }
 
-async function inspectFolder(place: SlotPlace): Promise<Root> {
+async function inspectFolder(place: SlotFolder): Promise<Root> {
   const { path, disk } = place;
   const folder = await stat(disk, path);
   if (folder.error === Errno.ENOENT) return await absent(place);
@@ -145,7 +145,7 @@ async function readFormat(
 }
 
 /** Temporary format files that an interrupted start wrote but did not rename, by path. */
-export async function preparedFormats({ disk, path }: SlotPlace): Promise<ReadonlyMap<string, FormatReading>> {
+export async function preparedFormats({ disk, path }: SlotFolder): Promise<ReadonlyMap<string, FormatReading>> {
   const found = new Map<string, FormatReading>();
   for (const name of (await namesIn(disk, `${path}/${SYSTEM_BUCKET}`)) ?? []) {
     if (!isUuidText(name)) continue;
@@ -167,7 +167,7 @@ function readingOf(bytes: Uint8Array): FormatReading {
   }
 }
 
-async function absent(place: SlotPlace): Promise<Root> {
+async function absent(place: SlotFolder): Promise<Root> {
   const { disk, path } = place;
   const parent = parentOf(path);
   let above = parent;
@@ -234,7 +234,7 @@ export async function mountOf(disk: DriveDisk, path: string): Promise<string> {
 }
 
 /** Explains an errno and its remedy. For permission errors, names the file's owner and this process's user. */
-export async function whyNot({ disk, path }: Pick<SlotPlace, "disk" | "path">, errno: number): Promise<string> {
+export async function whyNot({ disk, path }: Pick<SlotFolder, "disk" | "path">, errno: number): Promise<string> {
   if (errno !== Errno.EACCES && errno !== Errno.EPERM) return `${errnoText(errno)}: ${errnoRemedy(errno)}`;
 
   const own = (await stat(disk, "/proc/self")).owner;

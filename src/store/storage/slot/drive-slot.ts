@@ -20,7 +20,7 @@ import { inUse } from "./drive-owners.ts";
 import { inspectRoot } from "./drive-root.ts";
 import { type Fault, faultText } from "./empty-slot.ts";
 import { classifyDrive, type DriveFormat, type DriveVerdict, formatAt } from "./format.ts";
-import type { OpenedPlace } from "./open-pool.ts";
+import type { OpenedSlot } from "./open-pool.ts";
 import { type DriveDeps, faultOf, type PoolOfSlot, type Used, useDrive } from "./use-drive.ts";
 
 /** Exponential backoff after a formatted drive failed to open. An attempt may read the whole commit log. */
@@ -37,7 +37,7 @@ const EXCHANGED: Fault = { reason: "it was removed or replaced", advice: "What i
 const EMPTIED: Fault = { reason: "it was emptied or replaced", advice: "" };
 
 export interface DriveSlotOptions {
-  readonly place: OpenedPlace;
+  readonly place: OpenedSlot;
   /** The position in its pool, whose drives have these endpoints and this format. */
   readonly position: number;
   readonly endpoints: readonly string[];
@@ -138,7 +138,7 @@ export class DriveSlot implements OpenedDrive {
     return this.options.place.path;
   }
 
-  get disk(): OpenedPlace["disk"] {
+  get disk(): OpenedSlot["disk"] {
     return this.options.place.disk;
   }
 

@@ -1,10 +1,10 @@
 /** Finds the file systems that cannot hold keys as folders (docs/operations/drives.md). Writes nothing. */
 import { step } from "#base/sys/disk.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
-import type { SlotPlace } from "./drive-root.ts";
+import type { SlotFolder } from "./drive-root.ts";
 
 /** Why the drive must not be written; null = nothing is known against it. Its system folder must exist. */
-export async function fileSystemRefusal({ disk, path }: Pick<SlotPlace, "disk" | "path">): Promise<string | null> {
+export async function fileSystemRefusal({ disk, path }: Pick<SlotFolder, "disk" | "path">): Promise<string | null> {
   const { error } = await disk.run([step.stat(`${path}/${SYSTEM_BUCKET.toUpperCase()}`)]);
   if (error !== 0) return null;
 

@@ -7,7 +7,7 @@
 import { Ignore, step } from "#base/sys/disk.ts";
 import { stat } from "#base/sys/disk-queries.ts";
 import type { DriveRecord } from "./drive-identity.ts";
-import { namesIn, parentOf, type SlotPlace } from "./drive-root.ts";
+import { namesIn, parentOf, type SlotFolder } from "./drive-root.ts";
 
 const NOTE_BYTES_MAX = 8192;
 
@@ -20,7 +20,7 @@ export class MountNotes {
   }
 
   /** Where the disk of this drive was mounted; null = it had none at this path. */
-  async recall({ disk, path }: SlotPlace, driveId: string): Promise<string | null> {
+  async recall({ disk, path }: SlotFolder, driveId: string): Promise<string | null> {
     const buffer = new Uint8Array(new ArrayBuffer(NOTE_BYTES_MAX));
     const { error, results } = await disk.run([step.readFile(`${this.folder}/${driveId}`, buffer)]);
     if (error !== 0) return null;
@@ -30,7 +30,7 @@ export class MountNotes {
   }
 
   /** Where the disks of all drives that were ever at this path were mounted. */
-  async mountPointsOf(place: SlotPlace): Promise<string[]> {
+  async mountPointsOf(place: SlotFolder): Promise<string[]> {
     const points: string[] = [];
     for (const driveId of (await namesIn(place.disk, this.folder)) ?? []) {
       const point = await this.recall(place, driveId);
@@ -40,7 +40,7 @@ export class MountNotes {
   }
 
   /** Called for a drive that has been opened. */
-  async save(place: SlotPlace, driveId: string, { path, mountPoint, isOnRoot }: DriveRecord): Promise<void> {
+  async save(place: SlotFolder, driveId: string, { path, mountPoint, isOnRoot }: DriveRecord): Promise<void> {
     const hasOwnDisk = !isOnRoot && mountPoint !== "/" && (await isAtTop(place, mountPoint));
     if ((await this.recall(place, driveId)) === (hasOwnDisk ? mountPoint : null)) return;
 
@@ -52,7 +52,7 @@ export class MountNotes {
 }
 
 /** Whether the drive is the mount point or a folder directly in it. A symbolic link may be in its path. */
-async function isAtTop({ disk, path }: SlotPlace, mountPoint: string): Promise<boolean> {
+async function isAtTop({ disk, path }: SlotFolder, mountPoint: string): Promise<boolean> {
   if (mountPoint === path || mountPoint === parentOf(path)) return true;
   if (mountPoint === "") return false;
 

@@ -5,10 +5,10 @@
  */
 import { step } from "#base/sys/disk.ts";
 import { driveOf, innerSlotOf, RESIZE_FOLDER, risingSlotOf, SYSTEM_BUCKET } from "../drive/paths.ts";
-import { namesIn, parentOf, type SlotPlace } from "./drive-root.ts";
+import { namesIn, parentOf, type SlotFolder } from "./drive-root.ts";
 
 /** Why no new drive can be made at a path; null = it can. */
-export async function nestingOf({ disk, path }: Pick<SlotPlace, "disk" | "path">): Promise<string | null> {
+export async function nestingOf({ disk, path }: Pick<SlotFolder, "disk" | "path">): Promise<string | null> {
   const isDrive = async (folder: string): Promise<boolean> =>
     (await disk.run([step.stat(`${folder}/${SYSTEM_BUCKET}/format.json`)])).error === 0;
 

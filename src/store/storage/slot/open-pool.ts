@@ -12,7 +12,7 @@ import { whileResponsive } from "../files/while-responsive.ts";
 import type { LocalDrive } from "../local/local-drive.ts";
 import { hasRebuildFlag } from "../repair/rebuild-flag.ts";
 import type { DriveRecord } from "./drive-identity.ts";
-import { inspectRoot, type Root, type SlotPlace, unreadable, whyNot } from "./drive-root.ts";
+import { inspectRoot, type Root, type SlotFolder, unreadable, whyNot } from "./drive-root.ts";
 import { type Fault, faultText } from "./empty-slot.ts";
 import {
   classifyFormats,
@@ -53,7 +53,7 @@ export interface OpenPoolOptions extends DriveDeps {
 }
 
 /** A drive's location and what was found there. */
-export interface OpenedPlace extends SlotPlace {
+export interface OpenedSlot extends SlotFolder {
   /** Null = the drive cannot be used now. */
   readonly drive: LocalDrive | null;
   /** The device number of its file system; -1 = unknown. */
@@ -70,7 +70,7 @@ export interface OpenedPool {
   readonly format: DriveFormat;
   /** Drives by position; null = the drive cannot be used now. */
   readonly drives: readonly (LocalDrive | null)[];
-  readonly places: readonly OpenedPlace[];
+  readonly places: readonly OpenedSlot[];
   /** Positions of replaced drives whose rebuild has not finished. */
   readonly replaced: readonly number[];
 }
@@ -136,7 +136,7 @@ function setSizeOf(options: Omit<OpenPoolOptions, "deploymentId">, readings: rea
 }
 
 async function inspectRoots(options: Omit<OpenPoolOptions, "deploymentId">): Promise<readonly Root[]> {
-  const placeAt = (i: number, known?: DriveFormat): SlotPlace => {
+  const placeAt = (i: number, known?: DriveFormat): SlotFolder => {
     const endpoint = options.endpoints[i] as string;
     const remote = options.others?.remote(endpoint, known) ?? null;
     return { endpoint, path: options.paths[i] as string, disk: options.disk.lane(), remote };
@@ -225,7 +225,7 @@ function opened(
   const open = roots.filter((_, i) => used[i]?.hasOpenBuckets === true);
   if (open.length > 0) warn(openDrivesText(open.map(({ path }) => path)));
 
-  const places = roots.map(({ endpoint, path, disk, remote = null }, i): OpenedPlace => {
+  const places = roots.map(({ endpoint, path, disk, remote = null }, i): OpenedSlot => {
     const { drive, device, fault, record, opening } = used[i] as Opening;
     return { endpoint, path, disk, remote, drive, device, fault, record, opening };
   });

@@ -23,7 +23,7 @@ import { releaseStartSpace } from "../space/ballast.ts";
 import type { DriveIdentity, DriveRecord } from "./drive-identity.ts";
 import { closeSystemFolder, hasOpenBuckets } from "./drive-modes.ts";
 import { type DriveOwners, inUse } from "./drive-owners.ts";
-import { inspectRoot, outerRefusal, type RemoteSlot, type Root, type SlotPlace, whyNot } from "./drive-root.ts";
+import { inspectRoot, outerRefusal, type RemoteSlot, type Root, type SlotFolder, whyNot } from "./drive-root.ts";
 import { emptyFault, type Fault, mountAgain, type Permissions, type SlotFacts } from "./empty-slot.ts";
 import { fileSystemRefusal } from "./file-system.ts";
 import { type DriveFormat, type DriveVerdict, serializeFormat } from "./format.ts";
@@ -54,7 +54,7 @@ export interface DriveDeps extends Permissions {
   /** Receives traces of this work. Default: none are made. */
   readonly spans?: SpanSink | undefined;
   /** Does the last renames of a resize, if a returning drive has missed them. Returns why they fail, or null. */
-  readonly makePlain?: ((place: SlotPlace) => Promise<string | null>) | undefined;
+  readonly makePlain?: ((place: SlotFolder) => Promise<string | null>) | undefined;
 }
 
 /** The peers that hold the cluster's other drives. */

@@ -1,7 +1,7 @@
 /** The RPCs by which a node reports the formats of its drives to a peer. */
 import { expect, test } from "bun:test";
 import { NO_PEERS, type Peers } from "#base/core/peers.ts";
-import { type DrivePlace, RemotePosition, serveFormatRpcs } from "#store/cluster/format-rpc.ts";
+import { type DrivePosition, RemotePosition, serveFormatRpcs } from "#store/cluster/format-rpc.ts";
 import { PeerHandlers } from "#store/cluster/peer-handlers.ts";
 import type { PeerNode } from "#store/cluster/peer-node.ts";
 import { type DriveFormat, type FormatReading, freshFormats } from "#store/storage/slot/format.ts";
@@ -23,7 +23,7 @@ test("each reading arrives as it was made, and so does a format that is to be wr
   serveFormatRpcs(
     { ...NO_PEERS, handle: (topic, handler) => answers.set(topic, handler) },
     {
-      readFormat: ({ position }: DrivePlace) => Promise.resolve(readings[position] as FormatReading),
+      readFormat: ({ position }: DrivePosition) => Promise.resolve(readings[position] as FormatReading),
       prepareFormat: (at, format) => {
         asked.push({ ...at }, format);
         return Promise.resolve(at.position === 0 ? "it is full" : null);

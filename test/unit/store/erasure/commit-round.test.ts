@@ -26,12 +26,12 @@ const REFUSED = good({ accepted: false, reason: "stale", stamp: 2n } as const);
 const MISSING = good({ accepted: false, reason: "missing", stamp: 2n } as const);
 const ALL: RoundRules = { enough: 99, removes: false };
 
-interface Place {
+interface TestSet {
   readonly size: number;
   readonly lateness: Lateness;
   readonly clock: SimulatedClock;
 }
-function placeOf(size: number): Place {
+function placeOf(size: number): TestSet {
   const clock = new SimulatedClock();
   return { size, lateness: new Lateness(size, clock), clock };
 }

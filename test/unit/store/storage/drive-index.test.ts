@@ -28,7 +28,7 @@ const clock: Clock = { ...realClock(), sleep: () => Promise.resolve() };
 const codec = loadCodec();
 const VERSION = { versionId: "null", isDeleteMarker: false, sizeBytes: 7, modTime: 9_000_000n };
 
-interface Place {
+interface TestDrive {
   readonly root: string;
   readonly disk: SimulatedDisk;
   readonly warnings: string[];
@@ -39,7 +39,7 @@ interface Place {
   inspections: number;
 }
 
-async function newPlace(name: string, keys: readonly string[]): Promise<Place> {
+async function newPlace(name: string, keys: readonly string[]): Promise<TestDrive> {
   const root = join(folder, name);
   mkdirSync(`${root}/.minio.sys/sherd`, { recursive: true });
   const disk = SimulatedDisk.create(codec, 1, [root]);
@@ -47,7 +47,7 @@ async function newPlace(name: string, keys: readonly string[]): Promise<Place> {
   return { root, disk, warnings: [], keys: new Set(keys), life: { isOver: false }, inspections: 0 };
 }
 
-function indexAt(place: Place): DriveIndex {
+function indexAt(place: TestDrive): DriveIndex {
   const { root, disk, warnings, life } = place;
   const mortal: Clock = { ...clock, after: (ms, run) => clock.after(ms, () => (life.isOver ? undefined : run())) };
   return new DriveIndex({
@@ -80,18 +80,18 @@ async function keysOf(index: DriveIndex): Promise<string[] | null> {
   };
   return (await index.list(request, () => []))?.entries.map((e) => e.key) ?? null;
 }
-async function begun(place: Place, replayFrom: number | null = null): Promise<DriveIndex> {
+async function begun(place: TestDrive, replayFrom: number | null = null): Promise<DriveIndex> {
   const index = indexAt(place);
   await index.readMark();
   await index.replayFrom(replayFrom);
   await index.begin();
   return index;
 }
-function kill(place: Place): void {
+function kill(place: TestDrive): void {
   place.life.isOver = true;
   place.life = { isOver: false };
 }
-function put(place: Place, index: DriveIndex, sequence: number, key: string): void {
+function put(place: TestDrive, index: DriveIndex, sequence: number, key: string): void {
   place.keys.add(key);
   index.changed(sequence, pathOf(key), metaOf([VERSION]), 9_000_000n);
 }

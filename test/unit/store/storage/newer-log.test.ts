@@ -1,12 +1,11 @@
 /** A commit log of a later release: neither a start nor a repair changes anything on its drive. */
-
 import { describe, expect, test } from "bun:test";
 import { step } from "#base/sys/disk.ts";
 import { GroupSyncs } from "#store/storage/files/group-syncs.ts";
 import { NoteFile } from "#store/storage/log/checkpoint-note.ts";
 import { crc32c, paddedLength } from "#store/storage/log/log-record.ts";
 import { repairLog } from "#store/storage/repair/repair-log.ts";
-import { type OpenedPlace, openPool } from "#store/storage/slot/open-pool.ts";
+import { type OpenedSlot, openPool } from "#store/storage/slot/open-pool.ts";
 import { LOG_FOLDER, must, ROOT, SMALL_LOG, simulatedDisk, tagAt, write } from "../../../sim/one-drive.ts";
 import { SimulatedClock, seededRng } from "../../../sim/seeded.ts";
 import type { SimulatedDisk } from "../../../sim/simulated-disk.ts";
@@ -15,7 +14,7 @@ const SEGMENT = `${LOG_FOLDER}/segment-0`;
 const CHECKPOINT = `${LOG_FOLDER}/checkpoint`;
 let starts = 0;
 
-async function start(disk: SimulatedDisk): Promise<OpenedPlace> {
+async function start(disk: SimulatedDisk): Promise<OpenedSlot> {
   const { places } = await openPool({
     endpoints: [ROOT],
     paths: [ROOT],
@@ -31,7 +30,7 @@ async function start(disk: SimulatedDisk): Promise<OpenedPlace> {
     commitLog: SMALL_LOG,
     warn: () => undefined,
   });
-  return places[0] as OpenedPlace;
+  return places[0] as OpenedSlot;
 }
 
 function repair(disk: SimulatedDisk): Promise<unknown> {
