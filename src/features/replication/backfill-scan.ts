@@ -12,8 +12,8 @@ import { actualSize, modTimeMs, TAGGING_KEY } from "#domain/object/context/versi
 import type { ListedKey, StoredVersion } from "#store/erasure/store.ts";
 import type { TaskPass } from "#store/jobs/task.ts";
 import type { Scan } from "./backfill-state.ts";
-import { editMarksOfAll, noteOf, RESYNC_KEY, statusesOf, VERSIONS_A_COMMIT } from "./marks.ts";
 import type { RuleCache } from "./rule-cache.ts";
+import { editStatusOfAll, noteOf, RESYNC_KEY, statusesOf, VERSIONS_A_COMMIT } from "./status-edits.ts";
 
 const PAGE_KEYS = 500;
 const KEYS_AT_ONCE = 8;
@@ -35,14 +35,14 @@ export async function scanPage(context: ScanContext, scan: Scan, pass: Pick<Task
   const listing = { bucket: bucket.name, prefix: commonPrefix(context, scan.arn), delimiter: "", allVersions: true };
   const page = await objects.store.list({ ...listing, after: scan.cursor, inclusive: false, limit: PAGE_KEYS, signal });
 
-  const candidates = page.entries.filter((entry) => mayNeedMarks(context, scan, entry));
+  const candidates = page.entries.filter((entry) => mayNeedStatus(context, scan, entry));
   await pass.pace(Math.ceil(page.entries.length / ROWS_AN_OPERATION) + candidates.length);
 
   const queued = { ...scan.queued };
   let { skippedKeys, restartMs } = scan;
   await forEachLimit(candidates, KEYS_AT_ONCE, async ({ key }) => {
     try {
-      await markKey(context, scan, key, queued);
+      await queueKey(context, scan, key, queued);
     } catch (error) {
       if (!(error instanceof OperatingError || error instanceof FormatError)) throw error;
       skippedKeys++;
@@ -70,36 +70,36 @@ function rulesSinceMs(scan: Scan): number {
 }
 
 /** Saves the read of a key where the listing shows that no rule can select a version. */
-function mayNeedMarks({ ruleCache, bucket }: ScanContext, scan: Scan, { key, versions }: ListedKey): boolean {
+function mayNeedStatus({ ruleCache, bucket }: ScanContext, scan: Scan, { key, versions }: ListedKey): boolean {
   if (!ruleCache.match(bucket, key, null).some(({ arn }) => arn === scan.arn)) return false;
 
   const takesExisting = ruleCache.rules(bucket).some((rule) => rule.arn === scan.arn && rule.existingObjects);
   return takesExisting || versions.some((version) => version.modTimeMs >= rulesSinceMs(scan));
 }
 
-async function markKey(context: ScanContext, scan: Scan, key: string, queued: Scan["queued"]): Promise<void> {
+async function queueKey(context: ScanContext, scan: Scan, key: string, queued: Scan["queued"]): Promise<void> {
   const { objects, bucket } = context;
   // Oldest first, because plain S3 orders versions by arrival.
   const all = (await objects.store.readAllVersions(bucket.name, key)).toReversed();
-  if (await labelOldExpiries(context, key, all)) return await markKey(context, scan, key, queued);
+  if (await labelOldExpiries(context, key, all)) return await queueKey(context, scan, key, queued);
 
-  const needed = all.filter((version) => needsMark(context, scan, key, version));
+  const needed = all.filter((version) => needsStatus(context, scan, key, version));
   for (let from = 0; from < needed.length; from += VERSIONS_A_COMMIT) {
     const listed = new Map(needed.slice(from, from + VERSIONS_A_COMMIT).map((one) => [one.versionId, one]));
     let isDisplaced = false;
-    const marked = await editMarksOfAll({ ...context, key }, [...listed.keys()], (marks, version) => {
+    const marked = await editStatusOfAll({ ...context, key }, [...listed.keys()], (statuses, version) => {
       isDisplaced ||= version.modTimeNs !== listed.get(version.versionId)?.modTimeNs;
-      if (isDisplaced || !needsMark(context, scan, key, version)) return;
+      if (isDisplaced || !needsStatus(context, scan, key, version)) return;
 
-      marks.pending(scan.arn, objects.clock.nowNs());
-      if (scan.kind === "resync") marks.note(RESYNC_KEY, scan.arn, scan.id);
+      statuses.pending(scan.arn, objects.clock.nowNs());
+      if (scan.kind === "resync") statuses.note(RESYNC_KEY, scan.arn, scan.id);
     });
 
     queued.count += marked.length;
     for (const [versionId, version] of listed) if (marked.includes(versionId)) queued.bytes += actualSize(version);
 
     // A replica has moved the null version to another id since the key was read.
-    if (isDisplaced) return await markKey(context, scan, key, queued);
+    if (isDisplaced) return await queueKey(context, scan, key, queued);
   }
 }
 
@@ -117,15 +117,15 @@ async function labelOldExpiries(
 
   const markers = versions.filter((version, at) => looksLikeExpiry(bucket, key, version, versions[at - 1]));
   const times = new Map(markers.slice(0, VERSIONS_A_COMMIT).map(({ versionId, modTimeNs }) => [versionId, modTimeNs]));
-  await editMarksOfAll({ ...context, key }, [...times.keys()], (marks, { versionId, modTimeNs }) => {
-    if (times.get(versionId) === modTimeNs) marks.entries.set(EXPIRED_KEY, timeEntry(modTimeNs));
+  await editStatusOfAll({ ...context, key }, [...times.keys()], (statuses, { versionId, modTimeNs }) => {
+    if (times.get(versionId) === modTimeNs) statuses.entries.set(EXPIRED_KEY, timeEntry(modTimeNs));
   });
 
   return markers.length > 0;
 }
 
 /** Whether the scan queues this version when it reaches the key. */
-export function needsMark(
+export function needsStatus(
   { ruleCache, bucket }: Pick<ScanContext, "ruleCache" | "bucket">,
   scan: Scan,
   key: string,

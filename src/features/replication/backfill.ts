@@ -20,7 +20,7 @@ import type { JobTable } from "#store/jobs/job-table.ts";
 import type { TaskId, TaskJob, TaskKind, TaskPass, TaskShare } from "#store/jobs/task.ts";
 import type { TaskRunner } from "#store/jobs/task-runner.ts";
 import { queueName } from "#store/storage/xl-meta/outbox-queue.ts";
-import { needsMark, scanPage } from "./backfill-scan.ts";
+import { needsStatus, scanPage } from "./backfill-scan.ts";
 import { changeScans, newScan, readScans, type Scan, scansPath } from "./backfill-state.ts";
 import type { RuleCache } from "./rule-cache.ts";
 import type { TargetStates } from "./target-states.ts";
@@ -109,7 +109,7 @@ export class Backfill implements TaskJob {
     if (ruleCache.rules(bucket).length === 0) return false;
 
     return this.reconciled(bucket, this.knownScans(bucket.name)).some(
-      (scan) => (isScanning(scan) || scan.restartMs !== null) && needsMark({ ruleCache, bucket }, scan, key, version),
+      (scan) => (isScanning(scan) || scan.restartMs !== null) && needsStatus({ ruleCache, bucket }, scan, key, version),
     );
   }
 
@@ -257,7 +257,7 @@ export class Backfill implements TaskJob {
 
     if (queued.count > stored.queued.count) {
       onQueued(queue);
-      // Afterwards, because only the commits tell how many versions need a mark.
+      // Afterwards, because only the commits tell how many versions need a status.
       await pass.pace(queued.count - stored.queued.count);
     }
     return true;

@@ -8,8 +8,8 @@ import { listQueues, queueEntries } from "#store/erasure/list/outbox-queues.ts";
 import type { StoredVersion } from "#store/erasure/store.ts";
 import { parseQueueName, type QueuedVersion, queueName } from "#store/storage/xl-meta/outbox-queue.ts";
 import { type Failure, failureOf, isOutstanding } from "#store/storage/xl-meta/replication-status.ts";
-import { editMarks, statusesOf } from "./marks.ts";
 import type { Replicator } from "./replicator.ts";
+import { editStatus, statusesOf } from "./status-edits.ts";
 
 const RETRIES_AT_ONCE = 16;
 
@@ -53,9 +53,13 @@ export async function retryFailed(replicator: Replicator, filter: Omit<BacklogFi
     // A version that fails again returns to the end of the queue that is being read.
     if (entry.dueNs > beganNs) return;
 
-    const isQueued = await editMarks({ objects, bucket, key: entry.key, signal }, entry.versionId, (marks, version) => {
-      if (statusesOf(version).get(entry.arn) === "FAILED") marks.pending(entry.arn);
-    });
+    const isQueued = await editStatus(
+      { objects, bucket, key: entry.key, signal },
+      entry.versionId,
+      (statuses, version) => {
+        if (statusesOf(version).get(entry.arn) === "FAILED") statuses.pending(entry.arn);
+      },
+    );
     if (!isQueued) return;
 
     count++;

@@ -9,8 +9,8 @@ import { listQueues, queueEntries, readQueue } from "#store/erasure/list/outbox-
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import { parseQueueName, parseQueuePosition, queueName } from "#store/storage/xl-meta/outbox-queue.ts";
 import { isOutstanding } from "#store/storage/xl-meta/replication-status.ts";
-import { changeVersion, statusesOf } from "./marks.ts";
 import type { RuleCache } from "./rule-cache.ts";
+import { changeVersion, statusesOf } from "./status-edits.ts";
 
 /** Clients empty a bucket and delete it at once. While the backlog of purges shrinks, the request waits for it. */
 const DRAIN = { checkMs: 250, stalledChecksMax: 8, checksMax: 80 } as const;

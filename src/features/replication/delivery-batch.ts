@@ -5,7 +5,7 @@
  */
 import type { Semaphore } from "#base/core/semaphore.ts";
 import type { KeyReader, StoredVersion, VersionReader } from "#store/erasure/store.ts";
-import { editMarksOfAll, type KeyContext, type MarkEditor, VERSIONS_A_COMMIT } from "./marks.ts";
+import { editStatusOfAll, type KeyContext, type StatusEditor, VERSIONS_A_COMMIT } from "./status-edits.ts";
 
 /** Bounds how stale a version is when it is opened, and how long a delivered version still counts as lag. */
 const BATCH_MS = 5_000;
@@ -16,7 +16,7 @@ export class DeliveryBatch implements Disposable {
   private key: KeyReader | null = null;
   private beganMs = 0;
   private releaseSlots: (() => void) | null = null;
-  private readonly edits = new Map<string, MarkEditor>();
+  private readonly edits = new Map<string, StatusEditor>();
 
   constructor(private readonly context: KeyContext) {}
 
@@ -61,8 +61,8 @@ export class DeliveryBatch implements Disposable {
     return await key.open(versionId);
   }
 
-  /** Defers an edit of a version's marks until `commit`. */
-  add(versionId: string, edit: MarkEditor): void {
+  /** Defers an edit of a version's statuses until `commit`. */
+  add(versionId: string, edit: StatusEditor): void {
     this.edits.set(versionId, edit);
   }
 
@@ -72,7 +72,9 @@ export class DeliveryBatch implements Disposable {
     this.edits.clear();
     this.closeKey();
 
-    await editMarksOfAll(this.context, [...edits.keys()], (marks, now) => edits.get(now.versionId)?.(marks, now));
+    await editStatusOfAll(this.context, [...edits.keys()], (statuses, now) =>
+      edits.get(now.versionId)?.(statuses, now),
+    );
     this.releaseSlots?.();
     this.beganMs = this.context.objects.clock.elapsedMs();
   }

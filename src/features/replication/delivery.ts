@@ -14,10 +14,10 @@ import type { StoredVersion, VersionReader } from "#store/erasure/store.ts";
 import { isOutstanding } from "#store/storage/xl-meta/replication-status.ts";
 import { DeliveryBatch } from "./delivery-batch.ts";
 import { markerToSendAhead } from "./late-versions.ts";
-import { editMarks, isDue, type KeyContext, REMOTE_ID_KEY, statusesOf } from "./marks.ts";
 import { sealedObstacle, UnsendableVersion } from "./replica-source.ts";
 import type { RuleCache } from "./rule-cache.ts";
 import { type Sent, sendVersion, type VersionTransfer } from "./send-version.ts";
+import { editStatus, isDue, type KeyContext, REMOTE_ID_KEY, statusesOf } from "./status-edits.ts";
 import type { TargetState } from "./target-state.ts";
 
 /** Larger versions use the slots for large bodies, so that they cannot delay small ones. */
@@ -109,9 +109,9 @@ async function sendMarkerAhead(job: KeyJob, nowNs: bigint): Promise<boolean> {
   const takesMarkers = ruleCache.match(bucket, key, "").some((rule) => rule.arn === arn && rule.deleteMarkers);
   if (!takesMarkers) return true;
 
-  // The mark comes first. Without it, a purge of the marker would not be sent on to this target.
-  batch.add(marker.versionId, (marks, now) => {
-    if (!now.isPurged && now.modTimeNs === marker.modTimeNs) marks.pending(arn, nowNs);
+  // The status comes first. Without it, a purge of the marker would not be sent on to this target.
+  batch.add(marker.versionId, (statuses, now) => {
+    if (!now.isPurged && now.modTimeNs === marker.modTimeNs) statuses.pending(arn, nowNs);
   });
   await batch.commit();
   if (markerToSendAhead(await batch.versions(), arn, nowNs)?.versionId !== marker.versionId) return true;
@@ -247,13 +247,13 @@ async function recordSuccess(job: KeyJob, sentVersion: StoredVersion, sent: Sent
   const { arn } = job.targetState.target;
   if (sent.outcome !== "skipped") await publishOutcome(job, sentVersion, "COMPLETED");
 
-  job.batch.add(sentVersion.versionId, (marks, version) => {
+  job.batch.add(sentVersion.versionId, (statuses, version) => {
     // Also if the version was purged meanwhile: its tombstone needs the id.
-    if (sent.remoteId !== undefined) marks.note(REMOTE_ID_KEY, arn, sent.remoteId);
+    if (sent.remoteId !== undefined) statuses.note(REMOTE_ID_KEY, arn, sent.remoteId);
     if (!isStillDue(version, sentVersion, arn)) return;
 
-    if (sent.outcome === "skipped") marks.dropped(arn);
-    else marks.completed(arn);
+    if (sent.outcome === "skipped") statuses.dropped(arn);
+    else statuses.completed(arn);
   });
 }
 
@@ -263,8 +263,8 @@ async function recordFailure(job: DeliveryJob, sentVersion: StoredVersion, reaso
   const { versionId } = sentVersion;
 
   await publishOutcome(job, sentVersion, "FAILED");
-  const isRecorded = await editMarks(job, versionId, (marks, version) => {
-    if (isStillDue(version, sentVersion, arn)) marks.failed(arn, reason, objects.clock.nowNs());
+  const isRecorded = await editStatus(job, versionId, (statuses, version) => {
+    if (isStillDue(version, sentVersion, arn)) statuses.failed(arn, reason, objects.clock.nowNs());
   });
 
   if (isRecorded && targetState.limiter.shouldLog()) {
@@ -272,7 +272,7 @@ async function recordFailure(job: DeliveryJob, sentVersion: StoredVersion, reaso
   }
 }
 
-/** The event precedes the mark. After a crash between the two the version is sent again, and has another event. */
+/** The event precedes the status. After a crash between the two the version is sent again, and has another event. */
 async function publishOutcome(job: DeliveryJob, version: StoredVersion, status: "COMPLETED" | "FAILED"): Promise<void> {
   const { objects, bucket, key } = job;
   if (!objects.hooks.events.isWanted(bucket)) return;

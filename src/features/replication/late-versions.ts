@@ -15,8 +15,8 @@ import { isClientMarker } from "#domain/object/context/marker-origin.ts";
 import { REPLICA_KEY, RESENT_KEY, timeOf } from "#domain/object/context/replication-meta.ts";
 import type { StoredVersion } from "#store/erasure/store.ts";
 import { isOutstanding } from "#store/storage/xl-meta/replication-status.ts";
-import { isDue, statusesOf } from "./marks.ts";
 import type { RuleCache } from "./rule-cache.ts";
+import { isDue, statusesOf } from "./status-edits.ts";
 
 /** A marker outlives every request that was in flight when it was made, or when it last arrived. */
 const MARKER_GRACE_NS = 3_600_000_000_000n;

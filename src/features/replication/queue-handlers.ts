@@ -18,9 +18,9 @@ import {
   SMALL_BYTES_MAX,
 } from "./delivery.ts";
 import { settledNs } from "./late-versions.ts";
-import { changeVersion, editMarks, hasOutstanding, type KeyContext, RETRY_FAILED_NS } from "./marks.ts";
 import type { Dispatcher, Opening, QueueHandler, QueueTask } from "./queue-worker.ts";
 import type { RuleCache } from "./rule-cache.ts";
+import { changeVersion, editStatus, hasOutstanding, type KeyContext, RETRY_FAILED_NS } from "./status-edits.ts";
 import type { TargetState } from "./target-state.ts";
 import type { TargetStates } from "./target-states.ts";
 
@@ -73,7 +73,7 @@ export class OutboxHandler implements QueueHandler {
       const missingMs = objects.clock.elapsedMs() - this.missingSinceMs;
       if (missingMs < MISSING_TARGET_GRACE_MS) return { kind: "wait", waitMs: RECHECK_MS };
 
-      return this.cleanup(bucket, (key, id) => editMarks(key, id, (marks) => marks.dropped(arn)));
+      return this.cleanup(bucket, (key, id) => editStatus(key, id, (statuses) => statuses.dropped(arn)));
     }
 
     this.missingSinceMs = null;

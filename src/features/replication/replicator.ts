@@ -3,9 +3,9 @@
  * non-empty queue, and runs the backfill. A commit wakes the workers on all nodes. Polling finds the queues after a
  * restart or a lost wake-up.
  *
- * marking.ts marks a change as pending, and each drive's key index derives the queues from the marks. queue-worker.ts
- * takes the keys of this node's lanes (lanes.ts). For each, delivery.ts has send-version.ts send what is due, and
- * commits the outcome. backfill.ts marks existing versions, and status.ts reports the lag.
+ * pending-status.ts marks a change as pending, and each drive's key index derives the queues from the statuses.
+ * queue-worker.ts takes the keys of this node's lanes (lanes.ts). For each, delivery.ts has send-version.ts send what
+ * is due, and commits the outcome. backfill.ts marks existing versions, and status.ts reports the lag.
  */
 
 import { z } from "zod";
@@ -30,7 +30,7 @@ import { Backfill } from "./backfill.ts";
 import { removeTombstonesOf } from "./bucket-removal.ts";
 import { Lanes } from "./lanes.ts";
 import { mustKeepMarker } from "./late-versions.ts";
-import { markChange } from "./marking.ts";
+import { withPendingStatus } from "./pending-status.ts";
 import { dueBeforeNs, OutboxHandler } from "./queue-handlers.ts";
 import { QueueWorker } from "./queue-worker.ts";
 import { RuleCache, type RuleSource } from "./rule-cache.ts";
@@ -141,7 +141,7 @@ export class Replicator {
       beforeCommit: (proposed) =>
         ruleCache.rules(proposed.bucket).length === 0
           ? proposed.change
-          : markChange(ruleCache, proposed, clock.nowNs()),
+          : withPendingStatus(ruleCache, proposed, clock.nowNs()),
       afterCommit: (change) => this.committed(change),
       holds: (bucket, key, version) =>
         this.backfill.willQueue(bucket, key, version) || mustKeepMarker(objects, ruleCache, bucket, version),

@@ -15,8 +15,8 @@ import { displacedId } from "#domain/object/context/null-versions.ts";
 import { encryptionKind } from "#domain/object/context/object-key.ts";
 import { SETTING_NAMES, SETTINGS, settingOf, timeOf, UPLOAD_KEY } from "#domain/object/context/replication-meta.ts";
 import type { StoredVersion, VersionReader } from "#store/erasure/store.ts";
-import { editMarks, type KeyContext, noteOf, REMOTE_ID_KEY } from "./marks.ts";
 import { openReplica, type ReplicaSource } from "./replica-source.ts";
+import { editStatus, type KeyContext, noteOf, REMOTE_ID_KEY } from "./status-edits.ts";
 import type { TargetState } from "./target-state.ts";
 
 /** The upload of a larger version is recorded, so that it survives a failure. That costs one commit. */
@@ -183,9 +183,9 @@ function putOptions(transfer: VersionTransfer, { size }: Replica): PutOptions {
   if (size <= RESUMABLE_BYTES_MIN) return { signal };
 
   const onUpload = async (uploadId: string): Promise<void> => {
-    await editMarks(transfer, version.versionId, (marks, now) => {
+    await editStatus(transfer, version.versionId, (statuses, now) => {
       // A null version may have been replaced, and must not resume an upload with the parts of another.
-      if (now.modTimeNs === version.modTimeNs) marks.note(UPLOAD_KEY, arn, uploadId);
+      if (now.modTimeNs === version.modTimeNs) statuses.note(UPLOAD_KEY, arn, uploadId);
     });
   };
 

@@ -132,7 +132,7 @@ export class ComparisonJob implements Job {
     await hintStore.flush();
 
     const isTakeover = hintStore.hasForeignWrites;
-    await hintStore.unmarkForeign();
+    await hintStore.clearForeignNotes();
 
     const fields = {
       ...set.logFields,

@@ -18,7 +18,7 @@ import type { ComparisonJob } from "#store/heal/comparison.ts";
 import { type HealStatus, healStatus } from "#store/heal/heal-status.ts";
 import type { ReplayJob } from "#store/heal/hints/hint-replay.ts";
 import { type Drive, DriveError } from "#store/storage/drive/drive.ts";
-import { FOREIGN_NOTE } from "#store/storage/local/foreign-mark.ts";
+import { FOREIGN_NOTE } from "#store/storage/local/foreign-note.ts";
 import { KeyClients } from "./key-clients.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 

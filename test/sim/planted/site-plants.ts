@@ -7,7 +7,7 @@ const CHANGES = "src/domain/object/replica/replica-changes.ts";
 const DISPLACE = "src/domain/object/displace-null.ts";
 const LATE = "src/features/replication/late-versions.ts";
 const SCAN = "src/features/replication/backfill-scan.ts";
-const MARKING = "src/features/replication/marking.ts";
+const PENDING_STATUS = "src/features/replication/pending-status.ts";
 
 function plant(name: string, file: string, find: string, replace: string, test: string): Plant {
   return { name: `sites: ${name}`, file, find, replace, by: "test/sim/sites/convergence.test.ts", test };
@@ -123,7 +123,7 @@ export const SITE_PLANTS: readonly Plant[] = [
   ),
   plant(
     "a received purge is not sent on",
-    MARKING,
+    PENDING_STATUS,
     'origin === "replica" && isTombstone(change)',
     "false",
     "purge is forwarded",
@@ -137,14 +137,14 @@ export const SITE_PLANTS: readonly Plant[] = [
   ),
   plant(
     "a purge does not say when the hold ended",
-    MARKING,
+    PENDING_STATUS,
     "const holdTimeNs = timeOf(version.metaSys, SETTINGS.legalHold.timeKey);",
     "const holdTimeNs = null;",
     "lifting a hold",
   ),
   plant(
     "a refused purge is never retried",
-    "src/features/replication/marks.ts",
+    "src/features/replication/status-edits.ts",
     "+ RETRY_FAILED_NS <= nowNs",
     "< 0n",
     "fails against",
@@ -158,7 +158,7 @@ export const SITE_PLANTS: readonly Plant[] = [
   ),
   plant(
     "received settings are sent on",
-    MARKING,
+    PENDING_STATUS,
     'if (origin === "client") return rules;',
     'if (origin === "client" || change.kind === "patch") return rules;',
     "do not echo",
@@ -220,7 +220,13 @@ export const SITE_PLANTS: readonly Plant[] = [
     "true",
     "MinIO made",
   ),
-  lifecyclePlant("the purge of lifecycle's marker is sent", MARKING, " || isExpiryMarker(version)", "", "an edit"),
+  lifecyclePlant(
+    "the purge of lifecycle's marker is sent",
+    PENDING_STATUS,
+    " || isExpiryMarker(version)",
+    "",
+    "an edit",
+  ),
   lifecyclePlant(
     "an expiry hides a newer version",
     "src/domain/object/lift-expiry.ts",

@@ -6,8 +6,8 @@ import { expireKey } from "#domain/object/expire-key.ts";
 import { addComparisons } from "#features/replication/comparison/comparison-job.ts";
 import { RANGE_QUERY } from "#features/replication/comparison/key-range.ts";
 import { type TargetReport, targetReports } from "#features/replication/comparison/target-reports.ts";
-import { editMarks } from "#features/replication/marks.ts";
 import { startResync } from "#features/replication/resync.ts";
+import { editStatus } from "#features/replication/status-edits.ts";
 import { IS_LONG } from "../../long-form.ts";
 import { jobTableOf } from "../managed-store.ts";
 import { BUCKET, type RuleOptions, type Site } from "./site.ts";
@@ -106,7 +106,7 @@ test("a version that was never sent, or that nobody can have deleted, is repaire
   await lose(b, "locked", locked);
   await lose(b, "unsent", unsent);
   const context = { objects: a.server.objects, bucket: await a.bucket(), key: "unsent", signal };
-  await a.do(editMarks(context, unsent, (marks) => marks.dropped(b.arn)));
+  await a.do(editStatus(context, unsent, (marks) => marks.dropped(b.arn)));
 
   expect(named(await startComparing(sites, a))).toEqual(["locked queued", "unsent queued"]);
   expect((await reportAfter(sites, a, 70_000)).verdict.state).toBe("equal");

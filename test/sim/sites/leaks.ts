@@ -1,6 +1,6 @@
 /** Finds what a site at rest still stores without an owner. Unlike the oracle, it reads the drives. */
 import { remoteDataOf } from "#domain/object/context/remote-data.ts";
-import { hasOutstanding } from "#features/replication/marks.ts";
+import { hasOutstanding } from "#features/replication/status-edits.ts";
 import { JOURNAL_FOLDERS } from "#features/tiers/journal.ts";
 import type { Deployment } from "./deployment.ts";
 import { BUCKET } from "./site.ts";

@@ -9,7 +9,7 @@ import { counted } from "#base/core/formats/counted.ts";
 import { shellWord } from "#base/core/formats/shell-word.ts";
 import { driveFiles } from "#base/sys/drive-facts.ts";
 import { resizeCommand } from "#store/erasure/move/resize-changes.ts";
-import { driveOf, freedMarkOf } from "#store/storage/drive/paths.ts";
+import { driveOf, freedFlagOf } from "#store/storage/drive/paths.ts";
 import { positionOf } from "#store/storage/slot/format.ts";
 import { StartError } from "#store/storage/slot/open-pool.ts";
 import type { Runtime } from "../runtime/runtime.ts";
@@ -70,10 +70,10 @@ function whyFreed({ drives }: NodeView): string[] | null {
   const freed = all.filter(({ isFreed }) => isFreed).map(({ root }) => root.path);
   if (freed.length === 0 || all.some(({ format }) => format !== null)) return null;
 
-  const marks = freed.map((path) => shellWord(freedMarkOf(path)));
+  const flags = freed.map((path) => shellWord(freedFlagOf(path)));
   return [
     `a resize has moved the objects of ${freed[0]} to other drives: start with its new arguments. Nothing was written.`,
-    `To use the drives for something else, run: rmdir ${marks.join(" ")}`,
+    `To use the drives for something else, run: rmdir ${flags.join(" ")}`,
   ];
 }
 

@@ -7,7 +7,7 @@ import type { DriveLocator } from "#app/config/resize-plan-text.ts";
 import type { Codec } from "#base/codec/native.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import { type SharedDisk, step } from "#base/sys/disk.ts";
-import { driveOf, freedMarkOf, innerSlotOf, risingSlotOf } from "#store/storage/drive/paths.ts";
+import { driveOf, freedFlagOf, innerSlotOf, risingSlotOf } from "#store/storage/drive/paths.ts";
 import { whileResponsive } from "#store/storage/files/while-responsive.ts";
 import type { DriveOwners } from "#store/storage/slot/drive-owners.ts";
 import { inspectRoot, type Root, type SlotFolder, unreadable } from "#store/storage/slot/drive-root.ts";
@@ -96,6 +96,6 @@ async function readDrive(place: SlotFolder, drained: readonly string[]): Promise
   );
   const { format = null, slot = path } = pools[0] ?? {};
   const hasDrainedPool = root.reading.kind === "format" && drained.includes(poolIdOf(root.reading.format));
-  const { error } = await disk.run([step.stat(freedMarkOf(path))]);
+  const { error } = await disk.run([step.stat(freedFlagOf(path))]);
   return { root, format, slot, hasDrainedPool, isFreed: error === 0, notes: await readResizeNotes(disk, path) };
 }

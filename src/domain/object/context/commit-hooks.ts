@@ -58,7 +58,7 @@ export interface CommitHook {
    * although the change is committed.
    */
   afterCommit?(change: CommittedChange): Promise<void> | void;
-  /** True if replication still needs the version or marker, although no mark says so. It does not expire yet. */
+  /** True if replication still needs the version or marker, although no status says so. It does not expire yet. */
   holds?(bucket: Bucket, key: string, version: StoredVersion): boolean;
   /** True if a replication rule, even a paused one, or a group of sites covers the key. */
   replicates?(bucket: Bucket, key: string): boolean;

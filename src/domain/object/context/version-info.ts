@@ -14,7 +14,7 @@ export const TAGGING_KEY = "X-Amz-Tagging";
 export const REDIRECT_LOCATION_KEY = "X-Amz-Website-Redirect-Location";
 const STORAGE_CLASS_KEY = "x-amz-storage-class";
 export const COMPRESSION_KEY = "X-Minio-Internal-compression";
-const ENCRYPTION_MARK = "x-minio-internal-server-side-encryption-";
+const ENCRYPTION_PREFIX = "x-minio-internal-server-side-encryption-";
 
 /** Values of an encrypted version that only its key reveals. */
 export interface Unsealed {
@@ -140,7 +140,7 @@ function checksumRecord(
 
 /** Whether a version is encrypted, by any method. */
 export function isEncrypted(version: Pick<StoredVersion, "metaSys">): boolean {
-  for (const name of version.metaSys.keys()) if (name.toLowerCase().startsWith(ENCRYPTION_MARK)) return true;
+  for (const name of version.metaSys.keys()) if (name.toLowerCase().startsWith(ENCRYPTION_PREFIX)) return true;
   return false;
 }
 

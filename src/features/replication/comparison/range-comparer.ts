@@ -16,9 +16,9 @@ import { TAGGING_KEY } from "#domain/object/context/version-info.ts";
 import type { ListedKey, ListedVersion, StoredVersion } from "#store/erasure/store.ts";
 import type { TaskPass } from "#store/jobs/task.ts";
 import { isOutstanding } from "#store/storage/xl-meta/replication-status.ts";
-import { commonPrefix, needsMark, type ScanContext } from "../backfill-scan.ts";
+import { commonPrefix, needsStatus, type ScanContext } from "../backfill-scan.ts";
 import type { Scan } from "../backfill-state.ts";
-import { editMarks, noteOf, RESYNC_KEY, statusesOf } from "../marks.ts";
+import { editStatus, noteOf, RESYNC_KEY, statusesOf } from "../status-edits.ts";
 import type { RemoteTarget } from "../targets.ts";
 import type { Difference } from "./comparison-state.ts";
 import { type Gap, gapsOf } from "./gaps.ts";
@@ -179,7 +179,7 @@ export class RangeComparer {
     const isExpected = status !== undefined || (isSite && version.metaSys.has(REPLICA_KEY));
     if (!isExpected) {
       // A delete marker without a status is the work of lifecycle, here or under MinIO.
-      return !version.isDeleteMarker && needsMark(this.context, backfill, key, version) ? "repair" : "none";
+      return !version.isDeleteMarker && needsStatus(this.context, backfill, key, version) ? "repair" : "none";
     }
 
     const mayRepair = kind === "missing" && noteOf(version, RESYNC_KEY, target.arn) !== REPAIRED;
@@ -200,9 +200,9 @@ export class RangeComparer {
     if (action === "name") return { key, versionId, kind: gap.kind === "tags" ? "tags" : "missing" };
 
     await pace(1);
-    await editMarks({ ...this.context, key }, versionId, (marks, version) => {
+    await editStatus({ ...this.context, key }, versionId, (statuses, version) => {
       if (this.actionFor(gap, version) !== "repair") return;
-      marks.pending(target.arn, objects.clock.nowNs()).note(RESYNC_KEY, target.arn, REPAIRED);
+      statuses.pending(target.arn, objects.clock.nowNs()).note(RESYNC_KEY, target.arn, REPAIRED);
     });
     return { key, versionId, kind: "queued" };
   }

@@ -13,7 +13,7 @@
  */
 import { Emitter } from "#base/core/emitter.ts";
 import { type Drive, type DriveOutcome, nameOf, type ObjectPath, type Stamp } from "#store/storage/drive/drive.ts";
-import { FOREIGN_NOTE } from "#store/storage/local/foreign-mark.ts";
+import { FOREIGN_NOTE } from "#store/storage/local/foreign-note.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { CommittedWrite, HintSink } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -81,7 +81,7 @@ export class HintStore implements HintSink {
     return folderOf(this.set.resources.stamps.node);
   }
 
-  private get runMark(): string {
+  private get runNote(): string {
     return `${this.folder}/run`;
   }
 
@@ -198,8 +198,8 @@ export class HintStore implements HintSink {
     return [...this.foreign].some((position) => this.needsComparison(position));
   }
 
-  /** Removes the foreign-write mark from the drives that have been compared. Their hints must be flushed first. */
-  async unmarkForeign(): Promise<void> {
+  /** Removes the foreign-write note from the drives that have been compared. Their hints must be flushed first. */
+  async clearForeignNotes(): Promise<void> {
     for (const position of [...this.foreign]) {
       if (this.needsComparison(position)) continue;
       const removed = await this.set.drives[position]?.maintenance.writeNote(FOREIGN_NOTE, null, false);
@@ -214,14 +214,14 @@ export class HintStore implements HintSink {
    * positions of the drives that are old copies. If it throws, they stay recognizable as such.
    */
   async open(onOutdated?: (positions: readonly number[]) => void): Promise<void> {
-    const [marks, foreignNotes, seenNotes, listings] = await Promise.all([
-      this.set.each((drive) => drive.maintenance.readNote(this.runMark)),
+    const [runNotes, foreignNotes, seenNotes, listings] = await Promise.all([
+      this.set.each((drive) => drive.maintenance.readNote(this.runNote)),
       this.set.each((drive) => drive.maintenance.readNote(FOREIGN_NOTE)),
       this.set.each((drive) => drive.maintenance.readNote(`${this.folder}/seen`)),
       this.set.each((drive) => drive.maintenance.noteNames(this.folder)),
     ]);
 
-    const read = marks.map(textOfNote);
+    const read = runNotes.map(textOfNote);
     const runs = read.map(runOf);
     const last = Math.max(0, ...runs);
     this.comparesAll = last > 0 && !read.some((text) => text === `${last} clean\n`);
@@ -241,7 +241,7 @@ export class HintStore implements HintSink {
     }
 
     const outdated = [...runs.keys()].filter((position) => {
-      const isReadable = marks[position]?.ok === true && !this.set.rebuilding.has(position);
+      const isReadable = runNotes[position]?.ok === true && !this.set.rebuilding.has(position);
       return isReadable && (runs[position] as number) < (this.seen[position] as number);
     });
     // A drive that MinIO has replaced lacks its number too, and so does one that another node has replaced.
@@ -255,8 +255,8 @@ export class HintStore implements HintSink {
 
   /** Writes this run's number to all online drives, and records which drives those are. */
   private async begin(state: "open" | "clean" = "open"): Promise<void> {
-    const marks = await this.mark(state);
-    for (const [i, marked] of marks.entries()) if (marked.ok) this.seen[i] = this.run;
+    const runNotes = await this.noteRun(state);
+    for (const [i, marked] of runNotes.entries()) if (marked.ok) this.seen[i] = this.run;
     await this.noteSeen();
   }
 
@@ -273,12 +273,12 @@ export class HintStore implements HintSink {
    */
   async joins(position: number, drive: Drive, isReplaced: boolean): Promise<void> {
     this.joining.add(position);
-    const own = textOfNote(await drive.maintenance.readNote(this.runMark));
+    const own = textOfNote(await drive.maintenance.readNote(this.runNote));
     const run = runOf(own);
     if (!isReplaced && run < (this.seen[position] as number)) this.unsure.add(position);
 
-    const mark = await drive.maintenance.readNote(FOREIGN_NOTE);
-    if (mark.ok && mark.value !== null) {
+    const note = await drive.maintenance.readNote(FOREIGN_NOTE);
+    if (note.ok && note.value !== null) {
       this.foreign.add(position);
       this.unsure.add(position);
     }
@@ -289,7 +289,7 @@ export class HintStore implements HintSink {
     this.run = Math.max(this.run, run) + 1;
     await this.flush();
     const open = new TextEncoder().encode(`${this.run} open\n`);
-    const marked = await drive.maintenance.writeNote(this.runMark, open, true);
+    const marked = await drive.maintenance.writeNote(this.runNote, open, true);
     if (marked.ok) this.seen[position] = this.run;
     await this.begin();
   }
@@ -314,8 +314,8 @@ export class HintStore implements HintSink {
    */
   async inherit(node: number, positions: readonly number[]): Promise<boolean> {
     const folder = folderOf(node);
-    const marks = (await this.set.each((drive) => drive.maintenance.readNote(`${folder}/run`))).map(textOfNote);
-    let isAll = marks.includes(`${Math.max(...marks.map(runOf))} clean\n`);
+    const runNotes = (await this.set.each((drive) => drive.maintenance.readNote(`${folder}/run`))).map(textOfNote);
+    let isAll = runNotes.includes(`${Math.max(...runNotes.map(runOf))} clean\n`);
 
     for (const position of positions) {
       for (const drive of this.set.drives) {
@@ -329,8 +329,8 @@ export class HintStore implements HintSink {
 
   /** Whether the peer with this number has opened its hints on this set, and has not been retired since. */
   async hasRun(peer: number): Promise<boolean> {
-    const marks = await this.set.each((drive) => drive.maintenance.readNote(`${folderOf(peer)}/run`));
-    return marks.some((mark) => textOfNote(mark) !== "");
+    const runNotes = await this.set.each((drive) => drive.maintenance.readNote(`${folderOf(peer)}/run`));
+    return runNotes.some((note) => textOfNote(note) !== "");
   }
 
   /** Takes over the hints of a process that no longer exists, and removes its notes. */
@@ -403,9 +403,9 @@ export class HintStore implements HintSink {
     await this.begin("clean");
   }
 
-  private async mark(state: "open" | "clean"): Promise<readonly DriveOutcome<void>[]> {
+  private async noteRun(state: "open" | "clean"): Promise<readonly DriveOutcome<void>[]> {
     const text = new TextEncoder().encode(`${this.run} ${state}\n`);
-    return await this.set.each((drive) => drive.maintenance.writeNote(this.runMark, text, true));
+    return await this.set.each((drive) => drive.maintenance.writeNote(this.runNote, text, true));
   }
 
   private flushLater(): void {
@@ -510,8 +510,8 @@ function textOfNote(note: DriveOutcome<Uint8Array | null>): string {
   return note.ok && note.value !== null ? Buffer.from(note.value).toString("utf8") : "";
 }
 
-/** The number of the run in a mark; 0 = none. */
-function runOf(mark: string): number {
-  const run = Number.parseInt(mark, 10);
+/** The number of the run in a note; 0 = none. */
+function runOf(note: string): number {
+  const run = Number.parseInt(note, 10);
   return Number.isNaN(run) ? 0 : run;
 }

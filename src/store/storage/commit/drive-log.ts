@@ -289,7 +289,7 @@ export class DriveLog {
   }
 
   /** True if the marker of this session exists. */
-  async isMarked(): Promise<boolean> {
+  async hasMarker(): Promise<boolean> {
     const { files, disk } = this.options;
     return (await disk.run([step.stat(markerOf(files.root, this.at.session))], true)).error === 0;
   }

@@ -132,7 +132,7 @@ export function risingSlotOf(drive: string): string {
 }
 
 /** An empty folder on a drive whose objects a resize has moved away, until the drive is used again. */
-export function freedMarkOf(drive: string): string {
+export function freedFlagOf(drive: string): string {
   return `${drive}/${RESIZE_FOLDER}/freed`;
 }
 

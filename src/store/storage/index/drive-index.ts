@@ -3,7 +3,7 @@
  * directory tree in the background, while listings walk the directories. An index that is corrupt or cannot be written
  * is rebuilt.
  *
- * A mark file in `.minio.sys/tmp` ties the index to this tree: "clean" after a clean shutdown, "open" while the server
+ * A note in `.minio.sys/tmp` ties the index to this tree: "clean" after a clean shutdown, "open" while the server
  * runs. MinIO empties that directory at startup, so an index that missed MinIO's writes is never used.
  */
 import type { Clock } from "#base/sys/clock.ts";
@@ -31,7 +31,7 @@ const IDENTITY = "identity";
 /** The hash of the buckets' folders at the last clean stop, and the position of the index then. */
 const FOLDERS = "folders";
 /**
- * The kinds of keys that have rows, as a number in the mark. A version that knows other kinds does not use the index.
+ * The kinds of keys that have rows, as a number in the note. A version that knows other kinds does not use the index.
  * "2": escaped keys are included. "3": rows list their replication queue entries. "4": versions have their tags.
  */
 const ROWS = "4";
@@ -61,7 +61,7 @@ export interface DriveIndexOptions extends IndexOptions {
 export class DriveIndex implements CommitSink {
   private index: KeyIndex | null = null;
   private isComplete = false;
-  private mark = "";
+  private note = "";
 
   private isBegun = false;
   private lastSequence = 0;
@@ -79,22 +79,22 @@ export class DriveIndex implements CommitSink {
   constructor(private readonly options: DriveIndexOptions) {}
 
   /**
-   * Reads the mark and returns whether there is one. Call it before `.minio.sys/tmp` is replaced, then `replayFrom` and
+   * Reads the note and returns whether there is one. Call it before `.minio.sys/tmp` is replaced, then `replayFrom` and
    * `begin`.
    */
-  async readMark(): Promise<boolean> {
+  async readNote(): Promise<boolean> {
     const buffer = new Uint8Array(new ArrayBuffer(256));
-    const { error, results } = await this.options.disk.run([step.readFile(this.markPath, buffer)], true);
-    this.mark = error === 0 ? Buffer.from(buffer.subarray(0, results[0])).toString("utf8") : "";
-    return this.mark !== "";
+    const { error, results } = await this.options.disk.run([step.readFile(this.notePath, buffer)], true);
+    this.note = error === 0 ? Buffer.from(buffer.subarray(0, results[0])).toString("utf8") : "";
+    return this.note !== "";
   }
 
   /**
-   * Opens the index if the mark allows it. After a crash the index is valid if the changes that it missed will be
+   * Opens the index if the note allows it. After a crash the index is valid if the changes that it missed will be
    * replayed.
    */
   async replayFrom(first: number | null): Promise<void> {
-    this.index = await this.openMarked(this.mark, first).catch((error: unknown) => this.unusable(error));
+    this.index = await this.openNoted(this.note, first).catch((error: unknown) => this.unusable(error));
     if (this.index === null) return;
 
     this.lastSequence = Number(this.index.position());
@@ -104,11 +104,11 @@ export class DriveIndex implements CommitSink {
   /** Called once all missed changes have been replayed. Starts a build if the index is incomplete. */
   async begin(): Promise<void> {
     this.isBegun = true;
-    await this.writeMark("open");
+    await this.writeNote("open");
     if (!this.isComplete) this.startBuilding();
   }
 
-  /** Flushes the buffered rows, and writes the mark that lets the next start use the index. */
+  /** Flushes the buffered rows, and writes the note that lets the next start use the index. */
   async close(): Promise<void> {
     this.stopping.abort(new Error("the drive is closed"));
     await this.building;
@@ -120,14 +120,14 @@ export class DriveIndex implements CommitSink {
       if (index === null) return;
       index.setNote(FOLDERS, `${index.position()} ${(await this.options.foldersHash?.()) ?? ""}`);
       await index.sync();
-      await this.writeMarkOf(index, "clean");
+      await this.writeNoteOf(index, "clean");
       await index.close();
     } catch (error) {
       this.unusable(error);
     }
   }
 
-  /** Closes the index without a clean mark. The next open replays what it may lack, or rebuilds it. */
+  /** Closes the index without a clean note. The next open replays what it may lack, or rebuilds it. */
   async abandon(): Promise<void> {
     this.stopping.abort(new Error("the drive is offline"));
     await this.building;
@@ -299,11 +299,11 @@ export class DriveIndex implements CommitSink {
     return indexPath(this.options.root);
   }
 
-  private get markPath(): string {
+  private get notePath(): string {
     return `${this.options.root}/${SYSTEM_BUCKET}/tmp/sherd-index`;
   }
 
-  private async openMarked(mark: string, replayFrom: number | null): Promise<KeyIndex | null> {
+  private async openNoted(note: string, replayFrom: number | null): Promise<KeyIndex | null> {
     const { tables, clock } = this.options;
     const opened = await KeyIndex.open(tables, this.path, (error) => this.lose(error), clock);
     if (opened === "absent") return null;
@@ -313,12 +313,12 @@ export class DriveIndex implements CommitSink {
     }
 
     const identity = opened.getNote(IDENTITY);
-    if (mark === `${identity} clean ${ROWS}` && (await this.hasSameFolders(opened))) return opened;
+    if (note === `${identity} clean ${ROWS}` && (await this.hasSameFolders(opened))) return opened;
 
-    const isMarkedOpen = mark === `${identity} open ${ROWS}`;
-    if (isMarkedOpen && replayFrom !== null && opened.position() + 1n >= BigInt(replayFrom)) return opened;
+    const isNotedOpen = note === `${identity} open ${ROWS}`;
+    if (isNotedOpen && replayFrom !== null && opened.position() + 1n >= BigInt(replayFrom)) return opened;
 
-    const rows = mark.split(" ")[2] ?? ROWS;
+    const rows = note.split(" ")[2] ?? ROWS;
     if (rows !== ROWS) {
       const versions = `has rows of version ${rows} and is rebuilt in this release's version ${ROWS}`;
       this.options.warn(`${this.options.endpoint}: the key index ${versions}`);
@@ -342,15 +342,15 @@ export class DriveIndex implements CommitSink {
     return now === before;
   }
 
-  private async writeMark(state: "open" | "clean"): Promise<void> {
-    if (this.index !== null) await this.writeMarkOf(this.index, state);
+  private async writeNote(state: "open" | "clean"): Promise<void> {
+    if (this.index !== null) await this.writeNoteOf(this.index, state);
   }
 
-  private async writeMarkOf(index: KeyIndex, state: "open" | "clean"): Promise<void> {
+  private async writeNoteOf(index: KeyIndex, state: "open" | "clean"): Promise<void> {
     const text = new TextEncoder().encode(`${index.getNote(IDENTITY)} ${state} ${ROWS}`);
     const { error } = await this.options.disk.run([
-      step.unlink(this.markPath, Ignore.enoent),
-      step.writeFile(this.markPath, text, { exclusive: true, sync: true }),
+      step.unlink(this.notePath, Ignore.enoent),
+      step.writeFile(this.notePath, text, { exclusive: true, sync: true }),
     ]);
     if (error !== 0) {
       this.options.warn(`${this.options.endpoint}: cannot write the mark of the key index: ${errnoText(error)}`);
@@ -457,7 +457,7 @@ export class DriveIndex implements CommitSink {
     made.note([], BigInt(this.lastSequence));
     made.setNote(IDENTITY, this.options.newIdentity());
     this.index = made;
-    await this.writeMark("open");
+    await this.writeNote("open");
     return made;
   }
 

@@ -60,7 +60,7 @@ import { DriveNotes } from "./drive-notes.ts";
 import { DriveStaging } from "./drive-staging.ts";
 import { DriveUploads } from "./drive-uploads.ts";
 import { WINDOWS_BYTES } from "./folder-pages.ts";
-import { markForeign } from "./foreign-mark.ts";
+import { noteForeignUse } from "./foreign-note.ts";
 import { LocalMaintenance, restoreSeal } from "./local-maintenance.ts";
 
 /** The files that the folder of an object can have. */
@@ -186,8 +186,8 @@ export class LocalDrive implements Drive {
             hasRoom: async () => (await holder.drive?.log.reserve?.hasRoomFor("bookkeeping")) ?? true,
           });
 
-    // Must come before tmp is replaced. MinIO empties tmp at its start, and the index's mark with it.
-    const unmarked = (await index?.readMark()) === false ? await markForeign(files) : 0;
+    // Must come before tmp is replaced. MinIO empties tmp at its start, and the index's note with it.
+    const unmarked = (await index?.readNote()) === false ? await noteForeignUse(files) : 0;
     if (unmarked !== 0) warn(files.error("record that another server has used the drive", unmarked).message);
 
     const log = await DriveLog.open({
@@ -304,7 +304,7 @@ export class LocalDrive implements Drive {
     const missing = await this.files.missing();
     // Some file systems in user space change the inode of a folder from time to time. The marker of this session proves
     // that it is the same drive.
-    if (missing?.detail.isSameDevice !== true || !(await this.log.isMarked())) return missing;
+    if (missing?.detail.isSameDevice !== true || !(await this.log.hasMarker())) return missing;
     await this.files.remember();
     return null;
   }

@@ -46,7 +46,7 @@ const HEARTBEAT_MS = 2_000;
 /** The lease expires after this many missed heartbeats. */
 const MISSED_HEARTBEATS_MAX = 4;
 const RETRY_MS = 250;
-const MARK_BYTES_MAX = 1024;
+const OWNER_BYTES_MAX = 1024;
 /** The errnos of flock(2) on a file system without locks, or without locks on directories. */
 const UNLOCKABLE: readonly number[] = [9, 22, 37, 38, 95]; // EBADF EINVAL ENOLCK ENOSYS EOPNOTSUPP
 
@@ -59,7 +59,7 @@ interface Owned {
   /** The previous owner's lease expired. That process may resume with its files still open. */
   isTakeover: boolean;
   /** The prefix of the owner file that identifies this claim; null = not written yet. */
-  mark: Uint8Array | null;
+  ownId: Uint8Array | null;
   heartbeats: number;
   stopHeartbeat: () => void;
 }
@@ -186,7 +186,7 @@ export class DriveOwners {
       descriptors,
       isEnforced,
       isTakeover: false,
-      mark: null,
+      ownId: null,
       heartbeats: 0,
       stopHeartbeat: () => undefined,
     };
@@ -225,12 +225,12 @@ export class DriveOwners {
     if (error === Errno.ENOSPC && mine.isEnforced) return []; // the lock is enforced, so the file is only informational
     if (error !== 0) return error;
 
-    mine.mark = bytesOf(id);
+    mine.ownId = bytesOf(id);
     if (mine.isEnforced) return [];
 
     mine.stopHeartbeat = this.heartbeat(root, mine, bytesOf(text).length);
     await clock.sleep(RETRY_MS); // if two processes race, the later file wins
-    const guard = step.expect(ownerFile(root), mine.mark);
+    const guard = step.expect(ownerFile(root), mine.ownId);
     const { error: lost } = await mine.disk.run([guard]);
     return lost === 0 ? [guard] : lost;
   }
@@ -242,8 +242,8 @@ export class DriveOwners {
 
     this.owned.delete(root);
     mine.stopHeartbeat();
-    if (mine.mark !== null) {
-      await mine.disk.run([step.expect(ownerFile(root), mine.mark), step.unlink(ownerFile(root))]);
+    if (mine.ownId !== null) {
+      await mine.disk.run([step.expect(ownerFile(root), mine.ownId), step.unlink(ownerFile(root))]);
     }
     await this.unlock(mine);
   }
@@ -291,7 +291,7 @@ export class DriveOwners {
       stop = clock.after(HEARTBEAT_MS, () => {
         mine.heartbeats++;
         const text = bytesOf(heartbeatText(mine.heartbeats));
-        const steps = [step.expect(ownerFile(root), mine.mark as Uint8Array), step.openReadWrite(ownerFile(root))];
+        const steps = [step.expect(ownerFile(root), mine.ownId as Uint8Array), step.openReadWrite(ownerFile(root))];
         const renewed = mine.disk.run([...steps, step.pwrite(text, end - text.length), step.fdatasync()]);
         renewed.then(
           async ({ error }) => {
@@ -318,7 +318,7 @@ export class DriveOwners {
   }
 
   private async read(root: string): Promise<string | null> {
-    const bytes = new Uint8Array(new ArrayBuffer(MARK_BYTES_MAX));
+    const bytes = new Uint8Array(new ArrayBuffer(OWNER_BYTES_MAX));
     const { error, results } = await this.laneOf(root).run([step.readFile(ownerFile(root), bytes, Ignore.none)]);
     return error === 0 ? Buffer.from(bytes.buffer, 0, results[0]).toString("latin1") : null;
   }

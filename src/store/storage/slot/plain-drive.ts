@@ -13,7 +13,7 @@ import type { DirectoryEntry } from "#base/sys/disk-queries.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import { DriveError } from "../drive/drive.ts";
 import {
-  freedMarkOf,
+  freedFlagOf,
   innerSlotOf,
   isBucketDirectory,
   RESIZE_FOLDER,
@@ -96,10 +96,10 @@ export class PlainDrive {
     return reading.kind === "unformatted" ? NO_POOL : UNREADABLE;
   }
 
-  /** Without the mark, a start with the old arguments would find empty drives, and serve a second, empty store. */
+  /** Without the flag, a start with the old arguments would find empty drives, and serve a second, empty store. */
   private async markFreed(): Promise<void> {
     await releaseStartSpace(this.disk, this.root);
-    await this.durably([step.mkdirPath(freedMarkOf(this.root), this.root)]);
+    await this.durably([step.mkdirPath(freedFlagOf(this.root), this.root)]);
   }
 
   private async clearRoot(): Promise<void> {
@@ -197,7 +197,7 @@ export class PlainDrive {
     }
 
     const pool = await this.poolAt(this.root);
-    if (pool !== NO_POOL && pool !== UNREADABLE) await this.disk.run([step.rmdir(freedMarkOf(this.root), Ignore.any)]);
+    if (pool !== NO_POOL && pool !== UNREADABLE) await this.disk.run([step.rmdir(freedFlagOf(this.root), Ignore.any)]);
     await this.disk.run([step.rmdir(this.folder, Ignore.any)]);
     return kept;
   }

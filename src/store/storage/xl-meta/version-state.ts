@@ -9,7 +9,7 @@ import type { AnyVersion } from "./xl-meta-version.ts";
 
 /** The key in releases of 2021, and the end of the current one. */
 const BARE_PURGE_KEY = "purgestatus";
-const PURGE_MARK = Buffer.from(BARE_PURGE_KEY);
+const PURGE_KEY_BYTES = Buffer.from(BARE_PURGE_KEY);
 
 /**
  * True if a client has deleted this version, and MinIO keeps its entry until the replication targets have deleted
@@ -24,7 +24,7 @@ export function isPurged(body: AnyVersion): boolean {
 /** True if no client may see the version: a free version, or a purged one. Decodes only bodies that may be purged. */
 export function isHidden(version: XlVersion): boolean {
   if (version.header.isFreeVersion) return true;
-  const mayBePurged = version.decoded != null || Buffer.prototype.includes.call(version.body, PURGE_MARK);
+  const mayBePurged = version.decoded != null || Buffer.prototype.includes.call(version.body, PURGE_KEY_BYTES);
   return mayBePurged && isPurged(decodedVersion(version));
 }
 

@@ -37,7 +37,7 @@ const ACL_KEY = "x-sherd-acl";
 const CHECKSUM_KEY = "x-minio-internal-crc";
 const OWN_CHECKSUM_KEY = "x-minio-internal-sherd-crc";
 const TIER_KEY = "x-minio-internal-transition-tier";
-const ENCRYPTION_MARK = "x-minio-internal-server-side-encryption-";
+const ENCRYPTION_PREFIX = "x-minio-internal-server-side-encryption-";
 const NO_ENTRIES: ReadonlyMap<string, Uint8Array> = new Map();
 
 /** The summary of a delete marker. `modTimeMs` is in ms since 1970. */
@@ -105,7 +105,7 @@ function clientBytes(version: Exclude<AnyVersion, { type: 2 }>): number {
 }
 
 function isEncrypted(metaSys: ReadonlyMap<string, Uint8Array>): boolean {
-  for (const name of metaSys.keys()) if (name.toLowerCase().startsWith(ENCRYPTION_MARK)) return true;
+  for (const name of metaSys.keys()) if (name.toLowerCase().startsWith(ENCRYPTION_PREFIX)) return true;
   return false;
 }
 

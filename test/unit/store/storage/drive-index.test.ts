@@ -82,7 +82,7 @@ async function keysOf(index: DriveIndex): Promise<string[] | null> {
 }
 async function begun(place: TestDrive, replayFrom: number | null = null): Promise<DriveIndex> {
   const index = indexAt(place);
-  await index.readMark();
+  await index.readNote();
   await index.replayFrom(replayFrom);
   await index.begin();
   return index;
@@ -169,7 +169,7 @@ test.each([
   const place = await newPlace(`version-${part}`, ["a"]);
   const start = async (): Promise<DriveIndex> => {
     const index = indexAt(place);
-    await index.readMark();
+    await index.readNote();
     await index.replayFrom(1);
     await index.begin();
     await index.settled();

@@ -26,35 +26,35 @@ export const RESYNC_KEY = "x-minio-internal-sherd-outbox-resync";
 /** How long a version that a target has refused waits before the next attempt. */
 export const RETRY_FAILED_NS = 3_600_000_000_000n;
 
-/** The most versions to pass to `editMarksOfAll`. It bounds how long one commit occupies a drive's event loop. */
+/** The most versions to pass to `editStatusOfAll`. It bounds how long one commit occupies a drive's event loop. */
 export const VERSIONS_A_COMMIT = 64;
 
-type Marked = Pick<StoredVersion, "metaSys" | "isPurged">;
+type WithStatus = Pick<StoredVersion, "metaSys" | "isPurged">;
 
 /** ARN → status of the version, or of its purge if it is a tombstone. */
-export function statusesOf({ metaSys, isPurged }: Marked): ReadonlyMap<string, string> {
+export function statusesOf({ metaSys, isPurged }: WithStatus): ReadonlyMap<string, string> {
   return parseTargetList(metaSys.get(isPurged ? PURGE_STATUS_KEY : STATUS_KEY));
 }
 
 /** Whether the version is to be sent to the target now. */
-export function isDue(version: Marked, arn: string, nowNs: bigint): boolean {
+export function isDue(version: WithStatus, arn: string, nowNs: bigint): boolean {
   const status = statusesOf(version).get(arn);
   if (status !== "FAILED") return status === "PENDING";
   return (failureOf(version.metaSys, arn)?.timeNs ?? 0n) + RETRY_FAILED_NS <= nowNs;
 }
 
-/** Returns a value that `MarkEdit.note` has stored. */
-export function noteOf({ metaSys }: Marked, name: string, arn: string): string | undefined {
+/** Returns a value that `StatusEdit.note` has stored. */
+export function noteOf({ metaSys }: WithStatus, name: string, arn: string): string | undefined {
   const value = parseTargetList(metaSys.get(name)).get(arn);
   return value === undefined ? undefined : Buffer.from(value, "base64url").toString("utf8");
 }
 
-/** Collects changes to the marks of one version. */
-export class MarkEdit {
+/** Collects changes to the statuses of one version. */
+export class StatusEdit {
   /** New MetaSys entries; null removes one. */
   readonly entries = new Map<string, Uint8Array | null>();
 
-  constructor(private readonly version: Marked) {}
+  constructor(private readonly version: WithStatus) {}
 
   /** Queues the version. If it is queued already, it keeps its position. Without `dueNs` the version's time counts. */
   pending(arn: string, dueNs?: bigint): this {
@@ -114,7 +114,7 @@ export class MarkEdit {
 }
 
 /** Whether any target still waits for the version or its purge. */
-export function hasOutstanding(version: Marked): boolean {
+export function hasOutstanding(version: WithStatus): boolean {
   return [...statusesOf(version).values()].some(isOutstanding);
 }
 
@@ -147,21 +147,21 @@ function serverWrite({ objects, bucket, key, signal }: KeyContext): VersionWrite
   return new VersionWrite(objects, bucket, target);
 }
 
-export type MarkEditor = (marks: MarkEdit, version: StoredVersion) => void;
+export type StatusEditor = (statuses: StatusEdit, version: StoredVersion) => void;
 
-/** Commits the changes that `edit` makes to the marks of a version. Returns false if there are none. */
-export function editMarks(context: KeyContext, versionId: string, edit: MarkEditor): Promise<boolean> {
+/** Commits the changes that `edit` makes to the statuses of a version. Returns false if there are none. */
+export function editStatus(context: KeyContext, versionId: string, edit: StatusEditor): Promise<boolean> {
   return changeVersion(context, versionId, (version) => patchOf(version, edit));
 }
 
 /**
- * Like `editMarks` for several versions of a key, with as few commits as possible: each rewrites the whole xl.meta on
+ * Like `editStatus` for several versions of a key, with as few commits as possible: each rewrites the whole xl.meta on
  * every drive. Returns the ids of the versions that it changed. If it throws, some may have been changed.
  */
-export async function editMarksOfAll(
+export async function editStatusOfAll(
   context: KeyContext,
   versionIds: readonly string[],
-  edit: MarkEditor,
+  edit: StatusEditor,
 ): Promise<readonly string[]> {
   const changed: string[] = [];
   let left = versionIds;
@@ -181,10 +181,12 @@ export async function editMarksOfAll(
   return changed;
 }
 
-function patchOf(version: StoredVersion | null, edit: MarkEditor): VersionPatch | null {
+function patchOf(version: StoredVersion | null, edit: StatusEditor): VersionPatch | null {
   if (version === null) return null;
 
-  const marks = new MarkEdit(version);
-  edit(marks, version);
-  return marks.entries.size === 0 ? null : { kind: "patch", versionId: version.versionId, metaSys: marks.entries };
+  const statuses = new StatusEdit(version);
+  edit(statuses, version);
+  return statuses.entries.size === 0
+    ? null
+    : { kind: "patch", versionId: version.versionId, metaSys: statuses.entries };
 }

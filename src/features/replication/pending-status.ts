@@ -1,5 +1,5 @@
 /**
- * Adds replication marks to a change before it is committed, so that the change and its pending status are atomic
+ * Adds the replication status to a change before it is committed, so that the change and its pending status are atomic
  * (ADR 0080). Received changes are forwarded only if their sender does not know this site's targets; see `forwards`.
  */
 
@@ -23,16 +23,16 @@ import { TAGGING_KEY } from "#domain/object/context/version-info.ts";
 import type { StoredVersion, VersionChange } from "#store/erasure/store.ts";
 import { PURGE_STATUS_KEY, STATUS_KEY } from "#store/storage/xl-meta/replication-status.ts";
 import { mustFollowVersions } from "./late-versions.ts";
-import { MarkEdit, REMOTE_ID_KEY, statusesOf } from "./marks.ts";
 import type { RuleCache } from "./rule-cache.ts";
+import { REMOTE_ID_KEY, StatusEdit, statusesOf } from "./status-edits.ts";
 
 type Change<Kind> = Extract<VersionChange, { kind: Kind }>;
 
-const UNMARKED = { metaSys: new Map<string, Uint8Array>(), isPurged: false };
+const NO_STATUS = { metaSys: new Map<string, Uint8Array>(), isPurged: false };
 const SETTING_ENTRIES: readonly string[] = SETTING_NAMES.flatMap((name) => SETTINGS[name].names);
 
 /** Returns the change to commit in place of the proposed one. */
-export function markChange(ruleCache: RuleCache, proposed: ProposedChange, nowNs: bigint): VersionChange {
+export function withPendingStatus(ruleCache: RuleCache, proposed: ProposedChange, nowNs: bigint): VersionChange {
   const { bucket, key, by, origin, change, versionOf } = proposed;
   assert(proposed.cause !== "lifecycle" || origin === "server", "lifecycle's changes stay on their site");
 
@@ -41,19 +41,19 @@ export function markChange(ruleCache: RuleCache, proposed: ProposedChange, nowNs
   if (origin === "replica" && isTombstone(change)) {
     // This site may have sent the version to a target after that target's own tombstone was gone.
     const held = versionOf(change.versionId, true);
-    // An older null version is not purged. It lives on under another id, with its marks.
+    // An older null version is not purged. It lives on under another id, with its statuses.
     const isDisplaced = held?.modTimeNs !== change.modTimeNs && keepsNullVersions(bucket, key);
-    const purged = held === null || isDisplaced ? UNMARKED : held;
+    const purged = held === null || isDisplaced ? NO_STATUS : held;
     const rules = ruleCache
       .match(bucket, key, null)
       .filter((rule) => rule.purges && (statusesOf(purged).has(rule.arn) || forwards(rule, by.sender)));
-    return rules.length === 0 ? change : markPurge(change, purged, rules, nowNs);
+    return rules.length === 0 ? change : pendingPurge(change, purged, rules, nowNs);
   }
 
   if (isTombstone(change)) {
     // A client has deleted a version that is not here. At a target outside the group it may be somebody else's.
     const sites = ruleCache.match(bucket, key, null).filter((rule) => rule.forwardsReplicas === true);
-    return markPurge(change, UNMARKED, sites, nowNs);
+    return pendingPurge(change, NO_STATUS, sites, nowNs);
   }
 
   const match = (tagging: string | null): readonly ReplicationRule[] => {
@@ -61,8 +61,8 @@ export function markChange(ruleCache: RuleCache, proposed: ProposedChange, nowNs
     if (origin === "client") return rules;
     return rules.filter((rule) => forwards(rule, by.sender)).map((rule) => ({ ...rule, replicaChanges: true }));
   };
-  if (change.kind === "put") return markNew(change, match(change.metaUsr.get(TAGGING_KEY) ?? ""));
-  if (change.kind === "delete-marker") return markNew(change, markerRules(ruleCache, proposed, change, nowNs));
+  if (change.kind === "put") return pendingVersion(change, match(change.metaUsr.get(TAGGING_KEY) ?? ""));
+  if (change.kind === "delete-marker") return pendingVersion(change, markerRules(ruleCache, proposed, change, nowNs));
 
   const version = versionOf(change.versionId);
   if (version === null || isExpiryMarker(version)) return change;
@@ -73,13 +73,13 @@ export function markChange(ruleCache: RuleCache, proposed: ProposedChange, nowNs
     ({ arn }) => statusesOf(version).has(arn) && !byTags.some((rule) => rule.arn === arn),
   );
   const rules = [...byTags, ...known];
-  if (change.kind === "patch") return markSettings(change, version, rules, nowNs);
+  if (change.kind === "patch") return pendingSettings(change, version, rules, nowNs);
 
   const purging = rules.filter((rule) => rule.purges);
   if (purging.length === 0) return change;
 
   const holdTimeNs = timeOf(version.metaSys, SETTINGS.legalHold.timeKey);
-  return markPurge(tombstoneOf({ ...version, holdTimeNs, statuses: new Map(), nowNs }), version, purging, nowNs);
+  return pendingPurge(tombstoneOf({ ...version, holdTimeNs, statuses: new Map(), nowNs }), version, purging, nowNs);
 }
 
 /** The rules under which a new delete marker is sent. */
@@ -112,18 +112,18 @@ function taggingAfter(version: StoredVersion, change: Change<"patch" | "delete-v
   return (patched === undefined ? version.metaUsr.get(TAGGING_KEY) : patched) ?? "";
 }
 
-function markNew(change: Change<"put" | "delete-marker">, rules: readonly ReplicationRule[]): VersionChange {
+function pendingVersion(change: Change<"put" | "delete-marker">, rules: readonly ReplicationRule[]): VersionChange {
   if (rules.length === 0) return change;
 
-  const marks = new MarkEdit(UNMARKED);
-  for (const { arn } of rules) marks.pending(arn);
-  const metaSys = marks.appliedTo(change.metaSys);
+  const statuses = new StatusEdit(NO_STATUS);
+  for (const { arn } of rules) statuses.pending(arn);
+  const metaSys = statuses.appliedTo(change.metaSys);
 
   assert(metaSys.has(STATUS_KEY), "a version and the duty to replicate it are one commit");
   return { ...change, metaSys };
 }
 
-function markSettings(
+function pendingSettings(
   change: Change<"patch">,
   version: StoredVersion,
   rules: readonly ReplicationRule[],
@@ -131,22 +131,22 @@ function markSettings(
 ): VersionChange {
   if (!SETTING_ENTRIES.some((name) => change.metaUsr?.has(name) === true)) return change;
 
-  const marks = new MarkEdit(version);
+  const statuses = new StatusEdit(version);
   for (const { arn, replicaChanges } of rules) {
-    if (replicaChanges || !version.metaSys.has(REPLICA_KEY)) marks.pending(arn, nowNs);
+    if (replicaChanges || !version.metaSys.has(REPLICA_KEY)) statuses.pending(arn, nowNs);
   }
-  return { ...change, metaSys: new Map([...(change.metaSys ?? []), ...marks.entries]) };
+  return { ...change, metaSys: new Map([...(change.metaSys ?? []), ...statuses.entries]) };
 }
 
-function markPurge(
+function pendingPurge(
   tombstone: Tombstone,
   purged: Pick<StoredVersion, "metaSys">,
   rules: readonly ReplicationRule[],
   nowNs: bigint,
 ): VersionChange {
-  const marks = new MarkEdit({ metaSys: tombstone.metaSys, isPurged: true });
-  for (const { arn } of rules) marks.pending(arn, nowNs);
-  const metaSys = marks.appliedTo(tombstone.metaSys);
+  const statuses = new StatusEdit({ metaSys: tombstone.metaSys, isPurged: true });
+  for (const { arn } of rules) statuses.pending(arn, nowNs);
+  const metaSys = statuses.appliedTo(tombstone.metaSys);
 
   // The purge needs them to find the version, or its unfinished upload, at the target.
   for (const name of [REMOTE_ID_KEY, UPLOAD_KEY]) {

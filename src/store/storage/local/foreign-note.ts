@@ -1,7 +1,7 @@
 /**
  * The empty file `.minio.sys/sherd/foreign` marks a drive that another server has written to. It is unknown which of
  * that server's writes the drive missed, so its set is compared before it counts as safe (ADR 0051). The comparison
- * removes the mark.
+ * removes the note.
  */
 import { step } from "#base/sys/disk.ts";
 import { isBucketDirectory, SYSTEM_BUCKET, SYSTEM_PATHS } from "../drive/paths.ts";
@@ -10,10 +10,10 @@ import type { DriveFiles } from "../files/drive-files.ts";
 export const FOREIGN_NOTE = "foreign";
 
 /**
- * Marks a drive that sherd did not use last, unless it has just been formatted. The mark is a file because a node may
+ * Marks a drive that sherd did not use last, unless it has just been formatted. The note is a file because a node may
  * be stopped while it waits for its peers, after it has removed the other server's traces. Returns an errno, or 0.
  */
-export async function markForeign(files: DriveFiles): Promise<number> {
+export async function noteForeignUse(files: DriveFiles): Promise<number> {
   const system = `${files.root}/${SYSTEM_BUCKET}`;
   const top = await files.readDirectory(files.root);
   const config = await files.readDirectory(`${system}/${SYSTEM_PATHS.config}`);
