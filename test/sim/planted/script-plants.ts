@@ -228,7 +228,7 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "forwarded-removal-is-not-behind",
     file: "src/store/storage/commit/key-writes.ts",
-    find: "isBehind: isDelete(change)",
+    find: "isBehind: isDeleteOrHeal(change)",
     replace: "isBehind: false",
     test: "one on which its removal was rolled forward",
   },

@@ -252,7 +252,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     if (noSpace === null || purpose === "data") return noSpace;
 
     const { usedBytes, totalBytes } = this.parts.log.size;
-    return isDelete(change) || usedBytes <= STUCK_SHARE_MAX * totalBytes ? null : noSpace;
+    return isDeleteOrHeal(change) || usedBytes <= STUCK_SHARE_MAX * totalBytes ? null : noSpace;
   }
 
   /**
@@ -465,7 +465,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
       if (applied === "damaged") return bad(this.damaged(key));
       if (typeof applied === "string") return good(applied === "there");
 
-      const terms = { stamp, basis: UNKNOWN_BASIS, isBehind: isDelete(change) };
+      const terms = { stamp, basis: UNKNOWN_BASIS, isBehind: isDeleteOrHeal(change) };
       const response = await this.accept(key, change, { state, terms, applied });
       if (response === "busy") return good(false);
       return response.ok ? good(true) : response;
@@ -601,7 +601,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     };
 
     // Only deletes can free a log that cannot be applied, so they may use its last segment.
-    const isUrgent = reserve?.isOverdrawn === true && isDelete(change);
+    const isUrgent = reserve?.isOverdrawn === true && isDeleteOrHeal(change);
     const failed = await (isUrgent ? log.appendUrgent(record, absorb) : log.append(record, absorb));
     if (failed?.code === "NoSpace") images.disown(record, log.durableSequence);
     if (failed !== null) return bad(failed);
@@ -655,7 +655,7 @@ export function dataDirsIn({ meta, prev }: KeyState): ReadonlySet<string> {
   return named;
 }
 
-function isDelete({ kind }: Change): boolean {
+function isDeleteOrHeal({ kind }: Change): boolean {
   return kind !== "put" && kind !== "patch" && kind !== "patch-versions";
 }
 
