@@ -2,7 +2,7 @@
  * S3Client: sends signed requests as the test gives them, once, and returns the response unchanged. A broken connection
  * has status 0. Signature V4, with UNSIGNED-PAYLOAD or the x-amz-content-sha256 of the caller.
  */
-import { createHash, createHmac } from "node:crypto";
+import { amzDate, sign } from "../s3/signer.ts";
 
 export interface Answer {
   readonly status: number;
@@ -76,33 +76,20 @@ export class S3Client {
 
   /** The headers of a request, signed. */
   sign(method: string, path: string, options: CallOptions = {}): Record<string, string> {
-    const now = new Date().toISOString().replace(/[-:]|\.\d{3}/g, "");
+    const date = amzDate(Date.now());
     const payload = options.headers?.["x-amz-content-sha256"] ?? "UNSIGNED-PAYLOAD";
     const headers: Record<string, string> = {
       host: new URL(this.endpoint).host,
       "x-amz-content-sha256": payload,
-      "x-amz-date": now,
+      "x-amz-date": date,
       ...options.headers,
     };
-    const names = Object.keys(headers).sort();
-    const query = (options.query ?? "")
-      .split("&")
-      .filter(Boolean)
-      .map((pair) => (pair.includes("=") ? pair : `${pair}=`))
-      .sort()
-      .join("&");
-    const lines = names.map((name) => `${name}:${headers[name]}\n`).join("");
-    const canonical = `${method}\n${path}\n${query}\n${lines}\n${names.join(";")}\n${payload}`;
-    const scope = `${now.slice(0, 8)}/${REGION}/s3/aws4_request`;
-    const key = [now.slice(0, 8), REGION, "s3", "aws4_request"].reduce<Buffer | string>(hmac, `AWS4${this.secret}`);
-    const toSign = `AWS4-HMAC-SHA256\n${now}\n${scope}\n${createHash("sha256").update(canonical).digest("hex")}`;
-    const signature = Buffer.from(hmac(key, toSign)).toString("hex");
+
+    const keys = { user: this.user, secret: this.secret, region: REGION };
+    const request = { method, path, query: options.query ?? "", headers, payload, date };
+    const { scope, signedHeaders, signature } = sign(keys, request);
     headers["authorization"] =
-      `AWS4-HMAC-SHA256 Credential=${this.user}/${scope}, SignedHeaders=${names.join(";")}, Signature=${signature}`;
+      `AWS4-HMAC-SHA256 Credential=${this.user}/${scope}, SignedHeaders=${signedHeaders}, Signature=${signature}`;
     return headers;
   }
-}
-
-function hmac(key: Buffer | string, text: string): Buffer {
-  return createHmac("sha256", key).update(text).digest();
 }
