@@ -118,12 +118,17 @@ export class ServerProcess implements AsyncDisposable {
   }
 
   /** Returns the first matching log line, past or future; null = the process exited or the wait timed out. */
-  async until(matches: (line: LogLine) => boolean, timeoutMs = SILENT_MS): Promise<LogLine | null> {
+  until(matches: (line: LogLine) => boolean, timeoutMs = SILENT_MS): Promise<LogLine | null> {
+    return this.untilFound(() => this.log().find(matches), timeoutMs);
+  }
+
+  /** Calls `find` whenever there is more output, and returns what it finds. Null: as for `until`. */
+  async untilFound<T>(find: () => T | undefined, timeoutMs = SILENT_MS): Promise<T | null> {
     const { promise: late, resolve: giveUp } = Promise.withResolvers<"late">();
     const timer = setTimeout(() => giveUp("late"), timeoutMs);
     try {
       for (;;) {
-        const found = this.log().find(matches);
+        const found = find();
         if (found !== undefined) return found;
         if (this.ended) return null;
         const { promise: more, resolve } = Promise.withResolvers<"more">();

@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ENGINE_OPTIONS } from "#base/sys/process-life.ts";
 import { FROM_SOURCES, PROGRAM } from "../process/program.ts";
+import { ServerProcess, type StartOptions } from "../process/server-process.ts";
 import { exchange, type RawAnswer } from "./raw-http.ts";
 import { amzDate, type ChunkedForm, chunkedBody, type Keys, sha256, sign } from "./signer.ts";
 
@@ -69,105 +70,60 @@ export async function startServer(
 ): Promise<S3Server> {
   // A preloaded file changes the sources while they are loaded, which it cannot do to an executable.
   const program = environment["BUN_OPTIONS"] === undefined ? PROGRAM : FROM_SOURCES;
-  const spawn = (
-    address: string,
-    changes: Readonly<Record<string, string>> = {},
-    stderr: "inherit" | "pipe" = "inherit",
-    endpoints = drives,
-  ) =>
-    Bun.spawn([...program, "server", "--json", "--address", address, endpoints], {
-      cwd: root,
-      env: {
-        SHERD_PROCESSES: "1", // whatever the cores of the machine, unless the run asks for more
-        ...process.env,
-        CI: "", // it would allow drives on the root file system
-        ...ENGINE_OPTIONS,
-        MINIO_BROWSER: "off",
-        SHERD_ROOT_USER: KEYS.user,
-        SHERD_ROOT_PASSWORD: KEYS.secret,
-        ...environment,
-        ...changes,
-      },
-      stdout: "pipe",
-      stdin: "ignore",
-      stderr,
-    });
-  let server = spawn("127.0.0.1:0");
-  let output = new Output(server.stdout);
-  const port = await output.listening();
-  const at = { host: "127.0.0.1", port };
+  const keys = { SHERD_ROOT_USER: KEYS.user, SHERD_ROOT_PASSWORD: KEYS.secret };
+  const optionsOf = (port: number, changes: StartOptions["env"] = {}, endpoints = drives): StartOptions => ({
+    cwd: root,
+    program,
+    endpoints: [endpoints],
+    flags: ["--address", `127.0.0.1:${port}`],
+    env: { ...ENGINE_OPTIONS, ...keys, ...environment, ...changes },
+  });
+
+  let server = await ServerProcess.start(optionsOf(0));
+  /** How many lines of its output `logged` has taken or skipped. */
+  let taken = 0;
+  const at = { host: "127.0.0.1", port: Number(new URL(server.url).port) };
+
   return {
     ...at,
     root,
     call: (method, path, options = {}) => callAt(at, method, path, options),
     raw: async (...pieces) => shown(await exchange(at, pieces)),
-    logged: (wanted) => output.line(wanted),
+    async logged(wanted) {
+      const line = await server.untilFound(() => server.lines.slice(taken).find((one) => wanted.test(one)));
+      if (line === null) throw new Error(`the server wrote no line ${wanted}: ${server.lines.join("\n")}`);
+      taken = server.lines.indexOf(line, taken) + 1;
+      return line;
+    },
     async restart(whileDown, changes) {
-      server.kill("SIGKILL");
-      await server.exited;
+      await server.kill();
       await whileDown?.();
-      server = spawn(`127.0.0.1:${port}`, changes);
-      output = new Output(server.stdout);
-      await output.listening();
+      server = await ServerProcess.start(optionsOf(at.port, changes));
+      taken = 0;
     },
     async halt() {
-      server.kill("SIGTERM");
-      await server.exited;
+      await server.stop();
     },
     async refusal(changes, otherDrives) {
-      server.kill("SIGKILL");
-      await server.exited;
-
-      server = spawn(`127.0.0.1:${port}`, changes, "pipe", otherDrives);
-      const served = await new Output(server.stdout).listening().catch(() => null);
-      if (served !== null) throw new Error("the server has started");
-      return await new Response(server.stderr).text();
+      await server.kill();
+      server = ServerProcess.spawn(optionsOf(at.port, changes, otherDrives));
+      if ((await server.until(({ event }) => event === "listening")) !== null)
+        throw new Error("the server has started");
+      return server.errorText.value;
     },
     async whenListeningAgain(ask) {
+      const starts = () => server.log().filter(({ event }) => event === "listening");
+      const before = starts().length;
       await ask();
-      await output.listening();
+      if ((await server.untilFound(() => starts()[before])) === null) throw new Error("the server has ended");
     },
     async stop(beforeRemoval) {
-      server.kill("SIGTERM");
-      const code = await server.exited;
+      const code = await server.stop();
       await beforeRemoval?.();
       rmSync(root, { recursive: true, force: true });
-      if (code !== 0) throw new Error(`the server ended with ${code}`);
+      if (code !== 0) throw new Error(`the server ended with ${code}: ${server.errorText.value}`);
     },
   };
-}
-
-/** The output of a server, and the ports of each time that it begins to listen. */
-class Output {
-  private text = "";
-  /** Whole lines that nobody has taken or skipped yet. */
-  private readonly lines: string[] = [];
-  private readonly chunks: AsyncIterator<Uint8Array>;
-  constructor(stdout: ReadableStream<Uint8Array>) {
-    this.chunks = stdout[Symbol.asyncIterator]();
-  }
-  /** Keeps the earlier lines: background work may log before the server listens. */
-  async listening(): Promise<number> {
-    const [line = ""] = this.lines.splice(await this.indexOf(/"listening","address":"http:/), 1);
-    return Number(/:(\d+)"/.exec(line.slice(line.indexOf('"address"')))?.[1]);
-  }
-  async line(wanted: RegExp): Promise<string> {
-    const index = await this.indexOf(wanted);
-    return this.lines.splice(0, index + 1)[index] as string;
-  }
-  private async indexOf(wanted: RegExp): Promise<number> {
-    for (;;) {
-      const index = this.lines.findIndex((line) => wanted.test(line));
-      if (index >= 0) return index;
-
-      const { value, done } = await this.chunks.next();
-      if (done === true) throw new Error(`the server ended without a line ${wanted}: ${this.lines.join("\n")}`);
-
-      const pieces = (this.text + Buffer.from(value).toString()).split("\n");
-      this.text = pieces.pop() ?? "";
-      this.lines.push(...pieces);
-    }
-  }
 }
 
 export async function callAt(
