@@ -1,8 +1,6 @@
 /**
- * Cluster: this node among the hosts on the command line. It accepts the peers' connections, maintains one to each of
- * them, and identifies itself as the host that responds with its own random id. Names can be stale, so it keeps
- * checking until its drives confirm that (ADR 0043). Every process of a node has a Cluster of its own, and is a peer
- * of all other processes (ADR 0113).
+ * Cluster: this node among the hosts on the command line. It accepts the peers' connections, and maintains one to each
+ * of them. Every process of a node has a Cluster of its own, and is a peer of all other processes (ADR 0113).
  *
  * Each connection begins with a handshake (proof.ts). The calls of a peer's drive (remote-drive.ts) become frames in
  * call-client.ts, and drive-service.ts serves them on the peer. flows/ has the links for large shards.
@@ -11,9 +9,7 @@
 import { OperatingError } from "#base/core/errors.ts";
 import { levelRefusal } from "#base/core/level.ts";
 import { PEER_TOPIC, type Peer, type Peers, PROCESSES_MAX, peerNumber, processOfPeer } from "#base/core/peers.ts";
-import { withTimeout } from "#base/core/timeout.ts";
 import type { Log } from "#base/observe/log.ts";
-import type { Connection } from "#base/sys/connection.ts";
 import type { TrustStore } from "#base/sys/net/trust-store.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import { IDLE_MS } from "./call-client.ts";
@@ -21,21 +17,17 @@ import { CommonTime } from "./clock-difference.ts";
 import { DialBack } from "./dial-back.ts";
 import { type Hello, NO_FACTS, type NodeFacts, type PoolFacts } from "./hello.ts";
 import type { OtherNodeFacts } from "./metrics.ts";
-import { dialHost, NodeListener, type PeerOptions } from "./node-connections.ts";
-import { differences, hostIndexAt, matchPools, refusalOf } from "./node-facts.ts";
+import { NodeListener, type PeerOptions } from "./node-connections.ts";
+import { differences, matchPools, refusalOf } from "./node-facts.ts";
+import { OwnHost } from "./own-host.ts";
 import { PeerHandlers } from "./peer-handlers.ts";
 import { type HostVerdict, PeerNode, type PeerNodeOptions } from "./peer-node.ts";
 import type { ClusterKeys } from "./proof.ts";
 import { RefusalLog } from "./refusal-log.ts";
 import type { OpenHost } from "./relay.ts";
+import { RelayRoutes } from "./relay-routes.ts";
 import { RemoteHost } from "./remote-node.ts";
 
-/** After this node has found itself, how long to wait for hosts that do not respond: they may be its names too. */
-const NAMES_MS = 1_000;
-/** How many nodes are asked for a relay at a time. Each host that is down causes these requests every second. */
-const RELAY_CANDIDATES = 3;
-/** If more hosts than this are missing heartbeats at once, the cause is taken to be load. */
-const CUT_LINKS_MAX = 2;
 /** Up to this many hosts, idle ones are pinged at the shortest interval. */
 const FEW_HOSTS = 8;
 /** How long `watch` lasts. Longer than the usual intervals of health probes. */
@@ -85,9 +77,8 @@ export class Cluster implements Peers {
   readonly localListener: NodeListener | null;
   readonly time: CommonTime;
   readonly refusals: RefusalLog;
-  /** By host: an alias of this node that was already logged. */
-  private readonly furtherNames = new Set<string>();
-  private readonly identityMismatch = Promise.withResolvers<string>();
+  private readonly ownHost: OwnHost;
+  private readonly relays: RelayRoutes;
   private readonly tooOld = Promise.withResolvers<string>();
   /** By host: its first process. */
   private readonly nodes: readonly PeerNode[];
@@ -101,11 +92,8 @@ export class Cluster implements Peers {
   private readonly handlers = new PeerHandlers();
   private readonly drives: Drive[] = [];
   private readonly self: { readonly drives: readonly Drive[]; readonly handlers: PeerHandlers; facts: NodeFacts };
-  /** Resolves when the next dial attempt ends. */
-  private dialled = Promise.withResolvers<void>();
   /** By host: settings that differ from those of this node. */
   private readonly reported = new Map<string, string>();
-  private found: readonly PeerNode[] = [];
   /** This node's index among the hosts; -1 = it has not found itself yet. */
   private index = -1;
   private watchedUntilMs = 0;
@@ -133,18 +121,18 @@ export class Cluster implements Peers {
       refused: this.refused,
       isHost: (id: string) => this.dialBack.isHost(id, options.isStarting?.()),
     };
-    const openHost: OpenHost = (name) => this.openHost(name);
+    const openHost: OpenHost = (name) => this.relays.open(name);
     this.listener = new NodeListener(this.self, { ...listening, openHost, requiresTls: options.trust !== null });
     this.localListener =
-      processes === undefined ? null : new NodeListener(this.self, { ...listening, ...localLink(processes, options) });
-
-    this.handlers.set(PEER_TOPIC.reaches, (request) => {
-      const isReached = this.directLinkTo(new TextDecoder().decode(request)) !== undefined;
-      return Promise.resolve(Uint8Array.of(isReached ? 1 : 0));
-    });
+      processes === undefined
+        ? null
+        : new NodeListener(this.self, { ...listening, ...localOptions(processes, options) });
 
     this.time = new CommonTime(options.clock);
     this.nodes = hosts.map((host, index) => new PeerNode(this.peerOptions(host, index, 0)));
+    this.ownHost = new OwnHost({ nodes: this.nodes, isConfirmed: this.isConfirmed, clock, log });
+    this.relays = new RelayRoutes(this.nodes, options);
+    this.handlers.set(PEER_TOPIC.reaches, (request) => this.relays.respond(request));
 
     if (ownName === null) return;
     const own = this.nodes.find(({ name }) => name === ownName);
@@ -156,6 +144,9 @@ export class Cluster implements Peers {
   }
 
   private readonly refused = (address: string, why: string): void => this.refusals.add(address, why);
+
+  private readonly isConfirmed = (name: string): boolean =>
+    this.drives.some(({ endpoint, state }) => state !== "faulty" && this.options.hostOfDrive(endpoint) === name);
 
   private peerOptions({ name, host, port }: ClusterHost, node: number, process: number): PeerNodeOptions {
     const { options } = this;
@@ -178,14 +169,14 @@ export class Cluster implements Peers {
       evaluate: (hello) => this.evaluate(hello, name),
       isStopping: () => this.self.facts.isStopping,
       isInDoubt: () => !this.isConfirmed(name),
-      findRelay: () => this.findRelay(name),
-      isLoad: () => this.isLoad,
+      findRelay: async () => (this.index < 0 || this.isSelf(name) ? null : await this.relays.find(name)),
+      isLoad: () => this.relays.isLoad,
       idleMs: () => this.idleMs,
-      dialled: () => this.reconsider(),
+      dialled: () => this.ownHost.reconsider(),
     };
   }
 
-  /** Starts and stops the links to a host's further processes, when it reports how many it runs. */
+  /** Starts and stops the connections to a host's further processes, when it reports how many it runs. */
   private followProcesses(name: string, processes: number): void {
     const further = this.further.get(name) ?? [];
     this.further.set(name, further);
@@ -210,7 +201,7 @@ export class Cluster implements Peers {
       if (process === this.process) continue;
       const sibling = new PeerNode({
         ...this.peerOptions({ name, host: "127.0.0.1", port }, number, process),
-        ...localLink(own, this.options),
+        ...localOptions(own, this.options),
         host,
         target: { host: "127.0.0.1", port, trust: null },
         log: furtherLog(log, process, () => null), // the supervisor logs why a process has ended
@@ -239,33 +230,21 @@ export class Cluster implements Peers {
     this.localListener?.greet();
   }
 
-  /**
-   * Dials all hosts, and resolves once it is known which of them are this node. `canBeOneNode`: whether one node can be
-   * all of these hosts. If not, one of the names is stale, and dialling continues until it no longer is.
-   */
+  /** Dials all hosts, and resolves once it is known which of them are this node. See `OwnHost.search`. */
   async start(canBeOneNode: (names: readonly string[]) => boolean = () => true): Promise<void> {
-    const { clock, log } = this.options;
     for (const node of this.nodes) if (!node.isSelf) node.start();
 
-    const own = (): readonly PeerNode[] => this.nodes.filter(({ isSelf }) => isSelf);
-    const isSettled = (): boolean => own().length > 0 && canBeOneNode(own().map(({ name }) => name));
-    do {
-      while (!isSettled()) await this.dialled.promise;
-      const others = this.nodes.filter(({ isSelf }) => !isSelf);
-      await withTimeout(clock, NAMES_MS, Promise.all(others.map(({ tried }) => tried)));
-    } while (!isSettled());
-
-    this.found = own();
-    this.index = this.nodes.indexOf(this.found[0] as PeerNode);
+    const found = await this.ownHost.search(canBeOneNode);
+    this.index = this.nodes.indexOf(found[0] as PeerNode);
     this.knownOthers = null;
-    this.self.facts = { ...this.self.facts, hosts: this.found.map((node) => this.nodes.indexOf(node)) };
+    this.self.facts = { ...this.self.facts, hosts: found.map((node) => this.nodes.indexOf(node)) };
     this.greet();
 
-    const names = this.found.map(({ name }) => name).join(" ");
+    const names = found.map(({ name }) => name).join(" ");
     if (this.options.own !== undefined) this.connectSiblings(this.options.own);
 
     const isWorthLogging = this.process === 0 && (this.nodes.length > 1 || this.options.own === undefined);
-    if (isWorthLogging) log.info("local node identified", { names });
+    if (isWorthLogging) this.options.log.info("local node identified", { names });
   }
 
   /** Tells the peers that this node is about to stop. From now on it reports no lost connection either. */
@@ -290,9 +269,9 @@ export class Cluster implements Peers {
     this.refusals.stop();
   }
 
-  /** Resolves, with the reason, when this node turns out not to be the host that it took itself for. */
+  /** See `OwnHost.mismatched`. */
   get identityMismatched(): Promise<string> {
-    return this.identityMismatch.promise;
+    return this.ownHost.mismatched;
   }
 
   /** Resolves, with the reason, when a peer reports a level of the store that this build cannot run. */
@@ -355,7 +334,7 @@ export class Cluster implements Peers {
   }
 
   isSelf(name: string): boolean {
-    return this.found.some((node) => node.name === name);
+    return this.ownHost.has(name);
   }
 
   node(name: string): PeerNode {
@@ -407,45 +386,14 @@ export class Cluster implements Peers {
     return hosts.length <= 2 * FEW_HOSTS ? 2 * IDLE_MS.min : IDLE_MS.max;
   }
 
-  // ---- relays
-
-  private directLinkTo(name: string): PeerNode | undefined {
-    return this.nodes.find((node) => node.name === name && node.isDirect);
-  }
-
-  private get isLoad(): boolean {
-    const slow = this.nodes.filter(({ isConnected, remote }) => isConnected && remote.calls?.isUnresponsive === true);
-    return slow.length > CUT_LINKS_MAX;
-  }
-
-  private async openHost(name: string): Promise<Connection | null> {
-    const node = this.directLinkTo(name);
-    const socket = node === undefined ? null : await dialHost(node.target, this.options);
-    return socket?.ok === true ? socket.value : null;
-  }
-
-  /** The candidates are drawn at random, so that repeated attempts reach all nodes. */
-  private async findRelay(name: string): Promise<PeerNode | null> {
-    if (this.index < 0 || this.isSelf(name)) return null;
-
-    const linked = this.nodes.filter((node) => node.name !== name && node.isDirect);
-    const from = Math.floor(this.options.rng.next() * linked.length);
-    const candidates = [...linked.slice(from), ...linked.slice(0, from)].slice(0, RELAY_CANDIDATES);
-
-    const { promise, resolve } = Promise.withResolvers<PeerNode | null>();
-    const requests = candidates.map(async (node) => {
-      const response = await node.request(PEER_TOPIC.reaches, new TextEncoder().encode(name));
-      if (response.ok && response.value[0] === 1) resolve(node);
-    });
-    return await Promise.race([promise, Promise.all(requests).then(() => null)]);
-  }
+  // ---- the greetings of other nodes
 
   private evaluate({ facts }: Hello, name: string): HostVerdict {
     const own = this.self.facts;
     const isSelf = facts.start === own.start || (own.group !== "" && facts.group === own.group);
     if (isSelf) return { isSelf, refusal: null };
 
-    const refusal = refusalOf(own, facts) ?? this.compareLevels(facts) ?? this.wrongHost(facts, name);
+    const refusal = refusalOf(own, facts) ?? this.compareLevels(facts) ?? this.ownHost.wrongHost(name, facts, own);
     if (refusal === null) {
       this.compare(facts, name);
       this.followProcesses(name, facts.processes);
@@ -464,47 +412,6 @@ export class Cluster implements Peers {
 
     if (own.floor <= build.levels.highest) return null;
     return `it runs ${build.version}, which is too old for level ${own.floor}: install sherd ${own.build.version} there`;
-  }
-
-  /** A stale name or a relay can lead to a genuine node other than the one that was dialled. */
-  private wrongHost(facts: NodeFacts, name: string): string | null {
-    if (this.isSelf(name)) {
-      if (!this.isConfirmed(name)) {
-        this.identityMismatch.resolve(`this node identified itself as ${name}, but another node now responds there`);
-      }
-      return "another node responds under this node's name";
-    }
-
-    const there = hostIndexAt(this.self.facts, facts, this.nodes.indexOf(this.node(name)));
-    if (facts.hosts.length === 0 || (there !== null && facts.hosts.includes(there))) return null;
-
-    const taken = this.nodes.filter((_, host) => facts.hosts.includes(hostIndexAt(this.self.facts, facts, host) ?? -1));
-    const names = taken.map((node) => node.name).join(", ");
-    return `the node at this address identifies itself as ${names || "another host"}`;
-  }
-
-  /** A drive is used only at the position that its format names, so a drive in use confirms which host this is. */
-  private isConfirmed(name: string): boolean {
-    return this.drives.some(({ endpoint, state }) => state !== "faulty" && this.options.hostOfDrive(endpoint) === name);
-  }
-
-  private reconsider(): void {
-    this.dialled.resolve();
-    this.dialled = Promise.withResolvers();
-
-    const reached = this.nodes.filter(({ isSelf }) => isSelf).map(({ name }) => name);
-    if (this.found.length === 0 || reached.length === 0) return;
-
-    const lost = this.found.find(({ name, isSelf }) => !isSelf && !this.isConfirmed(name));
-    if (lost !== undefined) {
-      this.identityMismatch.resolve(`this node identified itself as ${lost.name}, but is now reached as ${reached[0]}`);
-    }
-
-    for (const name of reached.filter((one) => !this.isSelf(one) && !this.furtherNames.has(one))) {
-      this.furtherNames.add(name);
-      const message = `${name} also resolves to this node: if that is intended, restart to use its drives`;
-      this.options.log.error("invalid node address", { message });
-    }
   }
 
   private compare(facts: NodeFacts, name: string): void {
@@ -537,7 +444,7 @@ export class Cluster implements Peers {
 }
 
 /** The options of connections within a node. Their bytes do not count as traffic between nodes. */
-function localLink(
+function localOptions(
   { keys }: OwnProcesses,
   { links }: ClusterOptions,
 ): Pick<PeerOptions, "keys" | "isLocal" | "traffic" | "links"> {
@@ -546,7 +453,7 @@ function localLink(
 }
 
 /**
- * The log of a link that has a further process at one end. The link between the first processes of two nodes reports
+ * The log of a connection that has a further process at one end. That between the first processes of two nodes reports
  * what happens to the whole node, so this one only warns while that is connected.
  */
 function furtherLog(log: Log, process: number, first: () => PeerNode | null): Log {
