@@ -10,14 +10,7 @@ import type { Emitter } from "#base/core/emitter.ts";
 import { FIRST_LEVEL, levelRefusal } from "#base/core/level.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { LEVELS } from "#base/core/versions.ts";
-import {
-  entryOf,
-  KnownLayout,
-  mayHoldKeys,
-  NO_LAYOUT,
-  type PoolEntry,
-  withPools,
-} from "#store/erasure/layout/layout.ts";
+import { entryOf, KnownLayout, mayHoldKeys, NO_LAYOUT, withPools } from "#store/erasure/layout/layout.ts";
 import { numberHosts, numberLimit } from "#store/erasure/layout/node-numbers.ts";
 import type { Pool } from "#store/erasure/layout/pool-layout.ts";
 import { type Reports, readReports } from "#store/erasure/layout/pool-report.ts";
@@ -29,16 +22,9 @@ import type { BackgroundWork } from "#store/erasure/set/background-work.ts";
 import type { SetLinks, SetResources } from "#store/erasure/set/erasure-set.ts";
 import { readQuorum } from "#store/erasure/set/quorum.ts";
 import { ManagedSet } from "#store/heal/drives/managed-set.ts";
-import { type Root, unreadable } from "#store/storage/slot/drive-root.ts";
 import { faultText } from "#store/storage/slot/empty-slot.ts";
 import { type DriveFormat, poolIdOf } from "#store/storage/slot/format.ts";
-import {
-  classifiedBy,
-  derivedFormat,
-  formatOwnDrives,
-  isDerived,
-  ownEmptyDrives,
-} from "#store/storage/slot/joining-pool.ts";
+import { classifiedBy, formatOwnDrives, isDerived, ownEmptyDrives } from "#store/storage/slot/joining-pool.ts";
 import {
   inspectOnce,
   type OpenedPool,
@@ -48,6 +34,17 @@ import {
   type UnseenPool,
 } from "#store/storage/slot/open-pool.ts";
 import type { DriveDeps, OtherNodes } from "#store/storage/slot/use-drive.ts";
+import {
+  entryFor,
+  type KnownStore,
+  kindOf,
+  newFormat,
+  ownPoolIds,
+  type Pending,
+  recordedFormat,
+  signsOf,
+  withoutDrained,
+} from "./pending-pool.ts";
 import {
   inspectPools,
   missingPools,
@@ -84,11 +81,6 @@ interface Opened {
   readonly format: DriveFormat;
   readonly pool: Pool;
   readonly managed: readonly ManagedSet[];
-}
-
-/** A pool that is not open yet, as it was last inspected. */
-interface Pending extends Omit<SeenLayout, "pool"> {
-  readonly seen: SeenPool | UnseenPool;
 }
 
 /** Throws StartError. */
@@ -183,8 +175,8 @@ class PoolOpener {
   /** Throws StartError unless the absent pool is drained, or its loss is accepted. */
   private givenUp(one: Pending & { readonly seen: UnseenPool }, reports: Reports): SeenLayout {
     const { layout, places, seen } = one;
-    const format = this.recordedFormat(one, reports);
-    const isDrained = this.entryFor(one, reports)?.state === "drained";
+    const format = recordedFormat(one, this.knownStore(reports));
+    const isDrained = entryFor(one, reports)?.state === "drained";
     if (format === null || !(isDrained || this.deps.acceptLoss === true)) throw noSuchPool(layout, seen.why);
 
     return { layout, places, pool: classifiedBy(withoutDrained(one, format, reports), format) };
@@ -266,32 +258,33 @@ class PoolOpener {
 
   /** Opens new and offline pools. Returns why one of them must be waited for; null = all are open. */
   private async openRest(pending: readonly Pending[], reports: Reports): Promise<string | null> {
-    const { acceptLoss } = this.deps;
-    const fresh: { readonly one: Pending; readonly format: DriveFormat }[] = [];
+    const store = this.knownStore(reports);
+    const fresh: Pending[] = [];
 
     for (const one of pending) {
       const { layout, seen } = one;
-      const recorded = this.recordedFormat(one, reports);
-      const isListed =
-        layout.resize?.isAdded === true && reports.layout !== null
-          ? this.entryFor(one, reports) !== undefined
-          : reports.pools.some(({ argument }) => argument === layout.argument);
-      const format = this.newFormat(layout, reports);
-      const hasOtherFormat = withoutDrained(one, format, reports).some(
-        ({ reading }) => reading.kind === "format" && poolIdOf(reading.format) !== poolIdOf(format),
-      );
-      const mustExist = one.places.mustExist === true;
-
-      if (recorded !== null) await this.open(one, classifiedBy(withoutDrained(one, recorded, reports), recorded));
-      else if (!mustExist && !hasOtherFormat && (!isListed || isEmpty(seen))) fresh.push({ one, format });
-      else if (mustExist && !isListed && reports.layout !== null) throw noSuchPool(layout, "this store has none");
-      else if ("why" in seen) return seen.why;
-      else await this.open(one, seen);
+      switch (kindOf(signsOf(one, store))) {
+        case "recorded":
+          await this.openAs(one, recordedFormat(one, store) as DriveFormat, reports);
+          break;
+        case "new":
+          fresh.push(one);
+          break;
+        case "foreign":
+          throw noSuchPool(layout, "this store has none");
+        case "unknown":
+          if ("why" in seen) return seen.why;
+          await this.open(one, seen);
+      }
     }
+    return await this.openNew(fresh, store);
+  }
 
-    const missing = acceptLoss === true ? [] : missingPools(reports, this.withNewOnes(reports));
-    for (const { one } of fresh) {
-      const { layout, seen } = one;
+  /** Formats this node's drives of the new pools, unless one may be an old pool. Returns as `openRest`. */
+  private async openNew(fresh: readonly Pending[], store: KnownStore): Promise<string | null> {
+    const { reports, acceptsLoss } = store;
+    const missing = acceptsLoss ? [] : missingPools(reports, this.withNewOnes(reports));
+    for (const { layout, seen } of fresh) {
       const later = this.opened.find((open) => this.layouts.indexOf(open.layout) > this.layouts.indexOf(layout));
       // Its drives may turn out to be a missing pool under a new name.
       if ("why" in seen && (missing.length > 0 || later !== undefined)) return seen.why;
@@ -300,40 +293,16 @@ class PoolOpener {
     refuseWithout(missing, reports, this.layouts);
 
     if (fresh.length > 0) refuseNested(this.layouts.map((layout) => ({ places: placesOf(layout, this.inspectDeps) })));
-    for (const { one, format } of fresh) {
+    for (const one of fresh) {
+      const format = newFormat(one.layout, store);
       await formatOwnDrives(one.places, one.seen.roots, format);
-      const formatted = { ...one, seen: await inspectOnce(one.places) };
-      await this.open(one, classifiedBy(withoutDrained(formatted, format, reports), format));
+      await this.openAs({ ...one, seen: await inspectOnce(one.places) }, format, reports);
     }
     return null;
   }
 
-  /** The format that the layout has for the pool. Null: it has none, or all drives are empty and must not be. */
-  private recordedFormat(one: Pending, reports: Reports): DriveFormat | null {
-    const { layout, seen } = one;
-    const entry = this.entryFor(one, reports);
-    if (entry?.format == null || entry.format.sets.flat().length !== layout.endpoints.length) return null;
-    if (isEmpty(seen) && entry.state !== "drained" && this.deps.acceptLoss !== true) return null;
-    return { ...entry.format, deploymentId: this.deploymentId ?? "", driveId: entry.id };
-  }
-
-  /** Several pools may have had the argument. All but the last one are drained. */
-  private entryFor({ layout, seen }: Pending, reports: Reports): PoolEntry | undefined {
-    const entries = reports.layout?.pools.filter(({ argument }) => argument === layout.argument) ?? [];
-    if (layout.resize === undefined) return entries.find(({ isRemoved }) => !isRemoved);
-
-    const own = entries.findLast(({ id }) => ownPoolIds(seen).includes(id));
-    return own ?? entries.findLast(({ state }) => state !== "drained" || layout.resize?.isAdded === false);
-  }
-
-  private newFormat({ argument, setCount, setSize }: PoolLayout, reports: Reports): DriveFormat {
-    const drained = reports.layout?.pools.filter(({ state }) => state === "drained") ?? [];
-    const earlier = drained.filter((entry) => entry.argument === argument);
-    return derivedFormat(
-      { deploymentId: this.deploymentId ?? "", argument, generation: earlier.length },
-      setCount,
-      setSize,
-    );
+  private async openAs(one: Pending, format: DriveFormat, reports: Reports): Promise<void> {
+    await this.open(one, classifiedBy(withoutDrained(one, format, reports), format));
   }
 
   /** The open pools, with `isNew` on those that other nodes may not read. */
@@ -369,6 +338,10 @@ class PoolOpener {
 
   private get pools(): readonly Pool[] {
     return this.opened.map(({ pool }) => pool);
+  }
+
+  private knownStore(reports: Reports): KnownStore {
+    return { deploymentId: this.deploymentId ?? "", reports, acceptsLoss: this.deps.acceptLoss === true };
   }
 
   private async open({ layout, places }: Omit<SeenLayout, "pool">, seen: SeenPool): Promise<Opened> {
@@ -507,32 +480,8 @@ async function refuseWithoutDrives(opened: readonly Opened[]): Promise<void> {
   throw new StartError("NoAccess", `none of the drives can be used${cause}`);
 }
 
-/** The ids of the pools whose formats this node's drives have. */
-function ownPoolIds({ roots }: SeenPool | UnseenPool): string[] {
-  const own = roots.filter(({ remote }) => remote == null);
-  return own.flatMap(({ reading }) => (reading.kind === "format" ? [poolIdOf(reading.format)] : []));
-}
-
-/**
- * In a resize, no drive of a drained pool is rebuilt. Nor is one taken for a drive of the new pool: after A to B to A,
- * nodes that have not been restarted yet still show the first A under that argument.
- */
-function withoutDrained({ layout, seen }: Pending, format: DriveFormat, reports: Reports): readonly Root[] {
-  if (layout.resize === undefined) return seen.roots;
-
-  const isDrained = (one: DriveFormat): boolean =>
-    entryOf(reports.layout ?? NO_LAYOUT, { id: poolIdOf(one) })?.state === "drained";
-  const isLeftOut = ({ remote, reading }: Root): boolean =>
-    reading.kind === "format" ? remote != null && isDrained(reading.format) : isDrained(format);
-  return seen.roots.map((root) => (isLeftOut(root) ? unreadable(root, { problem: "its pool is drained" }) : root));
-}
-
 function formatOf(seen: SeenPool | UnseenPool): DriveFormat | null {
   return "verdict" in seen && seen.verdict.kind === "ready" ? seen.verdict.reference : null;
-}
-
-function isEmpty(seen: SeenPool | UnseenPool): boolean {
-  return "verdict" in seen && seen.verdict.kind === "fresh";
 }
 
 function setsOf(

@@ -1,0 +1,122 @@
+/**
+ * Decides what a pool is that its drives do not show as formatted: new, drained, or only offline (ADR 0085). Pure:
+ * open-pools.ts inspects the drives, and acts on the result.
+ */
+import type { PoolLayout } from "#app/config/endpoints.ts";
+import { entryOf, NO_LAYOUT, type PoolEntry } from "#store/erasure/layout/layout.ts";
+import type { Reports } from "#store/erasure/layout/pool-report.ts";
+import { type Root, unreadable } from "#store/storage/slot/drive-root.ts";
+import { type DriveFormat, poolIdOf } from "#store/storage/slot/format.ts";
+import { derivedFormat } from "#store/storage/slot/joining-pool.ts";
+import type { SeenPool, UnseenPool } from "#store/storage/slot/open-pool.ts";
+import type { SeenLayout } from "./seen-pools.ts";
+
+/** A pool that is not open yet, as it was last inspected. */
+export interface Pending extends Omit<SeenLayout, "pool"> {
+  readonly seen: SeenPool | UnseenPool;
+}
+
+/** What the open pools know of the store. */
+export interface KnownStore {
+  readonly deploymentId: string;
+  readonly reports: Reports;
+  readonly acceptsLoss: boolean;
+}
+
+export interface PoolSigns {
+  /** The layout has a format for it. */
+  readonly isRecorded: boolean;
+  /** The layout or a pool.bin names it. */
+  readonly isListed: boolean;
+  /** It is the old pool of a resize. */
+  readonly mustExist: boolean;
+  readonly hasLayout: boolean;
+  /** A drive has another format than a new pool would get. */
+  readonly hasOtherFormat: boolean;
+  /** All of its drives were seen, and none has a format. */
+  readonly isEmpty: boolean;
+}
+
+/**
+ * - "recorded": it is opened with the layout's format, however few of its drives are online.
+ * - "new": this node formats its own drives.
+ * - "foreign": this store never had it.
+ * - "unknown": only a quorum of its own drives can tell.
+ */
+export type PoolKind = "recorded" | "new" | "foreign" | "unknown";
+
+export function kindOf(signs: PoolSigns): PoolKind {
+  if (signs.isRecorded) return "recorded";
+  if (signs.mustExist) return signs.hasLayout && !signs.isListed ? "foreign" : "unknown";
+  if (signs.hasOtherFormat) return "unknown";
+  return signs.isListed && !signs.isEmpty ? "unknown" : "new";
+}
+
+export function signsOf(one: Pending, store: KnownStore): PoolSigns {
+  const { layout, places, seen } = one;
+  const { reports } = store;
+  const hasLayout = reports.layout !== null;
+  const isListed =
+    layout.resize?.isAdded === true && hasLayout
+      ? entryFor(one, reports) !== undefined
+      : reports.pools.some(({ argument }) => argument === layout.argument);
+
+  const format = newFormat(layout, store);
+  const hasOtherFormat = withoutDrained(one, format, reports).some(
+    ({ reading }) => reading.kind === "format" && poolIdOf(reading.format) !== poolIdOf(format),
+  );
+
+  const isRecorded = recordedFormat(one, store) !== null;
+  const mustExist = places.mustExist === true;
+  return { isRecorded, isListed, mustExist, hasLayout, hasOtherFormat, isEmpty: isEmpty(seen) };
+}
+
+/** The format that the layout has for the pool. Null: it has none, or all drives are empty and must not be. */
+export function recordedFormat(one: Pending, { deploymentId, reports, acceptsLoss }: KnownStore): DriveFormat | null {
+  const { layout, seen } = one;
+  const entry = entryFor(one, reports);
+  if (entry?.format == null || entry.format.sets.flat().length !== layout.endpoints.length) return null;
+  if (isEmpty(seen) && entry.state !== "drained" && !acceptsLoss) return null;
+  return { ...entry.format, deploymentId, driveId: entry.id };
+}
+
+/** The format that every node derives for a new pool. */
+export function newFormat({ argument, setCount, setSize }: PoolLayout, store: KnownStore): DriveFormat {
+  const { deploymentId, reports } = store;
+  const drained = reports.layout?.pools.filter(({ state }) => state === "drained") ?? [];
+  const generation = drained.filter((entry) => entry.argument === argument).length;
+  return derivedFormat({ deploymentId, argument, generation }, setCount, setSize);
+}
+
+/** Several pools may have had the argument. All but the last one are drained. */
+export function entryFor({ layout, seen }: Pending, reports: Reports): PoolEntry | undefined {
+  const entries = reports.layout?.pools.filter(({ argument }) => argument === layout.argument) ?? [];
+  if (layout.resize === undefined) return entries.find(({ isRemoved }) => !isRemoved);
+
+  const own = entries.findLast(({ id }) => ownPoolIds(seen).includes(id));
+  return own ?? entries.findLast(({ state }) => state !== "drained" || layout.resize?.isAdded === false);
+}
+
+/** The ids of the pools whose formats this node's drives have. */
+export function ownPoolIds({ roots }: SeenPool | UnseenPool): string[] {
+  const own = roots.filter(({ remote }) => remote == null);
+  return own.flatMap(({ reading }) => (reading.kind === "format" ? [poolIdOf(reading.format)] : []));
+}
+
+/**
+ * In a resize, no drive of a drained pool is rebuilt. Nor is one taken for a drive of the new pool: after A to B to A,
+ * nodes that have not been restarted yet still show the first A under that argument.
+ */
+export function withoutDrained({ layout, seen }: Pending, format: DriveFormat, reports: Reports): readonly Root[] {
+  if (layout.resize === undefined) return seen.roots;
+
+  const isDrained = (one: DriveFormat): boolean =>
+    entryOf(reports.layout ?? NO_LAYOUT, { id: poolIdOf(one) })?.state === "drained";
+  const isLeftOut = ({ remote, reading }: Root): boolean =>
+    reading.kind === "format" ? remote != null && isDrained(reading.format) : isDrained(format);
+  return seen.roots.map((root) => (isLeftOut(root) ? unreadable(root, { problem: "its pool is drained" }) : root));
+}
+
+function isEmpty(seen: SeenPool | UnseenPool): boolean {
+  return "verdict" in seen && seen.verdict.kind === "fresh";
+}
