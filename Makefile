@@ -30,7 +30,7 @@ reference: setup ## docs/reference from the tables in the sources
 	@bun test/unit/pages/reference.ts
 
 audit: ## the dependencies against the registry's advisories; needs the network, so `make ci` leaves it out
-	@scripts/setup.sh && bun audit
+	@scripts/setup.sh && scripts/audit.sh
 
 ci: ## check, test, test-slow, native, and short forms of the trials with real nodes, clients and packages; one sum
 	@scripts/ci.sh

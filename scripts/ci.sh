@@ -102,6 +102,7 @@ for lane in "$clients" "$processes"; do
 done
 
 echo
+echo "ci: make audit was not run: it needs a registry that has advisories"
 cat "$work/steps" "$work/failures"
 awk '
   { passed += $1; failed += $2; skipped += $3 }
