@@ -78,6 +78,15 @@ function npmPart(name: string, lock: string): Part {
   return { name, version, license, purl: `pkg:npm/${name.replace("@", "%40")}@${version}`, sha512 };
 }
 
+function bunPart(target: string): Part {
+  const { version } = Bun;
+  const name = RUNTIMES[target];
+  const sums = readFileSync(resolve(ROOT, "scripts/bun.sha512"), "utf8").split("\n");
+  const sha512 = sums.find((line) => line.endsWith(` oven-${name}-${version}.tgz`))?.split(" ")[0];
+  if (sha512 === undefined) throw new Error(`scripts/bun.sha512 has no hash of ${name}@${version}`);
+  return { name: "bun", version, license: "MIT", purl: `pkg:npm/%40oven/${name}@${version}`, sha512 };
+}
+
 function libraryPart(name: string): Part {
   const version = process.versions[name];
   if (version === undefined) throw new Error(`Bun no longer reports a version of ${name}`);
@@ -131,11 +140,10 @@ function spdxDocument(parts: readonly Part[], target: string, epochSeconds: numb
 
 async function spdx(target: string, controls: string | undefined): Promise<string> {
   const lock = readFileSync(resolve(ROOT, "bun.lock"), "utf8");
-  const bun = RUNTIMES[target];
   const sherd = { name: "sherd", version: VERSION, license: "Apache-2.0", purl: `pkg:generic/sherd@${VERSION}` };
   const parts: Part[] = [
     { ...sherd, sha512: null },
-    { name: "bun", version: Bun.version, license: "MIT", purl: `pkg:npm/%40oven/${bun}@${Bun.version}`, sha512: null },
+    bunPart(target),
     ...LIBRARIES_OF_BUN.map(libraryPart),
     ...(await bundledPackages()).map((name) => npmPart(name, lock)),
   ];

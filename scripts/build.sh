@@ -33,12 +33,7 @@ esac
 
 # Bun for that architecture is only copied, so that it need not run here.
 runtime=.tools/$bun-$(bun --version)
-if [ ! -e "$runtime/bun" ]; then
-  echo "build: fetching @oven/$bun" >&2
-  rm -rf "$runtime"
-  mkdir -p "$runtime"
-  (cd "$runtime" && npm pack --silent "@oven/$bun@$(bun --version)" >&2 && tar -xzf ./*.tgz && mv package/bin/bun . && rm -r package ./*.tgz)
-fi
+[ -e "$runtime/bun" ] || scripts/fetch-bun.sh "$bun" "$(bun --version)" "$runtime/bun"
 
 cc=gcc
 [ "$(uname -m)" = "$machine" ] || cc=$machine-linux-gnu-gcc

@@ -28,4 +28,5 @@ cat > "$work/index.json" <<JSON
 "annotations":{"org.opencontainers.image.ref.name":"sherd:$version","io.containerd.image.name":"localhost/sherd:$version"}}]}
 JSON
 tar -C "$work" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX -cf "$out" .
+echo "sha256:$sum" > "dist/sherd-$version-image.digest"
 echo "$out: sherd:$version for amd64 and arm64, sha256:$sum"
