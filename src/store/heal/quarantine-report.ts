@@ -1,6 +1,7 @@
 /** Implements `sherd quarantine`: prints the versions in quarantine, and restores or drops one. */
+import { present } from "#base/core/assert.ts";
 import type { Locks } from "#base/core/locks.ts";
-import { dropQuarantined, restoreQuarantined } from "#store/erasure/repair/quarantine-version.ts";
+import { dropQuarantined, firstQuarantined, restoreQuarantined } from "#store/erasure/repair/quarantine-version.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import type { DriveOutcome, QuarantinedVersion } from "#store/storage/drive/drive.ts";
 import { decodeKey } from "#store/storage/drive/key-path.ts";
@@ -51,9 +52,6 @@ export function quarantineText(drives: readonly DriveQuarantine[]): string {
   return `${[...lines.values(), ...unread].join("\n")}\n`;
 }
 
-/** A drive returns its whole quarantine with all metadata, so one that has more than this is only counted. */
-const READ_MAX = 2_000;
-
 export interface QuarantineRow {
   readonly id: string;
   readonly bucket: string;
@@ -64,20 +62,12 @@ export interface QuarantineRow {
   readonly drives: string[];
 }
 
-/** Lists the quarantine of the drives of a set that respond, newest first. */
-export async function quarantinedIn(set: ErasureSet): Promise<QuarantineRow[]> {
-  const found = new Map<string, QuarantineRow>();
-  const ids = await set.each((drive) => drive.maintenance.quarantinedIds());
-  for (const [position, drive] of set.drives.entries()) {
-    const count = ids[position]?.ok === true ? ids[position].value.length : 0;
-    if (drive === null || count === 0 || count > READ_MAX) continue;
-
-    const kept = await drive.maintenance.quarantined();
-    for (const { id, bucket, path, versionId, movedNs } of kept.ok ? kept.value : []) {
-      const drives = [...(found.get(id)?.drives ?? []), drive.endpoint];
-      found.set(id, { id, bucket, key: decodeKey(path), versionId, movedMs: Number(movedNs / 1_000_000n), drives });
-    }
-  }
-
-  return [...found.values()].sort((a, b) => b.movedMs - a.movedMs);
+/** Lists up to `limit` versions in the quarantine of the drives of a set that respond, the newest of them first. */
+export async function quarantinedIn(set: ErasureSet, limit: number): Promise<QuarantineRow[]> {
+  const rows = (await firstQuarantined(set, limit)).map((parts) => {
+    const { id, bucket, path, versionId, movedNs } = present(parts[0], "a part of the version").version;
+    const drives = parts.map(({ drive }) => drive.endpoint);
+    return { id, bucket, key: decodeKey(path), versionId, movedMs: Number(movedNs / 1_000_000n), drives };
+  });
+  return rows.sort((a, b) => b.movedMs - a.movedMs);
 }

@@ -12,7 +12,7 @@ import type { LayoutStore } from "#store/erasure/membership/layout-store.ts";
 import { finishDrain, finishRebalanceSource, sealPool } from "#store/erasure/move/layout-changes.ts";
 import { sealAndProve } from "#store/erasure/move/prove-empty.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
-import { countQuarantine } from "#store/erasure/repair/quarantine-version.ts";
+import { countQuarantine, firstQuarantined } from "#store/erasure/repair/quarantine-version.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import type { JobStatus } from "#store/jobs/status.ts";
 import { decodeKey } from "#store/storage/drive/key-path.ts";
@@ -109,7 +109,7 @@ async function quarantineOf(pool: Pool, { layout }: Pools, reported: string): Pr
   if (set === undefined) return null;
 
   const cause = `${count} version${count === 1 ? " is" : "s are"} in quarantine and cannot move`;
-  // This is polled, and the names cost a read of every quarantined xl.meta.
+  // This is polled, and the names cost reads.
   if (reported.startsWith(cause)) return { obstacle: reported, needsOperator: true };
 
   const remedy = "Restore or drop them with `sherd quarantine`, or repeat `sherd pool drain` with --leave-quarantine";
@@ -118,8 +118,7 @@ async function quarantineOf(pool: Pool, { layout }: Pools, reported: string): Pr
 
 /** Names are quoted, because a key may have control characters. */
 async function quarantinedKeys(set: ErasureSet): Promise<string> {
-  const listed = await set.each((drive) => drive.maintenance.quarantined());
-  const versions = listed.flatMap((outcome) => (outcome.ok ? outcome.value : []));
+  const versions = (await firstQuarantined(set, NAMED_MAX)).flat().map(({ version }) => version);
   const names = new Set(versions.map(({ bucket, path }) => JSON.stringify(`${bucket}/${decodeKey(path)}`)));
-  return [...names].sort().slice(0, NAMED_MAX).join(", ");
+  return [...names].sort().join(", ");
 }

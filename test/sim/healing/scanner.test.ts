@@ -4,10 +4,10 @@ import { good } from "#base/core/fan-out.ts";
 import { Errno, Ignore, step } from "#base/sys/disk.ts";
 import { recheckRow } from "#store/erasure/list/stale-rows.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
-import { restoreQuarantined } from "#store/erasure/repair/quarantine-version.ts";
+import { countQuarantine, dropQuarantined, restoreQuarantined } from "#store/erasure/repair/quarantine-version.ts";
 import type { HealJobs, ScannerTotals } from "#store/heal/heal-jobs.ts";
 import { HealQueue } from "#store/heal/heal-queue.ts";
-import { quarantineText } from "#store/heal/quarantine-report.ts";
+import { quarantinedIn, quarantineText } from "#store/heal/quarantine-report.ts";
 import type { Drive, LocalAccess } from "#store/storage/drive/drive.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
@@ -300,6 +300,30 @@ for (const path of ["big", "small"]) {
       expect(await isThere(disk, `/d1/bucket/big/${await dataDirOf(store, "big", 0)}/part.1`)).toBe(true);
   });
 }
+
+test("a large quarantine is counted in pages, and no request reads more versions than it needs", async () => {
+  const store = await dangling(10, "small");
+  const { disk, pools, set } = store;
+  await store.scan();
+  await store.scan();
+  const id = (await listQuarantine(set))[0]?.version.id as string;
+
+  const others = Array.from({ length: 5_000 }, (_, i) => `/d2/.minio.sys/sherd/quarantine/z${i}`);
+  await disk.run(others.map((path) => step.mkdirPath(path, "/d2")));
+  const drives = set.drives as readonly Drive[];
+  const whole = drives.flatMap(({ maintenance }) => [
+    spyOn(maintenance, "quarantined"),
+    spyOn(maintenance, "quarantinedIds"),
+  ]);
+
+  expect(await countQuarantine(set)).toBe(5_001);
+  expect(await quarantinedIn(set, 1)).toMatchObject([{ id, key: "small" }]);
+  expect(await restoreQuarantined(set, id, pools.locks)).toBe(1);
+  expect(await dropQuarantined(set, "z7")).toBe(1);
+  expect(await dropQuarantined(set, "../log")).toBe(0);
+  expect(await countQuarantine(set)).toBe(4_999);
+  expect(whole.flatMap((spy) => spy.mock.calls)).toEqual([]);
+});
 
 test("a quarantined version can be read again when another drive with a shard of it is back", async () => {
   const store = await filled(11);

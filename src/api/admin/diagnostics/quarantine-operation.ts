@@ -17,10 +17,9 @@ export async function listQuarantine(call: AdminCall): Promise<AdminReply> {
   for (const [i, set] of sets.entries()) {
     if (call.optional("list") !== "true" || counts[i] === 0 || versions.length >= LISTED_MAX) continue;
 
-    const rows = await quarantinedIn(set);
-    versions.push(...rows.slice(0, LISTED_MAX));
+    versions.push(...(await quarantinedIn(set, LISTED_MAX - versions.length)));
   }
 
   const count = counts.reduce((sum, ofSet) => sum + ofSet, 0);
-  return jsonReply({ count, versions: await call.withShownKeys(versions.slice(0, LISTED_MAX)) });
+  return jsonReply({ count, versions: await call.withShownKeys(versions) });
 }

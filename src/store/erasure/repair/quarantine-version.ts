@@ -9,12 +9,23 @@ import { QuorumError } from "#base/core/quorum-error.ts";
 import type { QuarantinedVersion } from "#store/storage/drive/drive.ts";
 import { type Drive, nameOf, type ObjectPath, type Stamp } from "#store/storage/drive/drive.ts";
 import { later } from "#store/storage/drive/key-memory.ts";
+import { SYSTEM_BUCKET, SYSTEM_PATHS } from "#store/storage/drive/paths.ts";
+import { QUARANTINE_FOLDER, readQuarantined } from "#store/storage/local/quarantine.ts";
 import { isReadable, XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { readKeyWaitingForAll } from "../protocol/read-version.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
 import { isInDoubt } from "../protocol/resolve-doubt.ts";
+import { type FolderPage, mergedPages } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { type Dangling, danglingVersions, dataDirOfVersion } from "./inspect-key.ts";
+
+const ID = /^[\w-]+$/;
+const QUARANTINE: ObjectPath = { bucket: SYSTEM_BUCKET, path: `${SYSTEM_PATHS.sherd}/${QUARANTINE_FOLDER}` };
+
+export interface QuarantinedPart {
+  readonly drive: Drive;
+  readonly version: QuarantinedVersion;
+}
 
 /** The id of a version in quarantine. It is the same on every drive that holds a part of the version. */
 export function quarantineId(key: ObjectPath, version: { versionId: string; modTimeNs: bigint }): string {
@@ -104,22 +115,20 @@ export async function replaceOn(
  */
 export async function restoreQuarantined(set: ErasureSet, id: string, locks: Locks): Promise<number> {
   let restored = 0;
-  for (const drive of set.drives) {
-    const quarantined = await drive?.maintenance.quarantined();
-    if (drive === null || quarantined?.ok !== true) continue;
-    for (const version of quarantined.value) {
-      if (version.id === id && (await restoreOn(set, drive, version, locks))) restored++;
-    }
+  for (const { drive, version } of await quarantinedParts(set, id)) {
+    if (await restoreOn(set, drive, version, locks)) restored++;
   }
   return restored;
 }
 
 /** Permanently removes a version from quarantine, and returns the number of drives. */
 export async function dropQuarantined(set: ErasureSet, id: string): Promise<number> {
-  const ids = await set.each((drive) => drive.maintenance.quarantinedIds());
+  if (!ID.test(id)) return 0;
+  const folders = await set.each((drive) => drive.readDirectory(QUARANTINE.bucket, `${QUARANTINE.path}/${id}`));
+
   let dropped = 0;
-  for (const [position, found] of ids.entries()) {
-    if (!found.ok || !found.value.includes(id)) continue;
+  for (const [position, folder] of folders.entries()) {
+    if (!folder.ok) continue;
     const gone = await present(set.drives[position], "a drive that responded").maintenance.dropQuarantined(id);
     if (!gone.ok) throw gone.error;
     dropped++;
@@ -127,10 +136,43 @@ export async function dropQuarantined(set: ErasureSet, id: string): Promise<numb
   return dropped;
 }
 
+/** What the drives that respond have of a version in quarantine. */
+export async function quarantinedParts(set: ErasureSet, id: string): Promise<QuarantinedPart[]> {
+  if (!ID.test(id)) return [];
+
+  const found = await set.each((drive) => readQuarantined((name) => drive.maintenance.readNote(name), id));
+  return found.flatMap((part, position) => {
+    const drive = set.drives[position];
+    return drive != null && part.ok && part.value !== null ? [{ drive, version: part.value }] : [];
+  });
+}
+
+/** The parts of the first `limit` versions in quarantine, by id. */
+export async function firstQuarantined(set: ErasureSet, limit: number): Promise<QuarantinedPart[][]> {
+  const versions: QuarantinedPart[][] = [];
+  for await (const { names } of quarantinePages(set)) {
+    for (const id of names) {
+      if (versions.length >= limit) return versions;
+
+      const parts = await quarantinedParts(set, id);
+      if (parts.length > 0) versions.push(parts);
+    }
+  }
+  return versions;
+}
+
 /** The number of versions in quarantine. */
 export async function countQuarantine(set: ErasureSet): Promise<number> {
-  const ids = await set.each((drive) => drive.maintenance.quarantinedIds());
-  return new Set(ids.flatMap((found) => (found.ok ? found.value : []))).size;
+  let count = 0;
+  for await (const { names } of quarantinePages(set)) count += names.length;
+  return count;
+}
+
+function quarantinePages(set: ErasureSet): AsyncGenerator<FolderPage> {
+  return mergedPages(QUARANTINE, async (call) => {
+    const pages = await set.each(call);
+    return pages.flatMap((page) => (page.ok ? [page.value] : []));
+  });
 }
 
 async function restoreOn(set: ErasureSet, drive: Drive, version: QuarantinedVersion, locks: Locks): Promise<boolean> {

@@ -644,6 +644,7 @@ export interface DriveMaintenance {
 
   /** Copies a version's metadata and data into the quarantine, durably. The key itself stays as it is. */
   quarantine(version: QuarantinedVersion): Promise<DriveOutcome<void>>;
+  /** These two grow with the quarantine, and are only for nodes at wire version 10. Others read its folder in pages. */
   quarantined(): Promise<DriveOutcome<readonly QuarantinedVersion[]>>;
   quarantinedIds(): Promise<DriveOutcome<readonly string[]>>;
   /** Stages the data of a quarantined version as operation `op`. */

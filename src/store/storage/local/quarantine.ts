@@ -56,7 +56,7 @@ export class Quarantine {
     const folder = `${QUARANTINE_FOLDER}/${version.id}`;
     const stored = await this.notes.read(`${folder}/version.json`);
     if (!stored.ok) return stored;
-    if (DOCUMENT.isNewer(stored.value)) return bad(this.newerError(version.id));
+    if (DOCUMENT.isNewer(stored.value)) return bad(newerError(version.id));
 
     const meta = await this.notes.write(`${folder}/xl.meta`, version.meta, false);
     if (!meta.ok) return meta;
@@ -81,16 +81,9 @@ export class Quarantine {
 
     const found: QuarantinedVersion[] = [];
     for (const id of ids.value) {
-      const [text, meta] = await Promise.all([
-        this.notes.read(`${QUARANTINE_FOLDER}/${id}/version.json`),
-        this.notes.read(`${QUARANTINE_FOLDER}/${id}/xl.meta`),
-      ]);
-      if (!text.ok) return text;
-      if (!meta.ok) return meta;
-      if (DOCUMENT.isNewer(text.value)) return bad(this.newerError(id));
-
-      const version = text.value === null || meta.value === null ? null : versionOf(id, text.value, meta.value);
-      if (version !== null) found.push(version);
+      const version = await readQuarantined((name) => this.notes.read(name), id);
+      if (!version.ok) return version;
+      if (version.value !== null) found.push(version.value);
     }
     return good(found);
   }
@@ -109,13 +102,6 @@ export class Quarantine {
       step.removeTree(trash, Ignore.any),
     ]);
     return error === 0 ? good(undefined) : bad(this.files.error("drop from quarantine", error));
-  }
-
-  private newerError(id: string): DriveError {
-    return new DriveError(
-      "Denied",
-      `${this.notes.pathOf(`${QUARANTINE_FOLDER}/${id}`)} is of a newer release of sherd`,
-    );
   }
 
   /** Makes a directory with links to the files of another. If that does not exist, nothing is made. */
@@ -144,9 +130,24 @@ function textOf(version: QuarantinedVersion): Uint8Array {
   return DOCUMENT.encode({ bucket, path, versionId, dataDir, ...times });
 }
 
-/** Decodes `version.json`; null = sherd did not write it. */
-function versionOf(id: string, text: Uint8Array, meta: Uint8Array): QuarantinedVersion | null {
-  const stored = DOCUMENT.decode(text);
-  if (stored === null) return null;
-  return { id, ...stored, modTimeNs: BigInt(stored.modTimeNs), movedNs: BigInt(stored.movedNs), meta };
+/** Reads one version from the notes of a drive. Null: the drive does not have it, or sherd did not write it. */
+export async function readQuarantined(
+  readNote: (name: string) => Promise<DriveOutcome<Uint8Array | null>>,
+  id: string,
+): Promise<DriveOutcome<QuarantinedVersion | null>> {
+  const folder = `${QUARANTINE_FOLDER}/${id}`;
+  const [text, meta] = await Promise.all([readNote(`${folder}/version.json`), readNote(`${folder}/xl.meta`)]);
+  if (!text.ok) return text;
+  if (!meta.ok) return meta;
+  if (DOCUMENT.isNewer(text.value)) return bad(newerError(id));
+
+  const stored = text.value === null ? null : DOCUMENT.decode(text.value);
+  if (stored === null || meta.value === null) return good(null);
+
+  const times = { modTimeNs: BigInt(stored.modTimeNs), movedNs: BigInt(stored.movedNs) };
+  return good({ id, ...stored, ...times, meta: meta.value });
+}
+
+function newerError(id: string): DriveError {
+  return new DriveError("Denied", `${id} was put into quarantine by a newer release of sherd`);
 }
