@@ -73,6 +73,7 @@ async function measure(workload: Workload, on: Deployment): Promise<Ratios> {
   const goesOn = (): boolean => performance.now() < startedMs + Number(values.seconds) * 1000;
   const count = await inParallel(workload.clients, most, (n) => workload.run(on, n), goesOn);
   const rate = (count * 1000) / (performance.now() - startedMs);
+  await Bun.sleep(workload.deferredMs ?? 0);
   await on.untilIdle();
 
   const [cpuSeconds, after] = [on.cpuSeconds - cpuBefore, on.profile];
