@@ -1,6 +1,6 @@
 /**
  * Files are removed or copied in while the server is stopped. The stale key index must not override what is on the
- * drives.
+ * drives. No entry of a bucket's own folder changes, because the start would then rebuild the index.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
@@ -21,19 +21,23 @@ let server: ServerProcess;
 
 beforeAll(async () => {
   server = await start();
-  for (const bucket of ["read", "deleted", "healed", "emptied", "folders", "removed"])
+  for (const bucket of ["read", "deleted", "healed", "emptied", "folders", "removed", "lost"])
     await server.client.put(`/${bucket}`, "");
   for (const bucket of ["read", "deleted", "healed", "emptied"])
     await Promise.all(LOGS.map((key) => server.client.put(`/${bucket}/${key}`, "line")));
   for (const path of ["/folders/a/big", "/folders/half", `/folders/parent/${UUID}`, "/removed/a/big"])
     await server.client.put(path, LARGE);
+  for (const path of ["/lost/a/all-but-one", "/lost/a/half"]) await server.client.put(path, "line");
   expect(await server.stop()).toBe(0);
+
+  for (const drive of DRIVES.slice(1)) rmSync(join(drive, "lost/a/all-but-one"), { recursive: true });
+  for (const drive of DRIVES.slice(2)) rmSync(join(drive, "lost/a/half"), { recursive: true });
   for (const drive of DRIVES) {
     cpSync(join(drive, "healed/logs/10"), join(drive, "read/logs/10-kept"), { recursive: true });
-    for (const path of ["deleted/logs", "emptied/logs", "folders/a/big/xl.meta", "removed/a/big/xl.meta"])
-      rmSync(join(drive, path), { recursive: true });
+    for (const path of ["folders/a/big/xl.meta", "removed/a/big/xl.meta"]) rmSync(join(drive, path));
     for (const key of LOGS)
-      for (const bucket of ["read", "healed"]) rmSync(join(drive, bucket, key), { recursive: true });
+      for (const bucket of ["read", "deleted", "healed", "emptied"])
+        rmSync(join(drive, bucket, key), { recursive: true });
     cpSync(join(drive, "read/logs/10-kept"), join(drive, "healed/logs/restored"), { recursive: true });
   }
   server = await start();
@@ -57,6 +61,8 @@ async function heal(path: string, query = ""): Promise<{ clientToken: string; su
 }
 
 test("a GET or HEAD that finds no file removes the key from listings", async () => {
+  expect(await listed("read")).toEqual(LOGS);
+
   const reads = LOGS.map((key, i) => server.client.call(i % 2 === 0 ? "GET" : "HEAD", `/read/${key}`));
   for (const { status } of await Promise.all(reads)) expect(status).toBe(404);
   expect((await listed("read")).filter((key) => LOGS.includes(key))).toEqual([]);
@@ -95,3 +101,14 @@ test.each(["emptied", "removed"])(
     expect(DRIVES.filter((drive) => existsSync(join(drive, bucket)))).toEqual([]);
   },
 );
+
+test("a key that has lost its shards is logged as lost, and not as healed", async () => {
+  const eventsOf = (key: string): string[] => server.log().flatMap((line) => (line["key"] === key ? [line.event] : []));
+
+  expect((await server.client.get("/lost/a/all-but-one")).text).toContain("1 of 2 needed shards");
+  await waitFor("the loss", () => eventsOf("a/all-but-one").includes("object version lost"));
+
+  expect((await server.client.get("/lost/a/half")).status).toBe(200);
+  await waitFor("a later heal", () => eventsOf("a/half").includes("healed"));
+  expect(eventsOf("a/all-but-one")).not.toContain("healed");
+});

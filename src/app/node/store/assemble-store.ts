@@ -355,12 +355,14 @@ function stampClock({ peers, clock, time }: StoreDeps): Pick<Clock, "nowNs" | "n
   return time === undefined ? source : { nowMs: () => source.nowMs(), nowNs: () => time.stampNs(source.nowNs()) };
 }
 
-/** Heals the key of a damage report. The function returns how many drives were repaired. */
+/** Heals the key of a damage report. The function returns how many drives were repaired, or 0 for a lost version. */
 function healerOf(pools: Pools, log: Log): (damage: DamageReport) => Promise<number> {
   return async (damage) => {
     const how = { deep: damage.why === "shard" };
     const repairs = pools.setsOf(damage).map((set) => repairKey(set, damage, { locks: pools.locks, log }, how));
     await Promise.allSettled(repairs); // a pool without quorum must not keep the key from being healed in another
-    return (await Promise.all(repairs)).reduce((sum, { healed }) => sum + healed.length, 0);
+
+    const whole = (await Promise.all(repairs)).filter(({ lost }) => lost.length === 0);
+    return whole.reduce((sum, { healed }) => sum + healed.length, 0);
   };
 }
