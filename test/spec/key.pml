@@ -51,7 +51,8 @@ Write writes[2];
 #define IS_REMOVAL (WRITE.kind >= REMOVE_IF)
 #define IS_PUT (WRITE.kind <= PUT_IF)
 #define QUORUM (IS_PUT -> W : MAJORITY)
-#define FAST_QUORUM (IS_PUT -> fastQuorum : MAJORITY)
+/* Where puts need a spare copy, so do other writes. In an even set a majority has one. */
+#define FAST_QUORUM (IS_PUT -> fastQuorum : (fastQuorum > W -> HALF + 1 : MAJORITY))
 
 /* The stamp of the put that made the version. Two patches in a row lead back to OLD. */
 #define IS_PATCH(meta) ((meta) > OLD && writes[WRITE_OF(meta)].kind == PATCH)

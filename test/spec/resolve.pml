@@ -47,13 +47,18 @@ inline evaluate() {
 #define CAN_COMMIT (replaced == 0 && holders >= SOURCES && holders + SIZE(targets) >= QUORUM)
 #define ALL_HAVE_VOTED (holders + lacking == N && holders < QUORUM)
 
-/* S5 precommit: W drives record the write under this fence. Drives without the version count for its removal. */
+/*
+ * S5 precommit: W drives record the write under this fence. Drives without the version count for its removal, but not
+ * under the fence of a roll-forward. Its targets have promised as much as they, so W2 takes those for guards.
+ */
+#define NEEDS_FENCE 7
 inline sendPrecommit() {
   own = ROUND.precommits;
   ROUND.precommits = 0;
 
   if
-  :: own > 0 && RULE(commit_needs_precommit) -> send(PRECOMMIT, ALL, own)
+  :: own == NEEDS_FENCE -> skip
+  :: own > 0 && own != NEEDS_FENCE && RULE(commit_needs_precommit) -> send(PRECOMMIT, ALL, own)
   :: else -> conclude()
   fi
 }
@@ -62,6 +67,7 @@ inline sendPrecommit() {
 inline sendForward() {
   ROUND.precommits = (absent < QUORUM -> QUORUM - absent : 0);
   own = (holders < QUORUM -> QUORUM - holders : 0);
+  ROUND.precommits = (own > 0 && absent > 0 && RULE(fence_after_forward) -> NEEDS_FENCE : ROUND.precommits);
   targets = (own > 0 || ROUND.isOfWriter -> targets : 0);
   send(ROLL_FORWARD, targets, own);
 

@@ -40,5 +40,6 @@
 #define second_look_at_restored 29    /* R3 */
 #define late_settle_is_not_clean 30   /* W7 */
 #define doubt_keeps_nothing 31        /* W7 */
+#define fence_after_forward 32        /* S5 */
 
-#define abort_voters_remember 32      /* paxos.pml only */
+#define abort_voters_remember 33      /* paxos.pml only */

@@ -178,12 +178,15 @@ function describe(meta: Uint8Array | null): string {
 }
 
 /**
- * True if the drive has every version that `holder` had before its in-doubt operation. A removal can commit without
- * fewer than half of the drives, and a drive that has forgotten its stamp seems merely behind to `mayRollForward`.
+ * True if the drive has every version that `holder` had before its in-doubt operation, and none that was changed later.
+ * Another change can commit without fewer than half of the drives, and the stamps that `mayRollForward` compares may
+ * hide it: this drive may have forgotten its stamp, and the holder may have a later one from a heal.
  */
-export function hasAllBefore(state: KeyState, { prev }: KeyState): boolean {
-  const held = new Set(versionsOf(state.meta).map(({ header }) => versionName(header)));
-  return versionsOf(prev?.meta ?? null).every(({ header }) => held.has(versionName(header)));
+export function isAsBefore({ meta }: KeyState, { prev }: KeyState): boolean {
+  const before = prev?.meta ?? null;
+  const held = new Set(versionsOf(meta).map(({ header }) => versionName(header)));
+  const hasAll = versionsOf(before).every(({ header }) => held.has(versionName(header)));
+  return hasAll && lastChange({ stamp: 0n, meta }) <= lastChange({ stamp: 0n, meta: before });
 }
 
 /** A drive that has forgotten the stamp of a change of metadata still has it in the version. */

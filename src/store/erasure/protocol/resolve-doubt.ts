@@ -20,8 +20,8 @@ import {
   doubtQuorum,
   type Evidence,
   evidenceOf,
-  hasAllBefore,
   hasRival,
+  isAsBefore,
   mayRollForward,
   refutesRemoval,
   removedBy,
@@ -32,6 +32,8 @@ import { evaluateTally, tallyOf } from "./tally.ts";
 
 /** "settled": the operation is committed. "restored": it has been rolled back. "waiting": it is still in doubt. */
 type Decision = "settled" | "restored" | "waiting";
+/** "forwarded": enough drives have the operation now, and another fence can decide it. */
+type Progress = Decision | "forwarded";
 export type DoubtResolution = Decision | "clear";
 type Decided = Omit<CommittedWrite, "key"> & { readonly kind: DoubtResolution };
 
@@ -100,9 +102,13 @@ async function decide(
   doubt: KeyState,
   states: readonly KeyState[],
 ): Promise<Decided> {
-  const isKnown = set.unsettled.get(nameOf(key))?.stamp === doubt.stamp;
-  const kind = isKnown ? "settled" : await decideFenced(set, { ...(await fenceDrives(set, key, states)), doubt });
-  return { kind, ...summaryOf(doubt) };
+  if (set.unsettled.get(nameOf(key))?.stamp === doubt.stamp) return { kind: "settled", ...summaryOf(doubt) };
+
+  const fenceAndDecide = async (seen: readonly KeyState[]): Promise<Progress> =>
+    await decideFenced(set, { ...(await fenceDrives(set, key, seen)), doubt });
+  const first = await fenceAndDecide(states);
+  const last = first === "forwarded" ? await fenceAndDecide(await readStates(set, key)) : first;
+  return { kind: last === "forwarded" ? "waiting" : last, ...summaryOf(doubt) };
 }
 
 /**
@@ -125,7 +131,7 @@ interface Votes extends Readonly<Record<Evidence, readonly number[]>> {
 }
 
 /** Decides one operation by the responses to a fence. If it is "settled", the caller must still send SETTLE. */
-export async function decideFenced(set: ErasureSet, resolving: Resolving): Promise<Decision> {
+export async function decideFenced(set: ErasureSet, resolving: Resolving): Promise<Progress> {
   const { key, fence, doubt } = resolving;
   const votes = votesOn(set, resolving);
   set.trace("fence", key, doubt.stamp, { fence: String(fence), holders: votes.holders, without: votes.not.length });
@@ -135,7 +141,12 @@ export async function decideFenced(set: ErasureSet, resolving: Resolving): Promi
   return decision;
 }
 
-const TRACED = { settled: "roll forward", restored: "roll back", waiting: "still in doubt" } as const;
+const TRACED = {
+  settled: "roll forward",
+  restored: "roll back",
+  waiting: "still in doubt",
+  forwarded: "still in doubt",
+} as const;
 
 /** Any drive can show that the operation is settled or replaced. All other evidence holds only under the fence. */
 function votesOn(set: ErasureSet, { responses, doubt }: Resolving): Votes {
@@ -165,7 +176,7 @@ function votesOn(set: ErasureSet, { responses, doubt }: Resolving): Votes {
 }
 
 /** S1: the verdict, and what follows from it. */
-async function act(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<Decision> {
+async function act(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<Progress> {
   const { doubt, writer } = resolving;
   const { quorum, acceptors, holders } = votes;
   const verdict = evaluateTally(tallyOf({ drives: set.size, quorum, holders: acceptors, without: votes.not.length }));
@@ -219,8 +230,8 @@ function targetsOf(set: ErasureSet, { responses, doubt, writer }: Resolving, vot
 
     // Only acceptors are sources: drives that lack a version count for its removal even after a rollback.
     const { state } = response.value;
-    const missedNoRemoval = holders >= half || acceptors.some((holder) => hasAllBefore(state, holder));
-    return canApply(state, doubt) && acceptors.some((holder) => mayRollForward(state, holder)) && missedNoRemoval;
+    const missedNothing = holders >= half || acceptors.some((holder) => isAsBefore(state, holder));
+    return canApply(state, doubt) && acceptors.some((holder) => mayRollForward(state, holder)) && missedNothing;
   };
   const targets = [...votes.not, ...votes.inconclusive].filter(isAble);
   return holders + targets.length >= quorum ? targets : null;
@@ -232,7 +243,7 @@ async function rollForward(
   resolving: Resolving,
   votes: Votes,
   targets: readonly number[],
-): Promise<Decision> {
+): Promise<Progress> {
   const { key, fence, doubt, responses, writer } = resolving;
   const { holders, quorum, acceptors } = votes;
   const areFew = holders < readQuorum(set.size);
@@ -240,6 +251,10 @@ async function rollForward(
 
   const wanted = Math.max(0, quorum - holders);
   if ((await rollForwardDrives(set, resolving, targets, wanted)) < wanted) return "waiting";
+
+  // S5. Drives 1 and 2 promise this fence, and 1 lacks the version. A heal finds their promises equal, so it trusts the
+  // copy on 2 and sends it to 1. Then 2 is rolled forward, and 1 gets the copy. Only a new fence makes 1 refuse it.
+  if (wanted > 0 && votes.absent.length > 0) return "forwarded";
   if (!(await precommit(set, resolving, quorum - votes.absent.length))) return "waiting";
 
   // A writer adds the spare shards itself, before it responds.
