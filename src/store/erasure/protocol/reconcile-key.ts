@@ -142,7 +142,8 @@ export function agreeing(
   };
 }
 
-function sameVersions(a: XlMeta | null, b: XlMeta | null): boolean {
+/** True if both files have the same versions with the same metadata; null = there is no file. */
+export function sameVersions(a: XlMeta | null, b: XlMeta | null): boolean {
   if (a === null || b === null) return a === b;
   if (a.versions.length !== b.versions.length) return false;
   for (let i = 0; i < a.versions.length; i++) {

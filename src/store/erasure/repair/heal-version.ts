@@ -20,7 +20,7 @@ import { later } from "#store/storage/drive/key-memory.ts";
 import { isUploadKey } from "#store/storage/drive/paths.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import { hasLocalData } from "#store/storage/xl-meta/version-state.ts";
-import { isReadable, XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
+import { isReadable, readMeta, XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { decodedVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import { isSameHeader, type XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
 import { hasFramedShards } from "#store/storage/xl-meta/xl-meta-legacy.ts";
@@ -28,7 +28,7 @@ import { type AnyVersion, decodeVersion, encodeVersion } from "#store/storage/xl
 import { Contention } from "../protocol/contention.ts";
 import { type MergedVersion, versionName } from "../protocol/merge-versions.ts";
 import { readKeyUnreported } from "../protocol/read-version.ts";
-import { InDoubt, type KeyReading, UnstableKey } from "../protocol/reconcile-key.ts";
+import { InDoubt, type KeyReading, sameVersions, UnstableKey } from "../protocol/reconcile-key.ts";
 import { isInDoubt, resolveDoubt } from "../protocol/resolve-doubt.ts";
 import { shardSources, storedParts, versionOn } from "../protocol/shard-sources.ts";
 import { whenDecided } from "../protocol/when-decided.ts";
@@ -518,10 +518,10 @@ async function stageVersion({ set, reading }: Heal, version: MergedVersion, to: 
 
 /** Commits on the condition that the drive still has `now`, and settles. False: the drive refused. */
 async function commitHealed(set: ErasureSet, key: ObjectPath, staging: Staging, now: KeyState): Promise<boolean> {
-  const { drive, op, dataDirs } = staging;
+  const { drive, op, dataDirs, gone } = staging;
   const { stamps } = set.resources;
   const stamp = stamps.above(later(now.promised, now.stamp));
-  const terms = { stamp, prior: now.stamp, promised: now.promised, settles: [] };
+  const terms = { stamp, prior: now.stamp, promised: now.promised, settles: [], isBehind: gone.length > 0 };
   const change = { kind: "replace", op, dataDirs, meta: staging.meta.encode() } as const;
 
   let response = await drive.commit(key, change, terms);
@@ -552,7 +552,8 @@ async function unchanged(set: ErasureSet, before: KeyReading, targets: readonly 
     if (await isInDoubt(set, key)) return null;
     const after = await readKeyUnreported(set, key).catch(nullIfChanging);
     if (after === null) return null;
-    if (idsOf(after) !== idsOf(before) || now.some(({ stamp }, i) => stamp !== targets[i]?.stamp)) return null;
+    const areAsRead = targets.every((target, i) => isAsRead(before, target, now[i] as KeyState));
+    if (!areAsRead || idsOf(after) !== idsOf(before)) return null;
 
     // Another node's removal leaves only a promise where it finds nothing. Other drives may be about to accept it.
     const promised = now.reduce((most, state) => later(most, state.promised), 0n);
@@ -563,6 +564,15 @@ async function unchanged(set: ErasureSet, before: KeyReading, targets: readonly 
     await callDrives(set, (one) => one.fence(key, fence));
   }
   return null;
+}
+
+/**
+ * The stamp alone would not do. The reading disregards a put that the drive has in doubt, and the heal stages the state
+ * before it. Then the put is rolled forward and settled. The stamp is still the put's, and the heal would erase it.
+ */
+function isAsRead({ metas }: KeyReading, { position, stamp }: Target, now: KeyState): boolean {
+  const found = readMeta(now.meta);
+  return now.stamp === stamp && sameVersions(typeof found === "string" ? null : found, metas[position] ?? null);
 }
 
 function nullIfChanging(error: unknown): null {
