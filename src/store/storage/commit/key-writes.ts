@@ -219,6 +219,9 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const response = await this.accept(key, change, { state, terms, applied });
     // As after a fence at this stamp: the writer rolls back on the other drives, backs off and retries.
     if (response === "busy") return await this.refuse(key, terms.stamp, state, "stale");
+
+    // No other drive has a heal's stamp. In doubt, it would be rolled back by the next resolver, after it has counted.
+    if (response.ok && change.kind === "replace") this.settleKnown(nameOf(key), [terms.stamp]);
     if (response.ok || change.kind !== "put") return response;
     return bad(await this.undoUnplaced(key, terms.stamp, response.error));
   }
@@ -261,12 +264,12 @@ export class KeyWrites extends KeyReads implements LocalAccess {
    */
   private isRepeated(name: string, terms: CommitTerms): boolean {
     if (this.parts.memory.hasCommitted(name, terms.stamp)) return true;
-    this.settleKnown(name, terms);
+    this.settleKnown(name, terms.settles);
     return false;
   }
 
-  /** Settles an in-doubt operation if the terms report it as committed. */
-  private settleKnown(name: string, { settles }: CommitTerms): void {
+  /** Settles an in-doubt operation if it has one of these stamps, which are committed. */
+  private settleKnown(name: string, settles: readonly Stamp[]): void {
     const doubtful = this.parts.overlay.get(name);
     if (doubtful?.arriving !== null || doubtful.doubt === null || !settles.includes(doubtful.stamp)) return;
 
