@@ -145,7 +145,8 @@ function termsFor(set: ErasureSet, { plan, terms }: Proposal, position: number, 
 
   // R3. Drive 1 has missed a delete marker, and responds to a reader. The version below the marker is overwritten
   // without drive 2. The marker is removed from drive 2, which responds then. Both show what no GET could see.
-  const isBehind = isRemoval(plan) && reading.merged.differing.includes(position);
+  const { differing, undecided } = reading.merged;
+  const isBehind = isRemoval(plan) && (differing.includes(position) || undecided.length > 0);
   return { ...terms, prior, promised, isBehind };
 }
 
