@@ -78,11 +78,13 @@ function redundantFrom(change: ChangeShape, set: QuorumSet): number {
       const parity = nodes.length > 0 ? Math.max(standardParity, size - majorityOf(size)) : 0;
       return Math.max(ackFloor(set, standardParity), ackWanted(set, readQuorum(size), parity, change.available));
     }
+    // With a bare majority of five drives, two rival patches can each be on two drives, and the fifth is replaced.
+    // Nobody could tell then which of them was acknowledged.
+    case "patch":
+    case "removal":
     case "shardless":
       return ackFloor(set, standardParity);
     case "moved":
-    case "patch":
-    case "removal":
       return 0;
   }
 }

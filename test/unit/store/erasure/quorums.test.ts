@@ -61,11 +61,11 @@ const TRUTH = `
        6      3     3       0   3  moved       4      4   4        4
       16      4     4       0  12  moved      12     12  12       12
 
-       5      2     1       0   -  patch       3      3   3        3
+       5      2     1       0   -  patch       3      4   4        4
       16      4     4       0   -  patch       9      9   9        9
 
        1      0     1       0   -  removal     1      1   1        1
-       5      2     1       0   -  removal     3      3   3        3
+       5      2     1       0   -  removal     3      4   4        4
       16      4     4       4   -  removal     9      9   9        9
 `;
 
