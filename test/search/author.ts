@@ -46,7 +46,7 @@ const COMMON_PUTS = ["put", "put-if", ...PUTS] as const;
 /** The further kinds of turn, each with the share of the runs that have it. */
 const EXTRAS: readonly (readonly [TurnKind, number])[] = [
   ["get", 0.25],
-  ["heal", 0.12],
+  ["heal", 0.3],
   ["fence", 0.15],
   ["forget", 0.08],
   ["evict", 0.03],

@@ -383,4 +383,76 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     tag rollBack1=hhhh
     resolve settle1=.x..
     resume rest=...x`,
+  "a heal does not return a version to a drive that a resolver has counted for its removal": `2+2
+    put rest=...x
+    remove-if commit1=.hhh
+    resolve fence1=..u. rollForward1=hhhh
+    heal rest=x... commit1=hhhh
+    resume pick=1
+    resume pick=1`,
+  "a drive that a resolver has counted for a removal does not count for a put over that version": `3+3
+    put rest=....xx
+    remove-if commit1=.hhhhh
+    resolve fence1=...u.. rollForward1=hhhhhh
+    put-if drive=2 commit1=hhhhhh
+    resume pick=1
+    resume pick=1`,
+  "a heal does not erase a put that its reading has disregarded": `2+1
+    put
+    tag rest=x..
+    heal read1=hhh
+    put-version commit1=.hh
+    resume read3=hhh
+    resume pick=1 commit1=..x
+    resume rest=.x.`,
+  "the stamp of a heal does not hide a tag from a roll-forward": `4+2
+    put
+    tag rest=x.....
+    tag commit1=hhhhhh
+    heal
+    tag pick=1 commit1=..hhhh
+    resume commit1=xx....
+    resolve rest=....xx`,
+  "the stamp of a heal does not hide a tag in a set of three": `2+1
+    put rest=x..
+    tag commit1=hhh
+    heal
+    tag pick=1 commit1=hhh
+    resume commit1=x..
+    resume commit1=.hh
+    resolve rest=..x`,
+  "a resolver does not roll back a heal": `2+2
+    put rest=...x
+    put-version rest=...x
+    replace
+    heal rest=...x settle1=hhhh
+    remove drive=1 rest=x...
+    resolve
+    resume
+    put-version`,
+  "a reader looks twice at a drive that took a removal beside an undecided version": `2+1
+    put
+    mark rest=..x
+    get read1=.h.
+    put-version rest=.x.
+    remove drive=1 rest=..x`,
+  "a reader looks twice at a drive from which a heal has removed a version": `2+1
+    put
+    mark rest=..x
+    get read1=.h.
+    put-version rest=.x.
+    remove drive=1 commit1=.x.
+    heal node=4 rest=..x`,
+  "a tag in a set of five survives the loss of a drive": `3+2
+    put
+    tag commit1=hhhhh
+    tag pick=1 commit1=..hhh
+    resume commit1=xx...
+    replace drive=2
+    resolve`,
+  "a tag on two of five drives does not block its key after the loss of a third": `3+2 pools=2
+    put
+    tag commit1=..hhh.....
+    put-version drive=5
+    replace drive=2`,
 };

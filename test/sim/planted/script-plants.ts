@@ -9,6 +9,7 @@ const MEMORY = "src/store/storage/drive/key-memory.ts";
 const BASIS = "src/store/erasure/protocol/basis.ts";
 const DOUBTS = "src/store/erasure/protocol/doubts.ts";
 const RESOLVE = "src/store/erasure/protocol/resolve-doubt.ts";
+const HEAL = "src/store/erasure/repair/heal-version.ts";
 const OTHER_POOLS = "src/store/erasure/protocol/other-pools.ts";
 const OUTCOME = "src/store/erasure/protocol/write-outcome.ts";
 
@@ -221,8 +222,8 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "removal-ignores-drives-behind",
     file: "src/store/erasure/protocol/send-commit.ts",
-    find: "isRemoval(plan) && reading.merged.differing.includes(position)",
-    replace: "false",
+    find: "differing.includes(position) || ",
+    replace: "",
     test: "one that was behind when it lost it",
   },
   {
@@ -358,6 +359,55 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     find: "versionIdsOf(settledOf(state))",
     replace: "[settledOf(state), state.meta].flatMap(versionIdsOf)",
     test: "a put in doubt does not keep a drive from counting for a removal later",
+  },
+  {
+    name: "no-fence-after-forward",
+    file: RESOLVE,
+    find: "wanted > 0 && votes.absent.length > 0",
+    replace: "false",
+    test: "that a resolver has counted for its removal",
+  },
+  {
+    name: "heal-compares-stamps",
+    file: HEAL,
+    find: "now.stamp === stamp && sameVersions(",
+    replace: "now.stamp === stamp || sameVersions(",
+    test: "that its reading has disregarded",
+  },
+  {
+    name: "heal-hides-a-tag",
+    file: DOUBTS,
+    find: "return hasAll && ",
+    replace: "return hasAll || hasAll && ",
+    test: "does not hide a tag from a roll-forward",
+  },
+  {
+    name: "heal-stays-in-doubt",
+    file: "src/store/storage/commit/key-writes.ts",
+    find: 'response.ok && change.kind === "replace"',
+    replace: "false",
+    test: "does not roll back a heal",
+  },
+  {
+    name: "undecided-is-not-behind",
+    file: "src/store/erasure/protocol/send-commit.ts",
+    find: " || undecided.length > 0",
+    replace: "",
+    test: "beside an undecided version",
+  },
+  {
+    name: "healed-is-not-behind",
+    file: HEAL,
+    find: "isBehind: gone.length > 0",
+    replace: "isBehind: false",
+    test: "from which a heal has removed a version",
+  },
+  {
+    name: "patch-without-spare",
+    file: "src/store/erasure/protocol/quorums.ts",
+    find: '    case "patch":\n    case "removal":\n    case "shardless":',
+    replace: '    case "patch":\n      return 0;\n    case "removal":\n    case "shardless":',
+    test: "a tag in a set of five survives",
   },
 ];
 
