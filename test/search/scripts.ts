@@ -85,9 +85,9 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     put
     tag rest=...x
     tag pick=1 read1=...x rest=..t.`,
-  "a drive that never had the version does not count against its removal": `3+2
-    put commit1=..x..
-    remove commit1=.xxh.
+  "a drive that never had the version does not count against its removal": `2+1
+    put commit1=..x
+    remove commit1=.hx
     resolve`,
   "a short write is not gone while a resolver can roll it forward": `2+2
     put
@@ -115,11 +115,11 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     remove-if commit1=xxt... fence1=....hh
     resolve rest=..x...
     put`,
-  "a commit that arrives after its roll-forward is not part of a fast quorum": `3+2
-    put rest=..x..
-    remove-if commit1=hx..x
-    remove-if commit1=x....
-    resolve fence1=.x..x`,
+  "a commit that arrives after its roll-forward is not part of a fast quorum": `3+3
+    put rest=....xx
+    remove-if commit1=h.xx..
+    remove-if commit1=x.....
+    resolve rest=..xx..`,
 
   // ---- conditions
 
@@ -249,13 +249,13 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
 
   // ---- several versions in one commit
 
-  "no drive takes a part of a removal": `3+2
+  "no drive takes a part of a removal": `3+3
     put
-    put rest=x....
-    put-version rest=x....
-    remove-several drive=1 commit1=.hhh.
-    resolve rest=...x.
-    resume commit1=.ttt.`,
+    put rest=x.....
+    put-version rest=x.....
+    remove-several drive=1 commit1=.hhhh.
+    resolve rest=...xx.
+    resume commit1=.tttt.`,
   "a later change of one version does not prove a patch of several": `3+2
     put
     put-version
@@ -371,9 +371,9 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     replace
     heal read3=h.......
     put-version`,
-  "a frozen writer does not count a drive that has been replaced": `3+2
+  "a frozen writer does not count a drive that has been replaced": `2+2
     put-version
-    remove-if commit1=.xhxh
+    remove-if commit1=.hxh
     replace
     heal
     resume`,

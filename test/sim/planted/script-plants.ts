@@ -340,13 +340,6 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     test: "healed after it",
   },
   {
-    name: "tagged-is-lost",
-    file: DOUBTS,
-    find: " || changedAt(version) > doubt.stamp",
-    replace: "",
-    test: "has been tagged since",
-  },
-  {
     name: "old-rollback-counts",
     file: "src/store/erasure/protocol/commit-version.ts",
     find: " && set.clock.elapsedMs() - proposal.sentMs < EVIDENCE_MS",

@@ -1,6 +1,6 @@
 /** What drives report about operations in doubt: truth tables. */
 import { describe, expect, test } from "bun:test";
-import { doubtQuorum, type Evidence, evaluateDoubts, evidenceOf } from "#store/erasure/protocol/doubts.ts";
+import { doubtQuorum, type Evidence, evaluateDoubts, evidenceOf, refutesRemoval } from "#store/erasure/protocol/doubts.ts";
 import { applyChange } from "#store/storage/commit/commit-rules.ts";
 import type { Change, KeyState } from "#store/storage/drive/drive.ts";
 import { STAMP_KEY, stampEntry } from "#store/storage/xl-meta/version-stamp.ts";
@@ -73,6 +73,15 @@ describe("evidenceOf", () => {
     for (const change of changes) bytes = applyChange(bytes, change)?.meta ?? null;
     return bytes;
   };
+
+  test("a version that was tagged after a removal in doubt refutes it, and one that was tagged before does not", () => {
+    const removal = { ...state(30n, 20n), prev: { meta: metaOf(first), stamp: 20n } };
+    const taggedAt = (stamp: bigint): KeyState => ({ ...state(stamp, null), meta: metaOf(first, patch(stamp, 20n)) });
+
+    expect(refutesRemoval(taggedAt(40n), removal)).toBe(true);
+    expect(refutesRemoval(taggedAt(25n), removal)).toBe(false);
+  });
+
   const held = (meta: Uint8Array | null, stamp: bigint, prev: KeyState["prev"] = null): KeyState => ({
     meta,
     stamp,
