@@ -8,8 +8,8 @@ import { z } from "zod";
 
 const HOUR_MS = 3_600_000;
 const JUMP_MS_MAX = 72 * HOUR_MS;
-/** A smaller step back is ignored. S3 allows the clocks of clients and servers to differ by this much. */
-const STEP_BACK_MS_MIN = 15 * 60_000;
+/** S3 allows the clocks of clients and servers to differ by this much. A smaller step back is ignored. */
+export const S3_SKEW_MS_MAX = 15 * 60_000;
 /** A store is rarely shut down for longer. Below this gap, stamps follow the clock, which is probably right. */
 const STAMP_GAP_MS_MAX = 180 * 24 * HOUR_MS;
 /** An earlier time comes from a clock that had not been set, so a jump from it is not suspicious. */
@@ -78,7 +78,7 @@ export class CautiousTime {
     const isAhead = wasSet && wallMs > expectedMs + this.gainedMs + JUMP_MS_MAX;
     this.isClockBehind = behindMs > JUMP_MS_MAX;
 
-    const hasSteppedBack = wasSet && !this.isClockBehind && behindMs > STEP_BACK_MS_MIN;
+    const hasSteppedBack = wasSet && !this.isClockBehind && behindMs > S3_SKEW_MS_MAX;
     if (hasSteppedBack) this.marginMs = Math.max(this.marginMs, Math.ceil(behindMs));
 
     this.gainedMs = isAhead ? this.gainedMs + passedMs : 0;

@@ -40,7 +40,7 @@ function matchesListed({ record }: TaskContext, rule: ExpireRule, key: string, l
   const { lessThan, greaterThan } = rule.size;
   if (lessThan && latest.sizeBytes >= lessThan) return false;
   if (greaterThan && latest.sizeBytes <= greaterThan) return false;
-  return isInTime(rule, record, latest.modTimeMs);
+  return latest.modTimeMs <= record.startedMs && isInTime(rule, record, latest.modTimeMs);
 }
 
 /** The versions that the first matching rule removes, oldest first. */

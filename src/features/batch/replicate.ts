@@ -4,6 +4,7 @@
  * (ADR 0131).
  */
 
+import { S3_SKEW_MS_MAX } from "#base/core/cautious-time.ts";
 import { trimEndOf } from "#base/core/formats/trim.ts";
 import { textOf } from "#base/core/formats/xml.ts";
 import { RemoteClient } from "#base/remote/client.ts";
@@ -57,11 +58,22 @@ export async function replicateTask(
     for (const { prefix, after } of rangesOf(source.prefix, cursor)) {
       for await (const { key, versions } of listKeys({ ...from, prefix }, scopeOf(from), after)) {
         const wanted = keepsVersions ? versions : versions.slice(0, 1).filter(({ isMarker }) => !isMarker);
-        const due = wanted.filter(({ modTimeMs }) => isInTime(flags.filter, context.record, modTimeMs));
+        const due = wanted.filter(
+          ({ modTimeMs }) =>
+            !isWrittenSinceStart(context, modTimeMs) && isInTime(flags.filter, context.record, modTimeMs),
+        );
         yield { key, visit: due.length === 0 ? null : (outcome) => copier.copyKey(key, due, outcome) };
       }
     }
   };
+}
+
+/**
+ * Such versions may be the job's own copies, which it would copy for ever. One that is dated far ahead comes from a
+ * wrong clock, and no later job would copy it either.
+ */
+function isWrittenSinceStart({ record, objects }: TaskContext, modTimeMs: number): boolean {
+  return modTimeMs > record.startedMs && modTimeMs <= objects.clock.nowMs() + S3_SKEW_MS_MAX;
 }
 
 function scopeOf({ kind }: RemotePrefix): "current" | "versions" {

@@ -3,10 +3,9 @@ import type { Glob } from "#base/core/formats/glob.ts";
 import type { Filter } from "./definition.ts";
 import type { JobRecord } from "./job-store.ts";
 
-/** Whether a version's time meets the filter. A version that is newer than the job never does. */
-export function isInTime(filter: Partial<Filter>, { startedMs, agesFromMs }: JobRecord, modTimeMs: number): boolean {
+/** Whether a version's time meets the filter. */
+export function isInTime(filter: Partial<Filter>, { agesFromMs }: JobRecord, modTimeMs: number): boolean {
   const { newerThan, olderThan, createdAfter, createdBefore } = filter;
-  if (modTimeMs > startedMs) return false;
 
   const ageMs = agesFromMs - modTimeMs;
   if (olderThan && ageMs <= olderThan) return false;

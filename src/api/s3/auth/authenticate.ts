@@ -3,7 +3,9 @@
  * independent: a signed request can have an unsigned body. Supports Signature Version 4 and 2 in headers, presigned
  * URLs and forms. Throws WireError. Source: docs/s3.md §2.
  */
+
 import { timingSafeEqual } from "node:crypto";
+import { S3_SKEW_MS_MAX } from "#base/core/cautious-time.ts";
 import {
   EMPTY_SHA256,
   hmacHex,
@@ -31,7 +33,6 @@ import {
   signRequest,
 } from "./sigv4.ts";
 
-const SKEW_MS = 15 * 60 * 1000;
 const EXPIRES_MAX_S = 604_800;
 const LINK_EXPIRES_MAX_S = 365 * 86_400;
 const SHOWN_BYTES_MAX = 2_048;
@@ -153,7 +154,7 @@ function authenticateHeader(request: HttpRequest, query: Query, authorization: s
   const { signer, signature } = signingKeys.authorization(authorization);
   const date = requestDate(request, signingKeys);
 
-  if (Math.abs(options.nowMs() - date.ms) > SKEW_MS) {
+  if (Math.abs(options.nowMs() - date.ms) > S3_SKEW_MS_MAX) {
     throw new WireError(
       "RequestTimeTooSkewed",
       "The difference between the request time and the server's time is too large.",
@@ -212,7 +213,7 @@ function skewOf(requestMs: number, nowMs: number): Record<string, string | numbe
   return {
     requestTime: new Date(requestMs).toISOString(),
     serverTime: new Date(nowMs).toISOString(),
-    maxSkewMs: SKEW_MS,
+    maxSkewMs: S3_SKEW_MS_MAX,
   };
 }
 
@@ -291,7 +292,7 @@ function authenticatePresigned(request: HttpRequest, query: Query, options: Auth
   const found = identityOf(scope, options, code);
 
   const now = options.nowMs();
-  if (dateMs > now + SKEW_MS) throw new WireError("AccessDenied", "Request is not valid yet.");
+  if (dateMs > now + S3_SKEW_MS_MAX) throw new WireError("AccessDenied", "Request is not valid yet.");
   if (dateMs + expires * 1000 < now) {
     throw new WireError("AccessDenied", "Request has expired", {
       xAmzExpires: expires,
@@ -409,7 +410,7 @@ function dateOfV2(
   }
 
   const { ms } = requestDate(request, { dateMs: parseIsoBasic });
-  if (Math.abs(now - ms) > SKEW_MS) {
+  if (Math.abs(now - ms) > S3_SKEW_MS_MAX) {
     throw new WireError(
       "RequestTimeTooSkewed",
       "The difference between the request time and the server's time is too large.",
