@@ -1,4 +1,5 @@
 /** Clock skew: how far a peer's clock is ahead of this node's, in milliseconds; negative = it is behind. */
+import { S3_SKEW_MS_MAX } from "#base/core/cautious-time.ts";
 import type { Clock } from "#base/sys/clock.ts";
 
 /** A warning needs this many samples that agree. */
@@ -61,6 +62,8 @@ export class CommonTime {
   private counted: ReadonlyMap<string, number> = new Map();
   /** More than half of the nodes have at most this offset. It is retained while no node responds. */
   private offsetMs = Number.POSITIVE_INFINITY;
+  /** More than half of the nodes have at least this offset, even if this one is counted against them. */
+  private leastOffsetMs = Number.NEGATIVE_INFINITY;
 
   constructor(private readonly clock: Pick<Clock, "nowMs" | "nowNs" | "elapsedMs">) {}
 
@@ -81,6 +84,7 @@ export class CommonTime {
     this.counted = new Map(Array.from(this.offsets, ([name, samples]) => [name, Math.max(...samples)]));
     const sorted = [...this.counted.values()].sort((a, b) => a - b);
     this.offsetMs = sorted[Math.floor(sorted.length / 2)] as number;
+    this.leastOffsetMs = sorted[Math.floor(sorted.length / 2) - 1] ?? Number.NEGATIVE_INFINITY;
   }
 
   forget(node: string): void {
@@ -90,11 +94,13 @@ export class CommonTime {
 
   /** Why this node must not write; null = it may. */
   refusal(): string | null {
-    const aheadMs = this.clock.nowMs() - this.clock.elapsedMs() - this.offsetMs;
-    if (aheadMs <= REFUSED_MS) return null;
+    const ownOffsetMs = this.clock.nowMs() - this.clock.elapsedMs();
+    const aheadMs = ownOffsetMs - this.offsetMs;
+    if (aheadMs > REFUSED_MS) return refusalText(aheadMs, "ahead of");
 
-    const seconds = Math.round(aheadMs / 1000);
-    return `this node's clock is ${seconds} s ahead of most peers: writes are rejected until it is corrected`;
+    // Its objects would expire, and their retention end, that much too early by the clocks of the others.
+    const behindMs = this.leastOffsetMs - ownOffsetMs;
+    return behindMs > S3_SKEW_MS_MAX ? refusalText(behindMs, "behind") : null;
   }
 
   nowMs(): number {
@@ -107,4 +113,9 @@ export class CommonTime {
     const commonMs = this.clock.elapsedMs() + this.offsetMs;
     return Number(own) / 1e6 - commonMs <= REFUSED_MS ? own : BigInt(Math.floor(commonMs)) * 1_000_000n;
   }
+}
+
+function refusalText(skewMs: number, where: "ahead of" | "behind"): string {
+  const seconds = Math.round(skewMs / 1000);
+  return `this node's clock is ${seconds} s ${where} most peers: writes are rejected until it is corrected`;
 }

@@ -40,6 +40,10 @@ test.each<[string, readonly (number | null)[], boolean]>([
   ["two of three are behind", [-40_000, -600_000, 0], true],
   ["the only one that is known is behind", [null, null, -40_000], true],
   ["all are ahead", [40_000, 40_000, 40_000], false],
+  ["all are ahead, by hours", [9e6, 9e6, 9e6], true],
+  ["both that are known are ahead, by hours", [null, 9e6, 9e6], true],
+  ["half of the cluster is ahead, by hours", [0, 9e6, 9e6], false],
+  ["the only one that is known is ahead, by hours", [null, null, 9e6], false],
   ["all are behind, by less", [-20_000, -20_000, -20_000], false],
 ])("%s", (_, aheadMs, isRefused) => {
   const time = new CommonTime({ nowMs: () => 1e9, nowNs: () => 10n ** 15n, elapsedMs: () => 5 });
