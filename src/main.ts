@@ -209,7 +209,8 @@ async function serve(command: OnDrives, files: Assignment["files"]): Promise<voi
   if (!isDrained) log.warn("shutdown timeout: requests aborted");
 
   if (why === "restart") reexec(process);
-  exitFlushed(why === "drive lock lost" || why === "wrong level" ? 1 : init.exitCode);
+  const hasFailed = why === "drive lock lost" || why === "wrong level" || why === "old copies";
+  exitFlushed(hasFailed ? 1 : init.exitCode);
 }
 
 /** Starts the server in this process, or else its workers. */

@@ -118,6 +118,11 @@ function mustStop({ store, peerNodes, log }: BuiltNode): Promise<StopReason> {
     return "wrong level";
   });
 
-  const reasons = [driveTaken, wrongLevel];
+  const oldCopies = Promise.race(store.sets.map(({ hintStore }) => hintStore.refusal)).then((message): StopReason => {
+    log.error("drives are old copies", { message });
+    return "old copies";
+  });
+
+  const reasons = [driveTaken, wrongLevel, oldCopies];
   return Promise.race(peerNodes === null ? reasons : [...reasons, peerNodes.identityMismatched]);
 }

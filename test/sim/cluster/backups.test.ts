@@ -48,3 +48,43 @@ test.each([
   const reasons = starts.flatMap((start) => (start.status === "rejected" ? [String(start.reason)] : []));
   expect(reasons).toEqual(new Array(refusals).fill(expect.stringContaining("older than the other drives")));
 });
+
+test.each(["stop", "kill"] as const)("old copies that were started alone give way after a %s", async (end) => {
+  const all = await SimulatedCluster.start(loadCodec(), 1, { ...SHAPE, hasMaintenance: true });
+  const [current, restored] = [all.node(1), all.node(2)];
+  await all.time.finish(restored.stop());
+  const copy = restored.disk.fork(1);
+
+  await all.time.finish(restored.start());
+  await all.time.finish(Promise.resolve(restored[end]()));
+  current.kill();
+  restored.disk = copy;
+
+  // However often it is started, it does not catch up with the runs that it has missed.
+  for (let i = 0; i < 3; i++) {
+    await all.time.finish(restored.start());
+    await all.time.finish(restored.stop());
+  }
+  await all.time.finish(restored.start());
+  const { refusal } = present(all.store(2).sets[0], "a set").hintStore;
+
+  await all.time.finish(current.start());
+  expect(await all.time.finish(refusal)).toContain("older than the other drives");
+
+  await all.time.finish(restored.stop());
+  expect(await all.time.finish(restored.start().catch(String))).toContain("older than the other drives");
+});
+
+test("current drives that were started alone are joined by the others", async () => {
+  const all = await SimulatedCluster.start(loadCodec(), 1, { ...SHAPE, hasMaintenance: true });
+  for (const node of all.nodes) await all.time.finish(node.stop());
+
+  for (const order of [all.nodes, all.nodes.toReversed(), all.nodes]) {
+    for (const node of order) await all.time.finish(node.start());
+    const refusals = order.flatMap(({ number }) => all.store(number).sets.map(({ hintStore }) => hintStore.refusal));
+    await all.time.pass(5_000);
+
+    expect(await Promise.race([...refusals, "none"])).toBe("none");
+    for (const node of order) await all.time.finish(node.stop());
+  }
+});

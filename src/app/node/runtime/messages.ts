@@ -53,7 +53,7 @@ export const TO_WORKER = z.discriminatedUnion("kind", [
 ]);
 export type ToWorker = z.infer<typeof TO_WORKER>;
 
-const STOP_REASON = z.enum(["restart", "stop", "drive lock lost", "wrong level"]);
+const STOP_REASON = z.enum(["restart", "stop", "drive lock lost", "wrong level", "old copies"]);
 export type StopReason = z.infer<typeof STOP_REASON>;
 
 export const FROM_WORKER = z.discriminatedUnion("kind", [

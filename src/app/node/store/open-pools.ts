@@ -18,6 +18,7 @@ import { floorOf } from "#store/erasure/level/store-level.ts";
 import { singlePoolStore } from "#store/erasure/membership/layout-store.ts";
 import { Pools } from "#store/erasure/pools/pools.ts";
 import { resolveAll } from "#store/erasure/protocol/resolve-doubt.ts";
+import type { CopyJudge } from "#store/erasure/repair/hint-store.ts";
 import type { BackgroundWork } from "#store/erasure/set/background-work.ts";
 import type { SetLinks, SetResources } from "#store/erasure/set/erasure-set.ts";
 import { readQuorum } from "#store/erasure/set/quorum.ts";
@@ -383,7 +384,9 @@ class PoolOpener {
   /** Loads the hinted-handoff records, and resolves the writes that a crash left in doubt. */
   private async recover({ managed }: Opened): Promise<void> {
     // All sets at once, so that the calls to the drives of one node share their packets.
-    await Promise.all(managed.map(({ hintStore, slots }) => hintStore.open(this.refuseOutdated(slots))));
+    const refusals = await Promise.all(managed.map(({ hintStore, slots }) => hintStore.open(this.copyJudge(slots))));
+    const refusal = refusals.find((reason) => reason !== null);
+    if (refusal !== undefined) throw new StartError("WrongDrive", refusal);
 
     for (const { set } of this.deps.isReadOnly === true ? [] : managed) {
       const { decided, waiting } = await resolveAll(set);
@@ -399,16 +402,15 @@ class PoolOpener {
    * Old copies of half of a set are a quorum for what was deleted since, and would bring it back. In a cluster,
    * the nodes that have such a copy refuse to start. Each finds that out from its own runs.
    */
-  private refuseOutdated(slots: ManagedSet["slots"]): (outdated: readonly number[]) => void {
+  private copyJudge(slots: ManagedSet["slots"]): CopyJudge {
     return (outdated) => {
-      if (this.deps.acceptLoss === true || outdated.length < readQuorum(slots.length)) return;
-      if (outdated.every((position) => slots[position]?.remote !== null)) return;
+      if (this.deps.acceptLoss === true || outdated.length < readQuorum(slots.length)) return null;
+      if (outdated.every((position) => slots[position]?.remote !== null)) return null;
 
       const which = outdated.map((position) => slots[position]?.endpoint).join(", ");
-      throw new StartError(
-        "WrongDrive",
+      return (
         `older than the other drives of the set, and would bring back deleted objects: ${which}. Put the current ` +
-          "drives back, or restore all drives from the same time. To merge both states, start once with --accept-loss",
+        "drives back, or restore all drives from the same time. To merge both states, start once with --accept-loss"
       );
     };
   }

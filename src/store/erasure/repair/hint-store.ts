@@ -9,14 +9,17 @@
  *
  * Each start, clean stop and drive that joins later begins a run with a new number. The drives store that number, and
  * `debt/seen` records each drive's last one. A drive that returns with an older number is not the disk that was last in
- * its place, but for example an old copy. No hints describe what it missed, so it is compared.
+ * its place, but for example an old copy. No hints describe what it missed, so it is compared. Half of a set takes no
+ * writes and begins no run, so that old copies stay recognizable however often they are started alone.
  */
 import { Emitter } from "#base/core/emitter.ts";
+import { bad } from "#base/core/fan-out.ts";
 import { type Drive, type DriveOutcome, nameOf, type ObjectPath, type Stamp } from "#store/storage/drive/drive.ts";
 import { FOREIGN_NOTE } from "#store/storage/local/foreign-note.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { CommittedWrite, HintSink } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { isOnline } from "../set/health.ts";
 import { type Hint, HintQueue, type HintSegment } from "./hint-queue.ts";
 
 const FLUSH_MS = 500;
@@ -25,6 +28,8 @@ const INCOMPLETE = "incomplete";
 const UNSURE = "unsure";
 
 type Names = readonly string[];
+/** Why a set must not be served, if the drives at these positions are old copies; null = it may be. */
+export type CopyJudge = (positions: readonly number[]) => string | null;
 
 export interface HintFacts {
   readonly position: number;
@@ -65,6 +70,16 @@ export class HintStore implements HintSink {
   comparesAll = false;
   /** Positions of drives that another server has written to since they were last compared. */
   private readonly foreign = new Set<number>();
+  /**
+   * By position: the run that the drive had when it was first read; null = it has not been. The list is dropped once
+   * more than half have been read, because one of those took part in the last run.
+   */
+  private firstRuns: (number | null)[] | null = null;
+  private isMeeting = false;
+  private judge: CopyJudge = () => null;
+  private readonly refused = Promise.withResolvers<string>();
+  /** Resolves with the judge's reason if a drive that comes after `open` shows that the others are old copies. */
+  readonly refusal = this.refused.promise;
 
   constructor(
     private readonly set: ErasureSet,
@@ -210,10 +225,11 @@ export class HintStore implements HintSink {
   // ---- notes
 
   /**
-   * Loads the hints and marks the run as open. Called at startup, before any request is served. `onOutdated` gets the
-   * positions of the drives that are old copies. If it throws, they stay recognizable as such.
+   * Loads the hints and marks the run as open. Called at startup, before any request is served. Returns the judge's
+   * reason against the old copies among the drives, which then stay recognizable as such; null = the set is open.
    */
-  async open(onOutdated?: (positions: readonly number[]) => void): Promise<void> {
+  async open(judge = this.judge): Promise<string | null> {
+    this.judge = judge;
     const [runNotes, foreignNotes, seenNotes, listings] = await Promise.all([
       this.set.each((drive) => drive.maintenance.readNote(this.runNote)),
       this.set.each((drive) => drive.maintenance.readNote(FOREIGN_NOTE)),
@@ -222,35 +238,57 @@ export class HintStore implements HintSink {
     ]);
 
     const read = runNotes.map(textOfNote);
-    const runs = read.map(runOf);
-    const last = Math.max(0, ...runs);
-    this.comparesAll = last > 0 && !read.some((text) => text === `${last} clean\n`);
+    const runs = runNotes.map((note) => (note.ok ? runOf(textOfNote(note)) : null));
+    const last = Math.max(0, ...read.map(runOf));
+    this.comparesAll = last > 0 && !endedCleanly(read);
 
     for (const [position, note] of foreignNotes.entries()) {
       if (note.ok && note.value !== null) this.foreign.add(position);
     }
     this.comparesAll ||= this.foreign.size > 0;
 
-    this.run = last + 1;
     for (const [position, queue] of this.queues.entries()) await this.load(position, queue, listings);
 
     for (const note of seenNotes) {
-      for (const [i, run] of textOfNote(note).split(" ").map(Number).entries()) {
+      for (const [i, run] of runsSeenIn(note).entries()) {
         if (i < this.seen.length && run > (this.seen[i] as number)) this.seen[i] = run;
       }
     }
 
-    const outdated = [...runs.keys()].filter((position) => {
-      const isReadable = runNotes[position]?.ok === true && !this.set.rebuilding.has(position);
-      return isReadable && (runs[position] as number) < (this.seen[position] as number);
+    const refusal = this.refusalOf(runs, this.seen);
+    if (refusal !== null) return refusal;
+    for (const position of this.outdatedOf(runs, this.seen)) this.unsure.add(position);
+
+    this.run = Math.max(last, 1);
+    this.firstRuns = this.isMajority(runs) ? null : runs;
+    if (last > 0) this.advance();
+    await this.begin();
+    return null;
+  }
+
+  /** The positions of the drives whose `runs` are older than those in which they were `seen`. */
+  private outdatedOf(runs: readonly (number | null)[], seen: readonly number[]): number[] {
+    return [...runs.keys()].filter((position) => {
+      const run = runs[position] ?? null;
+      return run !== null && !this.set.rebuilding.has(position) && run < (seen[position] ?? 0);
     });
+  }
+
+  private refusalOf(runs: readonly (number | null)[], seen: readonly number[]): string | null {
+    const outdated = this.outdatedOf(runs, seen);
+    if (this.foreign.size > 0 || outdated.length === runs.length) return null;
+
     // A drive that MinIO has replaced lacks its number too, and so does one that another node has replaced.
     const { isShared } = this.set.resources.stamps;
-    const copies = outdated.filter((position) => !isShared || runs[position] !== 0);
-    if (this.foreign.size === 0 && outdated.length < runs.length) onOutdated?.(copies);
-    for (const position of outdated) this.unsure.add(position);
+    return this.judge(outdated.filter((position) => !isShared || runs[position] !== 0));
+  }
 
-    await this.begin();
+  private isMajority(runs: readonly (number | null)[]): boolean {
+    return runs.filter((run) => run !== null).length > this.set.size / 2;
+  }
+
+  private advance(): void {
+    if (this.firstRuns === null) this.run++;
   }
 
   /** Writes this run's number to all online drives, and records which drives those are. */
@@ -262,16 +300,64 @@ export class HintStore implements HintSink {
 
   private async noteSeen(): Promise<void> {
     const text = new TextEncoder().encode(this.seen.join(" "));
-    await this.set.each((drive) => drive.maintenance.writeNote(`${this.folder}/seen`, text, true));
+    await this.writeOnKnown(`${this.folder}/seen`, text);
+  }
+
+  /** Spares the drives that `meet` has yet to read. */
+  private writeOnKnown(name: string, text: Uint8Array): Promise<readonly DriveOutcome<void>[]> {
+    return this.set.each(async (drive, position) =>
+      this.firstRuns?.[position] === null
+        ? bad(this.set.noDrive(position))
+        : await drive.maintenance.writeNote(name, text, true),
+    );
   }
 
   // ---- drives that join later
 
+  /** After a start with at most half of the set: reads the drives that have come online since. Call it regularly. */
+  async meetLateDrives(): Promise<void> {
+    if (this.isMeeting) return;
+
+    this.isMeeting = true;
+    try {
+      for (const [position, drive] of this.set.drives.entries()) {
+        if (this.firstRuns?.[position] !== null || drive === null || !isOnline(drive)) continue;
+        if (!(await this.meet(position, drive))) continue;
+
+        this.advance();
+        await this.begin();
+      }
+    } finally {
+      this.isMeeting = false;
+    }
+  }
+
+  /** Asks a drive about those that were there before it. False: it does not respond, or they are old copies. */
+  private async meet(position: number, drive: Drive): Promise<boolean> {
+    const run = await drive.maintenance.readNote(this.runNote);
+    const seen = await drive.maintenance.readNote(`${this.folder}/seen`);
+    if (this.firstRuns === null) return true;
+    if (!run.ok || !seen.ok) return false;
+
+    const refusal = this.refusalOf(this.firstRuns, runsSeenIn(seen));
+    if (refusal !== null) {
+      this.refused.resolve(refusal);
+      return false;
+    }
+
+    this.firstRuns[position] = runOf(textOfNote(run));
+    if (this.isMajority(this.firstRuns)) this.firstRuns = null;
+    return true;
+  }
+
   /**
    * Called before a drive that joins later serves requests. Until `joined`, even across a crash, it does not vote on
-   * any key. `isReplaced`: the drive was empty, and is rebuilt regardless of its hints.
+   * any key. `isReplaced`: the drive was empty, and is rebuilt regardless of its hints. Throws if it must stay out.
    */
   async joins(position: number, drive: Drive, isReplaced: boolean): Promise<void> {
+    const isUnread = this.firstRuns?.[position] === null;
+    if (isUnread && !(await this.meet(position, drive))) throw new Error("it may be newer than the other drives");
+
     this.joining.add(position);
     const own = textOfNote(await drive.maintenance.readNote(this.runNote));
     const run = runOf(own);
@@ -284,9 +370,10 @@ export class HintStore implements HintSink {
     }
 
     if (run > this.run) this.comparesAll = true; // the drive took part in a run in which no present drive did
-    if (run !== this.run) await this.adopt(drive);
+    if (isUnread || run !== this.run) await this.adopt(drive);
 
-    this.run = Math.max(this.run, run) + 1;
+    this.run = Math.max(this.run, run);
+    this.advance();
     await this.flush();
     const open = new TextEncoder().encode(`${this.run} open\n`);
     const marked = await drive.maintenance.writeNote(this.runNote, open, true);
@@ -315,7 +402,7 @@ export class HintStore implements HintSink {
   async inherit(node: number, positions: readonly number[]): Promise<boolean> {
     const folder = folderOf(node);
     const runNotes = (await this.set.each((drive) => drive.maintenance.readNote(`${folder}/run`))).map(textOfNote);
-    let isAll = runNotes.includes(`${Math.max(...runNotes.map(runOf))} clean\n`);
+    let isAll = endedCleanly(runNotes);
 
     for (const position of positions) {
       for (const drive of this.set.drives) {
@@ -399,13 +486,13 @@ export class HintStore implements HintSink {
     if (!isWritten || this.comparesAll) return;
 
     // A new number tells the drives from copies that were taken during this run.
-    this.run++;
+    this.advance();
     await this.begin("clean");
   }
 
   private async noteRun(state: "open" | "clean"): Promise<readonly DriveOutcome<void>[]> {
     const text = new TextEncoder().encode(`${this.run} ${state}\n`);
-    return await this.set.each((drive) => drive.maintenance.writeNote(this.runNote, text, true));
+    return await this.writeOnKnown(this.runNote, text);
   }
 
   private flushLater(): void {
@@ -508,6 +595,17 @@ function folderOf(node: number): string {
 /** The text of a note; "" = there is none, or it cannot be read. */
 function textOfNote(note: DriveOutcome<Uint8Array | null>): string {
   return note.ok && note.value !== null ? Buffer.from(note.value).toString("utf8") : "";
+}
+
+/** Whether the last run that these notes know was closed, and has not been opened again on half of the set. */
+function endedCleanly(runNotes: readonly string[]): boolean {
+  const last = Math.max(...runNotes.map(runOf));
+  return runNotes.includes(`${last} clean\n`) && !runNotes.includes(`${last} open\n`);
+}
+
+/** By position: the last run in which the writer of this note has seen the drive. */
+function runsSeenIn(note: DriveOutcome<Uint8Array | null>): readonly number[] {
+  return textOfNote(note).split(" ").map(Number);
 }
 
 /** The number of the run in a note; 0 = none. */

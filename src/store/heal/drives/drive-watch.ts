@@ -54,7 +54,9 @@ export class DriveWatch {
 
   /** Checks all slots at once, so that a hung drive delays no other. */
   poll(): void {
-    for (const { set, slots } of this.options.sets) {
+    for (const { set, slots, hintStore } of this.options.sets) {
+      this.options.background.track(hintStore.meetLateDrives());
+
       for (const slot of slots) {
         if (slot.drive === null && slot.remote === null && this.options.isDrained?.(set) === true) continue;
         slot.poll().then(undefined, (error: unknown) => {
