@@ -23,6 +23,7 @@ import { type AuthOptions, authenticate, forAnyRegion } from "./auth/authenticat
 import { RequestValues } from "./auth/request-values.ts";
 import { wholeBody } from "./auth/signed-call.ts";
 import { errorCodeOf, errorMessageOf, errorStatusOf } from "./wire/error-reply.ts";
+import { requireShortHeaders } from "./wire/header-bound.ts";
 import { parseQuery } from "./wire/query.ts";
 import { WireError } from "./wire/wire-error.ts";
 import { type XmlNode, xmlDocument } from "./wire/xml.ts";
@@ -245,6 +246,8 @@ async function runAction(action: string, call: StsCall): Promise<readonly (XmlNo
  * need not send `x-amz-content-sha256`.
  */
 function signer({ request, body, options }: StsCall): { signer: FoundIdentity; values: RequestValues } {
+  requireShortHeaders(request.headers);
+
   const sha256 = new Bun.CryptoHasher("sha256").update(body).digest("hex");
   const given = request.headers.get("x-amz-content-sha256");
   if (given !== undefined && given.toLowerCase() !== sha256) {

@@ -17,6 +17,9 @@ import { newClientSignature } from "./session-token.ts";
 import { userIdForKey } from "./users.ts";
 
 const SESSION_POLICY_BYTES_MAX = 2048;
+const REVOKE_TYPE_BYTES_MAX = 128;
+/** Every process keeps every token. This is twice what the headers of a request can carry. */
+const TOKEN_BYTES_MAX = 16 * 1024;
 export const SESSION_SECONDS = { min: 900, max: 31_536_000, usual: 3600 } as const;
 /** Claims that sherd sets itself. They are removed from a provider's token. */
 const OURS: ReadonlySet<string> = new Set([
@@ -78,6 +81,8 @@ export async function addSession(iam: IamStore, wanted: NewSession): Promise<Sto
     updatedNs: clock.nowNs(),
   };
 
+  requireShortToken(identity.sessionToken, wanted);
+
   const { parent, attach } = wanted;
   await iam.writerFor({ user: parent, confirm: () => wanted.confirm?.() }).change(async (change) => {
     const { state } = change;
@@ -91,6 +96,16 @@ export async function addSession(iam: IamStore, wanted: NewSession): Promise<Sto
     await evictIfFull(iam, change, parent);
   });
   return identity;
+}
+
+function requireShortToken(token: string, { tokenRevokeType }: NewSession): void {
+  if (Buffer.byteLength(tokenRevokeType) > REVOKE_TYPE_BYTES_MAX) {
+    throw new IamError("InvalidArgument", `TokenRevokeType has at most ${REVOKE_TYPE_BYTES_MAX} bytes.`);
+  }
+  if (token.length > TOKEN_BYTES_MAX) {
+    const message = `A session token has at most ${TOKEN_BYTES_MAX} bytes. Let the provider send fewer claims.`;
+    throw new IamError("InvalidArgument", message);
+  }
 }
 
 /**

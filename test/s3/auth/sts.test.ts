@@ -154,6 +154,11 @@ test("every signer learns who it is, and policies and expected owners can use th
   expect((await caller.s3("PUT", "/callers/k", { headers })).status).toBe(200);
 });
 
+test("an Authorization header that is too long for S3 is not parsed, and so not cached", async () => {
+  const answer = await sts({ Action: "GetCallerIdentity" }, { user: "u".repeat(9000), secret: "secret" });
+  expect(answer.text).toContain("headers exceed the maximum");
+});
+
 test("a Deny of Silo's action for one's own secret key holds", async () => {
   const deny = { ...READ, Statement: [{ Effect: "Deny", Action: ["admin:ChangeMyPassword"] }] };
   await root.call("PUT", "add-canned-policy", { query: "name=fixed-secret", plain: deny });
@@ -228,6 +233,19 @@ function token({
 }
 const webIdentity = async (WebIdentityToken: string): Promise<Answer> =>
   await sts({ Action: "AssumeRoleWithWebIdentity", WebIdentityToken });
+
+test("a session token has room for 250 groups, and not for whatever a caller sends", async () => {
+  const withGroups = async (count: number): Promise<Answer> => {
+    const groups = Array.from({ length: count }, () => crypto.randomUUID());
+    return await webIdentity(await token({ claims: { policy: "readonly", groups } }));
+  };
+  expect((await withGroups(250)).status).toBe(200);
+  expect((await withGroups(1000)).code).toBe("InvalidParameterValue");
+
+  const withType = (bytes: number) => sts({ Action: "AssumeRole", TokenRevokeType: "t".repeat(bytes) }, KEYS);
+  expect((await withType(128)).status).toBe(200);
+  expect((await withType(129)).code).toBe("InvalidParameterValue");
+});
 
 test("a token of the provider gives the policies that it names", async () => {
   const answer = await webIdentity(await token());

@@ -1,6 +1,6 @@
 /**
- * Limits the total size of a request's headers, for S3 and the admin API. Code that parses headers relies on it for its
- * own bounds.
+ * Limits the total size of a request's headers, for S3, STS and the admin API. Code that parses headers relies on it
+ * for its own bounds.
  */
 import { WireError } from "./wire-error.ts";
 
