@@ -3,6 +3,7 @@
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { LoginLimiter } from "#domain/iam/login-limiter.ts";
+import { reachableSize } from "../reachable-size.ts";
 import { type LdapServer, startLdapServer } from "../s3/ldap-server.ts";
 import { type Answer, ONE_PROCESS, type S3Server, startServer } from "../s3/server.ts";
 
@@ -83,6 +84,12 @@ test("a name under attack from everywhere has one attempt per address, so its ow
     expect(right).not.toBeNull();
     right?.refund();
   }
+});
+
+test("what is kept of an attempt does not grow with its name", () => {
+  const brake = new LoginLimiter(() => 0);
+  brake.beginWithKey("n".repeat(60_000), "192.0.2.1");
+  expect(reachableSize(brake)).toBeLessThan(200);
 });
 
 test("a correct password costs no attempt", () => {

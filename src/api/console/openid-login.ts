@@ -91,7 +91,7 @@ export class OpenIdLogin {
 
   /** Anyone can ask for this. Without a limit, a stranger could flood the provider in the name of this client. */
   private async grant({ request }: HttpExchange, { name }: OpenIdConfig, form: Record<string, string>) {
-    const attempt = this.limiter.begin(String(Bun.hash(JSON.stringify(form))), request.remoteAddress);
+    const attempt = this.limiter.begin(JSON.stringify(form), request.remoteAddress);
     if (attempt === null) throw new ConsoleError("Throttling", "Too many failed attempts. Try again in a minute.");
 
     const granted = GRANTED.safeParse(await translated(this.providers.requestTokens(name, form)));

@@ -47,6 +47,11 @@ class Tries {
   }
 }
 
+/** Strangers choose the text. It may be long, or be a slice that keeps a whole request in memory. */
+function keyOf(text: string): string {
+  return Bun.hash(text).toString(36);
+}
+
 export interface Try {
   /** Refunds the attempt. Called if the password was correct, or could not be checked. */
   refund(): void;
@@ -61,7 +66,7 @@ export class LoginLimiter {
 
   /** Starts an attempt. Returns null if there were too many. */
   begin(name: string, address: string): Try | null {
-    return this.ofAddress.isOver(networkOf(address), this.nowMs()) ? null : this.beginWithKey(name, address);
+    return this.ofAddress.isOver(keyOf(networkOf(address)), this.nowMs()) ? null : this.beginWithKey(name, address);
   }
 
   /**
@@ -70,19 +75,20 @@ export class LoginLimiter {
    */
   beginWithKey(name: string, address: string): Try | null {
     const nowMs = this.nowMs();
-    const network = networkOf(address);
-    const there = `${network} ${name.toLowerCase()}`;
+    const network = keyOf(networkOf(address));
+    const user = keyOf(name.toLowerCase());
+    const there = `${network} ${user}`;
     if (this.ofNameThere.isOver(there, nowMs)) return null;
 
     const isOverAddress = this.ofAddress.isOver(network, nowMs);
-    const isUnderAttack = isOverAddress || this.ofName.isOver(name.toLowerCase(), nowMs);
+    const isUnderAttack = isOverAddress || this.ofName.isOver(user, nowMs);
     if (isUnderAttack && this.ofNameThere.count(there, nowMs) > 0) return null;
 
     const spend = (tries: number): void => {
       const atMs = this.nowMs();
       if (!isOverAddress) this.ofAddress.add(network, tries, atMs);
       this.ofNameThere.add(there, tries, atMs);
-      this.ofName.add(name.toLowerCase(), tries, atMs);
+      this.ofName.add(user, tries, atMs);
     };
 
     spend(1);

@@ -167,7 +167,7 @@ function requireNotDenied(iam: IamStore, names: readonly string[], request: Sess
   }
 }
 
-/** Maximum name length, because the rate limiter stores names. */
+/** Maximum name length, because the session token holds the name. */
 const LDAP_NAME_MAX = 1024;
 
 /** Issues temporary credentials for an LDAP name and password. Failed attempts are rate-limited. Throws StsError. */
