@@ -62,6 +62,8 @@ export const LOG_DEFAULTS: CommitLogSettings = {
 
 const INODE_MARKER = ".sherd-inode-";
 const IMAGE_BYTES_MAX = 256 * 1024;
+/** The memory that is budgeted for a key covers this many path components that it shares with no other. */
+const DIRECTORIES_OF_KEY = 5;
 
 export interface DriveLogOptions {
   readonly files: DriveFiles;
@@ -119,7 +121,7 @@ export class DriveLog {
       nextSequence: end.sequence + 1,
       salt,
       expedite: () => this.apply.expedite(),
-      keysFraction: () => Math.max((overlay.settledSize - stuck.size) / keysMax, reserve?.backlogFraction ?? 0),
+      keysFraction: () => Math.max(waitingKeys(overlay, stuck) / keysMax, reserve?.backlogFraction ?? 0),
       applyMs: () => this.apply.keyMs,
       isHeldByDoubt: () => overlay.oldest()?.doubt != null,
       onFull: reserve === null ? undefined : () => reserve.spend(),
@@ -350,6 +352,15 @@ export class DriveLog {
     }
     await segments.close();
   }
+}
+
+/**
+ * The keys that a pass can apply. Deep keys count as several, because each directory takes memory. Keys that are stuck
+ * or in doubt do not count: delaying other writes would not free them.
+ */
+function waitingKeys(overlay: Overlay, stuck: StuckKeys): number {
+  const directoriesEach = (overlay.directories - stuck.components) / Math.max(1, overlay.size - stuck.size);
+  return (overlay.settledSize - stuck.size) * Math.max(1, directoriesEach / DIRECTORIES_OF_KEY);
 }
 
 function damagedLog(endpoint: string, damage: string): DriveError {

@@ -36,6 +36,8 @@ interface Failure extends StuckKey {
 
 export class StuckKeys {
   size = 0;
+  /** The path components of all stuck keys. They account for at most this many of the overlay's directories. */
+  components = 0;
   /** By bucket, and then by the key's name. No bucket's map is empty. */
   private readonly buckets = new Map<string, Map<string, Failure>>();
   /** The top folders in which keys have got stuck, by bucket. */
@@ -81,7 +83,10 @@ export class StuckKeys {
     this.buckets.set(key.bucket, ofBucket);
     this.folders.set(key.bucket, (this.folders.get(key.bucket) ?? new Set<string>()).add(topFolderOf(key)));
 
-    if (!ofBucket.has(name)) this.size++;
+    if (!ofBucket.has(name)) {
+      this.size++;
+      this.components += key.path.split("/").length;
+    }
     ofBucket.set(name, { key, errno, stamp, failedMs: this.parts.clock.elapsedMs() });
   }
 
@@ -90,6 +95,7 @@ export class StuckKeys {
     if (ofBucket?.delete(name) !== true) return;
 
     this.size--;
+    this.components -= key.path.split("/").length;
     if (ofBucket.size > 0) return;
 
     this.buckets.delete(key.bucket);

@@ -167,6 +167,36 @@ test("a log with too many keys for its memory applies them, whatever their age a
   expect(await tagAt(drive, "key-0")).toBe("x");
 });
 
+/** Writes 20 keys that share no folder to a log for 64 keys. Returns the most that have waited in it. */
+async function mostWaiting(components: number, stuckKeys = 0): Promise<number> {
+  const clock = new SimulatedClock();
+  const log = { ...SMALL_LOG, segmentBytes: 65_536, totalBytes: 262_144, applyAfterMs: 60_000, keysMax: 64 };
+  const { drive, disk } = await opened({ clock, log, warn: () => undefined });
+
+  for (let i = 0; i < stuckKeys; i++) {
+    disk.refusePath(`${ROOT}/bucket/stuck-${i}`, Errno.EACCES);
+    await write(drive, `stuck-${i}${"/a".repeat(99)}`, 10n, "x");
+    await drive.flush();
+  }
+
+  let most = 0;
+  for (let i = 0; i < 20; i++) {
+    await write(drive, `${i}${"/a".repeat(components - 1)}`, 20n, "x");
+    await clock.advance(50);
+    most = Math.max(most, drive.logStats().waiting - stuckKeys);
+  }
+  return most;
+}
+
+test("deep keys count as several, because each of their folders takes memory", async () => {
+  expect(await mostWaiting(4)).toBe(20);
+  expect(await mostWaiting(50)).toBeLessThanOrEqual(6);
+});
+
+test("deep keys that are stuck leave the whole log to others", async () => {
+  expect(await mostWaiting(4, 8)).toBe(20);
+});
+
 test("a full log applies its segments whatever their age", async () => {
   const clock = new SimulatedClock();
   const { drive, disk } = await opened({ clock, log: { ...SMALL_LOG, applyAfterMs: 60_000 } });
