@@ -9,11 +9,15 @@
 export class Generations<V> {
   private young = new Map<string, V>();
   private old = new Map<string, V>();
+  /** The weight of all that was put into the young map. A deletion does not lower it. */
+  private youngWeight = 0;
 
   constructor(
     private readonly max: number,
     /** Called with all entries that are dropped together. */
     private readonly forgotten: (entries: ReadonlyMap<string, V>) => void = () => undefined,
+    /** A second limit, for entries of very different sizes. Each of the two maps may exceed its half by one entry. */
+    private readonly weight?: { readonly max: number; of(value: V, key: string): number },
   ) {}
 
   /** Reads a value without marking it as used. */
@@ -33,11 +37,16 @@ export class Generations<V> {
   set(key: string, value: V): void {
     this.old.delete(key);
     this.young.set(key, value);
-    if (this.young.size < this.max / 2) return;
+
+    const { weight } = this;
+    this.youngWeight += weight?.of(value, key) ?? 0;
+    const isHeavy = weight !== undefined && this.youngWeight >= weight.max / 2;
+    if (this.young.size < this.max / 2 && !isHeavy) return;
 
     const gone = this.old;
     this.old = this.young;
     this.young = new Map();
+    this.youngWeight = 0;
     this.forgotten(gone);
   }
 

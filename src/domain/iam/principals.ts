@@ -32,6 +32,7 @@ import { clientTokenOf } from "./session-token.ts";
 import { sharedBy } from "./shared-link.ts";
 
 const KEPT_MAX = 10_000;
+const KEPT_BYTES_MAX = 32 * 1024 * 1024;
 const DENY_ALL = parsePolicy(
   JSON.stringify({ Version: "2012-10-17", Statement: [{ Effect: "Deny", Action: ["*"], Resource: ["*"] }] }),
 );
@@ -72,8 +73,13 @@ interface Kept {
   readonly maker?: StoredIdentity | undefined;
 }
 
+/** The bytes that a key's owner can choose: its inline policy, and the claims of a session. */
+function weightOf({ found }: Kept): number {
+  return (found.principal.sessionPolicy?.weightBytes ?? 0) + 4 * (found.sessionToken?.length ?? 0);
+}
+
 export class Principals implements Identities {
-  private readonly kept = new Generations<Kept>(KEPT_MAX);
+  private readonly kept = new Generations<Kept>(KEPT_MAX, undefined, { max: KEPT_BYTES_MAX, of: weightOf });
   private readonly compiled = new Map<string, Policy>();
   private accounts: Map<string, Account> | null = null;
   private readonly rootFound: FoundIdentity;

@@ -1,17 +1,17 @@
 /**
  * AccessFacts looks up what authorization needs: a bucket's settings and compiled policy, and the ACL and tags of a
  * version. The server has one. Settings are cached as long as the bucket's metadata document that they were parsed
- * from.
+ * from. Compiled policies have a limit of their own, because they can take 500 times the bytes of their documents.
  */
 
+import { Generations } from "#base/core/generations.ts";
 import type { Log } from "#base/observe/log.ts";
 import { LogLimiter, ONCE } from "#base/observe/log-limiter.ts";
 import { type AccessSettings, accessSettings, type Ownership } from "#domain/bucket/access-settings.ts";
 import { ACL_KEY, type Acl, ANONYMOUS_ID, byAccount, decodeAcl } from "#domain/bucket/acl.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import type { BucketMetadataFile } from "#domain/bucket/metadata-format.ts";
-import type { Policy } from "#domain/iam/policy/policy.ts";
-import { PolicyCache } from "#domain/iam/policy/policy-cache.ts";
+import { type Policy, parsePolicy } from "#domain/iam/policy/policy.ts";
 import { PolicyError } from "#domain/iam/policy/policy-error.ts";
 import { type Accounts, type Identities, NO_OTHER_ACCOUNTS, ROOT_ACCOUNT_ID } from "#domain/iam/principal.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
@@ -19,6 +19,12 @@ import type { VersionInfo } from "#domain/object/context/types.ts";
 import { TAGGING_KEY } from "#domain/object/context/version-info.ts";
 
 const DENY_ALL = '{"Statement":[{"Effect":"Deny","Principal":"*","Action":"*","Resource":"*"}]}';
+const NO_POLICIES: readonly Policy[] = [];
+const POLICIES_MAX = 10_000;
+const POLICIES_WEIGHT = {
+  max: 32 * 1024 * 1024,
+  of: ([policy]: readonly [Policy], document: string) => policy.weightBytes + document.length,
+};
 
 /** What policies and ACLs see of a version. */
 export interface VersionAccess {
@@ -44,11 +50,12 @@ export interface AccessOptions {
 /** What a bucket's metadata says about access. */
 interface BucketAccess {
   readonly settings: AccessSettings;
-  readonly policies: readonly Policy[];
+  /** The document of its policy, or "". */
+  readonly policy: string;
 }
 
 export class AccessFacts {
-  private readonly policies = new PolicyCache();
+  private readonly policies = new Generations<readonly [Policy]>(POLICIES_MAX, undefined, POLICIES_WEIGHT);
   private readonly known = new WeakMap<BucketMetadataFile, BucketAccess>();
 
   /** Whether each user is an account of its own. Otherwise all users belong to root's account. */
@@ -101,7 +108,15 @@ export class AccessFacts {
 
   /** Returns the bucket's policy, or an empty array. */
   policyOf(bucket: Bucket): readonly Policy[] {
-    return this.of(bucket).policies;
+    const document = this.of(bucket).policy;
+    if (document === "") return NO_POLICIES;
+
+    let policies = this.policies.get(document);
+    if (policies === undefined) {
+      policies = [this.compiled(document)];
+      this.policies.set(document, policies);
+    }
+    return policies;
   }
 
   /** Returns null if there is no such version or if it is a delete marker. `versionId` is as the client wrote it. */
@@ -121,9 +136,9 @@ export class AccessFacts {
   /** Compiles a policy. An invalid one may have contained denials, so it denies everything to everyone but root. */
   private compiled(document: string): Policy {
     try {
-      return this.policies.get(document, "resource");
+      return parsePolicy(document, "resource");
     } catch (error) {
-      if (error instanceof PolicyError) return this.policies.get(DENY_ALL, "resource");
+      if (error instanceof PolicyError) return parsePolicy(DENY_ALL, "resource");
       throw error;
     }
   }
@@ -133,13 +148,13 @@ export class AccessFacts {
     if (known !== undefined) return known;
 
     const document = metadata.own.get("ownPolicy") ?? metadata.documents.policy;
-    const policies = document.length === 0 ? [] : [this.compiled(Buffer.from(document).toString())];
+    const policy = Buffer.from(document).toString();
 
     const stored = accessSettings(metadata, ROOT_ACCOUNT_ID);
     const { accountOf } = this;
     const settings = { ...stored, owner: accountOf(stored.owner), acl: byAccount(stored.acl, accountOf) };
 
-    const parsed = { settings, policies };
+    const parsed = { settings, policy };
     this.known.set(metadata, parsed);
     return parsed;
   }

@@ -49,6 +49,8 @@ export interface Statement {
 export interface Policy {
   readonly version: string;
   readonly statements: readonly Statement[];
+  /** An upper estimate of the memory that it takes, for caches. */
+  readonly weightBytes: number;
   /** Whether a condition or variable reads a key with this prefix, such as "s3:existingobjecttag/". */
   needs(keyPrefix: string): boolean;
 }
@@ -205,8 +207,18 @@ export function parsePolicy(json: string | Uint8Array, kind: PolicyKind = "ident
   return {
     version: typeof version === "string" ? version : "",
     statements,
+    weightBytes: weightOf(typeof json === "string" ? json : Buffer.from(json).toString()),
     needs: (prefix) => needed.some((key) => key.startsWith(prefix)),
   };
+}
+
+/**
+ * Each element of a list, wildcard and variable becomes up to 1.1 KB of objects. With `?`, which needs search tables,
+ * and with conditions on ARNs, each character can take half of that. An escape may hide any of them.
+ */
+function weightOf(json: string): number {
+  const parts = /\?|Arn|\\u00/.test(json) ? json.length / 2 : json.split(/[,*$]/).length;
+  return 4 * json.length + 1100 * parts;
 }
 
 function keysOf(statement: Statement): string[] {

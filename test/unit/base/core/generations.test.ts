@@ -38,3 +38,12 @@ test("`peek` does not count as use", () => {
   }
   expect(map.peek("a")).toBeUndefined();
 });
+
+test("heavy entries are dropped before their number is reached", () => {
+  const map = new Generations<number>(1000, undefined, { max: 100, of: (weight) => weight });
+  for (let i = 0; i < 40; i++) map.set(`light ${i}`, 1);
+  expect(map.size).toBe(40);
+
+  for (let i = 0; i < 42; i++) map.set(`heavy ${i}`, 10);
+  expect(map.size).toBe(6);
+});

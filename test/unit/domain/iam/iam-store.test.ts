@@ -291,3 +291,25 @@ test("a membership that Silo has revoked does not return when its user is remove
   await putUser(iam, "anna", { secretKey: "anna-secret" });
   expect(verdict(await loaded(), "anna")).toBe("none");
 });
+
+test("keys whose inline policies are large when compiled do not all stay compiled", async () => {
+  const iam = await loaded();
+  await withAnna(iam);
+
+  const keyWith = async (Resource: string): Promise<string> => {
+    const policy = JSON.stringify({ ...ALLOW_ALL, Statement: { Effect: "Allow", Action: "s3:*", Resource } });
+    const session = { parent: "anna", groups: [], claims: {}, tokenRevokeType: "", attach: null };
+    return (await addSession(iam, { ...session, policy, expiresMs: START_MS + 900_000 })).accessKey;
+  };
+  const staysBeside40 = async (resource: string): Promise<boolean> => {
+    const first = await keyWith(resource);
+    const found = iam.find(first);
+    for (let i = 0; i < 40; i++) iam.find(await keyWith(resource));
+
+    expect(verdict(iam, first)).toBe("allow");
+    return iam.find(first) === found;
+  };
+
+  expect(await staysBeside40("arn:aws:s3:::b/*")).toBe(true);
+  expect(await staysBeside40(`arn:${"*a?".repeat(600)}`)).toBe(false);
+});
