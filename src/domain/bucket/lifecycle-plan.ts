@@ -127,13 +127,19 @@ export function planMoves(
 }
 
 /** Whether a write can make this rule due immediately, instead of at some later midnight. */
-export function actsAtOnce({ isEnabled, expiration, noncurrent, transitions }: LifecycleRule, nowMs: number): boolean {
-  if (!isEnabled) return false;
-  if (transitions.some(({ days, dateMs }) => (dateMs === null ? days === 0 : dateMs <= nowMs))) return true;
+export function actsAtOnce(rule: LifecycleRule, nowMs: number): boolean {
+  return atOnceFromMs(rule) <= nowMs;
+}
 
-  const isPastDate = expiration?.dateMs != null && expiration.dateMs <= nowMs;
+/** From when `actsAtOnce` holds, in ms since 1970. -Infinity = always, Infinity = never. */
+export function atOnceFromMs({ isEnabled, expiration, noncurrent, transitions }: LifecycleRule): number {
+  if (!isEnabled) return Infinity;
   // A new version also pushes an old one beyond NewerNoncurrentVersions.
-  return isPastDate || expiration?.loneMarker === true || noncurrent?.newerKept != null;
+  if (expiration?.loneMarker === true || noncurrent?.newerKept != null) return -Infinity;
+
+  let fromMs = expiration?.dateMs ?? Infinity;
+  for (const { days, dateMs } of transitions) fromMs = Math.min(fromMs, dateMs ?? (days === 0 ? -Infinity : Infinity));
+  return fromMs;
 }
 
 /** The fewest prefixes that cover these. They are in byte order, and none starts with another. */

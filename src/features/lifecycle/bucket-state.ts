@@ -7,7 +7,7 @@ import { z } from "zod";
 import { type Backoff, delayAfter } from "#base/core/backoff.ts";
 import { documentType } from "#base/core/formats/document-type.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
-import { actsAtOnce } from "#domain/bucket/lifecycle-plan.ts";
+import { atOnceFromMs } from "#domain/bucket/lifecycle-plan.ts";
 import { hasStarted, rulesDigest } from "#domain/bucket/lifecycle-start.ts";
 import type { Store } from "#store/erasure/store.ts";
 import { COUNTS } from "./tally.ts";
@@ -66,15 +66,26 @@ export function revisionOf(bucket: Bucket): string {
   return [bucket.createdNs, updatedAt.lifecycle, rulesDigest(documents.lifecycle), hasStarted(bucket)].join();
 }
 
+/** What the schedule needs to know of a bucket's rules. */
+export interface RuleSummary {
+  readonly revision: string;
+  /** From when a write can make some rule due immediately. */
+  readonly atOnceFromMs: number;
+}
+
+export function summaryOf(bucket: Bucket): RuleSummary {
+  return { revision: revisionOf(bucket), atOnceFromMs: Math.min(...bucket.lifecycle.map(atOnceFromMs)) };
+}
+
 /** When the bucket needs attention next: a pass, or after a dry run the start of its rules. 0 means at once. */
-export function nextPassMs(bucket: Bucket, { running, last, failedPasses }: BucketState, nowMs: number): number {
-  if (running !== null || last?.endedMs == null || last.revision !== revisionOf(bucket)) return 0;
+export function nextPassMs(rules: RuleSummary, { running, last, failedPasses }: BucketState, nowMs: number): number {
+  if (running !== null || last?.endedMs == null || last.revision !== rules.revision) return 0;
   // A pass from the future was made by a wrong clock, and must not delay the next one.
   if (last.endedMs > nowMs + HOUR_MS) return 0;
   if (last.isDryRun) return last.endedMs + DAY_MS;
 
   const times = [(Math.floor(last.startedMs / DAY_MS) + 1) * DAY_MS];
-  if (bucket.lifecycle.some((rule) => actsAtOnce(rule, nowMs))) times.push(last.endedMs + HOUR_MS);
+  if (rules.atOnceFromMs <= nowMs) times.push(last.endedMs + HOUR_MS);
   // The queue of transitions may have overflowed, failed, or been lost in a restart.
   if (last.transitions > 0) times.push(last.endedMs + 5 * MINUTE_MS);
   if (failedPasses > 0) times.push(last.endedMs + delayAfter(RETRY, failedPasses));
@@ -82,7 +93,7 @@ export function nextPassMs(bucket: Bucket, { running, last, failedPasses }: Buck
 }
 
 /** Whether work for the bucket may be waiting in a node's memory: recent writes, or transitions. */
-export function usesQueues(bucket: Bucket, { last }: BucketState, nowMs: number): boolean {
+export function usesQueues(rules: RuleSummary, { last }: BucketState, nowMs: number): boolean {
   if (last === null || last.isDryRun) return false;
-  return last.transitions > 0 || bucket.lifecycle.some((rule) => actsAtOnce(rule, nowMs));
+  return last.transitions > 0 || rules.atOnceFromMs <= nowMs;
 }

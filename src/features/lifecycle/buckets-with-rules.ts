@@ -3,12 +3,14 @@
 import { QuorumError } from "#base/core/quorum-error.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import type { Bucket, Buckets } from "#domain/bucket/catalog.ts";
+import { type RuleSummary, summaryOf } from "./bucket-state.ts";
 
 /** Finds a change whose node died before it was announced. */
 const RELIST_MS = 10 * 60_000;
 
 export class BucketsWithRules {
-  private readonly known = new Map<string, Bucket>();
+  /** Not the buckets themselves, whose settings would escape the limit of their cache. */
+  private readonly known = new Map<string, RuleSummary>();
   private changed = new Set<string>();
   /** By `elapsedMs`. Null: all buckets must be listed. */
   private listedMs: number | null = null;
@@ -32,7 +34,7 @@ export class BucketsWithRules {
    * Throws QuorumError if the buckets cannot be listed. One whose settings cannot be read is left out. Calls must not
    * overlap.
    */
-  async current(): Promise<ReadonlyMap<string, Bucket>> {
+  async current(): Promise<ReadonlyMap<string, RuleSummary>> {
     if (this.listedMs === null || this.clock.elapsedMs() - this.listedMs >= RELIST_MS) await this.relist();
 
     const names = this.changed;
@@ -68,7 +70,7 @@ export class BucketsWithRules {
   }
 
   private note(name: string, bucket: Bucket | null): void {
-    if (bucket?.lifecycle.some(({ isEnabled }) => isEnabled) === true) this.known.set(name, bucket);
+    if (bucket?.lifecycle.some(({ isEnabled }) => isEnabled) === true) this.known.set(name, summaryOf(bucket));
     else this.known.delete(name);
   }
 }

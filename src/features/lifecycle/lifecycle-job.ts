@@ -4,12 +4,11 @@
  */
 
 import { QuorumError } from "#base/core/quorum-error.ts";
-import type { Bucket } from "#domain/bucket/catalog.ts";
 import { startLifecycle } from "#domain/object/buckets.ts";
 import type { TaskId, TaskJob, TaskKind, TaskPass, TaskShare } from "#store/jobs/task.ts";
 import { DRIVE_SHARE } from "#store/jobs/throttle.ts";
 import { BucketPass, type BucketPassDeps } from "./bucket-pass.ts";
-import { type BucketState, loadState, nextPassMs, revisionOf, STATE_FOLDER, usesQueues } from "./bucket-state.ts";
+import { type BucketState, loadState, nextPassMs, STATE_FOLDER, summaryOf, usesQueues } from "./bucket-state.ts";
 import type { BucketsWithRules } from "./buckets-with-rules.ts";
 
 /** Under load the throttle allows a tenth: 2,000 removals or 64,000 searched keys per second. Only searches rest. */
@@ -45,14 +44,14 @@ export class LifecycleJob implements TaskJob {
     }
 
     const due = new Set<string>();
-    for (const [name, bucket] of buckets) {
-      if (share.owns(name) && this.hasChanged(bucket)) due.add(name);
+    for (const [name, { revision }] of buckets) {
+      if (share.owns(name) && this.hasChanged(name, revision)) due.add(name);
     }
 
     const nowMs = this.deps.objects.time.nowMs();
     for (const [name, state] of this.states) {
-      const bucket = buckets.get(name);
-      if (bucket !== undefined && share.owns(name) && nextPassMs(bucket, state, nowMs) <= nowMs) due.add(name);
+      const rules = buckets.get(name);
+      if (rules !== undefined && share.owns(name) && nextPassMs(rules, state, nowMs) <= nowMs) due.add(name);
     }
     return Array.from(due, (bucket) => ({ bucket, name: "" }));
   }
@@ -70,17 +69,18 @@ export class LifecycleJob implements TaskJob {
     this.states.set(name, state);
 
     const nowMs = objects.time.nowMs();
+    const rules = summaryOf(bucket);
     // The queues of the previous process, or of the previous holder of the lease, may be lost.
-    const nextMs = isFirstVisit && usesQueues(bucket, state, nowMs) ? 0 : nextPassMs(bucket, state, nowMs);
+    const nextMs = isFirstVisit && usesQueues(rules, state, nowMs) ? 0 : nextPassMs(rules, state, nowMs);
     if (nextMs > nowMs) return;
 
     if (nextMs > 0 && state.last?.isDryRun === true) await startLifecycle(objects, bucket);
     else await BucketPass.resume(this.deps, bucket, state, pass).runSlice();
   }
 
-  private hasChanged(bucket: Bucket): boolean {
-    const { running, last } = this.states.get(bucket.name) ?? {};
-    return (running ?? last)?.revision !== revisionOf(bucket);
+  private hasChanged(name: string, revision: string): boolean {
+    const { running, last } = this.states.get(name) ?? {};
+    return (running ?? last)?.revision !== revision;
   }
 
   private async forget(name: string, share: TaskShare): Promise<void> {

@@ -3,7 +3,7 @@ import { z } from "zod";
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import { hasStarted } from "#domain/bucket/lifecycle-start.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
-import { loadState, nextPassMs, PASS, revisionOf } from "./bucket-state.ts";
+import { loadState, nextPassMs, PASS, revisionOf, summaryOf } from "./bucket-state.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -25,7 +25,7 @@ export type BucketStatus = z.infer<typeof BUCKET_STATUS>;
 export async function statusOf(objects: ObjectContext, bucket: Bucket): Promise<BucketStatus> {
   const state = await loadState(objects.store, bucket.name);
   const nowMs = objects.time.nowMs();
-  const nextMs = nextPassMs(bucket, state, nowMs);
+  const nextMs = nextPassMs(summaryOf(bucket), state, nowMs);
   const rules = bucket.lifecycle.filter(({ isEnabled }) => isEnabled).length;
   const running = state.running?.revision === revisionOf(bucket) ? state.running : null;
 
