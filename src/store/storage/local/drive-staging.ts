@@ -111,6 +111,13 @@ export class DriveStaging {
     return this.committing.has(op) || (known !== undefined && this.clock.elapsedMs() - known.sinceMs < ABANDONED_MS);
   }
 
+  /** Forgets the operations that are no longer wanted. Their files are left to the sweep. */
+  forgetUnwanted(): void {
+    for (const op of this.staged.keys()) {
+      if (!this.isWanted(op)) this.staged.delete(op);
+    }
+  }
+
   /** Staged data stay while their commit is in flight, and after an "Io" error, because the record may be durable. */
   async commit<T>(op: string, commit: () => Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> {
     const staged = this.staged.get(op) as Staging;

@@ -152,6 +152,7 @@ export class LocalDrive implements Drive {
       id: options.id,
       refusePuts: () => this.log.commits.seal(),
       isWanted: (op) => this.staging.isWanted(op) || this.log.awaits(op),
+      forgetUnwanted: () => this.staging.forgetUnwanted(),
       reserve: log.reserve,
     });
     this.folders = new DriveFolders(files, log, options.clock, options.log?.nameBytes ?? WINDOWS_BYTES);

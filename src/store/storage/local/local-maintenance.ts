@@ -56,6 +56,7 @@ export interface LocalMaintenanceOptions {
   readonly isHeld: (key: ObjectPath) => boolean;
   /** True if the staged data of the operation are still needed. */
   readonly isWanted: (op: string) => boolean;
+  readonly forgetUnwanted: () => void;
   readonly reserve: SpaceReserve | null;
   /** The drive's UUID. */
   readonly id: string;
@@ -315,6 +316,8 @@ export class LocalMaintenance implements DriveMaintenance {
    * file. Other programs' files are left alone.
    */
   async sweepStaging(untouchedSinceNs: bigint): Promise<DriveOutcome<number>> {
+    this.options.forgetUnwanted();
+
     const tmp = `${this.files.root}/${SYSTEM_BUCKET}/tmp`;
     let swept = 0;
     for (const folder of [tmp, `${tmp}/.trash`]) {

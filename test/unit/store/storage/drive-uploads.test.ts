@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { Op } from "#base/sys/disk.ts";
 import type { PutChange } from "#store/storage/drive/drive.ts";
+import type { DriveStaging } from "#store/storage/local/drive-staging.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { decodePartMeta, encodePartMeta } from "#store/storage/xl-meta/part-meta.ts";
 import { must, openDrive, put, ROOT, simulatedDisk, terms } from "../../../sim/one-drive.ts";
@@ -88,13 +89,14 @@ test("a part that comes while a Complete is in doubt costs no part when that is 
   expect(decodePartMeta(record?.inPlace as Uint8Array).etag).toBe("1");
 });
 
-test("staged data that nobody commits or unstages are swept after a week", async () => {
+test("staged data that nobody commits or unstages are swept and forgotten after a week", async () => {
   const clock = new SimulatedClock();
   let elapsedMs = 0;
   const drive = await openDrive(simulatedDisk(1), { clock: Object.assign(clock, { elapsedMs: () => elapsedMs }) });
   must(await drive.stageWhole(DATA_DIR, DATA_DIR, 1, new Uint8Array(1)));
   const sweep = async (): Promise<number> => must(await drive.maintenance.sweepStaging(2n ** 62n));
-  expect(await sweep()).toBe(0);
+  const isKnown = (): boolean => (Reflect.get(drive, "staging") as DriveStaging).has(DATA_DIR);
+  expect([await sweep(), isKnown()]).toEqual([0, true]);
   elapsedMs = 8 * 86_400_000;
-  expect(await sweep()).toBe(1);
+  expect([await sweep(), isKnown()]).toEqual([1, false]);
 });
