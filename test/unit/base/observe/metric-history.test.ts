@@ -1,6 +1,7 @@
 /** The metric history on a simulated clock, and the forecast that the console makes from it. */
 import { expect, test } from "bun:test";
-import { DAY_MS, growthOf } from "#api/console/web/charts/forecast.ts";
+import { growthOf } from "#api/console/web/charts/forecast.ts";
+import { DAY_MS } from "#api/console/web/ui/format.ts";
 import { NO_PEERS, type Peer, type Peers } from "#base/core/peers.ts";
 import { COARSE, FINE, HistoryArchive } from "#base/observe/history/archive.ts";
 import { MetricHistory } from "#base/observe/history/metric-history.ts";

@@ -32,7 +32,7 @@ export interface NewAccessKey {
 }
 
 const NAME_MAX = 32;
-const DESCRIPTION_MAX = 256;
+export const DESCRIPTION_MAX = 256;
 
 /** Keys with such a name belong to shared links. */
 export const LINK_NAME = /^link-[A-Za-z0-9]{8}$/;

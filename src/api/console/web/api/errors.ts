@@ -1,5 +1,5 @@
 /** ApiError: a request that the server refused, or that did not reach it. */
-import { parseXml } from "./xml.ts";
+import { findText, parseXml } from "./xml.ts";
 
 export class ApiError extends Error {
   constructor(
@@ -47,7 +47,7 @@ function fieldsOf(body: string): (name: string) => string {
   try {
     if (body.trimStart().startsWith("<?xml")) {
       const root = parseXml(body);
-      return (name) => root.getElementsByTagName(name)[0]?.textContent ?? "";
+      return (name) => findText(root, name);
     }
     const fields = JSON.parse(body) as Record<string, unknown>;
     return (name) => String(fields?.[name] ?? "");

@@ -1,6 +1,7 @@
 /** The names and descriptions that the console gives to grants (`iam/policy/grant-policy.ts`). Pure. */
-import { Sha256 } from "@aws-crypto/sha256-js";
+
 import { type Grant, grantsIn } from "#domain/iam/policy/grant-policy.ts";
+import { hexOf, sha256Of } from "./encoding.ts";
 
 /** Returns the folder that a person means. Without its slash, "docs" would also be "docs-internal/". */
 export function folderOf(typed: string): string {
@@ -14,10 +15,7 @@ export function policyNameOf({ bucket, folder, access }: Grant): string {
   const name = `${access === "read" ? "read" : "readwrite"}_${path.replace(/[^A-Za-z0-9.-]+/g, "_").slice(0, 100)}`;
   if (path.length <= 100 && /^[A-Za-z0-9.-]+(?:\/[A-Za-z0-9.-]+)*$/.test(path)) return name;
 
-  const hash = new Sha256();
-  hash.update(path);
-  const digits = Array.from(hash.digestSync().slice(0, 6), (byte) => byte.toString(16).padStart(2, "0"));
-  return `${name}__${digits.join("")}`;
+  return `${name}__${hexOf(sha256Of(path).slice(0, 6))}`;
 }
 
 /** Returns the grant for which this named policy stands, or null if a person has written or changed it. */
@@ -31,8 +29,8 @@ export function grantOfPolicy(name: string, document: unknown): Grant | null {
 /** "Reads media/raw/; reads and writes photos". */
 export function grantsText(grants: readonly Grant[]): string {
   const sentences = grants.map(({ bucket, folder, access }) => {
-    const place = folder === "" ? bucket : `${bucket}/${folder}`;
-    return `${access === "read" ? "reads" : "reads and writes"} ${place}`;
+    const path = folder === "" ? bucket : `${bucket}/${folder}`;
+    return `${access === "read" ? "reads" : "reads and writes"} ${path}`;
   });
   return sentences.join("; ").replace(/^r/, "R");
 }

@@ -2,8 +2,10 @@
  * Shared links. Each has an access key of its own that can do only what the link is for, so it outlives the
  * session, and deleting the key ends it. All functions throw ApiError.
  */
-import { arnOf, createAccessKey } from "./access-keys.ts";
+
+import { arnOf, createAccessKey, DESCRIPTION_MAX } from "./access-keys.ts";
 import { admin } from "./admin.ts";
+import { base64Of } from "./encoding.ts";
 import { orElse } from "./errors.ts";
 import { listPage } from "./objects.ts";
 import { pathOf, s3 } from "./s3.ts";
@@ -11,7 +13,6 @@ import { hello, serverNowMs } from "./server.ts";
 import { type Session, session } from "./session.ts";
 import { type Keys, presignedUrl, type Query, randomText, scopeOf, signatureOf } from "./sign.ts";
 
-const DESCRIPTION_MAX = 256;
 /** The limit of S3 for presigned URLs. */
 const PRESIGNED_SECONDS_MAX = 7 * 86_400;
 
@@ -104,7 +105,7 @@ export async function createUploadLink(
     ["content-length-range", 0, bytesMax],
   ];
   const json = JSON.stringify({ expiration: new Date(expiresMs).toISOString(), conditions });
-  const policy = btoa(String.fromCharCode(...new TextEncoder().encode(json)));
+  const policy = base64Of(json);
   // In the fragment, so that it stays out of the logs of proxies.
   const fragment = new URLSearchParams({ policy, signature: await signatureOf(keys, policy, nowMs) });
   return { url: new URL(`?upload#?${fragment}`, location.href).href, hasOwnKey: true, expiresMs };

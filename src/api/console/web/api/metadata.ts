@@ -1,10 +1,11 @@
 /** User metadata as text. On the wire, text that is not printable ASCII is an encoded word of RFC 2047. */
+import { base64Of, decodeUtf8 } from "./encoding.ts";
 
 export const METADATA_PREFIX = "x-amz-meta-";
 
 /** Decodes a header value that has one character for each byte: as UTF-8 if it is valid, otherwise as Latin-1. */
 export function headerText(value: string): string {
-  const text = new TextDecoder().decode(Uint8Array.from(value, (sign) => sign.charCodeAt(0)));
+  const text = decodeUtf8(value);
   return text.includes("\ufffd") ? value : text;
 }
 
@@ -24,8 +25,6 @@ function decoded(value: string): string {
 /** Returns the headers that store these pairs. */
 export function metadataHeaders(pairs: readonly (readonly [string, string])[]): Record<string, string> {
   const encoded = (text: string): string =>
-    /^[ -~]*$/.test(text) && !text.includes("=?")
-      ? text
-      : `=?UTF-8?b?${btoa(String.fromCharCode(...new TextEncoder().encode(text)))}?=`;
+    /^[ -~]*$/.test(text) && !text.includes("=?") ? text : `=?UTF-8?b?${base64Of(text)}?=`;
   return Object.fromEntries(pairs.map(([name, value]) => [METADATA_PREFIX + name, encoded(value)]));
 }

@@ -5,6 +5,7 @@ import { ApiError, orElse } from "./errors.ts";
 import { METADATA_PREFIX } from "./metadata.ts";
 import { pathOf, s3, s3Xml } from "./s3.ts";
 import type { Query } from "./sign.ts";
+import { parseTagging, type Tag, taggingXml } from "./tags.ts";
 import { childrenOf, element, textOf } from "./xml.ts";
 
 /** The limit of CopyObject. Larger objects are copied in parts. */
@@ -260,19 +261,13 @@ export async function undelete(bucket: string, key: string): Promise<void> {
 }
 
 /** Returns the tags of an object as pairs of name and value. */
-export async function tagsOf(bucket: string, key: string, versionId?: string): Promise<[string, string][]> {
-  const root = await s3Xml("GET", bucket, { key, query: { tagging: "", versionId } });
-  return childrenOf(childrenOf(root, "TagSet")[0], "Tag").map((tag) => [textOf(tag, "Key"), textOf(tag, "Value")]);
+export async function tagsOf(bucket: string, key: string, versionId?: string): Promise<Tag[]> {
+  return parseTagging(await s3Xml("GET", bucket, { key, query: { tagging: "", versionId } }));
 }
 
 /** Replaces the tags of an object. */
-export async function putTags(
-  bucket: string,
-  key: string,
-  tags: readonly (readonly [string, string])[],
-): Promise<void> {
-  const set = tags.map(([name, value]) => element("Tag", [element("Key", name), element("Value", value)]));
-  await s3("PUT", bucket, { key, query: { tagging: "" }, body: element("Tagging", [element("TagSet", set)]) });
+export async function putTags(bucket: string, key: string, tags: readonly Readonly<Tag>[]): Promise<void> {
+  await s3("PUT", bucket, { key, query: { tagging: "" }, body: taggingXml(tags) });
 }
 
 /** Splits a key into its folder and its name: "a/b/c/" is ["a/b/", "c/"]. */

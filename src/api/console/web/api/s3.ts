@@ -1,5 +1,5 @@
 /** The client of the S3 API. All functions throw ApiError. */
-import { Sha256 } from "@aws-crypto/sha256-js";
+import { base64Of, sha256Of } from "./encoding.ts";
 import { ApiError } from "./errors.ts";
 import { send } from "./request.ts";
 import { currentKeys } from "./session.ts";
@@ -20,9 +20,7 @@ export function pathOf(bucket: string, key = ""): string {
 export function s3(method: string, bucket: string, { key, ...options }: S3Options = {}): Promise<Response> {
   const headers = { ...options.headers };
   if (typeof options.body === "string" && options.query?.["uploadId"] === undefined) {
-    const hash = new Sha256();
-    hash.update(options.body);
-    headers["x-amz-checksum-sha256"] = btoa(String.fromCharCode(...hash.digestSync()));
+    headers["x-amz-checksum-sha256"] = base64Of(sha256Of(options.body));
   }
   return send({ ...options, method, path: pathOf(bucket, key), headers });
 }

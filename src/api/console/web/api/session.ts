@@ -3,14 +3,14 @@
  * again. When the session ends, requests wait until the person has signed in again, so that no work is lost.
  */
 
-import { Sha256 } from "@aws-crypto/sha256-js";
 import { CONSOLE_SESSION } from "#domain/iam/revoke-types.ts";
 import { type ProviderTokens, SESSION_PROOF_TEXT, type SessionKeys } from "../../protocol.ts";
+import { decodeUtf8, hexOf, sha256Of } from "./encoding.ts";
 import { ApiError, errorOf } from "./errors.ts";
 import { consoleCall, hello, reach } from "./server.ts";
 import { type ApiRequest, gatewayUrl, type Keys, randomText, signedHeaders } from "./sign.ts";
 import { Store } from "./store.ts";
-import { parseXml } from "./xml.ts";
+import { findText, parseXml } from "./xml.ts";
 
 const SESSION_SECONDS = 12 * 3600;
 const DEFAULT_CREDENTIAL = "minioadmin";
@@ -42,7 +42,7 @@ export async function currentKeys(): Promise<Keys> {
 
 function sessionOf(keys: SessionKeys): Session {
   const payload = atob((keys.sessionToken.split(".")[1] ?? "").replaceAll("-", "+").replaceAll("_", "/"));
-  const claims = JSON.parse(new TextDecoder().decode(Uint8Array.from(payload, (sign) => sign.charCodeAt(0))));
+  const claims = JSON.parse(decodeUtf8(payload));
   const revokeType = String(claims.tokenRevokeType ?? "");
   return {
     keys,
@@ -132,15 +132,14 @@ async function assumeRole(parameters: Record<string, string>, signer?: Keys): Pr
   const response = await reach(gatewayUrl("/"), { method: "POST", headers, body });
   if (!response.ok) throw await errorOf(response);
   const root = parseXml(await response.text());
-  const text = (name: string): string => root.getElementsByTagName(name)[0]?.textContent ?? "";
+
   const keys = {
-    accessKeyId: text("AccessKeyId"),
-    secretAccessKey: text("SecretAccessKey"),
-    sessionToken: text("SessionToken"),
+    accessKeyId: findText(root, "AccessKeyId"),
+    secretAccessKey: findText(root, "SecretAccessKey"),
+    sessionToken: findText(root, "SessionToken"),
   };
-  const hmac = new Sha256(keys.secretAccessKey);
-  hmac.update(SESSION_PROOF_TEXT);
-  const proof = Array.from(hmac.digestSync(), (byte) => byte.toString(16).padStart(2, "0")).join("");
+
+  const proof = hexOf(sha256Of(SESSION_PROOF_TEXT, keys.secretAccessKey));
   await consoleCall("POST", "session", { ticket: `${keys.accessKeyId}.${proof}` });
   session.set(sessionOf(keys));
 }

@@ -3,6 +3,7 @@
 import { Sha256 } from "@aws-crypto/sha256-js";
 import { SignatureV4 } from "@smithy/signature-v4";
 import { SIGNED_HOST } from "../../protocol.ts";
+import { base64UrlOf } from "./encoding.ts";
 import { headerText } from "./metadata.ts";
 import { region, serverNowMs } from "./server.ts";
 
@@ -34,22 +35,6 @@ export function uriEncode(text: string): string {
   return encodeURIComponent(text).replace(/[!'()*]/g, (sign) => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`);
 }
 
-/** Encodes bytes as base64url without padding. */
-export function base64Url(bytes: Uint8Array): string {
-  return urlSafe(btoa(String.fromCharCode(...bytes)));
-}
-
-/** Returns the SHA-256 of a text in hexadecimal. */
-export function sha256Hex(text: string): string {
-  const hash = new Sha256();
-  hash.update(text);
-  return Array.from(hash.digestSync(), (byte) => byte.toString(16).padStart(2, "0")).join("");
-}
-
-function urlSafe(base64: string): string {
-  return base64.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
-}
-
 /** Returns random characters of an alphabet. The default one is safe in URLs and shells. */
 export function randomText(
   length: number,
@@ -67,7 +52,7 @@ function targetOf(path: string, query: Query): string {
 
 /** Returns the gateway's URL for a request, relative to the page. */
 export function gatewayUrl(path: string, query: Query = {}): string {
-  return `-/s3?t=${urlSafe(btoa(targetOf(path, query)))}`;
+  return `-/s3?t=${base64UrlOf(targetOf(path, query))}`;
 }
 
 function signerOf(credentials: Keys, service: string): SignatureV4 {

@@ -18,7 +18,7 @@ export function parseXml(text: string): Element {
 }
 
 /** Returns the direct children with this name. */
-export function childrenOf(parent: Element | undefined, name: string): Element[] {
+export function childrenOf(parent: Element | null | undefined, name: string): Element[] {
   const found: Element[] = [];
   for (let child = parent?.firstElementChild; child; child = child.nextElementSibling)
     if (child.localName === name) found.push(child);
@@ -28,6 +28,16 @@ export function childrenOf(parent: Element | undefined, name: string): Element[]
 /** Returns the text at a path of child names, or "". */
 export function textOf(parent: Element | undefined, ...path: string[]): string {
   return path.reduce((at: Element | undefined, name) => childrenOf(at, name)[0], parent)?.textContent ?? "";
+}
+
+/** Returns the texts of the direct children with this name. */
+export function textsOf(parent: Element, name: string): string[] {
+  return childrenOf(parent, name).map(({ textContent }) => textContent ?? "");
+}
+
+/** Returns the text of the first descendant with this name, or "". */
+export function findText(node: Element | null, name: string): string {
+  return node?.getElementsByTagName(name)[0]?.textContent ?? "";
 }
 
 /** Returns the XML of an element. A string or number is escaped; an array holds the XML of the children. */

@@ -1,6 +1,7 @@
 /** Forecasts when the store will be full. Pure. */
 
-export const DAY_MS = 86_400_000;
+import { DAY_MS } from "../ui/format.ts";
+
 const DAYS_MIN = 7;
 const DAYS_USED = 30;
 

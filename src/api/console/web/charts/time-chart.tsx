@@ -2,13 +2,11 @@
 import type { ReactNode } from "react";
 import type { History, SeriesValues } from "#base/observe/history/series.ts";
 import { Card } from "../ui/card.tsx";
-import { formatTime } from "../ui/format.ts";
+import { CLOCK, DAY, DAY_MS, formatTime } from "../ui/format.ts";
 import type { Chart } from "./charts.ts";
 import { areaBelow, lineThrough, roundUp, runsOf, useWidth } from "./geometry.ts";
 
 const TOP = 18;
-const CLOCK = new Intl.DateTimeFormat("en-GB", { timeStyle: "short" });
-const DAY = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "short" });
 const MONTH = new Intl.DateTimeFormat("en-GB", { month: "short", year: "numeric" });
 
 /** The step under the pointer, which the charts of a page share. */
@@ -39,7 +37,7 @@ export function TimeChart(props: {
     return runsOf(drawn.map((value, i) => (value === null ? null : [x(i), TOP + height * (1 - value / scale)])));
   });
   const timeAt = (i: number) => history.fromMs + i * history.stepMs;
-  const days = (last * history.stepMs) / 86_400_000;
+  const days = (last * history.stepMs) / DAY_MS;
   const axis = days <= 1 ? CLOCK : days <= 100 ? DAY : MONTH;
   const latest = history.series.requests.findLastIndex((value) => value !== null);
   return (

@@ -1,6 +1,8 @@
 /** Lines above every page about the connection and the session, and the dialog that renews a session in place. */
+
 import { useQuery } from "@tanstack/react-query";
 import { useEffect, useState } from "react";
+import { type Backoff, delayAfter } from "#base/core/backoff.ts";
 import { admin } from "../api/admin.ts";
 import { background, sleep } from "../api/background.ts";
 import { ApiError } from "../api/errors.ts";
@@ -23,6 +25,7 @@ import { refreshAll } from "../ui/queries.ts";
 import { useStore } from "../ui/use-store.ts";
 import { signOut } from "./sign-out.ts";
 
+const PROBE_BACKOFF: Backoff = { firstMs: 500, maxMs: 10_000 };
 const OTHER_NODES_MS = 10_000;
 const OTHER_NODES_MAX = 4;
 const WARNING_MS = 5 * 60_000;
@@ -83,8 +86,8 @@ function Unreachable({ nodes }: { nodes: readonly string[] }) {
   useEffect(() => {
     let isShown = true;
     const probe = async () => {
-      for (let pauseMs = 500; isShown; pauseMs = Math.min(2 * pauseMs, 10_000)) {
-        await sleep(pauseMs);
+      for (let failures = 1; isShown; failures++) {
+        await sleep(delayAfter(PROBE_BACKOFF, failures));
         await Promise.allSettled([consoleCall("GET", "hello")]); // a response hides this banner
       }
     };

@@ -1,11 +1,14 @@
 /** Ctrl K: goes to a page, a bucket, a folder or an object. It also takes `s3://bucket/key`. */
+
 import { useQuery } from "@tanstack/react-query";
 import { Database, File, Folder, type LucideIcon, Plus, Search, Settings, ShieldCheck, User } from "lucide-react";
-import { type KeyboardEvent, useEffect, useRef, useState } from "react";
+import { type KeyboardEvent, useRef, useState } from "react";
 import { useAccount, useRights } from "../api/account.ts";
 import { listPage, splitKey } from "../api/objects.ts";
 import { Icon, Name } from "../ui/controls.tsx";
 import { Dialog } from "../ui/dialog.tsx";
+import { matchesFilter } from "../ui/format.ts";
+import { useListener } from "../ui/listeners.ts";
 import { href, navigate } from "../ui/route.ts";
 import { useShortcuts } from "../ui/shortcuts.ts";
 import { isOffered, PAGES } from "./pages.ts";
@@ -46,15 +49,11 @@ export function Jump() {
     p: go("policies"),
     "?": () => setShown("shortcuts"),
   });
-  useEffect(() => {
-    const pressed = (event: globalThis.KeyboardEvent) => {
-      if (event.key !== "k" || !(event.ctrlKey || event.metaKey)) return;
-      event.preventDefault();
-      setShown("palette");
-    };
-    document.addEventListener("keydown", pressed);
-    return () => document.removeEventListener("keydown", pressed);
-  }, []);
+  useListener("keydown", (event) => {
+    if (event.key !== "k" || !(event.ctrlKey || event.metaKey)) return;
+    event.preventDefault();
+    setShown("palette");
+  });
   return (
     <>
       <button type="button" className="jump" onClick={() => setShown("palette")}>
@@ -132,7 +131,7 @@ function useTargets(text: string): Target[] {
       href: href("/policies", { filter: text }),
     },
   ].filter((target) => target !== false);
-  const found = named.filter((target) => target.text.toLowerCase().includes(bucket.toLowerCase()));
+  const found = named.filter((target) => matchesFilter(target.text, bucket));
   return [...found.slice(0, SHOWN_MAX), ...(text === "" ? [] : searches)];
 }
 

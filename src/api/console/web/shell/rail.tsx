@@ -1,7 +1,7 @@
 /** The navigation rail. On small screens it is a bar with a menu. */
 
 import { EllipsisVertical, KeyRound, LogOut, Menu, Palette, X } from "lucide-react";
-import { Fragment, useEffect, useState } from "react";
+import { Fragment, useState } from "react";
 import { useRights } from "../api/account.ts";
 import { background } from "../api/background.ts";
 import { hello } from "../api/server.ts";
@@ -11,6 +11,7 @@ import { Button, classes, Icon, Name } from "../ui/controls.tsx";
 import { Dialog, useDialog } from "../ui/dialog.tsx";
 import { Checkbox, Choice } from "../ui/fields.tsx";
 import { plural } from "../ui/format.ts";
+import { useListener } from "../ui/listeners.ts";
 import { ActionMenu } from "../ui/menu.tsx";
 import { useStore } from "../ui/use-store.ts";
 import { ChangeSecretDialog } from "./change-secret.tsx";
@@ -25,11 +26,7 @@ export function Rail({ current }: { current: string }) {
   const { name, region } = hello.get();
   const problems = useFullSummary()?.problems.length ?? 0;
   const [isOpen, setOpen] = useState(false);
-  useEffect(() => {
-    const close = () => setOpen(false);
-    addEventListener("hashchange", close);
-    return () => removeEventListener("hashchange", close);
-  }, []);
+  useListener("hashchange", () => setOpen(false));
   const groups = Map.groupBy(
     PAGES.filter((page) => isOffered(page, rights)),
     ({ group }) => group,

@@ -1,9 +1,10 @@
 /** The browser's part of OpenID Connect's authorization code flow with PKCE. */
-import { Sha256 } from "@aws-crypto/sha256-js";
+
 import type { ProviderTokens } from "../../protocol.ts";
+import { base64UrlOf, sha256Of } from "../api/encoding.ts";
 import { consoleCall } from "../api/server.ts";
 import { signInWithTokens } from "../api/session.ts";
-import { base64Url, randomText } from "../api/sign.ts";
+import { randomText } from "../api/sign.ts";
 
 const STORAGE_KEY = "sherd-openid";
 const CALLBACK_ROUTE = "#/oauth_callback?";
@@ -22,9 +23,8 @@ export const callbackUrl = (): string => new URL("oauth_callback", location.href
 /** Leaves the page for the provider's sign-in page. Throws ApiError if the provider is unreachable. */
 export async function goToProvider(provider: string): Promise<void> {
   const pending: Pending = { provider, state: randomText(32), verifier: randomText(64), hash: location.hash };
-  const hash = new Sha256();
-  hash.update(pending.verifier);
-  const request = { provider, callback: callbackUrl(), state: pending.state, challenge: base64Url(hash.digestSync()) };
+  const challenge = base64UrlOf(sha256Of(pending.verifier));
+  const request = { provider, callback: callbackUrl(), state: pending.state, challenge };
   const { url } = await consoleCall<{ url: string }>("POST", "oidc-start", request);
   sessionStorage.setItem(STORAGE_KEY, JSON.stringify(pending));
   location.assign(url);

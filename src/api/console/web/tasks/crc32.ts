@@ -1,4 +1,5 @@
 /** The CRC-32 that the server verifies for each uploaded part. */
+import { base64Of } from "../api/encoding.ts";
 
 /** Hashing this much takes a few milliseconds. The page runs between two slices. */
 const SLICE_BYTES = 2 * 1024 * 1024;
@@ -33,5 +34,5 @@ export async function crc32Of(blob: Blob): Promise<string> {
   let crc = -1;
   for (let from = 0; from < blob.size; from += SLICE_BYTES)
     crc = update(crc, new DataView(await blob.slice(from, from + SLICE_BYTES).arrayBuffer()));
-  return btoa(String.fromCharCode(...[24, 16, 8, 0].map((shift) => (~crc >>> shift) & 0xff)));
+  return base64Of(Uint8Array.from([24, 16, 8, 0], (shift) => (~crc >>> shift) & 0xff));
 }

@@ -1,4 +1,5 @@
 /** The queue of long work: uploads, copies, deletions. It outlives changes of page, and knows nothing of React. */
+import { type Backoff, delayAfter } from "#base/core/backoff.ts";
 import { background, sleep } from "../api/background.ts";
 import { ApiError, messageOf } from "../api/errors.ts";
 import { consoleCall, isReachable } from "../api/server.ts";
@@ -7,6 +8,7 @@ import { Store } from "../api/store.ts";
 /** Browsers open six connections to a server. The other three are for pages and live data. */
 const REQUESTS_AT_ONCE = 3;
 const ATTEMPTS = 5;
+const BACKOFF: Backoff = { firstMs: 1_000, maxMs: 8_000 };
 const PUBLISH_MS = 100;
 
 export interface Task {
@@ -88,7 +90,7 @@ export class TaskQueue {
       } catch (error) {
         if (!(error instanceof ApiError && error.isTransient) || attempt === ATTEMPTS) throw error;
         if (error.status === 0) await Promise.allSettled([consoleCall("GET", "hello")]);
-        if (isReachable.get()) await sleep(500 * 2 ** attempt);
+        if (isReachable.get()) await sleep(delayAfter(BACKOFF, attempt));
         else attempt--;
       }
     }

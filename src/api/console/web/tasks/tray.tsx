@@ -1,10 +1,12 @@
 /** The tray shows the task queue below every page. Only tasks that run or need attention have a row. */
+
 import { Check, ChevronDown, ChevronUp, CircleAlert, File, RotateCw, X } from "lucide-react";
 import { useEffect, useRef, useState, useSyncExternalStore } from "react";
 import { background } from "../api/background.ts";
 import { splitKey } from "../api/objects.ts";
 import { Button, Icon, Name } from "../ui/controls.tsx";
 import { formatBytes, formatCount, formatDuration, plural } from "../ui/format.ts";
+import { useLeaveWarning } from "../ui/listeners.ts";
 import { refreshAll, refreshIdle } from "../ui/queries.ts";
 import { href } from "../ui/route.ts";
 import { useStore } from "../ui/use-store.ts";
@@ -19,15 +21,11 @@ export function Tray() {
   const isBusy = useSyncExternalStore(tasks.version.subscribe, () => tasks.isBusy);
   const { totals, failed, conflicts } = tasks;
   useEffect(loadInterrupted, []);
+  useLeaveWarning(isBusy);
   useEffect(() => {
     if (!isBusy) return;
-    const warn = (event: Event) => event.preventDefault();
     const timer = setInterval(refreshIdle, REFRESH_MS);
-    addEventListener("beforeunload", warn);
-    return () => {
-      clearInterval(timer);
-      removeEventListener("beforeunload", warn);
-    };
+    return () => clearInterval(timer);
   }, [isBusy]);
   useEffect(() => tasks.version.subscribe(() => tasks.isBusy || refreshAll()), []);
   const isShown = isBusy || totals.uploads > 0 || failed.size + conflicts.size > 0;

@@ -1,12 +1,14 @@
 /** Numbers, sizes, times and names as the console shows them. */
 import { withVisibleControls } from "#base/core/formats/visible-name.ts";
 
+export const DAY_MS = 86_400_000;
+
 const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
 const LOCALE = "en-GB";
 const NUMBER = new Intl.NumberFormat(LOCALE);
-const CLOCK = new Intl.DateTimeFormat(LOCALE, { timeStyle: "short" });
-const CLOCK_WITH_SECONDS = new Intl.DateTimeFormat(LOCALE, { timeStyle: "medium" });
-const DAY = new Intl.DateTimeFormat(LOCALE, { day: "numeric", month: "short" });
+export const CLOCK = new Intl.DateTimeFormat(LOCALE, { timeStyle: "short" });
+export const CLOCK_WITH_SECONDS = new Intl.DateTimeFormat(LOCALE, { timeStyle: "medium" });
+export const DAY = new Intl.DateTimeFormat(LOCALE, { day: "numeric", month: "short" });
 const DATE = new Intl.DateTimeFormat(LOCALE, { dateStyle: "medium" });
 
 /** 1234567 is "1.18 MiB": IEC units, three digits. */
@@ -15,6 +17,11 @@ export function formatBytes(bytes: number): string {
   for (; Math.abs(value) >= 999.5 && unit < UNITS.length - 1; unit++) value /= 1024;
   const decimals = unit === 0 || Math.abs(value) >= 99.95 ? 0 : Math.abs(value) >= 9.995 ? 1 : 2;
   return `${value.toFixed(decimals)} ${UNITS[unit]}`;
+}
+
+/** "+1.90 TiB" or "−410 GiB". */
+export function formatChange(bytes: number): string {
+  return `${bytes < 0 ? "−" : "+"}${formatBytes(Math.abs(bytes))}`;
 }
 
 /** 1234 is "1,234". */
@@ -31,7 +38,7 @@ export function plural(count: number, one: string, many = `${one}s`): string {
 export function formatTime(timeMs: number): string {
   const [time, now] = [new Date(timeMs), new Date()];
   const midnight = (date: Date): number => new Date(date).setHours(0, 0, 0, 0);
-  const days = Math.round((midnight(time) - midnight(now)) / 86_400_000);
+  const days = Math.round((midnight(time) - midnight(now)) / DAY_MS);
   const near = ["Yesterday", "Today", "Tomorrow"][days + 1];
   if (near === undefined && Math.abs(days) > 180) return DATE.format(time);
   return `${near ?? DAY.format(time)}, ${CLOCK.format(time)}`;
@@ -61,4 +68,9 @@ export function formatDuration(ms: number): string {
 /** Makes control characters and direction marks visible, so that a name cannot pose as another one. */
 export function visibleName(name: string): string {
   return withVisibleControls(name);
+}
+
+/** Whether a text has the filter in it, in any case. */
+export function matchesFilter(text: string, filter: string): boolean {
+  return text.toLowerCase().includes(filter.toLowerCase());
 }

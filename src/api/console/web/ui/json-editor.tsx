@@ -1,6 +1,6 @@
 /** An editor for JSON documents. CodeMirror is loaded when the first one is shown. */
 import type { Diagnostic } from "@codemirror/lint";
-import { useEffect, useRef, useState } from "react";
+import { useEffect, useEffectEvent, useRef, useState } from "react";
 import { background } from "../api/background.ts";
 import type { Editor, Range } from "./code-mirror.ts";
 
@@ -18,14 +18,16 @@ export interface JsonEditorProps {
 
 export function JsonEditor(props: JsonEditorProps) {
   const host = useRef<HTMLDivElement>(null);
-  const latest = useRef(props);
-  latest.current = props;
+  const latestProps = useEffectEvent(() => props);
   const [editor, setEditor] = useState<Editor>();
   useEffect(() => {
     let made: Editor | undefined;
     const create = async () => {
       const { createEditor } = await import("./code-mirror.ts");
-      if (host.current !== null) setEditor((made = createEditor(host.current, () => latest.current)));
+      if (host.current === null) return;
+
+      made = createEditor(host.current, () => latestProps());
+      setEditor(made);
     };
     background(create());
     return () => made?.destroy();

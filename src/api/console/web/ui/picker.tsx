@@ -1,7 +1,7 @@
 /** Chooses several names from a list that may have thousands. */
 import { useState } from "react";
 import { Checkbox } from "./fields.tsx";
-import { formatCount, visibleName } from "./format.ts";
+import { formatCount, matchesFilter, visibleName } from "./format.ts";
 
 const SHOWN_MAX = 50;
 
@@ -14,9 +14,7 @@ export function Picker(props: {
 }) {
   const { label, names, chosen, onChange } = props;
   const [filter, setFilter] = useState("");
-  const matching = [...new Set([...names, ...chosen])].filter((name) =>
-    name.toLowerCase().includes(filter.toLowerCase()),
-  );
+  const matching = [...new Set([...names, ...chosen])].filter((name) => matchesFilter(name, filter));
   const shown = matching.filter((name, i) => i < SHOWN_MAX || chosen.includes(name));
   const set = (name: string, isOn: boolean) =>
     onChange([...chosen.filter((other) => other !== name), ...(isOn ? [name] : [])]);

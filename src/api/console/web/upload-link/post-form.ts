@@ -1,4 +1,5 @@
 /** Reads the POST policy that an upload link carries (`api/links.ts`), and sends files under it. */
+import { decodeUtf8 } from "../api/encoding.ts";
 import { ApiError, errorOf } from "../api/errors.ts";
 import { upload } from "../api/request.ts";
 import { pathOf } from "../api/s3.ts";
@@ -17,7 +18,7 @@ export interface UploadGrant {
 export function grantOf(params: URLSearchParams): UploadGrant | null {
   const [policy, signature] = [params.get("policy") ?? "", params.get("signature") ?? ""];
   try {
-    const json = new TextDecoder().decode(Uint8Array.from(atob(policy), (sign) => sign.charCodeAt(0)));
+    const json = decodeUtf8(atob(policy));
     const { expiration, conditions } = JSON.parse(json) as { expiration: string; conditions: unknown[] };
     const lists = conditions.filter((one) => Array.isArray(one));
     const { bucket, ...fixed } = Object.assign({}, ...conditions.filter((one) => !Array.isArray(one)));

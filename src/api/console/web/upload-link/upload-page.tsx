@@ -1,6 +1,7 @@
 /** The page of an upload link. It needs no account, and shows nothing of what the folder holds. */
+
 import { Check, CircleAlert, File, FileUp, FolderUp, Link2Off, RotateCw, Upload } from "lucide-react";
-import { useEffect, useState } from "react";
+import { useState } from "react";
 import { createRoot } from "react-dom/client";
 import { background } from "../api/background.ts";
 import { ApiError, messageOf } from "../api/errors.ts";
@@ -9,6 +10,7 @@ import { Store } from "../api/store.ts";
 import { chooseFiles, type LocalFile, transferredFiles } from "../tasks/local-files.ts";
 import { Button, Icon, Name } from "../ui/controls.tsx";
 import { formatBytes, formatMoment, plural } from "../ui/format.ts";
+import { useLeaveWarning, useListener } from "../ui/listeners.ts";
 import { useTitle } from "../ui/page.tsx";
 import { useRoute } from "../ui/route.ts";
 import { Empty } from "../ui/states.tsx";
@@ -100,18 +102,14 @@ function Uploads({ grant }: { grant: UploadGrant }) {
   useStore(sender.version);
   const { failed = [], sending = [], waiting = [], stored = [] } = Object.groupBy(sender.items, ({ state }) => state);
   const isBusy = sending.length + waiting.length > 0;
-  useEffect(() => {
-    const listening = new AbortController();
-    const { signal } = listening;
-    const dropped = (event: DragEvent) => {
-      event.preventDefault();
-      if (event.dataTransfer) background(transferredFiles(event.dataTransfer).then((files) => sender.add(files)));
-    };
-    document.addEventListener("dragover", (event) => event.preventDefault(), { signal });
-    document.addEventListener("drop", dropped, { signal });
-    if (isBusy) addEventListener("beforeunload", (event) => event.preventDefault(), { signal });
-    return () => listening.abort();
-  }, [sender, isBusy]);
+  const add = (files: readonly LocalFile[]) => sender.add(files);
+
+  useLeaveWarning(isBusy);
+  useListener("dragover", (event) => event.preventDefault());
+  useListener("drop", (event) => {
+    event.preventDefault();
+    if (event.dataTransfer) background(transferredFiles(event.dataTransfer).then(add));
+  });
   return (
     <>
       <h1>
@@ -122,10 +120,10 @@ function Uploads({ grant }: { grant: UploadGrant }) {
         title="Drop files or folders here"
         text={`Each file may have up to ${formatBytes(grant.bytesMax)}. The link works until ${formatMoment(grant.expiresMs)}.`}
       >
-        <Button kind="primary" icon={FileUp} onClick={() => chooseFiles("files", (files) => sender.add(files))}>
+        <Button kind="primary" icon={FileUp} onClick={() => chooseFiles("files", add)}>
           Choose files
         </Button>
-        <Button icon={FolderUp} onClick={() => chooseFiles("folder", (files) => sender.add(files))}>
+        <Button icon={FolderUp} onClick={() => chooseFiles("folder", add)}>
           Choose a folder
         </Button>
       </Empty>

@@ -5,8 +5,7 @@ import { useState } from "react";
 import { useRights } from "../../api/account.ts";
 import { orElse } from "../../api/errors.ts";
 import { folderOf } from "../../api/grants.ts";
-import { s3 } from "../../api/s3.ts";
-import { element } from "../../api/xml.ts";
+import { element, findText } from "../../api/xml.ts";
 import { Card } from "../../ui/card.tsx";
 import { Button, Name } from "../../ui/controls.tsx";
 import { FormDialog, useDialog } from "../../ui/dialog.tsx";
@@ -18,17 +17,12 @@ import { Address, urlOf } from "../objects/addresses.tsx";
 import { mistakesIn, policyText } from "../policies/policy-text.ts";
 import { BucketHolders } from "./bucket-holders.tsx";
 import { CorsCard } from "./cors-card.tsx";
-import { findText, readSetting, useSetting, writeSetting } from "./documents.ts";
+import { readPolicy, readSetting, useSetting, writeSetting } from "./documents.ts";
 import { publicAccessOf, withPublic } from "./public-folders.ts";
 import { Scope } from "./rule-list.tsx";
 import { SettingCard } from "./setting-card.tsx";
 
 const BLOCKS = ["BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"];
-
-async function readPolicy(bucket: string): Promise<string> {
-  const response = await orElse(s3("GET", bucket, { query: { policy: "" } }), null, "NoSuchBucketPolicy");
-  return (await response?.text()) ?? "";
-}
 
 function writePolicy(bucket: string, text: string): Promise<void> {
   return writeSetting(bucket, "policy", text.trim() || null);

@@ -19,7 +19,7 @@ import { Card, Table } from "../../ui/card.tsx";
 import { Button, Icon, Name, SearchBox } from "../../ui/controls.tsx";
 import { ConfirmDialog, FormDialog, useDialog } from "../../ui/dialog.tsx";
 import { Choice, Field } from "../../ui/fields.tsx";
-import { formatCount, visibleName } from "../../ui/format.ts";
+import { formatCount, matchesFilter, visibleName } from "../../ui/format.ts";
 import { Picker } from "../../ui/picker.tsx";
 import { href } from "../../ui/route.ts";
 import { Loaded } from "../../ui/states.tsx";
@@ -96,7 +96,7 @@ export function BucketHolders({ bucket }: { bucket: string }) {
   const [dialog, open] = useDialog();
   const [filter, setFilter] = useState("");
   const all = useHoldings(bucket);
-  const matching = all.filter(({ name }) => name.toLowerCase().includes(filter.toLowerCase()));
+  const matching = all.filter(({ name }) => matchesFilter(name, filter));
 
   const rowOf = (holding: Holding) => {
     const { kind, name, policy, grant, abilities } = holding;

@@ -2,7 +2,7 @@
 import { Plus } from "lucide-react";
 import { useState } from "react";
 import { useRights } from "../../api/account.ts";
-import { childrenOf, element, parseXml } from "../../api/xml.ts";
+import { childrenOf, element, parseXml, textsOf } from "../../api/xml.ts";
 import { Card } from "../../ui/card.tsx";
 import { Button, Chip, Name } from "../../ui/controls.tsx";
 import { FormDialog, useDialog } from "../../ui/dialog.tsx";
@@ -155,10 +155,6 @@ function Presets({ draft, onChange }: { draft: Draft; onChange: (draft: Draft) =
 function draftOf(rule: Element): Draft {
   const joined = (name: string) => textsOf(rule, name).join(name === "AllowedOrigin" ? "\n" : ", ");
   return Object.fromEntries(ELEMENTS.map((name) => [name, joined(name)])) as Draft;
-}
-
-function textsOf(rule: Element, name: string): string[] {
-  return childrenOf(rule, name).map(({ textContent }) => textContent ?? "");
 }
 
 function wordsOf(text: string): string[] {

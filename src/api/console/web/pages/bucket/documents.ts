@@ -1,6 +1,6 @@
 /** The XML documents of a bucket's settings. Rules that the person does not touch are written back as they are. */
 import { useQuery } from "@tanstack/react-query";
-import { ApiError } from "../../api/errors.ts";
+import { ApiError, orElse } from "../../api/errors.ts";
 import { s3, s3Xml } from "../../api/s3.ts";
 import { element, parseXml } from "../../api/xml.ts";
 
@@ -24,16 +24,21 @@ export async function writeSetting(bucket: string, setting: string, xml: string 
   await s3(xml === null ? "DELETE" : "PUT", bucket, { query: { [setting]: "" }, body: xml ?? undefined });
 }
 
+/** Returns the text of a bucket's policy, or "" if it has none. */
+export async function readPolicy(bucket: string): Promise<string> {
+  const response = await orElse(s3("GET", bucket, { query: { policy: "" } }), null, "NoSuchBucketPolicy");
+  return (await response?.text()) ?? "";
+}
+
+export function enableVersioning(bucket: string): Promise<void> {
+  return writeSetting(bucket, "versioning", element("VersioningConfiguration", [element("Status", "Enabled")]));
+}
+
 /** Returns the XML of an element, without the namespace that it inherits. */
 export function xmlOf(node: Element): string {
   const xml = new XMLSerializer().serializeToString(node);
   // A parser would turn a raw carriage return into a line feed.
   return xml.replace(/^(<\w+) xmlns="[^"]*"/, "$1").replaceAll("\r", "&#13;");
-}
-
-/** Returns the text of the first descendant with this name, or "". */
-export function findText(node: Element | null, name: string): string {
-  return node?.getElementsByTagName(name)[0]?.textContent ?? "";
 }
 
 const ROOTS = {

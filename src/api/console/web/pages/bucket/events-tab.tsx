@@ -3,7 +3,7 @@ import { Bell, Plus } from "lucide-react";
 import { useState } from "react";
 import { useRights } from "../../api/account.ts";
 import { type ServerInfo, useServerInfo } from "../../api/status.ts";
-import { childrenOf, element, parseXml, textOf } from "../../api/xml.ts";
+import { element, parseXml, textOf, textsOf } from "../../api/xml.ts";
 import { Card, OnlineTag } from "../../ui/card.tsx";
 import { Button, Name } from "../../ui/controls.tsx";
 import { FormDialog, useDialog } from "../../ui/dialog.tsx";
@@ -53,7 +53,7 @@ function filterOf(rule: Element, name: "prefix" | "suffix"): string {
   return textOf(found, "Value");
 }
 
-const eventsOf = (rule: Element): string[] => childrenOf(rule, "Event").map(({ textContent }) => textContent ?? "");
+const eventsOf = (rule: Element): string[] => textsOf(rule, "Event");
 /** The element with the target's ARN: Queue in a QueueConfiguration, Topic in a TopicConfiguration. */
 const arnElementOf = (rule: Element): string => rule.localName.replace("Configuration", "");
 

@@ -1,5 +1,7 @@
 /** The filter of a lifecycle rule: a prefix, tags, and limits of the size. */
+
 import { useState } from "react";
+import { tagXml } from "../../api/tags.ts";
 import { element } from "../../api/xml.ts";
 import { Field } from "../../ui/fields.tsx";
 import { bytesOf, type Size, SizeField, sizeOf, sizeProblem } from "../../ui/size-field.tsx";
@@ -25,7 +27,7 @@ export function draftOf({ prefix, tags, largerThan, smallerThan }: Filter): Filt
 
 /** Returns the Filter element. */
 export function draftXml({ prefix, tags, larger, smaller }: FilterDraft): string {
-  const conditions = tags.map(([key, value]) => element("Tag", [element("Key", key), element("Value", value)]));
+  const conditions = tags.map(tagXml);
   if (larger.text !== "") conditions.push(element("ObjectSizeGreaterThan", String(bytesOf(larger))));
   if (smaller.text !== "") conditions.push(element("ObjectSizeLessThan", String(bytesOf(smaller))));
   return filterXml(prefix, conditions);

@@ -14,7 +14,7 @@ export function useBucketState(bucket: string, edited?: Element): BucketState {
   const lifecycle = useSetting(bucket, "lifecycle").data;
 
   const rules = useMemo(() => {
-    const all = childrenOf(lifecycle ?? undefined, "Rule");
+    const all = childrenOf(lifecycle, "Rule");
     const editedXml = edited && xmlOf(edited);
     return all.filter((rule) => editedXml === undefined || xmlOf(rule) !== editedXml).map(parseRule);
   }, [lifecycle, edited]);
@@ -29,7 +29,7 @@ export function useBucketState(bucket: string, edited?: Element): BucketState {
 
 /** `root` is a VersioningConfiguration. */
 export function excludedPrefixesOf(root: Element | null | undefined): string[] {
-  return childrenOf(root ?? undefined, "ExcludedPrefixes").map((one) => textOf(one, "Prefix"));
+  return childrenOf(root, "ExcludedPrefixes").map((one) => textOf(one, "Prefix"));
 }
 
 function versioningOf(details: ReturnType<typeof useBucketDetails>): BucketState["versioning"] {

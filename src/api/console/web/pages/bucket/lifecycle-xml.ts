@@ -1,4 +1,5 @@
 /** Reads lifecycle rules from their XML as the server does, and writes the parts that several forms share. */
+import { parseTag } from "../../api/tags.ts";
 import { childrenOf, element, parseXml, textOf } from "../../api/xml.ts";
 import { type BucketState, type Filter, leavesMarkers, type Rule } from "./lifecycle-words.ts";
 import { conditionsOf, prefixOf } from "./rule-xml.ts";
@@ -40,7 +41,7 @@ function filterOf(rule: Element): Filter {
 
   return {
     prefix: prefixOf(rule),
-    tags: named("Tag").map((tag) => [textOf(tag, "Key"), textOf(tag, "Value")]),
+    tags: named("Tag").map(parseTag),
     largerThan: size("ObjectSizeGreaterThan"),
     smallerThan: size("ObjectSizeLessThan"),
   };

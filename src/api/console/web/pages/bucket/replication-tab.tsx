@@ -30,7 +30,7 @@ export function ReplicationTab({ bucket }: { bucket: string }) {
   const denied = rights.denied("s3:PutReplicationConfiguration", bucket);
   const [dialog, open] = useDialog();
   const query = useSetting(bucket, "replication");
-  const rules = childrenOf(query.data ?? undefined, "Rule");
+  const rules = childrenOf(query.data, "Rule");
   const { data: targets, dataUpdatedAt: listedMs } = useQuery({
     queryKey: ["targets", bucket],
     queryFn: () => listTargets(bucket),

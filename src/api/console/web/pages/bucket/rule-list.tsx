@@ -5,7 +5,7 @@ import { textOf } from "../../api/xml.ts";
 import { Button, Name, SearchBox } from "../../ui/controls.tsx";
 import { ConfirmDialog, FormDialog, useDialog } from "../../ui/dialog.tsx";
 import { Field } from "../../ui/fields.tsx";
-import { formatBytes, formatCount, plural } from "../../ui/format.ts";
+import { formatBytes, formatCount, matchesFilter, plural } from "../../ui/format.ts";
 import { ActionMenu } from "../../ui/menu.tsx";
 import { useParam } from "../../ui/route.ts";
 import { changeRule, xmlOf } from "./documents.ts";
@@ -67,9 +67,7 @@ export function RuleList(props: Props) {
       { label: "Remove", icon: Trash2, isDanger: true, denied, run: askToRemove },
     ];
   };
-  const found = [...rules.entries()].filter(([, rule]) =>
-    rule.textContent?.toLowerCase().includes(filter.toLowerCase()),
-  );
+  const found = [...rules.entries()].filter(([, rule]) => matchesFilter(rule.textContent ?? "", filter));
   return (
     <>
       {(rules.length > RULES_WITHOUT_FILTER || filter !== "") && (

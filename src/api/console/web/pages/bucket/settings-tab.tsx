@@ -1,14 +1,16 @@
 /** A bucket's versioning, quota, default retention, encryption and tags. Each is saved by itself. */
+
 import { Trash2 } from "lucide-react";
 import { useIdentity, useRights } from "../../api/account.ts";
-import { childrenOf, element, textOf } from "../../api/xml.ts";
+import { parseTagging, taggingXml } from "../../api/tags.ts";
+import { element, findText } from "../../api/xml.ts";
 import { Card } from "../../ui/card.tsx";
 import { Button, Name } from "../../ui/controls.tsx";
 import { useDialog } from "../../ui/dialog.tsx";
 import { Checkbox, Choice, Field, Select } from "../../ui/fields.tsx";
 import { DeleteBucketDialog } from "../buckets/delete-bucket.tsx";
 import { PairFields, type Pairs } from "../objects/pair-fields.tsx";
-import { findText, useSetting, writeSetting, xmlOf } from "./documents.ts";
+import { useSetting, writeSetting, xmlOf } from "./documents.ts";
 import { excludedPrefixesOf } from "./lifecycle-state.ts";
 import { countProblem } from "./lifecycle-xml.ts";
 import { QuotaCard } from "./quota-card.tsx";
@@ -139,16 +141,7 @@ function Encryption({ bucket }: { bucket: string }) {
 }
 
 function Tags({ bucket }: { bucket: string }) {
-  const tagsOf = (root: Element | null): Pairs =>
-    childrenOf(childrenOf(root ?? undefined, "TagSet")[0], "Tag").map((tag) => [
-      textOf(tag, "Key"),
-      textOf(tag, "Value"),
-    ]);
-
-  const save = (pairs: Pairs) => {
-    const tags = pairs.map(([key, value]) => element("Tag", [element("Key", key), element("Value", value)]));
-    return writeSetting(bucket, "tagging", tags.length === 0 ? null : element("Tagging", [element("TagSet", tags)]));
-  };
+  const save = (tags: Pairs) => writeSetting(bucket, "tagging", tags.length === 0 ? null : taggingXml(tags));
 
   return (
     <SettingCard
@@ -156,7 +149,7 @@ function Tags({ bucket }: { bucket: string }) {
       title="Tags"
       query={useSetting(bucket, "tagging")}
       permission={["s3:PutBucketTagging", bucket]}
-      initial={tagsOf}
+      initial={(root): Pairs => parseTagging(root)}
       save={save}
     >
       {(pairs, set) => <PairFields adds="Add tag" max={TAGS_MAX} problemOf={() => null} pairs={pairs} onChange={set} />}

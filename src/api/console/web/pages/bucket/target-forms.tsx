@@ -5,12 +5,12 @@ import { admin } from "../../api/admin.ts";
 import { ApiError, messageOf } from "../../api/errors.ts";
 import { s3Endpoint } from "../../api/server.ts";
 import { randomText } from "../../api/sign.ts";
-import { element } from "../../api/xml.ts";
+import { findText } from "../../api/xml.ts";
 import { FormDialog } from "../../ui/dialog.tsx";
 import { Checkbox, Field, FieldError } from "../../ui/fields.tsx";
 import { BandwidthField, bandwidthOf, bandwidthText } from "../replication/bandwidth-field.tsx";
 import { addressProblem, REMOTE_REFUSALS, useRemoteFields } from "../replication/remote-fields.tsx";
-import { findText, readSetting, writeSetting } from "./documents.ts";
+import { enableVersioning, readSetting } from "./documents.ts";
 import { refusedAt } from "./refusals.ts";
 import { putRule, type Switch, Switches } from "./replication-rule.tsx";
 import { addressOf, listTargets, NO_TARGET, type Place, replicateBack, type Target, targetBody } from "./targets.ts";
@@ -82,8 +82,7 @@ export function NewTarget({ bucket, onClose }: { bucket: string; onClose: () => 
   const needsVersioning = useBucketDetails(bucket)?.versioning === false;
 
   const submit = async () => {
-    if (findText(await readSetting(bucket, "versioning"), "Status") !== "Enabled")
-      await writeSetting(bucket, "versioning", element("VersioningConfiguration", [element("Status", "Enabled")]));
+    if (findText(await readSetting(bucket, "versioning"), "Status") !== "Enabled") await enableVersioning(bucket);
 
     // If only the way back has failed, the target exists, and another attempt may bring other keys.
     const arn = await (storedArn === null

@@ -1,5 +1,5 @@
 /** The admin API for a bucket's replication targets. All functions throw ApiError. */
-import { arnOf, createAccessKey, deleteAccessKey } from "../../api/access-keys.ts";
+import { arnOf, createAccessKey, DESCRIPTION_MAX, deleteAccessKey } from "../../api/access-keys.ts";
 import { admin } from "../../api/admin.ts";
 import { orElse } from "../../api/errors.ts";
 import { region } from "../../api/server.ts";
@@ -23,7 +23,6 @@ const OBJECT_ACTIONS = [
   "PutObjectLegalHold",
 ];
 const DELETE_ACTIONS = ["ReplicateDelete", "DeleteObject", "DeleteObjectVersion"];
-const DESCRIPTION_MAX = 256;
 
 export interface Target {
   readonly arn: string;

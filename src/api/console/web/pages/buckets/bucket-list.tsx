@@ -3,12 +3,13 @@
 import { Database, Download, Globe, Plug, Plus, SearchX, Trash2 } from "lucide-react";
 import { useMemo } from "react";
 import { type BucketInfo, quotaBytes, useAccount, useRights } from "../../api/account.ts";
-import { childrenOf, parseXml, textOf } from "../../api/xml.ts";
+import { parseTagging } from "../../api/tags.ts";
+import { parseXml } from "../../api/xml.ts";
 import { csvOf, saveFile } from "../../ui/browser.ts";
 import { Button, Chip, Icon, SearchBox } from "../../ui/controls.tsx";
 import { type Column, DataTable } from "../../ui/data-table.tsx";
 import { Dialog, useDialog } from "../../ui/dialog.tsx";
-import { formatBytes, formatCount, plural } from "../../ui/format.ts";
+import { formatBytes, formatChange, formatCount, plural } from "../../ui/format.ts";
 import { ActionMenu } from "../../ui/menu.tsx";
 import { PageHead } from "../../ui/page.tsx";
 import { href, navigate, useParam } from "../../ui/route.ts";
@@ -17,7 +18,7 @@ import { BucketLag, useLaggingBuckets } from "../replication/lag.tsx";
 import { ConnectDialog } from "./connect.tsx";
 import { CreateBucketForm } from "./create-bucket.tsx";
 import { DeleteBucketDialog } from "./delete-bucket.tsx";
-import { changeOf, formatChange, Sparkline, useGrowth } from "./growth.tsx";
+import { changeOf, Sparkline, useGrowth } from "./growth.tsx";
 import { Places, usePlaces } from "./places.tsx";
 import { TakeoverNotice } from "./takeover-notice.tsx";
 
@@ -48,8 +49,8 @@ const NOTHING = <span className="quiet">–</span>;
 
 /** The name and the tags, as `name=value`, in lower case. */
 function searchTextOf({ name, details }: BucketInfo): string {
-  const tags = details?.tagging ? childrenOf(childrenOf(parseXml(details.tagging), "TagSet")[0], "Tag") : [];
-  return [name, ...tags.map((tag) => `${textOf(tag, "Key")}=${textOf(tag, "Value")}`)].join("\n").toLowerCase();
+  const tags = details?.tagging ? parseTagging(parseXml(details.tagging)) : [];
+  return [name, ...tags.map((tag) => tag.join("="))].join("\n").toLowerCase();
 }
 
 function QuotaTag({ bucket }: { bucket: BucketInfo }) {

@@ -4,13 +4,12 @@ import { useAccount, useRights } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
 import { messageOf } from "../../api/errors.ts";
 import { s3 } from "../../api/s3.ts";
-import { element } from "../../api/xml.ts";
 import { Form } from "../../ui/dialog.tsx";
 import { Checkbox, Field } from "../../ui/fields.tsx";
 import { href, navigate } from "../../ui/route.ts";
 import { bytesOf, SizeField, sizeOf } from "../../ui/size-field.tsx";
 import { notify } from "../../ui/toasts.tsx";
-import { changeRule } from "../bucket/documents.ts";
+import { changeRule, enableVersioning } from "../bucket/documents.ts";
 import { countProblem, versionLimitXml } from "../bucket/lifecycle-xml.ts";
 import { refusedAt } from "../bucket/refusals.ts";
 
@@ -37,8 +36,7 @@ export function CreateBucketForm({ onCancel }: { onCancel?: () => void }) {
   const offersLimit = isVersioned && rights.may("s3:PutLifecycleConfiguration", name || "*");
 
   const configure = async () => {
-    const body = element("VersioningConfiguration", [element("Status", "Enabled")]);
-    if (isVersioned && !hasLock) await s3("PUT", name, { query: { versioning: "" }, body });
+    if (isVersioned && !hasLock) await enableVersioning(name);
 
     const size = bytesOf(quota);
     const json = { quota: size, size, quotatype: "hard" };

@@ -3,9 +3,9 @@ import { useQuery } from "@tanstack/react-query";
 import type { BucketInfo } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
 import { serverNowMs } from "../../api/server.ts";
-import { formatBytes } from "../../ui/format.ts";
+import { DAY_MS } from "../../ui/format.ts";
 
-const SPAN_MS = 31 * 86_400_000;
+const SPAN_MS = 31 * DAY_MS;
 const [WIDTH, HEIGHT, MARGIN] = [72, 20, 2];
 
 type Point = readonly [timeMs: number, bytes: number];
@@ -27,11 +27,6 @@ export function useGrowth(): (bucket: BucketInfo) => readonly Point[] {
 /** The difference between the last and the first size, in bytes. */
 export function changeOf(points: readonly Point[]): number {
   return (points.at(-1)?.[1] ?? 0) - (points[0]?.[1] ?? 0);
-}
-
-/** "+1.90 TiB" or "−410 GiB". */
-export function formatChange(bytes: number): string {
-  return `${bytes < 0 ? "−" : "+"}${formatBytes(Math.abs(bytes))}`;
 }
 
 /** A small curve. The column beside it says the same in a number. */

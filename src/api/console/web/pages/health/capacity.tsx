@@ -2,10 +2,10 @@
 import type { StatusSummary } from "#base/observe/status/status-summary.ts";
 import { ApiError } from "../../api/errors.ts";
 import { useHistory } from "../../api/status.ts";
-import { DAY_MS, type Growth, growthOf } from "../../charts/forecast.ts";
+import { type Growth, growthOf } from "../../charts/forecast.ts";
 import { areaBelow, lineThrough, useWidth, type XY } from "../../charts/geometry.ts";
 import { Card } from "../../ui/card.tsx";
-import { formatBytes } from "../../ui/format.ts";
+import { DAY_MS, formatBytes, formatChange } from "../../ui/format.ts";
 import { Failure } from "../../ui/states.tsx";
 
 const [PAST_DAYS, FUTURE_DAYS] = [90, 130];
@@ -32,10 +32,7 @@ export function Capacity({ summary: { usedBytes, usableBytes, space } }: { summa
   const room = formatBytes(usableBytes - usedBytes);
 
   return (
-    <Card
-      title="Capacity"
-      aside={growth && `${growth.perDay < 0 ? "−" : "+"}${formatBytes(Math.abs(growth.perDay))} a day`}
-    >
+    <Card title="Capacity" aside={growth && `${formatChange(growth.perDay)} a day`}>
       {space === undefined ? (
         <p className="big">
           {room} <small>of {formatBytes(usableBytes)} are free</small>

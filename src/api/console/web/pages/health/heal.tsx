@@ -1,7 +1,8 @@
 /** Heals a bucket, a folder or one object by hand, like `mc admin heal --recursive`. */
-import { useEffect, useRef, useState } from "react";
+
+import { useState } from "react";
 import { admin } from "../../api/admin.ts";
-import { background } from "../../api/background.ts";
+import { background, sleep } from "../../api/background.ts";
 import { ApiError } from "../../api/errors.ts";
 import { uriEncode } from "../../api/sign.ts";
 import { Facts, Table } from "../../ui/card.tsx";
@@ -9,6 +10,7 @@ import { Name } from "../../ui/controls.tsx";
 import { FormDialog } from "../../ui/dialog.tsx";
 import { Checkbox, Field, FieldError } from "../../ui/fields.tsx";
 import { formatCount } from "../../ui/format.ts";
+import { useUnmountSignal } from "../../ui/listeners.ts";
 
 const POLL_MS = 250;
 const FINDINGS_SHOWN = 100;
@@ -74,11 +76,9 @@ export function HealDialog({ onClose }: { onClose: () => void }) {
   const [isDeep, setDeep] = useState(true);
   const [dryRun, setDryRun] = useState(false);
   const [tally, setTally] = useState<Tally | null>(null);
-  const abort = useRef<AbortController>(null);
-  useEffect(() => () => abort.current?.abort(), []);
+  const newSignal = useUnmountSignal();
   const run = async () => {
-    abort.current = new AbortController();
-    const { signal } = abort.current;
+    const signal = newSignal();
     const path = `heal/${place
       .replace(/^(s3:\/)?\//, "")
       .split("/")
@@ -95,7 +95,7 @@ export function HealDialog({ onClose }: { onClose: () => void }) {
         sum = withItems(sum, Items ?? []);
         if (Summary === "stopped") throw new Error(Detail || "Somebody has stopped this heal.");
         if (Summary === "finished") return setTally({ ...sum, state: "Finished" });
-        if (Items === null) await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+        if (Items === null) await sleep(POLL_MS);
       }
       background(admin("POST", path, { query: { forceStop: "true" } }));
     } catch (error) {

@@ -1,11 +1,13 @@
 /** The speed tests of objects, drives and the network. Closing the dialog cancels a test. */
-import { useEffect, useRef, useState } from "react";
+
+import { useState } from "react";
 import { adminLines } from "../../api/admin.ts";
 import { formatRate } from "../../charts/charts.ts";
 import { Table } from "../../ui/card.tsx";
 import { FormDialog } from "../../ui/dialog.tsx";
 import { Choice, Select } from "../../ui/fields.tsx";
 import { formatBytes, formatCount } from "../../ui/format.ts";
+import { useUnmountSignal } from "../../ui/listeners.ts";
 
 const MIB = 2 ** 20;
 const SIZES = [4096, MIB, 16 * MIB, 64 * MIB];
@@ -92,16 +94,14 @@ export function SpeedTestDialog({ isCluster, onClose }: { isCluster: boolean; on
   const [size, setSize] = useState(String(MIB));
   const [duration, setDuration] = useState("5s");
   const [result, setResult] = useState<{ kind: Kind; lines: Line[] } | "running" | null>(null);
-  const abort = useRef<AbortController>(null);
-  useEffect(() => () => abort.current?.abort(), []);
+  const newSignal = useUnmountSignal();
   const run = async () => {
-    abort.current = new AbortController();
+    const signal = newSignal();
     setResult("running");
     const query = { size, duration, concurrent: "16", filesize: String(DRIVE_FILE_BYTES) };
     const lines: Line[] = [];
     try {
-      for await (const line of adminLines<Line>("POST", `speedtest/${kind}`, { query, signal: abort.current.signal }))
-        lines.push(line);
+      for await (const line of adminLines<Line>("POST", `speedtest/${kind}`, { query, signal })) lines.push(line);
     } finally {
       setResult(lines.length === 0 ? null : { kind, lines });
     }

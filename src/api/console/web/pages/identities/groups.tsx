@@ -17,7 +17,7 @@ import { Icon, Name, SearchBox } from "../../ui/controls.tsx";
 import { type Column, DataTable } from "../../ui/data-table.tsx";
 import { ConfirmDialog, Dialog, Form, useDialog } from "../../ui/dialog.tsx";
 import { Field } from "../../ui/fields.tsx";
-import { plural, visibleName } from "../../ui/format.ts";
+import { matchesFilter, plural, visibleName } from "../../ui/format.ts";
 import { ActionMenu } from "../../ui/menu.tsx";
 import { Picker } from "../../ui/picker.tsx";
 import { runChange } from "../../ui/queries.ts";
@@ -119,7 +119,7 @@ export function GroupList() {
       </div>
       <Loaded query={groups} needs="admin:ListGroups">
         {(all) => {
-          const rows = all.filter((name) => name.toLowerCase().includes(filter.toLowerCase()));
+          const rows = all.filter((name) => matchesFilter(name, filter));
           if (all.length === 0)
             return (
               <Empty

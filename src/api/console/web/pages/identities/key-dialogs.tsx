@@ -1,4 +1,5 @@
 /** The dialogs that create and edit an access key. */
+
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { grantsIn, policyOf } from "#domain/iam/policy/grant-policy.ts";
@@ -8,6 +9,7 @@ import { serverNowMs } from "../../api/server.ts";
 import { type Keys, randomText } from "../../api/sign.ts";
 import { Dialog, Form } from "../../ui/dialog.tsx";
 import { Choice, Field, Select } from "../../ui/fields.tsx";
+import { DAY_MS } from "../../ui/format.ts";
 import { JsonEditor } from "../../ui/json-editor.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { keyNameProblem, NewCredentials } from "../buckets/connect.tsx";
@@ -38,7 +40,7 @@ interface Permissions {
   readonly text?: string;
 }
 
-const expiresMsOf = (days: string) => (days === "" ? undefined : serverNowMs() + Number(days) * 86_400_000);
+const expiresMsOf = (days: string) => (days === "" ? undefined : serverNowMs() + Number(days) * DAY_MS);
 
 function textOf({ text, grants }: Permissions): string {
   return text ?? policyText(policyOf(grants.length > 0 ? grants : [{ bucket: "example", folder: "", access: "read" }]));

@@ -9,7 +9,7 @@ import { session } from "../../api/session.ts";
 import { Button, Icon, Name, SearchBox, Time } from "../../ui/controls.tsx";
 import { type Column, DataTable } from "../../ui/data-table.tsx";
 import { ConfirmDialog, useDialog } from "../../ui/dialog.tsx";
-import { plural, visibleName } from "../../ui/format.ts";
+import { DAY_MS, matchesFilter, plural, visibleName } from "../../ui/format.ts";
 import { ActionMenu } from "../../ui/menu.tsx";
 import { PageHead } from "../../ui/page.tsx";
 import { runChange } from "../../ui/queries.ts";
@@ -62,7 +62,6 @@ interface KeyUse {
   readonly idleSinceMs: number;
 }
 
-const DAY_MS = 86_400_000;
 const UNUSED_DAYS = 90;
 
 function LastUse({ use }: { use: KeyUse | undefined }) {
@@ -180,8 +179,7 @@ export function KeysPage() {
       <Loaded query={useAccessKeys(user)} needs="admin:ListServiceAccounts">
         {(all) => {
           const rows = all.filter(
-            ({ name = "", accessKey }) =>
-              !LINK_NAME.test(name) && `${name} ${accessKey}`.toLowerCase().includes(filter.toLowerCase()),
+            ({ name = "", accessKey }) => !LINK_NAME.test(name) && matchesFilter(`${name} ${accessKey}`, filter),
           );
           if (rows.length === 0)
             return (

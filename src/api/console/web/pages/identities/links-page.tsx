@@ -1,10 +1,12 @@
 /** Shared links. Each is an access key whose description is the path of its object or folder (`api/links.ts`). */
+
 import { Folder, Inbox, Link } from "lucide-react";
 import { type AccessKey, deleteAccessKey, expiryOf, LINK_NAME } from "../../api/access-keys.ts";
 import { splitKey } from "../../api/objects.ts";
 import { Button, Icon, Name, SearchBox } from "../../ui/controls.tsx";
 import { type Column, DataTable } from "../../ui/data-table.tsx";
 import { ConfirmDialog, useDialog } from "../../ui/dialog.tsx";
+import { matchesFilter } from "../../ui/format.ts";
 import { PageHead } from "../../ui/page.tsx";
 import { href, useParam } from "../../ui/route.ts";
 import { Empty, Loaded } from "../../ui/states.tsx";
@@ -73,8 +75,7 @@ export function LinksPage() {
       <Loaded query={useAccessKeys(user)} needs="admin:ListServiceAccounts">
         {(all) => {
           const rows = all.filter(
-            ({ name = "", description = "" }) =>
-              LINK_NAME.test(name) && description.toLowerCase().includes(filter.toLowerCase()),
+            ({ name = "", description = "" }) => LINK_NAME.test(name) && matchesFilter(description, filter),
           );
           if (rows.length > 0)
             return (

@@ -1,4 +1,5 @@
 /** The list of users, and the panel that says what one of them can reach. */
+
 import { Ban, CircleCheck, KeyRound, Pencil, RotateCw, SearchX, Trash2, User as UserIcon, X } from "lucide-react";
 import { useMemo } from "react";
 import { useRights } from "../../api/account.ts";
@@ -7,6 +8,7 @@ import { type User, useUsers } from "../../api/identities.ts";
 import { Button, Icon, Name, SearchBox } from "../../ui/controls.tsx";
 import { type Column, DataTable } from "../../ui/data-table.tsx";
 import { useDialog } from "../../ui/dialog.tsx";
+import { matchesFilter } from "../../ui/format.ts";
 import { type Action, ActionButton, ActionMenu } from "../../ui/menu.tsx";
 import { runChange } from "../../ui/queries.ts";
 import { href, hrefWith, navigate, useParam } from "../../ui/route.ts";
@@ -25,7 +27,7 @@ export function UserList() {
   const rows = useMemo(
     () =>
       (users.data ?? []).filter(({ name, policies, groups }) =>
-        [name, ...policies, ...groups].join(" ").toLowerCase().includes(filter.toLowerCase()),
+        matchesFilter([name, ...policies, ...groups].join(" "), filter),
       ),
     [users.data, filter],
   );

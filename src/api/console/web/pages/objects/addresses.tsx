@@ -1,13 +1,15 @@
 /** The URL of a file, and whether it works without a key. */
+
 import { useQuery } from "@tanstack/react-query";
 import { evaluate, type Policy, parsePolicy } from "#domain/iam/policy/policy.ts";
 import { useBucketDetails } from "../../api/account.ts";
 import { orElse } from "../../api/errors.ts";
 import type { Entry } from "../../api/objects.ts";
-import { pathOf, s3 } from "../../api/s3.ts";
+import { pathOf } from "../../api/s3.ts";
 import { s3Endpoint } from "../../api/server.ts";
+import { findText } from "../../api/xml.ts";
 import { CopyButton, Name } from "../../ui/controls.tsx";
-import { findText, readSetting } from "../bucket/documents.ts";
+import { readPolicy, readSetting } from "../bucket/documents.ts";
 
 /** Returns the http URL of a file or a folder, or with the key "" that of the bucket, which ends with a slash. */
 export function urlOf(bucket: string, key: string): string {
@@ -19,8 +21,8 @@ async function readPolicyForStrangers(bucket: string): Promise<Policy | null> {
   const block = await orElse(readSetting(bucket, "publicAccessBlock"), null, "AccessDenied");
   if (findText(block, "RestrictPublicBuckets") === "true") return null;
 
-  const response = await orElse(s3("GET", bucket, { query: { policy: "" } }), null, "NoSuchBucketPolicy");
-  return response === null ? null : parsePolicy(await response.text(), "resource");
+  const text = await readPolicy(bucket);
+  return text === "" ? null : parsePolicy(text, "resource");
 }
 
 /**

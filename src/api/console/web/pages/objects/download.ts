@@ -1,8 +1,9 @@
 /** Downloads are plain links, so the browser shows their progress and can resume them. */
+import { hexOf, sha256Of } from "../../api/encoding.ts";
 import { splitKey } from "../../api/objects.ts";
 import { objectUrl, pathOf } from "../../api/s3.ts";
 import { currentKeys } from "../../api/session.ts";
-import { presignedUrl, sha256Hex, uriEncode } from "../../api/sign.ts";
+import { presignedUrl, uriEncode } from "../../api/sign.ts";
 import { downloadUrl } from "../../ui/browser.ts";
 
 /** Returns the parameter that makes the server send an object as an attachment with its own name. */
@@ -23,7 +24,8 @@ export async function downloadMany(bucket: string, prefix: string, keys: readonl
 
   // A browser sends each line break of a form as CR LF.
   const sent = Object.entries(fields).map(([name, value]) => [name, value.replace(/\r\n?|\n/g, "\r\n")]);
-  const query = { "x-sherd-archive": "", "X-Amz-Content-Sha256": sha256Hex(String(new URLSearchParams(sent))) };
+  const hash = hexOf(sha256Of(String(new URLSearchParams(sent))));
+  const query = { "x-sherd-archive": "", "X-Amz-Content-Sha256": hash };
   const action = await presignedUrl(await currentKeys(), { method: "POST", path: pathOf(bucket), query }, 60);
 
   // A form, because a selection is too long for a URL. Its own tab, so that an error does not replace this page.

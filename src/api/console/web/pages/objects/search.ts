@@ -1,11 +1,13 @@
 /** The search below a folder: words in the name, `*.mp4`, `>1GiB`, `<10KiB`, `older than 30d`, `newer than 2h`. */
+
 import { Glob } from "#base/core/formats/glob.ts";
 import type { Entry } from "../../api/objects.ts";
+import { DAY_MS } from "../../ui/format.ts";
 
 type Test = (entry: Pick<Entry, "key" | "size" | "modifiedMs">) => boolean;
 
 const TERM = /(older|newer) than (\d+) ?([hdy])\w*|([<>]) ?([\d.]+) ?([kmgt]?)i?b?(?!\S)|\S+/gi;
-const UNIT_MS: Readonly<Record<string, number>> = { h: 3_600_000, d: 86_400_000, y: 365 * 86_400_000 };
+const UNIT_MS: Readonly<Record<string, number>> = { h: 3_600_000, d: DAY_MS, y: 365 * DAY_MS };
 
 /** Returns a test that passes for entries that match all terms. Names are matched below `prefix`, in any case. */
 export function searchTest(text: string, prefix: string, nowMs: number): Test {

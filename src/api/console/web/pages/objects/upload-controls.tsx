@@ -1,12 +1,13 @@
 /** The ways to start an upload: buttons, dropping, and pasting. */
 
 import { ChevronDown, FileUp, FolderUp, Inbox, Upload } from "lucide-react";
-import { useEffect, useState } from "react";
+import { useState } from "react";
 import { useRights } from "../../api/account.ts";
 import { background } from "../../api/background.ts";
 import { chooseFiles, transferredFiles, uploadFiles } from "../../tasks/local-files.ts";
 import { Button, Name } from "../../ui/controls.tsx";
 import { useDialog } from "../../ui/dialog.tsx";
+import { useListener } from "../../ui/listeners.ts";
 import { ActionMenu } from "../../ui/menu.tsx";
 import { useShortcuts } from "../../ui/shortcuts.ts";
 import { UploadLinkDialog } from "./share-dialog.tsx";
@@ -50,27 +51,24 @@ export function UploadButton(target: Target) {
 /** Accepts files that are dropped or pasted anywhere in the window. */
 export function DropTarget({ bucket, prefix }: Target) {
   const [isOver, setOver] = useState(false);
-  useEffect(() => {
-    const listening = new AbortController();
-    const { signal } = listening;
-    const hasFiles = (data: DataTransfer | null): data is DataTransfer => data?.types.includes("Files") === true;
-    const take = (event: Event, data: DataTransfer | null) => {
-      setOver(false);
-      if (!hasFiles(data)) return;
-      event.preventDefault();
-      background(transferredFiles(data).then((files) => uploadFiles(bucket, prefix, files)));
-    };
-    const over = (event: DragEvent) => {
-      if (!hasFiles(event.dataTransfer)) return;
-      event.preventDefault();
-      setOver(true);
-    };
-    document.addEventListener("dragover", over, { signal });
-    document.addEventListener("dragleave", (event) => event.relatedTarget === null && setOver(false), { signal });
-    document.addEventListener("drop", (event) => take(event, event.dataTransfer), { signal });
-    document.addEventListener("paste", (event) => take(event, event.clipboardData), { signal });
-    return () => listening.abort();
-  }, [bucket, prefix]);
+
+  const take = (event: Event, data: DataTransfer | null) => {
+    setOver(false);
+    if (!hasFiles(data)) return;
+
+    event.preventDefault();
+    background(transferredFiles(data).then((files) => uploadFiles(bucket, prefix, files)));
+  };
+
+  useListener("dragover", (event) => {
+    if (!hasFiles(event.dataTransfer)) return;
+    event.preventDefault();
+    setOver(true);
+  });
+  useListener("dragleave", (event) => event.relatedTarget === null && setOver(false));
+  useListener("drop", (event) => take(event, event.dataTransfer));
+  useListener("paste", (event) => take(event, event.clipboardData));
+
   return (
     isOver && (
       <div className="drop">
@@ -80,4 +78,8 @@ export function DropTarget({ bucket, prefix }: Target) {
       </div>
     )
   );
+}
+
+function hasFiles(data: DataTransfer | null): data is DataTransfer {
+  return data?.types.includes("Files") === true;
 }

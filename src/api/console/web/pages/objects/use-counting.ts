@@ -1,5 +1,5 @@
 /** A count that may take long: it shows its running totals, can be stopped, and ends with its component. */
-import { useEffect, useRef, useState } from "react";
+import { useEffect, useEffectEvent, useState } from "react";
 import { background } from "../../api/background.ts";
 
 type Outcome = { state: "running" | "done" | "stopped" } | { state: "failed"; error: unknown };
@@ -16,14 +16,13 @@ export function useCounting<T>(count: (signal: AbortSignal) => AsyncIterable<T>)
   const [outcome, setOutcome] = useState<Outcome>({ state: "running" });
   const [latest, setLatest] = useState<T>();
   const [round, setRound] = useState(() => new AbortController());
-  const counter = useRef(count);
-  counter.current = count;
+  const startCount = useEffectEvent(count);
 
   useEffect(() => {
     const { signal } = round;
     const run = async () => {
       try {
-        for await (const totals of counter.current(signal)) {
+        for await (const totals of startCount(signal)) {
           signal.throwIfAborted();
           setLatest(totals);
         }

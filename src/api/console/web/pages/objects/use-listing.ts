@@ -1,4 +1,5 @@
 /** The rows of the object browser, loaded page by page as one scrolls, and kept up to date while they are visible. */
+
 import { keepPreviousData, useInfiniteQuery, useQuery } from "@tanstack/react-query";
 import { useCallback, useEffect, useMemo } from "react";
 import { useAccountWith, useBucketDetails, useRights } from "../../api/account.ts";
@@ -7,6 +8,7 @@ import { ApiError, notPermitted } from "../../api/errors.ts";
 import { type Entry, listAll, listPage } from "../../api/objects.ts";
 import { serverNowMs } from "../../api/server.ts";
 import type { Query } from "../../api/sign.ts";
+import { useListener } from "../../ui/listeners.ts";
 import { usePlaces } from "../buckets/places.tsx";
 import { searchTest } from "./search.ts";
 
@@ -82,13 +84,8 @@ export function useListing(view: ListingView, loading: Loading) {
   const rows = useMemo(() => data?.pages.flatMap((page) => page.rows), [data]);
 
   const isCheap = data !== undefined && data.pages.length <= FOCUS_PAGES_MAX && !view.isSearch;
-  useEffect(() => {
-    if (!isCheap) return;
-    // React Query notices only a change of tab, and not the return from a terminal beside the browser.
-    const reload = () => background(refetch({ cancelRefetch: false }));
-    addEventListener("focus", reload);
-    return () => removeEventListener("focus", reload);
-  }, [isCheap, refetch]);
+  // React Query notices only a change of tab, and not the return from a terminal beside the browser.
+  useListener("focus", () => background(refetch({ cancelRefetch: false })), isCheap);
 
   const isFull = hasNextPage && (rows?.length ?? 0) >= ROWS_MAX;
   const canLoad = hasNextPage && !isFull && !isFetching && !isError && loading !== "stopped";

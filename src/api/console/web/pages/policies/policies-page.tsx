@@ -7,7 +7,7 @@ import { useHolders, usePolicies } from "../../api/identities.ts";
 import { Button, Icon, Name, SearchBox } from "../../ui/controls.tsx";
 import { type Column, DataTable } from "../../ui/data-table.tsx";
 import { ConfirmDialog, useDialog } from "../../ui/dialog.tsx";
-import { plural, visibleName } from "../../ui/format.ts";
+import { matchesFilter, plural, visibleName } from "../../ui/format.ts";
 import { ActionMenu } from "../../ui/menu.tsx";
 import { PageHead } from "../../ui/page.tsx";
 import { href, navigate, useParam, useRoute } from "../../ui/route.ts";
@@ -45,7 +45,7 @@ function PolicyList({ all }: { all: ReadonlyMap<string, unknown> }) {
   const holders = useHolders().data;
   const [filter, setFilter] = useParam("filter");
   const [dialog, open] = useDialog();
-  const rows = [...all.keys()].filter((name) => name.toLowerCase().includes(filter.toLowerCase()));
+  const rows = [...all.keys()].filter((name) => matchesFilter(name, filter));
   const remove = (name: string) =>
     open((close) => (
       <ConfirmDialog

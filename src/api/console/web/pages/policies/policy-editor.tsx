@@ -2,7 +2,7 @@
 
 import type { Diagnostic } from "@codemirror/lint";
 import { CircleAlert, CircleCheck, GitCompareArrows, Users } from "lucide-react";
-import { useCallback, useEffect, useMemo, useState } from "react";
+import { useCallback, useMemo, useState } from "react";
 import { ACTION_NAMES } from "#domain/iam/policy/policy-lint.ts";
 import { useAccount, useRights } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
@@ -13,6 +13,7 @@ import { Dialog, FormDialog, useDialog } from "../../ui/dialog.tsx";
 import { Field } from "../../ui/fields.tsx";
 import { plural } from "../../ui/format.ts";
 import { JsonEditor } from "../../ui/json-editor.tsx";
+import { useLeaveWarning } from "../../ui/listeners.ts";
 import { PageHead, Tabs } from "../../ui/page.tsx";
 import { href, hrefWith, navigate, useRoute } from "../../ui/route.ts";
 import { Empty } from "../../ui/states.tsx";
@@ -67,11 +68,7 @@ export function PolicyEditor({ name, stored }: { name: string; stored: string })
   const [dialog, open] = useDialog();
   const denied = useRights().denied("admin:CreatePolicy");
   const isValid = useMemo(() => mistakesIn(text).length === 0, [text]);
-  useEffect(() => {
-    const warn = (event: Event) => text !== stored && event.preventDefault();
-    window.addEventListener("beforeunload", warn);
-    return () => window.removeEventListener("beforeunload", warn);
-  }, [text, stored]);
+  useLeaveWarning(text !== stored);
   const edit = (next: string) => setDraft(name, next === stored ? null : next);
   const restore = (earlier: string) => {
     edit(earlier);

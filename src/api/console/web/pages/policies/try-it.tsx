@@ -4,11 +4,10 @@ import { useQueries, useQuery } from "@tanstack/react-query";
 import { Ban, Check, CircleCheck } from "lucide-react";
 import { useEffect, useState } from "react";
 import { ACTION_NAMES } from "#domain/iam/policy/policy-lint.ts";
-import { orElse } from "../../api/errors.ts";
 import { groupQuery, policiesHeldBy, useHolders, usePolicies, useUsers } from "../../api/identities.ts";
-import { s3 } from "../../api/s3.ts";
 import { Icon, Name } from "../../ui/controls.tsx";
 import { visibleName } from "../../ui/format.ts";
+import { readPolicy } from "../bucket/documents.ts";
 import { policyText } from "./policy-text.ts";
 import { examplePathOf, placesOf, type Rule, rulesOf, simulate } from "./simulation.ts";
 
@@ -95,8 +94,8 @@ function useBucketRules(path: string): Rule[] | undefined {
   const { data } = useQuery({
     queryKey: ["bucket rules", bucket],
     async queryFn() {
-      const response = await orElse(s3("GET", bucket, { query: { policy: "" } }), null, "NoSuchBucketPolicy");
-      return response === null ? [] : rulesOf(BUCKET_POLICY, policyText(await response.json()), "resource");
+      const text = await readPolicy(bucket);
+      return text === "" ? [] : rulesOf(BUCKET_POLICY, policyText(JSON.parse(text)), "resource");
     },
     enabled: /^[a-z0-9.-]{3,63}$/.test(bucket),
     structuralSharing: false,

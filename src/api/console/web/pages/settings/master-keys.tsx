@@ -1,8 +1,10 @@
 /** The key management service and its master keys. */
+
 import { useQuery } from "@tanstack/react-query";
 import { Plus } from "lucide-react";
 import { useState } from "react";
 import { admin } from "../../api/admin.ts";
+import { base64Of } from "../../api/encoding.ts";
 import { orElse } from "../../api/errors.ts";
 import { Card, Facts, OnlineTag } from "../../ui/card.tsx";
 import { Button, Snippet } from "../../ui/controls.tsx";
@@ -60,7 +62,7 @@ export function MasterKeys() {
 
 /** Proposes a key. It is made in the browser, and reaches the server only through the operator. */
 function FirstKey() {
-  const [key] = useState(() => btoa(String.fromCharCode(...crypto.getRandomValues(new Uint8Array(KEY_BYTES)))));
+  const [key] = useState(() => base64Of(crypto.getRandomValues(new Uint8Array(KEY_BYTES))));
   return (
     <div className="stack">
       <p className="soft">

@@ -1,5 +1,7 @@
 /** Restarts all nodes, and waits until this one responds again. */
+
 import { admin } from "../../api/admin.ts";
+import { sleep } from "../../api/background.ts";
 import { ApiError } from "../../api/errors.ts";
 import type { ServerInfo } from "../../api/status.ts";
 import { Store } from "../../api/store.ts";
@@ -18,7 +20,7 @@ export async function restartServer(): Promise<void> {
   const { results } = await admin<Outcome>("POST", "service", { query: { action: "restart", type: "2" } });
   while (!(await hasStartedSince(orderedMs))) {
     if (performance.now() - orderedMs > TIMEOUT_MS) throw new Error("The server has not come back. Check its log.");
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    await sleep(POLL_MS);
   }
   needsRestart.set(false);
   const missed = results.filter(({ err }) => err !== undefined).map(({ host }) => host);

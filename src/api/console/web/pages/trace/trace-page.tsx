@@ -1,7 +1,9 @@
 /** Trace and logs: the requests and log entries of all nodes, as they happen. */
+
 import { Activity, Download, Pause, Play, ScrollText } from "lucide-react";
 import { type ReactNode, type UIEvent, useState } from "react";
 import { useRights } from "../../api/account.ts";
+import { decodeUtf8 } from "../../api/encoding.ts";
 import { detailsOf, type LogRecord, type Numbered, useLive, useServerLog } from "../../api/live.ts";
 import { saveFile } from "../../ui/browser.ts";
 import { Facts } from "../../ui/card.tsx";
@@ -9,13 +11,12 @@ import { Button, Chip, Name, SearchBox, Snippet } from "../../ui/controls.tsx";
 import { type Column, DataTable } from "../../ui/data-table.tsx";
 import { Dialog, useDialog } from "../../ui/dialog.tsx";
 import { Select } from "../../ui/fields.tsx";
-import { formatBytes, formatCount, formatTime, plural } from "../../ui/format.ts";
+import { CLOCK_WITH_SECONDS, formatBytes, formatCount, formatTime, matchesFilter, plural } from "../../ui/format.ts";
 import { PageHead, Tabs } from "../../ui/page.tsx";
 import { useParam, useRoute } from "../../ui/route.ts";
 import { Empty, Failure } from "../../ui/states.tsx";
 import { WhyDenied } from "./why-denied.tsx";
 
-const CLOCK = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 const REQUESTS_PER_SECOND_MAX = 200;
 const ANONYMOUS = "anonymous";
 
@@ -54,11 +55,7 @@ export function TracePage() {
 }
 
 function hasWords(text: string, filter: string): boolean {
-  const lowerCase = text.toLowerCase();
-  return filter
-    .toLowerCase()
-    .split(" ")
-    .every((word) => lowerCase.includes(word));
+  return filter.split(" ").every((word) => matchesFilter(text, word));
 }
 
 /** A live list, newest first, that can be filtered by words, paused and saved. Scrolling down pauses it too. */
@@ -133,7 +130,7 @@ function userOf(record: TraceRecord): string {
 
 /** Returns "Code: message" of an error response, or "". */
 function errorOf({ http: { response } }: TraceRecord): string {
-  return new TextDecoder().decode(Uint8Array.from(atob(response.body ?? ""), (sign) => sign.charCodeAt(0)));
+  return decodeUtf8(atob(response.body ?? ""));
 }
 
 function Status({ http: { response } }: TraceRecord) {
@@ -142,7 +139,7 @@ function Status({ http: { response } }: TraceRecord) {
 }
 
 const REQUEST_COLUMNS: readonly Column<TraceRecord>[] = [
-  { title: "Time", width: 104, className: "optional", cell: ({ time }) => CLOCK.format(Date.parse(time)) },
+  { title: "Time", width: 104, className: "optional", cell: ({ time }) => CLOCK_WITH_SECONDS.format(Date.parse(time)) },
   { title: "Status", width: 72, cell: Status },
   { title: "Operation", width: 190, className: "optional", cell: ({ funcname }) => funcname.replace("s3.", "") },
   { title: "Path", cell: ({ path }) => <Name>{path}</Name> },

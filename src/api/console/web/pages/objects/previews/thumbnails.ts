@@ -2,8 +2,10 @@
  * Makes thumbnails in the browser, since the server keeps none. A few pictures are read at a time, each of a bounded
  * size, and only while their tile is shown. What stays in memory is the small copy.
  */
+
 import { useQuery } from "@tanstack/react-query";
 import { sleep } from "../../../api/background.ts";
+import { base64Of } from "../../../api/encoding.ts";
 import type { Entry } from "../../../api/objects.ts";
 import { queryClient } from "../../../ui/queries.ts";
 import { readRange } from "./content.ts";
@@ -77,7 +79,7 @@ function forgetOldest(): void {
 async function thumbnailOf(bucket: string, { key, size }: Entry, signal: AbortSignal): Promise<string> {
   const bytes = await readRange(bucket, key, { end: size, signal });
   // A data URL has no origin, so the scripts of an SVG could not reach the console even in a tab of their own.
-  if (SVG.test(key)) return `data:image/svg+xml;base64,${btoa(Array.from(bytes, latin1).join(""))}`;
+  if (SVG.test(key)) return `data:image/svg+xml;base64,${base64Of(bytes)}`;
 
   const bitmap = await createImageBitmap(new Blob([bytes]));
   const scale = Math.min(1, SIDE_PX / Math.max(bitmap.width, bitmap.height));
@@ -90,8 +92,4 @@ async function thumbnailOf(bucket: string, { key, size }: Entry, signal: AbortSi
   context.drawImage(bitmap, 0, 0, canvas.width, canvas.height);
   bitmap.close();
   return canvas.toDataURL("image/webp");
-}
-
-function latin1(byte: number): string {
-  return String.fromCharCode(byte);
 }
