@@ -4,7 +4,7 @@ import { adminWith } from "../api/admin.ts";
 import { signInWithKey } from "../api/session.ts";
 import { isWrongSecret } from "../sign-in/form.ts";
 import { FormDialog } from "../ui/dialog.tsx";
-import { Field, FieldError } from "../ui/fields.tsx";
+import { Field, FieldError, NewPasswordField } from "../ui/fields.tsx";
 import { notify } from "../ui/toasts.tsx";
 
 export function ChangeSecretDialog({ name, onClose }: { name: string; onClose: () => void }) {
@@ -35,18 +35,14 @@ export function ChangeSecretDialog({ name, onClose }: { name: string; onClose: (
         required
         autoFocus
       />
-      <Field
+      <NewPasswordField
         label="New secret key"
-        type="password"
-        autoComplete="new-password"
         value={secretKey}
         onChange={setSecretKey}
         problem={secretKey.length < 8 ? "Use at least 8 characters." : null}
       />
-      <Field
+      <NewPasswordField
         label="Repeat it"
-        type="password"
-        autoComplete="new-password"
         value={repeated}
         onChange={setRepeated}
         problem={repeated === secretKey ? null : "The two do not match."}

@@ -4,7 +4,7 @@ import { Check, ChevronDown, ChevronUp, CircleAlert, File, RotateCw, X } from "l
 import { useEffect, useRef, useState, useSyncExternalStore } from "react";
 import { background } from "../api/background.ts";
 import { splitKey } from "../api/objects.ts";
-import { Button, Icon, Name } from "../ui/controls.tsx";
+import { Button, Icon, IconButton, Name } from "../ui/controls.tsx";
 import { formatBytes, formatCount, formatDuration, plural } from "../ui/format.ts";
 import { useLeaveWarning } from "../ui/listeners.ts";
 import { refreshAll, refreshIdle } from "../ui/queries.ts";
@@ -83,9 +83,7 @@ function Tasks() {
             {isBusy ? "Cancel all" : "Close"}
           </Button>
           {!isComplete && (
-            <Button
-              kind="plain"
-              small
+            <IconButton
               icon={isFolded ? ChevronUp : ChevronDown}
               label={isFolded ? "Unfold" : "Fold"}
               onClick={() => setFolded(!isFolded)}
@@ -122,7 +120,7 @@ function Rows({ noun }: { noun: string }) {
             aria-label={task.name}
           />
           <span className="soft num">{task.note}</span>
-          <Button kind="plain" small icon={X} label={`Cancel ${task.name}`} onClick={() => tasks.cancel([task])} />
+          <IconButton icon={X} label={`Cancel ${task.name}`} onClick={() => tasks.cancel([task])} />
         </li>
       ))}
       {[...failed].slice(0, FAILURES_SHOWN).map(([task, reason], index) => (
@@ -133,7 +131,7 @@ function Rows({ noun }: { noun: string }) {
             <Name>{task.name}</Name>
           </span>
           <span className="bad">{reason}</span>
-          <Button kind="plain" small icon={RotateCw} label={`Retry ${task.name}`} onClick={() => tasks.retry([task])} />
+          <IconButton icon={RotateCw} label={`Retry ${task.name}`} onClick={() => tasks.retry([task])} />
         </li>
       ))}
       {totals.doneTasks > 0 && (

@@ -60,7 +60,11 @@ export function Table(props: {
   /** A title that starts with ">" is aligned right. "" is a column of actions. */
   titles: readonly string[];
   rows: readonly (readonly [key: string, ...cells: ReactNode[]])[];
+  /** A sentence that is shown instead of a table without rows. */
+  empty?: string;
 }) {
+  if (props.rows.length === 0 && props.empty !== undefined) return <p className="soft">{props.empty}</p>;
+
   const classOf = (title: string) => (title === "" || title.startsWith(">") ? "num" : undefined);
   return (
     <div className="sideways" tabIndex={0}>

@@ -47,7 +47,9 @@ const THEME = EditorView.theme({
 
 function linesOf(text: Text, range: Range | null) {
   if (range === null || range.to > text.length) return Decoration.none;
-  const [first, last] = [text.lineAt(range.from).number, text.lineAt(range.to).number];
+
+  const first = text.lineAt(range.from).number;
+  const last = text.lineAt(range.to).number;
   const chosen = Decoration.line({ class: "chosen" });
   return Decoration.set(Array.from({ length: last - first + 1 }, (_, i) => chosen.range(text.line(first + i).from)));
 }
@@ -65,8 +67,17 @@ export function createEditor(host: HTMLElement, options: () => Options): Editor 
     root,
     doc: options().value,
     extensions: [
-      [lineNumbers(), history(), json(), indentOnInput(), bracketMatching(), closeBrackets(), EditorView.lineWrapping],
-      [syntaxHighlighting(COLOURS), THEME, highlighted.of([]), keymap.of([...defaultKeymap, ...historyKeymap])],
+      lineNumbers(),
+      history(),
+      json(),
+      indentOnInput(),
+      bracketMatching(),
+      closeBrackets(),
+      EditorView.lineWrapping,
+      syntaxHighlighting(COLOURS),
+      THEME,
+      highlighted.of([]),
+      keymap.of([...defaultKeymap, ...historyKeymap]),
       autocompletion({ override: [complete], icons: false }),
       linter((view) => options().lint?.(view.state.doc.toString()) ?? jsonParseLinter()(view), { delay: 300 }),
       EditorView.contentAttributes.of({ "aria-label": options().label, tabindex: "0" }),

@@ -48,6 +48,11 @@ export function Button({ kind, small, icon, label, denied, className, children, 
   );
 }
 
+/** A small button without a border, which has only an icon. */
+export function IconButton(props: ButtonProps & { icon: LucideIcon; label: string }) {
+  return <Button kind="plain" small {...props} />;
+}
+
 /** Copies `text`, and confirms that with a tick. */
 export function CopyButton({ text, ...rest }: ButtonProps & { text: string }) {
   const [isCopied, setCopied] = useState(false);

@@ -1,8 +1,8 @@
 /** Modal dialogs. React Aria traps the focus and gives it back. A dialog is open while it is rendered. */
 import { X } from "lucide-react";
-import { type ReactNode, useState } from "react";
+import { type ReactNode, type SyntheticEvent, useState } from "react";
 import { Dialog as AriaDialog, Heading, Modal, ModalOverlay } from "react-aria-components";
-import { Button, classes } from "./controls.tsx";
+import { Button, classes, IconButton } from "./controls.tsx";
 import { Field, FieldError, RefusedField } from "./fields.tsx";
 import { useChange } from "./queries.ts";
 import { Failure } from "./states.tsx";
@@ -22,7 +22,7 @@ export function Dialog({ title, onClose, large, children }: DialogProps) {
         <AriaDialog className={classes("dialog", large && "large")}>
           <header>
             <Heading slot="title">{title}</Heading>
-            {onClose && <Button kind="plain" small icon={X} label="Close" className="push" onClick={onClose} />}
+            {onClose && <IconButton icon={X} label="Close" className="push" onClick={onClose} />}
           </header>
           {children}
         </AriaDialog>
@@ -54,16 +54,14 @@ export function Form({ name, action, onSubmit, onCancel, isDone, isDanger, needs
   const change = useChange(onSubmit);
   const refused = change.error instanceof FieldError ? change.error : null;
 
+  const submit = (event: SyntheticEvent) => {
+    event.preventDefault();
+    event.stopPropagation(); // React passes events on from a dialog to the form that opened it
+    if (!change.isPending) change.mutate();
+  };
+
   return (
-    <form
-      name={name}
-      className="stack"
-      onSubmit={(event) => {
-        event.preventDefault();
-        event.stopPropagation(); // React passes events on from a dialog to the form that opened it
-        if (!change.isPending) change.mutate();
-      }}
-    >
+    <form name={name} className="stack" onSubmit={submit}>
       <RefusedField value={refused}>{children}</RefusedField>
       {change.error && !refused && <Failure error={change.error} needs={needs} />}
       <footer className="row">

@@ -3,6 +3,7 @@ import {
   type ComponentProps,
   createContext,
   type ReactNode,
+  type SyntheticEvent,
   useContext,
   useEffect,
   useId,
@@ -38,7 +39,7 @@ interface FieldProps extends Omit<ComponentProps<"input">, "onChange" | "value" 
   children?: ReactNode;
 }
 
-export function Field({ label, value, onChange, hint, problem, mono, rows, children, ...rest }: FieldProps) {
+export function Field({ label, value, onChange, hint, problem, mono, children, ...rest }: FieldProps) {
   const id = useId();
   const control = useRef<HTMLInputElement & HTMLTextAreaElement>(null);
   const [wasSubmitted, setSubmitted] = useState(false);
@@ -49,7 +50,15 @@ export function Field({ label, value, onChange, hint, problem, mono, rows, child
   const refusal = refused?.label === label ? refused.message : "";
   const shown = (value !== "" || wasSubmitted ? wrong : "") || refusal;
 
-  const Control = (rows === undefined ? "input" : "textarea") as "input";
+  const onInvalid = (event: SyntheticEvent<HTMLInputElement>) => {
+    if (wrong === "") return; // the browser explains its own constraints, such as `min`
+
+    event.preventDefault();
+    setSubmitted(true);
+    event.currentTarget.form?.querySelector<HTMLElement>(":invalid")?.focus();
+  };
+
+  const Control = (rest.rows === undefined ? "input" : "textarea") as "input";
   return (
     <div className="field">
       <label htmlFor={id}>{label}</label>
@@ -65,13 +74,8 @@ export function Field({ label, value, onChange, hint, problem, mono, rows, child
           aria-invalid={shown !== ""}
           aria-describedby={`${id}-note`}
           onChange={(event) => onChange?.(event.target.value)}
-          onInvalid={(event) => {
-            if (wrong === "") return; // the browser explains its own constraints, such as `min`
-            event.preventDefault();
-            setSubmitted(true);
-            event.currentTarget.form?.querySelector<HTMLElement>(":invalid")?.focus();
-          }}
-          {...{ rows, ...rest }}
+          onInvalid={onInvalid}
+          {...rest}
         />
         {children}
       </span>
@@ -80,6 +84,11 @@ export function Field({ label, value, onChange, hint, problem, mono, rows, child
       </span>
     </div>
   );
+}
+
+/** A secret that the browser must not fill in with the person's own password. */
+export function NewPasswordField(props: FieldProps) {
+  return <Field type="password" autoComplete="new-password" {...props} />;
 }
 
 interface OptionsProps<T extends string> {

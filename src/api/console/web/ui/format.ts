@@ -13,10 +13,17 @@ const DATE = new Intl.DateTimeFormat(LOCALE, { dateStyle: "medium" });
 
 /** 1234567 is "1.18 MiB": IEC units, three digits. */
 export function formatBytes(bytes: number): string {
-  let [value, unit] = [bytes, 0];
+  let value = bytes;
+  let unit = 0;
   for (; Math.abs(value) >= 999.5 && unit < UNITS.length - 1; unit++) value /= 1024;
-  const decimals = unit === 0 || Math.abs(value) >= 99.95 ? 0 : Math.abs(value) >= 9.995 ? 1 : 2;
-  return `${value.toFixed(decimals)} ${UNITS[unit]}`;
+
+  return `${value.toFixed(unit === 0 ? 0 : decimalsOf(value))} ${UNITS[unit]}`;
+}
+
+/** The decimals that make three digits. */
+function decimalsOf(value: number): number {
+  if (Math.abs(value) >= 99.95) return 0;
+  return Math.abs(value) >= 9.995 ? 1 : 2;
 }
 
 /** "+1.90 TiB" or "−410 GiB". */
@@ -36,9 +43,10 @@ export function plural(count: number, one: string, many = `${one}s`): string {
 
 /** "Today, 11:04", "16 Dec, 09:15", or "3 Mar 2021", in the browser's time zone. */
 export function formatTime(timeMs: number): string {
-  const [time, now] = [new Date(timeMs), new Date()];
+  const time = new Date(timeMs);
   const midnight = (date: Date): number => new Date(date).setHours(0, 0, 0, 0);
-  const days = Math.round((midnight(time) - midnight(now)) / DAY_MS);
+  const days = Math.round((midnight(time) - midnight(new Date())) / DAY_MS);
+
   const near = ["Yesterday", "Today", "Tomorrow"][days + 1];
   if (near === undefined && Math.abs(days) > 180) return DATE.format(time);
   return `${near ?? DAY.format(time)}, ${CLOCK.format(time)}`;
@@ -62,7 +70,8 @@ export function formatDuration(ms: number): string {
   const seconds = Math.max(0, Math.round(ms / 1000));
   if (seconds < 90) return plural(seconds, "second");
   if (seconds < 5400) return plural(Math.round(seconds / 60), "minute");
-  return seconds < 129_600 ? plural(Math.round(seconds / 3600), "hour") : plural(Math.round(seconds / 86_400), "day");
+  if (seconds < 129_600) return plural(Math.round(seconds / 3600), "hour");
+  return plural(Math.round(seconds / 86_400), "day");
 }
 
 /** Makes control characters and direction marks visible, so that a name cannot pose as another one. */

@@ -1,5 +1,5 @@
 /** Chooses several names from a list that may have thousands. */
-import { useState } from "react";
+import { type KeyboardEvent, useState } from "react";
 import { Checkbox } from "./fields.tsx";
 import { formatCount, matchesFilter, visibleName } from "./format.ts";
 
@@ -18,6 +18,15 @@ export function Picker(props: {
   const shown = matching.filter((name, i) => i < SHOWN_MAX || chosen.includes(name));
   const set = (name: string, isOn: boolean) =>
     onChange([...chosen.filter((other) => other !== name), ...(isOn ? [name] : [])]);
+  const onKeyDown = (event: KeyboardEvent) => {
+    if (event.key !== "Enter") return;
+    event.preventDefault();
+
+    const match = matching.includes(filter) ? filter : matching[0];
+    if (filter !== "" && match !== undefined) set(match, true);
+    setFilter("");
+  };
+
   return (
     <fieldset className="picker">
       <legend className="label">{label}</legend>
@@ -27,13 +36,7 @@ export function Picker(props: {
           placeholder="Filter"
           value={filter}
           onChange={(event) => setFilter(event.target.value)}
-          onKeyDown={(event) => {
-            if (event.key !== "Enter") return;
-            event.preventDefault();
-            const match = matching.includes(filter) ? filter : matching[0];
-            if (filter !== "" && match !== undefined) set(match, true);
-            setFilter("");
-          }}
+          onKeyDown={onKeyDown}
         />
       </span>
       <div>

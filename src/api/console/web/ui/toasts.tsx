@@ -23,7 +23,9 @@ function dismiss(id: number): void {
 /** Shows a notification for ten seconds. One with an error or an action stays until it is dismissed. */
 export function notify(text: string, options: Omit<Toast, "id" | "text"> = {}): void {
   const id = ++lastId;
-  toasts.set([...toasts.get().filter((toast) => toast.text !== text), { id, text, ...options }].slice(-SHOWN_MAX));
+  const others = toasts.get().filter((toast) => toast.text !== text);
+  toasts.set([...others, { id, text, ...options }].slice(-SHOWN_MAX));
+
   if (options.isError !== true && options.action === undefined) setTimeout(() => dismiss(id), SHOWN_MS);
 }
 
@@ -31,32 +33,31 @@ export function Toasts() {
   return (
     <div className="above-tray">
       <div className="toasts" role="status">
-        {useStore(toasts).map(({ id, text, isError, action }) => (
-          <div className="toast" key={id}>
-            <span className={isError ? "bad" : undefined}>{text}</span>
-            {action && (
-              <button
-                type="button"
-                className="btn small"
-                onClick={() => {
-                  dismiss(id);
-                  action.run();
-                }}
-              >
-                {action.label}
-              </button>
-            )}
-            <button
-              type="button"
-              className="btn plain small only push"
-              aria-label="Dismiss"
-              onClick={() => dismiss(id)}
-            >
-              <X className="icon" aria-hidden />
-            </button>
-          </div>
+        {useStore(toasts).map((toast) => (
+          <ToastView key={toast.id} toast={toast} />
         ))}
       </div>
+    </div>
+  );
+}
+
+function ToastView({ toast: { id, text, isError, action } }: { toast: Toast }) {
+  const act = () => {
+    dismiss(id);
+    action?.run();
+  };
+
+  return (
+    <div className="toast">
+      <span className={isError ? "bad" : undefined}>{text}</span>
+      {action && (
+        <button type="button" className="btn small" onClick={act}>
+          {action.label}
+        </button>
+      )}
+      <button type="button" className="btn plain small only push" aria-label="Dismiss" onClick={() => dismiss(id)}>
+        <X className="icon" aria-hidden />
+      </button>
     </div>
   );
 }

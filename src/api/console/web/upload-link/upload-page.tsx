@@ -8,7 +8,7 @@ import { ApiError, messageOf } from "../api/errors.ts";
 import { serverNowMs } from "../api/server.ts";
 import { Store } from "../api/store.ts";
 import { chooseFiles, type LocalFile, transferredFiles } from "../tasks/local-files.ts";
-import { Button, Icon, Name } from "../ui/controls.tsx";
+import { Button, Icon, IconButton, Name } from "../ui/controls.tsx";
 import { formatBytes, formatMoment, plural } from "../ui/format.ts";
 import { useLeaveWarning, useListener } from "../ui/listeners.ts";
 import { useTitle } from "../ui/page.tsx";
@@ -155,7 +155,7 @@ function Row({ item: { name, file, state, sentBytes, problem }, onRetry }: { ite
       {state === "failed" && (
         <>
           <span className="push bad">{problem}</span>
-          <Button kind="plain" small icon={RotateCw} label={`Retry ${name}`} onClick={onRetry} />
+          <IconButton icon={RotateCw} label={`Retry ${name}`} onClick={onRetry} />
         </>
       )}
     </li>

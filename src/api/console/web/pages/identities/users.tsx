@@ -5,7 +5,7 @@ import { useMemo } from "react";
 import { useRights } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
 import { type User, useUsers } from "../../api/identities.ts";
-import { Button, Icon, Name, SearchBox } from "../../ui/controls.tsx";
+import { Icon, IconButton, Name, SearchBox } from "../../ui/controls.tsx";
 import { type Column, DataTable } from "../../ui/data-table.tsx";
 import { useDialog } from "../../ui/dialog.tsx";
 import { matchesFilter } from "../../ui/format.ts";
@@ -145,7 +145,7 @@ function UserPanel({ user, actions: [edit, keys, ...more] }: { user: User; actio
             <Name>{user.name}</Name>
           </h2>
           {!user.isEnabled && <Status isEnabled={false} />}
-          <Button kind="plain" small icon={X} label="Close" className="push" onClick={close} />
+          <IconButton icon={X} label="Close" className="push" onClick={close} />
         </div>
         <div className="row">
           <ActionButton action={edit ?? false} />

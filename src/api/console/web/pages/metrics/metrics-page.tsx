@@ -8,7 +8,7 @@ import { CHARTS, type Chart } from "../../charts/charts.ts";
 import { TimeChart } from "../../charts/time-chart.tsx";
 import { csvOf, saveFile } from "../../ui/browser.ts";
 import { Card, Table } from "../../ui/card.tsx";
-import { Button, Chip, Snippet } from "../../ui/controls.tsx";
+import { Button, Chip, IconButton, Snippet } from "../../ui/controls.tsx";
 import { Dialog, useDialog } from "../../ui/dialog.tsx";
 import { Select } from "../../ui/fields.tsx";
 import { formatBytes, formatCount, formatDuration, formatTime } from "../../ui/format.ts";
@@ -88,9 +88,7 @@ export function MetricsPage() {
           <div className="page cards">
             {charts.map((chart) => {
               const show = () => open((close) => <ValuesDialog chart={chart} history={history} onClose={close} />);
-              const aside = (
-                <Button kind="plain" small icon={Table2} label={`${chart.title} as a table`} onClick={show} />
-              );
+              const aside = <IconButton icon={Table2} label={`${chart.title} as a table`} onClick={show} />;
               return <TimeChart key={chart.title} {...{ chart, history, crosshair, aside }} height={96} />;
             })}
             {maySeeBuckets && (
@@ -111,7 +109,6 @@ export function MetricsPage() {
 }
 
 function BusiestBuckets({ buckets }: Pick<BucketHistory, "buckets">) {
-  if (buckets.length === 0) return <p className="soft">No bucket has had requests in this time.</p>;
   const rows = buckets.map(({ name, totals }) => {
     const { requests = 0, clientErrors = 0, serverErrors = 0, sentBytes = 0, receivedBytes = 0 } = totals;
     const link = (
@@ -126,7 +123,14 @@ function BusiestBuckets({ buckets }: Pick<BucketHistory, "buckets">) {
       ...[sentBytes, receivedBytes].map(formatBytes),
     ] as const;
   });
-  return <Table label="Buckets" titles={["Bucket", ">Requests", ">4xx", ">5xx", ">Out", ">In"]} rows={rows} />;
+  return (
+    <Table
+      label="Buckets"
+      titles={["Bucket", ">Requests", ">4xx", ">5xx", ">Out", ">In"]}
+      rows={rows}
+      empty="No bucket has had requests in this time."
+    />
+  );
 }
 
 function csvOfHistory({ fromMs, stepMs, series }: History): string {

@@ -4,7 +4,7 @@ import { Folder, FolderOpen, RefreshCw, SearchX, Upload } from "lucide-react";
 import { useMemo, useState } from "react";
 import { ApiError } from "../../api/errors.ts";
 import { type Entry, splitKey } from "../../api/objects.ts";
-import { Button, Chip, Icon, Name, SearchBox, Time } from "../../ui/controls.tsx";
+import { Button, Chip, Icon, IconButton, Name, SearchBox, Time } from "../../ui/controls.tsx";
 import type { Column } from "../../ui/data-table.tsx";
 import { formatBytes, formatCount, plural } from "../../ui/format.ts";
 import { ActionButton, ActionMenu } from "../../ui/menu.tsx";
@@ -188,9 +188,7 @@ function columnsOf(
     return (
       <span className="on-hover">
         {all.share && (
-          <Button
-            kind="plain"
-            small
+          <IconButton
             className="optional"
             icon={all.share.icon}
             label={`Share ${splitKey(entry.key)[1]}`}

@@ -8,7 +8,7 @@ import { orElse } from "../../api/errors.ts";
 import { type Entry, headersOf, restoreVersion, splitKey, tagsOf, undelete, versionsOf } from "../../api/objects.ts";
 import { s3 } from "../../api/s3.ts";
 import { serverNowMs } from "../../api/server.ts";
-import { Button, classes, Icon, Name, Time } from "../../ui/controls.tsx";
+import { Button, classes, Icon, IconButton, Name, Time } from "../../ui/controls.tsx";
 import { ConfirmDialog, useDialog } from "../../ui/dialog.tsx";
 import { formatBytes, formatMoment, formatTime } from "../../ui/format.ts";
 import { ActionButton, ActionMenu } from "../../ui/menu.tsx";
@@ -122,16 +122,14 @@ export function ObjectPanel(props: PanelProps) {
           </h2>
           <span className="push row">
             {entry && (
-              <Button
-                kind="plain"
-                small
+              <IconButton
                 className="optional"
                 icon={isLarge ? Minimize2 : Maximize2}
                 label={isLarge ? "Shrink" : "Enlarge"}
                 onClick={() => setLarge(isLarge ? "" : "1")}
               />
             )}
-            <Button kind="plain" small icon={X} label="Close" onClick={onClose} />
+            <IconButton icon={X} label="Close" onClick={onClose} />
           </span>
         </div>
         {entry && (
@@ -139,16 +137,14 @@ export function ObjectPanel(props: PanelProps) {
             <ActionButton action={download} />
             <ActionButton action={share} />
             <ActionMenu label="More actions" className="only" actions={Object.values(more)} />
-            <Button
-              kind="plain"
-              small
+            <IconButton
               className="push"
               icon={ChevronLeft}
               label="Previous file"
               disabled={!onPrevious}
               onClick={onPrevious}
             />
-            <Button kind="plain" small icon={ChevronRight} label="Next file" disabled={!onNext} onClick={onNext} />
+            <IconButton icon={ChevronRight} label="Next file" disabled={!onNext} onClick={onNext} />
           </div>
         )}
       </header>
@@ -243,20 +239,12 @@ function Versions({ bucket, versions }: { bucket: string; versions: readonly Ent
                       Restore
                     </Button>
                   )}
-                  <Button
-                    kind="plain"
-                    small
+                  <IconButton
                     icon={Download}
                     label="Download this version"
                     onClick={() => background(downloadObject(bucket, key, versionId))}
                   />
-                  <Button
-                    kind="plain"
-                    small
-                    icon={Trash2}
-                    label="Delete this version"
-                    onClick={() => destroy(version)}
-                  />
+                  <IconButton icon={Trash2} label="Delete this version" onClick={() => destroy(version)} />
                 </span>
               )}
             </li>

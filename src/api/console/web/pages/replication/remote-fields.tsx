@@ -1,6 +1,6 @@
 /** The address and keys of another server, which replication, sites and tiers ask for. */
 import { useState } from "react";
-import { Field } from "../../ui/fields.tsx";
+import { Field, NewPasswordField } from "../../ui/fields.tsx";
 
 /** For `refusedAt`: the server's refusals that are about these fields. */
 export const REMOTE_REFUSALS = {
@@ -35,10 +35,8 @@ export function useRemoteFields(stored?: { readonly address: string; readonly ac
       />
       <div className="pair">
         <Field label="Access key" {...bind("accessKey")} />
-        <Field
+        <NewPasswordField
           label="Secret key"
-          type="password"
-          autoComplete="new-password"
           {...bind("secretKey")}
           required={needsSecret}
           placeholder={needsSecret ? undefined : "Unchanged"}

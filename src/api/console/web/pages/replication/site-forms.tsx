@@ -5,7 +5,7 @@ import { useRights } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
 import { s3Endpoint } from "../../api/server.ts";
 import { ConfirmDialog, FormDialog } from "../../ui/dialog.tsx";
-import { Field } from "../../ui/fields.tsx";
+import { Field, NewPasswordField } from "../../ui/fields.tsx";
 import { notify } from "../../ui/toasts.tsx";
 import { refusedAt } from "../bucket/refusals.ts";
 import { BandwidthField, bandwidthOf, bandwidthText } from "./bandwidth-field.tsx";
@@ -84,12 +84,7 @@ export function AddSite({ sites, onClose }: { sites: readonly Site[]; onClose: (
             />
           )}
           <Field label={`Root user of ${site.name || "this site"}`} {...bind(i, "accessKey")} />
-          <Field
-            label={`Root password of ${site.name || "this site"}`}
-            type="password"
-            autoComplete="new-password"
-            {...bind(i, "secretKey")}
-          />
+          <NewPasswordField label={`Root password of ${site.name || "this site"}`} {...bind(i, "secretKey")} />
         </div>
       ))}
     </FormDialog>

@@ -164,17 +164,14 @@ function History() {
   return (
     <Card title="Changes of the configuration">
       <Loaded query={query}>
-        {(changes) =>
-          changes.length === 0 ? (
-            <p className="soft">Nothing has been changed yet.</p>
-          ) : (
-            <Table
-              label="Changes"
-              titles={["Time", "Change", ""]}
-              rows={changes.toSorted((a, b) => Date.parse(b.createTime) - Date.parse(a.createTime)).map(rowOf)}
-            />
-          )
-        }
+        {(changes) => (
+          <Table
+            label="Changes"
+            titles={["Time", "Change", ""]}
+            rows={changes.toSorted((a, b) => Date.parse(b.createTime) - Date.parse(a.createTime)).map(rowOf)}
+            empty="Nothing has been changed yet."
+          />
+        )}
       </Loaded>
       {dialog}
     </Card>

@@ -70,17 +70,14 @@ export function BatchJobs() {
       }
     >
       <Loaded query={query} needs="admin:ListBatchJobs">
-        {() =>
-          rows.length === 0 ? (
-            <p className="soft">A batch job deletes, copies or re-encrypts many objects once.</p>
-          ) : (
-            <Table
-              label="Batch jobs"
-              titles={["Job", "Type", "Started", "State", ">Objects", ">Failed", ""]}
-              rows={rows}
-            />
-          )
-        }
+        {() => (
+          <Table
+            label="Batch jobs"
+            titles={["Job", "Type", "Started", "State", ">Objects", ">Failed", ""]}
+            rows={rows}
+            empty="A batch job deletes, copies or re-encrypts many objects once."
+          />
+        )}
       </Loaded>
       {dialog}
     </Card>

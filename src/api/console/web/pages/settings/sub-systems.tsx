@@ -73,13 +73,7 @@ export function SubSystems(props: { title: string; noun: string; names: RegExp; 
       }
     >
       <Loaded query={query} needs="admin:ConfigUpdate">
-        {() =>
-          rows.length === 0 ? (
-            <p className="soft">{empty}</p>
-          ) : (
-            <Table label={title} titles={["Name", "Type", "Address", "State", ""]} rows={rows} />
-          )
-        }
+        {() => <Table label={title} titles={["Name", "Type", "Address", "State", ""]} rows={rows} empty={empty} />}
       </Loaded>
       {dialog}
     </Card>

@@ -9,7 +9,7 @@ import { uriEncode } from "../../api/sign.ts";
 import { Card, Table } from "../../ui/card.tsx";
 import { Button } from "../../ui/controls.tsx";
 import { ConfirmDialog, FormDialog, useDialog } from "../../ui/dialog.tsx";
-import { Field, FieldError } from "../../ui/fields.tsx";
+import { Field, FieldError, NewPasswordField } from "../../ui/fields.tsx";
 import { ActionMenu } from "../../ui/menu.tsx";
 import { runChange } from "../../ui/queries.ts";
 import { Loaded } from "../../ui/states.tsx";
@@ -74,13 +74,14 @@ export function Tiers() {
       }
     >
       <Loaded query={useTiers()} needs="admin:ListTier">
-        {(tiers) =>
-          tiers.length === 0 ? (
-            <p className="soft">A tier is a bucket on another S3 server. Lifecycle rules can move old objects there.</p>
-          ) : (
-            <Table label="Tiers" titles={["Name", "Address", "Bucket", "Prefix", ""]} rows={tiers.map(rowOf)} />
-          )
-        }
+        {(tiers) => (
+          <Table
+            label="Tiers"
+            titles={["Name", "Address", "Bucket", "Prefix", ""]}
+            rows={tiers.map(rowOf)}
+            empty="A tier is a bucket on another S3 server. Lifecycle rules can move old objects there."
+          />
+        )}
       </Loaded>
       {dialog}
     </Card>
@@ -128,15 +129,7 @@ function TierKeys({ name, accessKey, onClose }: { name: string; accessKey: strin
     >
       <p className="soft">The old keys stay in use unless the new ones can write, read and delete there.</p>
       <Field label="Access key" required value={access} onChange={setAccess} />
-      <Field
-        label="Secret key"
-        type="password"
-        autoComplete="new-password"
-        required
-        autoFocus
-        value={secret}
-        onChange={setSecret}
-      />
+      <NewPasswordField label="Secret key" required autoFocus value={secret} onChange={setSecret} />
     </FormDialog>
   );
 }

@@ -7,7 +7,7 @@ import { pathOf } from "../../../api/s3.ts";
 import { s3Endpoint } from "../../../api/server.ts";
 import { currentKeys } from "../../../api/session.ts";
 import { presignedUrl } from "../../../api/sign.ts";
-import { Button } from "../../../ui/controls.tsx";
+import { Button, IconButton } from "../../../ui/controls.tsx";
 import { formatCount } from "../../../ui/format.ts";
 import type { PreviewProps } from "./content.ts";
 import type { PdfDocument } from "./pdf-document.ts";
@@ -46,20 +46,11 @@ export function PdfPreview({ bucket, entry }: PreviewProps) {
       <footer>
         {pdf && pdf.pages > 1 && (
           <>
-            <Button
-              kind="plain"
-              small
-              icon={ChevronLeft}
-              label="Previous page"
-              disabled={page === 1}
-              onClick={() => turn(page - 1)}
-            />
+            <IconButton icon={ChevronLeft} label="Previous page" disabled={page === 1} onClick={() => turn(page - 1)} />
             <span role="status">
               Page {formatCount(page)} of {formatCount(pdf.pages)}
             </span>
-            <Button
-              kind="plain"
-              small
+            <IconButton
               icon={ChevronRight}
               label="Next page"
               disabled={page === pdf.pages}

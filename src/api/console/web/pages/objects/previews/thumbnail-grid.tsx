@@ -2,13 +2,15 @@
  * A folder as a grid of thumbnails. Like the list, it renders only the tiles that are in view. Arrows, Home and End
  * move the focus, Enter opens a tile, and Space selects it.
  */
+
 import { Folder, LayoutGrid } from "lucide-react";
-import { type KeyboardEvent, type MouseEvent, memo, useEffect, useLayoutEffect, useRef, useState } from "react";
+import { type MouseEvent, memo, useEffect, useLayoutEffect, useRef, useState } from "react";
 import { useRights } from "../../../api/account.ts";
 import type { Entry } from "../../../api/objects.ts";
 import { prefer, preferences } from "../../../shell/preferences.ts";
 import { Chip, Icon, Name } from "../../../ui/controls.tsx";
-import { DataTable, type DataTableProps, useSelection } from "../../../ui/data-table.tsx";
+import { DataTable, type DataTableProps } from "../../../ui/data-table.tsx";
+import { useGridControls } from "../../../ui/grid-controls.tsx";
 import { href } from "../../../ui/route.ts";
 import { useStore } from "../../../ui/use-store.ts";
 import { FILE_ICONS, fileKindOf } from "../file-kinds.ts";
@@ -45,9 +47,20 @@ export function ListOrGrid(props: Props) {
   return thumbnails && props.rows.some(isPicture) ? <ThumbnailGrid {...props} /> : <DataTable {...props} />;
 }
 
-function ThumbnailGrid({ bucket, prefix, label, rows, keyOf, current, selection, onOpen, onDrag, onNearEnd }: Props) {
+function ThumbnailGrid(props: Props) {
+  const { bucket, prefix, label, rows, keyOf, current, onOpen, onNearEnd } = props;
   const { scroller, columns, pageRows, first, end, measure, focused, focus, reveal } = useTileWindow(rows.length);
-  const select = useSelection(rows, keyOf, selection);
+
+  const steps = {
+    ArrowRight: 1,
+    ArrowLeft: -1,
+    ArrowDown: columns,
+    ArrowUp: -columns,
+    PageDown: pageRows * columns,
+    PageUp: -pageRows * columns,
+  };
+  const controls = useGridControls(props, steps, focus);
+
   useEffect(() => {
     if (rows.length - end * columns < NEAR_END_TILES) onNearEnd?.();
   }, [rows.length, end, columns, onNearEnd]);
@@ -58,26 +71,7 @@ function ThumbnailGrid({ bucket, prefix, label, rows, keyOf, current, selection,
     if (currentIndex >= 0) reveal(Math.floor(currentIndex / columns));
   }, [currentIndex, columns, reveal]);
 
-  const pressed = (event: KeyboardEvent, index: number) => {
-    const steps: Record<string, number> = {
-      ArrowRight: 1,
-      ArrowLeft: -1,
-      ArrowDown: columns,
-      ArrowUp: -columns,
-      PageDown: pageRows * columns,
-      PageUp: -pageRows * columns,
-      Home: -index,
-      End: rows.length,
-    };
-    const step = steps[event.key];
-    if (step !== undefined) focus(index + step);
-    else if (event.key === "Enter") onOpen?.(rows[index] as Entry);
-    else if (event.key === " ") select.toggle(index, event.shiftKey);
-    else if (event.key === "a" && (event.ctrlKey || event.metaKey)) select.all(true);
-    else return;
-    event.preventDefault();
-  };
-  const clicked = ({ target }: MouseEvent, index: number) => {
+  const onClick = ({ target }: MouseEvent, index: number) => {
     focus(index);
     if (!(target as Element).closest("a, input")) onOpen?.(rows[index] as Entry);
   };
@@ -92,21 +86,12 @@ function ThumbnailGrid({ bucket, prefix, label, rows, keyOf, current, selection,
       data-index={index}
       tabIndex={index === tabStop ? 0 : -1}
       aria-label={entry.key.slice(prefix.length) || "/"}
-      aria-selected={selection?.keys.has(keyOf(entry))}
-      aria-current={index === currentIndex || undefined}
-      draggable={onDrag && true}
-      onDragStart={() => onDrag?.(entry)}
-      onClick={(event) => clicked(event, index)}
-      onKeyDown={(event) => pressed(event, index)}
+      onClick={(event) => onClick(event, index)}
+      onKeyDown={(event) => controls.onKeyDown(event, index)}
+      {...controls.attributesOf(entry)}
     >
       <Tile bucket={bucket} prefix={prefix} entry={entry} />
-      <input
-        type="checkbox"
-        tabIndex={-1}
-        aria-label={`Select ${entry.key}`}
-        checked={selection?.keys.has(keyOf(entry)) ?? false}
-        onChange={(event) => select.toggle(index, (event.nativeEvent as PointerEvent).shiftKey)}
-      />
+      {controls.checkboxOf(entry, index)}
     </td>
   );
 
@@ -115,15 +100,11 @@ function ThumbnailGrid({ bucket, prefix, label, rows, keyOf, current, selection,
   return (
     <>
       <label className="row all-tiles">
-        <input
-          type="checkbox"
-          checked={(selection?.keys.size ?? 0) >= rows.length}
-          onChange={(event) => select.all(event.target.checked)}
-        />
+        <input type="checkbox" {...controls.selectAll} />
         Select all
       </label>
       <div className="scroll tiles" ref={scroller} onScroll={measure}>
-        {/* biome-ignore lint/a11y/noNoninteractiveElementToInteractiveRole: a grid is a table whose cells take the focus */}
+        {/* biome-ignore lint/a11y/noNoninteractiveElementToInteractiveRole: its cells take the focus */}
         <table role="grid" aria-label={label} aria-multiselectable aria-rowcount={rowCount}>
           <tbody style={{ paddingTop: first * ROW_PX, height: rowCount * ROW_PX }}>
             {shownRows.map((row) => (
