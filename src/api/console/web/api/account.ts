@@ -141,7 +141,9 @@ export class Rights {
   explain(action: string, path: string): string {
     if (isTurnedOff(action)) return NO_ADMINISTRATION;
     if (this.policies === null) return "";
-    const [, bucket = path, prefix = ""] = (action.startsWith("s3:ListBucket") && /^([^/]*)\/(.*)$/s.exec(path)) || [];
+
+    const listed = action.startsWith("s3:ListBucket") ? /^([^/]*)\/(.*)$/s.exec(path) : null;
+    const [, bucket = path, prefix = ""] = listed ?? [];
     const question = this.question(action, bucket, prefix);
     const verdicts = this.policies.map((policy) => evaluate([policy], question));
     if (verdicts.includes("deny")) {
@@ -161,7 +163,9 @@ export class Rights {
   denied(action: string, resource = ""): string | undefined {
     if (this.may(action, resource)) return undefined;
     if (isTurnedOff(action)) return NO_ADMINISTRATION;
-    return `You need the permission ${action}${resource === "" ? "" : ` on ${visibleName(resource)}`}. ${this.explain(action, resource)}`;
+
+    const where = resource === "" ? "" : ` on ${visibleName(resource)}`;
+    return `You need the permission ${action}${where}. ${this.explain(action, resource)}`;
   }
 }
 

@@ -129,7 +129,8 @@ export function policiesHeldBy(
 
 /** Returns what was added to a list and what was removed from it. */
 export function difference(before: readonly string[], after: readonly string[]): [added: string[], removed: string[]] {
-  const [old, wanted] = [new Set(before), new Set(after)];
+  const old = new Set(before);
+  const wanted = new Set(after);
   return [after.filter((name) => !old.has(name)), before.filter((name) => !wanted.has(name))];
 }
 

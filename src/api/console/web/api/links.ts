@@ -86,14 +86,17 @@ export async function createUploadLink(
   bytesMax: number,
   seconds: number,
 ): Promise<SharedLink> {
-  const [path, nowMs] = [`${bucket}/${prefix}`, serverNowMs()];
+  const path = `${bucket}/${prefix}`;
+  const nowMs = serverNowMs();
   const expiresMs = nowMs + seconds * 1000;
-  const Condition = { StringEquals: { "s3:if-none-match": "*" } };
-  const keys = await createLinkKey(
-    path,
-    { Action: ["s3:PutObject"], Resource: [`${arnOf(path)}*`], Condition },
-    expiresMs,
-  );
+
+  const statement = {
+    Action: ["s3:PutObject"],
+    Resource: [`${arnOf(path)}*`],
+    Condition: { StringEquals: { "s3:if-none-match": "*" } },
+  };
+  const keys = await createLinkKey(path, statement, expiresMs);
+
   const { date, credential } = scopeOf(keys, nowMs);
   const conditions = [
     { bucket },

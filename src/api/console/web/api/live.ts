@@ -1,14 +1,16 @@
 /** Follows a streamed admin call, such as the trace, and keeps its latest records. */
-import { useEffect, useRef, useState } from "react";
+
+import { useEffect, useEffectEvent, useState } from "react";
+import { type Backoff, delayAfter } from "#base/core/backoff.ts";
 import { adminLines } from "./admin.ts";
-import { background } from "./background.ts";
+import { background, sleep } from "./background.ts";
 import { ApiError } from "./errors.ts";
 import type { Query } from "./sign.ts";
 
 const KEPT_MAX = 5_000;
 /** Records are rendered in batches, so that a busy server cannot freeze the page. */
 const RENDER_MS = 250;
-const BACKOFF_MS_MAX = 30_000;
+const BACKOFF: Backoff = { firstMs: 1_000, maxMs: 30_000 };
 
 /** `id` counts the records of a stream from 1. */
 export type Numbered<T> = T & { readonly id: number };
@@ -31,49 +33,94 @@ interface LiveOptions<T> {
   readonly perSecondMax?: number;
 }
 
-/** Follows the stream while the component is mounted, and reconnects with backoff. */
+/** Collects the records of one stream, over all its connections. */
+class Follower<T> {
+  private records: Numbered<T>[] = [];
+  private skipped = 0;
+  private error: unknown = null;
+  private lastId = 0;
+  private hasChanged = true;
+  /** The records that have arrived in the current second. */
+  private rate = { second: 0, count: 0 };
+
+  constructor(private readonly options: Required<LiveOptions<T>>) {}
+
+  /** Reconnects with backoff, until `signal` aborts or the server refuses for good. */
+  async follow(path: string, query: Query, signal: AbortSignal): Promise<void> {
+    for (let failures = 1; !signal.aborted; failures++) {
+      this.setError(null);
+
+      try {
+        let isFirst = true;
+        for await (const record of adminLines<T>("GET", path, { query, signal })) {
+          if (isFirst && this.options.replays) this.records = [];
+          isFirst = false;
+          failures = 1;
+          this.add(record);
+        }
+      } catch (error) {
+        this.setError(error);
+        if (error instanceof ApiError && !error.isTransient) return;
+      }
+
+      await sleep(delayAfter(BACKOFF, failures));
+    }
+  }
+
+  /** Returns the state if it has changed since the last call, or null. */
+  takeChange(): Live<T> | null {
+    if (!this.hasChanged) return null;
+
+    this.hasChanged = false;
+    return { records: this.records.slice(-KEPT_MAX), skipped: this.skipped, error: this.error };
+  }
+
+  private setError(error: unknown): void {
+    this.error = error;
+    this.hasChanged = true;
+  }
+
+  private add(record: T): void {
+    if (!this.options.accepts(record)) return;
+    this.hasChanged = true;
+
+    const second = Math.floor(performance.now() / 1000);
+    if (second !== this.rate.second) this.rate = { second, count: 0 };
+    this.rate.count++;
+    if (this.rate.count > this.options.perSecondMax) {
+      this.skipped++;
+      return;
+    }
+
+    this.lastId++;
+    this.records.push({ ...record, id: this.lastId });
+    if (this.records.length > 2 * KEPT_MAX) this.records = this.records.slice(-KEPT_MAX);
+  }
+}
+
+/** Follows the stream while the component is mounted. */
 export function useLive<T>(path: string, query: Query, options: LiveOptions<T> = {}): Live<T> {
   const { replays = false, perSecondMax = Number.POSITIVE_INFINITY } = options;
   const [live, setLive] = useState<Live<T>>({ records: [], skipped: 0, error: null });
-  const accepts = useRef(options.accepts);
-  accepts.current = options.accepts;
+  const accepts = useEffectEvent((record: T) => options.accepts?.(record) ?? true);
   const queryJson = JSON.stringify(query);
+
   useEffect(() => {
     const abort = new AbortController();
-    const { signal } = abort;
-    let [records, error, id, isDirty] = [[] as Numbered<T>[], null as unknown, 0, true];
-    let [skipped, second, inSecond] = [0, 0, 0];
-    const follow = async (): Promise<void> => {
-      for (let backoffMs = 1_000; !signal.aborted; backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX)) {
-        let isFirst = true;
-        try {
-          [error, isDirty] = [null, true];
-          for await (const record of adminLines<T>("GET", path, { query: JSON.parse(queryJson), signal })) {
-            if (isFirst && replays) records = [];
-            [isFirst, backoffMs] = [false, 1_000];
-            if (accepts.current?.(record) === false) continue;
-            const now = Math.floor(performance.now() / 1000);
-            [second, inSecond, isDirty] = [now, now === second ? inSecond + 1 : 1, true];
-            if (inSecond > perSecondMax) skipped++;
-            else if (records.push({ ...record, id: ++id }) > 2 * KEPT_MAX) records = records.slice(-KEPT_MAX);
-          }
-        } catch (failure) {
-          [error, isDirty] = [failure, true];
-          if (failure instanceof ApiError && !failure.isTransient) return;
-        }
-        await new Promise((resolve) => setTimeout(resolve, backoffMs));
-      }
-    };
-    background(follow());
+    const follower = new Follower<T>({ replays, perSecondMax, accepts: (record) => accepts(record) });
+    background(follower.follow(path, JSON.parse(queryJson), abort.signal));
+
     const timer = setInterval(() => {
-      if (isDirty) setLive({ records: records.slice(-KEPT_MAX), skipped, error });
-      isDirty = false;
+      const change = follower.takeChange();
+      if (change !== null) setLive(change);
     }, RENDER_MS);
+
     return () => {
       abort.abort();
       clearInterval(timer);
     };
   }, [path, queryJson, replays, perSecondMax]);
+
   return live;
 }
 

@@ -30,6 +30,12 @@ export interface Entry {
   readonly isLatest: boolean;
 }
 
+/** A folder. Its prefix is "" for the top of the bucket, and otherwise ends with a slash. */
+export interface BucketFolder {
+  readonly bucket: string;
+  readonly prefix: string;
+}
+
 export interface Listing {
   readonly prefix: string;
   /** Whether to list below folders, instead of the folders themselves. */
@@ -64,20 +70,27 @@ export async function listPage(
   const { prefix, isDeep, withVersions, startAfter, max } = listing;
   const query = {
     ...(withVersions ? { versions: "", "key-marker": startAfter } : { "list-type": "2", "start-after": startAfter }),
-    ...{ prefix, delimiter: isDeep ? undefined : "/", "encoding-type": "url", "max-keys": max?.toString() },
+    prefix,
+    delimiter: isDeep ? undefined : "/",
+    "encoding-type": "url",
+    "max-keys": max?.toString(),
     ...from,
   };
   const headers = listing.isInArchive ? { "x-minio-extract": "true" } : undefined;
   const root = await s3Xml("GET", bucket, { query, headers, signal });
   const entries = [...root.children].flatMap((node) => entryOf(node) ?? []);
   entries.sort((a, b) => Number(b.kind === "folder") - Number(a.kind === "folder"));
-  const next = withVersions
-    ? {
-        "key-marker": decodeURIComponent(textOf(root, "NextKeyMarker")),
-        "version-id-marker": textOf(root, "NextVersionIdMarker") || undefined,
-      }
-    : { "continuation-token": textOf(root, "NextContinuationToken") };
-  return { entries, next: textOf(root, "IsTruncated") === "true" ? next : null };
+  return { entries, next: continuationOf(root, listing) };
+}
+
+function continuationOf(root: Element, { withVersions }: Listing): Query | null {
+  if (textOf(root, "IsTruncated") !== "true") return null;
+  if (!withVersions) return { "continuation-token": textOf(root, "NextContinuationToken") };
+
+  return {
+    "key-marker": decodeURIComponent(textOf(root, "NextKeyMarker")),
+    "version-id-marker": textOf(root, "NextVersionIdMarker") || undefined,
+  };
 }
 
 function entryOf(node: Element): Entry | null {
@@ -194,33 +207,48 @@ export async function copyObject(bucket: string, from: Entry, to: CopyTarget, si
     "x-amz-copy-source": pathOf(bucket, from.key) + (from.versionId ? `?versionId=${from.versionId}` : ""),
     "x-amz-copy-source-if-match": from.etag,
   };
+
   const guard: Record<string, string> = to.mayReplace ? {} : { "if-none-match": "*" };
   // A write that lands between reading the source and storing the copy would otherwise be undone.
   if (to.rewrite !== undefined) guard["if-match"] = from.etag;
-  const { key } = to;
+
   const kept = headersToKeep(await headersOf(bucket, from, signal));
-  const storing = Object.fromEntries(Object.entries(kept).filter((header) => STORING.test(header.join(": "))));
   const headers = to.rewrite?.(kept) ?? kept;
-  if (from.size <= COPY_BYTES_MAX) {
-    const own = to.rewrite === undefined ? storing : { ...headers, "x-amz-metadata-directive": "REPLACE" };
-    await s3Xml("PUT", to.bucket, { key, headers: { ...source, ...own, ...guard }, signal });
-    return;
+
+  if (from.size > COPY_BYTES_MAX) {
+    const tags = await orElse(tagsOf(bucket, from.key, from.versionId), [], "AccessDenied");
+    if (tags.length > 0) headers["x-amz-tagging"] = new URLSearchParams(tags).toString();
+    return await copyInParts(from.size, to, { source, headers, guard }, signal);
   }
-  const tags = await orElse(tagsOf(bucket, from.key, from.versionId), [], "AccessDenied");
-  if (tags.length > 0) headers["x-amz-tagging"] = new URLSearchParams(tags).toString();
-  const uploadId = textOf(await s3Xml("POST", to.bucket, { key, query: { uploads: "" }, headers, signal }), "UploadId");
+
+  const storing = Object.fromEntries(Object.entries(kept).filter((header) => STORING.test(header.join(": "))));
+  const own = to.rewrite === undefined ? storing : { ...headers, "x-amz-metadata-directive": "REPLACE" };
+  await s3Xml("PUT", to.bucket, { key: to.key, headers: { ...source, ...own, ...guard }, signal });
+}
+
+/** `headers` go with the request that begins the upload, `source` with each part, and `guard` with the completion. */
+async function copyInParts(
+  size: number,
+  { bucket, key }: CopyTarget,
+  { headers, source, guard }: Record<"headers" | "source" | "guard", Record<string, string>>,
+  signal?: AbortSignal,
+): Promise<void> {
+  const begun = await s3Xml("POST", bucket, { key, query: { uploads: "" }, headers, signal });
+  const uploadId = textOf(begun, "UploadId");
+
   try {
     const parts: string[] = [];
-    for (let at = 0; at < from.size; at += COPY_PART_BYTES) {
-      const range = { "x-amz-copy-source-range": `bytes=${at}-${Math.min(at + COPY_PART_BYTES, from.size) - 1}` };
+    for (let at = 0; at < size; at += COPY_PART_BYTES) {
+      const range = { "x-amz-copy-source-range": `bytes=${at}-${Math.min(at + COPY_PART_BYTES, size) - 1}` };
       const query = { uploadId, partNumber: String(parts.length + 1) };
-      const part = await s3Xml("PUT", to.bucket, { key, query, headers: { ...source, ...range }, signal });
+      const part = await s3Xml("PUT", bucket, { key, query, headers: { ...source, ...range }, signal });
       parts.push(element("Part", [element("PartNumber", query.partNumber), element("ETag", textOf(part, "ETag"))]));
     }
+
     const body = element("CompleteMultipartUpload", parts);
-    await s3Xml("POST", to.bucket, { key, query: { uploadId }, headers: guard, body, signal });
+    await s3Xml("POST", bucket, { key, query: { uploadId }, headers: guard, body, signal });
   } catch (error) {
-    await Promise.allSettled([s3("DELETE", to.bucket, { key, query: { uploadId } })]);
+    await Promise.allSettled([s3("DELETE", bucket, { key, query: { uploadId } })]);
     throw error;
   }
 }
@@ -274,4 +302,9 @@ export async function putTags(bucket: string, key: string, tags: readonly Readon
 export function splitKey(key: string): [folder: string, name: string] {
   const at = key.length < 2 ? 0 : key.lastIndexOf("/", key.length - 2) + 1;
   return [key.slice(0, at), key.slice(at)];
+}
+
+/** Puts a suffix before the extension of a key: "a/b.txt" becomes "a/b (2).txt". */
+export function withSuffix(key: string, suffix: string): string {
+  return key.replace(/(?<=[^/])(\.[^./]*)?$/, `${suffix}$1`);
 }

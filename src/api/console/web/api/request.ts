@@ -70,10 +70,9 @@ export function upload(
     xhr.onloadend = () => {
       init.signal?.removeEventListener("abort", abort);
       if (xhr.status === 0) return reject(init.signal?.aborted === true ? init.signal.reason : networkError());
-      const headers = ["etag", "x-amz-request-id"].map((name): [string, string] => [
-        name,
-        xhr.getResponseHeader(name) ?? "",
-      ]);
+
+      const header = (name: string): [string, string] => [name, xhr.getResponseHeader(name) ?? ""];
+      const headers = [header("etag"), header("x-amz-request-id")];
       resolve(new Response(xhr.responseText || null, { status: xhr.status, headers }));
     };
     init.signal?.addEventListener("abort", abort);

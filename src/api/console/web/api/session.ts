@@ -46,7 +46,7 @@ function sessionOf(keys: SessionKeys): Session {
   const revokeType = String(claims.tokenRevokeType ?? "");
   return {
     keys,
-    kind: claims.ldapUser !== undefined ? "ldap" : claims.sub !== undefined ? "openid" : "builtin",
+    kind: kindOf(claims),
     name: String(claims.ldapUsername ?? claims.preferred_username ?? claims.email ?? claims.sub ?? claims.parent),
     parent: String(claims.parent),
     expiresMs: Number(claims.exp) * 1000,
@@ -56,11 +56,18 @@ function sessionOf(keys: SessionKeys): Session {
   };
 }
 
+function kindOf(claims: { ldapUser?: string; sub?: string }): Session["kind"] {
+  if (claims.ldapUser !== undefined) return "ldap";
+  return claims.sub === undefined ? "builtin" : "openid";
+}
+
 /** Continues the session of the cookie, or renews it with the OpenID provider. Returns whether there is one. */
 export async function resumeSession(): Promise<boolean> {
   const keys = await consoleCall<SessionKeys | null>("GET", "session");
   if (keys === null) return await renewWithProvider();
-  const [found, before] = [sessionOf(keys), session.get()];
+
+  const found = sessionOf(keys);
+  const before = session.get();
   // Another tab has signed in as someone else. This tab's pending work must not continue under that name.
   if (before !== null && before.parent !== found.parent) return false;
   session.set(found);
@@ -150,14 +157,16 @@ let recovery: Promise<void> | null = null;
 export function keysRefused(keys: Keys): Promise<void> {
   const before = session.get();
   if (before === null || before.keys !== keys || before.hasEnded) return Promise.resolve();
-  recovery ??= (async () => {
-    try {
-      if (before.kind !== "access key") await resumeSession();
-      // This tab may also have signed in meanwhile, as it does after a change of the secret.
-      if (session.get()?.keys.accessKeyId === keys.accessKeyId) session.set({ ...before, hasEnded: true });
-    } finally {
-      recovery = null;
-    }
-  })();
+
+  recovery ??= recover(before).finally(() => {
+    recovery = null;
+  });
   return recovery;
+}
+
+async function recover(refused: Session): Promise<void> {
+  if (refused.kind !== "access key") await resumeSession();
+
+  // This tab may also have signed in meanwhile, as it does after a change of the secret.
+  if (session.get()?.keys.accessKeyId === refused.keys.accessKeyId) session.set({ ...refused, hasEnded: true });
 }

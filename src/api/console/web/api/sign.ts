@@ -95,7 +95,8 @@ export function signatureOf(keys: Keys, policy: string, timeMs: number): Promise
  * The URL takes any body, unless its query has `X-Amz-Content-Sha256`.
  */
 export async function presignedUrl(keys: Keys, request: ApiRequest, seconds: number, origin?: string): Promise<string> {
-  const [host, nowMs] = [origin === undefined ? SIGNED_HOST : new URL(origin).host, serverNowMs()];
+  const host = origin === undefined ? SIGNED_HOST : new URL(origin).host;
+  const nowMs = serverNowMs();
   const { date, credential } = scopeOf(keys, nowMs);
   const query = {
     ...request.query,

@@ -1,5 +1,5 @@
 /** A chart of the metric history. Its legend shows the values under the crosshair, or else the latest ones. */
-import type { ReactNode } from "react";
+import type { PointerEvent, ReactNode } from "react";
 import type { History, SeriesValues } from "#base/observe/history/series.ts";
 import { Card } from "../ui/card.tsx";
 import { CLOCK, DAY, DAY_MS, formatTime } from "../ui/format.ts";
@@ -17,6 +17,11 @@ function withoutCalm(values: SeriesValues): SeriesValues {
   return values.map((value, i) => (value || values[i - 1] || values[i + 1] ? value : null));
 }
 
+function axisFormatOf(days: number): Intl.DateTimeFormat {
+  if (days <= 1) return CLOCK;
+  return days <= 100 ? DAY : MONTH;
+}
+
 export function TimeChart(props: {
   chart: Chart;
   history: History;
@@ -27,19 +32,26 @@ export function TimeChart(props: {
   const { chart, history, crosshair, height = 84 } = props;
   const [step, setStep] = crosshair;
   const [ref, width] = useWidth();
+
   const curves = chart.curves.map((curve) => ({ ...curve, values: curve.values(history.series) }));
   const last = history.series.requests.length - 1;
   const peak = Math.max(chart.scaleMin, ...curves.flatMap(({ values }) => values.map((value) => value ?? 0)));
   const scale = roundUp(peak, chart.isBytes ? 1024 : 1000);
+
   const x = (i: number) => (i / Math.max(1, last)) * width;
   const runs = curves.map(({ colour, values }) => {
     const drawn = colour === "c" ? withoutCalm(values) : values;
     return runsOf(drawn.map((value, i) => (value === null ? null : [x(i), TOP + height * (1 - value / scale)])));
   });
   const timeAt = (i: number) => history.fromMs + i * history.stepMs;
-  const days = (last * history.stepMs) / DAY_MS;
-  const axis = days <= 1 ? CLOCK : days <= 100 ? DAY : MONTH;
+  const axis = axisFormatOf((last * history.stepMs) / DAY_MS);
   const latest = history.series.requests.findLastIndex((value) => value !== null);
+
+  const point = ({ clientX, currentTarget }: PointerEvent) => {
+    const share = (clientX - currentTarget.getBoundingClientRect().left) / width;
+    setStep(Math.round(share * last));
+  };
+
   return (
     <Card title={chart.title} aside={props.aside} className="plot">
       <p className="readout">
@@ -53,13 +65,7 @@ export function TimeChart(props: {
           );
         })}
       </p>
-      <div
-        ref={ref}
-        onPointerMove={({ clientX, currentTarget }) =>
-          setStep(Math.round(((clientX - currentTarget.getBoundingClientRect().left) / width) * last))
-        }
-        onPointerLeave={() => setStep(null)}
-      >
+      <div ref={ref} onPointerMove={point} onPointerLeave={() => setStep(null)}>
         <svg
           className="chart"
           viewBox={`0 0 ${width} ${height + 36}`}

@@ -51,21 +51,23 @@ function Shell() {
 function CurrentPage({ id }: { id: string }) {
   const rights = useRights();
   const page = PAGES.find((one) => one.id === id);
-  if (page !== undefined && isOffered(page, rights)) return <page.component />;
+
+  if (page === undefined)
+    return (
+      <>
+        <PageHead title="Not found" />
+        <Empty icon={Compass} title="There is no such page" text={<a href="#/buckets">Go to the buckets</a>} />
+      </>
+    );
+  if (isOffered(page, rights)) return <page.component />;
+
+  const reason = page.needs.every(isTurnedOff)
+    ? NO_ADMINISTRATION
+    : `You need the permission ${page.needs.join(" or ")}.`;
   return (
     <>
-      <PageHead title={page?.title ?? "Not found"} />
-      {page === undefined ? (
-        <Empty icon={Compass} title="There is no such page" text={<a href="#/buckets">Go to the buckets</a>} />
-      ) : (
-        <Empty
-          icon={Lock}
-          title="You cannot open this page"
-          text={
-            page.needs.every(isTurnedOff) ? NO_ADMINISTRATION : `You need the permission ${page.needs.join(" or ")}.`
-          }
-        />
-      )}
+      <PageHead title={page.title} />
+      <Empty icon={Lock} title="You cannot open this page" text={reason} />
     </>
   );
 }

@@ -128,13 +128,14 @@ function useIsEnding({ kind, expiresMs }: Session): boolean {
 
 function SignInAgain({ current, onDone }: { current: Session; onDone: () => void }) {
   const { kind, hasEnded } = current;
-  // The banner has asked for a new name. Waiting work may continue under any other, since none has more rights than root.
+  // The banner has asked for a new name. Waiting work may continue under any, since none has more rights than root.
   const mayBeRenamed = current.usesDefaultCredentials && hasEnded;
   const [name, setName] = useState(current.name);
   const [secret, setSecret] = useState("");
   const submit = async () => {
     try {
-      if (kind !== "openid") await (kind === "ldap" ? signInWithLdap : signInWithKey)(name.trim(), secret);
+      if (kind === "ldap") await signInWithLdap(name.trim(), secret);
+      else if (kind !== "openid") await signInWithKey(name.trim(), secret);
       else if (!(await resumeSession())) throw new Error("You are not signed in yet.");
     } catch (error) {
       throw error instanceof ApiError ? new Error(signInProblem(error)) : error;

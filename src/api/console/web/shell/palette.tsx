@@ -14,6 +14,8 @@ import { useShortcuts } from "../ui/shortcuts.ts";
 import { isOffered, PAGES } from "./pages.ts";
 
 const SHOWN_MAX = 12;
+/** How long after `g` the second key of a shortcut is awaited. */
+const SECOND_KEY_MS = 1_500;
 const SHORTCUTS = [
   ["Ctrl K", "Go to or find"],
   ["/", "Filter the list"],
@@ -40,7 +42,7 @@ interface Target {
 export function Jump() {
   const [shown, setShown] = useState<"palette" | "shortcuts" | null>(null);
   const goPressedMs = useRef(Number.NEGATIVE_INFINITY);
-  const go = (id: string) => () => performance.now() - goPressedMs.current < 1_500 && navigate(`#/${id}`);
+  const go = (id: string) => () => performance.now() - goPressedMs.current < SECOND_KEY_MS && navigate(`#/${id}`);
   useShortcuts({
     g: () => (goPressedMs.current = performance.now()),
     b: go("buckets"),
@@ -78,61 +80,64 @@ export function Jump() {
 }
 
 function useTargets(text: string): Target[] {
+  const [, name = "", prefix] = /^(?:s3:\/\/)?([^/]*)(?:\/(.*))?$/s.exec(text) ?? [];
+  const rights = useRights();
+  const named = useNamedTargets(text !== "");
+  const entries = useEntryTargets(name, prefix);
+  if (prefix !== undefined) return entries;
+
+  const found = named.filter((target) => matchesFilter(target.text, name)).slice(0, SHOWN_MAX);
+  if (text === "") return found;
+
+  if (rights.may("admin:ListUsers"))
+    found.push({ text: `Find the user “${text}”`, icon: User, href: href("/users", { filter: text }) });
+  if (rights.may("admin:ListUserPolicies"))
+    found.push({ text: `Find the policy “${text}”`, icon: ShieldCheck, href: href("/policies", { filter: text }) });
+  return found;
+}
+
+/** Returns the pages, actions and buckets that the person may go to. */
+function useNamedTargets(withSettings: boolean): Target[] {
   const rights = useRights();
   const buckets = useAccount().data?.Buckets ?? [];
-  const [, bucket = "", prefix] = /^(?:s3:\/\/)?([^/]*)(?:\/(.*))?$/s.exec(text) ?? [];
+  const { data: sections = [] } = useQuery({
+    queryKey: ["settings sections"],
+    queryFn: async () => (await import("../pages/settings/settings-page.tsx")).SECTIONS,
+    enabled: rights.may("admin:ConfigUpdate"),
+    staleTime: "static",
+  });
+
+  const pages = PAGES.filter((page) => isOffered(page, rights));
+  const settings = sections.filter((section) => withSettings && isOffered(section, rights));
+  return [
+    ...pages.map(({ id, title, icon }) => ({ text: title, icon, href: `#/${id}` })),
+    rights.mayAnywhere("s3:CreateBucket") && { text: "Create bucket", icon: Plus, href: "#/buckets?create=1" },
+    rights.may("admin:CreatePolicy") && { text: "Create policy", icon: Plus, href: "#/policies?new=1" },
+    ...settings.map(({ id, text }) => ({ text: `Settings: ${text}`, icon: Settings, href: `#/settings/${id}` })),
+    ...buckets.map(({ name }) => ({ text: name, icon: Database, href: href(`/buckets/${name}/`) })),
+  ].filter((target) => target !== false);
+}
+
+/** Returns the folders and files that begin with `prefix`. It is undefined until a slash has been typed. */
+function useEntryTargets(bucket: string, prefix: string | undefined): Target[] {
+  const rights = useRights();
   const { data } = useQuery({
     queryKey: ["palette", bucket, prefix],
     queryFn: ({ signal }) => listPage(bucket, { prefix: prefix ?? "", max: SHOWN_MAX }, {}, signal),
     enabled: bucket !== "" && prefix !== undefined && rights.may("s3:ListBucket", bucket, prefix),
     gcTime: 0,
   });
-  const sections = useQuery({
-    queryKey: ["settings sections"],
-    queryFn: async () => (await import("../pages/settings/settings-page.tsx")).SECTIONS,
-    enabled: rights.may("admin:ConfigUpdate"),
-    staleTime: "static",
-  }).data;
-  if (prefix !== undefined) {
-    const folder = prefix === "" || prefix.endsWith("/") ? [{ kind: "folder", key: prefix }] : [];
-    return [...folder, ...(data?.entries ?? []).filter(({ key }) => key !== folder[0]?.key)].map(({ kind, key }) => {
-      const [parent, open] = kind === "folder" ? [key, null] : splitKey(key);
-      return {
-        text: `${bucket}/${key}`,
-        icon: open === null ? Folder : File,
-        href: href(`/buckets/${bucket}/${parent}`, { open }),
-      };
-    });
-  }
-  const named: Target[] = [
-    ...PAGES.filter((page) => isOffered(page, rights)).map(({ id, title, icon }) => ({
-      text: title,
-      icon,
-      href: `#/${id}`,
-    })),
-    ...(rights.mayAnywhere("s3:CreateBucket")
-      ? [{ text: "Create bucket", icon: Plus, href: "#/buckets?create=1" }]
-      : []),
-    ...(rights.may("admin:CreatePolicy") ? [{ text: "Create policy", icon: Plus, href: "#/policies?new=1" }] : []),
-    ...(sections ?? [])
-      .filter((section) => text !== "" && isOffered(section, rights))
-      .map(({ id, text }) => ({ text: `Settings: ${text}`, icon: Settings, href: `#/settings/${id}` })),
-    ...buckets.map(({ name }) => ({ text: name, icon: Database, href: href(`/buckets/${name}/`) })),
-  ];
-  const searches = [
-    rights.may("admin:ListUsers") && {
-      text: `Find the user “${text}”`,
-      icon: User,
-      href: href("/users", { filter: text }),
-    },
-    rights.may("admin:ListUserPolicies") && {
-      text: `Find the policy “${text}”`,
-      icon: ShieldCheck,
-      href: href("/policies", { filter: text }),
-    },
-  ].filter((target) => target !== false);
-  const found = named.filter((target) => matchesFilter(target.text, bucket));
-  return [...found.slice(0, SHOWN_MAX), ...(text === "" ? [] : searches)];
+
+  const typedFolder = prefix === "" || prefix?.endsWith("/") ? [{ kind: "folder", key: prefix }] : [];
+  const others = (data?.entries ?? []).filter(({ key }) => key !== typedFolder[0]?.key);
+
+  return [...typedFolder, ...others].map(({ kind, key }) => {
+    const text = `${bucket}/${key}`;
+    if (kind === "folder") return { text, icon: Folder, href: href(`/buckets/${text}`) };
+
+    const [folder, name] = splitKey(key);
+    return { text, icon: File, href: href(`/buckets/${bucket}/${folder}`, { open: name }) };
+  });
 }
 
 function Palette({ onClose }: { onClose: () => void }) {
@@ -145,7 +150,7 @@ function Palette({ onClose }: { onClose: () => void }) {
     navigate(target.href);
     onClose();
   };
-  const pressed = (event: KeyboardEvent) => {
+  const onKeyDown = (event: KeyboardEvent) => {
     if (event.key === "Enter") choose(targets[index]);
     else if (event.key === "ArrowDown") setWanted((index + 1) % targets.length || 0);
     else if (event.key === "ArrowUp") setWanted((index + targets.length - 1) % targets.length || 0);
@@ -166,7 +171,7 @@ function Palette({ onClose }: { onClose: () => void }) {
           placeholder="A page, a bucket, or bucket/folder/file"
           spellCheck={false}
           value={text}
-          onKeyDown={pressed}
+          onKeyDown={onKeyDown}
           onChange={(event) => {
             setText(event.target.value);
             setWanted(0);

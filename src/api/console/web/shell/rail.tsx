@@ -15,22 +15,17 @@ import { useListener } from "../ui/listeners.ts";
 import { ActionMenu } from "../ui/menu.tsx";
 import { useStore } from "../ui/use-store.ts";
 import { ChangeSecretDialog } from "./change-secret.tsx";
-import { isOffered, PAGES } from "./pages.ts";
+import { isOffered, PAGES, type Page } from "./pages.ts";
 import { Jump } from "./palette.tsx";
 import { prefer, preferences } from "./preferences.ts";
 import { signOut } from "./sign-out.ts";
 import { StateCard } from "./state-card.tsx";
 
 export function Rail({ current }: { current: string }) {
-  const rights = useRights();
   const { name, region } = hello.get();
-  const problems = useFullSummary()?.problems.length ?? 0;
   const [isOpen, setOpen] = useState(false);
   useListener("hashchange", () => setOpen(false));
-  const groups = Map.groupBy(
-    PAGES.filter((page) => isOffered(page, rights)),
-    ({ group }) => group,
-  );
+
   return (
     <header className={classes("rail", isOpen && "open")}>
       <div className="brand">
@@ -47,41 +42,48 @@ export function Rail({ current }: { current: string }) {
       />
       <div className="rail-links">
         <Jump />
-        <nav className="nav" aria-label="Main">
-          {[...groups].map(([group, pages]) => (
-            <Fragment key={group}>
-              <h2>{group}</h2>
-              {pages.map(({ id, title, icon }) => (
-                <a
-                  key={id}
-                  href={`#/${id}`}
-                  aria-current={id === current ? "page" : undefined}
-                  onClick={() => setOpen(false)}
-                >
-                  <Icon of={icon} />
-                  {title}
-                  {id === "health" && problems > 0 && (
-                    <span className="count" title={plural(problems, "problem")} aria-hidden>
-                      {problems}
-                    </span>
-                  )}
-                </a>
-              ))}
-            </Fragment>
-          ))}
-        </nav>
+        <Navigation current={current} onChoose={() => setOpen(false)} />
         <div className="rail-foot">
           <StateCard />
-          <Me />
+          <AccountMenu />
         </div>
       </div>
     </header>
   );
 }
 
+function Navigation({ current, onChoose }: { current: string; onChoose: () => void }) {
+  const rights = useRights();
+  const problems = useFullSummary()?.problems.length ?? 0;
+  const offered = PAGES.filter((page) => isOffered(page, rights));
+
+  const linkOf = ({ id, title, icon }: Page) => (
+    <a key={id} href={`#/${id}`} aria-current={id === current ? "page" : undefined} onClick={onChoose}>
+      <Icon of={icon} />
+      {title}
+      {id === "health" && problems > 0 && (
+        <span className="count" title={plural(problems, "problem")} aria-hidden>
+          {problems}
+        </span>
+      )}
+    </a>
+  );
+
+  return (
+    <nav className="nav" aria-label="Main">
+      {[...Map.groupBy(offered, ({ group }) => group)].map(([group, pages]) => (
+        <Fragment key={group}>
+          <h2>{group}</h2>
+          {pages.map(linkOf)}
+        </Fragment>
+      ))}
+    </nav>
+  );
+}
+
 const KINDS = { builtin: "User", ldap: "Directory account", openid: "Single sign-on", "access key": "Access key" };
 
-function Me() {
+function AccountMenu() {
   const { name, kind } = useStore(session) as Session;
   const isAdministrator = useRights().may("admin:CreateUser");
   const [dialog, open] = useDialog();

@@ -58,12 +58,12 @@ export function StateCard() {
 }
 
 function Detail({ summary: { nodes, drives, driveCounts, problems, sets } }: { summary: StatusSummary }) {
-  const [broken, healing] = ["gone", "mend"].map((kind) =>
-    drives.filter(({ state }) => DRIVE_STATES[state][0] === kind),
-  );
+  const broken = drives.filter(({ state }) => DRIVE_STATES[state].kind === "gone");
+  const healing = drives.filter(({ state }) => DRIVE_STATES[state].kind === "mend");
+
   if (nodes.offline.length > 0) return <span className="bad">{plural(nodes.offline.length, "node")} offline</span>;
-  if (broken?.length) return <span className="bad">{plural(broken.length, "drive")} offline</span>;
-  if (healing?.length) {
+  if (broken.length > 0) return <span className="bad">{plural(broken.length, "drive")} offline</span>;
+  if (healing.length > 0) {
     const share = Math.min(...healing.map((drive) => healedShare(drive) ?? 0));
     return (
       <span className="mending">

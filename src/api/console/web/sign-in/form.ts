@@ -19,57 +19,69 @@ export function signInProblem(error: unknown): string {
 
 /** Shows the form. Resolves when the person has signed in. */
 export function showSignInForm(): Promise<void> {
-  const { name: site, region } = hello.get();
-  const [name, secret] = [byId<HTMLInputElement>("name"), byId<HTMLInputElement>("secret")];
-  document.title = ["Sign in", site, "sherd"].filter(Boolean).join(" · ");
-  byId("title").textContent = site === "" ? "Sign in" : `Sign in to ${site}`;
-  byId("site").textContent = [site, region].filter(Boolean).join(", ");
-  byId("unencrypted").hidden = isSecureContext;
+  const name = byId<HTMLInputElement>("name");
+  const secret = byId<HTMLInputElement>("secret");
+
+  showSite();
   showProviders();
   const usesDirectory = offerDirectory();
   byId("reveal").onclick = () => {
     secret.type = secret.type === "password" ? "text" : "password";
     byId("reveal").ariaPressed = String(secret.type === "text");
   };
+  const signIn = async (): Promise<void> => {
+    if (!usesDirectory()) return await signInWithKey(name.value.trim(), secret.value);
+
+    // Unlike a secret key, a directory password travels to the server.
+    if (!isSecureContext) throw new Error("Directory accounts can sign in only over https.");
+    await signInWithLdap(name.value.trim(), secret.value);
+  };
   byId("form").onsubmit = (event) => {
     event.preventDefault();
-    attempt(async () => {
-      if (!usesDirectory()) return await signInWithKey(name.value.trim(), secret.value);
-      // Unlike a secret key, a directory password travels to the server.
-      if (!isSecureContext) throw new Error("Directory accounts can sign in only over https.");
-      await signInWithLdap(name.value.trim(), secret.value);
-    });
+    background(attempt(signIn));
   };
   byId("sign-in").hidden = false;
   name.focus();
-  if (isBackFromProvider()) attempt(finishWithProvider);
+  if (isBackFromProvider()) background(attempt(finishWithProvider));
+
   const plate = byId<HTMLImageElement>("plate");
   requestAnimationFrame(() => plate.setAttribute("src", plate.dataset["src"] ?? ""));
   return session.until((now) => now !== null);
 }
 
-function attempt(work: () => Promise<void>): void {
-  const [problem, submit] = [byId("problem"), byId<HTMLButtonElement>("submit")];
+function showSite(): void {
+  const { name, region } = hello.get();
+  document.title = ["Sign in", name, "sherd"].filter(Boolean).join(" · ");
+  byId("title").textContent = name === "" ? "Sign in" : `Sign in to ${name}`;
+  byId("site").textContent = [name, region].filter(Boolean).join(", ");
+  byId("unencrypted").hidden = isSecureContext;
+}
+
+/** Runs one attempt to sign in, and shows why it has failed. */
+async function attempt(work: () => Promise<void>): Promise<void> {
+  const problem = byId("problem");
+  const submit = byId<HTMLButtonElement>("submit");
   problem.hidden = true;
   submit.disabled = true;
-  const failed = (error: unknown): void => {
+
+  try {
+    await work();
+  } catch (error) {
     problem.textContent = signInProblem(error);
     problem.hidden = false;
-  };
-  background(
-    work()
-      .catch(failed)
-      .finally(() => (submit.disabled = false)),
-  );
+  }
+  submit.disabled = false;
 }
 
 function showProviders(): void {
   for (const { id, name } of hello.get().providers.filter(({ kind }) => kind === "openid")) {
     const button = document.createElement("button");
     Object.assign(button, { type: "button", className: "btn block", textContent: `Continue with ${name}` });
-    button.onclick = () => attempt(() => goToProvider(id));
+    button.onclick = () => background(attempt(() => goToProvider(id)));
+
     byId("providers").append(button);
-    byId("providers").hidden = byId("or").hidden = false;
+    byId("providers").hidden = false;
+    byId("or").hidden = false;
   }
 }
 

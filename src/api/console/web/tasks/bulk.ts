@@ -1,4 +1,5 @@
 /** Tasks on many objects: delete, copy, move, restore. They list page by page, so their memory stays bounded. */
+
 import { ApiError } from "../api/errors.ts";
 import {
   copyObject,
@@ -12,12 +13,14 @@ import {
   type VersionName,
 } from "../api/objects.ts";
 import { s3 } from "../api/s3.ts";
+import type { Tag } from "../api/tags.ts";
 import { formatCount, plural } from "../ui/format.ts";
 import { notify } from "../ui/toasts.tsx";
 import { tasks } from "./queue.ts";
 
 /** Larger deletions are not offered for undoing. "Restore as of" still undoes them. */
 const UNDO_MAX = 100_000;
+const OBJECTS_AT_ONCE = 12;
 
 type Batches<T> = (signal: AbortSignal) => AsyncIterable<readonly T[]> | Iterable<readonly T[]>;
 
@@ -36,30 +39,54 @@ export function enqueue(
   tasks.add([task]);
 }
 
-function throwIfAny(errors: { count: number; first?: Error }, what: string): void {
-  if (errors.count > 0)
-    throw new Error(`${plural(errors.count, "file")} could not be ${what}. ${errors.first?.message}`);
+/** Counts the objects that a task has failed on. They do not stop the others. */
+class Failures {
+  private count = 0;
+  private first: Error | undefined;
+
+  add(error: Error): void {
+    this.count++;
+    this.first ??= error;
+  }
+
+  /** `done` is a participle, such as "deleted". */
+  throwIfAny(done: string): void {
+    if (this.count > 0) throw new Error(`${plural(this.count, "file")} could not be ${done}. ${this.first?.message}`);
+  }
+}
+
+/** Runs `work` for the objects among `entries`, and for all objects in the folders among them. */
+async function forEachObject(
+  bucket: string,
+  entries: readonly Entry[],
+  signal: AbortSignal,
+  work: (entry: Entry) => Promise<void>,
+): Promise<void> {
+  for await (const batch of objectsIn(bucket, entries, signal)) {
+    for (let at = 0; at < batch.length; at += OBJECTS_AT_ONCE)
+      await Promise.all(batch.slice(at, at + OBJECTS_AT_ONCE).map(work));
+  }
 }
 
 /** Deletes keys or versions. An object that is refused does not stop the others. Resolves to the new delete markers. */
-export async function deleteAll(
+async function deleteAll(
   bucket: string,
   batches: Batches<VersionName>,
   signal: AbortSignal,
   report: (note: string) => void,
 ) {
   const markers: VersionName[] = [];
-  const errors: { count: number; first?: Error } = { count: 0 };
+  const failures = new Failures();
   let count = 0;
   for await (const batch of batches(signal)) {
     const outcome = await tasks.request(signal, () => deleteObjects(bucket, batch, signal));
     if (markers.length <= UNDO_MAX) markers.push(...outcome.markers);
-    errors.count += outcome.errors.length;
-    errors.first ??= outcome.errors[0];
+    for (const error of outcome.errors) failures.add(error);
+
     count += batch.length - outcome.errors.length;
     report(`${formatCount(count)} deleted`);
   }
-  throwIfAny(errors, "deleted");
+  failures.throwIfAny("deleted");
   return { count, markers };
 }
 
@@ -105,7 +132,7 @@ export function queueTransfer({ bucket, entries, prefix, to, kind }: Transfer, w
 
   enqueue(`${verb} ${what}`, async (signal, report) => {
     const mayReplace = kind !== "rename" && (await keepsVersions(to.bucket));
-    const errors: { count: number; first?: Error } = { count: 0 };
+    const failures = new Failures();
     let count = 0;
     const transfer = async (entry: Entry): Promise<void> => {
       const target = { bucket: to.bucket, key: to.prefix + entry.key.slice(prefix.length), mayReplace };
@@ -113,8 +140,7 @@ export function queueTransfer({ bucket, entries, prefix, to, kind }: Transfer, w
 
       // It could replace a file that still waits for its turn, or be listed and moved a second time.
       if (sourceFolders.some(({ key }) => target.key.startsWith(key))) {
-        errors.count++;
-        errors.first ??= new Error(`${entry.key} would land inside the folder that is being ${done}.`);
+        failures.add(new Error(`${entry.key} would land inside the folder that is being ${done}.`));
         return;
       }
 
@@ -128,13 +154,11 @@ export function queueTransfer({ bucket, entries, prefix, to, kind }: Transfer, w
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         const isTaken = error.code === "PreconditionFailed";
-        errors.count++;
-        errors.first ??= isTaken ? new Error(`${target.key} exists already, or ${entry.key} has changed.`) : error;
+        failures.add(isTaken ? new Error(`${target.key} exists already, or ${entry.key} has changed.`) : error);
       }
     };
-    for await (const batch of objectsIn(bucket, entries, signal))
-      for (let at = 0; at < batch.length; at += 12) await Promise.all(batch.slice(at, at + 12).map(transfer));
-    throwIfAny(errors, done);
+    await forEachObject(bucket, entries, signal, transfer);
+    failures.throwIfAny(done);
   });
 }
 
@@ -142,27 +166,28 @@ export function queueTransfer({ bucket, entries, prefix, to, kind }: Transfer, w
 export function queueTagging(
   bucket: string,
   entries: readonly Entry[],
-  tags: readonly (readonly [string, string])[],
+  tags: readonly Readonly<Tag>[],
   what: string,
 ): void {
+  const addTags = async (key: string): Promise<void> => {
+    const merged = new Map([...(await tagsOf(bucket, key)), ...tags]);
+    await putTags(bucket, key, [...merged]);
+  };
+
   enqueue(`Tag ${what}`, async (signal, report) => {
-    const errors: { count: number; first?: Error } = { count: 0 };
+    const failures = new Failures();
     let count = 0;
     const tag = async ({ key }: Entry): Promise<void> => {
       try {
-        await tasks.request(signal, async () =>
-          putTags(bucket, key, [...new Map([...(await tagsOf(bucket, key)), ...tags])]),
-        );
+        await tasks.request(signal, () => addTags(key));
         report(`${formatCount(++count)} tagged`);
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
-        errors.count++;
-        errors.first ??= error;
+        failures.add(error);
       }
     };
-    for await (const batch of objectsIn(bucket, entries, signal))
-      for (let at = 0; at < batch.length; at += 12) await Promise.all(batch.slice(at, at + 12).map(tag));
-    throwIfAny(errors, "tagged");
+    await forEachObject(bucket, entries, signal, tag);
+    failures.throwIfAny("tagged");
     notify(`Tagged ${plural(count, "file")}.`);
   });
 }

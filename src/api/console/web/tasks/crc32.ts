@@ -16,7 +16,9 @@ for (let i = 256; i < TABLE.length; i++) TABLE[i] = at(at(i - 256) & 0xff) ^ (at
 
 function update(start: number, view: DataView): number {
   const table = TABLE as unknown as Record<number, number>;
-  let [crc, i] = [start, 0];
+  let crc = start;
+  let i = 0;
+
   for (const end = view.byteLength - 3; i < end; i += 4) {
     crc ^= view.getInt32(i, true);
     crc =

@@ -34,10 +34,8 @@ export async function transferredFiles({ items }: DataTransfer): Promise<LocalFi
 async function collect(entry: FileSystemEntry, found: LocalFile[]): Promise<void> {
   const path = entry.fullPath.slice(1);
   if (entry.isFile) {
-    found.push([
-      path,
-      await new Promise<File>((resolve, reject) => (entry as FileSystemFileEntry).file(resolve, reject)),
-    ]);
+    const file = await new Promise<File>((resolve, reject) => (entry as FileSystemFileEntry).file(resolve, reject));
+    found.push([path, file]);
     return;
   }
   const reader = (entry as FileSystemDirectoryEntry).createReader();

@@ -37,34 +37,42 @@ export function Tray() {
   );
 }
 
+function wordsOfTasks() {
+  const areUploads = tasks.totals.uploads === tasks.totals.tasks;
+  return areUploads
+    ? { noun: "file", doing: "Uploading", done: "Uploaded" }
+    : { noun: "task", doing: "Running", done: "Finished" };
+}
+
+/** "Uploading 3 files", "Finished 1 of 2 tasks, 1 failed". */
+function headline(isPaused: boolean): string {
+  const { isBusy, totals, failed } = tasks;
+  const failures = `${formatCount(failed.size)} failed`;
+  if (!isBusy && failed.size > 0 && failed.size === totals.tasks) return failures;
+
+  const { noun, doing, done } = wordsOfTasks();
+  const running = isPaused ? "Paused:" : doing;
+  const finished = totals.doneTasks === totals.tasks ? done : `${done} ${formatCount(totals.doneTasks)} of`;
+
+  const progress = `${isBusy ? running : finished} ${plural(totals.tasks, noun)}`;
+  return failed.size > 0 ? `${progress}, ${failures}` : progress;
+}
+
 function Tasks() {
   const isPaused = useStore(tasks.isPaused);
   const [isFolded, setFolded] = useState(false);
   const { isBusy, totals, running, failed } = tasks;
   const doneBytes = [...running.keys()].reduce((sum, task) => sum + task.doneBytes, totals.doneBytes);
   const rate = useRate(doneBytes);
-  const [noun, doing, done] =
-    totals.uploads === totals.tasks ? ["file", "Uploading", "Uploaded"] : ["task", "Running", "Finished"];
   const isComplete = totals.doneTasks === totals.tasks;
-  const speed =
-    isBusy && rate > 0
-      ? `, ${formatBytes(rate)}/s, ${formatDuration(((totals.bytes - doneBytes) / rate) * 1000)} left`
-      : "";
 
-  const headline = (): string => {
-    const all = plural(totals.tasks, noun);
-    const failures = `${formatCount(failed.size)} failed`;
-    if (!isBusy && failed.size > 0 && failed.size === totals.tasks) return failures;
-
-    const finished = isComplete ? done : `${done} ${formatCount(totals.doneTasks)} of`;
-    const progress = `${isBusy ? (isPaused ? "Paused:" : doing) : finished} ${all}`;
-    return failed.size > 0 ? `${progress}, ${failures}` : progress;
-  };
+  const leftMs = (1000 * (totals.bytes - doneBytes)) / rate;
+  const speed = isBusy && rate > 0 ? `, ${formatBytes(rate)}/s, ${formatDuration(leftMs)} left` : "";
 
   return (
     <section className="tray" aria-label="Tasks">
       <header>
-        <h2 aria-live="polite">{headline()}</h2>
+        <h2 aria-live="polite">{headline(isPaused)}</h2>
         {totals.bytes > 0 && (
           <span className="soft optional">{`${formatBytes(doneBytes)} of ${formatBytes(totals.bytes)}${speed}`}</span>
         )}
@@ -98,12 +106,12 @@ function Tasks() {
         aria-label="All tasks"
       />
       <Conflicts />
-      {!isFolded && !isComplete && <Rows noun={noun} />}
+      {!isFolded && !isComplete && <Rows />}
     </section>
   );
 }
 
-function Rows({ noun }: { noun: string }) {
+function Rows() {
   const { running, failed, totals } = tasks;
   return (
     <ul>
@@ -137,7 +145,7 @@ function Rows({ noun }: { noun: string }) {
       {totals.doneTasks > 0 && (
         <li>
           <Icon of={Check} className="ok" />
-          <span className="name">{plural(totals.doneTasks, noun)}</span>
+          <span className="name">{plural(totals.doneTasks, wordsOfTasks().noun)}</span>
           <span />
           <span className="soft num">done</span>
         </li>
@@ -177,13 +185,13 @@ function Interrupted() {
   const uploads = useStore(interrupted);
   if (uploads[0] === undefined) return null;
   const [folder, name] = splitKey(uploads[0].key);
-  const place = `${uploads[0].bucket}/${folder}`;
+  const path = `${uploads[0].bucket}/${folder}`;
   return (
     <div className="banner">
       <span>
         {plural(uploads.length, "upload was", "uploads were")} interrupted. To resume, upload <Name>{name}</Name> to{" "}
-        <a href={href(`/buckets/${place}`)}>
-          <Name>{place}</Name>
+        <a href={href(`/buckets/${path}`)}>
+          <Name>{path}</Name>
         </a>{" "}
         again.
       </span>

@@ -46,12 +46,7 @@ export function forgetUpload({ uploadId }: Pick<UnfinishedUpload, "uploadId">): 
 /** Removes the parts from the server. Those that this person may not remove expire there. */
 export async function abortUpload(upload: UnfinishedUpload): Promise<void> {
   const { bucket, key, uploadId } = upload;
-  await orElse(
-    s3("DELETE", bucket, { key, query: { uploadId } }),
-    null,
-    "NoSuchUpload",
-    "NoSuchBucket",
-    "AccessDenied",
-  );
+  const aborting = s3("DELETE", bucket, { key, query: { uploadId } });
+  await orElse(aborting, null, "NoSuchUpload", "NoSuchBucket", "AccessDenied");
   forgetUpload(upload);
 }

@@ -3,7 +3,7 @@
  * keeps only the parts whose checksums match the file, so a file that changed meanwhile is never stored as a mixture.
  */
 import { ApiError, orElse } from "../api/errors.ts";
-import { splitKey } from "../api/objects.ts";
+import { splitKey, withSuffix } from "../api/objects.ts";
 import { send } from "../api/request.ts";
 import { pathOf, s3, s3Xml } from "../api/s3.ts";
 import type { Query } from "../api/sign.ts";
@@ -57,8 +57,13 @@ export class Upload implements Task {
   }
 
   resolve(choice: "replace" | "keep both"): void {
-    if (choice === "replace") this.mayReplace = true;
-    else this.key = this.wantedKey.replace(/(?<=[^/])(\.[^./]*)?$/, ` (${++this.copies + 1})$1`);
+    if (choice === "replace") {
+      this.mayReplace = true;
+      return;
+    }
+
+    this.copies++;
+    this.key = withSuffix(this.wantedKey, ` (${this.copies + 1})`);
   }
 
   async discard(): Promise<void> {
@@ -73,17 +78,24 @@ export class Upload implements Task {
       else await this.put(this.file, {}, { ...this.contentType, ...this.guard }, await crc32Of(this.file), signal);
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      if (error.code === "PreconditionFailed" && this.copies === 0) throw new NameTaken();
-      if (error.code === "PreconditionFailed") this.resolve("keep both");
-      else if (error.status !== 413) throw error;
-      else if (this.partBytesMin === SMALL_PART_BYTES)
-        throw new Error("A proxy refuses requests of this size. Raise its limit (nginx: client_max_body_size).");
-      else {
-        this.partBytesMin = SMALL_PART_BYTES;
-        await this.discard();
-      }
+      await this.adaptTo(error);
       await this.run(signal);
     }
+  }
+
+  /** Prepares another attempt, with another name or with smaller parts. Throws if neither can help. */
+  private async adaptTo(error: ApiError): Promise<void> {
+    if (error.code === "PreconditionFailed") {
+      if (this.copies === 0) throw new NameTaken();
+      return this.resolve("keep both");
+    }
+
+    if (error.status !== 413) throw error;
+    if (this.partBytesMin === SMALL_PART_BYTES)
+      throw new Error("A proxy refuses requests of this size. Raise its limit (nginx: client_max_body_size).");
+
+    this.partBytesMin = SMALL_PART_BYTES;
+    await this.discard();
   }
 
   private get contentType(): Record<string, string> {
@@ -109,32 +121,14 @@ export class Upload implements Task {
   }
 
   private async sendInParts(signal: AbortSignal): Promise<void> {
-    const { bucket, key, file } = this;
+    const { bucket, key } = this;
     if (this.multipart?.key !== key) await this.discard();
     if (!this.mayReplace) await this.refuseExisting(signal);
+
     const { upload, stored } = await this.open(signal);
-    const { uploadId, partBytes } = upload;
-    const count = Math.ceil(file.size / partBytes);
-    const parts: Part[] = [];
-    let next = 0;
-    const work = async (): Promise<void> => {
-      while (next < count) {
-        const index = next++;
-        const body = file.slice(index * partBytes, (index + 1) * partBytes);
-        const [crc32, known] = [await crc32Of(body), stored.get(index + 1)];
-        const query = { uploadId, partNumber: String(index + 1) };
-        signal.throwIfAborted();
-        this.note = `${stored.size > 0 ? "resumed, " : ""}part ${index + 1} of ${count}`;
-        if (known?.crc32 === crc32) this.doneBytes += body.size;
-        parts[index] = known?.crc32 === crc32 ? known : { crc32, etag: await this.put(body, query, {}, crc32, signal) };
-      }
-    };
-    const stop = (error: unknown): never => {
-      next = count;
-      throw error;
-    };
-    const outcomes = await Promise.allSettled(Array.from({ length: PARTS_AT_ONCE }, () => work().catch(stop)));
-    for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
+    const parts = await this.sendParts(upload, stored, signal);
+
+    const { uploadId } = upload;
     const list = parts.map(({ etag, crc32 }, i) =>
       element("Part", [element("PartNumber", i + 1), element("ETag", etag), element("ChecksumCRC32", crc32)]),
     );
@@ -142,6 +136,46 @@ export class Upload implements Task {
     await tasks.request(signal, () => s3Xml("POST", bucket, { ...complete, signal }));
     forgetUpload(upload);
     this.multipart = undefined;
+  }
+
+  /** Sends the parts that are not `stored`, a few at a time. After a failure, it waits for those that are under way. */
+  private async sendParts(
+    { uploadId, partBytes }: UnfinishedUpload,
+    stored: ReadonlyMap<number, Part>,
+    signal: AbortSignal,
+  ): Promise<Part[]> {
+    const count = Math.ceil(this.file.size / partBytes);
+    const parts: Part[] = [];
+    let next = 0;
+
+    const sendPart = async (index: number): Promise<void> => {
+      const body = this.file.slice(index * partBytes, (index + 1) * partBytes);
+      const crc32 = await crc32Of(body);
+      signal.throwIfAborted();
+      this.note = `${stored.size > 0 ? "resumed, " : ""}part ${index + 1} of ${count}`;
+
+      const known = stored.get(index + 1);
+      if (known?.crc32 === crc32) {
+        this.doneBytes += body.size;
+        parts[index] = known;
+        return;
+      }
+
+      const query = { uploadId, partNumber: String(index + 1) };
+      parts[index] = { crc32, etag: await this.put(body, query, {}, crc32, signal) };
+    };
+
+    const work = async (): Promise<void> => {
+      try {
+        while (next < count) await sendPart(next++);
+      } finally {
+        next = count; // after a failure, the other workers take no further part
+      }
+    };
+
+    const outcomes = await Promise.allSettled(Array.from({ length: PARTS_AT_ONCE }, work));
+    for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
+    return parts;
   }
 
   /** Completing the upload would find the conflict too, but only after all bytes have been sent. */
@@ -156,13 +190,12 @@ export class Upload implements Task {
     const { bucket, key, totalBytes: size } = this;
     const earlier = takeUnfinished(bucket, key, size);
     if (earlier !== undefined) {
-      const stored = await orElse(
-        tasks.request(signal, () => storedParts(earlier, signal)),
-        null,
-        "NoSuchUpload",
-        "AccessDenied",
-      );
-      if (stored !== null) return { upload: (this.multipart = earlier), stored };
+      const listing = tasks.request(signal, () => storedParts(earlier, signal));
+      const stored = await orElse(listing, null, "NoSuchUpload", "AccessDenied");
+      if (stored !== null) {
+        this.multipart = earlier;
+        return { upload: earlier, stored };
+      }
       forgetUpload(earlier);
     }
     const headers = { ...this.contentType, "x-amz-checksum-algorithm": "CRC32" };

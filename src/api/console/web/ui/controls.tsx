@@ -49,7 +49,7 @@ export function Button({ kind, small, icon, label, denied, className, children, 
 }
 
 /** A small button without a border, which has only an icon. */
-export function IconButton(props: ButtonProps & { icon: LucideIcon; label: string }) {
+export function IconButton(props: ButtonProps & { label: string }) {
   return <Button kind="plain" small {...props} />;
 }
 

@@ -1,6 +1,8 @@
 /** Reads the POST policy that an upload link carries (`api/links.ts`), and sends files under it. */
+
 import { decodeUtf8 } from "../api/encoding.ts";
 import { ApiError, errorOf } from "../api/errors.ts";
+import { withSuffix } from "../api/objects.ts";
 import { upload } from "../api/request.ts";
 import { pathOf } from "../api/s3.ts";
 import { gatewayUrl, randomText } from "../api/sign.ts";
@@ -16,7 +18,8 @@ export interface UploadGrant {
 
 /** Returns null for a link that is incomplete. Anyone can make one up: only the server checks its signature. */
 export function grantOf(params: URLSearchParams): UploadGrant | null {
-  const [policy, signature] = [params.get("policy") ?? "", params.get("signature") ?? ""];
+  const policy = params.get("policy") ?? "";
+  const signature = params.get("signature") ?? "";
   try {
     const json = decodeUtf8(atob(policy));
     const { expiration, conditions } = JSON.parse(json) as { expiration: string; conditions: unknown[] };
@@ -41,7 +44,7 @@ export async function postFile(grant: UploadGrant, name: string, file: Blob, onP
   } catch (error) {
     if (!(error instanceof ApiError && error.status === 412)) throw error;
     // Random and not counted up, because each attempt sends the whole file.
-    const other = name.replace(/(?<=[^/])(\.[^./]*)?$/, ` (${randomText(6)})$1`);
+    const other = withSuffix(name, ` (${randomText(6)})`);
     await post(grant, other, file, onProgress);
     return other;
   }

@@ -3,7 +3,7 @@ import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import type { DriveDetails, StatusSummary } from "#base/observe/status/status-summary.ts";
 import { admin } from "../../api/admin.ts";
-import { DRIVE_STATES, type TroubledDrive } from "../../charts/band.tsx";
+import { DRIVE_STATES, driveStateText, type TroubledDrive } from "../../charts/band.tsx";
 import { Card, formatShare, Table } from "../../ui/card.tsx";
 import { Button } from "../../ui/controls.tsx";
 import { formatBytes, formatCount } from "../../ui/format.ts";
@@ -11,6 +11,7 @@ import { hrefWith } from "../../ui/route.ts";
 import { Loaded } from "../../ui/states.tsx";
 
 const DRIVES_SHOWN = 16;
+const TITLES = ["Drive", "State", "Device", "Model", "Serial number", ">Used", ">Inodes", ">Errors", ">Latency"];
 const UNKNOWN = "–";
 const TAGS = { gone: "tag red", sick: "tag red", mend: "tag gold" } as const;
 
@@ -41,7 +42,7 @@ export function Drives({ summary }: { summary: StatusSummary }) {
       {showsAll ? "Show fewer drives" : `Show all ${formatCount(count)} drives`}
     </Button>
   );
-  const titles = ["Drive", "State", "Device", "Model", "Serial number", ">Used", ">Inodes", ">Errors", ">Latency"];
+
   const urgency = (drive: DriveDetails) => 2 * Number(troubles.has(driveIdOf(drive))) + Number(Boolean(drive.errors));
 
   return (
@@ -50,7 +51,7 @@ export function Drives({ summary }: { summary: StatusSummary }) {
         {(drives) => (
           <Table
             label="Drives"
-            titles={titles}
+            titles={TITLES}
             rows={drives
               .toSorted((a, b) => urgency(b) - urgency(a))
               .slice(0, showsAll ? undefined : DRIVES_SHOWN)
@@ -64,15 +65,15 @@ export function Drives({ summary }: { summary: StatusSummary }) {
 
 function rowOf(drive: DriveDetails, trouble: TroubledDrive | undefined, isCluster: boolean) {
   const { node, path, disk, space, errors, latencyMs } = drive;
-  const [kind, state] = trouble === undefined ? [] : DRIVE_STATES[trouble.state];
+  const tag = trouble === undefined ? "tag green" : TAGS[DRIVE_STATES[trouble.state].kind];
 
   return [
     driveIdOf(drive),
     <a key="name" href={hrefWith({ drive: driveIdOf(drive) })}>
       {isCluster ? `${node} ${path}` : path}
     </a>,
-    <span key="state" className={kind === undefined ? "tag green" : TAGS[kind]}>
-      {state ?? "Healthy"}
+    <span key="state" className={tag}>
+      {driveStateText(trouble)}
     </span>,
     disk?.device || UNKNOWN,
     disk?.model || UNKNOWN,

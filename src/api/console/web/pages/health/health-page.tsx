@@ -5,7 +5,7 @@ import type { StatusSummary } from "#base/observe/status/status-summary.ts";
 import { useRights } from "../../api/account.ts";
 import { ApiError } from "../../api/errors.ts";
 import { type ServerInfo, useFullSummary, useHistory, useServerInfo, useSummary } from "../../api/status.ts";
-import { DRIVE_STATES, healedShare, type TroubledDrive } from "../../charts/band.tsx";
+import { driveStateText, healedShare, type TroubledDrive } from "../../charts/band.tsx";
 import { FIRST_BYTE, formatRate, REQUESTS, TRAFFIC } from "../../charts/charts.ts";
 import { movedShare, timeLeft } from "../../charts/progress.ts";
 import { TimeChart } from "../../charts/time-chart.tsx";
@@ -226,7 +226,7 @@ function Healing({ drive, summary }: { drive: TroubledDrive; summary: StatusSumm
     <Card
       title={`${summary.nodes.all > 1 ? drive.node : setTitle(summary, drive)}, drive ${drive.position + 1}`}
       note={<code className="quiet">{drive.path}</code>}
-      aside={DRIVE_STATES[drive.state][1]}
+      aside={driveStateText(drive)}
     >
       <Progress label={`Healing of ${drive.path}`} share={healedShare(drive)} note={timeLeft(secondsLeft)} />
       <Facts
@@ -252,7 +252,7 @@ function HealingTable({ drives, summary }: { drives: readonly TroubledDrive[]; s
       drive.endpoint,
       name,
       setTitle(summary, drive),
-      DRIVE_STATES[drive.state][1],
+      driveStateText(drive),
       progress,
       formatRate(bytesPerSecond),
       timeLeft(secondsLeft),

@@ -2,7 +2,7 @@
 import { type ReactNode, useState } from "react";
 import type { StatusSummary } from "#base/observe/status/status-summary.ts";
 import type { ServerInfo } from "../../api/status.ts";
-import { Band, DRIVE_STATES, type SetRow, shardsOf } from "../../charts/band.tsx";
+import { Band, driveStateText, type SetRow, type Shard, shardsOf } from "../../charts/band.tsx";
 import { weakestFirst } from "../../shell/state-card.tsx";
 import { Facts } from "../../ui/card.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
@@ -13,6 +13,7 @@ import { EventList, useEvents } from "./events.tsx";
 
 const SETS_SHOWN = 4;
 const DRIVE_EVENTS_SHOWN = 8;
+const LEGEND = { whole: "Healthy", mend: "Being healed", sick: "Failing or full", gone: "Offline" };
 
 interface Props {
   summary: StatusSummary;
@@ -34,38 +35,9 @@ function drivesOf(info: ServerInfo | undefined) {
 }
 
 export function Sets({ summary, info }: Props) {
-  const { sets } = summary;
-  const isTroubled = (set: SetRow) => shardsOf(summary, set).some(({ trouble }) => trouble !== undefined);
-  const ordered =
-    sets.length <= SETS_SHOWN ? sets : weakestFirst(sets).sort((a, b) => Number(isTroubled(b)) - Number(isTroubled(a)));
-  const shown = ordered
-    .slice(0, SETS_SHOWN)
-    .filter((set) => sets.length <= SETS_SHOWN || summary.drives.length === 0 || isTroubled(set));
-  const folded = [...Map.groupBy(ordered.slice(shown.length), ({ pool }) => pool)].sort(([a], [b]) => a - b);
-  const drives = drivesOf(info);
-  const isCluster = summary.nodes.all > 1;
-  const portOf = (node: string) => node.slice(node.lastIndexOf(":"));
-  const hasOnePort = new Set(info?.servers.map(({ endpoint }) => portOf(endpoint))).size === 1;
-  const hostOf = (node: string) => (hasOnePort ? node.slice(0, -portOf(node).length) : node);
-  const bandOf = (set: SetRow) => {
-    const shards = shardsOf(summary, set).map((shard) => {
-      const id = driveIdOf({ ...set, position: shard.position });
-      const { node = "", path = `Drive ${shard.position + 1}` } = shard.trouble ?? drives.get(id) ?? {};
-      const state = shard.trouble ? DRIVE_STATES[shard.trouble.state][1] : "Healthy";
-      const label = `${path}${isCluster ? ` on ${node}` : ""}: ${state}`;
-      return {
-        ...shard,
-        node,
-        label,
-        href: hrefWith({ drive: id }),
-        caption: isCluster ? hostOf(node) : path.split("/").at(-1),
-      };
-    });
-    // A set takes its drives from the nodes in turn. Grouped by node, the loss of a node is one gap.
-    return shards
-      .sort((a, b) => (isCluster ? a.node.localeCompare(b.node, "en", { numeric: true }) : 0))
-      .map((shard, i, all) => (shard.caption === all[i - 1]?.caption ? { ...shard, caption: "" } : shard));
-  };
+  const { shown, folded } = arrangeSets(summary);
+  const labelled = shardLabeller(summary, info);
+
   const viewOf = (set: SetRow) => (
     <div className="set" key={`${set.pool}-${set.set}`}>
       <header>
@@ -76,30 +48,74 @@ export function Sets({ summary, info }: Props) {
         </span>
         <Tolerance set={set} />
       </header>
-      <Band shards={bandOf(set)} seed={set.pool * 31 + set.set} height={sets.length <= 2 ? 42 : 32} />
+      <Band shards={labelled(set)} seed={set.pool * 31 + set.set} height={summary.sets.length <= 2 ? 42 : 32} />
     </div>
   );
+
+  const byPool = [...Map.groupBy(folded, ({ pool }) => pool)].sort(([a], [b]) => a - b);
+  const troubledAmong = (sets: readonly SetRow[]) => sets.filter((set) => isTroubled(summary, set)).length;
+
   return (
     <section className="card sets" aria-label="Erasure sets">
       {shown.map(viewOf)}
-      {folded.map(([pool, rest]) => (
-        <FoldedSets key={pool} pool={pool} count={rest.length} troubled={rest.filter(isTroubled).length}>
-          {() => rest.map(viewOf)}
+      {byPool.map(([pool, sets]) => (
+        <FoldedSets key={pool} pool={pool} count={sets.length} troubled={troubledAmong(sets)}>
+          {() => sets.map(viewOf)}
         </FoldedSets>
       ))}
       <div className="legend">
-        {Object.entries({ whole: "Healthy", mend: "Being healed", sick: "Failing or full", gone: "Offline" }).map(
-          ([kind, text]) => (
-            <span key={kind}>
-              <i className={kind} />
-              {text}
-            </span>
-          ),
-        )}
+        {Object.entries(LEGEND).map(([kind, text]) => (
+          <span key={kind}>
+            <i className={kind} />
+            {text}
+          </span>
+        ))}
       </div>
       <DriveDialog summary={summary} />
     </section>
   );
+}
+
+function isTroubled(summary: StatusSummary, set: SetRow): boolean {
+  return shardsOf(summary, set).some(({ trouble }) => trouble !== undefined);
+}
+
+/** Of many sets, the weakest are shown. While any drive is in trouble, all healthy sets are folded away. */
+function arrangeSets(summary: StatusSummary): { shown: readonly SetRow[]; folded: readonly SetRow[] } {
+  if (summary.sets.length <= SETS_SHOWN) return { shown: summary.sets, folded: [] };
+
+  const urgency = (set: SetRow) => Number(isTroubled(summary, set));
+  const ordered = weakestFirst(summary.sets).sort((a, b) => urgency(b) - urgency(a));
+
+  const shown = ordered.slice(0, SETS_SHOWN).filter((set) => summary.drives.length === 0 || isTroubled(summary, set));
+  return { shown, folded: ordered.slice(shown.length) };
+}
+
+/** Returns a function that gives the shards of a set with their names and links, in the order of its band. */
+function shardLabeller(summary: StatusSummary, info: ServerInfo | undefined): (set: SetRow) => Shard[] {
+  const drives = drivesOf(info);
+  const isCluster = summary.nodes.all > 1;
+
+  const portOf = (node: string) => node.slice(node.lastIndexOf(":"));
+  const hasOnePort = new Set(info?.servers.map(({ endpoint }) => portOf(endpoint))).size === 1;
+  const hostOf = (node: string) => (hasOnePort ? node.slice(0, -portOf(node).length) : node);
+
+  const withLabel = (set: SetRow, shard: Shard) => {
+    const id = driveIdOf({ ...set, position: shard.position });
+    const { node = "", path = `Drive ${shard.position + 1}` } = shard.trouble ?? drives.get(id) ?? {};
+
+    const label = `${path}${isCluster ? ` on ${node}` : ""}: ${driveStateText(shard.trouble)}`;
+    const caption = isCluster ? hostOf(node) : path.split("/").at(-1);
+    return { ...shard, node, label, caption, href: hrefWith({ drive: id }) };
+  };
+
+  return (set) => {
+    const shards = shardsOf(summary, set).map((shard) => withLabel(set, shard));
+    // A set takes its drives from the nodes in turn. Grouped by node, the loss of a node is one gap.
+    if (isCluster) shards.sort((a, b) => a.node.localeCompare(b.node, "en", { numeric: true }));
+
+    return shards.map((shard, i) => (shard.caption === shards[i - 1]?.caption ? { ...shard, caption: "" } : shard));
+  };
 }
 
 /** The other sets of a pool. Their bands are drawn only while it is open. */
@@ -122,7 +138,8 @@ function Tolerance({ set }: { set: SetRow }) {
     return <span className="push bad">cannot be {set.readTolerance < 0 ? "read" : "written"}</span>;
   const isWhole = set.online - set.rebuilding === set.drives;
   const tolerance = Math.min(set.readTolerance, set.writeTolerance);
-  const tone = isWhole ? "quiet" : tolerance > 0 ? "mending" : "bad";
+  const weakenedTone = tolerance > 0 ? "mending" : "bad";
+  const tone = isWhole ? "quiet" : weakenedTone;
   if (tolerance === 0)
     return (
       <span className={`push ${tone}`}>the next failure stops {set.readTolerance === 0 ? "reads" : "writes"}</span>
@@ -149,7 +166,7 @@ function DriveDialog({ summary }: Pick<Props, "summary">) {
     <Dialog title={drive.path} onClose={() => setId("")}>
       <Facts
         of={{
-          State: trouble ? DRIVE_STATES[trouble.state][1] : "Healthy",
+          State: driveStateText(trouble),
           Node: drive.node,
           Place: `${setTitle(summary, drive)}, drive ${drive.position + 1}`,
           Device: disk?.device || null,
