@@ -22,6 +22,11 @@ export function namesOf(list = ""): string[] {
   return list.split(",").filter(Boolean);
 }
 
+/** The names of the server's own users and groups cannot contain "=". */
+export function isDirectoryName(name: string): boolean {
+  return name.includes("=");
+}
+
 function useIdentities<T>(name: string, action: string, queryFn: () => Promise<T>) {
   return useQuery({ queryKey: ["identities", name], queryFn, enabled: useRights().may(action), staleTime: 5_000 });
 }

@@ -54,12 +54,14 @@ export function formatShare(share: number): string {
   return `${Math.floor(100 * Math.min(1, share))} %`;
 }
 
-/** A short table. Each row is its key and its cells. On phones, it scrolls sideways. */
+export type TableRow = readonly [key: string, ...cells: ReactNode[]];
+
+/** A short table. On phones, it scrolls sideways. */
 export function Table(props: {
   label: string;
   /** A title that starts with ">" is aligned right. "" is a column of actions. */
   titles: readonly string[];
-  rows: readonly (readonly [key: string, ...cells: ReactNode[]])[];
+  rows: readonly TableRow[];
   /** A sentence that is shown instead of a table without rows. */
   empty?: string;
 }) {

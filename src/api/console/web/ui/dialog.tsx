@@ -107,8 +107,11 @@ export function ConfirmDialog({ typed, children, ...dialog }: Parameters<typeof 
   );
 }
 
-/** Returns the open dialog, to be rendered, and a function that opens one: `open((close) => <X onClose={close} />)`. */
-export function useDialog(): [ReactNode, (render: (close: () => void) => ReactNode) => void] {
+/** Opens a dialog: `open((close) => <X onClose={close} />)`. */
+export type OpenDialog = (render: (close: () => void) => ReactNode) => void;
+
+/** Returns the open dialog, to be rendered, and the function that opens one. */
+export function useDialog(): [ReactNode, OpenDialog] {
   const [dialog, setDialog] = useState<ReactNode>(null);
   return [dialog, (render) => setDialog(render(() => setDialog(null)))];
 }

@@ -23,9 +23,18 @@ import { Scope } from "./rule-list.tsx";
 import { SettingCard } from "./setting-card.tsx";
 
 const BLOCKS = ["BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"];
+const BLOCK_ALL = element(
+  "PublicAccessBlockConfiguration",
+  BLOCKS.map((name) => element(name, true)),
+);
 
 function writePolicy(bucket: string, text: string): Promise<void> {
   return writeSetting(bucket, "policy", text.trim() || null);
+}
+
+async function setPublic(bucket: string, arn: string, isPublic: boolean): Promise<void> {
+  const policy = await readPolicy(bucket);
+  await writePolicy(bucket, withPublic(policy, arn, isPublic));
 }
 
 export function AccessTab({ bucket }: { bucket: string }) {
@@ -44,13 +53,7 @@ export function AccessTab({ bucket }: { bucket: string }) {
           query={useSetting(bucket, "publicAccessBlock")}
           permission={["s3:PutBucketPublicAccessBlock", bucket]}
           initial={(root) => BLOCKS.every((name) => findText(root, name) === "true")}
-          save={(isOn) => {
-            const all = element(
-              "PublicAccessBlockConfiguration",
-              BLOCKS.map((name) => element(name, true)),
-            );
-            return writeSetting(bucket, "publicAccessBlock", isOn ? all : null);
-          }}
+          save={(isOn) => writeSetting(bucket, "publicAccessBlock", isOn ? BLOCK_ALL : null)}
         >
           {(isOn, set) => (
             <Checkbox
@@ -71,43 +74,38 @@ function PublicAccess({ bucket, policy }: { bucket: string; policy: string }) {
   const denied = useRights().denied("s3:PutBucketPolicy", bucket);
   const [dialog, open] = useDialog();
   const { arns, otherActions } = publicAccessOf(policy);
-  const change = async (arn: string, isPublic: boolean) =>
-    writePolicy(bucket, withPublic(await readPolicy(bucket), arn, isPublic));
+  const isOpen = arns.length + otherActions.length > 0;
+
+  const edit = () => open((close) => <PolicyDialog bucket={bucket} policy={policy} onClose={close} />);
+  const publish = () => open((close) => <PublishDialog bucket={bucket} onClose={close} />);
   return (
     <Card
       title="Public access"
       aside={
         <>
-          <Button
-            denied={denied}
-            onClick={() => open((close) => <PolicyDialog {...{ bucket, policy }} onClose={close} />)}
-          >
+          <Button denied={denied} onClick={edit}>
             Edit policy
           </Button>
-          <Button
-            icon={Globe}
-            denied={denied}
-            onClick={() => open((close) => <PublishDialog {...{ bucket, change }} onClose={close} />)}
-          >
+          <Button icon={Globe} denied={denied} onClick={publish}>
             Make public
           </Button>
         </>
       }
     >
-      {arns.length + otherActions.length === 0 && <p className="soft">The bucket policy allows the public nothing.</p>}
+      {!isOpen && <p className="soft">The bucket policy allows the public nothing.</p>}
       <ul className="rules">
         {arns.map((arn) => (
           <li key={arn}>
             <p>
               <Place arn={arn} /> can be downloaded by anyone.
             </p>
-            <Button small denied={denied} onClick={() => runChange(change(arn, false))}>
+            <Button small denied={denied} onClick={() => runChange(setPublic(bucket, arn, false))}>
               Make private
             </Button>
           </li>
         ))}
       </ul>
-      {arns.length + otherActions.length > 0 && (
+      {isOpen && (
         <Address label="Base URL" text={urlOf(bucket, "")} hint="A file's URL is this, followed by its path." />
       )}
       {otherActions.length > 0 && (
@@ -129,20 +127,16 @@ function Place({ arn }: { arn: string }) {
   );
 }
 
-function PublishDialog(props: {
-  bucket: string;
-  change: (arn: string, isPublic: boolean) => Promise<void>;
-  onClose: () => void;
-}) {
+function PublishDialog({ bucket, onClose }: { bucket: string; onClose: () => void }) {
   const [folder, setFolder] = useState("");
   const prefix = folderOf(folder);
 
   const submit = async () => {
     try {
-      await props.change(`arn:aws:s3:::${props.bucket}/${prefix}*`, true);
+      await setPublic(bucket, `arn:aws:s3:::${bucket}/${prefix}*`, true);
     } catch (error) {
       // The server says only "Access Denied", even to root.
-      const block = await orElse(readSetting(props.bucket, "publicAccessBlock"), null, "AccessDenied");
+      const block = await orElse(readSetting(bucket, "publicAccessBlock"), null, "AccessDenied");
       if (findText(block, "BlockPublicPolicy") !== "true") throw error;
       throw new Error("This bucket blocks public access. Turn off “Block all public access” first.");
     }
@@ -154,7 +148,7 @@ function PublishDialog(props: {
       title="Make a folder public"
       action="Make public"
       onSubmit={submit}
-      onClose={props.onClose}
+      onClose={onClose}
     >
       <Field
         label="Folder"

@@ -36,7 +36,8 @@ export function Waiting(props: Props) {
   type Line = { object: string; versionId: string; replTimestamp: string; deletemarker: boolean; dStatus?: string };
   const query = useFirst<Line>("POST", "replication/diff", props);
   const rowOf = ({ object, versionId, replTimestamp, deletemarker, dStatus }: Line) => {
-    const change = dStatus !== undefined ? "Deleted version" : deletemarker ? "Delete marker" : "Version";
+    const written = deletemarker ? "Delete marker" : "Version";
+    const change = dStatus === undefined ? written : "Deleted version";
     return [
       object + versionId,
       <Name key="name">{object}</Name>,

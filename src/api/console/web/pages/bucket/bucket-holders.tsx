@@ -7,6 +7,7 @@ import { folderOf, grantOfPolicy } from "../../api/grants.ts";
 import {
   changePolicies,
   difference,
+  isDirectoryName,
   policiesHeldBy,
   policyFor,
   readHolders,
@@ -66,8 +67,7 @@ function abilitiesOfGrant({ access, folder }: Grant): string {
 }
 
 function changePoliciesOf({ kind, name }: Holder, change: ReturnType<typeof difference>): Promise<void> {
-  // The names of the server's own users and groups cannot contain "=".
-  const provider = name.includes("=") ? "ldap" : "builtin";
+  const provider = isDirectoryName(name) ? "ldap" : "builtin";
   return changePolicies(kind === "users" ? { user: name } : { group: name }, change, provider);
 }
 

@@ -29,10 +29,13 @@ export function BucketPage({ bucket, prefix }: Place) {
     { id: "objects", text: "Files", href: href(here) },
     ...offered.map(({ id, title }) => ({ id, text: title, href: href(here, { tab: id }) })),
   ];
+
   const names = [bucket, ...(tab === undefined ? prefix.split("/").slice(0, -1) : [])];
-  const parents = names
-    .slice(0, -1)
-    .map((name, i) => ({ text: name || "/", href: href(`/buckets/${names.slice(0, i + 1).join("/")}/`) }));
+  const linkOf = (name: string, i: number) => ({
+    text: name || "/",
+    href: href(`/buckets/${names.slice(0, i + 1).join("/")}/`),
+  });
+  const parents = names.slice(0, -1).map(linkOf);
   return (
     <>
       <PageHead title={names.at(-1) || "/"} parents={[{ text: "Buckets", href: "#/buckets" }, ...parents]}>

@@ -4,19 +4,25 @@ import { useState } from "react";
 import { useRights } from "../../api/account.ts";
 import { type ServerInfo, useServerInfo } from "../../api/status.ts";
 import { element, parseXml, textOf, textsOf } from "../../api/xml.ts";
-import { Card, OnlineTag } from "../../ui/card.tsx";
+import { OnlineTag } from "../../ui/card.tsx";
 import { Button, Name } from "../../ui/controls.tsx";
 import { FormDialog, useDialog } from "../../ui/dialog.tsx";
 import { Checkbox, Field, Select } from "../../ui/fields.tsx";
-import { Empty, Loaded } from "../../ui/states.tsx";
+import { Loaded } from "../../ui/states.tsx";
 import { changeRule, useSetting, xmlOf } from "./documents.ts";
-import { RuleList, Scope } from "./rule-list.tsx";
+import { RulesTab, Scope } from "./rule-list.tsx";
 import { changed, replaceChildren, setText } from "./rule-xml.ts";
 
 const EVENTS: Readonly<Record<string, string>> = {
   "s3:ObjectCreated:*": "Created",
   "s3:ObjectRemoved:*": "Deleted",
   "s3:ObjectAccessed:*": "Read",
+};
+
+const NO_RULES = {
+  icon: Bell,
+  title: "This bucket sends no events",
+  text: "A rule notifies a webhook, a queue or a database when files change.",
 };
 
 /** "arn:minio:sqs::orders:kafka" is "orders (kafka)". */
@@ -64,7 +70,8 @@ export function EventsTab({ bucket }: { bucket: string }) {
   const arns = info && (info.sqsARN ?? []);
   const [dialog, open] = useDialog();
   const describe = (rule: Element) => {
-    const [suffix, arn] = [filterOf(rule, "suffix"), textOf(rule, arnElementOf(rule))];
+    const suffix = filterOf(rule, "suffix");
+    const arn = textOf(rule, arnElementOf(rule));
     const events = eventsOf(rule).map((event) => EVENTS[event]?.toLowerCase() ?? event);
     return (
       <>
@@ -74,57 +81,54 @@ export function EventsTab({ bucket }: { bucket: string }) {
       </>
     );
   };
+  const editor = (rule: Element | undefined, close: () => void) => (
+    <RuleDialog bucket={bucket} rule={rule} arns={arns} onClose={close} />
+  );
   const add =
     arns?.length === 0 ? (
       <a className="btn" href="#/settings/targets">
         Set up a target first
       </a>
     ) : (
-      <Button
-        kind="primary"
-        icon={Plus}
-        denied={denied}
-        onClick={() => open((close) => <RuleDialog bucket={bucket} arns={arns} onClose={close} />)}
-      >
+      <Button kind="primary" icon={Plus} denied={denied} onClick={() => open((close) => editor(undefined, close))}>
         Add rule
       </Button>
     );
   return (
     <>
       <Loaded query={useSetting(bucket, "notification")} needs={`s3:GetBucketNotification on ${bucket}`}>
-        {(root) =>
-          root === null || root.children.length === 0 ? (
-            <Empty
-              icon={Bell}
-              title="This bucket sends no events"
-              text="A rule notifies a webhook, a queue or a database when files change."
-            >
-              {add}
-            </Empty>
-          ) : (
-            <div className="page tab">
-              <Card title="Rules" aside={add}>
-                <RuleList
-                  {...{ bucket, denied, describe }}
-                  setting="notification"
-                  rules={[...root.children]}
-                  edit={(rule, close) => <RuleDialog bucket={bucket} rule={rule} arns={arns} onClose={close} />}
-                />
-              </Card>
-            </div>
-          )
-        }
+        {(root) => (
+          <RulesTab
+            bucket={bucket}
+            setting="notification"
+            rules={[...(root?.children ?? [])]}
+            denied={denied}
+            describe={describe}
+            edit={editor}
+            add={add}
+            empty={NO_RULES}
+          />
+        )}
       </Loaded>
       {dialog}
     </>
   );
 }
 
+const eventXml = (event: string): string => element("Event", event);
 const NEW_RULE = element("QueueConfiguration", [
   element("Queue", ""),
-  element("Event", "s3:ObjectCreated:*"),
-  element("Event", "s3:ObjectRemoved:*"),
+  eventXml("s3:ObjectCreated:*"),
+  eventXml("s3:ObjectRemoved:*"),
 ]);
+
+/** Returns the Filter element, or none if both texts are empty. */
+function keyFilterXmls(prefix: string, suffix: string): string[] {
+  const rules = Object.entries({ prefix, suffix })
+    .filter(([, value]) => value !== "")
+    .map(([name, value]) => element("FilterRule", [element("Name", name), element("Value", value)]));
+  return rules.length === 0 ? [] : [element("Filter", [element("S3Key", rules)])];
+}
 
 /** Edits `rule`, or adds one. `arns` is undefined if the person may not list the targets. */
 function RuleDialog(props: { bucket: string; rule?: Element; arns?: readonly string[]; onClose: () => void }) {
@@ -139,17 +143,10 @@ function RuleDialog(props: { bucket: string; rule?: Element; arns?: readonly str
   const [suffix, setSuffix] = useState(filterOf(rule, "suffix"));
   const submit = async () => {
     if (events.length === 0) throw new Error("Choose at least one event.");
-    const filters = Object.entries({ prefix, suffix })
-      .filter(([, value]) => value !== "")
-      .map(([name, value]) => element("FilterRule", [element("Name", name), element("Value", value)]));
     const to = changed(rule, (copy) => {
       setText(copy, [arnElementOf(rule)], arn);
-      replaceChildren(
-        copy,
-        "Event",
-        events.map((one) => element("Event", one)),
-      );
-      replaceChildren(copy, "Filter", filters.length === 0 ? [] : [element("Filter", [element("S3Key", filters)])]);
+      replaceChildren(copy, "Event", events.map(eventXml));
+      replaceChildren(copy, "Filter", keyFilterXmls(prefix, suffix));
     });
     await changeRule(bucket, "notification", { from: props.rule && xmlOf(props.rule), to });
   };

@@ -8,12 +8,12 @@ import { Card, Facts } from "../../ui/card.tsx";
 import { Button, Time } from "../../ui/controls.tsx";
 import { useDialog } from "../../ui/dialog.tsx";
 import { formatBytes, formatCount, formatDuration, plural } from "../../ui/format.ts";
-import { Empty, Failure, Loaded } from "../../ui/states.tsx";
+import { Failure, Loaded } from "../../ui/states.tsx";
 import { useSetting } from "./documents.ts";
 import { EditRule, NewRule } from "./lifecycle-forms.tsx";
 import { type Counts, Preview, RuleSentence } from "./lifecycle-preview.tsx";
 import { useBucketState } from "./lifecycle-state.ts";
-import { RuleList } from "./rule-list.tsx";
+import { RulesTab } from "./rule-list.tsx";
 
 type Pass = Counts & { keys: number; startedMs: number; failed: number; failure: string; isDryRun: boolean };
 interface Status {
@@ -24,6 +24,12 @@ interface Status {
   readonly last: Pass | null;
   readonly failingTransitions: { readonly keys: number; readonly ageMs: number; readonly failure: string } | null;
 }
+
+const NO_RULES = {
+  icon: CalendarClock,
+  title: "Files stay until they are deleted",
+  text: "A rule deletes old files or versions, or moves them to a tier.",
+};
 
 export function LifecycleTab({ bucket }: { bucket: string }) {
   const rights = useRights();
@@ -43,32 +49,21 @@ export function LifecycleTab({ bucket }: { bucket: string }) {
   return (
     <>
       <Loaded query={useSetting(bucket, "lifecycle")} needs={`s3:GetLifecycleConfiguration on ${bucket}`}>
-        {(root) =>
-          root === null ? (
-            <Empty
-              icon={CalendarClock}
-              title="Files stay until they are deleted"
-              text="A rule deletes old files or versions, or moves them to a tier."
-            >
-              {add}
-            </Empty>
-          ) : (
-            <div className="page tab">
-              <Card title="Rules" aside={add}>
-                <RuleList
-                  bucket={bucket}
-                  denied={denied}
-                  describe={(rule) => <RuleSentence rule={rule} state={state} />}
-                  setting="lifecycle"
-                  rules={childrenOf(root, "Rule")}
-                  edit={(rule, close) => <EditRule {...{ bucket, rule }} onClose={close} />}
-                  preview={(rule) => <Preview bucket={bucket} rule={rule} />}
-                />
-              </Card>
-              {rights.may("admin:DataUsageInfo") && <Passes bucket={bucket} />}
-            </div>
-          )
-        }
+        {(root) => (
+          <RulesTab
+            bucket={bucket}
+            setting="lifecycle"
+            rules={childrenOf(root, "Rule")}
+            denied={denied}
+            describe={(rule) => <RuleSentence rule={rule} state={state} />}
+            edit={(rule, close) => <EditRule bucket={bucket} rule={rule} onClose={close} />}
+            preview={(rule) => <Preview bucket={bucket} rule={rule} />}
+            add={add}
+            empty={NO_RULES}
+          >
+            {rights.may("admin:DataUsageInfo") && <Passes bucket={bucket} />}
+          </RulesTab>
+        )}
       </Loaded>
       {dialog}
     </>
@@ -87,11 +82,12 @@ function Passes({ bucket }: { bucket: string }) {
     queryFn: () => admin<Status[]>("GET", "lifecycle/status", { query: { bucket } }),
     refetchInterval: 5_000,
   });
-  const { hasStarted = true, nextMs = null, running = null, last = null } = query.data?.[0] ?? {};
+
+  const status = query.data?.[0];
+  const { hasStarted = true, nextMs = null, running = null, last = null, failingTransitions: failing } = status ?? {};
   const pass = running ?? last;
-  const failing = query.data?.[0]?.failingTransitions;
   return (
-    <Card title={running ? "Running now" : "Last run"} note={query.data?.[0] && <PassTag status={query.data[0]} />}>
+    <Card title={running ? "Running now" : "Last run"} note={status && <PassTag status={status} />}>
       {query.error && <Failure error={query.error} retry={query.refetch} />}
       {!hasStarted && (
         <p className="mending">

@@ -1,4 +1,5 @@
 /** A bucket's replication: its rules, how far each target is behind, and its address. */
+
 import { useQuery } from "@tanstack/react-query";
 import { Plus, RefreshCw } from "lucide-react";
 import { useState } from "react";
@@ -11,19 +12,31 @@ import { Button } from "../../ui/controls.tsx";
 import { FormDialog, useDialog } from "../../ui/dialog.tsx";
 import { Field } from "../../ui/fields.tsx";
 import { formatBytes, plural } from "../../ui/format.ts";
-import { Empty, Failure, Loaded } from "../../ui/states.tsx";
+import { ActionButton } from "../../ui/menu.tsx";
+import { Failure, Loaded } from "../../ui/states.tsx";
 import { notify } from "../../ui/toasts.tsx";
 import { bandwidthText } from "../replication/bandwidth-field.tsx";
-import { Lag, useTargetStats, verdictText } from "../replication/lag.tsx";
+import { type TargetStats, TargetsLag, useTargetStats, verdictText } from "../replication/lag.tsx";
 import { useSiteInfo } from "../replication/site-forms.tsx";
 import { Refused, Waiting } from "./backlog.tsx";
 import { changeRule, useSetting, xmlOf } from "./documents.ts";
 import { refusedAt } from "./refusals.ts";
 import { arnOf, isEnabled, SWITCH_NAMES, Switches } from "./replication-rule.tsx";
-import { RuleList, RuleScope } from "./rule-list.tsx";
+import { RuleScope, RulesTab } from "./rule-list.tsx";
 import { changed, prefixOf, setPrefix, setText } from "./rule-xml.ts";
 import { EditTarget, NewTarget } from "./target-forms.tsx";
 import { listTargets, removeUnusedTarget, type Target } from "./targets.ts";
+
+const NO_RULES = {
+  icon: RefreshCw,
+  title: "This bucket has no replication rules",
+  text: "Replication keeps a copy on another server up to date.",
+};
+const ONLY_SITES = {
+  icon: RefreshCw,
+  title: "This bucket is replicated to all sites",
+  text: <a href="#/replication">See how far each site is behind</a>,
+};
 
 export function ReplicationTab({ bucket }: { bucket: string }) {
   const rights = useRights();
@@ -39,6 +52,7 @@ export function ReplicationTab({ bucket }: { bucket: string }) {
   });
   // The rules of site replication are not stored in the bucket.
   const hasSites = useSiteInfo().data?.enabled === true;
+
   const targetOf = (arn: string) => targets?.find((target) => target.arn === arn);
   // A list that is older than the rules may lack a target that was just added.
   const isGone = (arn: string) => listedMs >= query.dataUpdatedAt && targetOf(arn) === undefined;
@@ -69,37 +83,23 @@ export function ReplicationTab({ bucket }: { bucket: string }) {
   return (
     <>
       <Loaded query={query} needs={`s3:GetReplicationConfiguration on ${bucket}`}>
-        {(root) =>
-          root === null ? (
-            <Empty
-              icon={RefreshCw}
-              title={hasSites ? "This bucket is replicated to all sites" : "This bucket has no replication rules"}
-              text={
-                hasSites ? (
-                  <a href="#/replication">See how far each site is behind</a>
-                ) : (
-                  "Replication keeps a copy on another server up to date."
-                )
-              }
-            >
-              {add}
-            </Empty>
-          ) : (
-            <div className="page tab">
-              <Card title="Rules" aside={add}>
-                <RuleList
-                  {...{ bucket, denied, describe, rules }}
-                  setting="replication"
-                  afterRemoval={removeTarget}
-                  edit={(rule, close) => <EditRule {...{ bucket, rule }} name={nameOf(arnOf(rule))} onClose={close} />}
-                />
-              </Card>
-              {[...new Set(rules.map(arnOf))].map((arn) => (
-                <TargetCard key={arn} {...{ bucket, arn }} name={nameOf(arn)} target={targetOf(arn)} />
-              ))}
-            </div>
-          )
-        }
+        {() => (
+          <RulesTab
+            bucket={bucket}
+            setting="replication"
+            rules={rules}
+            denied={denied}
+            describe={describe}
+            edit={(rule, close) => <EditRule bucket={bucket} rule={rule} name={nameOf(arnOf(rule))} onClose={close} />}
+            afterRemoval={removeTarget}
+            add={add}
+            empty={hasSites ? ONLY_SITES : NO_RULES}
+          >
+            {[...new Set(rules.map(arnOf))].map((arn) => (
+              <TargetCard key={arn} bucket={bucket} arn={arn} name={nameOf(arn)} target={targetOf(arn)} />
+            ))}
+          </RulesTab>
+        )}
       </Loaded>
       {dialog}
     </>
@@ -126,69 +126,42 @@ function TargetCard({ bucket, arn, name, target }: { bucket: string; arn: string
         <p>Every version is sent again unless the target has it. Use this after the target has lost data.</p>
       </FormDialog>
     ));
+  const showWaiting = () => open((close) => <Waiting bucket={bucket} arn={arn} onClose={close} />);
+  const showRefused = () => open((close) => <Refused bucket={bucket} arn={arn} onClose={close} />);
+  const edit = () => target && open((close) => <EditTarget bucket={bucket} target={target} onClose={close} />);
+
+  const diffDenied = rights.denied("admin:ReplicationDiff");
+  const actions = [
+    Boolean(stats?.pendingReplicationCount) && { label: "Show waiting", denied: diffDenied, run: showWaiting },
+    Boolean(stats?.failedReplicationCount) && { label: "Show refused", denied: diffDenied, run: showRefused },
+    { label: "Resync", denied: rights.denied("s3:ResetBucketReplicationState", bucket), run: askResync },
+    target !== undefined && { label: "Edit target", denied: rights.denied("admin:SetBucketTarget"), run: edit },
+  ];
+  const buttons = actions.map((action) => action && <ActionButton key={action.label} small action={action} />);
+
   return (
-    <Card
-      title={name}
-      className="target"
-      note={target && <OnlineTag isOnline={target.isOnline} />}
-      aside={
-        <>
-          {Boolean(stats?.pendingReplicationCount) && (
-            <Button
-              small
-              denied={rights.denied("admin:ReplicationDiff")}
-              onClick={() => open((close) => <Waiting {...{ bucket, arn }} onClose={close} />)}
-            >
-              Show waiting
-            </Button>
-          )}
-          {Boolean(stats?.failedReplicationCount) && (
-            <Button
-              small
-              denied={rights.denied("admin:ReplicationDiff")}
-              onClick={() => open((close) => <Refused {...{ bucket, arn }} onClose={close} />)}
-            >
-              Show refused
-            </Button>
-          )}
-          <Button small denied={rights.denied("s3:ResetBucketReplicationState", bucket)} onClick={askResync}>
-            Resync
-          </Button>
-          {target && (
-            <Button
-              small
-              denied={rights.denied("admin:SetBucketTarget")}
-              onClick={() => open((close) => <EditTarget bucket={bucket} target={target} onClose={close} />)}
-            >
-              Edit target
-            </Button>
-          )}
-        </>
-      }
-    >
+    <Card title={name} className="target" note={target && <OnlineTag isOnline={target.isOnline} />} aside={buttons}>
       {query.error && <Failure error={query.error} retry={query.refetch} />}
-      {stats && (
-        <Facts
-          of={{
-            State: (
-              <Lag
-                pending={stats.pendingReplicationCount}
-                failed={stats.failedReplicationCount}
-                seconds={stats.oldestPendingSeconds}
-                isBacklogComplete={stats.isBacklogComplete}
-                comparison={stats.comparison}
-              />
-            ),
-            "Last comparison": verdictText(stats.comparison),
-            Waiting: `${plural(stats.pendingReplicationCount, "version")}, ${formatBytes(stats.pendingReplicationSize)}`,
-            "Sent since the server started": `${plural(stats.replicationCount, "version")}, ${formatBytes(stats.completedReplicationSize)}`,
-            Speed: formatRate(stats.currentBandwidth),
-            Limit: target?.bandwidthlimit ? `${bandwidthText(target.bandwidthlimit)} MB/s` : null,
-          }}
-        />
-      )}
+      {stats && <TargetFacts stats={stats} bandwidthLimit={target?.bandwidthlimit} />}
       {dialog}
     </Card>
+  );
+}
+
+function TargetFacts({ stats, bandwidthLimit }: { stats: TargetStats; bandwidthLimit: number | undefined }) {
+  const amount = (versions: number, bytes: number) => `${plural(versions, "version")}, ${formatBytes(bytes)}`;
+
+  return (
+    <Facts
+      of={{
+        State: <TargetsLag targets={[stats]} />,
+        "Last comparison": verdictText(stats.comparison),
+        Waiting: amount(stats.pendingReplicationCount, stats.pendingReplicationSize),
+        "Sent since the server started": amount(stats.replicationCount, stats.completedReplicationSize),
+        Speed: formatRate(stats.currentBandwidth),
+        Limit: bandwidthLimit ? `${bandwidthText(bandwidthLimit)} MB/s` : null,
+      }}
+    />
   );
 }
 

@@ -7,10 +7,10 @@ import { parseTagging } from "../../api/tags.ts";
 import { parseXml } from "../../api/xml.ts";
 import { csvOf, saveFile } from "../../ui/browser.ts";
 import { Button, Chip, Icon, SearchBox } from "../../ui/controls.tsx";
-import { type Column, DataTable } from "../../ui/data-table.tsx";
-import { Dialog, useDialog } from "../../ui/dialog.tsx";
-import { formatBytes, formatChange, formatCount, plural } from "../../ui/format.ts";
-import { ActionMenu } from "../../ui/menu.tsx";
+import { actionsColumn, type Column, DataTable } from "../../ui/data-table.tsx";
+import { Dialog, type OpenDialog, useDialog } from "../../ui/dialog.tsx";
+import { formatBytes, formatChange, formatCount, matchesFilter, plural } from "../../ui/format.ts";
+import type { Action } from "../../ui/menu.tsx";
 import { PageHead } from "../../ui/page.tsx";
 import { href, navigate, useParam } from "../../ui/route.ts";
 import { Empty, Loaded } from "../../ui/states.tsx";
@@ -47,10 +47,10 @@ function protectionOf({ details }: BucketInfo): string {
 
 const NOTHING = <span className="quiet">–</span>;
 
-/** The name and the tags, as `name=value`, in lower case. */
+/** The name and the tags, as `name=value`. */
 function searchTextOf({ name, details }: BucketInfo): string {
   const tags = details?.tagging ? parseTagging(parseXml(details.tagging)) : [];
-  return [name, ...tags.map((tag) => tag.join("="))].join("\n").toLowerCase();
+  return [name, ...tags.map((tag) => tag.join("="))].join("\n");
 }
 
 function QuotaTag({ bucket }: { bucket: BucketInfo }) {
@@ -154,6 +154,16 @@ export function BucketList() {
   const hasPlaces = usePlaces().length > 0;
   const mayCreate = rights.mayAnywhere("s3:CreateBucket");
   const isFirst = account.data !== undefined && buckets.length === 0 && mayCreate && !hasPlaces;
+
+  const content = () => {
+    if (buckets.length > 0) return <BucketTable buckets={buckets} />;
+    if (isFirst) return <FirstBucket />;
+    if (hasPlaces) return null;
+
+    const advice = "Ask your administrator for a policy that names one.";
+    return <Empty icon={Database} title="You have no access to any bucket" text={advice} />;
+  };
+
   return (
     <>
       <TakeoverNotice />
@@ -175,21 +185,7 @@ export function BucketList() {
         )}
       </PageHead>
       <Places />
-      <Loaded query={account}>
-        {() => {
-          if (buckets.length > 0) return <Table buckets={buckets} />;
-          if (isFirst) return <FirstBucket />;
-          return (
-            !hasPlaces && (
-              <Empty
-                icon={Database}
-                title="You have no access to any bucket"
-                text="Ask your administrator for a policy that names one."
-              />
-            )
-          );
-        }}
-      </Loaded>
+      <Loaded query={account}>{content}</Loaded>
       {isCreating && !isFirst && (
         <Dialog title="Create a bucket" onClose={() => setCreating("")}>
           <CreateBucketForm onCancel={() => setCreating("")} />
@@ -211,62 +207,78 @@ function FirstBucket() {
   );
 }
 
-function Table({ buckets }: { buckets: readonly BucketInfo[] }) {
-  const rights = useRights();
-  const [dialog, open] = useDialog();
-  const [filter, setFilter] = useParam("filter");
-  const [only, setOnly] = useParam("only");
-  const growthOf = useGrowth();
-  const hasGrowth = buckets.some((one) => growthOf(one).length > 0);
+/** Returns the buckets that match the text `filter` and the chip `only`, and the test of each chip by its name. */
+function useMatching(buckets: readonly BucketInfo[], filter: string, only: string) {
   const replicated = buckets.filter(({ details }) => details?.replication).map(({ name }) => name);
   const lagging = useLaggingBuckets(replicated.length <= LAGS_MAX ? replicated : []);
   const filters = useMemo(
     () => new Map([...Object.entries(FILTERS), ["Copy is behind", ({ name }: BucketInfo) => lagging.includes(name)]]),
     [lagging],
   );
+
   const isSearching = filter !== "";
   const texts = useMemo(() => (isSearching ? buckets.map(searchTextOf) : []), [buckets, isSearching]);
   const rows = useMemo(
-    () =>
-      buckets.filter((one, i) => (texts[i] ?? "").includes(filter.toLowerCase()) && (filters.get(only)?.(one) ?? true)),
+    () => buckets.filter((one, i) => matchesFilter(texts[i] ?? "", filter) && (filters.get(only)?.(one) ?? true)),
     [buckets, texts, filter, filters, only],
   );
+
+  return { rows, filters };
+}
+
+function useColumns(buckets: readonly BucketInfo[], open: OpenDialog): Column<BucketInfo>[] {
+  const rights = useRights();
+  const growthOf = useGrowth();
+  const hasGrowth = buckets.some((one) => growthOf(one).length > 0);
+
+  const actionsOf = ({ name }: BucketInfo): Action[] => [
+    {
+      label: "Connect an application",
+      icon: Plug,
+      run: () => open((close) => <ConnectDialog bucket={name} onClose={close} />),
+    },
+    {
+      label: "Delete",
+      icon: Trash2,
+      isDanger: true,
+      denied: rights.denied("s3:DeleteBucket", name),
+      run: () => open((close) => <DeleteBucketDialog bucket={name} onClose={close} />),
+    },
+  ];
+
+  return [
+    ...SIZE_COLUMNS,
+    ...(hasGrowth ? growthColumns(growthOf) : []),
+    ...SETTING_COLUMNS,
+    actionsColumn(({ name }) => name, actionsOf),
+  ];
+}
+
+function BucketTable({ buckets }: { buckets: readonly BucketInfo[] }) {
+  const [dialog, open] = useDialog();
+  const [filter, setFilter] = useParam("filter");
+  const [only, setOnly] = useParam("only");
+  const columns = useColumns(buckets, open);
+  const { rows, filters } = useMatching(buckets, filter, only);
+
   const total = (field: "size" | "objects") => rows.reduce((sum, one) => sum + one[field], 0);
-  const menu = ({ name }: BucketInfo) => (
-    <ActionMenu
-      label={`Actions for ${name}`}
-      actions={[
-        {
-          label: "Connect an application",
-          icon: Plug,
-          run: () => open((close) => <ConnectDialog bucket={name} onClose={close} />),
-        },
-        {
-          label: "Delete",
-          icon: Trash2,
-          isDanger: true,
-          denied: rights.denied("s3:DeleteBucket", name),
-          run: () => open((close) => <DeleteBucketDialog bucket={name} onClose={close} />),
-        },
-      ]}
-    />
-  );
+  const chips = [...filters].map(([name, test]) => {
+    const count = buckets.filter(test).length;
+    if (count === 0 && only !== name) return null;
+
+    return (
+      <Chip key={name} isOn={only === name} onChange={(isOn) => setOnly(isOn ? name : "")}>
+        {name} <b>{formatCount(count)}</b>
+      </Chip>
+    );
+  });
+
   return (
     <>
+      {" "}
       <div className="tools">
         <SearchBox label="Filter by name or tag" value={filter} onChange={setFilter} />
-        <span className="chips optional">
-          {[...filters].map(([name, test]) => {
-            const count = buckets.filter(test).length;
-            return (
-              (count > 0 || only === name) && (
-                <Chip key={name} isOn={only === name} onChange={(isOn) => setOnly(isOn ? name : "")}>
-                  {name} <b>{formatCount(count)}</b>
-                </Chip>
-              )
-            );
-          })}
-        </span>
+        <span className="chips optional">{chips}</span>
         <span className="push soft optional">
           {plural(rows.length, "bucket")}, {formatBytes(total("size"))}
         </span>
@@ -282,12 +294,7 @@ function Table({ buckets }: { buckets: readonly BucketInfo[] }) {
           label="Buckets"
           rows={rows}
           keyOf={({ name }) => name}
-          columns={[
-            ...SIZE_COLUMNS,
-            ...(hasGrowth ? growthColumns(growthOf) : []),
-            ...SETTING_COLUMNS,
-            { title: "Actions", className: "actions", cell: menu },
-          ]}
+          columns={columns}
           onOpen={({ name }) => navigate(href(`/buckets/${name}/`))}
         />
       )}

@@ -67,16 +67,13 @@ export function ConnectDialog({ bucket, onClose }: { bucket: string; onClose: ()
 export function NewCredentials(props: { keys: Keys; bucket?: string; folder?: string; onClose: () => void }) {
   const { keys, bucket, folder = "", onClose } = props;
   const connection = { ...keys, endpoint: s3Endpoint(), region: region(), bucket: bucket || "BUCKET", folder };
-  const values = [
+
+  const values: [label: string, value: string][] = [
     [bucket === undefined ? "User name" : "Access key", keys.accessKeyId],
     ["Secret key", keys.secretAccessKey],
-    ...(bucket === undefined
-      ? []
-      : [
-          ["Endpoint", connection.endpoint],
-          ["Region", connection.region],
-        ]),
-  ] as [string, string][];
+  ];
+  if (bucket !== undefined) values.push(["Endpoint", connection.endpoint], ["Region", connection.region]);
+
   const file = {
     url: connection.endpoint,
     accessKey: keys.accessKeyId,

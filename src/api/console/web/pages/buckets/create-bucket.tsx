@@ -7,7 +7,7 @@ import { s3 } from "../../api/s3.ts";
 import { Form } from "../../ui/dialog.tsx";
 import { Checkbox, Field } from "../../ui/fields.tsx";
 import { href, navigate } from "../../ui/route.ts";
-import { bytesOf, SizeField, sizeOf } from "../../ui/size-field.tsx";
+import { bytesOf, type Size, SizeField, sizeOf } from "../../ui/size-field.tsx";
 import { notify } from "../../ui/toasts.tsx";
 import { changeRule, enableVersioning } from "../bucket/documents.ts";
 import { countProblem, versionLimitXml } from "../bucket/lifecycle-xml.ts";
@@ -87,20 +87,33 @@ export function CreateBucketForm({ onCancel }: { onCancel?: () => void }) {
           onChange={setOldDays}
         />
       )}
-      <details>
-        <summary className="soft">Object lock and quota</summary>
-        <div className="stack folded">
-          <Checkbox
-            label="Allow object locks"
-            hint="Versions can be protected from deletion for a set time. This cannot be turned off."
-            checked={hasLock}
-            onChange={setLock}
-          />
-          {rights.may("admin:SetBucketQuota") && (
-            <SizeField label="Quota" hint="Empty: no limit." value={quota} onChange={setQuota} />
-          )}
-        </div>
-      </details>
+      <LockAndQuota hasLock={hasLock} onLock={setLock} quota={quota} onQuota={setQuota} />
     </Form>
+  );
+}
+
+function LockAndQuota(props: {
+  hasLock: boolean;
+  onLock: (hasLock: boolean) => void;
+  quota: Size;
+  onQuota: (quota: Size) => void;
+}) {
+  const maySetQuota = useRights().may("admin:SetBucketQuota");
+
+  return (
+    <details>
+      <summary className="soft">Object lock and quota</summary>
+      <div className="stack folded">
+        <Checkbox
+          label="Allow object locks"
+          hint="Versions can be protected from deletion for a set time. This cannot be turned off."
+          checked={props.hasLock}
+          onChange={props.onLock}
+        />
+        {maySetQuota && (
+          <SizeField label="Quota" hint="Empty: no limit." value={props.quota} onChange={props.onQuota} />
+        )}
+      </div>
+    </details>
   );
 }

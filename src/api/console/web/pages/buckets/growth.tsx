@@ -6,11 +6,13 @@ import { serverNowMs } from "../../api/server.ts";
 import { DAY_MS } from "../../ui/format.ts";
 
 const SPAN_MS = 31 * DAY_MS;
-const [WIDTH, HEIGHT, MARGIN] = [72, 20, 2];
+const WIDTH = 72;
+const HEIGHT = 20;
+const MARGIN = 2;
 
 type Point = readonly [timeMs: number, bytes: number];
 
-/** Returns a function that gives a bucket's recorded sizes followed by its current one, or none if there is no record. */
+/** Returns a function that gives a bucket's recorded sizes and then its current one, or none without a record. */
 export function useGrowth(): (bucket: BucketInfo) => readonly Point[] {
   const { data } = useQuery({
     queryKey: ["bucket sizes"],
@@ -32,7 +34,10 @@ export function changeOf(points: readonly Point[]): number {
 /** A small curve. The column beside it says the same in a number. */
 export function Sparkline({ points }: { points: readonly Point[] }) {
   const sizes = points.map(([, bytes]) => bytes);
-  const [low, high, endMs] = [Math.min(...sizes), Math.max(...sizes), points.at(-1)?.[0] ?? 0];
+  const low = Math.min(...sizes);
+  const high = Math.max(...sizes);
+  const endMs = points.at(-1)?.[0] ?? 0;
+
   const x = (timeMs: number) => (WIDTH - MARGIN) * (1 - (endMs - timeMs) / SPAN_MS);
   const y = (bytes: number) =>
     HEIGHT - MARGIN - (HEIGHT - 2 * MARGIN) * (high === low ? 0.5 : (bytes - low) / (high - low));

@@ -8,7 +8,8 @@ import { Card } from "../../ui/card.tsx";
 import { DAY_MS, formatBytes, formatChange } from "../../ui/format.ts";
 import { Failure } from "../../ui/states.tsx";
 
-const [PAST_DAYS, FUTURE_DAYS] = [90, 130];
+const PAST_DAYS = 90;
+const FUTURE_DAYS = 130;
 const LIMIT = 0.9;
 const HEIGHT = 112;
 const MONTH = new Intl.DateTimeFormat("en-GB", { month: "long" });
@@ -96,8 +97,10 @@ function ForecastChart(props: { points: readonly XY[]; used: number; usable: num
   const { points, used, usable, growth } = props;
   const [ref, width] = useWidth();
   const nowMs = Date.now();
+
   const x = (day: number) => (Math.max(0, day + PAST_DAYS) / (PAST_DAYS + FUTURE_DAYS)) * width;
   const y = (bytes: number) => 8 + HEIGHT * (1 - Math.min(1, bytes / usable));
+
   const today: XY = [x(0), y(used)];
   const past = [...points.map(([timeMs, bytes]): XY => [x((timeMs - nowMs) / DAY_MS), y(bytes)]), today];
   /** Where a line from today leaves the chart. */

@@ -5,7 +5,7 @@ import { admin } from "../../api/admin.ts";
 import { background, sleep } from "../../api/background.ts";
 import { ApiError } from "../../api/errors.ts";
 import { uriEncode } from "../../api/sign.ts";
-import { Facts, Table } from "../../ui/card.tsx";
+import { Facts, Table, type TableRow } from "../../ui/card.tsx";
 import { Name } from "../../ui/controls.tsx";
 import { FormDialog } from "../../ui/dialog.tsx";
 import { Checkbox, Field, FieldError } from "../../ui/fields.tsx";
@@ -71,6 +71,26 @@ function atPlace(error: unknown): never {
   throw isOfPlace ? new FieldError(PLACE, error.message) : error;
 }
 
+/** Starts the heal at `path` of the admin API, and reports its tally until it ends. `signal` stops it. */
+async function heal(path: string, json: object, signal: AbortSignal, report: (tally: Tally) => void): Promise<void> {
+  const { clientToken } = await admin<{ clientToken: string }>("POST", path, { json }).catch(atPlace);
+  let sum: Tally = { state: "Running", checked: 0, healed: 0, incomplete: 0, findings: [] };
+  try {
+    while (!signal.aborted) {
+      report(sum);
+      const { Summary, Detail, Items } = await admin<Status>("POST", path, { query: { clientToken } });
+      sum = withItems(sum, Items ?? []);
+      if (Summary === "stopped") throw new Error(Detail || "Somebody has stopped this heal.");
+      if (Summary === "finished") return report({ ...sum, state: "Finished" });
+      if (Items === null) await sleep(POLL_MS);
+    }
+    background(admin("POST", path, { query: { forceStop: "true" } }));
+  } catch (error) {
+    report({ ...sum, state: "Stopped" });
+    throw error;
+  }
+}
+
 export function HealDialog({ onClose }: { onClose: () => void }) {
   const [place, setPlace] = useState("");
   const [isDeep, setDeep] = useState(true);
@@ -78,30 +98,12 @@ export function HealDialog({ onClose }: { onClose: () => void }) {
   const [tally, setTally] = useState<Tally | null>(null);
   const newSignal = useUnmountSignal();
   const run = async () => {
-    const signal = newSignal();
-    const path = `heal/${place
-      .replace(/^(s3:\/)?\//, "")
-      .split("/")
-      .map(uriEncode)
-      .join("/")}`;
+    const segments = place.replace(/^(s3:\/)?\//, "").split("/");
+    const path = `heal/${segments.map(uriEncode).join("/")}`;
     const json = { recursive: true, dryRun, scanMode: isDeep ? DEEP_SCAN : 1 };
+
     setTally(null);
-    const { clientToken } = await admin<{ clientToken: string }>("POST", path, { json }).catch(atPlace);
-    let sum: Tally = { state: "Running", checked: 0, healed: 0, incomplete: 0, findings: [] };
-    try {
-      while (!signal.aborted) {
-        setTally(sum);
-        const { Summary, Detail, Items } = await admin<Status>("POST", path, { query: { clientToken } });
-        sum = withItems(sum, Items ?? []);
-        if (Summary === "stopped") throw new Error(Detail || "Somebody has stopped this heal.");
-        if (Summary === "finished") return setTally({ ...sum, state: "Finished" });
-        if (Items === null) await sleep(POLL_MS);
-      }
-      background(admin("POST", path, { query: { forceStop: "true" } }));
-    } catch (error) {
-      setTally({ ...sum, state: "Stopped" });
-      throw error;
-    }
+    await heal(path, json, newSignal(), setTally);
   };
   const isDone = tally !== null && tally.state !== "Running";
   return (
@@ -135,31 +137,35 @@ export function HealDialog({ onClose }: { onClose: () => void }) {
         onChange={setDeep}
       />
       <Checkbox label="Only report, and change nothing" checked={dryRun} onChange={setDryRun} />
-      {tally && (
-        <div className="outcome">
-          <b role="status">{tally.state}</b>
-          <Facts
-            of={{
-              "Versions checked": formatCount(tally.checked),
-              Healed: formatCount(tally.healed),
-              "Incomplete, or on offline drives": formatCount(tally.incomplete),
-            }}
-          />
-        </div>
-      )}
-      {tally !== null && tally.findings.length > 0 && (
-        <Table
-          label="Findings"
-          titles={["Object", "Shards"]}
-          rows={tally.findings.map((item) => [
-            String(item.resultId),
-            <Name key="name">{`${item.bucket}/${item.object}`}</Name>,
-            <span key="state" className={isIncomplete(item) ? "mending" : undefined}>
-              {outcomeOf(item)}
-            </span>,
-          ])}
-        />
-      )}
+      {tally && <TallyView tally={tally} />}
     </FormDialog>
+  );
+}
+
+function TallyView({ tally }: { tally: Tally }) {
+  const rowOf = (item: Item): TableRow => [
+    String(item.resultId),
+    <Name key="name">{`${item.bucket}/${item.object}`}</Name>,
+    <span key="state" className={isIncomplete(item) ? "mending" : undefined}>
+      {outcomeOf(item)}
+    </span>,
+  ];
+
+  return (
+    <>
+      <div className="outcome">
+        <b role="status">{tally.state}</b>
+        <Facts
+          of={{
+            "Versions checked": formatCount(tally.checked),
+            Healed: formatCount(tally.healed),
+            "Incomplete, or on offline drives": formatCount(tally.incomplete),
+          }}
+        />
+      </div>
+      {tally.findings.length > 0 && (
+        <Table label="Findings" titles={["Object", "Shards"]} rows={tally.findings.map(rowOf)} />
+      )}
+    </>
   );
 }

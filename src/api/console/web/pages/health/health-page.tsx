@@ -35,7 +35,7 @@ const REBUILT_SHOWN_MS = 5 * 60_000;
 export function HealthPage() {
   useTitle("Health");
   const query = useSummary();
-  // Such a node refuses sessions and users, because it cannot learn that they have been revoked. Root's key still works.
+  // Such a node refuses sessions and users, because it cannot learn that they have been revoked. Root's key works.
   if (query.error instanceof ApiError && query.error.code === "XMinioServerNotInitialized")
     return (
       <Empty
@@ -65,47 +65,16 @@ function Health({ summary, staleSinceMs }: { summary: StatusSummary; staleSinceM
   const info = useServerInfo();
   const history = useHistory(3600);
   const crosshair = useState<number | null>(null);
-  const rights = useRights();
   const events = useEvents().data;
-  const [dialog, open] = useDialog();
-  const mayReadLog = rights.may("admin:ConsoleLog");
-  const isCluster = summary.nodes.all > 1;
+  const mayReadLog = useRights().may("admin:ConsoleLog");
+
   const healing = summary.drives.filter(({ progress }) => progress !== null);
   const report = () => JSON.stringify({ summary, info: info.data, events, history: history.data }, null, 2);
   return (
     <div className="page">
-      <header className="hero">
-        <div>
-          <h1 className={staleSinceMs === null ? toneOf(summary.state) : "quiet"} aria-live="polite">
-            {summary.headline}
-          </h1>
-          <p>
-            {staleSinceMs === null
-              ? [marginOf(summary), ...summary.notes].join(" ")
-              : "This may be out of date. Last response: "}
-            {staleSinceMs !== null && <Time ms={staleSinceMs} />}
-          </p>
-        </div>
-        <span className="push row">
-          <Button
-            icon={ScanSearch}
-            denied={rights.denied("admin:Heal")}
-            onClick={() => open((close) => <HealDialog onClose={close} />)}
-          >
-            Check and heal
-          </Button>
-          <Button
-            icon={Gauge}
-            denied={rights.denied("admin:OBDInfo")}
-            onClick={() => open((close) => <SpeedTestDialog isCluster={isCluster} onClose={close} />)}
-          >
-            Speed test
-          </Button>
-          <Button icon={FileDown} label="Diagnostic report" onClick={() => saveFile("sherd-report.json", report())} />
-        </span>
-      </header>
+      <Hero summary={summary} staleSinceMs={staleSinceMs} onReport={() => saveFile("sherd-report.json", report())} />
       {summary.problems.length > 0 && <Problems problems={summary.problems} />}
-      <Unreadable lost={summary.lostVersions} isCluster={isCluster} />
+      <Unreadable lost={summary.lostVersions} isCluster={summary.nodes.all > 1} />
       <div className="cols">
         <Sets summary={summary} info={info.data} />
         <Capacity summary={summary} />
@@ -138,8 +107,43 @@ function Health({ summary, staleSinceMs }: { summary: StatusSummary; staleSinceM
         </section>
         {mayReadLog && <RecentEvents />}
       </div>
-      {dialog}
     </div>
+  );
+}
+
+/** The state in one sentence, and the page's actions. */
+function Hero(props: { summary: StatusSummary; staleSinceMs: number | null; onReport: () => void }) {
+  const { summary, staleSinceMs, onReport } = props;
+  const rights = useRights();
+  const [dialog, open] = useDialog();
+
+  const heal = () => open((close) => <HealDialog onClose={close} />);
+  const measure = () => open((close) => <SpeedTestDialog isCluster={summary.nodes.all > 1} onClose={close} />);
+
+  return (
+    <header className="hero">
+      <div>
+        <h1 className={staleSinceMs === null ? toneOf(summary.state) : "quiet"} aria-live="polite">
+          {summary.headline}
+        </h1>
+        <p>
+          {staleSinceMs === null
+            ? [marginOf(summary), ...summary.notes].join(" ")
+            : "This may be out of date. Last response: "}
+          {staleSinceMs !== null && <Time ms={staleSinceMs} />}
+        </p>
+      </div>
+      <span className="push row">
+        <Button icon={ScanSearch} denied={rights.denied("admin:Heal")} onClick={heal}>
+          Check and heal
+        </Button>
+        <Button icon={Gauge} denied={rights.denied("admin:OBDInfo")} onClick={measure}>
+          Speed test
+        </Button>
+        <Button icon={FileDown} label="Diagnostic report" onClick={onReport} />
+      </span>
+      {dialog}
+    </header>
   );
 }
 
@@ -148,11 +152,13 @@ function marginOf(summary: StatusSummary): string {
   const [set] = weakestFirst(summary.sets);
   if (set === undefined) return "";
   const name = setTitle(summary, set);
+
   const needed = (tolerance: number, what: string) =>
     `${name} needs ${plural(-tolerance, "more drive")} online before it can be ${what} again.`;
   if (set.readTolerance < 0) return needed(set.readTolerance, "read");
   if (set.writeTolerance < 0) return needed(set.writeTolerance, "written");
   if (set.parity === 0) return "A drive that fails takes its data with it. Keep a copy elsewhere.";
+
   const healed = summary.secondsLeft ? `Healing ends in about ${formatDuration(1000 * summary.secondsLeft)}.` : "";
   if (summary.state === "at-risk" || summary.sets.some(({ diskTolerance }) => diskTolerance === 0)) return healed;
   if (summary.drives.length === 0) {
@@ -279,39 +285,38 @@ function Nodes({ info }: { info: ServerInfo }) {
   const { nodes, drives: troubled = [] } = useFullSummary() ?? {};
   const events = useEvents().data ?? [];
   const isTroubled = (endpoint: string) => Number(troubled.some(({ node }) => node === endpoint));
-  const rows = info.servers
-    .toSorted(
-      (a, b) =>
-        isTroubled(b.endpoint) - isTroubled(a.endpoint) ||
-        a.endpoint.localeCompare(b.endpoint, "en", { numeric: true }),
-    )
-    .map(({ endpoint, drives, uptime }) => {
-      const isOnline = !nodes?.offline.includes(endpoint);
-      const sinceMs = offlineSinceMs(events, endpoint);
-      const healthy = drives.filter((drive) => !troubled.some((one) => one.endpoint === drive.endpoint)).length;
-      const { cpuCores, memoryBytes, sentBytes = 0, receivedBytes = 0 } = (isOnline && latest[endpoint]) || {};
-      return [
-        endpoint,
-        <span key="name" className="name">
-          <Icon of={Server} />
-          <a href={href("/metrics", { node: endpoint })}>{endpoint}</a>
-        </span>,
-        <span key="drives" className={healthy < drives.length ? "mending" : undefined}>
-          {healthy} of {drives.length}
-        </span>,
-        cpuCores === undefined ? "–" : `${cpuCores.toFixed(2)} cores`,
-        memoryBytes === undefined ? "–" : formatBytes(memoryBytes),
-        cpuCores === undefined ? "–" : formatRate(sentBytes + receivedBytes),
-        isOnline ? (
-          formatDuration(1000 * uptime)
-        ) : (
-          <span key="state">
-            <OnlineTag isOnline={false} />
-            {sinceMs !== undefined && ` since ${formatMoment(sinceMs)}`}
-          </span>
-        ),
-      ] as const;
-    });
+  const ordered = info.servers.toSorted(
+    (a, b) =>
+      isTroubled(b.endpoint) - isTroubled(a.endpoint) || a.endpoint.localeCompare(b.endpoint, "en", { numeric: true }),
+  );
+
+  const rows = ordered.map(({ endpoint, drives, uptime }) => {
+    const isOnline = !nodes?.offline.includes(endpoint);
+    const sinceMs = offlineSinceMs(events, endpoint);
+    const healthy = drives.filter((drive) => !troubled.some((one) => one.endpoint === drive.endpoint)).length;
+    const { cpuCores, memoryBytes, sentBytes = 0, receivedBytes = 0 } = (isOnline && latest[endpoint]) || {};
+    return [
+      endpoint,
+      <span key="name" className="name">
+        <Icon of={Server} />
+        <a href={href("/metrics", { node: endpoint })}>{endpoint}</a>
+      </span>,
+      <span key="drives" className={healthy < drives.length ? "mending" : undefined}>
+        {healthy} of {drives.length}
+      </span>,
+      cpuCores === undefined ? "–" : `${cpuCores.toFixed(2)} cores`,
+      memoryBytes === undefined ? "–" : formatBytes(memoryBytes),
+      cpuCores === undefined ? "–" : formatRate(sentBytes + receivedBytes),
+      isOnline ? (
+        formatDuration(1000 * uptime)
+      ) : (
+        <span key="state">
+          <OnlineTag isOnline={false} />
+          {sinceMs !== undefined && ` since ${formatMoment(sinceMs)}`}
+        </span>
+      ),
+    ] as const;
+  });
   return (
     <Table label="Nodes" titles={["Node", "Drives", ">Processor", ">Memory", ">Traffic", ">Uptime"]} rows={rows} />
   );

@@ -3,7 +3,7 @@
 import { useState } from "react";
 import { adminLines } from "../../api/admin.ts";
 import { formatRate } from "../../charts/charts.ts";
-import { Table } from "../../ui/card.tsx";
+import { Table, type TableRow } from "../../ui/card.tsx";
 import { FormDialog } from "../../ui/dialog.tsx";
 import { Choice, Select } from "../../ui/fields.tsx";
 import { formatBytes, formatCount } from "../../ui/format.ts";
@@ -14,7 +14,6 @@ const SIZES = [4096, MIB, 16 * MIB, 64 * MIB];
 const DRIVE_FILE_BYTES = 256 * MIB;
 
 type Kind = "object" | "drive" | "net";
-type Row = readonly [key: string, ...cells: string[]];
 
 interface Phase {
   readonly throughputPerSec: number;
@@ -34,48 +33,56 @@ interface Line {
   readonly nodeResults?: readonly { endpoint: string; tx: number; rx: number; error?: string }[];
 }
 
+const KINDS = [
+  ["object", "Objects"],
+  ["drive", "Drives"],
+  ["net", "Network"],
+] as const;
+const DURATIONS = [
+  ["1s", "1 second"],
+  ["5s", "5 seconds"],
+  ["30s", "30 seconds"],
+] as const;
+
 const TESTS = {
   object: {
     text: "Writes and then reads objects on all nodes, in a bucket that is removed afterwards.",
     titles: ["Operation", ">Throughput", ">Objects", ">Median", ">99 % within"],
+    rowsOf: objectRows,
   },
   drive: {
     text: `Writes and reads a file of ${formatBytes(DRIVE_FILE_BYTES)} on every drive. The slowest drive comes first.`,
     titles: ["Drive", ">Write", ">Read"],
+    rowsOf: driveRows,
   },
-  net: { text: "Sends data between all nodes.", titles: ["Node", ">Sent", ">Received"] },
+  net: { text: "Sends data between all nodes.", titles: ["Node", ">Sent", ">Received"], rowsOf: networkRows },
 } as const;
 
 const hostOf = (endpoint = ""): string => endpoint.replace(/^https?:\/\//, "");
 
-function rowsOf(lines: readonly Line[]): Row[] {
-  const phases = lines.flatMap(({ PUTStats, GETStats }) =>
-    Object.entries({ Write: PUTStats, Read: GETStats }).flatMap(([name, phase]): Row[] => {
-      if (phase === undefined) return [];
-      const times = [phase.responseTime.p50, phase.responseTime.p99].map((ns) => `${(ns / 1e6).toFixed(1)} ms`);
-      return [[name, name, formatRate(phase.throughputPerSec), `${formatCount(phase.objectsPerSec)}/s`, ...times]];
-    }),
-  );
-  const drives = lines
-    .flatMap(({ endpoint, drivePerf = [] }) =>
-      drivePerf.map((drive) => ({
-        ...drive,
-        name: lines.length > 1 ? `${hostOf(endpoint)} ${drive.path}` : drive.path,
-      })),
-    )
-    .sort((a, b) => a.writeThroughput - b.writeThroughput)
-    .map(
-      ({ name, writeThroughput, readThroughput }): Row => [
-        name,
-        name,
-        formatRate(writeThroughput),
-        formatRate(readThroughput),
-      ],
-    );
-  const links = lines
-    .flatMap(({ nodeResults = [] }) => nodeResults)
-    .map(({ endpoint, tx, rx }): Row => [endpoint, hostOf(endpoint), formatRate(tx), formatRate(rx)]);
-  return [...phases, ...drives, ...links];
+function phaseRow(name: string, { throughputPerSec, objectsPerSec, responseTime }: Phase): TableRow {
+  const times = [responseTime.p50, responseTime.p99].map((ns) => `${(ns / 1e6).toFixed(1)} ms`);
+  return [name, name, formatRate(throughputPerSec), `${formatCount(objectsPerSec)}/s`, ...times];
+}
+
+function objectRows(lines: readonly Line[]): TableRow[] {
+  const phases = lines.flatMap(({ PUTStats, GETStats }) => Object.entries({ Write: PUTStats, Read: GETStats }));
+  return phases.flatMap(([name, phase]) => (phase === undefined ? [] : [phaseRow(name, phase)]));
+}
+
+function driveRows(lines: readonly Line[]): TableRow[] {
+  const drives = lines.flatMap(({ endpoint, drivePerf = [] }) => drivePerf.map((drive) => ({ ...drive, endpoint })));
+  drives.sort((a, b) => a.writeThroughput - b.writeThroughput);
+
+  return drives.map(({ endpoint, path, writeThroughput, readThroughput }) => {
+    const name = lines.length > 1 ? `${hostOf(endpoint)} ${path}` : path;
+    return [name, name, formatRate(writeThroughput), formatRate(readThroughput)];
+  });
+}
+
+function networkRows(lines: readonly Line[]): TableRow[] {
+  const nodes = lines.flatMap(({ nodeResults = [] }) => nodeResults);
+  return nodes.map(({ endpoint, tx, rx }) => [endpoint, hostOf(endpoint), formatRate(tx), formatRate(rx)]);
 }
 
 /** A node or drive that fails does not fail the test. */
@@ -92,7 +99,7 @@ function errorsOf(lines: readonly Line[]): string[] {
 export function SpeedTestDialog({ isCluster, onClose }: { isCluster: boolean; onClose: () => void }) {
   const [kind, setKind] = useState<Kind>("object");
   const [size, setSize] = useState(String(MIB));
-  const [duration, setDuration] = useState("5s");
+  const [duration, setDuration] = useState<string>("5s");
   const [result, setResult] = useState<{ kind: Kind; lines: Line[] } | "running" | null>(null);
   const newSignal = useUnmountSignal();
   const run = async () => {
@@ -106,11 +113,7 @@ export function SpeedTestDialog({ isCluster, onClose }: { isCluster: boolean; on
       setResult(lines.length === 0 ? null : { kind, lines });
     }
   };
-  const kinds = [
-    ["object", "Objects"],
-    ["drive", "Drives"],
-    ["net", "Network"],
-  ] as const;
+
   const isDone = result !== null && result !== "running";
   return (
     <FormDialog
@@ -124,7 +127,7 @@ export function SpeedTestDialog({ isCluster, onClose }: { isCluster: boolean; on
       onSubmit={run}
       onClose={onClose}
     >
-      <Choice label="What to measure" value={kind} onChange={setKind} options={isCluster ? kinds : kinds.slice(0, 2)} />
+      <Choice label="What to measure" value={kind} onChange={setKind} options={isCluster ? KINDS : KINDS.slice(0, 2)} />
       <p className="soft">{TESTS[kind].text} Clients are slower while it runs.</p>
       <div className="pair">
         {kind === "object" && (
@@ -135,34 +138,27 @@ export function SpeedTestDialog({ isCluster, onClose }: { isCluster: boolean; on
             options={SIZES.map((bytes) => [String(bytes), formatBytes(bytes)])}
           />
         )}
-        {kind !== "drive" && (
-          <Select
-            label="Duration"
-            value={duration}
-            onChange={setDuration}
-            options={[
-              ["1s", "1 second"],
-              ["5s", "5 seconds"],
-              ["30s", "30 seconds"],
-            ]}
-          />
-        )}
+        {kind !== "drive" && <Select label="Duration" value={duration} onChange={setDuration} options={DURATIONS} />}
       </div>
       {result === "running" && (
         <p className="outcome" role="status">
           Measuring. Closing this dialog cancels the test.
         </p>
       )}
-      {isDone && (
-        <>
-          <Table label="Results" titles={TESTS[result.kind].titles} rows={rowsOf(result.lines)} />
-          {errorsOf(result.lines).map((text) => (
-            <p key={text} className="bad">
-              {text}
-            </p>
-          ))}
-        </>
-      )}
+      {isDone && <Results kind={result.kind} lines={result.lines} />}
     </FormDialog>
+  );
+}
+
+function Results({ kind, lines }: { kind: Kind; lines: readonly Line[] }) {
+  return (
+    <>
+      <Table label="Results" titles={TESTS[kind].titles} rows={TESTS[kind].rowsOf(lines)} />
+      {errorsOf(lines).map((text) => (
+        <p key={text} className="bad">
+          {text}
+        </p>
+      ))}
+    </>
   );
 }

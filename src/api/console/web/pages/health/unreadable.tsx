@@ -81,7 +81,7 @@ function LostDialog({ onClose }: { onClose: () => void }) {
               titles={["Object", "Version", "Found", "Reason"]}
               rows={versions.map(({ bucket, key, versionId, found, reason }) => [
                 `${bucket}/${key} ${versionId}`,
-                <a key="name" href={href(`/buckets/${bucket}/${key.replace(/[^/]*$/, "")}`)}>
+                <a key="name" href={href(`/buckets/${bucket}/${key.slice(0, key.lastIndexOf("/") + 1)}`)}>
                   <Name>{`${bucket}/${key}`}</Name>
                 </a>,
                 <code key="version">{versionId}</code>,

@@ -1,7 +1,7 @@
 /** Users and groups of an LDAP directory. They are managed there; here they only get policies. */
 import { BookUser, User, Users } from "lucide-react";
 import { useState } from "react";
-import { changePolicies, difference, useHolders } from "../../api/identities.ts";
+import { changePolicies, difference, type Holders, isDirectoryName, useHolders } from "../../api/identities.ts";
 import { Button, Icon, Name } from "../../ui/controls.tsx";
 import { type Column, DataTable } from "../../ui/data-table.tsx";
 import { FormDialog, useDialog } from "../../ui/dialog.tsx";
@@ -14,6 +14,21 @@ interface Mapping {
   readonly kind: "user" | "group";
   readonly dn: string;
   readonly policies: readonly string[];
+}
+
+function mappingsOf(holders: ReadonlyMap<string, Holders>): Mapping[] {
+  const holdings = [...holders].flatMap(([policy, { users, groups }]) => [
+    ...users.map((dn) => ({ kind: "user" as const, dn, policy })),
+    ...groups.map((dn) => ({ kind: "group" as const, dn, policy })),
+  ]);
+  const ofDirectory = holdings.filter(({ dn }) => isDirectoryName(dn));
+
+  const byName = Map.groupBy(ofDirectory, ({ dn }) => dn);
+  return [...byName].map(([dn, all]) => ({
+    dn,
+    kind: all[0]?.kind ?? "user",
+    policies: all.map(({ policy }) => policy),
+  }));
 }
 
 export function DirectoryList() {
@@ -41,39 +56,32 @@ export function DirectoryList() {
       ),
     },
   ];
+  const table = (holders: ReadonlyMap<string, Holders>) => {
+    const rows = mappingsOf(holders);
+    if (rows.length === 0)
+      return (
+        <Empty
+          icon={BookUser}
+          title="Nobody in the directory has a policy"
+          text="People can sign in once they or one of their groups have one."
+        />
+      );
+
+    return (
+      <DataTable
+        label="Directory users and groups"
+        rows={rows}
+        columns={columns}
+        keyOf={({ dn }) => dn}
+        onOpen={edit}
+      />
+    );
+  };
+
   return (
     <>
       <Loaded query={useHolders()} needs="admin:ListUserPolicies">
-        {(holders) => {
-          // The names of the server's own users cannot contain "=".
-          const pairs = [...holders].flatMap(([policy, { users, groups }]) => [
-            ...users.map((dn) => ({ kind: "user" as const, dn, policy })),
-            ...groups.map((dn) => ({ kind: "group" as const, dn, policy })),
-          ]);
-          const rows = [
-            ...Map.groupBy(
-              pairs.filter(({ dn }) => dn.includes("=")),
-              ({ dn }) => dn,
-            ),
-          ].map(([dn, all]) => ({ dn, kind: all[0]?.kind ?? "user", policies: all.map(({ policy }) => policy) }));
-          if (rows.length === 0)
-            return (
-              <Empty
-                icon={BookUser}
-                title="Nobody in the directory has a policy"
-                text="People can sign in once they or one of their groups have one."
-              />
-            );
-          return (
-            <DataTable
-              label="Directory users and groups"
-              rows={rows}
-              columns={columns}
-              keyOf={({ dn }) => dn}
-              onOpen={edit}
-            />
-          );
-        }}
+        {table}
       </Loaded>
       {dialog}
     </>

@@ -13,9 +13,9 @@ import {
   useGroups,
   useUsers,
 } from "../../api/identities.ts";
-import { Icon, Name, SearchBox } from "../../ui/controls.tsx";
-import { type Column, DataTable } from "../../ui/data-table.tsx";
-import { ConfirmDialog, Dialog, Form, useDialog } from "../../ui/dialog.tsx";
+import { SearchBox } from "../../ui/controls.tsx";
+import { type Column, DataTable, NameCell } from "../../ui/data-table.tsx";
+import { ConfirmDialog, Dialog, Form, type OpenDialog, useDialog } from "../../ui/dialog.tsx";
 import { Field } from "../../ui/fields.tsx";
 import { matchesFilter, plural, visibleName } from "../../ui/format.ts";
 import { ActionMenu } from "../../ui/menu.tsx";
@@ -36,109 +36,107 @@ function GroupCell({ name, show }: { name: string; show: (group: Group) => React
   return data && show(data);
 }
 
-function fateOfMembers(count: number): string {
-  if (count === 0) return "It has no members.";
-  if (count === 1) return "Its one member stays a user, and loses the group's rights.";
-  return `Its ${plural(count, "member")} stay users, and lose the group's rights.`;
-}
+const cellOf = (show: (group: Group) => ReactNode) => (name: string) => <GroupCell name={name} show={show} />;
+
+const COLUMNS: readonly Column<string>[] = [
+  { title: "Name", cell: (name) => <NameCell icon={Users} href={hrefWith({ open: name })} name={name} /> },
+  { title: "Policies", className: "optional", cell: cellOf(({ policies }) => <NameTags names={policies} />) },
+  {
+    title: "Members",
+    className: "soft optional",
+    width: 140,
+    cell: cellOf(({ members }) => plural(members.length, "user")),
+  },
+  { title: "Status", width: 100, cell: cellOf(({ isEnabled }) => <Status isEnabled={isEnabled} />) },
+];
 
 export function GroupList() {
   const rights = useRights();
+  const groups = useGroups();
   const [filter, setFilter] = useParam("filter");
   const [opened, setOpened] = useParam("open");
   const [dialog, open] = useDialog();
-  const groups = useGroups();
-  const menu = ({ name, isEnabled, members }: Group) => {
-    const verb = isEnabled ? "Disable" : "Enable";
-    const remove = async () => {
-      if (members.length > 0) await changeMembers(name, members, "remove");
-      await changeMembers(name, [], "remove");
-    };
-    const confirm = (close: () => void) => (
-      <ConfirmDialog
-        name="delete-group"
-        title={`Delete ${visibleName(name)}?`}
-        action="Delete group"
-        onSubmit={remove}
-        onClose={close}
-      >
-        <p className="soft">{fateOfMembers(members.length)}</p>
-      </ConfirmDialog>
-    );
-    return (
-      <ActionMenu
-        label={`Actions for ${name}`}
-        actions={[
-          { label: "Edit", icon: Pencil, run: () => setOpened(name) },
-          {
-            label: isEnabled ? "Disable, with all members" : verb,
-            icon: isEnabled ? Ban : CircleCheck,
-            denied: rights.denied(`admin:${verb}Group`),
-            run: () =>
-              runChange(admin("PUT", "set-group-status", { query: { group: name, status: `${verb.toLowerCase()}d` } })),
-          },
-          {
-            label: "Delete",
-            icon: Trash2,
-            isDanger: true,
-            denied: rights.denied("admin:RemoveUserFromGroup"),
-            run: () => open(confirm),
-          },
-        ]}
-      />
-    );
-  };
-  const cell = (show: (group: Group) => ReactNode) => (name: string) => <GroupCell name={name} show={show} />;
-  const columns: Column<string>[] = [
-    {
-      title: "Name",
-      cell: (name) => (
-        <span className="name">
-          <Icon of={Users} />
-          <a href={hrefWith({ open: name })} tabIndex={-1}>
-            <Name>{name}</Name>
-          </a>
-        </span>
-      ),
-    },
-    { title: "Policies", className: "optional", cell: cell(({ policies }) => <NameTags names={policies} />) },
-    {
-      title: "Members",
-      className: "soft optional",
-      width: 140,
-      cell: cell(({ members }) => plural(members.length, "user")),
-    },
-    { title: "Status", width: 100, cell: cell(({ isEnabled }) => <Status isEnabled={isEnabled} />) },
-    { title: "Actions", className: "actions", cell: cell(menu) },
-  ];
   if (!rights.may("admin:ListGroups")) return <Failure error="You need the permission admin:ListGroups." />;
+
+  const menu = cellOf((group) => <GroupMenu group={group} onEdit={() => setOpened(group.name)} open={open} />);
+  const columns = [...COLUMNS, { title: "Actions", className: "actions", cell: menu }];
+
+  const table = (all: readonly string[]) => {
+    if (all.length === 0)
+      return (
+        <Empty
+          icon={Users}
+          title="There are no groups yet"
+          text="A group gives the same policies to all its members."
+        />
+      );
+
+    const rows = all.filter((name) => matchesFilter(name, filter));
+    if (rows.length === 0) return <Empty icon={SearchX} title="No group matches" />;
+    return <DataTable label="Groups" rows={rows} columns={columns} keyOf={String} onOpen={setOpened} />;
+  };
+
   return (
     <>
       <div className="tools">
         <SearchBox label="Filter by name" value={filter} onChange={setFilter} />
       </div>
       <Loaded query={groups} needs="admin:ListGroups">
-        {(all) => {
-          const rows = all.filter((name) => matchesFilter(name, filter));
-          if (all.length === 0)
-            return (
-              <Empty
-                icon={Users}
-                title="There are no groups yet"
-                text="A group gives the same policies to all its members."
-              />
-            );
-          return rows.length === 0 ? (
-            <Empty icon={SearchX} title="No group matches" />
-          ) : (
-            <DataTable label="Groups" rows={rows} columns={columns} keyOf={String} onOpen={setOpened} />
-          );
-        }}
+        {table}
       </Loaded>
       {opened !== "" && <EditGroup name={opened} onClose={() => setOpened("")} />}
       {dialog}
     </>
   );
+}
+
+function GroupMenu({ group, onEdit, open }: { group: Group; onEdit: () => void; open: OpenDialog }) {
+  const rights = useRights();
+  const { name, isEnabled } = group;
+  const query = { group: name, status: isEnabled ? "disabled" : "enabled" };
+
+  const actions = [
+    { label: "Edit", icon: Pencil, run: onEdit },
+    {
+      label: isEnabled ? "Disable, with all members" : "Enable",
+      icon: isEnabled ? Ban : CircleCheck,
+      denied: rights.denied(isEnabled ? "admin:DisableGroup" : "admin:EnableGroup"),
+      run: () => runChange(admin("PUT", "set-group-status", { query })),
+    },
+    {
+      label: "Delete",
+      icon: Trash2,
+      isDanger: true,
+      denied: rights.denied("admin:RemoveUserFromGroup"),
+      run: () => open((close) => <DeleteGroupDialog group={group} onClose={close} />),
+    },
+  ];
+  return <ActionMenu label={`Actions for ${name}`} actions={actions} />;
+}
+
+function DeleteGroupDialog({ group: { name, members }, onClose }: { group: Group; onClose: () => void }) {
+  const remove = async () => {
+    if (members.length > 0) await changeMembers(name, members, "remove");
+    await changeMembers(name, [], "remove");
+  };
+
+  return (
+    <ConfirmDialog
+      name="delete-group"
+      title={`Delete ${visibleName(name)}?`}
+      action="Delete group"
+      onSubmit={remove}
+      onClose={onClose}
+    >
+      <p className="soft">{fateOfMembers(members.length)}</p>
+    </ConfirmDialog>
+  );
+}
+
+function fateOfMembers(count: number): string {
+  if (count === 0) return "It has no members.";
+  if (count === 1) return "Its one member stays a user, and loses the group's rights.";
+  return `Its ${plural(count, "member")} stay users, and lose the group's rights.`;
 }
 
 function EditGroup({ name, onClose }: { name: string; onClose: () => void }) {
@@ -170,10 +168,12 @@ function GroupForm({ group, onClose }: { group?: Group; onClose: () => void }) {
   const save = async () => {
     const policies = await storePolicies();
     const before = saved ?? { members: [], policies: [] };
+
     const [joined, left] = difference(before.members, members);
     if (joined.length > 0 || saved === undefined) await changeMembers(name, joined, "add");
     if (left.length > 0) await changeMembers(name, left, "remove");
     setSaved({ ...before, members });
+
     await changePolicies({ group: name }, difference(before.policies, policies));
     onClose();
   };

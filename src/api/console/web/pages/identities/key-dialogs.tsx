@@ -46,7 +46,7 @@ function textOf({ text, grants }: Permissions): string {
   return text ?? policyText(policyOf(grants.length > 0 ? grants : [{ bucket: "example", folder: "", access: "read" }]));
 }
 
-/** Returns the key's policy, which is empty if it has all rights of its user. Throws for what the server would refuse. */
+/** Returns the key's policy, which is empty for all rights of its user. Throws for what the server would refuse. */
 function restrictionOf(permissions: Permissions): { policy: object; description?: string } {
   const { scope, grants } = permissions;
   if (scope === "all") return { policy: {} };

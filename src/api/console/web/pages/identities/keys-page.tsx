@@ -2,15 +2,15 @@
 import { useQuery } from "@tanstack/react-query";
 import { Ban, CircleCheck, KeyRound, Pencil, Plus, Trash2 } from "lucide-react";
 import { type AccessKey, deleteAccessKey, expiryOf, LINK_NAME, listAccessKeys } from "../../api/access-keys.ts";
-import { useRights } from "../../api/account.ts";
+import { type Rights, useRights } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
 import { serverNowMs } from "../../api/server.ts";
 import { session } from "../../api/session.ts";
 import { Button, Icon, Name, SearchBox, Time } from "../../ui/controls.tsx";
-import { type Column, DataTable } from "../../ui/data-table.tsx";
-import { ConfirmDialog, useDialog } from "../../ui/dialog.tsx";
+import { actionsColumn, type Column, DataTable } from "../../ui/data-table.tsx";
+import { ConfirmDialog, type OpenDialog, useDialog } from "../../ui/dialog.tsx";
 import { DAY_MS, matchesFilter, plural, visibleName } from "../../ui/format.ts";
-import { ActionMenu } from "../../ui/menu.tsx";
+import type { Action } from "../../ui/menu.tsx";
 import { PageHead } from "../../ui/page.tsx";
 import { runChange } from "../../ui/queries.ts";
 import { useParam } from "../../ui/route.ts";
@@ -81,42 +81,55 @@ export function KeysPage() {
     queryKey: ["key uses", user],
     queryFn: () => admin<Record<string, KeyUse>>("GET", "sherd/key-uses", { query: { user } }),
   }).data;
-  const menu = (key: AccessKey) => {
-    const { accessKey, name = accessKey } = key;
-    const isOn = key.accountStatus === "on";
-    const denied = rights.denied("admin:UpdateServiceAccount");
-    const toggle = () =>
-      runChange(
-        admin("POST", "update-service-account", { query: { accessKey }, sealed: { newStatus: isOn ? "off" : "on" } }),
-      );
-    const confirm = (close: () => void) => (
-      <ConfirmDialog
-        name="delete-key"
-        title={`Delete ${name}?`}
-        action="Delete key"
-        onSubmit={() => deleteAccessKey(accessKey)}
-        onClose={close}
-      >
-        <p className="soft">Applications that use this key lose their access at once.</p>
-      </ConfirmDialog>
+
+  const columns = [...columnsOf(uses), actionsColumn(nameOf, (key) => actionsOf(key, rights, open))];
+
+  const table = (all: readonly AccessKey[]) => {
+    const rows = all.filter(
+      ({ name = "", accessKey }) => !LINK_NAME.test(name) && matchesFilter(`${name} ${accessKey}`, filter),
     );
+    if (rows.length === 0)
+      return (
+        <Empty
+          icon={KeyRound}
+          title={filter === "" ? "There are no access keys yet" : "No key matches"}
+          text="Give each application its own key, so that you can end its access without affecting others."
+        />
+      );
+
     return (
-      <ActionMenu
-        label={`Actions for ${name}`}
-        actions={[
-          {
-            label: "Edit",
-            icon: Pencil,
-            denied,
-            run: () => open((close) => <EditKeyDialog of={key} onClose={close} />),
-          },
-          { label: isOn ? "Disable" : "Enable", icon: isOn ? Ban : CircleCheck, denied, run: toggle },
-          { label: "Delete", icon: Trash2, isDanger: true, run: () => open(confirm) },
-        ]}
-      />
+      <>
+        <DataTable label="Access keys" rows={rows} columns={columns} keyOf={({ accessKey }) => accessKey} />
+        <footer className="foot">{plural(rows.length, "key")}</footer>
+      </>
     );
   };
-  const columns: Column<AccessKey>[] = [
+
+  return (
+    <>
+      <PageHead title="Access keys">
+        <Button
+          kind="primary"
+          icon={Plus}
+          onClick={() => open((close) => <NewKeyDialog user={user} onClose={close} />)}
+        >
+          Create key
+        </Button>
+      </PageHead>
+      <div className="tools">
+        <SearchBox label="Filter by name or key" value={filter} onChange={setFilter} />
+        <OwnerSelect />
+      </div>
+      <Loaded query={useAccessKeys(user)} needs="admin:ListServiceAccounts">
+        {table}
+      </Loaded>
+      {dialog}
+    </>
+  );
+}
+
+function columnsOf(uses: Readonly<Record<string, KeyUse>> | undefined): Column<AccessKey>[] {
+  return [
     {
       title: "Name",
       sortBy: ({ name }) => name ?? "",
@@ -159,45 +172,42 @@ export function KeysPage() {
     },
     { title: "Expires", className: "soft optional", width: 150, sortBy: expiryOf, cell: (key) => <Expiry of={key} /> },
     { title: "Status", width: 100, cell: ({ accountStatus }) => <Status isEnabled={accountStatus === "on"} /> },
-    { title: "Actions", className: "actions", cell: menu },
   ];
+}
+
+function nameOf({ name, accessKey }: AccessKey): string {
+  return name ?? accessKey;
+}
+
+function actionsOf(key: AccessKey, rights: Rights, open: OpenDialog): Action[] {
+  const { accessKey } = key;
+  const isOn = key.accountStatus === "on";
+  const denied = rights.denied("admin:UpdateServiceAccount");
+
+  const edit = () => open((close) => <EditKeyDialog of={key} onClose={close} />);
+  const remove = () => open((close) => <DeleteKeyDialog of={key} onClose={close} />);
+  const toggle = () =>
+    runChange(
+      admin("POST", "update-service-account", { query: { accessKey }, sealed: { newStatus: isOn ? "off" : "on" } }),
+    );
+
+  return [
+    { label: "Edit", icon: Pencil, denied, run: edit },
+    { label: isOn ? "Disable" : "Enable", icon: isOn ? Ban : CircleCheck, denied, run: toggle },
+    { label: "Delete", icon: Trash2, isDanger: true, run: remove },
+  ];
+}
+
+function DeleteKeyDialog({ of, onClose }: { of: AccessKey; onClose: () => void }) {
   return (
-    <>
-      <PageHead title="Access keys">
-        <Button
-          kind="primary"
-          icon={Plus}
-          onClick={() => open((close) => <NewKeyDialog user={user} onClose={close} />)}
-        >
-          Create key
-        </Button>
-      </PageHead>
-      <div className="tools">
-        <SearchBox label="Filter by name or key" value={filter} onChange={setFilter} />
-        <OwnerSelect />
-      </div>
-      <Loaded query={useAccessKeys(user)} needs="admin:ListServiceAccounts">
-        {(all) => {
-          const rows = all.filter(
-            ({ name = "", accessKey }) => !LINK_NAME.test(name) && matchesFilter(`${name} ${accessKey}`, filter),
-          );
-          if (rows.length === 0)
-            return (
-              <Empty
-                icon={KeyRound}
-                title={filter === "" ? "There are no access keys yet" : "No key matches"}
-                text="Give each application its own key, so that you can end its access without affecting others."
-              />
-            );
-          return (
-            <>
-              <DataTable label="Access keys" rows={rows} columns={columns} keyOf={({ accessKey }) => accessKey} />
-              <footer className="foot">{plural(rows.length, "key")}</footer>
-            </>
-          );
-        }}
-      </Loaded>
-      {dialog}
-    </>
+    <ConfirmDialog
+      name="delete-key"
+      title={`Delete ${nameOf(of)}?`}
+      action="Delete key"
+      onSubmit={() => deleteAccessKey(of.accessKey)}
+      onClose={onClose}
+    >
+      <p className="soft">Applications that use this key lose their access at once.</p>
+    </ConfirmDialog>
   );
 }

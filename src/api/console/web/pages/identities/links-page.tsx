@@ -16,43 +16,11 @@ export function LinksPage() {
   const [user] = useParam("user");
   const [filter, setFilter] = useParam("filter");
   const [dialog, open] = useDialog();
-  const end = ({ accessKey, description = "" }: AccessKey) =>
-    open((close) => (
-      <ConfirmDialog
-        name="end-link"
-        title="End this link?"
-        action="End link"
-        onSubmit={() => deleteAccessKey(accessKey)}
-        onClose={close}
-      >
-        <p className="soft">
-          The link to <Name>{description}</Name> stops working at once. No file is deleted.
-        </p>
-      </ConfirmDialog>
-    ));
-  const file = ({ description = "", sharesFolder = false }: AccessKey) => {
-    const [folder, name] = splitKey(description);
-    const isFolder = description.endsWith("/");
-    const isUpload = isFolder && !sharesFolder;
-    const icon = isFolder ? Folder : Link;
-    return (
-      <span className="name">
-        <Icon of={isUpload ? Inbox : icon} />
-        <a
-          href={isFolder ? href(`/buckets/${description}`) : href(`/buckets/${folder}`, { open: name })}
-          aria-label={description}
-        >
-          <span className="optional soft">
-            <Name>{folder}</Name>
-          </span>
-          <Name>{name}</Name>
-        </a>
-        {isUpload && <span className="tag">Upload</span>}
-      </span>
-    );
-  };
+
+  const end = (key: AccessKey) => open((close) => <EndLinkDialog of={key} onClose={close} />);
+
   const columns: Column<AccessKey>[] = [
-    { title: "File or folder", sortBy: ({ description }) => description ?? "", cell: file },
+    { title: "File or folder", sortBy: ({ description }) => description ?? "", cell: sharedPathOf },
     { title: "Expires", className: "soft optional", width: 170, sortBy: expiryOf, cell: (key) => <Expiry of={key} /> },
     {
       title: "End",
@@ -65,6 +33,27 @@ export function LinksPage() {
       ),
     },
   ];
+
+  const table = (all: readonly AccessKey[]) => {
+    const rows = all.filter(
+      ({ name = "", description = "" }) => LINK_NAME.test(name) && matchesFilter(description, filter),
+    );
+    if (rows.length > 0)
+      return <DataTable label="Shared links" rows={rows} columns={columns} keyOf={({ accessKey }) => accessKey} />;
+
+    return (
+      <Empty
+        icon={Link}
+        title={filter === "" ? "No files are shared" : "No link matches"}
+        text="Choose Share on a file or a folder, or request files for a folder. Each link is listed here until it expires."
+      >
+        <a className="btn" href="#/buckets">
+          Go to the buckets
+        </a>
+      </Empty>
+    );
+  };
+
   return (
     <>
       <PageHead title="Shared links" />
@@ -73,28 +62,47 @@ export function LinksPage() {
         <OwnerSelect />
       </div>
       <Loaded query={useAccessKeys(user)} needs="admin:ListServiceAccounts">
-        {(all) => {
-          const rows = all.filter(
-            ({ name = "", description = "" }) => LINK_NAME.test(name) && matchesFilter(description, filter),
-          );
-          if (rows.length > 0)
-            return (
-              <DataTable label="Shared links" rows={rows} columns={columns} keyOf={({ accessKey }) => accessKey} />
-            );
-          return (
-            <Empty
-              icon={Link}
-              title={filter === "" ? "No files are shared" : "No link matches"}
-              text="Choose Share on a file or a folder, or request files for a folder. Each link is listed here until it expires."
-            >
-              <a className="btn" href="#/buckets">
-                Go to the buckets
-              </a>
-            </Empty>
-          );
-        }}
+        {table}
       </Loaded>
       {dialog}
     </>
+  );
+}
+
+function sharedPathOf({ description = "", sharesFolder = false }: AccessKey) {
+  const [folder, name] = splitKey(description);
+  const isFolder = description.endsWith("/");
+  const isUpload = isFolder && !sharesFolder;
+  const icon = isFolder ? Folder : Link;
+  return (
+    <span className="name">
+      <Icon of={isUpload ? Inbox : icon} />
+      <a
+        href={isFolder ? href(`/buckets/${description}`) : href(`/buckets/${folder}`, { open: name })}
+        aria-label={description}
+      >
+        <span className="optional soft">
+          <Name>{folder}</Name>
+        </span>
+        <Name>{name}</Name>
+      </a>
+      {isUpload && <span className="tag">Upload</span>}
+    </span>
+  );
+}
+
+function EndLinkDialog({ of: { accessKey, description = "" }, onClose }: { of: AccessKey; onClose: () => void }) {
+  return (
+    <ConfirmDialog
+      name="end-link"
+      title="End this link?"
+      action="End link"
+      onSubmit={() => deleteAccessKey(accessKey)}
+      onClose={onClose}
+    >
+      <p className="soft">
+        The link to <Name>{description}</Name> stops working at once. No file is deleted.
+      </p>
+    </ConfirmDialog>
   );
 }

@@ -1,7 +1,7 @@
 /** The dialogs that create, edit and delete a user, and replace its secret key. */
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
-import { listAccessKeys, newSecretKey } from "../../api/access-keys.ts";
+import { type AccessKey, listAccessKeys, newSecretKey } from "../../api/access-keys.ts";
 import { useRights } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
 import { changeMembers, changePolicies, difference, type User, useGroups, useUsers } from "../../api/identities.ts";
@@ -14,6 +14,7 @@ import { NewCredentials } from "../buckets/connect.tsx";
 import { usePermissionFields } from "./grant-fields.tsx";
 import { SecretField } from "./secret-field.tsx";
 
+const KEYS_NAMED_MAX = 10;
 const NAME_TAKEN = "A user with this name exists.";
 
 /** Without `user`, it creates one. */
@@ -125,7 +126,7 @@ export function NewSecretDialog({ name, onClose }: { name: string; onClose: () =
 export function DeleteUserDialog({ name, onClose }: { name: string; onClose: () => void }) {
   const enabled = useRights().may("admin:ListServiceAccounts");
   const keys = useQuery({ queryKey: ["keys", name], queryFn: () => listAccessKeys(name), enabled }).data;
-  const names = keys?.slice(0, 10).map((key) => key.name ?? key.accessKey) ?? [];
+
   return (
     <ConfirmDialog
       name="delete-user"
@@ -134,13 +135,17 @@ export function DeleteUserDialog({ name, onClose }: { name: string; onClose: () 
       onSubmit={() => admin("DELETE", "remove-user", { query: { accessKey: name } })}
       onClose={onClose}
     >
-      <p className="soft">
-        The user's files stay.{" "}
-        {keys === undefined
-          ? "All their access keys and shared links end."
-          : keys.length > 0 &&
-            `${plural(keys.length, "access key or shared link ends", "access keys and shared links end")} too: ${names.join(", ")}.`}
-      </p>
+      <p className="soft">The user's files stay. {fateOfKeys(keys)}</p>
     </ConfirmDialog>
   );
+}
+
+/** `keys` is undefined if they are not known. */
+function fateOfKeys(keys: readonly AccessKey[] | undefined): string {
+  if (keys === undefined) return "All their access keys and shared links end.";
+  if (keys.length === 0) return "";
+
+  const names = keys.slice(0, KEYS_NAMED_MAX).map((key) => key.name ?? key.accessKey);
+  const ending = plural(keys.length, "access key or shared link ends", "access keys and shared links end");
+  return `${ending} too: ${names.join(", ")}.`;
 }

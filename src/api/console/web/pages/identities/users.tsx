@@ -2,12 +2,12 @@
 
 import { Ban, CircleCheck, KeyRound, Pencil, RotateCw, SearchX, Trash2, User as UserIcon, X } from "lucide-react";
 import { useMemo } from "react";
-import { useRights } from "../../api/account.ts";
+import { type Rights, useRights } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
 import { type User, useUsers } from "../../api/identities.ts";
-import { Icon, IconButton, Name, SearchBox } from "../../ui/controls.tsx";
-import { type Column, DataTable } from "../../ui/data-table.tsx";
-import { useDialog } from "../../ui/dialog.tsx";
+import { IconButton, Name, SearchBox } from "../../ui/controls.tsx";
+import { actionsColumn, type Column, DataTable, NameCell } from "../../ui/data-table.tsx";
+import { type OpenDialog, useDialog } from "../../ui/dialog.tsx";
 import { matchesFilter } from "../../ui/format.ts";
 import { type Action, ActionButton, ActionMenu } from "../../ui/menu.tsx";
 import { runChange } from "../../ui/queries.ts";
@@ -17,6 +17,18 @@ import { Empty, Loaded } from "../../ui/states.tsx";
 import { Reach, TryIt, useRulesOf } from "../policies/try-it.tsx";
 import { NameTags, Status } from "./name-tags.tsx";
 import { DeleteUserDialog, NewSecretDialog, UserDialog } from "./user-dialogs.tsx";
+
+const COLUMNS: readonly Column<User>[] = [
+  { title: "Name", cell: ({ name }) => <NameCell icon={UserIcon} href={hrefWith({ open: name })} name={name} /> },
+  { title: "Policies", className: "optional", cell: ({ policies }) => <NameTags names={policies} /> },
+  { title: "Groups", className: "wide", cell: ({ groups }) => <NameTags names={groups} /> },
+  {
+    title: "Status",
+    width: 100,
+    sortBy: ({ isEnabled }) => Number(isEnabled),
+    cell: ({ isEnabled }) => <Status isEnabled={isEnabled} />,
+  },
+];
 
 export function UserList() {
   const rights = useRights();
@@ -31,70 +43,37 @@ export function UserList() {
       ),
     [users.data, filter],
   );
-  const actionsOf = (user: User): Action[] => {
-    const { name, isEnabled } = user;
-    const verb = isEnabled ? "Disable" : "Enable";
-    const query = { accessKey: name, status: isEnabled ? "disabled" : "enabled" };
-    return [
-      {
-        label: "Edit",
-        icon: Pencil,
-        denied: rights.denied("admin:AttachUserOrGroupPolicy"),
-        run: () => open((close) => <UserDialog user={user} onClose={close} />),
-      },
-      {
-        label: "Access keys",
-        icon: KeyRound,
-        denied: rights.denied("admin:ListServiceAccounts"),
-        run: () => navigate(href("/keys", { user: name })),
-      },
-      {
-        label: "New secret key",
-        icon: RotateCw,
-        denied: rights.denied("admin:CreateUser"),
-        run: () => open((close) => <NewSecretDialog name={name} onClose={close} />),
-      },
-      {
-        label: verb,
-        icon: isEnabled ? Ban : CircleCheck,
-        denied: rights.denied(`admin:${verb}User`),
-        run: () => runChange(admin("PUT", "set-user-status", { query })),
-      },
-      {
-        label: "Delete",
-        icon: Trash2,
-        isDanger: true,
-        denied: rights.denied("admin:DeleteUser"),
-        run: () => open((close) => <DeleteUserDialog name={name} onClose={close} />),
-      },
-    ];
-  };
-  const columns: Column<User>[] = [
-    {
-      title: "Name",
-      cell: ({ name }) => (
-        <span className="name">
-          <Icon of={UserIcon} />
-          <a href={hrefWith({ open: name })} tabIndex={-1}>
-            <Name>{name}</Name>
-          </a>
-        </span>
-      ),
-    },
-    { title: "Policies", className: "optional", cell: ({ policies }) => <NameTags names={policies} /> },
-    { title: "Groups", className: "wide", cell: ({ groups }) => <NameTags names={groups} /> },
-    {
-      title: "Status",
-      width: 100,
-      sortBy: ({ isEnabled }) => Number(isEnabled),
-      cell: ({ isEnabled }) => <Status isEnabled={isEnabled} />,
-    },
-    {
-      title: "Actions",
-      className: "actions",
-      cell: (user) => <ActionMenu label={`Actions for ${user.name}`} actions={actionsOf(user)} />,
-    },
+
+  const columns = [
+    ...COLUMNS,
+    actionsColumn<User>(
+      ({ name }) => name,
+      (user) => actionsOf(user, rights, open),
+    ),
   ];
+  const table = (all: readonly User[]) => {
+    if (all.length === 0)
+      return (
+        <Empty
+          icon={UserIcon}
+          title="There are no users yet"
+          text="Create one for each person, so that nobody needs the root credentials."
+        />
+      );
+    if (rows.length === 0) return <Empty icon={SearchX} title="No user matches" />;
+
+    return (
+      <DataTable
+        label="Users"
+        rows={rows}
+        columns={columns}
+        keyOf={({ name }) => name}
+        current={opened}
+        onOpen={({ name }) => navigate(hrefWith({ open: name }))}
+      />
+    );
+  };
+
   const shown = users.data?.find(({ name }) => name === opened);
   return (
     <div className="body">
@@ -103,33 +82,53 @@ export function UserList() {
           <SearchBox label="Name, policy or group" value={filter} onChange={setFilter} />
         </div>
         <Loaded query={users} needs="admin:ListUsers">
-          {(all) => {
-            if (all.length === 0)
-              return (
-                <Empty
-                  icon={UserIcon}
-                  title="There are no users yet"
-                  text="Create one for each person, so that nobody needs the root credentials."
-                />
-              );
-            if (rows.length === 0) return <Empty icon={SearchX} title="No user matches" />;
-            return (
-              <DataTable
-                label="Users"
-                rows={rows}
-                columns={columns}
-                keyOf={({ name }) => name}
-                current={opened}
-                onOpen={({ name }) => navigate(hrefWith({ open: name }))}
-              />
-            );
-          }}
+          {table}
         </Loaded>
       </div>
-      {shown && <UserPanel user={shown} actions={actionsOf(shown)} />}
+      {shown && <UserPanel user={shown} actions={actionsOf(shown, rights, open)} />}
       {dialog}
     </div>
   );
+}
+
+/** The panel shows the first two as buttons. */
+function actionsOf(user: User, rights: Rights, open: OpenDialog): Action[] {
+  const { name, isEnabled } = user;
+  const verb = isEnabled ? "Disable" : "Enable";
+  const query = { accessKey: name, status: isEnabled ? "disabled" : "enabled" };
+  return [
+    {
+      label: "Edit",
+      icon: Pencil,
+      denied: rights.denied("admin:AttachUserOrGroupPolicy"),
+      run: () => open((close) => <UserDialog user={user} onClose={close} />),
+    },
+    {
+      label: "Access keys",
+      icon: KeyRound,
+      denied: rights.denied("admin:ListServiceAccounts"),
+      run: () => navigate(href("/keys", { user: name })),
+    },
+    {
+      label: "New secret key",
+      icon: RotateCw,
+      denied: rights.denied("admin:CreateUser"),
+      run: () => open((close) => <NewSecretDialog name={name} onClose={close} />),
+    },
+    {
+      label: verb,
+      icon: isEnabled ? Ban : CircleCheck,
+      denied: rights.denied(`admin:${verb}User`),
+      run: () => runChange(admin("PUT", "set-user-status", { query })),
+    },
+    {
+      label: "Delete",
+      icon: Trash2,
+      isDanger: true,
+      denied: rights.denied("admin:DeleteUser"),
+      run: () => open((close) => <DeleteUserDialog name={name} onClose={close} />),
+    },
+  ];
 }
 
 function UserPanel({ user, actions: [edit, keys, ...more] }: { user: User; actions: Action[] }) {

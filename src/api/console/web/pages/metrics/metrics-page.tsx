@@ -16,40 +16,40 @@ import { PageHead } from "../../ui/page.tsx";
 import { hrefWith, useParam } from "../../ui/route.ts";
 import { Loaded } from "../../ui/states.tsx";
 
-/** Name in the route, text, hours. */
+const WEEK = { id: "7d", text: "7 days", hours: 7 * 24 };
+/** `id` is the name in the route. */
 const SPANS = [
-  ["", "1 hour", 1],
-  ["6h", "6 hours", 6],
-  ["1d", "1 day", 24],
-  ["7d", "7 days", 7 * 24],
-  ["30d", "30 days", 30 * 24],
-  ["2y", "2 years", 730 * 24],
-] as const;
+  { id: "", text: "1 hour", hours: 1 },
+  { id: "6h", text: "6 hours", hours: 6 },
+  { id: "1d", text: "1 day", hours: 24 },
+  WEEK,
+  { id: "30d", text: "30 days", hours: 30 * 24 },
+  { id: "2y", text: "2 years", hours: 730 * 24 },
+];
 /** The server keeps the traffic by bucket for a week. */
-const BUCKET_HOURS_MAX = 7 * 24;
+const BUCKET_SPANS = SPANS.filter(({ hours }) => hours <= WEEK.hours);
+
+const BUCKET_CHARTS = CHARTS.flatMap((chart) => (chart.bucketMetric ? { ...chart, metric: chart.bucketMetric } : []));
 
 export function MetricsPage() {
   const [spanId, setSpan] = useParam("span");
   const [node, setNode] = useParam("node");
   const [bucket, setBucket] = useParam("bucket");
   const rights = useRights();
-  const spans = SPANS.filter(([, , hours]) => bucket === "" || hours <= BUCKET_HOURS_MAX);
-  const span = spans.find(([id]) => id === spanId) ?? (spanId === "" ? SPANS[0] : SPANS[3]);
-  const bucketSpan = span[2] <= BUCKET_HOURS_MAX ? span : SPANS[3];
+
+  const spans = bucket === "" ? SPANS : BUCKET_SPANS;
+  const span = spans.find(({ id }) => id === spanId) ?? WEEK;
+  const bucketSpan = BUCKET_SPANS.includes(span) ? span : WEEK;
+
   const maySeeBuckets = rights.may("admin:Prometheus") || rights.may("admin:DataUsageInfo");
-  const traffic = useBucketTraffic(3600 * bucketSpan[2], node, bucket, maySeeBuckets || bucket !== "");
-  const all = useHistory(3600 * span[2], node);
+  const traffic = useBucketTraffic(3600 * bucketSpan.hours, node, bucket, maySeeBuckets || bucket !== "");
+  const all = useHistory(3600 * span.hours, node);
   const query = bucket === "" ? all : traffic;
-  const buckets = [...new Set([bucket, ...(traffic.data?.buckets ?? []).map(({ name }) => name)])]
-    .filter(Boolean)
-    .sort();
-  const charts = CHARTS.flatMap((chart) =>
-    bucket === "" ? chart : chart.bucketMetric ? { ...chart, metric: chart.bucketMetric } : [],
-  );
-  const nodes = useServerInfo(rights.may("admin:ServerInfo")).data?.servers.map(({ endpoint }) => endpoint) ?? [];
-  const crosshair = useState<number | null>(null);
-  const [dialog, open] = useDialog();
   const { data } = query;
+
+  const nodes = useServerInfo(rights.may("admin:ServerInfo")).data?.servers.map(({ endpoint }) => endpoint) ?? [];
+  const busiest = traffic.data?.buckets.map(({ name }) => name) ?? [];
+  const buckets = [...new Set([bucket, ...busiest])].filter(Boolean);
   return (
     <>
       <PageHead title="Metrics">
@@ -59,43 +59,29 @@ export function MetricsPage() {
       </PageHead>
       <div className="tools inline-fields">
         <div className="chips">
-          {spans.map(([id, text]) => (
-            <Chip key={id} isOn={id === span[0]} onChange={() => setSpan(id)}>
+          {spans.map(({ id, text }) => (
+            <Chip key={id} isOn={id === span.id} onChange={() => setSpan(id)}>
               {text}
             </Chip>
           ))}
         </div>
         {nodes.length > 1 && (
-          <Select
-            label="Node"
-            value={node}
-            onChange={setNode}
-            options={[["", "All nodes"], ...nodes.toSorted().map((name) => [name, name] as const)]}
-          />
+          <Select label="Node" value={node} onChange={setNode} options={optionsOf("All nodes", nodes)} />
         )}
         {buckets.length > 0 && (
-          <Select
-            label="Bucket"
-            value={bucket}
-            onChange={setBucket}
-            options={[["", "All buckets"], ...buckets.map((name) => [name, name] as const)]}
-          />
+          <Select label="Bucket" value={bucket} onChange={setBucket} options={optionsOf("All buckets", buckets)} />
         )}
         {data && <span className="push quiet">Each point is the mean of {formatDuration(data.stepMs)}</span>}
       </div>
       <Loaded<History> query={query} needs="admin:Prometheus">
         {(history) => (
           <div className="page cards">
-            {charts.map((chart) => {
-              const show = () => open((close) => <ValuesDialog chart={chart} history={history} onClose={close} />);
-              const aside = <IconButton icon={Table2} label={`${chart.title} as a table`} onClick={show} />;
-              return <TimeChart key={chart.title} {...{ chart, history, crosshair, aside }} height={96} />;
-            })}
+            <Charts charts={bucket === "" ? CHARTS : BUCKET_CHARTS} history={history} />
             {maySeeBuckets && (
               <Card
                 title="Busiest buckets"
                 className="limited whole-row"
-                aside={`Last ${bucketSpan[1].replace(/^1 /, "")}`}
+                aside={`Last ${bucketSpan.text.replace(/^1 /, "")}`}
               >
                 <Loaded query={traffic}>{({ buckets }) => <BusiestBuckets buckets={buckets} />}</Loaded>
               </Card>
@@ -103,6 +89,29 @@ export function MetricsPage() {
           </div>
         )}
       </Loaded>
+    </>
+  );
+}
+
+function optionsOf(allText: string, names: readonly string[]): [string, string][] {
+  return [["", allText], ...names.toSorted().map((name): [string, string] => [name, name])];
+}
+
+function Charts({ charts, history }: { charts: readonly Chart[]; history: History }) {
+  const crosshair = useState<number | null>(null);
+  const [dialog, open] = useDialog();
+
+  const viewOf = (chart: Chart) => {
+    const show = () => open((close) => <ValuesDialog chart={chart} history={history} onClose={close} />);
+    const aside = <IconButton icon={Table2} label={`${chart.title} as a table`} onClick={show} />;
+    return (
+      <TimeChart key={chart.title} chart={chart} history={history} crosshair={crosshair} aside={aside} height={96} />
+    );
+  };
+
+  return (
+    <>
+      {charts.map(viewOf)}
       {dialog}
     </>
   );

@@ -12,7 +12,7 @@ export interface Verdict {
   readonly differences: number;
 }
 
-interface TargetStats {
+export interface TargetStats {
   readonly replicationCount: number;
   readonly completedReplicationSize: number;
   readonly pendingReplicationCount: number;
@@ -42,8 +42,10 @@ export function useLaggingBuckets(buckets: readonly string[]): readonly string[]
 function targetStatsQuery(bucket: string, intervalMs: number) {
   return queryOptions({
     queryKey: ["replication-metrics", bucket],
-    queryFn: async ({ signal }): Promise<Record<string, TargetStats>> =>
-      (await (await s3("GET", bucket, { query: { "replication-metrics": "2" }, signal })).json()).currStats.Stats,
+    async queryFn({ signal }): Promise<Record<string, TargetStats>> {
+      const response = await s3("GET", bucket, { query: { "replication-metrics": "2" }, signal });
+      return (await response.json()).currStats.Stats;
+    },
     refetchInterval: intervalMs,
     staleTime: intervalMs,
   });
@@ -52,16 +54,20 @@ function targetStatsQuery(bucket: string, intervalMs: number) {
 /** The lag of a bucket's slowest target. It says only "On" while that is not known, or if the person may not see it. */
 export function BucketLag({ bucket }: { bucket: string }) {
   const all = Object.values(useTargetStats(bucket, 60_000).data ?? {});
-  if (all.length === 0) return "On";
+  return all.length === 0 ? "On" : <TargetsLag targets={all} />;
+}
+
+/** The lag of the slowest of some targets. */
+export function TargetsLag({ targets }: { targets: readonly TargetStats[] }) {
   const most = (field: "pendingReplicationCount" | "failedReplicationCount" | "oldestPendingSeconds") =>
-    Math.max(...all.map((stats) => stats[field]));
+    Math.max(...targets.map((stats) => stats[field]));
   return (
     <Lag
       pending={most("pendingReplicationCount")}
       failed={most("failedReplicationCount")}
       seconds={most("oldestPendingSeconds")}
-      isBacklogComplete={all.every(({ isBacklogComplete }) => isBacklogComplete)}
-      comparison={worstOf(all.map(({ comparison }) => comparison))}
+      isBacklogComplete={targets.every(({ isBacklogComplete }) => isBacklogComplete)}
+      comparison={worstOf(targets.map(({ comparison }) => comparison))}
     />
   );
 }
