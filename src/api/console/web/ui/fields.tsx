@@ -86,6 +86,20 @@ export function Field({ label, value, onChange, hint, problem, mono, children, .
   );
 }
 
+/** A field whose label only screen readers get. */
+export function BareField({
+  label,
+  onChange,
+  mono,
+  ...rest
+}: Omit<FieldProps, "hint" | "problem" | "rows" | "children">) {
+  return (
+    <span className={classes("input", mono && "mono")}>
+      <input aria-label={label} onChange={(event) => onChange?.(event.target.value)} {...rest} />
+    </span>
+  );
+}
+
 /** A secret that the browser must not fill in with the person's own password. */
 export function NewPasswordField(props: FieldProps) {
   return <Field type="password" autoComplete="new-password" {...props} />;

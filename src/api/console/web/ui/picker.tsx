@@ -1,6 +1,6 @@
 /** Chooses several names from a list that may have thousands. */
 import { type KeyboardEvent, useState } from "react";
-import { Checkbox } from "./fields.tsx";
+import { BareField, Checkbox } from "./fields.tsx";
 import { formatCount, matchesFilter, visibleName } from "./format.ts";
 
 const SHOWN_MAX = 50;
@@ -30,15 +30,13 @@ export function Picker(props: {
   return (
     <fieldset className="picker">
       <legend className="label">{label}</legend>
-      <span className="input">
-        <input
-          aria-label={`Filter ${label.toLowerCase()}`}
-          placeholder="Filter"
-          value={filter}
-          onChange={(event) => setFilter(event.target.value)}
-          onKeyDown={onKeyDown}
-        />
-      </span>
+      <BareField
+        label={`Filter ${label.toLowerCase()}`}
+        placeholder="Filter"
+        value={filter}
+        onChange={setFilter}
+        onKeyDown={onKeyDown}
+      />
       <div>
         {shown.map((name) => (
           <Checkbox

@@ -83,12 +83,8 @@ function Editor({ bucket, objectKey, onClose, opened }: EditProps & { opened: Op
     try {
       await writeText(bucket, objectKey, encodeText(text, original.format), original.etag);
     } catch (error) {
-      if (!(error instanceof ApiError)) throw error;
-      if (CHANGED_CODES.includes(error.code))
-        throw new Error(
-          "Somebody has changed or deleted this file in the meantime. Copy your text, and open it again.",
-        );
-      throw error;
+      if (!(error instanceof ApiError && CHANGED_CODES.includes(error.code))) throw error;
+      throw new Error("Somebody has changed or deleted this file in the meantime. Copy your text, and open it again.");
     }
     notify("The file is saved.");
     onClose();

@@ -19,7 +19,7 @@ import { background } from "../../api/background.ts";
 import { type Entry, keepsVersions, splitKey, undelete } from "../../api/objects.ts";
 import { queueDelete } from "../../tasks/bulk.ts";
 import { copyText } from "../../ui/browser.ts";
-import { useDialog } from "../../ui/dialog.tsx";
+import { type OpenDialog, useDialog } from "../../ui/dialog.tsx";
 import { plural, visibleName } from "../../ui/format.ts";
 import type { Action } from "../../ui/menu.tsx";
 import { runChange } from "../../ui/queries.ts";
@@ -27,25 +27,12 @@ import { notify } from "../../ui/toasts.tsx";
 import { urlOf } from "./addresses.tsx";
 import { downloadMany, downloadObject } from "./download.ts";
 import { EditDialog, mayBeText } from "./edit-dialog.tsx";
-import { DeleteDialog, RenameDialog, TransferDialog } from "./object-dialogs.tsx";
+import { DeleteDialog, MANY, RenameDialog, type Subject, TransferDialog } from "./object-dialogs.tsx";
 import { ShareDialog, UploadLinkDialog } from "./share-dialog.tsx";
 import { SizeDialog } from "./space.tsx";
 import { TagDialog } from "./tags.tsx";
 
-export type ActionName =
-  | "download"
-  | "share"
-  | "request"
-  | "tag"
-  | "edit"
-  | "size"
-  | "url"
-  | "address"
-  | "rename"
-  | "copy"
-  | "move"
-  | "delete"
-  | "restore";
+type ActionName = keyof ReturnType<typeof usingActions> | keyof ReturnType<typeof changingActions>;
 /** Actions that do not apply to the entries are false. `targetPrefix` is proposed for copying and moving. */
 export type ActionsOf = (entries: readonly Entry[], targetPrefix?: string) => Record<ActionName, Action | false>;
 
@@ -64,109 +51,141 @@ export function describeEntries(bucket: string, prefix: string, entries: readonl
   return `everything that starts with “${visibleName(first.key.slice(prefix.length))}”`;
 }
 
-/** Returns the open dialog, and the actions for entries of the folder `prefix`. `started` is called when a change begins. */
-export function useObjectActions(bucket: string, prefix: string, started: () => void) {
+/** What the actions for some entries are made of. */
+interface Context {
+  readonly subject: Subject;
+  /** The only entry, if there is just one. */
+  readonly one: Entry | undefined;
+  readonly open: OpenDialog;
+  readonly denied: (action: string) => string | undefined;
+}
+
+/** Returns the open dialog, and the actions for entries of a folder. `onStarted` is called when a change begins. */
+export function useObjectActions(bucket: string, prefix: string, onStarted: () => void) {
   const rights = useRights();
   const [dialog, open] = useDialog();
+
   const actionsOf: ActionsOf = (chosen, targetPrefix = prefix) => {
     const entries = chosen.filter(({ kind }) => kind !== "marker");
-    const deleted = chosen.filter(({ kind }) => kind === "marker");
-    const one = entries.length === 1 ? entries[0] : undefined;
-    const file = one?.kind === "object" ? one : undefined;
-    const what = describeEntries(bucket, prefix, entries);
-    const subject = { bucket, prefix, entries, what, onStarted: started };
-    const denied = (action: string) => rights.denied(action, `${bucket}/${chosen[0]?.key}`);
-    const some = entries.length > 0;
-    const remove = async () => {
-      const canUndo = await keepsVersions(bucket);
-      if (!canUndo || entries.length >= 1000 || entries.some(({ kind }) => kind === "folder"))
-        return open((close) => <DeleteDialog {...subject} canUndo={canUndo} onClose={close} />);
-      queueDelete(bucket, entries, what);
-      started();
-    };
-    const restore = async () => {
-      for (const { key } of deleted) await undelete(bucket, key);
-      notify(`Restored ${plural(deleted.length, "file")}.`);
-      started();
-    };
-    const download = () => {
-      if (file) return downloadObject(bucket, file.key);
+    const markers = chosen.filter(({ kind }) => kind === "marker");
 
-      const keys = entries.map(({ key }) => key);
-      return downloadMany(bucket, one?.key === prefix ? splitKey(prefix)[0] : prefix, keys);
+    const context: Context = {
+      subject: { bucket, prefix, entries, what: describeEntries(bucket, prefix, entries), onStarted },
+      one: entries.length === 1 ? entries[0] : undefined,
+      open,
+      denied: (action) => rights.denied(action, `${bucket}/${chosen[0]?.key}`),
     };
-    // An archive is made of files and whole folders.
-    const hasArchive = one?.kind !== "folder" || one.key.endsWith("/");
-    const transfer = (isMove: boolean) => () =>
-      open((close) => <TransferDialog {...subject} isMove={isMove} targetPrefix={targetPrefix} onClose={close} />);
-    const copy = (text: string, noun: string) => () =>
-      background(copyText(text).then(() => notify(`The ${noun} is copied.`)));
-    return {
-      download: some &&
-        hasArchive && {
-          label: "Download",
-          icon: Download,
-          denied: denied("s3:GetObject"),
-          run: () => background(download()),
-        },
-      share: one !== undefined && {
-        label: "Share",
-        icon: Link,
-        denied: denied("s3:GetObject"),
-        run: () => open((close) => <ShareDialog bucket={bucket} objectKey={one.key} onClose={close} />),
-      },
-      request: one?.kind === "folder" && {
-        label: "Request files by link",
-        icon: Inbox,
-        denied: denied("s3:PutObject"),
-        run: () => open((close) => <UploadLinkDialog bucket={bucket} prefix={one.key} onClose={close} />),
-      },
-      edit: file !== undefined &&
-        mayBeText(file) && {
-          label: "Edit text",
-          icon: FilePenLine,
-          denied: denied("s3:GetObject") ?? denied("s3:PutObject"),
-          run: () => open((close) => <EditDialog bucket={bucket} objectKey={file.key} onClose={close} />),
-        },
-      size: entries.some(({ kind }) => kind === "folder") && {
-        label: "Calculate size",
-        icon: Calculator,
-        run: () => open((close) => <SizeDialog {...subject} onClose={close} />),
-      },
-      url: file !== undefined && { label: "Copy URL", icon: ClipboardCopy, run: copy(urlOf(bucket, file.key), "URL") },
-      address: one !== undefined && {
-        label: "Copy S3 address",
-        icon: ClipboardCopy,
-        run: copy(`s3://${bucket}/${one.key}`, "S3 address"),
-      },
-      rename: one !== undefined && {
-        label: "Rename",
-        icon: Pencil,
-        denied: denied("s3:DeleteObject"),
-        run: () => open((close) => <RenameDialog {...subject} entry={one} onClose={close} />),
-      },
-      copy: some && { label: "Copy to…", icon: Copy, denied: denied("s3:GetObject"), run: transfer(false) },
-      move: some && { label: "Move to…", icon: FolderInput, denied: denied("s3:DeleteObject"), run: transfer(true) },
-      tag: some && {
-        label: "Tag…",
-        icon: Tag,
-        denied: denied("s3:PutObjectTagging"),
-        run: () => open((close) => <TagDialog {...subject} onClose={close} />),
-      },
-      delete: some && {
-        label: "Delete",
-        icon: Trash2,
-        isDanger: true,
-        denied: denied("s3:DeleteObject"),
-        run: () => background(remove()),
-      },
-      restore: deleted.length > 0 && {
-        label: "Restore",
-        icon: History,
-        denied: denied("s3:DeleteObject"),
-        run: () => runChange(restore()),
-      },
-    };
+    return { ...usingActions(context), ...changingActions(context, markers, targetPrefix) };
   };
+
   return [dialog, actionsOf] as const;
+}
+
+function usingActions({ subject, one, open, denied }: Context) {
+  const { bucket, entries } = subject;
+  const file = one?.kind === "object" ? one : undefined;
+  // An archive is made of files and whole folders.
+  const canDownload = entries.length > 0 && (one?.kind !== "folder" || one.key.endsWith("/"));
+  const canEdit = file !== undefined && mayBeText(file);
+  const copy = (text: string, noun: string) => () =>
+    background(copyText(text).then(() => notify(`The ${noun} is copied.`)));
+
+  return {
+    download: canDownload && {
+      label: "Download",
+      icon: Download,
+      denied: denied("s3:GetObject"),
+      run: () => background(download(subject, one)),
+    },
+    share: one !== undefined && {
+      label: "Share",
+      icon: Link,
+      denied: denied("s3:GetObject"),
+      run: () => open((close) => <ShareDialog bucket={bucket} objectKey={one.key} onClose={close} />),
+    },
+    request: one?.kind === "folder" && {
+      label: "Request files by link",
+      icon: Inbox,
+      denied: denied("s3:PutObject"),
+      run: () => open((close) => <UploadLinkDialog bucket={bucket} prefix={one.key} onClose={close} />),
+    },
+    edit: canEdit && {
+      label: "Edit text",
+      icon: FilePenLine,
+      denied: denied("s3:GetObject") ?? denied("s3:PutObject"),
+      run: () => open((close) => <EditDialog bucket={bucket} objectKey={file.key} onClose={close} />),
+    },
+    size: entries.some(({ kind }) => kind === "folder") && {
+      label: "Calculate size",
+      icon: Calculator,
+      run: () => open((close) => <SizeDialog {...subject} onClose={close} />),
+    },
+    url: file !== undefined && { label: "Copy URL", icon: ClipboardCopy, run: copy(urlOf(bucket, file.key), "URL") },
+    address: one !== undefined && {
+      label: "Copy S3 address",
+      icon: ClipboardCopy,
+      run: copy(`s3://${bucket}/${one.key}`, "S3 address"),
+    },
+  };
+}
+
+function changingActions({ subject, one, open, denied }: Context, markers: readonly Entry[], targetPrefix: string) {
+  const hasEntries = subject.entries.length > 0;
+  const deleteDenied = denied("s3:DeleteObject");
+  const transfer = (isMove: boolean) => () =>
+    open((close) => <TransferDialog {...subject} isMove={isMove} targetPrefix={targetPrefix} onClose={close} />);
+
+  return {
+    rename: one !== undefined && {
+      label: "Rename",
+      icon: Pencil,
+      denied: deleteDenied,
+      run: () => open((close) => <RenameDialog {...subject} entry={one} onClose={close} />),
+    },
+    copy: hasEntries && { label: "Copy to…", icon: Copy, denied: denied("s3:GetObject"), run: transfer(false) },
+    move: hasEntries && { label: "Move to…", icon: FolderInput, denied: deleteDenied, run: transfer(true) },
+    tag: hasEntries && {
+      label: "Tag…",
+      icon: Tag,
+      denied: denied("s3:PutObjectTagging"),
+      run: () => open((close) => <TagDialog {...subject} onClose={close} />),
+    },
+    delete: hasEntries && {
+      label: "Delete",
+      icon: Trash2,
+      isDanger: true,
+      denied: deleteDenied,
+      run: () => background(remove(subject, open)),
+    },
+    restore: markers.length > 0 && {
+      label: "Restore",
+      icon: History,
+      denied: deleteDenied,
+      run: () => runChange(restore(subject, markers)),
+    },
+  };
+}
+
+function download({ bucket, prefix, entries }: Subject, one: Entry | undefined): Promise<void> {
+  if (one?.kind === "object") return downloadObject(bucket, one.key);
+
+  const keys = entries.map(({ key }) => key);
+  return downloadMany(bucket, one?.key === prefix ? splitKey(prefix)[0] : prefix, keys);
+}
+
+/** A few files that can be restored are deleted without a question. */
+async function remove(subject: Subject, open: OpenDialog): Promise<void> {
+  const { bucket, entries, what, onStarted } = subject;
+  const canUndo = await keepsVersions(bucket);
+  if (!canUndo || entries.length >= MANY || entries.some(({ kind }) => kind === "folder"))
+    return open((close) => <DeleteDialog {...subject} canUndo={canUndo} onClose={close} />);
+
+  queueDelete(bucket, entries, what);
+  onStarted();
+}
+
+async function restore({ bucket, onStarted }: Subject, markers: readonly Entry[]): Promise<void> {
+  for (const { key } of markers) await undelete(bucket, key);
+  notify(`Restored ${plural(markers.length, "file")}.`);
+  onStarted();
 }

@@ -1,124 +1,76 @@
 /** The Files tab: the entries of one folder, and the panel of the open file. */
 
 import { Folder, FolderOpen, RefreshCw, SearchX, Upload } from "lucide-react";
-import { useMemo, useState } from "react";
 import { ApiError } from "../../api/errors.ts";
-import { type Entry, splitKey } from "../../api/objects.ts";
-import { Button, Chip, Icon, IconButton, Name, SearchBox, Time } from "../../ui/controls.tsx";
+import { type BucketFolder, type Entry, splitKey } from "../../api/objects.ts";
+import { Button, Chip, IconButton, Name, SearchBox, Time } from "../../ui/controls.tsx";
 import type { Column } from "../../ui/data-table.tsx";
 import { formatBytes, formatCount, plural } from "../../ui/format.ts";
 import { ActionButton, ActionMenu } from "../../ui/menu.tsx";
 import { refreshAll } from "../../ui/queries.ts";
-import { href, hrefWith, navigate, useRoute } from "../../ui/route.ts";
+import { href, hrefWith, navigate, type Params, useRoute } from "../../ui/route.ts";
 import { useShortcuts } from "../../ui/shortcuts.ts";
 import { Empty, Loaded } from "../../ui/states.tsx";
 import { notify } from "../../ui/toasts.tsx";
 import { Places } from "../buckets/places.tsx";
 import { useIsPublic } from "./addresses.tsx";
-import { FILE_ICONS, fileKindOf } from "./file-kinds.ts";
+import { EntryIcon } from "./entry-icon.tsx";
 import { type ActionsOf, useObjectActions } from "./object-actions.tsx";
 import { ObjectPanel } from "./object-panel.tsx";
 import { ListOrGrid, ThumbnailSwitch } from "./previews/thumbnail-grid.tsx";
 import { useRowDragging } from "./row-dragging.ts";
-import { SelectionBar, useSelection } from "./selection.tsx";
+import { type Selection, SelectionBar, useSelection } from "./selection.tsx";
 import { chooseUploads, DropTarget } from "./upload-controls.tsx";
-import { type Listing, type ListingView, type Loading, ROWS_MAX, useListing } from "./use-listing.ts";
+import { type Listing, type ListingView, type Loading, ROWS_MAX, useListing, useStateOfView } from "./use-listing.ts";
 
 const UNSORTED: { loading: Loading; isSorted: boolean } = { loading: "on demand", isSorted: false };
-const change = (params: Parameters<typeof hrefWith>[0]) => navigate(hrefWith(params), { replace: true });
+const change = (params: Params) => navigate(hrefWith(params), { replace: true });
 
-export function ObjectBrowser({ bucket, prefix }: { bucket: string; prefix: string }) {
-  const { params } = useRoute();
-  const view: ListingView = {
-    bucket,
-    prefix,
-    filter: params.get("filter") ?? "",
-    isSearch: params.has("search"),
-    showsDeleted: params.has("deleted"),
-    startAfter: params.get("after") ?? "",
-  };
-  const viewKey = JSON.stringify(view);
-  const [paging, setPaging] = useState({ viewKey, ...UNSORTED });
-  if (paging.viewKey !== viewKey) setPaging({ viewKey, ...UNSORTED });
-
-  const { loading, isSorted } = paging.viewKey === viewKey ? paging : UNSORTED;
-  const stop = () => setPaging({ viewKey, isSorted, loading: view.isSearch ? "stopped" : "on demand" });
-  const listing = useListing(view, loading);
-  const rows = listing.query.data;
-  const selection = useSelection(view, rows);
-  const { keys, entries: selected } = selection;
-  const isPublic = useIsPublic(bucket);
+export function ObjectBrowser({ bucket, prefix }: BucketFolder) {
+  const view = useView(bucket, prefix);
+  const paging = usePaging(view);
+  const listing = useListing(view, paging.loading);
+  const selection = useSelection(view, listing.query.data);
   const [dialog, actionsOf] = useObjectActions(bucket, prefix, selection.clear);
+
+  const { params } = useRoute();
   const openKey = params.has("open") ? prefix + params.get("open") : undefined;
-  const remove = actionsOf(selected).delete;
+
+  const remove = actionsOf(selection.entries).delete;
   const goUp = () => navigate(href(prefix === "" ? "/buckets" : `/buckets/${bucket}/${splitKey(prefix)[0]}`));
   useShortcuts({
     Backspace: goUp,
     r: refreshAll,
     Delete: remove && remove.denied === undefined ? remove.run : undefined,
   });
-  const drag = useRowDragging(bucket, (entries, target) => {
-    const { move } = actionsOf(entries, target);
-    if (move) move.denied === undefined ? move.run() : notify(move.denied, { isError: true });
-  });
+
+  const rows = listing.query.data ?? [];
   const opener = (step: 1 | -1) => {
-    const entry = neighbourOf(rows ?? [], openKey, step);
+    const entry = neighbourOf(rows, openKey, step);
     return entry && (() => change({ open: entry.key.slice(prefix.length) }));
   };
-  const { error } = listing.query;
+
+  const hasMore = !listing.isComplete || view.startAfter !== "";
   return (
     <div className="body">
       <div className="list">
         <div className="tools">
-          {selected.length > 0 ? (
-            <SelectionBar
-              view={view}
-              selection={selection}
-              hasMore={!listing.isComplete || view.startAfter !== ""}
-              actionsOf={actionsOf}
-            />
+          {selection.entries.length > 0 ? (
+            <SelectionBar view={view} selection={selection} hasMore={hasMore} actionsOf={actionsOf} />
           ) : (
-            <Filters view={view} listing={listing} onStop={loading === "stopped" ? undefined : stop} />
+            <Filters view={view} listing={listing} paging={paging} />
           )}
           <Button kind="plain" className="refresh" icon={RefreshCw} label="Refresh" onClick={refreshAll} />
         </div>
-        <Loaded query={listing.query} needs={`s3:ListBucket on ${bucket}/${prefix}`}>
-          {(rows) =>
-            rows.length === 0 ? (
-              listing.isComplete && <NoObjects view={view} />
-            ) : (
-              <ListOrGrid
-                key={viewKey}
-                bucket={bucket}
-                prefix={prefix}
-                label="Files"
-                rows={rows}
-                keyOf={keyOf}
-                columns={columnsOf(view, listing, actionsOf, isPublic)}
-                current={openKey}
-                selection={{ keys, onChange: selection.select }}
-                onOpen={(entry) => navigate(hrefOf(view, entry))}
-                onDrag={(entry) => drag(keys.has(entry.key) ? selected : [entry])}
-                onNearEnd={listing.loadMore}
-                // S3 lists by name only, so any other order needs the whole folder.
-                onSort={() => setPaging({ viewKey, isSorted: true, loading: loading === "stopped" ? loading : "all" })}
-              />
-            )
-          }
-        </Loaded>
-        {error instanceof ApiError && error.status === 403 && <Places bucket={bucket} />}
-        {error instanceof ApiError && error.status === 503 && (
-          <p className="tools">
-            <a href="#/health">See the health of the drives</a>
-          </p>
-        )}
-        {isSorted && !listing.isComplete && <SortingNote listing={listing} loading={loading} onStop={stop} />}
-        {listing.continueAfter !== undefined && (
-          <footer className="foot">
-            {formatCount(ROWS_MAX)} rows are loaded.{" "}
-            <a href={hrefWith({ after: listing.continueAfter })}>Continue with the next ones</a>
-          </footer>
-        )}
+        <Files
+          view={view}
+          listing={listing}
+          selection={selection}
+          actionsOf={actionsOf}
+          openKey={openKey}
+          onSort={paging.sort}
+        />
+        <ListingNotes bucket={bucket} listing={listing} paging={paging} />
         <DropTarget bucket={bucket} prefix={prefix} />
       </div>
       {openKey !== undefined && (
@@ -126,7 +78,7 @@ export function ObjectBrowser({ bucket, prefix }: { bucket: string; prefix: stri
           key={openKey}
           bucket={bucket}
           objectKey={openKey}
-          listedEtag={rows?.find(({ key }) => key === openKey)?.etag}
+          listedEtag={rows.find(({ key }) => key === openKey)?.etag}
           actionsOf={actionsOf}
           onClose={() => navigate(hrefWith({ open: null, view: null, large: null }))}
           onPrevious={opener(-1)}
@@ -135,6 +87,104 @@ export function ObjectBrowser({ bucket, prefix }: { bucket: string; prefix: stri
       )}
       {dialog}
     </div>
+  );
+}
+
+function useView(bucket: string, prefix: string): ListingView {
+  const { params } = useRoute();
+  return {
+    bucket,
+    prefix,
+    filter: params.get("filter") ?? "",
+    isSearch: params.has("search"),
+    showsDeleted: params.has("deleted"),
+    startAfter: params.get("after") ?? "",
+  };
+}
+
+type Paging = ReturnType<typeof usePaging>;
+
+/** S3 lists by name only, so any other order needs the whole folder. */
+function usePaging(view: ListingView) {
+  const [{ loading, isSorted }, setState] = useStateOfView(view, UNSORTED);
+  return {
+    loading,
+    isSorted,
+    sort: () => setState({ isSorted: true, loading: loading === "stopped" ? loading : "all" }),
+    stop: () => setState({ isSorted, loading: view.isSearch ? "stopped" : "on demand" }),
+  };
+}
+
+function Files(props: {
+  view: ListingView;
+  listing: Listing;
+  selection: Selection;
+  actionsOf: ActionsOf;
+  openKey: string | undefined;
+  onSort: () => void;
+}) {
+  const { view, listing, selection, actionsOf, openKey, onSort } = props;
+  const { bucket, prefix } = view;
+  const isPublic = useIsPublic(bucket);
+
+  const drag = useRowDragging(bucket, (entries, target) => {
+    const { move } = actionsOf(entries, target);
+    if (move === false) return;
+
+    if (move.denied === undefined) move.run();
+    else notify(move.denied, { isError: true });
+  });
+
+  const list = (rows: readonly Entry[]) => {
+    if (rows.length === 0) return listing.isComplete && <NoObjects view={view} />;
+
+    return (
+      <ListOrGrid
+        key={JSON.stringify(view)}
+        bucket={bucket}
+        prefix={prefix}
+        label="Files"
+        rows={rows}
+        keyOf={keyOf}
+        columns={columnsOf(view, listing, actionsOf, isPublic)}
+        current={openKey}
+        selection={{ keys: selection.keys, onChange: selection.select }}
+        onOpen={(entry) => navigate(hrefOf(view, entry))}
+        onDrag={(entry) => drag(selection.keys.has(entry.key) ? selection.entries : [entry])}
+        onNearEnd={listing.loadMore}
+        onSort={onSort}
+      />
+    );
+  };
+
+  return (
+    <Loaded query={listing.query} needs={`s3:ListBucket on ${bucket}/${prefix}`}>
+      {list}
+    </Loaded>
+  );
+}
+
+/** What to do about a listing that has failed, or that is not the whole folder. */
+function ListingNotes({ bucket, listing, paging }: { bucket: string; listing: Listing; paging: Paging }) {
+  const { error } = listing.query;
+  const status = error instanceof ApiError ? error.status : null;
+
+  return (
+    <>
+      {status === 403 && <Places bucket={bucket} />}
+      {status === 503 && (
+        <p className="tools">
+          <a href="#/health">See the health of the drives</a>
+        </p>
+      )}
+      {paging.isSorted && !listing.isComplete && <SortingNote listing={listing} paging={paging} />}
+      {listing.continueAfter !== undefined && (
+        <footer className="foot">
+          {formatCount(ROWS_MAX)} rows are loaded.{" "}
+          <a href={hrefWith({ after: listing.continueAfter })}>Continue with the next ones</a>
+        </footer>
+      )}
+    </>
   );
 }
 
@@ -168,42 +218,11 @@ function columnsOf(
     // Without "Show deleted", only the versions of the first files are counted.
     sortBy: view.showsDeleted ? ({ key }) => versionCounts?.get(key) ?? 0 : undefined,
   };
-  const name = (entry: Entry) => (
-    <span className="name">
-      {entry.kind === "folder" ? (
-        <Icon of={Folder} className="folder" />
-      ) : (
-        <Icon of={FILE_ICONS[fileKindOf(entry.key)]} />
-      )}
-      <a href={hrefOf(view, entry)} tabIndex={-1}>
-        <Name>{entry.key.slice(view.prefix.length) || "/"}</Name>
-      </a>
-      {entry.kind === "marker" && <span className="tag red">Deleted</span>}
-      {isPublic(entry) && <span className="tag gold">Public</span>}
-    </span>
-  );
-  const actions = (entry: Entry) => {
-    const all = actionsOf([entry]);
-    if (all.restore) return <ActionButton small action={{ ...all.restore, icon: undefined }} />;
-    return (
-      <span className="on-hover">
-        {all.share && (
-          <IconButton
-            className="optional"
-            icon={all.share.icon}
-            label={`Share ${splitKey(entry.key)[1]}`}
-            denied={all.share.denied}
-            onClick={all.share.run}
-          />
-        )}
-        <ActionMenu label={`Actions for ${splitKey(entry.key)[1]}`} actions={Object.values(all)} />
-      </span>
-    );
-  };
+
   return [
     {
       title: "Name",
-      cell: name,
+      cell: (entry) => <EntryName view={view} entry={entry} isPublic={isPublic(entry)} />,
       isInitialOrder: true,
       sortBy: ({ kind, key }) => (kind === "folder" ? `0${key}` : `1${key}`),
     },
@@ -222,19 +241,56 @@ function columnsOf(
       cell: ({ modifiedMs }) => <Time ms={modifiedMs} />,
       sortBy: ({ modifiedMs }) => modifiedMs || 0,
     },
-    { title: "Actions", className: "actions", cell: actions },
+    { title: "Actions", className: "actions", cell: (entry) => <EntryActions entry={entry} actionsOf={actionsOf} /> },
   ];
 }
 
-function Filters({ view, listing, onStop }: { view: ListingView; listing: Listing; onStop?: () => void }) {
+function EntryName({ view, entry, isPublic }: { view: ListingView; entry: Entry; isPublic: boolean }) {
+  return (
+    <span className="name">
+      <EntryIcon entry={entry} />
+      <a href={hrefOf(view, entry)} tabIndex={-1}>
+        <Name>{entry.key.slice(view.prefix.length) || "/"}</Name>
+      </a>
+      {entry.kind === "marker" && <span className="tag red">Deleted</span>}
+      {isPublic && <span className="tag gold">Public</span>}
+    </span>
+  );
+}
+
+function EntryActions({ entry, actionsOf }: { entry: Entry; actionsOf: ActionsOf }) {
+  const all = actionsOf([entry]);
+  if (all.restore) return <ActionButton small action={{ ...all.restore, icon: undefined }} />;
+  return (
+    <span className="on-hover">
+      {all.share && (
+        <IconButton
+          className="optional"
+          icon={all.share.icon}
+          label={`Share ${splitKey(entry.key)[1]}`}
+          denied={all.share.denied}
+          onClick={all.share.run}
+        />
+      )}
+      <ActionMenu label={`Actions for ${splitKey(entry.key)[1]}`} actions={Object.values(all)} />
+    </span>
+  );
+}
+
+/** "2 folders, 14 files", or how far a listing or a search has come. */
+function countText(view: ListingView, listing: Listing, rows: readonly Entry[]): string {
+  if (view.isSearch) return `${formatCount(listing.seen)} seen, ${formatCount(rows.length)} found`;
+  if (!listing.isComplete) return `${formatCount(rows.length)} and more`;
+
+  const folders = rows.filter(({ kind }) => kind === "folder").length;
+  const files = rows.length - folders;
+  if (folders === 0) return plural(files, "file");
+  return files === 0 ? plural(folders, "folder") : `${plural(folders, "folder")}, ${plural(files, "file")}`;
+}
+
+function Filters({ view, listing, paging }: { view: ListingView; listing: Listing; paging: Paging }) {
   const { filter, isSearch, showsDeleted } = view;
   const rows = listing.query.data;
-  const folders = useMemo(() => rows?.filter(({ kind }) => kind === "folder").length ?? 0, [rows]);
-  const objects = (rows?.length ?? 0) - folders;
-  const counts = [folders > 0 && plural(folders, "folder"), (folders === 0 || objects > 0) && plural(objects, "file")]
-    .filter(Boolean)
-    .join(", ");
-  const found = `${formatCount(listing.seen)} seen, ${formatCount(rows?.length ?? 0)} found`;
   return (
     <>
       <SearchBox
@@ -252,13 +308,9 @@ function Filters({ view, listing, onStop }: { view: ListingView; listing: Listin
           Search subfolders
         </Chip>
       )}
-      {rows && (
-        <span className="push soft optional">
-          {isSearch ? found : listing.isComplete ? counts : `${formatCount(rows.length)} and more`}
-        </span>
-      )}
-      {isSearch && !listing.isComplete && onStop && (
-        <Button small onClick={onStop}>
+      {rows && <span className="push soft optional">{countText(view, listing, rows)}</span>}
+      {isSearch && !listing.isComplete && paging.loading !== "stopped" && (
+        <Button small onClick={paging.stop}>
           Stop
         </Button>
       )}
@@ -267,9 +319,9 @@ function Filters({ view, listing, onStop }: { view: ListingView; listing: Listin
 }
 
 /** Says that the order is not yet that of the whole folder. */
-function SortingNote({ listing, loading, onStop }: { listing: Listing; loading: Loading; onStop: () => void }) {
+function SortingNote({ listing, paging }: { listing: Listing; paging: Paging }) {
   const count = formatCount(listing.query.data?.length ?? 0);
-  const isLoading = loading === "all" && listing.continueAfter === undefined && listing.query.error === null;
+  const isLoading = paging.loading === "all" && listing.continueAfter === undefined && listing.query.error === null;
 
   return (
     <footer className="foot">
@@ -277,7 +329,7 @@ function SortingNote({ listing, loading, onStop }: { listing: Listing; loading: 
         {isLoading ? `Loading the folder to sort it: ${count} so far.` : `Only the ${count} loaded rows are sorted.`}
       </span>
       {isLoading && (
-        <Button small onClick={onStop}>
+        <Button small onClick={paging.stop}>
           Stop
         </Button>
       )}

@@ -3,7 +3,7 @@ import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { type Rights, useAccount, useRights } from "../../api/account.ts";
 import { ApiError, orElse } from "../../api/errors.ts";
-import { type Entry, keepsVersions, listAll, listPage, splitKey } from "../../api/objects.ts";
+import { type BucketFolder, type Entry, keepsVersions, listAll, listPage, splitKey } from "../../api/objects.ts";
 import { s3 } from "../../api/s3.ts";
 import { sizeOf } from "../../api/space.ts";
 import { queueDelete, queueRestore, queueTransfer, type Transfer } from "../../tasks/bulk.ts";
@@ -15,26 +15,34 @@ import { Failure } from "../../ui/states.tsx";
 import { useCounting } from "./use-counting.ts";
 
 /** From this many files on, a deletion must be confirmed by typing. */
-const MANY = 1000;
+export const MANY = 1000;
 const RESTORED_MAX = 100_000;
 /** Before a copy or a move. Later names that are taken are reported by the task. */
 const NAMES_CHECKED_MAX = 20;
 const TARGET_LABEL = "To bucket and folder";
 
-interface Place {
-  bucket: string;
-  prefix: string;
+interface FolderDialogProps extends BucketFolder {
   onClose: () => void;
 }
 
-interface Subject extends Place {
+/** Some entries of a folder, for which an action is meant. */
+export interface Subject extends BucketFolder {
   entries: readonly Entry[];
   /** The entries in words. */
   what: string;
   onStarted: () => void;
 }
 
-export function DeleteDialog({ bucket, entries, what, canUndo, onStarted, onClose }: Subject & { canUndo: boolean }) {
+export type SubjectDialogProps = Subject & FolderDialogProps;
+
+export function DeleteDialog({
+  bucket,
+  entries,
+  what,
+  canUndo,
+  onStarted,
+  onClose,
+}: SubjectDialogProps & { canUndo: boolean }) {
   const counting = useCounting((signal) => sizeOf(bucket, entries, "current", signal));
   const { count, bytes } = counting.latest?.files ?? { count: 0, bytes: 0 };
   const isCounted = counting.state === "done";
@@ -90,28 +98,26 @@ async function checkTarget(rights: Rights, { entries, prefix, to }: Transfer): P
   }
 }
 
-export function TransferDialog({
-  bucket,
-  prefix,
-  entries,
-  what,
-  isMove,
-  targetPrefix,
-  onStarted,
-  onClose,
-}: Subject & { isMove: boolean; targetPrefix: string }) {
+function targetProblem({ bucket, prefix, entries, to }: Transfer): string | null {
+  if (to.bucket === "") return "Begin with the name of a bucket.";
+  if (to.bucket !== bucket) return null;
+  if (to.prefix === prefix) return "Choose another folder.";
+
+  const isInside = entries.some(({ kind, key }) => kind === "folder" && to.prefix.startsWith(key));
+  return isInside ? "A folder cannot go into itself." : null;
+}
+
+export function TransferDialog(props: SubjectDialogProps & { isMove: boolean; targetPrefix: string }) {
+  const { bucket, prefix, entries, what, isMove, targetPrefix, onStarted, onClose } = props;
   const [target, setTarget] = useState(`${bucket}/${targetPrefix}`);
   const rights = useRights();
   const buckets = useAccount().data?.Buckets ?? [];
+
   const [toBucket = "", ...folders] = target.replace(/^s3:\/\//, "").split("/");
-  const toPrefix = folders.join("/").replace(/[^/]$/, "$&/");
-  const isInside = entries.some(({ kind, key }) => kind === "folder" && toPrefix.startsWith(key));
-  const here =
-    toBucket === bucket &&
-    (toPrefix === prefix ? "Choose another folder." : isInside && "A folder cannot go into itself.");
+  const to = { bucket: toBucket, prefix: folders.join("/").replace(/[^/]$/, "$&/") };
+  const transfer: Transfer = { bucket, prefix, entries, to, kind: isMove ? "move" : "copy" };
+
   const start = async () => {
-    const kind = isMove ? "move" : "copy";
-    const transfer: Transfer = { bucket, prefix, entries, kind, to: { bucket: toBucket, prefix: toPrefix } };
     await checkTarget(rights, transfer);
 
     queueTransfer(transfer, what);
@@ -125,7 +131,7 @@ export function TransferDialog({
         list="buckets"
         value={target}
         onChange={setTarget}
-        problem={toBucket === "" && target !== "" ? "Begin with the name of a bucket." : here || null}
+        problem={target === "" ? null : targetProblem(transfer)}
         hint="For example photos/2026/. A folder that does not exist is created."
         required
         autoFocus
@@ -144,7 +150,7 @@ function nameProblem(name: string): string | null {
   return name === "." || name === ".." ? "Many clients cannot use this name." : null;
 }
 
-export function RenameDialog({ bucket, entry, what, onStarted, onClose }: Subject & { entry: Entry }) {
+export function RenameDialog({ bucket, entry, what, onStarted, onClose }: SubjectDialogProps & { entry: Entry }) {
   const rights = useRights();
   const [folder, old] = splitKey(entry.key);
   const slash = entry.kind === "folder" ? "/" : "";
@@ -174,7 +180,7 @@ export function RenameDialog({ bucket, entry, what, onStarted, onClose }: Subjec
   );
 }
 
-export function NewFolderDialog({ bucket, prefix, onClose }: Place) {
+export function NewFolderDialog({ bucket, prefix, onClose }: FolderDialogProps) {
   const [name, setName] = useState("");
   const rights = useRights();
   const create = async () => {
@@ -213,7 +219,7 @@ async function versionsAsOf(bucket: string, prefix: string, timeMs: number, sign
   return found;
 }
 
-export function RestoreFolderDialog({ bucket, prefix, onClose }: Place) {
+export function RestoreFolderDialog({ bucket, prefix, onClose }: FolderDialogProps) {
   const [time, setTime] = useState("");
   const { data, error, isFetching } = useQuery({
     queryKey: ["as of", bucket, prefix, time],

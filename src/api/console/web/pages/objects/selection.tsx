@@ -1,12 +1,12 @@
 /** The selection in the object browser: some of the loaded rows, or everything in the folder, loaded or not. */
 import { X } from "lucide-react";
-import { useMemo, useState } from "react";
+import { useMemo } from "react";
 import type { Entry } from "../../api/objects.ts";
 import { Button } from "../../ui/controls.tsx";
 import { formatBytes, formatCount } from "../../ui/format.ts";
 import { ActionButton, ActionMenu } from "../../ui/menu.tsx";
 import { type ActionsOf, describeEntries } from "./object-actions.tsx";
-import type { ListingView } from "./use-listing.ts";
+import { type ListingView, useStateOfView } from "./use-listing.ts";
 
 const NONE: ReadonlySet<string> = new Set();
 
@@ -20,11 +20,7 @@ function everythingIn({ prefix, filter }: ListingView): Entry {
 
 /** The selection belongs to one view: rows that are no longer shown must not stay selected. */
 export function useSelection(view: ListingView, rows: readonly Entry[] | undefined) {
-  const viewKey = JSON.stringify(view);
-  const [state, setState] = useState<{ viewKey: string; chosen: Chosen }>({ viewKey, chosen: NONE });
-  if (state.viewKey !== viewKey) setState({ viewKey, chosen: NONE });
-
-  const chosen = state.viewKey === viewKey ? state.chosen : NONE;
+  const [chosen, select] = useStateOfView<Chosen>(view, NONE);
   const isEverything = chosen === "everything";
   const chosenRows = useMemo(
     () => (rows ?? []).filter(({ key }) => chosen === "everything" || chosen.has(key)),
@@ -39,8 +35,8 @@ export function useSelection(view: ListingView, rows: readonly Entry[] | undefin
     entries: isEverything ? [everythingIn(view)] : chosenRows,
     isEverything,
     hasAllRows: chosenRows.length === rows?.length,
-    select: (chosen: Chosen) => setState({ viewKey, chosen }),
-    clear: () => setState({ viewKey, chosen: NONE }),
+    select,
+    clear: () => select(NONE),
   };
 }
 

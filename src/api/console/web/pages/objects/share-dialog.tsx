@@ -29,15 +29,8 @@ const SIZES = [
 ] as const;
 const LOOPBACK_HOST = /^(localhost|127(\.\d+){3}|\[::1\])$/;
 
-export function ShareDialog({
-  bucket,
-  objectKey,
-  onClose,
-}: {
-  bucket: string;
-  objectKey: string;
-  onClose: () => void;
-}) {
+export function ShareDialog(props: { bucket: string; objectKey: string; onClose: () => void }) {
+  const { bucket, objectKey, onClose } = props;
   const effect = objectKey.endsWith("/")
     ? "see and download everything in this folder, also what is added later"
     : "see and download the file";

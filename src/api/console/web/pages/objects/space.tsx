@@ -1,11 +1,12 @@
 /** The size of folders, and the figures that the tab Space shares with it. */
+
 import { useRights } from "../../api/account.ts";
-import type { Entry } from "../../api/objects.ts";
 import { type Amount, sizeOf } from "../../api/space.ts";
 import { Button } from "../../ui/controls.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
 import { formatBytes, plural } from "../../ui/format.ts";
 import { Failure } from "../../ui/states.tsx";
+import type { SubjectDialogProps } from "./object-dialogs.tsx";
 import { type Counting, useCounting } from "./use-counting.ts";
 
 /** One total. Until its count has ended, it is a lower bound. */
@@ -27,7 +28,10 @@ export function CountingState({ of }: { of: readonly Counting<unknown>[] }) {
   const isRunning = of.some(({ state }) => state === "running");
   const isStopped = of.some(({ state }) => state === "stopped");
   const toggle = () => {
-    for (const counting of of) isRunning ? counting.stop() : counting.restart();
+    for (const counting of of) {
+      if (isRunning) counting.stop();
+      else counting.restart();
+    }
   };
 
   return (
@@ -40,8 +44,7 @@ export function CountingState({ of }: { of: readonly Counting<unknown>[] }) {
   );
 }
 
-export function SizeDialog(props: { bucket: string; entries: readonly Entry[]; what: string; onClose: () => void }) {
-  const { bucket, entries, what, onClose } = props;
+export function SizeDialog({ bucket, entries, what, onClose }: SubjectDialogProps) {
   const rights = useRights();
   // The old versions of single files are not listed, so a figure for a mixed selection would be too low.
   const hasVersions = entries.every(({ kind, key }) => kind === "folder" && rights.mayListVersions(bucket, key));

@@ -1,10 +1,12 @@
 /** The tags of one object, and the dialog that adds tags to many. */
+
 import { useState } from "react";
 import { useRights } from "../../api/account.ts";
-import { type Entry, putTags } from "../../api/objects.ts";
+import { putTags } from "../../api/objects.ts";
 import { queueTagging } from "../../tasks/bulk.ts";
 import { Form, FormDialog } from "../../ui/dialog.tsx";
 import { notify } from "../../ui/toasts.tsx";
+import type { SubjectDialogProps } from "./object-dialogs.tsx";
 import { PairFields, type Pairs } from "./pair-fields.tsx";
 
 const TAGS_MAX = 10;
@@ -48,14 +50,7 @@ export function TagsForm({ bucket, objectKey, tags }: { bucket: string; objectKe
   );
 }
 
-export function TagDialog(props: {
-  bucket: string;
-  entries: readonly Entry[];
-  what: string;
-  onStarted: () => void;
-  onClose: () => void;
-}) {
-  const { bucket, entries, what, onStarted, onClose } = props;
+export function TagDialog({ bucket, entries, what, onStarted, onClose }: SubjectDialogProps) {
   const [pairs, setPairs] = useState<Pairs>([["", ""]]);
   const start = async () => {
     if (pairs.length > 0) queueTagging(bucket, entries, pairs, what);

@@ -4,6 +4,7 @@ import { ChevronDown, FileUp, FolderUp, Inbox, Upload } from "lucide-react";
 import { useState } from "react";
 import { useRights } from "../../api/account.ts";
 import { background } from "../../api/background.ts";
+import type { BucketFolder } from "../../api/objects.ts";
 import { chooseFiles, transferredFiles, uploadFiles } from "../../tasks/local-files.ts";
 import { Button, Name } from "../../ui/controls.tsx";
 import { useDialog } from "../../ui/dialog.tsx";
@@ -12,17 +13,12 @@ import { ActionMenu } from "../../ui/menu.tsx";
 import { useShortcuts } from "../../ui/shortcuts.ts";
 import { UploadLinkDialog } from "./share-dialog.tsx";
 
-interface Target {
-  bucket: string;
-  prefix: string;
-}
-
 /** Opens the browser's dialog for files or for a folder, and uploads what is chosen. */
-export function chooseUploads({ bucket, prefix }: Target, what: "files" | "folder"): void {
+export function chooseUploads({ bucket, prefix }: BucketFolder, what: "files" | "folder"): void {
   chooseFiles(what, (files) => background(uploadFiles(bucket, prefix, files)));
 }
 
-export function UploadButton(target: Target) {
+export function UploadButton(target: BucketFolder) {
   const denied = useRights().denied("s3:PutObject", `${target.bucket}/${target.prefix}*`);
   const files = () => chooseUploads(target, "files");
   const [dialog, open] = useDialog();
@@ -49,7 +45,7 @@ export function UploadButton(target: Target) {
 }
 
 /** Accepts files that are dropped or pasted anywhere in the window. */
-export function DropTarget({ bucket, prefix }: Target) {
+export function DropTarget({ bucket, prefix }: BucketFolder) {
   const [isOver, setOver] = useState(false);
 
   const take = (event: Event, data: DataTransfer | null) => {

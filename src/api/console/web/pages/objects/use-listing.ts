@@ -1,7 +1,7 @@
 /** The rows of the object browser, loaded page by page as one scrolls, and kept up to date while they are visible. */
 
 import { keepPreviousData, useInfiniteQuery, useQuery } from "@tanstack/react-query";
-import { useCallback, useEffect, useMemo } from "react";
+import { useCallback, useEffect, useMemo, useState } from "react";
 import { useAccountWith, useBucketDetails, useRights } from "../../api/account.ts";
 import { background } from "../../api/background.ts";
 import { ApiError, notPermitted } from "../../api/errors.ts";
@@ -35,6 +35,15 @@ export type Listing = ReturnType<typeof useListing>;
 
 /** When further pages are loaded: as one scrolls, all of them up to ROWS_MAX, or not at all. */
 export type Loading = "on demand" | "all" | "stopped";
+
+/** Like `useState`, but another view begins with `initial` again. */
+export function useStateOfView<T>(view: ListingView, initial: T): [T, (value: T) => void] {
+  const viewKey = JSON.stringify(view);
+  const [state, setState] = useState({ viewKey, value: initial });
+  if (state.viewKey !== viewKey) setState({ viewKey, value: initial });
+
+  return [state.viewKey === viewKey ? state.value : initial, (value) => setState({ viewKey, value })];
+}
 
 async function readPage(view: ListingView, from: Query, signal: AbortSignal) {
   const { bucket, prefix, filter, isSearch, showsDeleted, startAfter } = view;

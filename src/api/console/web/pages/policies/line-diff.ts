@@ -20,20 +20,34 @@ export function diffLines(before: string, after: string): DiffLine[] {
   });
 }
 
-function aligned(old: readonly string[], next: readonly string[]): DiffLine[] {
+/** Returns a function that gives the length of the longest common subsequence of the lines from `i` and `j` on. */
+function commonLengths(old: readonly string[], next: readonly string[]): (i: number, j: number) => number {
   const width = next.length + 1;
-  const isSmall = (old.length + 1) * width <= CELLS_MAX;
-  const table = new Uint16Array(isSmall ? (old.length + 1) * width : 0);
-  /** The length of the longest common subsequence of the lines from `i` and from `j` on. */
+  if ((old.length + 1) * width > CELLS_MAX) return () => 0;
+
+  const table = new Uint16Array((old.length + 1) * width);
   const common = (i: number, j: number): number => table[i * width + j] ?? 0;
-  for (let i = old.length - 1; isSmall && i >= 0; i--)
-    for (let j = next.length - 1; j >= 0; j--)
-      table[i * width + j] =
-        old[i] === next[j] ? common(i + 1, j + 1) + 1 : Math.max(common(i + 1, j), common(i, j + 1));
-  const lines: DiffLine[] = [];
-  for (let [i, j] = [0, 0]; i < old.length || j < next.length; ) {
+
+  for (let i = old.length - 1; i >= 0; i--) {
+    for (let j = next.length - 1; j >= 0; j--) {
+      const isSame = old[i] === next[j];
+      table[i * width + j] = isSame ? common(i + 1, j + 1) + 1 : Math.max(common(i + 1, j), common(i, j + 1));
+    }
+  }
+  return common;
+}
+
+function aligned(old: readonly string[], next: readonly string[]): DiffLine[] {
+  const common = commonLengths(old, next);
+  const kindAt = (i: number, j: number): DiffLine["kind"] => {
+    if (old[i] === next[j]) return "same";
     const isRemoved = j === next.length || (i < old.length && common(i + 1, j) >= common(i, j + 1));
-    const kind = old[i] === next[j] ? "same" : isRemoved ? "removed" : "added";
+    return isRemoved ? "removed" : "added";
+  };
+
+  const lines: DiffLine[] = [];
+  for (let i = 0, j = 0; i < old.length || j < next.length; ) {
+    const kind = kindAt(i, j);
     lines.push({ kind, text: (kind === "added" ? next[j] : old[i]) ?? "" });
     if (kind !== "added") i++;
     if (kind !== "removed") j++;

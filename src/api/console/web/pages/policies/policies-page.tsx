@@ -4,11 +4,11 @@ import { policyOf } from "#domain/iam/policy/grant-policy.ts";
 import { useAccount, useRights } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
 import { useHolders, usePolicies } from "../../api/identities.ts";
-import { Button, Icon, Name, SearchBox } from "../../ui/controls.tsx";
-import { type Column, DataTable } from "../../ui/data-table.tsx";
+import { Button, SearchBox } from "../../ui/controls.tsx";
+import { actionsColumn, type Column, DataTable, NameCell } from "../../ui/data-table.tsx";
 import { ConfirmDialog, useDialog } from "../../ui/dialog.tsx";
 import { matchesFilter, plural, visibleName } from "../../ui/format.ts";
-import { ActionMenu } from "../../ui/menu.tsx";
+import type { Action } from "../../ui/menu.tsx";
 import { PageHead } from "../../ui/page.tsx";
 import { href, navigate, useParam, useRoute } from "../../ui/route.ts";
 import { Empty, Loaded } from "../../ui/states.tsx";
@@ -46,58 +46,28 @@ function PolicyList({ all }: { all: ReadonlyMap<string, unknown> }) {
   const [filter, setFilter] = useParam("filter");
   const [dialog, open] = useDialog();
   const rows = [...all.keys()].filter((name) => matchesFilter(name, filter));
-  const remove = (name: string) =>
-    open((close) => (
-      <ConfirmDialog
-        name="delete-policy"
-        title={`Delete ${name}?`}
-        action="Delete policy"
-        onSubmit={() => admin("DELETE", "remove-canned-policy", { query: { name } })}
-        onClose={close}
-      >
-        <p className="soft">This cannot be undone. A policy that somebody holds must be detached first.</p>
-      </ConfirmDialog>
-    ));
-  const places = (name: string) =>
-    placesOf(rulesOf(name, JSON.stringify(all.get(name)))).map((place) => (place === "*" ? "all buckets" : place));
+
+  const actionsOf = (name: string): Action[] => [
+    {
+      label: "Duplicate",
+      icon: Copy,
+      denied: rights.denied("admin:CreatePolicy"),
+      run: () => navigate(href("/policies", { new: "1", from: name })),
+    },
+    {
+      label: "Delete",
+      icon: Trash2,
+      isDanger: true,
+      denied: rights.denied("admin:DeletePolicy"),
+      run: () => open((close) => <DeletePolicyDialog name={name} onClose={close} />),
+    },
+  ];
+
   const columns: Column<string>[] = [
-    {
-      title: "Name",
-      cell: (name) => (
-        <span className="name">
-          <Icon of={ShieldCheck} />
-          <a href={href(`/policies/${name}`)} tabIndex={-1}>
-            <Name>{name}</Name>
-          </a>
-        </span>
-      ),
-    },
-    { title: "Applies to", className: "soft optional", cell: (name) => visibleName(places(name).join(", ")) },
+    { title: "Name", cell: (name) => <NameCell icon={ShieldCheck} href={href(`/policies/${name}`)} name={name} /> },
+    { title: "Applies to", className: "soft optional", cell: (name) => scopeText(name, all.get(name)) },
     { title: "Used by", className: "soft", width: 160, cell: (name) => holders && holdersText(holders.get(name)) },
-    {
-      title: "Actions",
-      className: "actions",
-      cell: (name) => (
-        <ActionMenu
-          label={`Actions for ${name}`}
-          actions={[
-            {
-              label: "Duplicate",
-              icon: Copy,
-              denied: rights.denied("admin:CreatePolicy"),
-              run: () => navigate(href("/policies", { new: "1", from: name })),
-            },
-            {
-              label: "Delete",
-              icon: Trash2,
-              isDanger: true,
-              denied: rights.denied("admin:DeletePolicy"),
-              run: () => remove(name),
-            },
-          ]}
-        />
-      ),
-    },
+    actionsColumn(String, actionsOf),
   ];
   return (
     <>
@@ -128,5 +98,24 @@ function PolicyList({ all }: { all: ReadonlyMap<string, unknown> }) {
       )}
       {dialog}
     </>
+  );
+}
+
+function scopeText(name: string, document: unknown): string {
+  const patterns = placesOf(rulesOf(name, JSON.stringify(document)));
+  return visibleName(patterns.map((pattern) => (pattern === "*" ? "all buckets" : pattern)).join(", "));
+}
+
+function DeletePolicyDialog({ name, onClose }: { name: string; onClose: () => void }) {
+  return (
+    <ConfirmDialog
+      name="delete-policy"
+      title={`Delete ${name}?`}
+      action="Delete policy"
+      onSubmit={() => admin("DELETE", "remove-canned-policy", { query: { name } })}
+      onClose={onClose}
+    >
+      <p className="soft">This cannot be undone. A policy that somebody holds must be detached first.</p>
+    </ConfirmDialog>
   );
 }

@@ -2,7 +2,7 @@
 
 import type { Diagnostic } from "@codemirror/lint";
 import { CircleAlert, CircleCheck, GitCompareArrows, Users } from "lucide-react";
-import { useCallback, useMemo, useState } from "react";
+import { useMemo, useState } from "react";
 import { ACTION_NAMES } from "#domain/iam/policy/policy-lint.ts";
 import { useAccount, useRights } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
@@ -14,7 +14,7 @@ import { Field } from "../../ui/fields.tsx";
 import { plural } from "../../ui/format.ts";
 import { JsonEditor } from "../../ui/json-editor.tsx";
 import { useLeaveWarning } from "../../ui/listeners.ts";
-import { PageHead, Tabs } from "../../ui/page.tsx";
+import { PageHead, type Tab, Tabs } from "../../ui/page.tsx";
 import { href, hrefWith, navigate, useRoute } from "../../ui/route.ts";
 import { Empty } from "../../ui/states.tsx";
 import { notify } from "../../ui/toasts.tsx";
@@ -24,10 +24,10 @@ import { lineAt, mistakesIn, type Span } from "./policy-text.ts";
 import { rulesOf } from "./simulation.ts";
 import { Reach, TryIt } from "./try-it.tsx";
 
-const OTHER_WORDS =
-  "Effect Allow Deny Action NotAction Resource NotResource Condition Sid StringEquals StringLike IpAddress Bool s3:prefix aws:username aws:SourceIp aws:SecureTransport".split(
-    " ",
-  );
+const OTHER_WORDS = [
+  ..."Effect Allow Deny Action NotAction Resource NotResource Condition Sid".split(" "),
+  ..."StringEquals StringLike IpAddress Bool s3:prefix aws:username aws:SourceIp aws:SecureTransport".split(" "),
+];
 
 /** Unsaved texts by the name of the policy, "" for a new one. They survive a visit to another page. */
 const drafts = new Store<ReadonlyMap<string, string>>(new Map());
@@ -41,11 +41,11 @@ function setDraft(name: string, text: string | null): void {
 
 /** Returns who holds a policy, in words. */
 export function holdersText({ users, groups }: Holders = { users: [], groups: [] }): string {
-  return (
-    [groups.length > 0 && plural(groups.length, "group"), users.length > 0 && plural(users.length, "user")]
-      .filter(Boolean)
-      .join(", ") || "nobody"
-  );
+  const counts = [
+    groups.length > 0 && plural(groups.length, "group"),
+    users.length > 0 && plural(users.length, "user"),
+  ];
+  return counts.filter(Boolean).join(", ") || "nobody";
 }
 
 function lint(text: string): Diagnostic[] {
@@ -79,15 +79,17 @@ export function PolicyEditor({ name, stored }: { name: string; stored: string })
       <Difference before={stored} after={text} />
     </Dialog>
   );
-  const tabs = [
-    { id: "rules", text: "Rules", href: hrefWith({ tab: null }) },
-    ...(name === ""
-      ? []
-      : [
-          { id: "holders", text: "Used by", count: holdersText(holders), href: hrefWith({ tab: "holders" }) },
-          { id: "history", text: "History", href: hrefWith({ tab: "history" }) },
-        ]),
-  ];
+  const tabs: Tab[] = [{ id: "rules", text: "Rules", href: hrefWith({ tab: null }) }];
+  if (name !== "") {
+    tabs.push({ id: "holders", text: "Used by", count: holdersText(holders), href: hrefWith({ tab: "holders" }) });
+    tabs.push({ id: "history", text: "History", href: hrefWith({ tab: "history" }) });
+  }
+
+  const body = () => {
+    if (tab === "holders") return <HolderList holders={holders} />;
+    if (tab === "history") return <PolicyHistory name={name} stored={stored} onRestore={restore} />;
+    return <Rules name={name} text={text} onChange={edit} />;
+  };
   return (
     <>
       <PageHead
@@ -115,13 +117,7 @@ export function PolicyEditor({ name, stored }: { name: string; stored: string })
         </Button>
       </PageHead>
       <Tabs label="Policy" tabs={tabs} current={tab} />
-      {tab === "holders" ? (
-        <HolderList holders={holders} />
-      ) : tab === "history" ? (
-        <PolicyHistory name={name} stored={stored} onRestore={restore} />
-      ) : (
-        <Rules name={name} text={text} onChange={edit} />
-      )}
+      {body()}
       {dialog}
     </>
   );
@@ -137,9 +133,10 @@ function Rules({ name, text, onChange }: { name: string; text: string; onChange:
     ],
     [buckets],
   );
-  const [mistakes, rules] = useMemo(() => [mistakesIn(text), rulesOf(name, text)] as const, [name, text]);
+  const mistakes = useMemo(() => mistakesIn(text), [text]);
+  const rules = useMemo(() => rulesOf(name, text), [name, text]);
   const [decisive, setDecisive] = useState<Span | null>(null);
-  const decided = useCallback((from: number, to: number) => setDecisive(from < 0 ? null : { from, to }), []);
+
   return (
     <div className="editor">
       <JsonEditor
@@ -179,7 +176,7 @@ function Rules({ name, text, onChange }: { name: string; text: string; onChange:
         </section>
         <section>
           <h2>Try it</h2>
-          <TryIt draft={{ name, rules }} onDecided={decided} />
+          <TryIt draft={{ name, rules }} onDecided={setDecisive} />
         </section>
       </aside>
     </div>
@@ -216,17 +213,8 @@ function HolderList({ holders }: { holders: Holders | undefined }) {
   );
 }
 
-function SaveDialog({
-  name,
-  stored,
-  text,
-  onClose,
-}: {
-  name: string;
-  stored: string;
-  text: string;
-  onClose: () => void;
-}) {
+function SaveDialog(props: { name: string; stored: string; text: string; onClose: () => void }) {
+  const { name, stored, text, onClose } = props;
   const [newName, setNewName] = useState("");
   const policies = usePolicies();
   const holders = useHolders().data?.get(name);
@@ -237,11 +225,8 @@ function SaveDialog({
     notify(`Saved ${name || newName}.`);
     navigate(href(`/policies/${name || newName}`), { replace: true });
   };
-  const problem = policies.data?.has(newName)
-    ? "A policy with this name exists."
-    : /[,/\s]/.test(newName)
-      ? "A name cannot contain spaces, commas or slashes."
-      : null;
+  const spelling = /[,/\s]/.test(newName) ? "A name cannot contain spaces, commas or slashes." : null;
+  const problem = policies.data?.has(newName) ? "A policy with this name exists." : spelling;
   return (
     <FormDialog
       name="save-policy"

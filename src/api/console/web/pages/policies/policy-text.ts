@@ -27,11 +27,17 @@ export function lineAt(text: string, offset: number): number {
 /** Returns where each statement is in valid JSON. */
 export function statementSpans(text: string): Span[] {
   const spans: Span[] = [];
-  let [depth, from, isInside] = [0, 0, false];
+  let depth = 0;
+  let from = 0;
+  let isInStatements = false;
+
   for (const { 0: token, index } of text.matchAll(/"(?:[^"\\]|\\.)*"\s*:?|[{}]/g)) {
-    if (depth === 1 && token.endsWith(":")) isInside = token.startsWith('"Statement"');
-    if (token === "{" && ++depth === 2) from = index;
-    if (token === "}" && depth-- === 2 && isInside) spans.push({ from, to: index + 1 });
+    if (depth === 1 && token.endsWith(":")) isInStatements = token.startsWith('"Statement"');
+    if (depth === 1 && token === "{") from = index;
+    if (depth === 2 && token === "}" && isInStatements) spans.push({ from, to: index + 1 });
+
+    if (token === "{") depth++;
+    if (token === "}") depth--;
   }
   return spans;
 }
@@ -50,29 +56,34 @@ export function mistakesIn(text: string, kind: PolicyKind = "identity"): Mistake
   try {
     JSON.parse(text);
   } catch (error) {
-    const { message } = error as SyntaxError;
-    const from = Math.min(text.length, Number(/position (\d+)/.exec(message)?.[1] ?? 0));
-    return [
-      {
-        from,
-        to: Math.min(text.length, from + 1),
-        message: `This is not valid JSON: ${message.replace(/ in JSON at.*/s, "")}`,
-      },
-    ];
+    return [syntaxMistake(text, error as SyntaxError)];
   }
+
   const ofWhole = problemOf(text, kind);
   if (ofWhole === null) return [];
-  const found = statementSpans(text).flatMap((span): Mistake[] => {
-    const statement = text.slice(span.from, span.to);
-    const message = problemOf(`{"Version":"2012-10-17","Statement":[${statement}]}`, kind);
-    if (message === null) return [];
-    const [quoted = "{", word = ""] = /"(.*)"/.exec(message) ?? [];
-    const from = span.from + Math.max(0, statement.toLowerCase().indexOf(quoted.toLowerCase()));
-    const at = { from, to: from + quoted.length };
-    if (word === "" || !message.includes("invalid action")) return [{ ...at, message }];
-    return [{ ...at, message: `There is no action ${word}.`, fix: JSON.stringify(nearestAction(word)) }];
-  });
+
+  const found = statementSpans(text).flatMap((span) => mistakeOfStatement(text, span, kind) ?? []);
   return found.length > 0 ? found : [{ from: 0, to: 1, message: ofWhole }];
+}
+
+function syntaxMistake(text: string, { message }: SyntaxError): Mistake {
+  const from = Math.min(text.length, Number(/position (\d+)/.exec(message)?.[1] ?? 0));
+  const to = Math.min(text.length, from + 1);
+  return { from, to, message: `This is not valid JSON: ${message.replace(/ in JSON at.*/s, "")}` };
+}
+
+/** The mistake is located at the word that the server's message quotes, or else at the statement's brace. */
+function mistakeOfStatement(text: string, span: Span, kind: PolicyKind): Mistake | null {
+  const statement = text.slice(span.from, span.to);
+  const message = problemOf(`{"Version":"2012-10-17","Statement":[${statement}]}`, kind);
+  if (message === null) return null;
+
+  const [quoted = "{", word = ""] = /"(.*)"/.exec(message) ?? [];
+  const from = span.from + Math.max(0, statement.toLowerCase().indexOf(quoted.toLowerCase()));
+  const to = from + quoted.length;
+
+  if (word === "" || !message.includes("invalid action")) return { from, to, message };
+  return { from, to, message: `There is no action ${word}.`, fix: JSON.stringify(nearestAction(word)) };
 }
 
 /** Returns the shortest action that begins with `word`, or else the one with the least edit distance. */

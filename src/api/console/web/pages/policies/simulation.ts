@@ -52,7 +52,9 @@ export function simulate(rules: readonly Rule[], { user, action, path }: Questio
     values,
   };
   const { deny = [], allow = [] } = Object.groupBy(rules, ({ policy }) => evaluate([policy], request));
-  const verdict: PolicyVerdict = deny.length > 0 ? "deny" : allow.length > 0 ? "allow" : "none";
+  const unlessDenied = allow.length > 0 ? "allow" : "none";
+  const verdict: PolicyVerdict = deny.length > 0 ? "deny" : unlessDenied;
+
   const needed = rules.flatMap(({ policy }) =>
     policy.statements.flatMap(({ conditions }) => conditions.flatMap(({ needs }) => needs)),
   );

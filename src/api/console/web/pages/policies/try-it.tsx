@@ -6,9 +6,10 @@ import { useEffect, useState } from "react";
 import { ACTION_NAMES } from "#domain/iam/policy/policy-lint.ts";
 import { groupQuery, policiesHeldBy, useHolders, usePolicies, useUsers } from "../../api/identities.ts";
 import { Icon, Name } from "../../ui/controls.tsx";
+import { BareField } from "../../ui/fields.tsx";
 import { visibleName } from "../../ui/format.ts";
 import { readPolicy } from "../bucket/documents.ts";
-import { policyText } from "./policy-text.ts";
+import { policyText, type Span } from "./policy-text.ts";
 import { examplePathOf, placesOf, type Rule, rulesOf, simulate } from "./simulation.ts";
 
 const COLUMNS = { List: "s3:ListBucket", Read: "s3:GetObject", Write: "s3:PutObject", Delete: "s3:DeleteObject" };
@@ -32,7 +33,8 @@ const MARKS = {
 /** Returns the rules of a user's own policies and of those of its groups. */
 export function useRulesOf(name: string): Rule[] {
   const user = useUsers().data?.find((one) => one.name === name);
-  const [documents, holders] = [usePolicies().data, useHolders().data];
+  const documents = usePolicies().data;
+  const holders = useHolders().data;
   const names = [
     ...(user?.policies ?? []),
     ...(user?.groups ?? []).flatMap((group) => policiesHeldBy(holders, "groups", group)),
@@ -117,8 +119,8 @@ interface TryItProps {
   draft?: { readonly name: string; readonly rules: readonly Rule[] };
   /** Fixes the person. */
   user?: string;
-  /** Called with the start and the end of the draft's statement that decides, or with -1. */
-  onDecided?: (from: number, to: number) => void;
+  /** Called with the draft's statement that decides, or with null. */
+  onDecided?: (span: Span | null) => void;
 }
 
 export function TryIt({ draft, user: fixedUser, onDecided }: TryItProps) {
@@ -126,70 +128,68 @@ export function TryIt({ draft, user: fixedUser, onDecided }: TryItProps) {
   const [action, setAction] = useState("s3:GetObject");
   const [path, setPath] = useState("");
   const user = fixedUser ?? typedUser;
+
   const lockout = useLockout(user);
-  const isDisabled = lockout !== null;
   const bucketRules = useBucketRules(path);
   const held = useRulesOf(user).filter(({ source }) => source !== draft?.name);
-  const rules = [...(draft?.rules ?? []), ...held, ...(action.startsWith("s3:") ? (bucketRules ?? []) : [])];
-  const isAsked = path !== "" || !action.startsWith("s3:");
-  const { verdict, deny, allow, unknownKeys } = simulate(rules, { user, action, path });
-  const decisive = isAsked ? (deny[0] ?? allow[0]) : undefined;
-  const { from, to } = decisive !== undefined && decisive.source === draft?.name ? decisive.span : { from: -1, to: -1 };
-  useEffect(() => onDecided?.(from, to), [from, to, onDecided]);
-  const named = (rule: Rule) =>
-    rule.source === draft?.name
-      ? rule.title
-      : `the ${rule.source === BUCKET_POLICY ? "" : "policy "}${rule.source} (${rule.title})`;
-  const isAllowed = verdict === "allow" && !isDisabled;
+
+  const isOfBucket = action.startsWith("s3:");
+  const isAsked = path !== "" || !isOfBucket;
+  const rules = [...(draft?.rules ?? []), ...held, ...(isOfBucket ? (bucketRules ?? []) : [])];
+  const outcome = simulate(rules, { user, action, path });
+
+  const decisive = outcome.deny[0] ?? outcome.allow[0];
+  const span = isAsked && decisive !== undefined && decisive.source === draft?.name ? decisive.span : null;
+  useEffect(() => onDecided?.(span), [span, onDecided]);
+
   return (
     <div className="try">
       <div className={fixedUser === undefined ? "two" : undefined}>
         {fixedUser === undefined && (
-          <span className="input">
-            <input
-              aria-label="As user"
-              placeholder="Any user"
-              value={typedUser}
-              onChange={(event) => setUser(event.target.value)}
-            />
-          </span>
+          <BareField label="As user" placeholder="Any user" value={user} onChange={setUser} />
         )}
-        <span className="input">
-          <input
-            aria-label="Action"
-            list="actions"
-            value={action}
-            onChange={(event) => setAction(event.target.value)}
-          />
-        </span>
+        <BareField label="Action" list="actions" value={action} onChange={setAction} />
         <datalist id="actions">
           {ACTION_NAMES.map((name) => (
             <option key={name} value={name} />
           ))}
         </datalist>
       </div>
-      <span className="input mono">
-        <input
-          aria-label="On object"
-          placeholder="bucket/folder/file"
-          value={path}
-          onChange={(event) => setPath(event.target.value)}
-        />
-      </span>
+      <BareField label="On object" placeholder="bucket/folder/file" mono value={path} onChange={setPath} />
       {isAsked && (
-        <div className={isAllowed ? "verdict yes" : "verdict no"} role="status">
-          <Icon of={isAllowed ? CircleCheck : Ban} />
-          <div>
-            <b>{isAllowed ? "Allowed" : "Denied"}</b>
-            {isDisabled ? `: ${lockout}` : decisive ? ` by ${named(decisive)}` : ": no statement allows it"}
-            {verdict === "deny" && allow[0] && <p>Without this statement it would be allowed by {named(allow[0])}.</p>}
-            {unknownKeys.length > 0 && <p>Tried without a value for {unknownKeys.join(", ")}.</p>}
-            {verdict !== "deny" && !isDisabled && bucketRules === undefined && (
-              <p>A bucket's own policy can change this.</p>
-            )}
-          </div>
-        </div>
+        <Verdict outcome={outcome} lockout={lockout} draftName={draft?.name} knowsBucket={bucketRules !== undefined} />
       )}
+    </div>
+  );
+}
+
+function Verdict(props: {
+  outcome: ReturnType<typeof simulate>;
+  lockout: string | null;
+  draftName: string | undefined;
+  knowsBucket: boolean;
+}) {
+  const { outcome, lockout, draftName, knowsBucket } = props;
+  const { verdict, deny, allow, unknownKeys } = outcome;
+  const isAllowed = verdict === "allow" && lockout === null;
+
+  const named = ({ source, title }: Rule) => {
+    if (source === draftName) return title;
+    return source === BUCKET_POLICY ? `the ${source} (${title})` : `the policy ${source} (${title})`;
+  };
+  const decisive = deny[0] ?? allow[0];
+  const reason = decisive ? ` by ${named(decisive)}` : ": no statement allows it";
+
+  return (
+    <div className={isAllowed ? "verdict yes" : "verdict no"} role="status">
+      <Icon of={isAllowed ? CircleCheck : Ban} />
+      <div>
+        <b>{isAllowed ? "Allowed" : "Denied"}</b>
+        {lockout === null ? reason : `: ${lockout}`}
+        {verdict === "deny" && allow[0] && <p>Without this statement it would be allowed by {named(allow[0])}.</p>}
+        {unknownKeys.length > 0 && <p>Tried without a value for {unknownKeys.join(", ")}.</p>}
+        {verdict !== "deny" && lockout === null && !knowsBucket && <p>A bucket's own policy can change this.</p>}
+      </div>
     </div>
   );
 }

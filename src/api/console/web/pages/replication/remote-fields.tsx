@@ -15,7 +15,7 @@ export function addressProblem(address: string): string | null {
   return isAddress ? null : "Enter the address of the S3 API, with http:// or https:// and without a path.";
 }
 
-/** Returns the entered values, and the fields to render. The secret key of a `stored` server is needed only for a change. */
+/** Returns the values, and the fields to render. The secret key of a `stored` server is needed only for a change. */
 export function useRemoteFields(stored?: { readonly address: string; readonly accessKey: string }) {
   const [remote, setRemote] = useState({ address: "", accessKey: "", ...stored, secretKey: "" });
   const needsSecret = remote.address !== stored?.address || remote.accessKey !== stored.accessKey;

@@ -1,12 +1,13 @@
 /** Replication: the backlog of every target, the buckets that replicate, and the sites. */
 import { useQuery } from "@tanstack/react-query";
 import { Plus } from "lucide-react";
+import type { StatusSummary } from "#base/observe/status/status-summary.ts";
 import { useAccount, useRights } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
 import { useFullSummary, useSummary } from "../../api/status.ts";
-import { Card, OnlineTag, Table } from "../../ui/card.tsx";
+import { Card, OnlineTag, Table, type TableRow } from "../../ui/card.tsx";
 import { Button } from "../../ui/controls.tsx";
-import { useDialog } from "../../ui/dialog.tsx";
+import { type OpenDialog, useDialog } from "../../ui/dialog.tsx";
 import { formatBytes, formatCount, plural } from "../../ui/format.ts";
 import { ActionMenu } from "../../ui/menu.tsx";
 import { PageHead } from "../../ui/page.tsx";
@@ -16,6 +17,16 @@ import { Lag, type Verdict, verdictText } from "./lag.tsx";
 import { AddSite, EditSite, RemoveSite, ResyncSite, type Site, useSiteInfo } from "./site-forms.tsx";
 
 const BUCKETS_SHOWN = 200;
+const SITE_TITLES = [
+  "Site",
+  "Address",
+  "Link",
+  "Last comparison",
+  ">Buckets in sync",
+  ">Users in sync",
+  ">Policies in sync",
+  "",
+];
 
 interface SiteStatus {
   readonly Enabled: boolean;
@@ -32,21 +43,7 @@ export function ReplicationPage() {
   const rights = useRights();
   const targets = useFullSummary()?.replication ?? [];
   const buckets = (useAccount().data?.Buckets ?? []).filter(({ details }) => details?.replication);
-  const rows = targets.map(
-    ({ host, isOnline, buckets: count, pending, pendingBytes, failed, lagSeconds, isBacklogComplete, comparison }) =>
-      [
-        ...([host, host, <OnlineTag key="state" isOnline={isOnline} />] as const),
-        <Lag
-          key="lag"
-          pending={pending}
-          failed={failed}
-          seconds={lagSeconds}
-          isBacklogComplete={isBacklogComplete}
-          comparison={comparison}
-        />,
-        ...[formatCount(count), `${plural(pending, "version")}, ${formatBytes(pendingBytes)}`],
-      ] as const,
-  );
+  const rows = targets.map(targetRow);
   return (
     <>
       <PageHead title="Replication" />
@@ -81,6 +78,25 @@ export function ReplicationPage() {
   );
 }
 
+function targetRow(target: StatusSummary["replication"][number]): TableRow {
+  const { host, isOnline, buckets, pending, pendingBytes, failed, lagSeconds, isBacklogComplete, comparison } = target;
+  return [
+    host,
+    host,
+    <OnlineTag key="state" isOnline={isOnline} />,
+    <Lag
+      key="lag"
+      pending={pending}
+      failed={failed}
+      seconds={lagSeconds}
+      isBacklogComplete={isBacklogComplete}
+      comparison={comparison}
+    />,
+    formatCount(buckets),
+    `${plural(pending, "version")}, ${formatBytes(pendingBytes)}`,
+  ];
+}
+
 function Sites() {
   const rights = useRights();
   const [dialog, open] = useDialog();
@@ -91,49 +107,23 @@ function Sites() {
   });
   const { Enabled, InSync, Errors = {}, Comparisons = {}, Sites: byId = {}, StatsSummary = {} } = query.data ?? {};
   const sites = Object.values(byId);
-  const ownName = useSiteInfo().data?.name;
+
   const rows = sites.map((site) => {
     const { name, endpoint, deploymentID } = site;
     const stats = StatsSummary[deploymentID] ?? {};
     const inSync = (kind: string) =>
       Errors[name] !== undefined ? "–" : `${stats[`Replicated${kind}`] ?? 0} of ${stats[`Total${kind}Count`] ?? 0}`;
-    const actions = [
-      {
-        label: "Edit",
-        denied: rights.denied("admin:SiteReplicationAdd"),
-        run: () => open((close) => <EditSite site={site} onClose={close} />),
-      },
-      name !== ownName && {
-        label: "Resync",
-        denied: rights.denied("admin:SiteReplicationResync"),
-        run: () => open((close) => <ResyncSite site={site} onClose={close} />),
-      },
-      {
-        label: "Remove",
-        isDanger: true,
-        denied: rights.denied("admin:SiteReplicationRemove"),
-        run: () => open((close) => <RemoveSite site={site} onClose={close} />),
-      },
-    ];
+
     const link = (
       <span key="link" title={Errors[name]}>
         <OnlineTag isOnline={Errors[name] === undefined} />
       </span>
     );
-    const menu = <ActionMenu key="menu" label={`Actions for ${name}`} actions={actions} />;
+    const menu = <SiteMenu key="menu" site={site} open={open} />;
     const counts = [inSync("Buckets"), inSync("Users"), inSync("IAMPolicies")];
     return [name, name, endpoint, link, verdictText(Comparisons[deploymentID]), ...counts, menu] as const;
   });
-  const titles = [
-    "Site",
-    "Address",
-    "Link",
-    "Last comparison",
-    ">Buckets in sync",
-    ">Users in sync",
-    ">Policies in sync",
-    "",
-  ];
+
   const add = () => open((close) => <AddSite sites={sites} onClose={close} />);
   return (
     <Card
@@ -148,7 +138,7 @@ function Sites() {
       <Loaded query={query} needs="admin:SiteReplicationInfo">
         {() =>
           Enabled ? (
-            <Table label="Sites" titles={titles} rows={rows} />
+            <Table label="Sites" titles={SITE_TITLES} rows={rows} />
           ) : (
             <p className="soft">Sites share all buckets, files, users and policies, and each of them takes writes.</p>
           )
@@ -157,4 +147,29 @@ function Sites() {
       {dialog}
     </Card>
   );
+}
+
+function SiteMenu({ site, open }: { site: Site; open: OpenDialog }) {
+  const rights = useRights();
+  const ownName = useSiteInfo().data?.name;
+
+  const actions = [
+    {
+      label: "Edit",
+      denied: rights.denied("admin:SiteReplicationAdd"),
+      run: () => open((close) => <EditSite site={site} onClose={close} />),
+    },
+    site.name !== ownName && {
+      label: "Resync",
+      denied: rights.denied("admin:SiteReplicationResync"),
+      run: () => open((close) => <ResyncSite site={site} onClose={close} />),
+    },
+    {
+      label: "Remove",
+      isDanger: true,
+      denied: rights.denied("admin:SiteReplicationRemove"),
+      run: () => open((close) => <RemoveSite site={site} onClose={close} />),
+    },
+  ];
+  return <ActionMenu label={`Actions for ${site.name}`} actions={actions} />;
 }

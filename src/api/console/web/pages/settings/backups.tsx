@@ -153,12 +153,12 @@ function History() {
           <Snippet label="the change" text={data} />
         </FormDialog>
       ));
-    const [time, button] = [
-      <Time key="at" ms={Date.parse(createTime)} />,
-      <Button key="apply" small onClick={ask}>
+    const time = <Time ms={Date.parse(createTime)} />;
+    const button = (
+      <Button small onClick={ask}>
         Apply again
-      </Button>,
-    ];
+      </Button>
+    );
     return [restoreId, time, <Name key="what">{data.slice(0, 100)}</Name>, button] as const;
   };
   return (

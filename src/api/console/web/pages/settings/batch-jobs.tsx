@@ -33,13 +33,7 @@ export function BatchJobs() {
   const [dialog, open] = useDialog();
   const rows = (query.data ?? []).map(({ id, type, started, metric }) => {
     const { objects = 0, objectsFailed = 0 } = metric.expired ?? metric.rotation ?? metric.replicate ?? {};
-    const [tone, state] = metric.failed ? ["red", "Failed"] : metric.complete ? ["green", "Done"] : ["gold", "Running"];
-    const tag = (
-      <span key="state" className={`tag ${tone}`} title={metric.failure}>
-        {state}
-      </span>
-    );
-    const cancel = state === "Running" && (
+    const cancel = !metric.failed && !metric.complete && (
       <Button
         small
         denied={rights.denied("admin:CancelBatchJob")}
@@ -53,7 +47,7 @@ export function BatchJobs() {
       id,
       type,
       <Time key="at" ms={Date.parse(started)} />,
-      tag,
+      <JobState key="state" metric={metric} />,
       formatCount(objects),
       formatCount(objectsFailed),
       cancel,
@@ -82,6 +76,17 @@ export function BatchJobs() {
       {dialog}
     </Card>
   );
+}
+
+function JobState({ metric }: { metric: Metric }) {
+  const tag = (tone: string, text: string) => (
+    <span className={`tag ${tone}`} title={metric.failure}>
+      {text}
+    </span>
+  );
+
+  if (metric.failed) return tag("red", "Failed");
+  return metric.complete ? tag("green", "Done") : tag("gold", "Running");
 }
 
 function NewJob({ onClose }: { onClose: () => void }) {

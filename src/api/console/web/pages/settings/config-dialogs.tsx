@@ -256,7 +256,8 @@ function EntryFields(props: ValuesProps & { subSystem: string; line: string; was
 
   const ofSaving = useContext(RefusedField);
   const isSavingOutdated = !wasSent || (isCurrent && trial.isSuccess);
-  const refused = failure instanceof FieldError ? failure : isSavingOutdated ? null : ofSaving;
+  const stillOfSaving = isSavingOutdated ? null : ofSaving;
+  const refused = failure instanceof FieldError ? failure : stillOfSaving;
 
   const advanced = useRef<HTMLDetailsElement>(null);
   useEffect(() => {

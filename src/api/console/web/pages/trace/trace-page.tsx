@@ -7,7 +7,7 @@ import { decodeUtf8 } from "../../api/encoding.ts";
 import { detailsOf, type LogRecord, type Numbered, useLive, useServerLog } from "../../api/live.ts";
 import { saveFile } from "../../ui/browser.ts";
 import { Facts } from "../../ui/card.tsx";
-import { Button, Chip, Name, SearchBox, Snippet } from "../../ui/controls.tsx";
+import { Button, Chip, classes, Name, SearchBox, Snippet } from "../../ui/controls.tsx";
 import { type Column, DataTable } from "../../ui/data-table.tsx";
 import { Dialog, useDialog } from "../../ui/dialog.tsx";
 import { Select } from "../../ui/fields.tsx";
@@ -135,7 +135,8 @@ function errorOf({ http: { response } }: TraceRecord): string {
 
 function Status({ http: { response } }: TraceRecord) {
   const status = response.statuscode;
-  return <span className={`tag ${status >= 500 ? "red" : status >= 400 ? "gold" : ""}`}>{status}</span>;
+  const tone = status >= 500 ? "red" : status >= 400 && "gold";
+  return <span className={classes("tag", tone)}>{status}</span>;
 }
 
 const REQUEST_COLUMNS: readonly Column<TraceRecord>[] = [

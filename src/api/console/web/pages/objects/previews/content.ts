@@ -5,6 +5,10 @@ import { s3 } from "../../../api/s3.ts";
 export const TEXT_BYTES_MAX = 256 * 1024;
 /** A file of an unknown kind is taken for text if this much of it is. */
 const SNIFFED_BYTES = 4096;
+const BYTE_ORDER_MARKS = new Map([
+  [0xfffe, "utf-16le"],
+  [0xfeff, "utf-16be"],
+]);
 
 export interface PreviewProps {
   bucket: string;
@@ -40,6 +44,6 @@ export async function readIfText(bucket: string, { key, size }: Entry, signal: A
 /** UTF-8, or UTF-16 with a byte order mark. A character that the end of the bytes cuts is left out. */
 function textOf(bytes: Uint8Array): string {
   const mark = ((bytes[0] ?? 0) << 8) | (bytes[1] ?? 0);
-  const encoding = mark === 0xfffe ? "utf-16le" : mark === 0xfeff ? "utf-16be" : "utf-8";
+  const encoding = BYTE_ORDER_MARKS.get(mark) ?? "utf-8";
   return new TextDecoder(encoding).decode(bytes, { stream: true });
 }

@@ -3,17 +3,17 @@
  * move the focus, Enter opens a tile, and Space selects it.
  */
 
-import { Folder, LayoutGrid } from "lucide-react";
+import { LayoutGrid } from "lucide-react";
 import { type MouseEvent, memo, useEffect, useLayoutEffect, useRef, useState } from "react";
 import { useRights } from "../../../api/account.ts";
-import type { Entry } from "../../../api/objects.ts";
+import type { BucketFolder, Entry } from "../../../api/objects.ts";
 import { prefer, preferences } from "../../../shell/preferences.ts";
 import { Chip, Icon, Name } from "../../../ui/controls.tsx";
 import { DataTable, type DataTableProps } from "../../../ui/data-table.tsx";
 import { useGridControls } from "../../../ui/grid-controls.tsx";
 import { href } from "../../../ui/route.ts";
 import { useStore } from "../../../ui/use-store.ts";
-import { FILE_ICONS, fileKindOf } from "../file-kinds.ts";
+import { EntryIcon } from "../entry-icon.tsx";
 import { isPicture, useThumbnail } from "./thumbnails.ts";
 
 const TILE_MIN_PX = 168;
@@ -23,10 +23,7 @@ const OVERSCAN_ROWS = 1;
 /** `onNearEnd` is called when fewer tiles than this are left below the view. */
 const NEAR_END_TILES = 300;
 
-interface Props extends DataTableProps<Entry> {
-  bucket: string;
-  prefix: string;
-}
+type Props = DataTableProps<Entry> & BucketFolder;
 
 /** The switch between the list and the grid. It appears where there are pictures, and the browser remembers it. */
 export function ThumbnailSwitch({ rows }: { rows: readonly Entry[] | undefined }) {
@@ -126,23 +123,18 @@ function ThumbnailGrid(props: Props) {
 const Tile = memo(({ bucket, prefix, entry }: { bucket: string; prefix: string; entry: Entry }) => {
   const mayRead = useRights().may("s3:GetObject", `${bucket}/${entry.key}`);
   const thumbnail = useThumbnail(bucket, entry, mayRead);
-  const isFolder = entry.kind === "folder";
 
   return (
     <>
       <span className="picture">
-        {thumbnail === undefined ? (
-          <Icon of={isFolder ? Folder : FILE_ICONS[fileKindOf(entry.key)]} className={isFolder ? "folder" : ""} />
-        ) : (
-          <img src={thumbnail} alt="" draggable={false} />
-        )}
+        {thumbnail === undefined ? <EntryIcon entry={entry} /> : <img src={thumbnail} alt="" draggable={false} />}
       </span>
       <span className="name" title={entry.key.slice(prefix.length)}>
         <Name>{entry.key.slice(prefix.length) || "/"}</Name>
         {entry.kind === "marker" && <span className="tag red">Deleted</span>}
       </span>
       {/* Dragging finds a folder by its link. */}
-      {isFolder && (
+      {entry.kind === "folder" && (
         <a href={href(`/buckets/${bucket}/${entry.key}`)} hidden>
           Open
         </a>
