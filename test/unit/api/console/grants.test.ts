@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { folderOf, grantOfPolicy, policyNameOf } from "#api/console/web/api/grants.ts";
 import { CLIENT_SETTINGS } from "#api/console/web/pages/buckets/client-settings.ts";
-import { examplePathOf, placesOf, rulesOf, simulate } from "#api/console/web/pages/policies/simulation.ts";
+import { examplePathOf, pathPatternsOf, rulesOf, simulate } from "#api/console/web/pages/policies/simulation.ts";
 import { policyDocument } from "#domain/iam/policies.ts";
 import { type Grant, grantsIn, policyOf } from "#domain/iam/policy/grant-policy.ts";
 import { isPlainName } from "#domain/iam/users.ts";
@@ -47,7 +47,7 @@ test("wildcards and variables in the name of a folder are only text", () => {
     expect([folder, allowedAt(grants, `media/${neighbour}a`)]).toEqual([folder, ""]);
     expect(grantsIn(policyOf(grants))).toEqual(grants);
 
-    const [place = ""] = placesOf(rulesOf("", JSON.stringify(policyOf(grants))));
+    const [place = ""] = pathPatternsOf(rulesOf("", JSON.stringify(policyOf(grants))));
     expect(examplePathOf(place, "anna")).toStartWith(`media/${folder}`);
   }
 });

@@ -97,7 +97,7 @@ function PublicAccess({ bucket, policy }: { bucket: string; policy: string }) {
         {arns.map((arn) => (
           <li key={arn}>
             <p>
-              <Place arn={arn} /> can be downloaded by anyone.
+              <PublicFiles arn={arn} /> can be downloaded by anyone.
             </p>
             <Button small denied={denied} onClick={() => runChange(setPublic(bucket, arn, false))}>
               Make private
@@ -116,7 +116,7 @@ function PublicAccess({ bucket, policy }: { bucket: string; policy: string }) {
   );
 }
 
-function Place({ arn }: { arn: string }) {
+function PublicFiles({ arn }: { arn: string }) {
   const pattern = arn.replace(/^[^/]*\//, "");
   return /^[^*?]*\*$/.test(pattern) && arn.includes("/") ? (
     <Scope prefix={pattern.slice(0, -1)} />

@@ -26,7 +26,7 @@ import { href } from "../../ui/route.ts";
 import { Loaded } from "../../ui/states.tsx";
 import { ACCESS_OPTIONS } from "../identities/grant-fields.tsx";
 import { policyText } from "../policies/policy-text.ts";
-import { examplePathOf, placesOf, rulesOf, simulate } from "../policies/simulation.ts";
+import { examplePathOf, pathPatternsOf, rulesOf, simulate } from "../policies/simulation.ts";
 
 const ABILITIES = { list: "s3:ListBucket", read: "s3:GetObject", write: "s3:PutObject", delete: "s3:DeleteObject" };
 const ROWS_MAX = 50;
@@ -44,7 +44,7 @@ interface Holding extends Holder {
   readonly abilities: string;
 }
 
-/** Returns what a policy allows in the bucket, by place: "list, read", or "read in invoices/". */
+/** Returns what a policy allows in the bucket, by folder: "list, read", or "read in invoices/". */
 function abilitiesOf(text: string, bucket: string): string {
   const rules = rulesOf("", text);
   const allowedAt = (path: string) =>
@@ -53,11 +53,11 @@ function abilitiesOf(text: string, bucket: string): string {
       .map(([word]) => word);
 
   const everywhere = allowedAt(`${bucket}/*`);
-  const folders = placesOf(rules)
-    .filter((place) => place.startsWith(`${bucket}/`))
-    .flatMap((place) => {
-      const words = allowedAt(examplePathOf(place, "*")).filter((word) => !everywhere.includes(word));
-      return words.length === 0 ? [] : `${words.join(", ")} in ${place.slice(bucket.length + 1)}`;
+  const folders = pathPatternsOf(rules)
+    .filter((pattern) => pattern.startsWith(`${bucket}/`))
+    .flatMap((pattern) => {
+      const words = allowedAt(examplePathOf(pattern, "*")).filter((word) => !everywhere.includes(word));
+      return words.length === 0 ? [] : `${words.join(", ")} in ${pattern.slice(bucket.length + 1)}`;
     });
   return [everywhere.join(", "), ...folders].filter(Boolean).join("; ");
 }
@@ -170,7 +170,7 @@ function GiveDialog({ bucket, onClose }: { bucket: string; onClose: () => void }
   const [access, setAccess] = useState<Grant["access"]>("read");
   const folder = folderOf(typed);
 
-  const isOfPlace = (policy: string): boolean => {
+  const isOfFolder = (policy: string): boolean => {
     const grant = grantOfPolicy(policy, documents?.get(policy));
     return grant?.bucket === bucket && grant.folder === folder;
   };
@@ -182,12 +182,12 @@ function GiveDialog({ bucket, onClose }: { bucket: string; onClose: () => void }
     ];
     if (chosen.length === 0) throw new Error("Choose a user or a group.");
 
-    // What somebody had for the same place is replaced. Otherwise "Only read" would leave a right to write.
+    // What somebody had for the same folder is replaced. Otherwise "Only read" would leave a right to write.
     const policy = await policyFor({ bucket, folder, access });
     const holders = await readHolders();
     for (const holder of chosen) {
       const before = policiesHeldBy(holders, holder.kind, holder.name).filter(
-        (one) => one === policy || isOfPlace(one),
+        (one) => one === policy || isOfFolder(one),
       );
       await changePoliciesOf(holder, difference(before, [policy]));
     }

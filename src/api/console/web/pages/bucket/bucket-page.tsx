@@ -1,7 +1,9 @@
 /** One bucket: its path, its tabs, and the current tab. */
+
 import { FolderPlus, History, Plug } from "lucide-react";
 import { Suspense } from "react";
 import { useBucketDetails, useRights } from "../../api/account.ts";
+import type { BucketFolder } from "../../api/objects.ts";
 import { Button } from "../../ui/controls.tsx";
 import { useDialog } from "../../ui/dialog.tsx";
 import { ActionButton, ActionMenu } from "../../ui/menu.tsx";
@@ -14,12 +16,7 @@ import { NewFolderDialog, RestoreFolderDialog } from "../objects/object-dialogs.
 import { UploadButton } from "../objects/upload-controls.tsx";
 import { BUCKET_TABS } from "./tabs.ts";
 
-interface Place {
-  bucket: string;
-  prefix: string;
-}
-
-export function BucketPage({ bucket, prefix }: Place) {
+export function BucketPage({ bucket, prefix }: BucketFolder) {
   const rights = useRights();
   const wanted = useRoute().params.get("tab");
   const tab = BUCKET_TABS.find(({ id }) => id === wanted);
@@ -49,8 +46,8 @@ export function BucketPage({ bucket, prefix }: Place) {
   );
 }
 
-function Actions({ showsObjects, ...place }: Place & { showsObjects: boolean }) {
-  const { bucket, prefix } = place;
+function Actions({ showsObjects, ...folder }: BucketFolder & { showsObjects: boolean }) {
+  const { bucket, prefix } = folder;
   const [dialog, open] = useDialog();
   const denied = useRights().denied("s3:PutObject", `${bucket}/${prefix}*`);
   const hasVersions = useBucketDetails(bucket)?.versioning === true;
@@ -63,13 +60,13 @@ function Actions({ showsObjects, ...place }: Place & { showsObjects: boolean }) 
     label: "New folder",
     icon: FolderPlus,
     denied,
-    run: () => open((close) => <NewFolderDialog {...place} onClose={close} />),
+    run: () => open((close) => <NewFolderDialog {...folder} onClose={close} />),
   };
   const restore = {
     label: "Restore this folder as of…",
     icon: History,
     denied,
-    run: () => open((close) => <RestoreFolderDialog {...place} onClose={close} />),
+    run: () => open((close) => <RestoreFolderDialog {...folder} onClose={close} />),
   };
   return (
     <>
@@ -90,7 +87,7 @@ function Actions({ showsObjects, ...place }: Place & { showsObjects: boolean }) 
       )}
       <ActionButton className="optional" action={connect} />
       <ActionButton className="optional" action={showsObjects && newFolder} />
-      {showsObjects && <UploadButton {...place} />}
+      {showsObjects && <UploadButton {...folder} />}
       {dialog}
     </>
   );

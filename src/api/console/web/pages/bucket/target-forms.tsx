@@ -13,7 +13,15 @@ import { addressProblem, REMOTE_REFUSALS, useRemoteFields } from "../replication
 import { enableVersioning, readSetting } from "./documents.ts";
 import { refusedAt } from "./refusals.ts";
 import { putRule, type Switch, Switches } from "./replication-rule.tsx";
-import { addressOf, listTargets, NO_TARGET, type Place, replicateBack, type Target, targetBody } from "./targets.ts";
+import {
+  addressOf,
+  listTargets,
+  NO_TARGET,
+  type RemoteBucket,
+  replicateBack,
+  type Target,
+  targetBody,
+} from "./targets.ts";
 
 const REFUSALS = {
   ...REMOTE_REFUSALS,
@@ -28,12 +36,12 @@ const REMEDIES: Readonly<Record<string, string>> = {
   RemoteTargetNotVersionedError: "Turn versioning on there",
 };
 
-/** Returns the entered place, the fields to render, and a function that stores the target and returns its ARN. */
-function usePlaceFields(bucket: string, stored?: Target) {
+/** Returns the entered destination, the fields to render, and a function that stores the target and returns its ARN. */
+function useTargetFields(bucket: string, stored?: Target) {
   const [remote, remoteFields] = useRemoteFields(stored && { address: addressOf(stored), ...stored.credentials });
   const [remoteBucket, setRemoteBucket] = useState(stored?.targetbucket ?? bucket);
   const [region, setRegion] = useState(stored?.region ?? "");
-  const place: Place = { ...remote, region, bucket: remoteBucket };
+  const destination: RemoteBucket = { ...remote, region, bucket: remoteBucket };
 
   // An offer holds only for the bucket that was refused.
   const where = `${remote.address}/${remoteBucket}`;
@@ -44,7 +52,10 @@ function usePlaceFields(bucket: string, stored?: Target) {
     const set = Object.entries({ ...flags, prepare: offer?.isAccepted }).filter(([, isSet]) => isSet);
     const query = { bucket, ...Object.fromEntries(set.map(([name]) => [name, "true"])) };
     try {
-      return await admin<string>("PUT", "set-remote-target", { query, sealed: { ...targetBody(place), ...more } });
+      return await admin<string>("PUT", "set-remote-target", {
+        query,
+        sealed: { ...targetBody(destination), ...more },
+      });
     } catch (error) {
       const label = error instanceof ApiError ? REMEDIES[error.code] : undefined;
       if (label !== undefined) setOffer({ where, label, isAccepted: false });
@@ -68,11 +79,11 @@ function usePlaceFields(bucket: string, stored?: Target) {
       )}
     </>
   );
-  return { place, fields, store };
+  return { destination, fields, store };
 }
 
 export function NewTarget({ bucket, onClose }: { bucket: string; onClose: () => void }) {
-  const { place, fields, store } = usePlaceFields(bucket);
+  const { destination, fields, store } = useTargetFields(bucket);
   const [id] = useState(() => randomText(20));
   const [storedArn, setStoredArn] = useState<string | null>(null);
   const [prefix, setPrefix] = useState("");
@@ -93,7 +104,7 @@ export function NewTarget({ bucket, onClose }: { bucket: string; onClose: () => 
     setStoredArn(arn);
     if (!copiesBack) return;
 
-    await replicateBack({ bucket, address: ownAddress }, place, rule).catch((error: unknown) => {
+    await replicateBack({ bucket, address: ownAddress }, destination, rule).catch((error: unknown) => {
       const outcome = "Copying there has started, but copying back has not.";
       if (!messageOf(error).includes(`${new URL(ownAddress).host} cannot be used`))
         throw new Error(`${outcome} ${messageOf(error)}`);
@@ -134,12 +145,13 @@ export function NewTarget({ bucket, onClose }: { bucket: string; onClose: () => 
 
 /** The target keeps its ARN, and with that its rules and its backlog. */
 export function EditTarget({ bucket, target, onClose }: { bucket: string; target: Target; onClose: () => void }) {
-  const { place, fields, store } = usePlaceFields(bucket, target);
+  const { destination, fields, store } = useTargetFields(bucket, target);
   const [bandwidth, setBandwidth] = useState(bandwidthText(target.bandwidthlimit));
-  const isMoved = place.address !== addressOf(target) || place.bucket !== target.targetbucket;
+  const isMoved = destination.address !== addressOf(target) || destination.bucket !== target.targetbucket;
 
   const submit = async () => {
-    if (isMoved && place.secretKey === "") throw new FieldError("Secret key", "Enter it again for the new place.");
+    if (isMoved && destination.secretKey === "")
+      throw new FieldError("Secret key", "Enter it again for the new place.");
 
     const current = (await listTargets(bucket)).find(({ arn }) => arn === target.arn);
     if (current === undefined || settingsOf(current) !== settingsOf(target))
@@ -147,8 +159,8 @@ export function EditTarget({ bucket, target, onClose }: { bucket: string; target
 
     const changes = {
       update: true,
-      creds: place.secretKey !== "",
-      region: place.region !== (target.region ?? ""),
+      creds: destination.secretKey !== "",
+      region: destination.region !== (target.region ?? ""),
       bandwidth: bandwidth !== bandwidthText(target.bandwidthlimit),
     };
     await store(changes, { arn: target.arn, bandwidthlimit: bandwidthOf(bandwidth) });

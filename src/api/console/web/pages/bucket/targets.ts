@@ -38,7 +38,7 @@ export interface Target {
 }
 
 /** A bucket on some server, with keys for it. */
-export interface Place {
+export interface RemoteBucket {
   /** "https://host:port". */
   readonly address: string;
   readonly region: string;
@@ -62,7 +62,7 @@ export function addressOf({ secure, endpoint }: Target): string {
 }
 
 /** Returns the body of `set-remote-target`. */
-export function targetBody({ address, region, bucket, accessKey, secretKey }: Place) {
+export function targetBody({ address, region, bucket, accessKey, secretKey }: RemoteBucket) {
   const { host, protocol } = new URL(address);
   return {
     endpoint: host,
@@ -78,8 +78,8 @@ export function targetBody({ address, region, bucket, accessKey, secretKey }: Pl
 
 /** Makes `there` replicate to `bucket`, which it reaches at `address`, with a new access key for that bucket alone. */
 export async function replicateBack(
-  { bucket, address }: Pick<Place, "bucket" | "address">,
-  there: Place,
+  { bucket, address }: Pick<RemoteBucket, "bucket" | "address">,
+  there: RemoteBucket,
   { prefix, enabled }: NewRule,
 ): Promise<void> {
   const rule = {

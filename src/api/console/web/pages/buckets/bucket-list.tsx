@@ -19,7 +19,7 @@ import { ConnectDialog } from "./connect.tsx";
 import { CreateBucketForm } from "./create-bucket.tsx";
 import { DeleteBucketDialog } from "./delete-bucket.tsx";
 import { changeOf, Sparkline, useGrowth } from "./growth.tsx";
-import { Places, usePlaces } from "./places.tsx";
+import { PermittedFolders, usePermittedFolders } from "./permitted-folders.tsx";
 import { TakeoverNotice } from "./takeover-notice.tsx";
 
 /** The lag of each replicated bucket costs a request. With more of them, only the rows in view show theirs. */
@@ -151,14 +151,14 @@ export function BucketList() {
   const rights = useRights();
   const [isCreating, setCreating] = useParam("create");
   const buckets = account.data?.Buckets ?? [];
-  const hasPlaces = usePlaces().length > 0;
+  const hasFolders = usePermittedFolders().length > 0;
   const mayCreate = rights.mayAnywhere("s3:CreateBucket");
-  const isFirst = account.data !== undefined && buckets.length === 0 && mayCreate && !hasPlaces;
+  const isFirst = account.data !== undefined && buckets.length === 0 && mayCreate && !hasFolders;
 
   const content = () => {
     if (buckets.length > 0) return <BucketTable buckets={buckets} />;
     if (isFirst) return <FirstBucket />;
-    if (hasPlaces) return null;
+    if (hasFolders) return null;
 
     const advice = "Ask your administrator for a policy that names one.";
     return <Empty icon={Database} title="You have no access to any bucket" text={advice} />;
@@ -184,7 +184,7 @@ export function BucketList() {
           </Button>
         )}
       </PageHead>
-      <Places />
+      <PermittedFolders />
       <Loaded query={account}>{content}</Loaded>
       {isCreating && !isFirst && (
         <Dialog title="Create a bucket" onClose={() => setCreating("")}>

@@ -15,7 +15,7 @@ import { useUnmountSignal } from "../../ui/listeners.ts";
 const POLL_MS = 250;
 const FINDINGS_SHOWN = 100;
 const DEEP_SCAN = 2;
-const PLACE = "Bucket, folder or object";
+const PATH_LABEL = "Bucket, folder or object";
 
 type Drives = { readonly drives: readonly { readonly state: string }[] };
 type Item = {
@@ -65,15 +65,15 @@ function outcomeOf(item: Item): string {
   return item.detail || [...states].map(([state, { length }]) => `${length} ${state}`).join(", ") || "Healed";
 }
 
-/** Shows a refusal of the place beside its field. */
-function atPlace(error: unknown): never {
-  const isOfPlace = error instanceof ApiError && /Bucket|ObjectName/.test(error.code);
-  throw isOfPlace ? new FieldError(PLACE, error.message) : error;
+/** Shows a refusal of the path beside its field. */
+function atPathField(error: unknown): never {
+  const isOfPath = error instanceof ApiError && /Bucket|ObjectName/.test(error.code);
+  throw isOfPath ? new FieldError(PATH_LABEL, error.message) : error;
 }
 
 /** Starts the heal at `path` of the admin API, and reports its tally until it ends. `signal` stops it. */
 async function heal(path: string, json: object, signal: AbortSignal, report: (tally: Tally) => void): Promise<void> {
-  const { clientToken } = await admin<{ clientToken: string }>("POST", path, { json }).catch(atPlace);
+  const { clientToken } = await admin<{ clientToken: string }>("POST", path, { json }).catch(atPathField);
   let sum: Tally = { state: "Running", checked: 0, healed: 0, incomplete: 0, findings: [] };
   try {
     while (!signal.aborted) {
@@ -92,13 +92,13 @@ async function heal(path: string, json: object, signal: AbortSignal, report: (ta
 }
 
 export function HealDialog({ onClose }: { onClose: () => void }) {
-  const [place, setPlace] = useState("");
+  const [typedPath, setTypedPath] = useState("");
   const [isDeep, setDeep] = useState(true);
   const [dryRun, setDryRun] = useState(false);
   const [tally, setTally] = useState<Tally | null>(null);
   const newSignal = useUnmountSignal();
   const run = async () => {
-    const segments = place.replace(/^(s3:\/)?\//, "").split("/");
+    const segments = typedPath.replace(/^(s3:\/)?\//, "").split("/");
     const path = `heal/${segments.map(uriEncode).join("/")}`;
     const json = { recursive: true, dryRun, scanMode: isDeep ? DEEP_SCAN : 1 };
 
@@ -122,13 +122,13 @@ export function HealDialog({ onClose }: { onClose: () => void }) {
         The server heals by itself. Use this to verify some objects now. Closing this dialog stops the check.
       </p>
       <Field
-        label={PLACE}
+        label={PATH_LABEL}
         placeholder="photos/2026/"
         hint="Empty: everything."
         mono
         autoFocus
-        value={place}
-        onChange={setPlace}
+        value={typedPath}
+        onChange={setTypedPath}
       />
       <Checkbox
         label="Read and verify every shard"

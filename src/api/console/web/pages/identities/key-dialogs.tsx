@@ -102,14 +102,14 @@ export function NewKeyDialog({ user, onClose }: { user: string; onClose: () => v
   // The buckets may still be loading. That must not make the widest scope the default.
   const grants = bucket === undefined ? [] : [{ bucket, folder: "", access: "write" } as const];
   const permissions = edited ?? { scope: "grants", grants };
-  const place = permissions.scope === "grants" ? permissions.grants[0] : undefined;
+  const firstGrant = permissions.scope === "grants" ? permissions.grants[0] : undefined;
 
   const create = async () => {
     const restriction = restrictionOf(permissions);
     // The server takes both keys or neither.
     const chosenKeys = secretKey === "" ? {} : { accessKey: randomText(20).toUpperCase(), secretKey };
     const created = await createAccessKey({
-      name: name || (place && keyNameFor(place.bucket)),
+      name: name || (firstGrant && keyNameFor(firstGrant.bucket)),
       expiresMs: expiresMsOf(days),
       targetUser: user,
       ...restriction,
@@ -143,7 +143,7 @@ export function NewKeyDialog({ user, onClose }: { user: string; onClose: () => v
           <Choice label="Expires" value={days} onChange={setDays} options={DAYS} />
         </Form>
       ) : (
-        <NewCredentials keys={keys} bucket={place?.bucket ?? ""} folder={place?.folder} onClose={onClose} />
+        <NewCredentials keys={keys} bucket={firstGrant?.bucket ?? ""} folder={firstGrant?.folder} onClose={onClose} />
       )}
     </Dialog>
   );

@@ -12,7 +12,7 @@ import { href, hrefWith, navigate, type Params, useRoute } from "../../ui/route.
 import { useShortcuts } from "../../ui/shortcuts.ts";
 import { Empty, Loaded } from "../../ui/states.tsx";
 import { notify } from "../../ui/toasts.tsx";
-import { Places } from "../buckets/places.tsx";
+import { PermittedFolders } from "../buckets/permitted-folders.tsx";
 import { useIsPublic } from "./addresses.tsx";
 import { EntryIcon } from "./entry-icon.tsx";
 import { type ActionsOf, useObjectActions } from "./object-actions.tsx";
@@ -171,7 +171,7 @@ function ListingNotes({ bucket, listing, paging }: { bucket: string; listing: Li
 
   return (
     <>
-      {status === 403 && <Places bucket={bucket} />}
+      {status === 403 && <PermittedFolders bucket={bucket} />}
       {status === 503 && (
         <p className="tools">
           <a href="#/health">See the health of the drives</a>

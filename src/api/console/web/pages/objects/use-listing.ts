@@ -9,7 +9,7 @@ import { type Entry, listAll, listPage } from "../../api/objects.ts";
 import { serverNowMs } from "../../api/server.ts";
 import type { Query } from "../../api/sign.ts";
 import { useListener } from "../../ui/listeners.ts";
-import { usePlaces } from "../buckets/places.tsx";
+import { usePermittedFolders } from "../buckets/permitted-folders.tsx";
 import { searchTest } from "./search.ts";
 
 /** More rows are not kept. The listing can be continued after the last one instead. */
@@ -130,7 +130,7 @@ export function useListing(view: ListingView, loading: Loading) {
 function useListPermission({ bucket, prefix, filter, isSearch }: ListingView): "likely" | "unknown" | "none" {
   const rights = useRights();
   const account = useAccountWith(bucket);
-  const hasOtherFolders = usePlaces().some((path) => path.startsWith(`${bucket}/`));
+  const hasOtherFolders = usePermittedFolders().some((path) => path.startsWith(`${bucket}/`));
 
   if (rights.may("s3:ListBucket", bucket, isSearch ? prefix : prefix + filter)) return "likely";
   if (hasOtherFolders) return "none";

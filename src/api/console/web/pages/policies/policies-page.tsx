@@ -14,7 +14,7 @@ import { href, navigate, useParam, useRoute } from "../../ui/route.ts";
 import { Empty, Loaded } from "../../ui/states.tsx";
 import { holdersText, PolicyEditor } from "./policy-editor.tsx";
 import { policyText } from "./policy-text.ts";
-import { placesOf, rulesOf } from "./simulation.ts";
+import { pathPatternsOf, rulesOf } from "./simulation.ts";
 
 export function PoliciesPage() {
   const { segments, params } = useRoute();
@@ -102,7 +102,7 @@ function PolicyList({ all }: { all: ReadonlyMap<string, unknown> }) {
 }
 
 function scopeText(name: string, document: unknown): string {
-  const patterns = placesOf(rulesOf(name, JSON.stringify(document)));
+  const patterns = pathPatternsOf(rulesOf(name, JSON.stringify(document)));
   return visibleName(patterns.map((pattern) => (pattern === "*" ? "all buckets" : pattern)).join(", "));
 }
 

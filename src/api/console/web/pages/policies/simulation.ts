@@ -64,16 +64,16 @@ export function simulate(rules: readonly Rule[], { user, action, path }: Questio
   return { verdict, deny, allow, unknownKeys };
 }
 
-/** Returns a path that a place matches for this user, and that no other pattern matches by accident. */
-export function examplePathOf(place: string, user: string): string {
-  return place.replace(/\$\{([^}]*)\}|[*?]/g, (_, inner?: string) => {
+/** Returns a path that a pattern matches for this user, and that no other pattern matches by accident. */
+export function examplePathOf(pattern: string, user: string): string {
+  return pattern.replace(/\$\{([^}]*)\}|[*?]/g, (_, inner?: string) => {
     if (inner === "aws:username") return user;
     return inner !== undefined && /^[*?$]$/.test(inner) ? inner : "\u2400";
   });
 }
 
-/** Returns the places that the rules name, such as "photos/*" and "photos/2026/*". */
-export function placesOf(rules: readonly Rule[]): string[] {
+/** Returns the patterns of paths that the rules name, such as "photos/*" and "photos/2026/*". */
+export function pathPatternsOf(rules: readonly Rule[]): string[] {
   const sources = rules.flatMap(({ policy }) => policy.statements.flatMap(({ resources }) => resources?.list ?? []));
   const paths = sources.flatMap(({ source }) =>
     source === "*" ? "*" : (/^arn:aws:s3:::(.+)/.exec(source)?.[1] ?? []),

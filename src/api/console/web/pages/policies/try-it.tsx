@@ -10,10 +10,10 @@ import { BareField } from "../../ui/fields.tsx";
 import { visibleName } from "../../ui/format.ts";
 import { readPolicy } from "../bucket/documents.ts";
 import { policyText, type Span } from "./policy-text.ts";
-import { examplePathOf, placesOf, type Rule, rulesOf, simulate } from "./simulation.ts";
+import { examplePathOf, pathPatternsOf, type Rule, rulesOf, simulate } from "./simulation.ts";
 
 const COLUMNS = { List: "s3:ListBucket", Read: "s3:GetObject", Write: "s3:PutObject", Delete: "s3:DeleteObject" };
-const PLACES_MAX = 30;
+const PATTERNS_MAX = 30;
 const MARKS = {
   allow: (
     <>
@@ -43,13 +43,13 @@ export function useRulesOf(name: string): Rule[] {
 }
 
 export function Reach({ rules, user }: { rules: readonly Rule[]; user: string }) {
-  const places = placesOf(rules).slice(0, PLACES_MAX);
-  const named = places.filter((place) => place !== "*");
-  // If all places are in one bucket, the header names it.
+  const patterns = pathPatternsOf(rules).slice(0, PATTERNS_MAX);
+  const named = patterns.filter((pattern) => pattern !== "*");
+  // If all patterns are in one bucket, the header names it.
   const [bucket = ""] = named[0]?.split("/") ?? [];
-  const common = named.length > 0 && named.every((place) => place.startsWith(`${bucket}/`)) ? `${bucket}/` : "";
-  const row = (place: string) => {
-    const path = examplePathOf(place.includes("/") ? place : `${place}/*`, user);
+  const common = named.length > 0 && named.every((pattern) => pattern.startsWith(`${bucket}/`)) ? `${bucket}/` : "";
+  const row = (pattern: string) => {
+    const path = examplePathOf(pattern.includes("/") ? pattern : `${pattern}/*`, user);
     return Object.values(COLUMNS).map((action) => (
       <td key={action}>{MARKS[simulate(rules, { user, action, path }).verdict]}</td>
     ));
@@ -68,12 +68,12 @@ export function Reach({ rules, user }: { rules: readonly Rule[]; user: string })
           </tr>
         </thead>
         <tbody>
-          {named.map((place) => (
-            <tr key={place}>
+          {named.map((pattern) => (
+            <tr key={pattern}>
               <td className="mono">
-                <Name>{place.slice(common.length).replace(/^\*$/, "all objects")}</Name>
+                <Name>{pattern.slice(common.length).replace(/^\*$/, "all objects")}</Name>
               </td>
-              {row(place)}
+              {row(pattern)}
             </tr>
           ))}
           <tr>

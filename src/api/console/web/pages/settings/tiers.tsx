@@ -141,8 +141,8 @@ function NewTier({ onClose }: { onClose: () => void }) {
     value: tier[key],
     onChange: (value: string) => setTier({ ...tier, [key]: key === "Name" ? value.toUpperCase() : value }),
   });
-  const { Name, ...place } = tier;
-  const S3 = { Endpoint: address, AccessKey: accessKey, SecretKey: secretKey, ...place };
+  const { Name, ...backend } = tier;
+  const S3 = { Endpoint: address, AccessKey: accessKey, SecretKey: secretKey, ...backend };
   const submit = () =>
     admin("PUT", "tier", { sealed: { Version: "v1", Type: "s3", Name, S3 } }).catch((error) =>
       blameField(error, REFUSALS_OF_NEW),

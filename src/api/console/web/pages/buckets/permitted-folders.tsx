@@ -9,7 +9,7 @@ import { href } from "../../ui/route.ts";
 const FIXED_PART = /^arn:aws:s3:::([^*?$/]+\/(?:(?:[^*?$]|\$\{[*?$]\})*\/)?)/;
 
 /** Returns paths like "media/interviews/". */
-export function usePlaces(): string[] {
+export function usePermittedFolders(): string[] {
   const rights = useRights();
   const user = useIdentity().data?.AccountName ?? "";
   const paths = rights.statements
@@ -24,14 +24,14 @@ export function usePlaces(): string[] {
   });
 }
 
-/** With `bucket`, only the places in it. */
-export function Places({ bucket }: { bucket?: string }) {
-  const places = usePlaces().filter((path) => bucket === undefined || path.startsWith(`${bucket}/`));
-  if (places.length === 0) return null;
+/** With `bucket`, only the folders in it. */
+export function PermittedFolders({ bucket }: { bucket?: string }) {
+  const folders = usePermittedFolders().filter((path) => bucket === undefined || path.startsWith(`${bucket}/`));
+  if (folders.length === 0) return null;
   return (
     <section className="places">
       <h2>Folders you can open</h2>
-      {places.map((path) => (
+      {folders.map((path) => (
         <p className="name" key={path}>
           <Icon of={Folder} className="folder" />
           <a href={href(`/buckets/${path}`)}>
