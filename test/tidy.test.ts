@@ -64,7 +64,7 @@ describe("stored JSON", () => {
 });
 
 test("no imports form a cycle, not even imports of types", () => {
-  expect(importCycles(filesOf("src/**/*.ts"))).toEqual([]);
+  expect(importCycles(filesOf("src/**/*.{ts,tsx}"))).toEqual([]);
   const planted = [
     { path: "src/a.ts", text: 'import type { B } from "./b.ts";' },
     { path: "src/b.ts", text: 'import { a } from "./a.ts";' },
@@ -311,6 +311,25 @@ describe("calls", () => {
   });
 });
 
+describe("the console", () => {
+  const PAGE = "src/api/console/web/a.tsx";
+
+  test.each([
+    ["tuple in place of statements", "const [a, b] = [f(), g()];"],
+    ["spread of a literal", "const a = <A {...{ b, c }} />;"],
+    ["import table", 'import { x } from "#store/erasure/x.ts";'],
+    ["environment", "const a = <p>It's {process.env.A} <b>b</b></p>;"],
+    ["environment", "const a = <A<string> b={<i>//</i>} c={process.env.A} />;"],
+    ["function size", `function A() { return <p>It's {\n${"a +\n".repeat(70)}b}</p>; }`],
+  ])("keeps the rule %s in JSX", (rule, code) => {
+    expect(planted(PAGE, code)).toEqual([`${rule}@2`]);
+  });
+
+  test("has no code in the text between its tags", () => {
+    expect(planted(PAGE, "const a = b < c && <p>Set process.env.A, <>or Bun.env</></p>;")).toEqual([]);
+  });
+});
+
 describe("mechanisms", () => {
   test.each([
     ["private loop", "while (!this.stopping.signal.aborted) await work();"],
@@ -406,7 +425,7 @@ describe("line width", () => {
   const wide = "x".repeat(LINE_COLUMNS_MAX + 1);
 
   test("is kept by C code and by the comments of TypeScript", () => {
-    const files = filesOf("{src,test,bench}/**/*.{ts,c,h,inc}");
+    const files = filesOf("{src,test,bench}/**/*.{ts,tsx,c,h,inc}");
     expect(files.flatMap(checkWidth).map(formatViolation)).toEqual([]);
   });
 
@@ -498,7 +517,10 @@ describe("citations", () => {
   const DOCUMENTS = filesOf("*.md").concat(filesOf("{docs,bench,test}/**/*.md"));
 
   test("in comments and documents name documents, sections, headings and decisions that exist", () => {
-    const citing = filesOf("{src,test,bench,scripts}/**/*.{ts,c,h,inc,sh,py}").concat(filesOf("Makefile"), DOCUMENTS);
+    const citing = filesOf("{src,test,bench,scripts}/**/*.{ts,tsx,c,h,inc,sh,py}").concat(
+      filesOf("Makefile"),
+      DOCUMENTS,
+    );
     const library = libraryOf(DOCUMENTS);
     expect(citing.flatMap((file) => checkCitations(file, library)).map(formatViolation)).toEqual([]);
   });

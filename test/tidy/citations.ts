@@ -63,8 +63,8 @@ function joinLines(text: string): string {
 
 export function checkCitations(file: SourceFile, library: Library): Violation[] {
   const isDocument = file.path.endsWith(".md");
-  const isCode = /\.(?:ts|c|h|inc)$/.test(file.path);
-  const text = joinLines(isCode ? commentsOf(file.text) : file.text);
+  const isCode = /\.(?:tsx?|c|h|inc)$/.test(file.path);
+  const text = joinLines(isCode ? commentsOf(file) : file.text);
   const found: Violation[] = [];
   const fail = (offset: number, message: string): void => {
     found.push({ rule: "citation", path: file.path, line: lineAt(file.text, offset), message });

@@ -11,7 +11,7 @@ export const LINE_COLUMNS_MAX = 120;
 const ADDRESS = /https?:\/\/\S+/;
 
 export function checkWidth(file: SourceFile): Violation[] {
-  const text = file.path.endsWith(".ts") ? commentsOf(file.text) : file.text;
+  const text = /\.tsx?$/.test(file.path) ? commentsOf(file) : file.text;
   return text.split("\n").flatMap((line, index) => {
     const columns = line.trimEnd().length;
     if (columns <= LINE_COLUMNS_MAX || ADDRESS.test(line)) return [];

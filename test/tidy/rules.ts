@@ -5,7 +5,7 @@
  */
 import { posix } from "node:path";
 import { layersBelow } from "./layers.ts";
-import { countCodeLines, lineAt, maskSource, type SourceFile } from "./source-text.ts";
+import { codeOf, countCodeLines, lineAt, type SourceFile } from "./source-text.ts";
 
 export interface Violation {
   readonly rule: string;
@@ -124,7 +124,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
 
 /** They import anything, and nothing else imports them. */
 const ROOTS = ["src/start.ts", "src/main.ts"];
-/** Runs in a browser tab: there is one instance, and no simulator. */
+/** Runs in a browser tab, which has its own clock, randomness and network: there is no `sys`, and no simulator. */
 const WEB = "src/api/console/web/";
 
 interface Ban {
@@ -202,7 +202,7 @@ const BANNED_CALLS: readonly Ban[] = [
   {
     rule: "decoder without a budget",
     pattern: /\b(?:create(?:Zstd|Brotli)Decompress|zstdDecompress(?:Sync)?|DecompressionStream)\b/g,
-    allowed: ["src/domain/object/coding/decoders.ts", WEB],
+    allowed: ["src/domain/object/coding/decoders.ts"],
     instead: "decoded (src/domain/object/coding/decoders.ts), which limits the window and counts it",
   },
   {
@@ -244,18 +244,19 @@ const BANNED_CALLS: readonly Ban[] = [
   {
     rule: "tuple in place of statements",
     pattern: /^ *(?:const |let )?\[[\w., ]+\](?:: [^=\n]+)? = \[(?!\.\.\.)[^\n]*\];$/gm,
-    allowed: [WEB],
+    allowed: [],
     instead: "give each variable a line of its own",
   },
   {
     rule: "spread of a literal",
     pattern: /\.\.\.\{/g,
-    allowed: [WEB],
+    allowed: [],
     instead: "list the fields, and let the formatter give each a line",
   },
   {
     rule: "mutable module state",
     pattern: /^(?:export\s+)?(?:let|var)\s/gm,
+    // A tab is one instance.
     allowed: [WEB],
     instead: "keep state in an object that src/app/node builds: several nodes run in one process in tests",
   },
@@ -320,6 +321,7 @@ const PRIVATE_MECHANISMS: readonly Ban[] = [
       "src/api/sftp/service.ts",
       // It measures its own timer.
       "src/base/observe/event-loop-lag.ts",
+      // A browser has no Loops: its loops end with their component.
       WEB,
     ],
     instead: "add a loop to Loops (src/base/observe/loops.ts), which shows it in the metrics and the status",
@@ -331,7 +333,6 @@ const PRIVATE_MECHANISMS: readonly Ban[] = [
     allowed: [
       "src/base/core/backoff.ts",
       "src/store/erasure/protocol/contention.ts", // a random pause within a request
-      WEB,
     ],
     instead: "count the failures, and ask delayAfter (src/base/core/backoff.ts)",
   },
@@ -341,7 +342,6 @@ const PRIVATE_MECHANISMS: readonly Ban[] = [
     allowed: [
       "src/base/core/timeout.ts",
       "src/base/core/rpc-topic.ts", // one timer for the calls to all peers
-      WEB,
     ],
     instead: "use withTimeout (src/base/core/timeout.ts)",
   },
@@ -398,7 +398,7 @@ interface ImportSite {
 }
 
 /** Every module named by a file: static, type-only, side-effect, dynamic, `typeof import()`, re-export. */
-export function importsOf(file: SourceFile, masked = maskSource(file.text)): ImportSite[] {
+export function importsOf(file: SourceFile, masked = codeOf(file)): ImportSite[] {
   const sites: ImportSite[] = [];
   const opening =
     /\b(?:import|export)\b[^;"'=]*?\bfrom\s*(?=["'])|\b(?:import|require)\s*\(\s*(?=["'])|\bimport\s+(?=["'])/g;
@@ -565,9 +565,9 @@ function checkRegularExpressions(file: SourceFile): Violation[] {
 
 /** All violations in one file of `src`: TypeScript by every rule, C by size, header and name. */
 export function evaluate(file: SourceFile): Violation[] {
-  const masked = maskSource(file.text);
+  const masked = codeOf(file);
   const found = checkShape(file, masked);
-  if (!file.path.endsWith(".ts")) return found;
+  if (!/\.tsx?$/.test(file.path)) return found;
 
   for (const site of importsOf(file, masked)) {
     const violation = checkImport(file, site);

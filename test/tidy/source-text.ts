@@ -44,74 +44,137 @@ function hollow(text: string): string {
   return text.length < 2 ? text : `${text[0]}${blank(text.slice(1, -1))}${text.at(-1)}`;
 }
 
-/**
- * `text` with comments and the contents of literals blanked; same length, same lines. Code inside `${}` stays.
- * `onComment` is called with the range of each comment.
- */
-export function maskSource(text: string, onComment: (start: number, end: number) => void = () => undefined): string {
-  let out = "";
-  let i = 0;
-  const templateDepths: number[] = [];
-  let depth = 0;
+/** This starts an element of JSX where a value is expected. Elsewhere it is a comparison or a type argument. */
+const ELEMENT_START = /^<[A-Za-z>]/;
 
-  const takeTemplate = (): void => {
-    const start = i;
-    while (i < text.length && text[i] !== "`" && !text.startsWith("${", i)) i += text[i] === "\\" ? 2 : 1;
-    out += blank(text.slice(start, i));
-    if (text[i] === "`") {
-      out += "`";
-      i++;
-    } else if (i < text.length) {
-      out += "${";
-      i += 2;
-      templateDepths.push(depth++);
-    }
-  };
-
-  while (i < text.length) {
-    const c = text[i] as string;
-    const start = i;
-    if (text.startsWith("//", i)) {
-      while (i < text.length && text[i] !== "\n") i++;
-      onComment(start, i);
-      out += blank(text.slice(start, i));
-    } else if (text.startsWith("/*", i)) {
-      const end = text.indexOf("*/", i + 2);
-      i = end < 0 ? text.length : end + 2;
-      onComment(start, i);
-      out += blank(text.slice(start, i));
-    } else if (c === '"' || c === "'") {
-      i = quoteEnd(text, i);
-      out += hollow(text.slice(start, i));
-    } else if (c === "`") {
-      out += c;
-      i++;
-      takeTemplate();
-    } else if (c === "/" && REGEX_MAY_FOLLOW.test(out.slice(-80)) && regexEnd(text, i) > 0) {
-      i = regexEnd(text, i);
-      out += hollow(text.slice(start, i));
-    } else {
-      out += c;
-      i++;
-      if (c === "{") depth++;
-      if (c === "}") {
-        depth--;
-        if (templateDepths.at(-1) === depth) {
-          templateDepths.pop();
-          takeTemplate();
-        }
-      }
-    }
-  }
-  return out;
+interface MaskOptions {
+  /** Whether the text may have JSX. The text between its tags is then blanked, too. */
+  readonly hasJsx?: boolean;
+  /** Called with the range of each comment. */
+  readonly onComment?: ((start: number, end: number) => void) | undefined;
 }
 
-/** `text` with everything but its comments blanked; same length, same lines. */
-export function commentsOf(text: string): string {
-  const blanks = blank(text);
+/** Each method reads on from the end of `masked`, and appends what it has read. */
+class Masker {
+  masked = "";
+
+  constructor(
+    private readonly text: string,
+    private readonly options: MaskOptions,
+  ) {}
+
+  private get at(): number {
+    return this.masked.length;
+  }
+
+  private get isDone(): boolean {
+    return this.at >= this.text.length;
+  }
+
+  private sees(start: string): boolean {
+    return this.text.startsWith(start, this.at);
+  }
+
+  private keep(count: number): void {
+    this.masked += this.text.slice(this.at, this.at + count);
+  }
+
+  private maskUpTo(end: number, mask: (text: string) => string): void {
+    this.masked += mask(this.text.slice(this.at, end));
+  }
+
+  /** Reads a comment, a literal, an element, a block, or one character. */
+  token(): void {
+    const { text, at } = this;
+    const first = text[at];
+
+    if (first === "{") this.block();
+    else if (first === "`") this.template();
+    else if (first === '"' || first === "'") this.maskUpTo(quoteEnd(text, at), hollow);
+    else if (this.sees("//") || this.sees("/*")) this.comment();
+    else if (first === "/" && this.expectsValue() && regexEnd(text, at) > 0) this.maskUpTo(regexEnd(text, at), hollow);
+    else if (first === "<" && this.seesElement()) this.element();
+    else this.keep(1);
+  }
+
+  private expectsValue(): boolean {
+    return REGEX_MAY_FOLLOW.test(this.masked.slice(-80));
+  }
+
+  private seesElement(): boolean {
+    const isTag = ELEMENT_START.test(this.text.slice(this.at, this.at + 2));
+    return this.options.hasJsx === true && isTag && this.expectsValue();
+  }
+
+  private block(): void {
+    this.keep(1);
+    while (!this.isDone && !this.sees("}")) this.token();
+    this.keep(1);
+  }
+
+  private comment(): void {
+    const { text, at } = this;
+    const isLine = this.sees("//");
+    const closing = text.indexOf(isLine ? "\n" : "*/", at + 2);
+    const end = closing < 0 ? text.length : closing + (isLine ? 0 : 2);
+
+    this.options.onComment?.(at, end);
+    this.maskUpTo(end, blank);
+  }
+
+  private template(): void {
+    this.keep(1);
+    while (!this.isDone && !this.sees("`")) {
+      if (this.sees("${")) {
+        this.keep(1);
+        this.block();
+      } else this.maskUpTo(this.at + (this.sees("\\") ? 2 : 1), blank);
+    }
+    this.keep(1);
+  }
+
+  private element(): void {
+    this.tag();
+    if (this.masked.endsWith("/>")) return;
+
+    while (!this.isDone && !this.sees("</")) {
+      if (this.sees("<")) this.element();
+      else if (this.sees("{")) this.block();
+      else this.maskUpTo(this.at + 1, blank);
+    }
+    this.tag();
+  }
+
+  private tag(): void {
+    this.keep(1);
+    while (!this.isDone && !this.sees(">")) {
+      // A tag within a tag is a type argument: <Select<string> …>.
+      if (this.sees("<")) this.tag();
+      else if (this.sees("/") && !this.sees("//")) this.keep(1);
+      else this.token();
+    }
+    this.keep(1);
+  }
+}
+
+/** `text` with comments and the contents of literals blanked; same length, same lines. Code inside `${}` stays. */
+export function maskSource(text: string, options: MaskOptions = {}): string {
+  const masker = new Masker(text, options);
+  while (masker.masked.length < text.length) masker.token();
+  return masker.masked;
+}
+
+/** `maskSource` for a file, whose name tells whether it may have JSX. */
+export function codeOf({ path, text }: SourceFile, onComment?: MaskOptions["onComment"]): string {
+  return maskSource(text, { hasJsx: path.endsWith(".tsx"), onComment });
+}
+
+/** The file with everything but its comments blanked; same length, same lines. */
+export function commentsOf(file: SourceFile): string {
+  const blanks = blank(file.text);
   let out = "";
-  maskSource(text, (start, end) => {
-    out += blanks.slice(out.length, start) + text.slice(start, end);
+  codeOf(file, (start, end) => {
+    out += blanks.slice(out.length, start) + file.text.slice(start, end);
   });
   return out + blanks.slice(out.length);
 }
