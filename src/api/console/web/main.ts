@@ -9,16 +9,19 @@ import { greetServer } from "./sign-in/greeting.ts";
 async function start(): Promise<void> {
   applyPreferences();
   await greetServer();
+
   if (new URLSearchParams(location.search).has("upload")) {
     const { mountUploadPage } = await import("./upload-link/upload-page.tsx");
     document.getElementById("sign-in")?.remove();
     return mountUploadPage(document.getElementById("app") as HTMLElement);
   }
+
   // A node without a quorum cannot verify the cookie, but root can still sign in.
   const isResumed = await resumeSession().catch((error: unknown) => {
     if (error instanceof ApiError && error.isTransient) return false;
     throw error;
   });
+
   const signedIn = isResumed ? null : showSignInForm();
   // The form is painted first. A hidden tab paints nothing, and loads the application after the sign-in.
   if (signedIn !== null)

@@ -146,10 +146,12 @@ export class Rights {
     const [, bucket = path, prefix = ""] = listed ?? [];
     const question = this.question(action, bucket, prefix);
     const verdicts = this.policies.map((policy) => evaluate([policy], question));
+
     if (verdicts.includes("deny")) {
       const { Sid } = this.account?.Policy.Statement?.[verdicts.indexOf("deny")] ?? {};
       return `${Sid ? `The statement ${Sid}` : "A statement"} in your policies denies it.`;
     }
+
     if (!verdicts.includes("allow")) return "None of your policies allows it.";
     return "Your policies allow it, but a condition, the bucket's policy or a restriction of your key does not.";
   }

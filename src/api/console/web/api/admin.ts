@@ -18,10 +18,12 @@ export interface AdminOptions {
 export async function adminWith(keys: Keys, method: string, path: string, options: AdminOptions): Promise<Response> {
   const { query, json, sealed, signal } = options;
   let body = json === undefined ? options.body : JSON.stringify(json);
+
   if (sealed !== undefined) {
     const text = typeof sealed === "string" ? sealed : JSON.stringify(sealed);
     body = await seal(keys.secretAccessKey, new TextEncoder().encode(text));
   }
+
   const absolute = path.startsWith("/") ? path : `/minio/admin/v3/${path}`;
   return await sendWith(keys, { method, path: absolute, query, body, signal, headers: { "x-sherd-envelope": "2" } });
 }
@@ -48,8 +50,10 @@ export async function admin<T = null>(method: string, path: string, options: Adm
 export async function* adminLines<T>(method: string, path: string, options: AdminOptions = {}): AsyncGenerator<T> {
   const { body } = await adminResponse(method, path, options);
   if (body === null) return;
+
   const reader = body.pipeThrough(new TextDecoderStream()).getReader();
   let rest = "";
+
   try {
     for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
       const lines = (rest + piece.value).split("\n");

@@ -37,9 +37,11 @@ async function transform(direction: "encrypt" | "decrypt", secret: string, head:
   const tag = gcm(key, nonce(0)).encrypt(new Uint8Array(0));
   const step = SEGMENT_BYTES + (direction === "decrypt" ? TAG_BYTES : 0);
   const count = Math.max(1, Math.ceil(input.length / step));
+
   const segments = Array.from({ length: count }, (_, i) => {
     const cipher = gcm(key, nonce(i + 1), Uint8Array.of(i === count - 1 ? LAST_SEGMENT : 0, ...tag));
     return cipher[direction](input.subarray(i * step, (i + 1) * step));
   });
+
   return concatBytes(...segments);
 }

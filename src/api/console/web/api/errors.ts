@@ -49,6 +49,7 @@ function fieldsOf(body: string): (name: string) => string {
       const root = parseXml(body);
       return (name) => findText(root, name);
     }
+
     const fields = JSON.parse(body) as Record<string, unknown>;
     return (name) => String(fields?.[name] ?? "");
   } catch {

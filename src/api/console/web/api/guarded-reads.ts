@@ -71,5 +71,6 @@ export function permissionFor(request: { method: string; path: string; query?: o
     const action = GUARDED_BUCKET_READS.get(key);
     if (action !== undefined) return { action, resource: bucket };
   }
+
   return null;
 }

@@ -38,6 +38,7 @@ export function useUsers() {
       "GET",
       "list-users",
     );
+
     return Object.entries(all)
       .map(([name, user]) => ({
         name,
@@ -71,6 +72,7 @@ export function groupQuery(group: string) {
         query: { group },
         signal,
       });
+
       return {
         name: group,
         isEnabled: found.status === "enabled",

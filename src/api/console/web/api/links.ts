@@ -95,6 +95,7 @@ export async function createUploadLink(
     Resource: [`${arnOf(path)}*`],
     Condition: { StringEquals: { "s3:if-none-match": "*" } },
   };
+
   const keys = await createLinkKey(path, statement, expiresMs);
 
   const { date, credential } = scopeOf(keys, nowMs);
@@ -107,6 +108,7 @@ export async function createUploadLink(
     ["starts-with", "$content-type", ""],
     ["content-length-range", 0, bytesMax],
   ];
+
   const json = JSON.stringify({ expiration: new Date(expiresMs).toISOString(), conditions });
   const policy = base64Of(json);
   // In the fragment, so that it stays out of the logs of proxies.

@@ -82,11 +82,13 @@ class Follower<T> {
 
   private add(record: T): void {
     if (!this.options.accepts(record)) return;
+
     this.hasChanged = true;
 
     const second = Math.floor(performance.now() / 1000);
     if (second !== this.rate.second) this.rate = { second, count: 0 };
     this.rate.count++;
+
     if (this.rate.count > this.options.perSecondMax) {
       this.skipped++;
       return;

@@ -76,6 +76,7 @@ export async function listPage(
     "max-keys": max?.toString(),
     ...from,
   };
+
   const headers = listing.isInArchive ? { "x-minio-extract": "true" } : undefined;
   const root = await s3Xml("GET", bucket, { query, headers, signal });
   const entries = [...root.children].flatMap((node) => entryOf(node) ?? []);
@@ -96,6 +97,7 @@ function continuationOf(root: Element, { withVersions }: Listing): Query | null 
 function entryOf(node: Element): Entry | null {
   const kind = KINDS[node.localName];
   if (kind === undefined) return null;
+
   return {
     key: decodeURIComponent(textOf(node, kind === "folder" ? "Prefix" : "Key")),
     kind,
@@ -154,6 +156,7 @@ export async function deleteObjects(bucket: string, names: readonly VersionName[
   const { plain = [], odd = [] } = Object.groupBy(names, ({ key }) =>
     /[\p{Cc}\ufffe\uffff]/u.test(key) ? "odd" : "plain",
   );
+
   for (const { key, versionId } of odd) {
     try {
       const { headers } = await s3("DELETE", bucket, { key, query: { versionId }, signal });
@@ -163,15 +166,19 @@ export async function deleteObjects(bucket: string, names: readonly VersionName[
       errors.push(error);
     }
   }
+
   if (plain.length === 0) return { markers, errors };
+
   const objects = plain.map(({ key, versionId }) =>
     element("Object", [element("Key", key), versionId === undefined ? "" : element("VersionId", versionId)]),
   );
   const root = await s3Xml("POST", bucket, { query: { delete: "" }, body: element("Delete", objects), signal });
+
   for (const node of childrenOf(root, "Deleted")) {
     const versionId = textOf(node, "DeleteMarkerVersionId");
     if (versionId !== "") markers.push({ key: textOf(node, "Key"), versionId });
   }
+
   for (const node of childrenOf(root, "Error"))
     errors.push(new ApiError(400, textOf(node, "Code"), `${textOf(node, "Key")}: ${textOf(node, "Message")}`));
   return { markers, errors };
@@ -266,6 +273,7 @@ export async function replaceMetadata(
     );
     return { ...Object.fromEntries(kept), ...metadata };
   };
+
   try {
     await copyObject(bucket, entry, { bucket, key: entry.key, mayReplace: true, rewrite });
   } catch (error) {

@@ -31,6 +31,7 @@ export async function sendWith(keys: Keys, request: ApiRequest, { onProgress }: 
   const { method, signal } = request;
   const init = { method, signal, headers: await signedHeaders(keys, request), body: request.body as BodyInit };
   const url = gatewayUrl(request.path, request.query);
+
   const response = await (onProgress === undefined ? reach(url, init) : upload(url, init, onProgress));
   if (!response.ok) throw await errorOf(response);
   return response;
@@ -64,9 +65,11 @@ export function upload(
     init.signal?.throwIfAborted();
     const xhr = new XMLHttpRequest();
     const abort = (): void => xhr.abort();
+
     xhr.open(init.method, url);
     for (const [name, value] of Object.entries(init.headers)) xhr.setRequestHeader(name, value);
     xhr.upload.onprogress = ({ loaded }) => onProgress(loaded);
+
     xhr.onloadend = () => {
       init.signal?.removeEventListener("abort", abort);
       if (xhr.status === 0) return reject(init.signal?.aborted === true ? init.signal.reason : networkError());
@@ -75,6 +78,7 @@ export function upload(
       const headers = [header("etag"), header("x-amz-request-id")];
       resolve(new Response(xhr.responseText || null, { status: xhr.status, headers }));
     };
+
     init.signal?.addEventListener("abort", abort);
     xhr.send(init.body as XMLHttpRequestBodyInit);
   });

@@ -25,6 +25,7 @@ export async function firstParquetRecords(
     element("InputSerialization", [element("Parquet", "")]),
     element("OutputSerialization", [element("JSON", "")]),
   ]);
+
   const response = await s3("POST", bucket, { key, query: { select: "", "select-type": "2" }, body, signal });
 
   let text = "";
@@ -37,12 +38,14 @@ export async function firstParquetRecords(
     if (type === "End" || text.length > charactersMax)
       return { lines: text.split("\n").slice(0, -1), isCut: type !== "End" };
   }
+
   throw networkError();
 }
 
 async function* framesOf(response: Response): AsyncGenerator<Frame> {
   const reader = (response.body as ReadableStream<Uint8Array>).getReader();
   let held = new Uint8Array(0);
+
   try {
     for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
       const joined = new Uint8Array(held.length + piece.value.length);
@@ -73,6 +76,7 @@ function frameOf(frame: Uint8Array): Frame {
     headers.set(UTF8.decode(frame.subarray(at + 1, nameEnd)), UTF8.decode(frame.subarray(valueStart, valueEnd)));
     at = valueEnd;
   }
+
   return { headers, payload: frame.subarray(end, -CHECKSUM_BYTES) };
 }
 

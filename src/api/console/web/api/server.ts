@@ -30,8 +30,10 @@ export function serverNowMs(): number {
 export async function reach(url: string, init: RequestInit): Promise<Response> {
   try {
     const response = await fetch(url, init);
+
     const offsetMs = Date.parse(response.headers.get("date") ?? "") - Date.now();
     if (!Number.isNaN(offsetMs)) clockOffsetMs = Math.abs(offsetMs) > 5_000 ? offsetMs : 0;
+
     const isUp = response.status !== 502 || response.headers.has("cross-origin-resource-policy");
     if (isUp !== isReachable.get()) isReachable.set(isUp);
     return response;

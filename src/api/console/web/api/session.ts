@@ -44,6 +44,7 @@ function sessionOf(keys: SessionKeys): Session {
   const payload = atob((keys.sessionToken.split(".")[1] ?? "").replaceAll("-", "+").replaceAll("_", "/"));
   const claims = JSON.parse(decodeUtf8(payload));
   const revokeType = String(claims.tokenRevokeType ?? "");
+
   return {
     keys,
     kind: kindOf(claims),
@@ -77,6 +78,7 @@ export async function resumeSession(): Promise<boolean> {
 /** Gets a new session with the OpenID provider's refresh token. Returns whether that worked. */
 export async function renewWithProvider(): Promise<boolean> {
   if (!hello.get().providers.some(({ kind }) => kind === "openid")) return false;
+
   try {
     const tokens = await consoleCall<ProviderTokens | null>("POST", "oidc-refresh");
     if (tokens !== null) await signInWithTokens(tokens, session.get()?.revokeType);
@@ -91,10 +93,12 @@ export async function renewWithProvider(): Promise<boolean> {
 export async function signInWithKey(accessKeyId: string, secretAccessKey: string): Promise<void> {
   const keys = { accessKeyId, secretAccessKey };
   const mark = accessKeyId === DEFAULT_CREDENTIAL && secretAccessKey === DEFAULT_CREDENTIAL ? DEFAULT_MARK : "";
+
   try {
     await assumeRole({ Action: "AssumeRole", TokenRevokeType: newRevokeType() + mark }, keys);
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
+
     // STS issues no sessions to access keys, and cannot store one while too many drives are offline. In both cases this
     // tab uses the key itself, so that an operator can still find out what has failed.
     const isStoreDown = error.code === "STSNotInitialized" && (await isAccepted(keys));
@@ -136,8 +140,10 @@ async function assumeRole(parameters: Record<string, string>, signer?: Keys): Pr
   const form = { "content-type": "application/x-www-form-urlencoded" };
   const request: ApiRequest = { method: "POST", path: "/", headers: form, body };
   const headers = signer === undefined ? form : await signedHeaders(signer, request, "sts");
+
   const response = await reach(gatewayUrl("/"), { method: "POST", headers, body });
   if (!response.ok) throw await errorOf(response);
+
   const root = parseXml(await response.text());
 
   const keys = {

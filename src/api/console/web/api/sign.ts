@@ -98,6 +98,7 @@ export async function presignedUrl(keys: Keys, request: ApiRequest, seconds: num
   const host = origin === undefined ? SIGNED_HOST : new URL(origin).host;
   const nowMs = serverNowMs();
   const { date, credential } = scopeOf(keys, nowMs);
+
   const query = {
     ...request.query,
     "X-Amz-Algorithm": "AWS4-HMAC-SHA256",
@@ -107,11 +108,13 @@ export async function presignedUrl(keys: Keys, request: ApiRequest, seconds: num
     "X-Amz-Security-Token": keys.sessionToken,
     "X-Amz-SignedHeaders": "host",
   };
+
   const unsignableHeaders = new Set(["x-amz-date", "x-amz-security-token", "x-amz-content-sha256"]);
   const options = { signingDate: new Date(nowMs), unsignableHeaders };
   const hash = request.query?.["X-Amz-Content-Sha256"];
   const payload = typeof hash === "string" ? { "x-amz-content-sha256": hash } : UNSIGNED;
   const { headers } = await signerOf(keys, "s3").sign(signable({ ...request, query, headers: payload }, host), options);
+
   const signed = { ...query, "X-Amz-Signature": headers["authorization"]?.split("Signature=")[1] };
   return origin === undefined ? gatewayUrl(request.path, signed) : origin + targetOf(request.path, signed);
 }

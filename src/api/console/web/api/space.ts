@@ -24,6 +24,7 @@ export async function* sizeOf(
   signal: AbortSignal,
 ): AsyncGenerator<Size> {
   const size: Size = { files: { count: 0, bytes: 0 }, oldVersions: { count: 0, bytes: 0 } };
+
   const add = (amount: Amount, bytes: number): void => {
     amount.count++;
     amount.bytes += bytes;
@@ -32,6 +33,7 @@ export async function* sizeOf(
   for (const entry of entries) {
     if (entry.kind === "object") add(size.files, entry.size);
   }
+
   yield structuredClone(size);
 
   for (const { key: prefix } of entries.filter(({ kind }) => kind === "folder")) {
@@ -64,6 +66,7 @@ export async function* openUploadsOf(bucket: string, signal: AbortSignal): Async
         startedMs: Date.parse(textOf(upload, "Initiated")),
       };
     }
+
     if (textOf(root, "IsTruncated") !== "true") return;
 
     from = {

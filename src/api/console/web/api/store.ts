@@ -26,6 +26,7 @@ export class Store<T> {
         unsubscribe();
         resolve();
       };
+
       const unsubscribe = this.subscribe(check);
       check();
     });

@@ -20,11 +20,13 @@ export function growthOf(points: readonly (readonly [number, number])[]): Growth
   const endMs = points.at(-1)?.[0] ?? 0;
   const recent = points.filter(([timeMs]) => endMs - timeMs <= DAYS_USED * DAY_MS);
   if (endMs - (recent[0]?.[0] ?? endMs) < DAYS_MIN * DAY_MS) return null;
+
   const slopes = recent
     .flatMap(([timeMs, bytes], i) =>
       recent.slice(i + 1).map(([laterMs, later]) => ((later - bytes) / (laterMs - timeMs)) * DAY_MS),
     )
     .sort((a, b) => a - b);
+
   const quantile = (share: number): number => slopes[Math.floor(share * (slopes.length - 1))] ?? 0;
   return { perDay: quantile(0.5), low: quantile(0.25), high: quantile(0.75) };
 }

@@ -7,6 +7,7 @@ export type XY = readonly [x: number, y: number];
 export function useWidth() {
   const ref = useRef<HTMLDivElement>(null);
   const [width, setWidth] = useState(300);
+
   useLayoutEffect(() => {
     const element = ref.current as HTMLDivElement;
     const observer = new ResizeObserver(() => setWidth(element.clientWidth));
@@ -14,6 +15,7 @@ export function useWidth() {
     setWidth(element.clientWidth);
     return () => observer.disconnect();
   }, []);
+
   return [ref, width] as const;
 }
 

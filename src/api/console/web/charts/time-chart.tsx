@@ -43,6 +43,7 @@ export function TimeChart(props: {
     const drawn = colour === "c" ? withoutCalm(values) : values;
     return runsOf(drawn.map((value, i) => (value === null ? null : [x(i), TOP + height * (1 - value / scale)])));
   });
+
   const timeAt = (i: number) => history.fromMs + i * history.stepMs;
   const axis = axisFormatOf((last * history.stepMs) / DAY_MS);
   const latest = history.series.requests.findLastIndex((value) => value !== null);

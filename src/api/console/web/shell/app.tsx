@@ -20,6 +20,7 @@ import { followOtherTabs } from "./sign-out.ts";
 export function mountApp(container: HTMLElement): void {
   window.addEventListener("error", ({ error }) => error && notify(messageOf(error), { isError: true }));
   followOtherTabs();
+
   createRoot(container).render(
     <QueryClientProvider client={queryClient}>
       <Shell />
@@ -31,6 +32,7 @@ function Shell() {
   const id = useRoute().segments[0] || "buckets";
   // Without the permissions, the navigation would show entries and then remove them.
   if (!useIdentity().isFetched) return <Loading />;
+
   return (
     <div className="shell">
       <Rail current={id} />
@@ -59,6 +61,7 @@ function CurrentPage({ id }: { id: string }) {
         <Empty icon={Compass} title="There is no such page" text={<a href="#/buckets">Go to the buckets</a>} />
       </>
     );
+
   if (isOffered(page, rights)) return <page.component />;
 
   const reason = page.needs.every(isTurnedOff)

@@ -37,6 +37,7 @@ export function Banners() {
   const isEnding = useIsEnding(current);
   const [isRenewing, setRenewing] = useState(false);
   const nodes = useNodeNames();
+
   return (
     <>
       {!useStore(isReachable) && <Unreachable nodes={nodes} />}
@@ -70,6 +71,7 @@ function useNodeNames(): readonly string[] {
     enabled: (useFullSummary()?.nodes.all ?? 1) > 1,
     staleTime: "static",
   });
+
   const { s3Port, s3Scheme } = hello.get();
   return (data ?? [])
     .filter((name) => name !== `${location.hostname}:${s3Port}`)
@@ -83,20 +85,24 @@ function Unreachable({ nodes }: { nodes: readonly string[] }) {
     const timer = setTimeout(() => setLong(true), OTHER_NODES_MS);
     return () => clearTimeout(timer);
   }, []);
+
   useEffect(() => {
     let isShown = true;
+
     const probe = async () => {
       for (let failures = 1; isShown; failures++) {
         await sleep(delayAfter(PROBE_BACKOFF, failures));
         await Promise.allSettled([consoleCall("GET", "hello")]); // a response hides this banner
       }
     };
+
     background(probe());
     return () => {
       isShown = false;
       refreshAll();
     };
   }, []);
+
   return (
     <p className="banner red" role="alert">
       <span>The server is not responding. Trying again…</span>
@@ -116,13 +122,16 @@ function useIsEnding({ kind, expiresMs }: Session): boolean {
   const [endingMs, setEndingMs] = useState(0);
   useEffect(() => {
     if (!Number.isFinite(expiresMs)) return;
+
     const due = async () => {
       if (kind !== "openid" || !(await renewWithProvider())) setEndingMs(expiresMs);
     };
+
     const leftMs = expiresMs - serverNowMs() - (kind === "openid" ? RENEWAL_MS : WARNING_MS);
     const timer = setTimeout(() => background(due()), Math.max(leftMs, 10_000));
     return () => clearTimeout(timer);
   }, [kind, expiresMs]);
+
   return endingMs === expiresMs;
 }
 
@@ -132,6 +141,7 @@ function SignInAgain({ current, onDone }: { current: Session; onDone: () => void
   const mayBeRenamed = current.usesDefaultCredentials && hasEnded;
   const [name, setName] = useState(current.name);
   const [secret, setSecret] = useState("");
+
   const submit = async () => {
     try {
       if (kind === "ldap") await signInWithLdap(name.trim(), secret);
@@ -142,6 +152,7 @@ function SignInAgain({ current, onDone }: { current: Session; onDone: () => void
     }
     onDone();
   };
+
   return (
     <FormDialog
       name="sign-in-again"

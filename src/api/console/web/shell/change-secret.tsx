@@ -11,6 +11,7 @@ export function ChangeSecretDialog({ name, onClose }: { name: string; onClose: (
   const [old, setOld] = useState("");
   const [secretKey, setSecretKey] = useState("");
   const [repeated, setRepeated] = useState("");
+
   const change = async () => {
     try {
       await adminWith({ accessKeyId: name, secretAccessKey: old }, "PUT", "add-user", {
@@ -20,9 +21,11 @@ export function ChangeSecretDialog({ name, onClose }: { name: string; onClose: (
     } catch (error) {
       throw isWrongSecret(error) ? new FieldError("Current secret key", "This is not your secret key.") : error;
     }
+
     await signInWithKey(name, secretKey); // the session has ended with the old secret
     notify("Your secret key is changed.");
   };
+
   return (
     <FormDialog name="change-secret" title="Change your secret key" action="Change" onSubmit={change} onClose={onClose}>
       <p className="soft">Your other sessions and your shared links end. Your access keys go on working.</p>

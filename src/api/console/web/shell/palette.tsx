@@ -43,6 +43,7 @@ export function Jump() {
   const [shown, setShown] = useState<"palette" | "shortcuts" | null>(null);
   const goPressedMs = useRef(Number.NEGATIVE_INFINITY);
   const go = (id: string) => () => performance.now() - goPressedMs.current < SECOND_KEY_MS && navigate(`#/${id}`);
+
   useShortcuts({
     g: () => (goPressedMs.current = performance.now()),
     b: go("buckets"),
@@ -51,11 +52,13 @@ export function Jump() {
     p: go("policies"),
     "?": () => setShown("shortcuts"),
   });
+
   useListener("keydown", (event) => {
     if (event.key !== "k" || !(event.ctrlKey || event.metaKey)) return;
     event.preventDefault();
     setShown("palette");
   });
+
   return (
     <>
       <button type="button" className="jump" onClick={() => setShown("palette")}>
@@ -100,6 +103,7 @@ function useTargets(text: string): Target[] {
 function useNamedTargets(withSettings: boolean): Target[] {
   const rights = useRights();
   const buckets = useAccount().data?.Buckets ?? [];
+
   const { data: sections = [] } = useQuery({
     queryKey: ["settings sections"],
     queryFn: async () => (await import("../pages/settings/settings-page.tsx")).SECTIONS,
@@ -109,6 +113,7 @@ function useNamedTargets(withSettings: boolean): Target[] {
 
   const pages = PAGES.filter((page) => isOffered(page, rights));
   const settings = sections.filter((section) => withSettings && isOffered(section, rights));
+
   return [
     ...pages.map(({ id, title, icon }) => ({ text: title, icon, href: `#/${id}` })),
     rights.mayAnywhere("s3:CreateBucket") && { text: "Create bucket", icon: Plus, href: "#/buckets?create=1" },
@@ -144,12 +149,15 @@ function Palette({ onClose }: { onClose: () => void }) {
   const [text, setText] = useState("");
   const [wanted, setWanted] = useState(0);
   const targets = useTargets(text);
+
   const index = Math.min(wanted, targets.length - 1);
+
   const choose = (target: Target | undefined) => {
     if (target === undefined) return;
     navigate(target.href);
     onClose();
   };
+
   const onKeyDown = (event: KeyboardEvent) => {
     if (event.key === "Enter") choose(targets[index]);
     else if (event.key === "ArrowDown") setWanted((index + 1) % targets.length || 0);
@@ -157,6 +165,7 @@ function Palette({ onClose }: { onClose: () => void }) {
     else return;
     event.preventDefault();
   };
+
   return (
     <Dialog title="Go to or find" onClose={onClose}>
       <span className="input">

@@ -55,6 +55,7 @@ export function Rail({ current }: { current: string }) {
 function Navigation({ current, onChoose }: { current: string; onChoose: () => void }) {
   const rights = useRights();
   const problems = useFullSummary()?.problems.length ?? 0;
+
   const offered = PAGES.filter((page) => isOffered(page, rights));
 
   const linkOf = ({ id, title, icon }: Page) => (
@@ -87,7 +88,9 @@ function AccountMenu() {
   const { name, kind } = useStore(session) as Session;
   const isAdministrator = useRights().may("admin:CreateUser");
   const [dialog, open] = useDialog();
+
   const initials = (name.match(/[\p{L}\p{N}]+/gu) ?? []).slice(0, 2).map(([first]) => first);
+
   return (
     <div className="me">
       <span className="avatar" aria-hidden>
@@ -125,6 +128,7 @@ function AccountMenu() {
 
 function Appearance({ onClose }: { onClose: () => void }) {
   const { theme, density, shortcuts } = useStore(preferences);
+
   return (
     <Dialog title="Appearance" onClose={onClose}>
       <Choice

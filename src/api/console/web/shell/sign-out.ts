@@ -16,12 +16,14 @@ export async function signOut({ everywhere = false } = {}): Promise<void> {
   const { keys, kind, revokeType, hasEnded } = session.get() as Session;
   // The cookies go first. Otherwise a request that fails after the revocation would renew the session with them.
   await consoleCall("DELETE", "session");
+
   if (kind !== "access key" && !hasEnded) {
     const query = everywhere ? { fullRevoke: "true" } : { tokenRevokeType: revokeType };
     const revoked = sendWith(keys, { method: "POST", path: `/minio/admin/v3/revoke-tokens/${kind}`, query });
     // A person without any policy may not even revoke their own keys, which then allow nothing anyway.
     await orElse(revoked, null, "InvalidAccessKeyId", "ExpiredToken", "AccessDenied");
   }
+
   channel.postMessage(null);
   history.replaceState(null, "", "#/");
   location.reload();

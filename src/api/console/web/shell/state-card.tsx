@@ -37,6 +37,7 @@ export function weakestFirst(sets: readonly SetRow[]): SetRow[] {
 export function StateCard() {
   const { data, error } = useSummary();
   const summary = useFullSummary();
+
   // An old "safe" must not stay on the screen while the server does not respond.
   if (error !== null)
     return (
@@ -44,9 +45,12 @@ export function StateCard() {
         The state of the data is not known
       </a>
     );
+
   if (data === undefined) return null;
+
   const title = <strong className={toneOf(data.state)}>{titleOf(data.state, summary)}</strong>;
   if (summary === undefined) return <p className="state">{title}</p>;
+
   const [weakest] = weakestFirst(summary.sets);
   return (
     <a className="state" href="#/health">
@@ -63,6 +67,7 @@ function Detail({ summary: { nodes, drives, driveCounts, problems, sets } }: { s
 
   if (nodes.offline.length > 0) return <span className="bad">{plural(nodes.offline.length, "node")} offline</span>;
   if (broken.length > 0) return <span className="bad">{plural(broken.length, "drive")} offline</span>;
+
   if (healing.length > 0) {
     const share = Math.min(...healing.map((drive) => healedShare(drive) ?? 0));
     return (
@@ -71,6 +76,7 @@ function Detail({ summary: { nodes, drives, driveCounts, problems, sets } }: { s
       </span>
     );
   }
+
   if (problems.length > 0) return <span className="mending">{plural(problems.length, "problem")}</span>;
   const online = driveCounts?.online ?? sets.reduce((sum, set) => sum + set.online, 0);
   return <span className="quiet">{plural(online, "drive")} online</span>;

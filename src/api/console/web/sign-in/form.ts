@@ -25,10 +25,12 @@ export function showSignInForm(): Promise<void> {
   showSite();
   showProviders();
   const usesDirectory = offerDirectory();
+
   byId("reveal").onclick = () => {
     secret.type = secret.type === "password" ? "text" : "password";
     byId("reveal").ariaPressed = String(secret.type === "text");
   };
+
   const signIn = async (): Promise<void> => {
     if (!usesDirectory()) return await signInWithKey(name.value.trim(), secret.value);
 
@@ -36,10 +38,12 @@ export function showSignInForm(): Promise<void> {
     if (!isSecureContext) throw new Error("Directory accounts can sign in only over https.");
     await signInWithLdap(name.value.trim(), secret.value);
   };
+
   byId("form").onsubmit = (event) => {
     event.preventDefault();
     background(attempt(signIn));
   };
+
   byId("sign-in").hidden = false;
   name.focus();
   if (isBackFromProvider()) background(attempt(finishWithProvider));
@@ -70,6 +74,7 @@ async function attempt(work: () => Promise<void>): Promise<void> {
     problem.textContent = signInProblem(error);
     problem.hidden = false;
   }
+
   submit.disabled = false;
 }
 
@@ -90,13 +95,16 @@ function offerDirectory(): () => boolean {
   let isChosen = false;
   const toggle = byId("directory");
   toggle.hidden = !hello.get().providers.some(({ kind }) => kind === "ldap");
+
   toggle.onclick = () => {
     isChosen = !isChosen;
     toggle.textContent = isChosen ? "Use an access key" : "Use a directory account (LDAP)";
     byId("or").textContent = isChosen ? "or with a directory account" : "or with an access key";
     byId("name-label").textContent = isChosen ? "Directory user name" : "Access key or user name";
     byId("secret-label").textContent = isChosen ? "Password" : "Secret key";
+
     byId("name").focus();
   };
+
   return () => isChosen;
 }

@@ -26,6 +26,7 @@ export async function goToProvider(provider: string): Promise<void> {
   const challenge = base64UrlOf(sha256Of(pending.verifier));
   const request = { provider, callback: callbackUrl(), state: pending.state, challenge };
   const { url } = await consoleCall<{ url: string }>("POST", "oidc-start", request);
+
   sessionStorage.setItem(STORAGE_KEY, JSON.stringify(pending));
   location.assign(url);
 }
@@ -43,6 +44,7 @@ export async function finishWithProvider(): Promise<void> {
   history.replaceState(null, "", pending?.hash || "#/");
   if (pending === null || pending.state !== response.get("state"))
     throw new Error("This sign-in was not started in this tab. Please try again.");
+
   const code = response.get("code");
   if (code === null)
     throw new Error(`The provider refused the sign-in: ${response.get("error_description") ?? response.get("error")}`);

@@ -78,6 +78,7 @@ async function deleteAll(
   const markers: VersionName[] = [];
   const failures = new Failures();
   let count = 0;
+
   for await (const batch of batches(signal)) {
     const outcome = await tasks.request(signal, () => deleteObjects(bucket, batch, signal));
     if (markers.length <= UNDO_MAX) markers.push(...outcome.markers);
@@ -86,6 +87,7 @@ async function deleteAll(
     count += batch.length - outcome.errors.length;
     report(`${formatCount(count)} deleted`);
   }
+
   failures.throwIfAny("deleted");
   return { count, markers };
 }
@@ -96,14 +98,17 @@ export function queueDelete(bucket: string, entries: readonly Entry[], what: str
     // Without version IDs: with one, the version itself would be destroyed.
     for await (const batch of objectsIn(bucket, entries, signal)) yield batch.map(({ key }) => ({ key }));
   }
+
   enqueue(`Delete ${what}`, async (signal, report) => {
     const { count, markers } = await deleteAll(bucket, keys, signal, report);
     const batches = () =>
       Array.from({ length: Math.ceil(count / 1000) }, (_, i) => markers.slice(i * 1000, (i + 1) * 1000));
+
     const undo = (): void =>
       enqueue(`Restore ${what}`, async (signal) => {
         await deleteAll(bucket, batches, signal, () => "");
       });
+
     // A marker with the ID "null" has replaced the object, in a bucket whose versioning is suspended.
     const canUndo = markers.length === count && markers.every(({ versionId }) => versionId !== "null");
     notify(`Deleted ${what}.`, canUndo ? { action: { label: "Undo", run: undo } } : {});
@@ -134,6 +139,7 @@ export function queueTransfer({ bucket, entries, prefix, to, kind }: Transfer, w
     const mayReplace = kind !== "rename" && (await keepsVersions(to.bucket));
     const failures = new Failures();
     let count = 0;
+
     const transfer = async (entry: Entry): Promise<void> => {
       const target = { bucket: to.bucket, key: to.prefix + entry.key.slice(prefix.length), mayReplace };
       if (target.key === "") return; // the object that makes a folder exist has no counterpart at the top of a bucket
@@ -157,6 +163,7 @@ export function queueTransfer({ bucket, entries, prefix, to, kind }: Transfer, w
         failures.add(isTaken ? new Error(`${target.key} exists already, or ${entry.key} has changed.`) : error);
       }
     };
+
     await forEachObject(bucket, entries, signal, transfer);
     failures.throwIfAny(done);
   });
@@ -177,6 +184,7 @@ export function queueTagging(
   enqueue(`Tag ${what}`, async (signal, report) => {
     const failures = new Failures();
     let count = 0;
+
     const tag = async ({ key }: Entry): Promise<void> => {
       try {
         await tasks.request(signal, () => addTags(key));
@@ -186,6 +194,7 @@ export function queueTagging(
         failures.add(error);
       }
     };
+
     await forEachObject(bucket, entries, signal, tag);
     failures.throwIfAny("tagged");
     notify(`Tagged ${plural(count, "file")}.`);

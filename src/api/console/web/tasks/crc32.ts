@@ -27,6 +27,7 @@ function update(start: number, view: DataView): number {
       table[256 + ((crc >>> 16) & 0xff)]! ^
       table[crc >>> 24]!;
   }
+
   for (; i < view.byteLength; i++) crc = at((crc ^ view.getUint8(i)) & 0xff) ^ (crc >>> 8);
   return crc;
 }

@@ -44,6 +44,7 @@ class Clearing {
 
     for await (const upload of openUploadsOf(bucket, signal)) {
       if (upload.startedMs > this.confirmedMs) continue;
+
       try {
         await tasks.request(signal, () => abortOpenUpload(bucket, upload, signal));
         this.aborted++;
@@ -94,6 +95,7 @@ class Clearing {
       this.locked++;
       return;
     }
+
     this.refused++;
     this.firstRefusal ||= error.message;
   }
@@ -142,6 +144,7 @@ export function queueEmptyBucket(bucket: string, onEnd: () => void): Promise<voi
       if (!(error instanceof ApiError && error.code === "AccessDenied")) throw error;
       run.noteRefusal(error);
     }
+
     await run.deleteVersions();
 
     run.throwIfAnyIsLeft();

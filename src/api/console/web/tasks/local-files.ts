@@ -11,10 +11,12 @@ export function chooseFiles(what: "files" | "folder", chosen: (files: LocalFile[
   const input = document.createElement("input");
   Object.assign(input, { type: "file", multiple: true, hidden: true, webkitdirectory: what === "folder" });
   input.oncancel = () => input.remove();
+
   input.onchange = () => {
     chosen([...(input.files ?? [])].map((file) => [file.webkitRelativePath || file.name, file]));
     input.remove();
   };
+
   document.body.append(input); // some browsers drop the choice of an input that is not in the document
   input.click();
 }
@@ -24,6 +26,7 @@ export async function transferredFiles({ items }: DataTransfer): Promise<LocalFi
   // The items are gone after the first `await`.
   const roots = [...items].map((item) => item.webkitGetAsEntry() ?? item.getAsFile());
   const found: LocalFile[] = [];
+
   for (const root of roots) {
     if (root instanceof File) found.push([root.name, root]);
     else if (root !== null) await collect(root, found);
@@ -38,6 +41,7 @@ async function collect(entry: FileSystemEntry, found: LocalFile[]): Promise<void
     found.push([path, file]);
     return;
   }
+
   const reader = (entry as FileSystemDirectoryEntry).createReader();
   // Each call returns only some of the entries.
   const read = (): Promise<FileSystemEntry[]> => new Promise((resolve, reject) => reader.readEntries(resolve, reject));

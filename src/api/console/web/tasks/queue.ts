@@ -101,6 +101,7 @@ export class TaskQueue {
     while (!isFree() && !signal.aborted) await this.nextChange(signal);
     signal.throwIfAborted();
     this.requests.set(this.requests.get() + 1);
+
     try {
       return await send();
     } finally {
@@ -115,6 +116,7 @@ export class TaskQueue {
         signal.removeEventListener("abort", changed);
         resolve();
       };
+
       const subscriptions = [this.requests, this.isPaused, isReachable].map((store) => store.subscribe(changed));
       signal.addEventListener("abort", changed);
     });
@@ -143,6 +145,7 @@ export class TaskQueue {
   private async run(task: Task): Promise<void> {
     const controller = new AbortController();
     this.running.set(task, controller);
+
     try {
       await task.run(controller.signal);
       this.totals.doneTasks++;
@@ -153,6 +156,7 @@ export class TaskQueue {
       else this.failed.set(task, messageOf(error));
       controller.abort(); // ends the task's other requests
     }
+
     this.running.delete(task);
     this.advance();
   }

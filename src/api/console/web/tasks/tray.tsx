@@ -22,13 +22,16 @@ export function Tray() {
   const { totals, failed, conflicts } = tasks;
   useEffect(loadInterrupted, []);
   useLeaveWarning(isBusy);
+
   useEffect(() => {
     if (!isBusy) return;
     const timer = setInterval(refreshIdle, REFRESH_MS);
     return () => clearInterval(timer);
   }, [isBusy]);
+
   useEffect(() => tasks.version.subscribe(() => tasks.isBusy || refreshAll()), []);
   const isShown = isBusy || totals.uploads > 0 || failed.size + conflicts.size > 0;
+
   return (
     <>
       <Interrupted />
@@ -64,6 +67,7 @@ function Tasks() {
   const { isBusy, totals, running, failed } = tasks;
   const doneBytes = [...running.keys()].reduce((sum, task) => sum + task.doneBytes, totals.doneBytes);
   const rate = useRate(doneBytes);
+
   const isComplete = totals.doneTasks === totals.tasks;
 
   const leftMs = (1000 * (totals.bytes - doneBytes)) / rate;
@@ -113,6 +117,7 @@ function Tasks() {
 
 function Rows() {
   const { running, failed, totals } = tasks;
+
   return (
     <ul>
       {[...running.keys()].map((task, index) => (
@@ -158,10 +163,12 @@ function Rows() {
 function Conflicts() {
   const all = [...tasks.conflicts];
   if (all[0] === undefined) return null;
+
   const choose = (choice: "replace" | "keep both") => {
     for (const task of all) task.resolve?.(choice);
     tasks.retry(all);
   };
+
   return (
     <div className="banner" role="alert">
       <span>
@@ -184,8 +191,10 @@ function Conflicts() {
 function Interrupted() {
   const uploads = useStore(interrupted);
   if (uploads[0] === undefined) return null;
+
   const [folder, name] = splitKey(uploads[0].key);
   const path = `${uploads[0].bucket}/${folder}`;
+
   return (
     <div className="banner">
       <span>

@@ -109,10 +109,12 @@ export class Upload implements Task {
   /** Sends the file or a part of it, and returns the ETag. */
   private async put(body: Blob, query: Query, more: Record<string, string>, crc32: string, signal: AbortSignal) {
     let counted = 0;
+
     const onProgress = (bytes: number): void => {
       this.doneBytes += bytes - counted;
       counted = bytes;
     };
+
     const headers = { ...more, "x-amz-checksum-crc32": crc32 };
     const request = { method: "PUT", path: pathOf(this.bucket, this.key), query, headers, body, signal };
     const response = await tasks.request(signal, () => send(request, { onProgress }));
@@ -134,6 +136,7 @@ export class Upload implements Task {
     );
     const complete = { key, query: { uploadId }, headers: this.guard, body: element("CompleteMultipartUpload", list) };
     await tasks.request(signal, () => s3Xml("POST", bucket, { ...complete, signal }));
+
     forgetUpload(upload);
     this.multipart = undefined;
   }
@@ -189,19 +192,23 @@ export class Upload implements Task {
   private async open(signal: AbortSignal): Promise<{ upload: UnfinishedUpload; stored: Map<number, Part> }> {
     const { bucket, key, totalBytes: size } = this;
     const earlier = takeUnfinished(bucket, key, size);
+
     if (earlier !== undefined) {
       const listing = tasks.request(signal, () => storedParts(earlier, signal));
       const stored = await orElse(listing, null, "NoSuchUpload", "AccessDenied");
+
       if (stored !== null) {
         this.multipart = earlier;
         return { upload: earlier, stored };
       }
       forgetUpload(earlier);
     }
+
     const headers = { ...this.contentType, "x-amz-checksum-algorithm": "CRC32" };
     const root = await tasks.request(signal, () =>
       s3Xml("POST", bucket, { key, query: { uploads: "" }, headers, signal }),
     );
+
     const partBytes = Math.max(this.partBytesMin, Math.ceil(size / PARTS_MAX / MIB) * MIB);
     this.multipart = { bucket, key, size, partBytes, uploadId: textOf(root, "UploadId") };
     rememberUpload(this.multipart);

@@ -3,10 +3,12 @@
 /** Copies text to the clipboard. */
 export async function copyText(text: string): Promise<void> {
   if (isSecureContext) return await navigator.clipboard.writeText(text);
+
   const supply = (event: ClipboardEvent): void => {
     event.clipboardData?.setData("text/plain", text);
     event.preventDefault();
   };
+
   document.addEventListener("copy", supply);
   const isCopied = document.execCommand("copy");
   document.removeEventListener("copy", supply);

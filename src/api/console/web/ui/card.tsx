@@ -68,6 +68,7 @@ export function Table(props: {
   if (props.rows.length === 0 && props.empty !== undefined) return <p className="soft">{props.empty}</p>;
 
   const classOf = (title: string) => (title === "" || title.startsWith(">") ? "num" : undefined);
+
   return (
     <div className="sideways" tabIndex={0}>
       <table className="inner" aria-label={props.label}>

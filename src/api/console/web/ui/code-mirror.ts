@@ -58,10 +58,12 @@ function linesOf(text: Text, range: Range | null) {
 export function createEditor(host: HTMLElement, options: () => Options): Editor {
   const root = host.shadowRoot ?? host.attachShadow({ mode: "open" });
   const highlighted = new Compartment();
+
   const complete = (context: CompletionContext) => {
     const word = context.matchBefore(/"[\w:*/.-]+/);
     return word && { from: word.from + 1, options: (options().words ?? []).map((label) => ({ label })) };
   };
+
   const view = new EditorView({
     parent: root,
     root,
@@ -84,6 +86,7 @@ export function createEditor(host: HTMLElement, options: () => Options): Editor 
       EditorView.updateListener.of(({ docChanged, state }) => docChanged && options().onChange(state.doc.toString())),
     ],
   });
+
   return {
     show(text, highlight) {
       const { doc } = view.state;

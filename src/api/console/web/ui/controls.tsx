@@ -32,6 +32,7 @@ export function Button({ kind, small, icon, label, denied, className, children, 
     event.preventDefault();
     notify(denied ?? "", { isError: true });
   };
+
   return (
     <button
       type="button"
@@ -60,6 +61,7 @@ export function CopyButton({ text, ...rest }: ButtonProps & { text: string }) {
     const timer = isCopied ? setTimeout(() => setCopied(false), 2_000) : undefined;
     return () => clearTimeout(timer);
   }, [isCopied]);
+
   const copy = () => background(copyText(text).then(() => setCopied(true)));
   return <Button icon={isCopied ? Check : Copy} onClick={copy} {...rest} />;
 }
@@ -92,6 +94,7 @@ export function SearchBox(props: {
 }) {
   const input = useRef<HTMLInputElement>(null);
   useShortcuts({ "/": () => input.current?.focus() });
+
   return (
     <label className="input search">
       <Icon of={Search} />
@@ -112,6 +115,7 @@ export function SearchBox(props: {
 /** A time in the browser's zone, with UTC in the tooltip. `isExact` adds the seconds. */
 export function Time({ ms, isExact }: { ms: number; isExact?: boolean }) {
   if (!Number.isFinite(ms)) return null;
+
   const utc = new Date(ms).toISOString();
   return (
     <time dateTime={utc} title={utc}>

@@ -59,6 +59,7 @@ export function DataTable<Row>(props: DataTableProps<Row>) {
   };
 
   const tabStop = focused >= first && focused < end ? focused : first;
+
   const rowAt = (row: Row, index: number) => (
     <tr
       key={keyOf(row)}
@@ -148,6 +149,7 @@ function useSorted<Row>(rows: readonly Row[], columns: readonly Column<Row>[], s
   const cache = useRef({ rows, sort: null as Sort | null, sorted: rows });
   const sortBy = columns.find(({ title }) => title === sort?.title)?.sortBy;
   if (sort === null || sortBy === undefined) return rows;
+
   if (cache.current.rows !== rows || cache.current.sort !== sort) {
     const sign = sort.direction === "ascending" ? 1 : -1;
     const sorted = rows.toSorted((a, b) => sign * (Number(sortBy(a) > sortBy(b)) - Number(sortBy(a) < sortBy(b))));

@@ -77,10 +77,12 @@ export function Form({ name, action, onSubmit, onCancel, isDone, isDanger, needs
 /** A form in a dialog. It closes when `onSubmit` succeeds, unless `staysOpen` is set. */
 export function FormDialog(props: DialogProps & Omit<FormProps, "onCancel"> & { staysOpen?: boolean }) {
   const { title, large, onClose, onSubmit, staysOpen, ...form } = props;
+
   const submit = async () => {
     await onSubmit();
     if (!staysOpen) onClose?.();
   };
+
   return (
     <Dialog title={title} large={large} onClose={onClose}>
       <Form {...form} onSubmit={submit} onCancel={onClose} />
@@ -91,6 +93,7 @@ export function FormDialog(props: DialogProps & Omit<FormProps, "onCancel"> & { 
 /** Asks before something is destroyed. With `typed`, the person must type that name. */
 export function ConfirmDialog({ typed, children, ...dialog }: Parameters<typeof FormDialog>[0] & { typed?: string }) {
   const [text, setText] = useState("");
+
   return (
     <FormDialog isDanger {...dialog}>
       {children}

@@ -59,6 +59,7 @@ export function Field({ label, value, onChange, hint, problem, mono, children, .
   };
 
   const Control = (rest.rows === undefined ? "input" : "textarea") as "input";
+
   return (
     <div className="field">
       <label htmlFor={id}>{label}</label>
@@ -116,6 +117,7 @@ interface OptionsProps<T extends string> {
 /** One of many options, in a drop-down list. */
 export function Select<T extends string>({ label, value, onChange, options }: OptionsProps<T>) {
   const id = useId();
+
   return (
     <div className="field">
       <label htmlFor={id}>{label}</label>
@@ -136,6 +138,7 @@ export function Select<T extends string>({ label, value, onChange, options }: Op
 export function Choice<T extends string>(props: OptionsProps<T> & { disabled?: readonly T[] }) {
   const { label, value, onChange, options, disabled } = props;
   const name = useId();
+
   return (
     <fieldset className="choice">
       <legend className="label">{label}</legend>
@@ -163,6 +166,7 @@ export function Checkbox(props: {
   onChange: (checked: boolean) => void;
 }) {
   const { label, hint, onChange, ...rest } = props;
+
   return (
     <label className="tick">
       <input type="checkbox" onChange={(event) => onChange(event.target.checked)} {...rest} />

@@ -20,8 +20,10 @@ export function JsonEditor(props: JsonEditorProps) {
   const host = useRef<HTMLDivElement>(null);
   const latestProps = useEffectEvent(() => props);
   const [editor, setEditor] = useState<Editor>();
+
   useEffect(() => {
     let made: Editor | undefined;
+
     const create = async () => {
       const { createEditor } = await import("./code-mirror.ts");
       if (host.current === null) return;
@@ -29,9 +31,11 @@ export function JsonEditor(props: JsonEditorProps) {
       made = createEditor(host.current, () => latestProps());
       setEditor(made);
     };
+
     background(create());
     return () => made?.destroy();
   }, []);
+
   useEffect(() => editor?.show(props.value, props.highlight ?? null), [editor, props.value, props.highlight]);
   return <div className="code" ref={host} />;
 }

@@ -22,6 +22,7 @@ export function ActionMenu(props: {
   className?: string;
 }) {
   const { label, actions, icon = Ellipsis, className = "plain small only" } = props;
+
   return (
     <MenuTrigger>
       <MenuButton className={`btn ${className}`} aria-label={label}>
@@ -55,6 +56,7 @@ export function ActionMenu(props: {
 /** An action as a button of its own. */
 export function ActionButton({ action, ...rest }: ButtonProps & { action: Action | false }) {
   if (action === false) return null;
+
   return (
     <Button icon={action.icon} denied={action.denied} onClick={action.run} {...rest}>
       {action.label}

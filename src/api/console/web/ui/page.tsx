@@ -26,6 +26,7 @@ export function PageHead(props: { title: string; parents?: readonly Link[]; badg
   const { title, parents = [], badge, children } = props;
   const up = parents.at(-1);
   useTitle(title);
+
   return (
     <header className="head">
       {up === undefined ? (
@@ -59,6 +60,7 @@ function Parents({ parents }: { parents: readonly Link[] }) {
       <Icon of={ChevronRight} />
     </Fragment>
   );
+
   if (parents.length <= PARENTS_SHOWN_MAX) return parents.map(crumb);
 
   const folded = parents.slice(2, -1).map(({ text, href }) => ({
@@ -66,6 +68,7 @@ function Parents({ parents }: { parents: readonly Link[] }) {
     label: visibleName(text),
     run: () => navigate(href),
   }));
+
   return (
     <>
       {parents.slice(0, 2).map(crumb)}

@@ -14,12 +14,15 @@ export function Picker(props: {
 }) {
   const { label, names, chosen, onChange } = props;
   const [filter, setFilter] = useState("");
+
   const matching = [...new Set([...names, ...chosen])].filter((name) => matchesFilter(name, filter));
   const shown = matching.filter((name, i) => i < SHOWN_MAX || chosen.includes(name));
   const set = (name: string, isOn: boolean) =>
     onChange([...chosen.filter((other) => other !== name), ...(isOn ? [name] : [])]);
+
   const onKeyDown = (event: KeyboardEvent) => {
     if (event.key !== "Enter") return;
+
     event.preventDefault();
 
     const match = matching.includes(filter) ? filter : matching[0];

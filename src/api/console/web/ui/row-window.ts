@@ -39,6 +39,7 @@ export function useRowWindow(count: number) {
   const [view, setView] = useState({ top: 0, shown: 30, rowPx: 36 });
   const [focused, setFocused] = useState(0);
   const wantsFocus = useRef(false);
+
   const [measure] = useState(() => () => {
     const element = scroller.current;
     if (element === null) return;
@@ -48,17 +49,20 @@ export function useRowWindow(count: number) {
     const shown = Math.ceil(Math.min(element.clientHeight, innerHeight) / rowPx) + STEP_ROWS;
     setView((old) => (old.top === top && old.shown === shown && old.rowPx === rowPx ? old : { top, shown, rowPx }));
   });
+
   useLayoutEffect(() => {
     const observer = new ResizeObserver(() => requestAnimationFrame(measure));
     for (const element of [scroller.current, scroller.current?.firstElementChild])
       if (element) observer.observe(element);
     return () => observer.disconnect();
   }, [measure]);
+
   useLayoutEffect(() => {
     if (!wantsFocus.current) return;
     wantsFocus.current = false;
     scroller.current?.querySelector<HTMLElement>(`[aria-rowindex="${focused + 2}"]`)?.focus();
   });
+
   const focus = (wanted: number) => {
     const index = Math.max(0, Math.min(count - 1, wanted));
     const element = scroller.current as HTMLElement;
@@ -70,6 +74,7 @@ export function useRowWindow(count: number) {
     setFocused(index);
     setView((old) => ({ ...old })); // renders even if nothing else changed, so that the focus moves
   };
+
   const end = Math.min(count, view.top + view.shown + OVERSCAN_ROWS);
   const first = Math.max(0, Math.min(view.top, end - view.shown) - OVERSCAN_ROWS);
   const pageRows = Math.max(1, end - first - 2 * OVERSCAN_ROWS - STEP_ROWS);

@@ -44,6 +44,7 @@ export function SizeField(props: {
   problem?: string | null;
 }) {
   const { label, value, onChange, hint, problem = sizeProblem(value) } = props;
+
   return (
     <Field
       label={label}

@@ -27,6 +27,7 @@ export function Failure({ error, needs, retry }: { error: unknown; needs?: strin
   const isDenied = api?.code === "AccessDenied" && !api.isLocked && needs !== undefined;
   const text = isDenied ? `You need the permission ${visibleName(needs)}.` : messageOf(error);
   const details = [api?.code, api?.requestId && `request ${api.requestId}`].filter(Boolean).join(" · ");
+
   return (
     <div className="failure" role="alert">
       <Icon of={CircleAlert} />
@@ -64,6 +65,7 @@ export function Loaded<T>(props: {
   children: (data: T) => ReactNode;
 }) {
   const { data, error, refetch, dataUpdatedAt } = props.query;
+
   return (
     <>
       {error !== null && <Failure error={error} needs={props.needs} retry={refetch} />}

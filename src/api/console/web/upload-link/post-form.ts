@@ -20,14 +20,17 @@ export interface UploadGrant {
 export function grantOf(params: URLSearchParams): UploadGrant | null {
   const policy = params.get("policy") ?? "";
   const signature = params.get("signature") ?? "";
+
   try {
     const json = decodeUtf8(atob(policy));
     const { expiration, conditions } = JSON.parse(json) as { expiration: string; conditions: unknown[] };
     const lists = conditions.filter((one) => Array.isArray(one));
     const { bucket, ...fixed } = Object.assign({}, ...conditions.filter((one) => !Array.isArray(one)));
+
     const prefix = lists.find(([, field]) => field === "$key")?.[2];
     const bytesMax = Number(lists.find(([kind]) => kind === "content-length-range")?.[2]);
     const expiresMs = Date.parse(expiration);
+
     const isWhole = typeof bucket === "string" && typeof prefix === "string" && /^[0-9a-f]{64}$/.test(signature);
     if (!isWhole || !Number.isFinite(bytesMax + expiresMs)) return null;
     return { bucket, prefix, bytesMax, expiresMs, fields: { ...fixed, policy, "x-amz-signature": signature } };
@@ -59,6 +62,7 @@ async function post(
   const body = new FormData();
   const all = { ...fields, key: prefix + name, "content-type": file.type || "application/octet-stream", file };
   for (const [field, value] of Object.entries(all)) body.append(field, value);
+
   const init = { method: "POST", headers: { "if-none-match": "*" }, body, signal: undefined };
   const response = await upload(gatewayUrl(pathOf(bucket)), init, onProgress);
   if (!response.ok) throw await errorOf(response);

@@ -78,6 +78,7 @@ function UploadPage() {
   const { params } = useRoute();
   const grant = grantOf(params);
   useTitle("Upload files");
+
   return (
     <main className="upload-link stack">
       <div className="brand">
@@ -106,10 +107,12 @@ function Uploads({ grant }: { grant: UploadGrant }) {
 
   useLeaveWarning(isBusy);
   useListener("dragover", (event) => event.preventDefault());
+
   useListener("drop", (event) => {
     event.preventDefault();
     if (event.dataTransfer) background(transferredFiles(event.dataTransfer).then(add));
   });
+
   return (
     <>
       <h1>

@@ -40,6 +40,7 @@ async function setPublic(bucket: string, arn: string, isPublic: boolean): Promis
 export function AccessTab({ bucket }: { bucket: string }) {
   const rights = useRights();
   const query = useQuery({ queryKey: ["bucket-policy", bucket], queryFn: () => readPolicy(bucket) });
+
   return (
     <div className="page tab">
       <Loaded query={query} needs={`s3:GetBucketPolicy on ${bucket}`}>
@@ -73,11 +74,13 @@ export function AccessTab({ bucket }: { bucket: string }) {
 function PublicAccess({ bucket, policy }: { bucket: string; policy: string }) {
   const denied = useRights().denied("s3:PutBucketPolicy", bucket);
   const [dialog, open] = useDialog();
+
   const { arns, otherActions } = publicAccessOf(policy);
   const isOpen = arns.length + otherActions.length > 0;
 
   const edit = () => open((close) => <PolicyDialog bucket={bucket} policy={policy} onClose={close} />);
   const publish = () => open((close) => <PublishDialog bucket={bucket} onClose={close} />);
+
   return (
     <Card
       title="Public access"
@@ -170,6 +173,7 @@ function PublishDialog({ bucket, onClose }: { bucket: string; onClose: () => voi
 
 function PolicyDialog({ bucket, policy, onClose }: { bucket: string; policy: string; onClose: () => void }) {
   const [text, setText] = useState(policy === "" ? "" : policyText(JSON.parse(policy)));
+
   return (
     <FormDialog
       name="bucket-policy"

@@ -35,9 +35,11 @@ function Extent({ count }: { count: number }) {
 export function Waiting(props: Props) {
   type Line = { object: string; versionId: string; replTimestamp: string; deletemarker: boolean; dStatus?: string };
   const query = useFirst<Line>("POST", "replication/diff", props);
+
   const rowOf = ({ object, versionId, replTimestamp, deletemarker, dStatus }: Line) => {
     const written = deletemarker ? "Delete marker" : "Version";
     const change = dStatus === undefined ? written : "Deleted version";
+
     return [
       object + versionId,
       <Name key="name">{object}</Name>,
@@ -45,6 +47,7 @@ export function Waiting(props: Props) {
       <Time key="since" ms={Date.parse(replTimestamp)} />,
     ] as const;
   };
+
   return (
     <Dialog large title="Versions that wait to be sent" onClose={props.onClose}>
       <Loaded query={query} needs="admin:ReplicationDiff">
@@ -62,7 +65,9 @@ export function Waiting(props: Props) {
 export function Refused(props: Props) {
   const { bucket, arn, onClose } = props;
   const query = useFirst<{ key: string; versionId: string; reason?: string }>("GET", "replication/failed", props);
+
   const retry = () => admin("POST", "replication/retry", { query: { bucket, arn } });
+
   return (
     <FormDialog
       name="retry-refused"

@@ -47,6 +47,7 @@ interface Holding extends Holder {
 /** Returns what a policy allows in the bucket, by folder: "list, read", or "read in invoices/". */
 function abilitiesOf(text: string, bucket: string): string {
   const rules = rulesOf("", text);
+
   const allowedAt = (path: string) =>
     Object.entries(ABILITIES)
       .filter(([, action]) => simulate(rules, { user: "*", action, path }).verdict === "allow")
@@ -59,6 +60,7 @@ function abilitiesOf(text: string, bucket: string): string {
       const words = allowedAt(examplePathOf(pattern, "*")).filter((word) => !everywhere.includes(word));
       return words.length === 0 ? [] : `${words.join(", ")} in ${pattern.slice(bucket.length + 1)}`;
     });
+
   return [everywhere.join(", "), ...folders].filter(Boolean).join("; ");
 }
 
@@ -85,6 +87,7 @@ function useHoldings(bucket: string): Holding[] {
       const kinds = ["groups", "users"] as const;
       return kinds.flatMap((kind) => held[kind].map((name) => ({ kind, name, policy, grant, abilities })));
     });
+
     return holdings.sort((a, b) => a.name.localeCompare(b.name));
   }, [documents, holders, bucket]);
 }
@@ -96,11 +99,13 @@ export function BucketHolders({ bucket }: { bucket: string }) {
   const [dialog, open] = useDialog();
   const [filter, setFilter] = useState("");
   const all = useHoldings(bucket);
+
   const matching = all.filter(({ name }) => matchesFilter(name, filter));
 
   const rowOf = (holding: Holding) => {
     const { kind, name, policy, grant, abilities } = holding;
     const takeAway = () => open((close) => <TakeAwayDialog holding={holding} onClose={close} />);
+
     return [
       JSON.stringify([kind, name, policy]),
       <span key="who" className="name">
@@ -140,6 +145,7 @@ export function BucketHolders({ bucket }: { bucket: string }) {
     );
 
   const give = () => open((close) => <GiveDialog bucket={bucket} onClose={close} />);
+
   return (
     <Card
       title="Users and groups"
@@ -164,10 +170,12 @@ function GiveDialog({ bucket, onClose }: { bucket: string; onClose: () => void }
   const allUsers = useUsers().data?.map(({ name }) => name);
   const allGroups = useGroups().data ?? [];
   const documents = usePolicies().data;
+
   const [users, setUsers] = useState<readonly string[]>([]);
   const [groups, setGroups] = useState<readonly string[]>([]);
   const [typed, setTyped] = useState("");
   const [access, setAccess] = useState<Grant["access"]>("read");
+
   const folder = folderOf(typed);
 
   const isOfFolder = (policy: string): boolean => {
@@ -185,6 +193,7 @@ function GiveDialog({ bucket, onClose }: { bucket: string; onClose: () => void }
     // What somebody had for the same folder is replaced. Otherwise "Only read" would leave a right to write.
     const policy = await policyFor({ bucket, folder, access });
     const holders = await readHolders();
+
     for (const holder of chosen) {
       const before = policiesHeldBy(holders, holder.kind, holder.name).filter(
         (one) => one === policy || isOfFolder(one),

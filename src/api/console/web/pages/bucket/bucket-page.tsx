@@ -19,20 +19,25 @@ import { BUCKET_TABS } from "./tabs.ts";
 export function BucketPage({ bucket, prefix }: BucketFolder) {
   const rights = useRights();
   const wanted = useRoute().params.get("tab");
+
   const tab = BUCKET_TABS.find(({ id }) => id === wanted);
   const here = `/buckets/${bucket}/${prefix}`;
   const offered = BUCKET_TABS.filter(({ needs }) => needs.some((action) => rights.may(action, bucket)));
+
   const tabs = [
     { id: "objects", text: "Files", href: href(here) },
     ...offered.map(({ id, title }) => ({ id, text: title, href: href(here, { tab: id }) })),
   ];
 
   const names = [bucket, ...(tab === undefined ? prefix.split("/").slice(0, -1) : [])];
+
   const linkOf = (name: string, i: number) => ({
     text: name || "/",
     href: href(`/buckets/${names.slice(0, i + 1).join("/")}/`),
   });
+
   const parents = names.slice(0, -1).map(linkOf);
+
   return (
     <>
       <PageHead title={names.at(-1) || "/"} parents={[{ text: "Buckets", href: "#/buckets" }, ...parents]}>
@@ -51,23 +56,27 @@ function Actions({ showsObjects, ...folder }: BucketFolder & { showsObjects: boo
   const [dialog, open] = useDialog();
   const denied = useRights().denied("s3:PutObject", `${bucket}/${prefix}*`);
   const hasVersions = useBucketDetails(bucket)?.versioning === true;
+
   const connect = {
     label: "Connect",
     icon: Plug,
     run: () => open((close) => <ConnectDialog bucket={bucket} onClose={close} />),
   };
+
   const newFolder = {
     label: "New folder",
     icon: FolderPlus,
     denied,
     run: () => open((close) => <NewFolderDialog {...folder} onClose={close} />),
   };
+
   const restore = {
     label: "Restore this folder as of…",
     icon: History,
     denied,
     run: () => open((close) => <RestoreFolderDialog {...folder} onClose={close} />),
   };
+
   return (
     <>
       <ActionMenu

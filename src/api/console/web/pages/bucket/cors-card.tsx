@@ -66,6 +66,7 @@ export function CorsCard({ bucket }: { bucket: string }) {
 
 function describe(rule: Element) {
   const origins = textsOf(rule, "AllowedOrigin");
+
   return (
     <>
       Pages of{" "}
@@ -81,14 +82,17 @@ function describe(rule: Element) {
 function RuleDialog({ bucket, rule, onClose }: { bucket: string; rule?: Element; onClose: () => void }) {
   const stored = rule && draftOf(rule);
   const [draft, setDraft] = useState(stored ?? NEW_DRAFT);
+
   const methods = wordsOf(draft.AllowedMethod);
 
   const isChanged = (name: keyof Draft) => draft[name] !== stored?.[name];
+
   const bind = (name: keyof Draft, problemOf: (text: string) => string | null) => ({
     value: draft[name],
     problem: isChanged(name) ? problemOf(draft[name]) : null,
     onChange: (text: string) => setDraft({ ...draft, [name]: text }),
   });
+
   const toggle = (method: string, isOn: boolean) => {
     const chosen = METHODS.filter((one) => (one === method ? isOn : methods.includes(one)));
     setDraft({ ...draft, AllowedMethod: chosen.join(", ") });
@@ -140,6 +144,7 @@ function RuleDialog({ bucket, rule, onClose }: { bucket: string; rule?: Element;
 
 function Presets({ draft, onChange }: { draft: Draft; onChange: (draft: Draft) => void }) {
   const isUsed = (preset: Partial<Draft>) => ELEMENTS.every((name) => (preset[name] ?? draft[name]) === draft[name]);
+
   return (
     <div className="row wrap">
       <span className="label">Preset</span>

@@ -69,10 +69,12 @@ export function EventsTab({ bucket }: { bucket: string }) {
   const info = useServerInfo(rights.may("admin:ServerInfo")).data;
   const arns = info && (info.sqsARN ?? []);
   const [dialog, open] = useDialog();
+
   const describe = (rule: Element) => {
     const suffix = filterOf(rule, "suffix");
     const arn = textOf(rule, arnElementOf(rule));
     const events = eventsOf(rule).map((event) => EVENTS[event]?.toLowerCase() ?? event);
+
     return (
       <>
         <Scope prefix={filterOf(rule, "prefix")} />
@@ -81,9 +83,11 @@ export function EventsTab({ bucket }: { bucket: string }) {
       </>
     );
   };
+
   const editor = (rule: Element | undefined, close: () => void) => (
     <RuleDialog bucket={bucket} rule={rule} arns={arns} onClose={close} />
   );
+
   const add =
     arns?.length === 0 ? (
       <a className="btn" href="#/settings/targets">
@@ -94,6 +98,7 @@ export function EventsTab({ bucket }: { bucket: string }) {
         Add rule
       </Button>
     );
+
   return (
     <>
       <Loaded query={useSetting(bucket, "notification")} needs={`s3:GetBucketNotification on ${bucket}`}>
@@ -134,15 +139,19 @@ function keyFilterXmls(prefix: string, suffix: string): string[] {
 function RuleDialog(props: { bucket: string; rule?: Element; arns?: readonly string[]; onClose: () => void }) {
   const { bucket, arns, onClose } = props;
   const rule = props.rule ?? parseXml(NEW_RULE);
+
   const firstArn = textOf(rule, arnElementOf(rule)) || (arns?.[0] ?? "");
   const otherArns = arns?.filter((one) => !isSameTarget(one, firstArn)) ?? [];
   const firstName = targetName(firstArn) + (otherArns.length === arns?.length ? ", which is gone" : "");
+
   const [arn, setArn] = useState(firstArn);
   const [events, setEvents] = useState(eventsOf(rule));
   const [prefix, setPrefix] = useState(filterOf(rule, "prefix"));
   const [suffix, setSuffix] = useState(filterOf(rule, "suffix"));
+
   const submit = async () => {
     if (events.length === 0) throw new Error("Choose at least one event.");
+
     const to = changed(rule, (copy) => {
       setText(copy, [arnElementOf(rule)], arn);
       replaceChildren(copy, "Event", events.map(eventXml));
@@ -150,6 +159,7 @@ function RuleDialog(props: { bucket: string; rule?: Element; arns?: readonly str
     });
     await changeRule(bucket, "notification", { from: props.rule && xmlOf(props.rule), to });
   };
+
   return (
     <FormDialog
       name="event-rule"

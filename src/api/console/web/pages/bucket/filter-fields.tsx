@@ -70,6 +70,7 @@ export function PrefixField({ draft, onChange }: Props) {
 /** The tags and sizes. They are folded away unless the rule has some. */
 export function ConditionFields({ draft, onChange }: Props) {
   const [startsOpen] = useState(draft.tags.length > 0 || draft.larger.text !== "" || draft.smaller.text !== "");
+
   return (
     <details open={startsOpen}>
       <summary className="soft">Only files of some size or with tags</summary>

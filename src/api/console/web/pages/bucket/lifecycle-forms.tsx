@@ -106,6 +106,7 @@ export function EditRule({ bucket, rule, onClose }: { bucket: string; rule: Elem
   const state = useBucketState(bucket, rule);
   const before = parseRule(rule);
   const numbers = numbersOf(rule);
+
   const [draft, setDraft] = useState(draftOf(before.filter));
   const [values, setValues] = useState(numbers.map(({ node }) => node.textContent ?? ""));
   const [oldDays, setOldDays] = useState<string | null>(null);
@@ -118,6 +119,7 @@ export function EditRule({ bucket, rule, onClose }: { bucket: string; rule: Elem
     replaceChildren(copy, "Prefix", []);
     replaceChildren(copy, "Filter", [draftXml(draft)]);
   });
+
   // A rule that was written to leave delete markers goes on doing so.
   const rules: Rules = leavesMarkers(before, state) ? [edited] : withMarkerRemoval(edited, state);
 
@@ -192,6 +194,7 @@ type Rules = ReturnType<typeof withMarkerRemoval>;
 
 function Outcome({ bucket, state, rules: [rule, second] }: { bucket: string; state: BucketState; rules: Rules }) {
   const added = second === undefined ? [] : [parseRule(parseXml(second))];
+
   return (
     <>
       <p className="soft">

@@ -42,12 +42,15 @@ function DryRun({ bucket, rule }: { bucket: string; rule: string }) {
   type Line = { keys: number; rules?: (Counts & { examples: string[] })[] };
   const [line, setLine] = useState<Line>({ keys: 0 });
   const [error, setError] = useState<unknown>(null);
+
   useEffect(() => {
     const abort = new AbortController();
     const options = { query: { bucket }, body: element("LifecycleConfiguration", [rule]), signal: abort.signal };
+
     const run = async () => {
       for await (const next of adminLines<Line>("POST", "lifecycle/preview", options)) setLine(next);
     };
+
     const timer = setTimeout(() => background(run().catch(setError)), PREVIEW_DELAY_MS);
     return () => {
       clearTimeout(timer);
@@ -58,6 +61,7 @@ function DryRun({ bucket, rule }: { bucket: string; rule: string }) {
   if (error !== null) return <Failure error={error} />;
 
   const result = line.rules?.[0];
+
   return (
     <div className="outcome" role="status">
       {result === undefined

@@ -36,6 +36,7 @@ export function LifecycleTab({ bucket }: { bucket: string }) {
   const denied = rights.denied("s3:PutLifecycleConfiguration", bucket);
   const state = useBucketState(bucket);
   const [dialog, open] = useDialog();
+
   const add = (
     <Button
       kind="primary"
@@ -46,6 +47,7 @@ export function LifecycleTab({ bucket }: { bucket: string }) {
       Add rule
     </Button>
   );
+
   return (
     <>
       <Loaded query={useSetting(bucket, "lifecycle")} needs={`s3:GetLifecycleConfiguration on ${bucket}`}>
@@ -86,6 +88,7 @@ function Passes({ bucket }: { bucket: string }) {
   const status = query.data?.[0];
   const { hasStarted = true, nextMs = null, running = null, last = null, failingTransitions: failing } = status ?? {};
   const pass = running ?? last;
+
   return (
     <Card title={running ? "Running now" : "Last run"} note={status && <PassTag status={status} />}>
       {query.error && <Failure error={query.error} retry={query.refetch} />}

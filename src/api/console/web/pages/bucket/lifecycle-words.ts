@@ -55,6 +55,7 @@ export function effectText(rule: Rule, bucket: BucketState): string {
     leavesMarkers(rule, bucket) && "delete markers stay",
     abortDays !== null && `unfinished uploads are aborted ${when({ days: abortDays })}`,
   ];
+
   const sentence = clauses.filter(Boolean).join("; ") || "nothing happens";
   return [`${sentence}.`, ...reservations(rule, bucket)].join(" ");
 }

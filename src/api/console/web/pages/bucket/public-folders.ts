@@ -32,6 +32,7 @@ function isPlainDownload(statement: Statement): boolean {
 export function publicAccessOf(text: string): { readonly arns: string[]; readonly otherActions: string[] } {
   const open = parse(text).Statement.filter(allowsAnyone);
   const others = open.filter((statement) => !isPlainDownload(statement));
+
   return {
     arns: [...new Set(open.filter(isPlainDownload).flatMap(({ Resource }) => listOf(Resource)))],
     otherActions: [...new Set(others.flatMap(({ Action }) => listOf(Action ?? "several actions")))],
@@ -46,6 +47,7 @@ export function withPublic(text: string, arn: string, isPublic: boolean): string
     const Resource = listOf(statement.Resource).filter((one) => one !== arn);
     return Resource.length === 0 ? [] : [{ ...statement, Resource }];
   });
+
   if (isPublic)
     Statement.push({ Effect: "Allow", Principal: { AWS: ["*"] }, Action: ["s3:GetObject"], Resource: [arn] });
   return Statement.length === 0 ? "" : JSON.stringify({ ...document, Statement });

@@ -18,6 +18,7 @@ export function QuotaCard({ bucket }: { bucket: string }) {
     queryKey: ["quota", bucket],
     queryFn: () => admin<Quota>("GET", "get-bucket-quota", { query: { bucket } }),
   });
+
   const usage = useQuery({ queryKey: ["used-bytes", bucket], queryFn: () => readUsedBytes(bucket) });
 
   const save = async ({ limit, isConfirmed }: Draft, stored: Quota) => {
@@ -34,6 +35,7 @@ export function QuotaCard({ bucket }: { bucket: string }) {
       json: { ...stored, quota: size, size, quotatype: "hard" },
     });
   };
+
   const used = usage.data == null ? "" : `${formatBytes(usage.data)} used, including old versions. `;
 
   return (

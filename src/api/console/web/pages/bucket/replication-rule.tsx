@@ -25,6 +25,7 @@ export function isEnabled(rule: Element, name: Switch): boolean {
 
 export function Switches(props: { enabled: readonly Switch[]; onChange: (enabled: Switch[]) => void }) {
   const { enabled, onChange } = props;
+
   return SWITCH_NAMES.map((name) => (
     <Checkbox
       key={name}
@@ -57,6 +58,7 @@ export function putRule(bucket: string, { id, arn, prefix, enabled }: NewRule): 
       element("Filter", [element("Prefix", prefix)]),
       element("Destination", [element("Bucket", arn)]),
     ]);
+
     return [...others.map(selfContained), rule];
   });
 }

@@ -44,12 +44,14 @@ export function ReplicationTab({ bucket }: { bucket: string }) {
   const [dialog, open] = useDialog();
   const query = useSetting(bucket, "replication");
   const rules = childrenOf(query.data, "Rule");
+
   const { data: targets, dataUpdatedAt: listedMs } = useQuery({
     queryKey: ["targets", bucket],
     queryFn: () => listTargets(bucket),
     refetchInterval: 5_000,
     enabled: rights.may("admin:GetBucketTarget"),
   });
+
   // The rules of site replication are not stored in the bucket.
   const hasSites = useSiteInfo().data?.enabled === true;
 
@@ -57,6 +59,7 @@ export function ReplicationTab({ bucket }: { bucket: string }) {
   // A list that is older than the rules may lack a target that was just added.
   const isGone = (arn: string) => listedMs >= query.dataUpdatedAt && targetOf(arn) === undefined;
   const nameOf = (arn: string) => targetName(arn, targetOf(arn));
+
   const describe = (rule: Element) => (
     <>
       <RuleScope rule={rule} /> are copied to <b>{nameOf(arnOf(rule))}</b>.{" "}
@@ -64,12 +67,14 @@ export function ReplicationTab({ bucket }: { bucket: string }) {
       {isGone(arnOf(rule)) && <span className="tag red">Its target is gone, nothing is copied</span>}
     </>
   );
+
   // Without its last rule, the bucket has no targets either.
   const removeTarget = async (removed: Element) => {
     const isUsed = rules.some((rule) => rule !== removed && arnOf(rule) === arnOf(removed));
     if (isUsed || rules.length === 1 || !rights.may("admin:SetBucketTarget")) return;
     await removeUnusedTarget(bucket, arnOf(removed));
   };
+
   const add = (
     <Button
       kind="primary"
@@ -80,6 +85,7 @@ export function ReplicationTab({ bucket }: { bucket: string }) {
       Add target
     </Button>
   );
+
   return (
     <>
       <Loaded query={query} needs={`s3:GetReplicationConfiguration on ${bucket}`}>
@@ -115,17 +121,21 @@ function TargetCard({ bucket, arn, name, target }: { bucket: string; arn: string
   const rights = useRights();
   const [dialog, open] = useDialog();
   const query = useTargetStats(bucket, 2_000);
+
   const stats = query.data?.[arn];
+
   const resync = async () => {
     await s3("PUT", bucket, { query: { "replication-reset": "", arn } });
     notify(`The resync to ${name} has started.`);
   };
+
   const askResync = () =>
     open((close) => (
       <FormDialog name="resync-target" title={`Resync ${name}`} action="Start" onSubmit={resync} onClose={close}>
         <p>Every version is sent again unless the target has it. Use this after the target has lost data.</p>
       </FormDialog>
     ));
+
   const showWaiting = () => open((close) => <Waiting bucket={bucket} arn={arn} onClose={close} />);
   const showRefused = () => open((close) => <Refused bucket={bucket} arn={arn} onClose={close} />);
   const edit = () => target && open((close) => <EditTarget bucket={bucket} target={target} onClose={close} />);
@@ -137,6 +147,7 @@ function TargetCard({ bucket, arn, name, target }: { bucket: string; arn: string
     { label: "Resync", denied: rights.denied("s3:ResetBucketReplicationState", bucket), run: askResync },
     target !== undefined && { label: "Edit target", denied: rights.denied("admin:SetBucketTarget"), run: edit },
   ];
+
   const buttons = actions.map((action) => action && <ActionButton key={action.label} small action={action} />);
 
   return (
@@ -170,6 +181,7 @@ function EditRule(props: { bucket: string; rule: Element; name: string; onClose:
   const [prefix, setFolder] = useState(prefixOf(rule));
   const [priority, setPriority] = useState(textOf(rule, "Priority"));
   const [enabled, setEnabled] = useState(SWITCH_NAMES.filter((one) => isEnabled(rule, one)));
+
   const submit = () => {
     const to = changed(rule, (copy) => {
       setPrefix(copy, prefix);
@@ -177,10 +189,12 @@ function EditRule(props: { bucket: string; rule: Element; name: string; onClose:
       for (const one of SWITCH_NAMES.filter((one) => enabled.includes(one) !== isEnabled(rule, one)))
         setText(copy, [one, "Status"], enabled.includes(one) ? "Enabled" : "Disabled");
     });
+
     return changeRule(bucket, "replication", { from: xmlOf(rule), to }).catch(
       refusedAt({ Priority: /different priority/ }),
     );
   };
+
   return (
     <FormDialog
       name="edit-replication-rule"

@@ -54,6 +54,7 @@ export function RuleList(props: Props) {
   const [limit, setLimit] = useState(RULES_AT_ONCE);
 
   const found = [...rules.entries()].filter(([, rule]) => matchesFilter(rule.textContent ?? "", filter));
+
   return (
     <>
       {(rules.length > RULES_WITHOUT_FILTER || filter !== "") && (
@@ -138,6 +139,7 @@ function XmlDialog({ bucket, setting, rule, preview, denied, onClose }: RuleDial
   const [text, setXml] = useState(() => indented(rule));
   const to = typedRule(text, rule.localName);
   const submit = async () => to !== null && (await changeRule(bucket, setting, { from: xmlOf(rule), to }));
+
   return (
     <FormDialog
       name="rule-xml"
@@ -164,6 +166,7 @@ function XmlDialog({ bucket, setting, rule, preview, denied, onClose }: RuleDial
 /** "All files", or "Files starting with tmp/". */
 export function Scope({ prefix }: { prefix: string }) {
   if (prefix === "") return "All files";
+
   return (
     <>
       Files starting with{" "}

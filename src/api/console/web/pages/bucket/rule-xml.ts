@@ -65,6 +65,7 @@ export function setPrefix(rule: Element, prefix: string): void {
     setText(rule, ["Prefix"], prefix);
     return;
   }
+
   replaceChildren(rule, "Prefix", []);
   replaceChildren(rule, "Filter", [filterXml(prefix, conditionsOf(rule).map(xmlOf))]);
 }
@@ -79,6 +80,7 @@ export function indented(node: Element, margin = ""): string {
 /** Returns typed XML as it is sent, or null unless it is one element called `name`. */
 export function typedRule(text: string, name: string): string | null {
   if (!isBalanced(text)) return null;
+
   try {
     const root = parseXml(text);
     return root.localName === name ? xmlOf(root) : null;

@@ -36,8 +36,10 @@ export function SettingCard<Stored, Draft>(props: {
       setEdit(null);
       throw new Error("Somebody has changed this in the meantime. Nothing was saved, and the form shows their change.");
     }
+
     await props.save(draft, stored);
   };
+
   const submit = async () => {
     setSaved(false);
     if (edit !== null) await save(edit.base, edit.draft);
@@ -51,6 +53,7 @@ export function SettingCard<Stored, Draft>(props: {
     const base = edit === null ? props.initial(stored) : edit.base;
     return props.children(edit === null ? base : edit.draft, (draft) => setEdit({ base, draft }));
   };
+
   const state =
     edit !== null ? <span className="tag gold">Not saved</span> : isSaved && <span className="tag green">Saved</span>;
 

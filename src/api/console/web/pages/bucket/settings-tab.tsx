@@ -22,7 +22,9 @@ const TAGS_MAX = 50;
 export function SettingsTab({ bucket }: { bucket: string }) {
   const rights = useRights();
   const [dialog, open] = useDialog();
+
   const remove = () => open((close) => <DeleteBucketDialog bucket={bucket} onClose={close} />);
+
   return (
     <div className="page tab cards">
       <Versioning bucket={bucket} />
@@ -159,12 +161,15 @@ function Tags({ bucket }: { bucket: string }) {
 
 function Retention({ bucket }: { bucket: string }) {
   const query = useSetting(bucket, "object-lock");
+
   const save = ({ mode, count, unit }: { mode: string; count: string; unit: string }) => {
     const rule = element("Rule", [element("DefaultRetention", [element("Mode", mode), element(unit, count)])]);
     const content = [element("ObjectLockEnabled", "Enabled"), mode === "" ? "" : rule];
     return writeSetting(bucket, "object-lock", element("ObjectLockConfiguration", content));
   };
+
   if (query.data === null) return null; // the bucket has no object lock
+
   return (
     <SettingCard
       name="bucket-retention"

@@ -38,6 +38,7 @@ async function* countUploads(bucket: string, rights: Rights, signal: AbortSignal
     largest = largest.slice(0, UPLOADS_SHOWN_MAX);
     yield { total, largest };
   }
+
   yield { total, largest };
 }
 
@@ -49,6 +50,7 @@ export function SpaceTab({ bucket }: { bucket: string }) {
 
   const isSized = size.state === "done";
   const oldVersions = hasVersions ? size.latest?.oldVersions : undefined;
+
   const countAgain = () => {
     size.restart();
     uploads.restart();
@@ -78,11 +80,13 @@ export function SpaceTab({ bucket }: { bucket: string }) {
 function UnfinishedUploads({ bucket, uploads }: { bucket: string; uploads: Counting<Uploads> }) {
   const rights = useRights();
   const [dialog, open] = useDialog();
+
   const { largest = [], total } = uploads.latest ?? {};
   const denied = (key: string) => rights.denied("s3:AbortMultipartUpload", `${bucket}/${key}`);
 
   const abortOne = (upload: OpenUpload) =>
     open((close) => <AbortDialog bucket={bucket} upload={upload} onEnd={uploads.restart} onClose={close} />);
+
   const abortAll = () =>
     open((close) => (
       <ConfirmDialog
@@ -107,6 +111,7 @@ function UnfinishedUploads({ bucket, uploads }: { bucket: string; uploads: Count
         Abort
       </Button>,
     ] as const;
+
   const allButton = (
     <Button denied={denied("*")} onClick={abortAll}>
       Abort all
@@ -179,6 +184,7 @@ function EmptyBucket({ bucket, onEnd }: { bucket: string; onEnd: () => void }) {
         {details?.replication && <p className="bad">Replication can pass these deletions on to the bucket's copies.</p>}
       </ConfirmDialog>
     ));
+
   const button = (
     <Button icon={Trash2} denied={denied} onClick={confirm}>
       Empty bucket

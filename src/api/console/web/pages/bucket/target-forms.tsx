@@ -46,11 +46,13 @@ function useTargetFields(bucket: string, stored?: Target) {
   // An offer holds only for the bucket that was refused.
   const where = `${remote.address}/${remoteBucket}`;
   const [lastOffer, setOffer] = useState<{ where: string; label: string; isAccepted: boolean } | null>(null);
+
   const offer = lastOffer?.where === where ? lastOffer : null;
 
   const store = async (flags: Readonly<Record<string, boolean>> = {}, more: object = {}): Promise<string> => {
     const set = Object.entries({ ...flags, prepare: offer?.isAccepted }).filter(([, isSet]) => isSet);
     const query = { bucket, ...Object.fromEntries(set.map(([name]) => [name, "true"])) };
+
     try {
       return await admin<string>("PUT", "set-remote-target", {
         query,
@@ -79,6 +81,7 @@ function useTargetFields(bucket: string, stored?: Target) {
       )}
     </>
   );
+
   return { destination, fields, store };
 }
 
@@ -147,6 +150,7 @@ export function NewTarget({ bucket, onClose }: { bucket: string; onClose: () => 
 export function EditTarget({ bucket, target, onClose }: { bucket: string; target: Target; onClose: () => void }) {
   const { destination, fields, store } = useTargetFields(bucket, target);
   const [bandwidth, setBandwidth] = useState(bandwidthText(target.bandwidthlimit));
+
   const isMoved = destination.address !== addressOf(target) || destination.bucket !== target.targetbucket;
 
   const submit = async () => {
@@ -163,6 +167,7 @@ export function EditTarget({ bucket, target, onClose }: { bucket: string; target
       region: destination.region !== (target.region ?? ""),
       bandwidth: bandwidth !== bandwidthText(target.bandwidthlimit),
     };
+
     await store(changes, { arn: target.arn, bandwidthlimit: bandwidthOf(bandwidth) });
   };
 

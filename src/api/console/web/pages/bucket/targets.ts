@@ -64,6 +64,7 @@ export function addressOf({ secure, endpoint }: Target): string {
 /** Returns the body of `set-remote-target`. */
 export function targetBody({ address, region, bucket, accessKey, secretKey }: RemoteBucket) {
   const { host, protocol } = new URL(address);
+
   return {
     endpoint: host,
     secure: protocol === "https:",
@@ -88,6 +89,7 @@ export async function replicateBack(
     deleteMarkers: enabled.includes("DeleteMarkerReplication"),
     purges: enabled.includes("DeleteReplication"),
   };
+
   const { accessKeyId: accessKey, secretAccessKey: secretKey } = await createAccessKey({
     name: "replication",
     description: `Copies to ${bucket} from ${there.address}`.slice(0, DESCRIPTION_MAX),

@@ -142,6 +142,7 @@ function exportList(buckets: readonly BucketInfo[]): void {
     one.created,
     one.details?.lifecycle === true,
   ]);
+
   const titles = ["name", "objects", "bytes", "quota", "public", "protection", "created", "lifecycle"];
   saveFile("buckets.csv", csvOf([titles, ...rows]));
 }
@@ -152,6 +153,7 @@ export function BucketList() {
   const [isCreating, setCreating] = useParam("create");
   const buckets = account.data?.Buckets ?? [];
   const hasFolders = usePermittedFolders().length > 0;
+
   const mayCreate = rights.mayAnywhere("s3:CreateBucket");
   const isFirst = account.data !== undefined && buckets.length === 0 && mayCreate && !hasFolders;
 
@@ -211,6 +213,7 @@ function FirstBucket() {
 function useMatching(buckets: readonly BucketInfo[], filter: string, only: string) {
   const replicated = buckets.filter(({ details }) => details?.replication).map(({ name }) => name);
   const lagging = useLaggingBuckets(replicated.length <= LAGS_MAX ? replicated : []);
+
   const filters = useMemo(
     () => new Map([...Object.entries(FILTERS), ["Copy is behind", ({ name }: BucketInfo) => lagging.includes(name)]]),
     [lagging],
@@ -218,6 +221,7 @@ function useMatching(buckets: readonly BucketInfo[], filter: string, only: strin
 
   const isSearching = filter !== "";
   const texts = useMemo(() => (isSearching ? buckets.map(searchTextOf) : []), [buckets, isSearching]);
+
   const rows = useMemo(
     () => buckets.filter((one, i) => matchesFilter(texts[i] ?? "", filter) && (filters.get(only)?.(one) ?? true)),
     [buckets, texts, filter, filters, only],
@@ -229,6 +233,7 @@ function useMatching(buckets: readonly BucketInfo[], filter: string, only: strin
 function useColumns(buckets: readonly BucketInfo[], open: OpenDialog): Column<BucketInfo>[] {
   const rights = useRights();
   const growthOf = useGrowth();
+
   const hasGrowth = buckets.some((one) => growthOf(one).length > 0);
 
   const actionsOf = ({ name }: BucketInfo): Action[] => [

@@ -72,6 +72,7 @@ export function NewCredentials(props: { keys: Keys; bucket?: string; folder?: st
     [bucket === undefined ? "User name" : "Access key", keys.accessKeyId],
     ["Secret key", keys.secretAccessKey],
   ];
+
   if (bucket !== undefined) values.push(["Endpoint", connection.endpoint], ["Region", connection.region]);
 
   const file = {
@@ -81,6 +82,7 @@ export function NewCredentials(props: { keys: Keys; bucket?: string; folder?: st
     api: "s3v4",
     path: "auto",
   };
+
   return (
     <>
       <div className={bucket === undefined ? "stack" : "halves"}>
@@ -109,6 +111,7 @@ export function NewCredentials(props: { keys: Keys; bucket?: string; folder?: st
 
 function ClientSettings({ connection }: { connection: Connection }) {
   const [client, setClient] = useState("AWS CLI");
+
   return (
     <>
       <fieldset className="clients">

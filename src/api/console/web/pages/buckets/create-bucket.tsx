@@ -25,6 +25,7 @@ function nameProblem(name: string): string | null {
 export function CreateBucketForm({ onCancel }: { onCancel?: () => void }) {
   const rights = useRights();
   const existing = useAccount().data?.Buckets ?? [];
+
   const [name, setName] = useState("");
   const [hasVersions, setVersions] = useState(true);
   const [hasLock, setLock] = useState(false);
@@ -44,9 +45,11 @@ export function CreateBucketForm({ onCancel }: { onCancel?: () => void }) {
 
     if (offersLimit && oldDays !== "") await changeRule(name, "lifecycle", { to: versionLimitXml(oldDays) });
   };
+
   const create = async () => {
     const headers: Record<string, string> = hasLock ? { "x-amz-bucket-object-lock-enabled": "true" } : {};
     await s3("PUT", name, { headers }).catch(refusedAt({ "Bucket name": /^(?:BucketAlready|InvalidBucketName)/ }));
+
     await configure().catch((error) =>
       notify(`${name} was created, but without some of its settings: ${messageOf(error)}`, { isError: true }),
     );

@@ -9,6 +9,7 @@ import { notify } from "../../ui/toasts.tsx";
 
 export function DeleteBucketDialog({ bucket, onClose }: { bucket: string; onClose: () => void }) {
   const [withContent, setWithContent] = useState(false);
+
   const remove = async () => {
     try {
       await s3("DELETE", bucket, { headers: withContent ? { "x-minio-force-delete": "true" } : {} });
@@ -16,9 +17,11 @@ export function DeleteBucketDialog({ bucket, onClose }: { bucket: string; onClos
       if (!(error instanceof ApiError && error.code === "BucketNotEmpty")) throw error;
       throw new Error("The bucket still has files or old versions. Tick the box to delete them too.");
     }
+
     notify(`Deleted ${bucket}.`);
     navigate("#/buckets");
   };
+
   return (
     <ConfirmDialog
       name="delete-bucket"

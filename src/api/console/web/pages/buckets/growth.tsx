@@ -19,6 +19,7 @@ export function useGrowth(): (bucket: BucketInfo) => readonly Point[] {
     queryFn: async () => new Map(Object.entries(await admin<Record<string, Point[]>>("GET", "sherd/bucket-sizes"))),
     staleTime: "static", // it changes once a day
   });
+
   return ({ name, size, created, objectHistogram }) => {
     // Earlier points belong to a deleted bucket of the same name.
     const recorded = data?.get(name)?.filter(([timeMs]) => timeMs >= Date.parse(created)) ?? [];
@@ -42,6 +43,7 @@ export function Sparkline({ points }: { points: readonly Point[] }) {
   const y = (bytes: number) =>
     HEIGHT - MARGIN - (HEIGHT - 2 * MARGIN) * (high === low ? 0.5 : (bytes - low) / (high - low));
   const path = points.map(([timeMs, bytes]) => `${x(timeMs).toFixed(1)} ${y(bytes).toFixed(1)}`).join("L");
+
   return (
     <svg className="spark" viewBox={`0 0 ${WIDTH} ${HEIGHT}`} aria-hidden="true">
       <path d={`M${path}`} />

@@ -12,12 +12,14 @@ const FIXED_PART = /^arn:aws:s3:::([^*?$/]+\/(?:(?:[^*?$]|\$\{[*?$]\})*\/)?)/;
 export function usePermittedFolders(): string[] {
   const rights = useRights();
   const user = useIdentity().data?.AccountName ?? "";
+
   const paths = rights.statements
     .filter(({ effect }) => effect === "Allow")
     .flatMap(({ resources }) => resources?.list ?? [])
     .map(({ source }) => source.replace(/\$\{aws:username\}/g, () => user))
     .flatMap((arn) => FIXED_PART.exec(arn)?.[1] ?? [])
     .map(unescaped);
+
   return [...new Set(paths)].sort().filter((path) => {
     const bucket = path.slice(0, path.indexOf("/"));
     return !rights.may("s3:ListBucket", bucket) && rights.may("s3:ListBucket", bucket, path.slice(bucket.length + 1));
@@ -28,6 +30,7 @@ export function usePermittedFolders(): string[] {
 export function PermittedFolders({ bucket }: { bucket?: string }) {
   const folders = usePermittedFolders().filter((path) => bucket === undefined || path.startsWith(`${bucket}/`));
   if (folders.length === 0) return null;
+
   return (
     <section className="places">
       <h2>Folders you can open</h2>

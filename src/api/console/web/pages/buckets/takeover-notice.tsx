@@ -19,6 +19,7 @@ export function TakeoverNotice() {
   const [dialog, open] = useDialog();
   // The findings that were dismissed. Other findings show the line again.
   const [dismissed, setDismissed] = useState(() => localStorage.getItem(STORAGE_KEY));
+
   const { data } = useQuery({
     queryKey: ["takeover"],
     queryFn: () => admin<Report>("GET", "sherd/takeover"),
@@ -26,12 +27,15 @@ export function TakeoverNotice() {
     staleTime: "static",
     refetchInterval: ({ state }) => state.data?.isComplete === false && 2_000,
   });
+
   const findings = JSON.stringify(data?.ignored);
   if (!data?.isComplete || findings === dismissed || (!data.isFromMinio && data.ignored.length === 0)) return null;
+
   const dismiss = () => {
     localStorage.setItem(STORAGE_KEY, findings);
     setDismissed(findings);
   };
+
   return (
     <div className={data.ignored.length > 0 ? "banner" : "banner calm"}>
       <span>

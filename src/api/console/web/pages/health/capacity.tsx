@@ -96,6 +96,7 @@ function outlookOf(used: number, usable: number, growth: Growth): string {
 function ForecastChart(props: { points: readonly XY[]; used: number; usable: number; growth: Growth }) {
   const { points, used, usable, growth } = props;
   const [ref, width] = useWidth();
+
   const nowMs = Date.now();
 
   const x = (day: number) => (Math.max(0, day + PAST_DAYS) / (PAST_DAYS + FUTURE_DAYS)) * width;
@@ -103,13 +104,16 @@ function ForecastChart(props: { points: readonly XY[]; used: number; usable: num
 
   const today: XY = [x(0), y(used)];
   const past = [...points.map(([timeMs, bytes]): XY => [x((timeMs - nowMs) / DAY_MS), y(bytes)]), today];
+
   /** Where a line from today leaves the chart. */
   const endOf = (perDay: number): XY => {
     const day = Math.min(FUTURE_DAYS, (perDay > 0 ? usable - used : used) / Math.max(1, Math.abs(perDay)));
     return [x(day), y(used + day * perDay)];
   };
+
   const limitDay = growth.perDay > 0 ? (LIMIT * usable - used) / growth.perDay : -1;
   const labelY = HEIGHT + 25;
+
   return (
     <div ref={ref} className="forecast">
       <svg className="chart" viewBox={`0 0 ${width} ${HEIGHT + 30}`} role="img" aria-label="Used space over time">

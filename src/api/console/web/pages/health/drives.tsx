@@ -33,6 +33,7 @@ export function useDrives({ headline }: StatusSummary) {
 export function Drives({ summary }: { summary: StatusSummary }) {
   const query = useDrives(summary);
   const [showsAll, setShowsAll] = useState(false);
+
   const count = query.data?.length ?? 0;
   const isCluster = summary.nodes.all > 1;
   const troubles = new Map(summary.drives.map((drive) => [driveIdOf(drive), drive]));

@@ -17,6 +17,7 @@ const PAGE = 200;
 /** Queries the events, newest first, and again whenever the state of the store changes. */
 export function useEvents() {
   const { headline, drives, nodes } = useFullSummary() ?? {};
+
   return useInfiniteQuery({
     queryKey: ["events", headline, drives?.length, nodes?.online],
     queryFn: ({ pageParam }) =>
@@ -57,6 +58,7 @@ export function EventList({ events }: { events: readonly StoreEvent[] }) {
 export function RecentEvents() {
   const query = useEvents();
   const [show, setShow] = useParam("show");
+
   const listOf = (count?: number) => (
     <Loaded query={query} needs="admin:ConsoleLog">
       {(events) =>
@@ -68,6 +70,7 @@ export function RecentEvents() {
       }
     </Loaded>
   );
+
   return (
     <Card title="Recent events" aside={<a href={hrefWith({ show: "events" })}>All events</a>}>
       {listOf(EVENTS_SHOWN)}

@@ -47,6 +47,7 @@ function withItems(tally: Tally, items: readonly Item[]): Tally {
   const findings = damaged.filter(
     ({ detail, before }) => detail !== "" || before.drives.some(({ state }) => state !== "ok" && state !== "offline"),
   );
+
   return {
     ...tally,
     checked: tally.checked + objects.length,
@@ -75,11 +76,13 @@ function atPathField(error: unknown): never {
 async function heal(path: string, json: object, signal: AbortSignal, report: (tally: Tally) => void): Promise<void> {
   const { clientToken } = await admin<{ clientToken: string }>("POST", path, { json }).catch(atPathField);
   let sum: Tally = { state: "Running", checked: 0, healed: 0, incomplete: 0, findings: [] };
+
   try {
     while (!signal.aborted) {
       report(sum);
       const { Summary, Detail, Items } = await admin<Status>("POST", path, { query: { clientToken } });
       sum = withItems(sum, Items ?? []);
+
       if (Summary === "stopped") throw new Error(Detail || "Somebody has stopped this heal.");
       if (Summary === "finished") return report({ ...sum, state: "Finished" });
       if (Items === null) await sleep(POLL_MS);
@@ -97,6 +100,7 @@ export function HealDialog({ onClose }: { onClose: () => void }) {
   const [dryRun, setDryRun] = useState(false);
   const [tally, setTally] = useState<Tally | null>(null);
   const newSignal = useUnmountSignal();
+
   const run = async () => {
     const segments = typedPath.replace(/^(s3:\/)?\//, "").split("/");
     const path = `heal/${segments.map(uriEncode).join("/")}`;
@@ -105,7 +109,9 @@ export function HealDialog({ onClose }: { onClose: () => void }) {
     setTally(null);
     await heal(path, json, newSignal(), setTally);
   };
+
   const isDone = tally !== null && tally.state !== "Running";
+
   return (
     <FormDialog
       name="check-and-heal"

@@ -35,6 +35,7 @@ const REBUILT_SHOWN_MS = 5 * 60_000;
 export function HealthPage() {
   useTitle("Health");
   const query = useSummary();
+
   // Such a node refuses sessions and users, because it cannot learn that they have been revoked. Root's key works.
   if (query.error instanceof ApiError && query.error.code === "XMinioServerNotInitialized")
     return (
@@ -48,6 +49,7 @@ export function HealthPage() {
         </Button>
       </Empty>
     );
+
   return (
     <Loaded query={query}>
       {(summary) =>
@@ -70,6 +72,7 @@ function Health({ summary, staleSinceMs }: { summary: StatusSummary; staleSinceM
 
   const healing = summary.drives.filter(({ progress }) => progress !== null);
   const report = () => JSON.stringify({ summary, info: info.data, events, history: history.data }, null, 2);
+
   return (
     <div className="page">
       <Hero summary={summary} staleSinceMs={staleSinceMs} onReport={() => saveFile("sherd-report.json", report())} />
@@ -151,6 +154,7 @@ function Hero(props: { summary: StatusSummary; staleSinceMs: number | null; onRe
 function marginOf(summary: StatusSummary): string {
   const [set] = weakestFirst(summary.sets);
   if (set === undefined) return "";
+
   const name = setTitle(summary, set);
 
   const needed = (tolerance: number, what: string) =>
@@ -161,20 +165,24 @@ function marginOf(summary: StatusSummary): string {
 
   const healed = summary.secondsLeft ? `Healing ends in about ${formatDuration(1000 * summary.secondsLeft)}.` : "";
   if (summary.state === "at-risk" || summary.sets.some(({ diskTolerance }) => diskTolerance === 0)) return healed;
+
   if (summary.drives.length === 0) {
     const least = Math.min(...summary.sets.map(({ readTolerance }) => readTolerance));
     return `${summary.sets.length > 1 ? "Every" : "The"} set can lose ${plural(least, "drive")} without losing data.`;
   }
+
   return `${name} can lose ${plural(set.readTolerance, "more drive")} before data becomes unreadable. ${healed}`;
 }
 
 function Problems({ problems }: Pick<StatusSummary, "problems">) {
   const [showsAll, setShowsAll] = useState(false);
+
   const toggle = problems.length > PROBLEMS_SHOWN && (
     <Button small onClick={() => setShowsAll(!showsAll)}>
       {showsAll ? "Show fewer" : `Show all ${formatCount(problems.length)}`}
     </Button>
   );
+
   return (
     <Card title="What to do" className="problems" aside={toggle}>
       <ul>
@@ -228,6 +236,7 @@ function Healing({ drive, summary }: { drive: TroubledDrive; summary: StatusSumm
   const cause = useEvents().data?.find(
     ({ kind, subject, text }) => kind.startsWith("drive") && subject === drive.endpoint && !text.endsWith("online"),
   );
+
   return (
     <Card
       title={`${summary.nodes.all > 1 ? drive.node : setTitle(summary, drive)}, drive ${drive.position + 1}`}
@@ -254,6 +263,7 @@ function HealingTable({ drives, summary }: { drives: readonly TroubledDrive[]; s
     const { bytesPerSecond = 0, secondsLeft = null } = drive.progress ?? {};
     const name = summary.nodes.all > 1 ? `${drive.node} ${drive.path}` : drive.path;
     const progress = <Progress key="progress" label={`Healing of ${name}`} share={healedShare(drive)} note="" />;
+
     return [
       drive.endpoint,
       name,
@@ -264,6 +274,7 @@ function HealingTable({ drives, summary }: { drives: readonly TroubledDrive[]; s
       timeLeft(secondsLeft),
     ] as const;
   });
+
   return (
     <Card
       title={`Healing ${plural(drives.length, "drive")}`}
@@ -284,6 +295,7 @@ function Nodes({ info }: { info: ServerInfo }) {
   // The summary is more recent than `info`.
   const { nodes, drives: troubled = [] } = useFullSummary() ?? {};
   const events = useEvents().data ?? [];
+
   const isTroubled = (endpoint: string) => Number(troubled.some(({ node }) => node === endpoint));
   const ordered = info.servers.toSorted(
     (a, b) =>
@@ -295,6 +307,7 @@ function Nodes({ info }: { info: ServerInfo }) {
     const sinceMs = offlineSinceMs(events, endpoint);
     const healthy = drives.filter((drive) => !troubled.some((one) => one.endpoint === drive.endpoint)).length;
     const { cpuCores, memoryBytes, sentBytes = 0, receivedBytes = 0 } = (isOnline && latest[endpoint]) || {};
+
     return [
       endpoint,
       <span key="name" className="name">
@@ -317,6 +330,7 @@ function Nodes({ info }: { info: ServerInfo }) {
       ),
     ] as const;
   });
+
   return (
     <Table label="Nodes" titles={["Node", "Drives", ">Processor", ">Memory", ">Traffic", ">Uptime"]} rows={rows} />
   );

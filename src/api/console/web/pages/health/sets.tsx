@@ -122,6 +122,7 @@ function shardLabeller(summary: StatusSummary, info: ServerInfo | undefined): (s
 function FoldedSets(props: { pool: number; count: number; troubled: number; children: () => ReactNode }) {
   const { pool, count, troubled } = props;
   const [isOpen, setOpen] = useState(false);
+
   return (
     <details className="folded" onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary>
@@ -136,10 +137,12 @@ function FoldedSets(props: { pool: number; count: number; troubled: number; chil
 function Tolerance({ set }: { set: SetRow }) {
   if (set.writeTolerance < 0)
     return <span className="push bad">cannot be {set.readTolerance < 0 ? "read" : "written"}</span>;
+
   const isWhole = set.online - set.rebuilding === set.drives;
   const tolerance = Math.min(set.readTolerance, set.writeTolerance);
   const weakenedTone = tolerance > 0 ? "mending" : "bad";
   const tone = isWhole ? "quiet" : weakenedTone;
+
   if (tolerance === 0)
     return (
       <span className={`push ${tone}`}>the next failure stops {set.readTolerance === 0 ? "reads" : "writes"}</span>
@@ -162,6 +165,7 @@ function DriveDialog({ summary }: Pick<Props, "summary">) {
 
   const trouble = summary.drives.find((one) => driveIdOf(one) === driveIdOf(drive));
   const { disk, space, errors } = drive;
+
   return (
     <Dialog title={drive.path} onClose={() => setId("")}>
       <Facts

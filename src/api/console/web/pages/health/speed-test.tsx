@@ -102,11 +102,13 @@ export function SpeedTestDialog({ isCluster, onClose }: { isCluster: boolean; on
   const [duration, setDuration] = useState<string>("5s");
   const [result, setResult] = useState<{ kind: Kind; lines: Line[] } | "running" | null>(null);
   const newSignal = useUnmountSignal();
+
   const run = async () => {
     const signal = newSignal();
     setResult("running");
     const query = { size, duration, concurrent: "16", filesize: String(DRIVE_FILE_BYTES) };
     const lines: Line[] = [];
+
     try {
       for await (const line of adminLines<Line>("POST", `speedtest/${kind}`, { query, signal })) lines.push(line);
     } finally {
@@ -115,6 +117,7 @@ export function SpeedTestDialog({ isCluster, onClose }: { isCluster: boolean; on
   };
 
   const isDone = result !== null && result !== "running";
+
   return (
     <FormDialog
       name="speed-test"

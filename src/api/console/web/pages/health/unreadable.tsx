@@ -18,14 +18,17 @@ type Quarantine = { count: number; versions: (Version & { id: string; movedMs: n
 export function Unreadable({ lost, isCluster }: { lost: number; isCluster: boolean }) {
   const denied = useRights().denied("admin:Heal");
   const [dialog, open] = useDialog();
+
   const { data } = useQuery({
     queryKey: ["quarantine"],
     queryFn: () => admin<Quarantine>("GET", "sherd/quarantine"),
     refetchInterval: 60_000,
     enabled: denied === undefined,
   });
+
   const quarantined = data?.count ?? 0;
   if (lost + quarantined === 0) return null;
+
   return (
     <Card title="Versions that cannot be read">
       <ul className="rules">
@@ -60,6 +63,7 @@ async function readLost() {
   type Page = { versions: (Version & { found: string; reason: string })[]; nextMarker: string };
   const versions: Page["versions"] = [];
   let marker = "";
+
   do {
     const page = await admin<Page>("GET", "lost-versions", { query: { marker } });
     versions.push(...page.versions);
@@ -70,6 +74,7 @@ async function readLost() {
 
 function LostDialog({ onClose }: { onClose: () => void }) {
   const query = useQuery({ queryKey: ["lost"], queryFn: readLost });
+
   return (
     <Dialog large title="Lost versions" onClose={onClose}>
       <p className="soft">Upload each again from a backup or a replica, or delete it. It then leaves this list.</p>
@@ -106,6 +111,7 @@ function QuarantineDialog({ isCluster, onClose }: { isCluster: boolean; onClose:
     queryKey: ["quarantine", "list"],
     queryFn: () => admin<Quarantine>("GET", "sherd/quarantine", { query: { list: "true" } }),
   });
+
   return (
     <Dialog large title="Quarantine" onClose={onClose}>
       <Loaded query={query} needs="admin:Heal">

@@ -21,6 +21,7 @@ function mappingsOf(holders: ReadonlyMap<string, Holders>): Mapping[] {
     ...users.map((dn) => ({ kind: "user" as const, dn, policy })),
     ...groups.map((dn) => ({ kind: "group" as const, dn, policy })),
   ]);
+
   const ofDirectory = holdings.filter(({ dn }) => isDirectoryName(dn));
 
   const byName = Map.groupBy(ofDirectory, ({ dn }) => dn);
@@ -34,6 +35,7 @@ function mappingsOf(holders: ReadonlyMap<string, Holders>): Mapping[] {
 export function DirectoryList() {
   const [dialog, open] = useDialog();
   const edit = (mapping: Mapping) => open((close) => <DirectoryDialog mapping={mapping} onClose={close} />);
+
   const columns: Column<Mapping>[] = [
     {
       title: "Name",
@@ -56,6 +58,7 @@ export function DirectoryList() {
       ),
     },
   ];
+
   const table = (holders: ReadonlyMap<string, Holders>) => {
     const rows = mappingsOf(holders);
     if (rows.length === 0)

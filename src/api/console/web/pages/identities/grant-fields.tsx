@@ -30,11 +30,13 @@ export function GrantFields(props: {
 }) {
   const { grants, onChange } = props;
   const buckets = useBucketNames();
+
   const [first] = buckets;
 
   const row = (grant: GrantDraft, i: number) => {
     const set = (changed: Partial<GrantDraft>) => onChange(grants.with(i, { ...grant, ...changed }));
     const options = [...new Set([...buckets, grant.bucket])].map((name) => [name, name] as const);
+
     return (
       <fieldset key={i} className="grant" aria-label={`Place ${i + 1}`}>
         <Select label="Bucket" value={grant.bucket} onChange={(bucket) => set({ bucket })} options={options} />
@@ -97,5 +99,6 @@ export function usePermissionFields(held: readonly string[]) {
       />
     </>
   );
+
   return [fields, storePolicies] as const;
 }

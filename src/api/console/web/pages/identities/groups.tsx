@@ -111,6 +111,7 @@ function GroupMenu({ group, onEdit, open }: { group: Group; onEdit: () => void; 
       run: () => open((close) => <DeleteGroupDialog group={group} onClose={close} />),
     },
   ];
+
   return <ActionMenu label={`Actions for ${name}`} actions={actions} />;
 }
 
@@ -163,8 +164,10 @@ function GroupForm({ group, onClose }: { group?: Group; onClose: () => void }) {
   const [name, setName] = useState(group?.name ?? "");
   const [members, setMembers] = useState(group?.members ?? []);
   const [permissionFields, storePolicies] = usePermissionFields(group?.policies ?? []);
+
   // What has been saved so far, so that a second attempt continues after a failed step.
   const [saved, setSaved] = useState(group && { members: group.members, policies: group.policies });
+
   const save = async () => {
     const policies = await storePolicies();
     const before = saved ?? { members: [], policies: [] };
@@ -177,7 +180,9 @@ function GroupForm({ group, onClose }: { group?: Group; onClose: () => void }) {
     await changePolicies({ group: name }, difference(before.policies, policies));
     onClose();
   };
+
   const problem = saved === undefined && allGroups?.includes(name) ? "A group with this name exists." : null;
+
   return (
     <Form name="group" action={group ? "Save" : "Create group"} onSubmit={save} onCancel={onClose}>
       {group === undefined && (

@@ -63,6 +63,7 @@ function restrictionOf(permissions: Permissions): { policy: object; description?
   }
 
   if (grants.length === 0) throw new Error("Add a bucket or folder, or choose what else the key may do.");
+
   const policy = policyOf(grants);
   if (new Blob([JSON.stringify(policy)]).size > POLICY_BYTES_MAX)
     throw new Error("These are too many places for one key. Give them to a user, and make a key for that user.");
@@ -108,6 +109,7 @@ export function NewKeyDialog({ user, onClose }: { user: string; onClose: () => v
     const restriction = restrictionOf(permissions);
     // The server takes both keys or neither.
     const chosenKeys = secretKey === "" ? {} : { accessKey: randomText(20).toUpperCase(), secretKey };
+
     const created = await createAccessKey({
       name: name || (firstGrant && keyNameFor(firstGrant.bucket)),
       expiresMs: expiresMsOf(days),
@@ -115,6 +117,7 @@ export function NewKeyDialog({ user, onClose }: { user: string; onClose: () => v
       ...restriction,
       ...chosenKeys,
     });
+
     setKeys(created);
   };
 
@@ -156,6 +159,7 @@ export function EditKeyDialog({ of, onClose }: { of: AccessKey; onClose: () => v
     queryFn: () => readPermissions(accessKey),
     gcTime: 0,
   });
+
   return (
     <Dialog large title={`Edit ${of.name ?? accessKey}`} onClose={onClose}>
       <Loaded query={stored}>{(permissions) => <EditKeyForm of={of} stored={permissions} onClose={onClose} />}</Loaded>
@@ -181,6 +185,7 @@ function EditKeyForm({ of, stored, onClose }: { of: AccessKey; stored: Permissio
   const save = async () => {
     const expiresMs = expiresMsOf(days);
     const restriction = edited && restrictionOf(edited);
+
     await admin("POST", "update-service-account", {
       query: { accessKey: of.accessKey },
       sealed: {
@@ -190,6 +195,7 @@ function EditKeyForm({ of, stored, onClose }: { of: AccessKey; stored: Permissio
         newDescription: restriction && (restriction.description ?? "All rights of its user"),
       },
     });
+
     onClose();
   };
 

@@ -27,15 +27,18 @@ export function useAccessKeys(user: string) {
 export function OwnerSelect() {
   const rights = useRights();
   const [user, setUser] = useParam("user");
+
   const { data } = useQuery({
     queryKey: ["key owners"],
     queryFn: () => admin<object>("GET", "list-access-keys-bulk", { query: { all: "true", listType: "svcacc-only" } }),
     enabled: rights.may("admin:ListUsers") && rights.may("admin:ListServiceAccounts"),
   });
+
   const others = [...new Set([...Object.keys(data ?? {}), user])]
     .filter((name) => name !== "" && name !== session.get()?.parent)
     .sort();
   if (others.length === 0) return null;
+
   return (
     <span className="input">
       <select aria-label="Owner" value={user} onChange={(event) => setUser(event.target.value)}>
@@ -77,6 +80,7 @@ export function KeysPage() {
   const [user] = useParam("user");
   const [filter, setFilter] = useParam("filter");
   const [dialog, open] = useDialog();
+
   const uses = useQuery({
     queryKey: ["key uses", user],
     queryFn: () => admin<Record<string, KeyUse>>("GET", "sherd/key-uses", { query: { user } }),
@@ -186,6 +190,7 @@ function actionsOf(key: AccessKey, rights: Rights, open: OpenDialog): Action[] {
 
   const edit = () => open((close) => <EditKeyDialog of={key} onClose={close} />);
   const remove = () => open((close) => <DeleteKeyDialog of={key} onClose={close} />);
+
   const toggle = () =>
     runChange(
       admin("POST", "update-service-account", { query: { accessKey }, sealed: { newStatus: isOn ? "off" : "on" } }),

@@ -74,6 +74,7 @@ function sharedPathOf({ description = "", sharesFolder = false }: AccessKey) {
   const isFolder = description.endsWith("/");
   const isUpload = isFolder && !sharesFolder;
   const icon = isFolder ? Folder : Link;
+
   return (
     <span className="name">
       <Icon of={isUpload ? Inbox : icon} />

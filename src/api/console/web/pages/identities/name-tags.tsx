@@ -3,6 +3,7 @@ import { Name } from "../../ui/controls.tsx";
 
 export function NameTags({ names }: { names: readonly string[] }) {
   if (names.length === 0) return <span className="quiet">–</span>;
+
   return (
     <span className="tags">
       {names.map((name) => (

@@ -20,6 +20,7 @@ const NAME_TAKEN = "A user with this name exists.";
 /** Without `user`, it creates one. */
 export function UserDialog({ user, onClose }: { user?: User; onClose: () => void }) {
   const [created, setCreated] = useState<Keys>();
+
   if (created !== undefined)
     return (
       <Dialog title={`${created.accessKeyId} can sign in now`} onClose={onClose}>
@@ -37,11 +38,13 @@ export function UserDialog({ user, onClose }: { user?: User; onClose: () => void
 function UserForm({ user, onSaved, onCancel }: { user?: User; onSaved: (keys: Keys) => void; onCancel: () => void }) {
   const users = useUsers();
   const allGroups = useGroups().data ?? [];
+
   const [name, setName] = useState(user?.name ?? "");
   const [ownSecret, setOwnSecret] = useState("");
   const [randomSecret] = useState(newSecretKey);
   const [groups, setGroups] = useState(user?.groups ?? []);
   const [permissionFields, storePolicies] = usePermissionFields(user?.policies ?? []);
+
   // What has been saved so far, so that a second attempt continues after a failed step.
   const [saved, setSaved] = useState(user && { policies: user.policies, groups: user.groups });
   const secretKey = ownSecret || randomSecret;
@@ -71,6 +74,7 @@ function UserForm({ user, onSaved, onCancel }: { user?: User; onSaved: (keys: Ke
   const isTaken = saved === undefined && users.data?.some((one) => one.name === name);
   const isValid = name.length >= 3 && name === name.trim() && !/[=,/\\]/.test(name);
   const problem = isValid ? null : "Use at least 3 characters, without = , / or a space at either end.";
+
   return (
     <Form name="user" action={user ? "Save" : "Create user"} onSubmit={save} onCancel={onCancel}>
       {user === undefined && (

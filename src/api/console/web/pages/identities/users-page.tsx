@@ -29,14 +29,17 @@ export function UsersPage() {
   const current = wanted === "groups" || wanted === "directory" ? wanted : "users";
   const { List, New, action, needs } = TABS[current];
   const [dialog, open] = useDialog();
+
   const counts: Record<string, number | undefined> = {
     users: useUsers().data?.length,
     groups: useGroups().data?.length,
   };
+
   const hasDirectory = hello.get().providers.some(({ kind }) => kind === "ldap");
   const tabs = Object.entries(TABS)
     .filter(([id]) => id !== "directory" || hasDirectory)
     .map(([id, { text }]) => ({ id, text, count: counts[id], href: `#/users?tab=${id}` }));
+
   return (
     <>
       <PageHead title="Users and groups">

@@ -36,6 +36,7 @@ export function UserList() {
   const [filter, setFilter] = useParam("filter");
   const [opened] = useParam("open");
   const [dialog, open] = useDialog();
+
   const rows = useMemo(
     () =>
       (users.data ?? []).filter(({ name, policies, groups }) =>
@@ -51,6 +52,7 @@ export function UserList() {
       (user) => actionsOf(user, rights, open),
     ),
   ];
+
   const table = (all: readonly User[]) => {
     if (all.length === 0)
       return (
@@ -60,6 +62,7 @@ export function UserList() {
           text="Create one for each person, so that nobody needs the root credentials."
         />
       );
+
     if (rows.length === 0) return <Empty icon={SearchX} title="No user matches" />;
 
     return (
@@ -75,6 +78,7 @@ export function UserList() {
   };
 
   const shown = users.data?.find(({ name }) => name === opened);
+
   return (
     <div className="body">
       <div className="list">
@@ -96,6 +100,7 @@ function actionsOf(user: User, rights: Rights, open: OpenDialog): Action[] {
   const { name, isEnabled } = user;
   const verb = isEnabled ? "Disable" : "Enable";
   const query = { accessKey: name, status: isEnabled ? "disabled" : "enabled" };
+
   return [
     {
       label: "Edit",
@@ -135,7 +140,9 @@ function UserPanel({ user, actions: [edit, keys, ...more] }: { user: User; actio
   const rules = useRulesOf(user.name);
   const close = () => navigate(hrefWith({ open: null }));
   useShortcuts({ Escape: close });
+
   const policies = [...new Set(rules.map(({ source }) => source))];
+
   return (
     <aside className="panel" aria-label="User">
       <header>

@@ -50,6 +50,7 @@ export function MetricsPage() {
   const nodes = useServerInfo(rights.may("admin:ServerInfo")).data?.servers.map(({ endpoint }) => endpoint) ?? [];
   const busiest = traffic.data?.buckets.map(({ name }) => name) ?? [];
   const buckets = [...new Set([bucket, ...busiest])].filter(Boolean);
+
   return (
     <>
       <PageHead title="Metrics">
@@ -125,6 +126,7 @@ function BusiestBuckets({ buckets }: Pick<BucketHistory, "buckets">) {
         {name}
       </a>
     );
+
     return [
       name,
       link,
@@ -132,6 +134,7 @@ function BusiestBuckets({ buckets }: Pick<BucketHistory, "buckets">) {
       ...[sentBytes, receivedBytes].map(formatBytes),
     ] as const;
   });
+
   return (
     <Table
       label="Buckets"
@@ -156,6 +159,7 @@ function ValuesDialog({ chart, history, onClose }: { chart: Chart; history: Hist
     const cells = columns.map((values) => (values[i] == null ? "–" : chart.format(values[i])));
     return recorded === null ? [] : [[String(i), formatTime(history.fromMs + i * history.stepMs), ...cells] as const];
   });
+
   return (
     <Dialog title={chart.title} onClose={onClose}>
       <p className="soft">In Prometheus, this is</p>

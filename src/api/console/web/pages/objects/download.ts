@@ -35,6 +35,7 @@ export async function downloadMany(bucket: string, prefix: string, keys: readonl
     target: "_blank",
     hidden: true,
   });
+
   for (const [name, value] of Object.entries(fields))
     form.append(Object.assign(document.createElement("input"), { type: "hidden", name, value }));
   document.body.append(form);

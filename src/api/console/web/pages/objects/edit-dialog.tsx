@@ -86,6 +86,7 @@ function Editor({ bucket, objectKey, onClose, opened }: EditProps & { opened: Op
       if (!(error instanceof ApiError && CHANGED_CODES.includes(error.code))) throw error;
       throw new Error("Somebody has changed or deleted this file in the meantime. Copy your text, and open it again.");
     }
+
     notify("The file is saved.");
     onClose();
   };

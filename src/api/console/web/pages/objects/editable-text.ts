@@ -16,12 +16,14 @@ export function decodeText(bytes: Uint8Array): { readonly text: string; readonly
   } catch (cause) {
     throw new Error("This file is not valid UTF-8 text, so saving it here would damage it.", { cause });
   }
+
   if (stored.includes("\0")) throw new Error("This file is not text, so saving it here would damage it.");
 
   const format: TextFormat = {
     hasByteOrderMark: stored.startsWith(BYTE_ORDER_MARK),
     lineEnd: stored.includes("\r\n") ? "\r\n" : "\n",
   };
+
   const text = stored.slice(format.hasByteOrderMark ? 1 : 0).replace(/\r\n?/g, "\n");
   if (encodeText(text, format) !== stored)
     throw new Error("This file has unusual or mixed line endings, which saving it here would change.");

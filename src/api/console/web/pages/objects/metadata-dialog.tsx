@@ -33,12 +33,16 @@ export function MetadataDialog(props: {
   const { bucket, entry, headers, onClose } = props;
   const [changed, setChanged] = useState<Record<string, string>>({});
   const [pairs, setPairs] = useState<Pairs>(() => metadataOf(headers));
+
   const set = (name: string) => (value: string) => setChanged({ ...changed, [name]: value });
+
   const save = async () => {
     await replaceMetadata(bucket, entry, changed, metadataHeaders(pairs));
     notify("The metadata is saved.");
   };
+
   const storageClass = changed["x-amz-storage-class"] ?? headers["x-amz-storage-class"];
+
   return (
     <FormDialog
       name="edit-metadata"

@@ -75,6 +75,7 @@ export function useObjectActions(bucket: string, prefix: string, onStarted: () =
       open,
       denied: (action) => rights.denied(action, `${bucket}/${chosen[0]?.key}`),
     };
+
     return { ...usingActions(context), ...changingActions(context, markers, targetPrefix) };
   };
 

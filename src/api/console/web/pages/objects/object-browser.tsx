@@ -38,6 +38,7 @@ export function ObjectBrowser({ bucket, prefix }: BucketFolder) {
 
   const remove = actionsOf(selection.entries).delete;
   const goUp = () => navigate(href(prefix === "" ? "/buckets" : `/buckets/${bucket}/${splitKey(prefix)[0]}`));
+
   useShortcuts({
     Backspace: goUp,
     r: refreshAll,
@@ -45,12 +46,14 @@ export function ObjectBrowser({ bucket, prefix }: BucketFolder) {
   });
 
   const rows = listing.query.data ?? [];
+
   const opener = (step: 1 | -1) => {
     const entry = neighbourOf(rows, openKey, step);
     return entry && (() => change({ open: entry.key.slice(prefix.length) }));
   };
 
   const hasMore = !listing.isComplete || view.startAfter !== "";
+
   return (
     <div className="body">
       <div className="list">
@@ -92,6 +95,7 @@ export function ObjectBrowser({ bucket, prefix }: BucketFolder) {
 
 function useView(bucket: string, prefix: string): ListingView {
   const { params } = useRoute();
+
   return {
     bucket,
     prefix,
@@ -107,6 +111,7 @@ type Paging = ReturnType<typeof usePaging>;
 /** S3 lists by name only, so any other order needs the whole folder. */
 function usePaging(view: ListingView) {
   const [{ loading, isSorted }, setState] = useStateOfView(view, UNSORTED);
+
   return {
     loading,
     isSorted,
@@ -261,6 +266,7 @@ function EntryName({ view, entry, isPublic }: { view: ListingView; entry: Entry;
 function EntryActions({ entry, actionsOf }: { entry: Entry; actionsOf: ActionsOf }) {
   const all = actionsOf([entry]);
   if (all.restore) return <ActionButton small action={{ ...all.restore, icon: undefined }} />;
+
   return (
     <span className="on-hover">
       {all.share && (
@@ -291,6 +297,7 @@ function countText(view: ListingView, listing: Listing, rows: readonly Entry[]):
 function Filters({ view, listing, paging }: { view: ListingView; listing: Listing; paging: Paging }) {
   const { filter, isSearch, showsDeleted } = view;
   const rows = listing.query.data;
+
   return (
     <>
       <SearchBox
@@ -346,12 +353,14 @@ function NoObjects({ view }: { view: ListingView }) {
         text="Search for words in names, *.mp4, >1GiB, or older than 30d."
       />
     );
+
   if (view.filter !== "")
     return (
       <Empty icon={SearchX} title={`Nothing starts with “${view.filter}”`}>
         <Button onClick={() => change({ search: "1" })}>Search below this folder</Button>
       </Empty>
     );
+
   return (
     <Empty
       icon={FolderOpen}

@@ -25,8 +25,10 @@ export function Details({ bucket, entry, headers }: Described) {
   const isPublic = useIsPublic(bucket)(entry);
   const lockedUntil = headers["x-amz-object-lock-retain-until-date"];
   const denied = useRights().denied("s3:PutObject", `${bucket}/${entry.key}`);
+
   const text = (name: string) => headers[name] && <Name>{headerText(headers[name])}</Name>;
   const described = { bucket, entry, headers };
+
   const facts: [string, ReactNode][] = [
     ["Size", formatBytes(entry.size) + (entry.size < 1000 ? "" : ` (${plural(entry.size, "byte")})`)],
     ["Changed", <Time key="time" ms={entry.modifiedMs} />],
@@ -43,6 +45,7 @@ export function Details({ bucket, entry, headers }: Described) {
     ["Legal hold", headers["x-amz-object-lock-legal-hold"] === "ON" && "on"],
     ...metadataOf(headers).map(([name, value]): [string, ReactNode] => [name, <Name key={name}>{value}</Name>]),
   ];
+
   return (
     <div className="panel-body stack">
       <Address
@@ -89,6 +92,7 @@ function LockDialog({ bucket, entry: { key }, headers, onClose }: Described & { 
   const [isHeld, setHeld] = useState(wasHeld);
   const [mode, setMode] = useState(headers["x-amz-object-lock-mode"] ?? "GOVERNANCE");
   const [until, setUntil] = useState("");
+
   const save = async () => {
     const versionId = headers["x-amz-version-id"];
     if (until !== "") {
@@ -98,9 +102,11 @@ function LockDialog({ bucket, entry: { key }, headers, onClose }: Described & { 
       ]);
       await s3("PUT", bucket, { key, query: { retention: "", versionId }, body });
     }
+
     const body = element("LegalHold", [element("Status", isHeld ? "ON" : "OFF")]);
     if (isHeld !== wasHeld) await s3("PUT", bucket, { key, query: { "legal-hold": "", versionId }, body });
   };
+
   return (
     <FormDialog name="lock-version" title="Lock this version" action="Save" onSubmit={save} onClose={onClose}>
       <Field

@@ -52,6 +52,7 @@ export function DeleteDialog({
     queueDelete(bucket, entries, what);
     onStarted();
   };
+
   const extent = `${isCounted ? "" : "at least "}${plural(count, "file")} (${formatBytes(bytes)})`;
 
   return (
@@ -123,7 +124,9 @@ export function TransferDialog(props: SubjectDialogProps & { isMove: boolean; ta
     queueTransfer(transfer, what);
     onStarted();
   };
+
   const verb = isMove ? "Move" : "Copy";
+
   return (
     <FormDialog name="copy-or-move" title={`${verb} ${what}`} action={verb} onSubmit={start} onClose={onClose}>
       <Field
@@ -155,6 +158,7 @@ export function RenameDialog({ bucket, entry, what, onStarted, onClose }: Subjec
   const [folder, old] = splitKey(entry.key);
   const slash = entry.kind === "folder" ? "/" : "";
   const [name, setName] = useState(old.slice(0, old.length - slash.length));
+
   const start = async () => {
     if (name + slash === old) return;
 
@@ -165,6 +169,7 @@ export function RenameDialog({ bucket, entry, what, onStarted, onClose }: Subjec
     queueTransfer({ bucket, prefix: entry.key, entries: [entry], kind: "rename", to: { bucket, prefix: key } }, what);
     onStarted();
   };
+
   return (
     <FormDialog name="rename" title={`Rename ${what}`} action="Rename" onSubmit={start} onClose={onClose}>
       <Field
@@ -183,6 +188,7 @@ export function RenameDialog({ bucket, entry, what, onStarted, onClose }: Subjec
 export function NewFolderDialog({ bucket, prefix, onClose }: FolderDialogProps) {
   const [name, setName] = useState("");
   const rights = useRights();
+
   const create = async () => {
     const key = `${prefix}${name}/`;
     if (await exists(rights, bucket, key)) throw new FieldError("Folder name", `${visibleName(name)}/ exists already.`);
@@ -190,6 +196,7 @@ export function NewFolderDialog({ bucket, prefix, onClose }: FolderDialogProps) 
     await s3("PUT", bucket, { key });
     navigate(href(`/buckets/${bucket}/${key}`));
   };
+
   return (
     <FormDialog
       name="new-folder"
@@ -208,6 +215,7 @@ export function NewFolderDialog({ bucket, prefix, onClose }: FolderDialogProps) 
 async function versionsAsOf(bucket: string, prefix: string, timeMs: number, signal: AbortSignal): Promise<Entry[]> {
   const found: Entry[] = [];
   let settledKey: string | null = null;
+
   for await (const batch of listAll(bucket, { prefix, isDeep: true, withVersions: true }, signal)) {
     for (const version of batch) {
       if (version.key === settledKey || version.modifiedMs > timeMs) continue;
@@ -216,6 +224,7 @@ async function versionsAsOf(bucket: string, prefix: string, timeMs: number, sign
     }
     if (found.length > RESTORED_MAX) throw new Error("Too many files have changed. Restore the subfolders one by one.");
   }
+
   return found;
 }
 
@@ -229,6 +238,7 @@ export function RestoreFolderDialog({ bucket, prefix, onClose }: FolderDialogPro
   });
 
   const isCompared = time === "" || data !== undefined;
+
   return (
     <FormDialog
       name="restore-folder"

@@ -35,6 +35,7 @@ interface PanelProps {
 async function describe(bucket: string, key: string) {
   const headers = await orElse(headersOf(bucket, { key }), null, "NoSuchKey", "HTTP 404");
   if (headers === null) return null;
+
   const modifiedMs = Date.parse(headers["last-modified"] ?? "");
   const entry: Entry = {
     key,
@@ -44,6 +45,7 @@ async function describe(bucket: string, key: string) {
     etag: headers["etag"] ?? "",
     isLatest: true,
   };
+
   return { entry, headers };
 }
 
@@ -54,10 +56,12 @@ function useFileQueries(bucket: string, key: string, listedEtag: string | undefi
     queryKey: ["head", bucket, key],
     queryFn: () => describe(bucket, key),
   });
+
   const versions = usePermittedQuery(rights.mayListVersions(bucket, key), {
     queryKey: ["versions", bucket, key],
     queryFn: () => versionsOf(bucket, key),
   });
+
   const tags = usePermittedQuery(rights.may("s3:GetObjectTagging", `${bucket}/${key}`), {
     queryKey: ["tags", bucket, key],
     queryFn: () => tagsOf(bucket, key),
@@ -82,6 +86,7 @@ export function ObjectPanel(props: PanelProps) {
   const { head, versions, tags } = useFileQueries(bucket, key, listedEtag);
 
   const tab = useRoute().params.get("view") ?? ((versions.data?.length ?? 0) > 1 ? "versions" : "details");
+
   const tabs = [
     { id: "details", text: "Details" },
     { id: "versions", text: "Versions", count: versions.data?.length },
@@ -95,6 +100,7 @@ export function ObjectPanel(props: PanelProps) {
           {(all) => <Versions bucket={bucket} versions={all} />}
         </Loaded>
       );
+
     if (head.data === null) return <p className="panel-body soft">This file does not exist, or it has been deleted.</p>;
     if (tab === "tags")
       return (

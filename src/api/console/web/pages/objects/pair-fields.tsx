@@ -16,6 +16,7 @@ export function PairFields(props: {
   denied?: string;
 }) {
   const { pairs, onChange, adds, max = Number.POSITIVE_INFINITY, problemOf, denied } = props;
+
   return (
     <>
       {pairs.map(([name, value], i) => (

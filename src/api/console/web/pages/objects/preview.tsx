@@ -43,6 +43,7 @@ function tableFormatOf({ entry: { key }, contentType }: PreviewProps): TableForm
 function Zip(props: PreviewProps) {
   const { bucket, entry } = props;
   const prefix = `${entry.key}/`;
+
   const { data, isPending } = useQuery({
     queryKey: ["zip", bucket, entry.key, entry.etag],
     queryFn: ({ signal }) => listPage(bucket, { prefix, isDeep: true, isInArchive: true }, {}, signal),
@@ -51,6 +52,7 @@ function Zip(props: PreviewProps) {
   });
   if (data === undefined || data.entries.length === 0)
     return <Placeholder kind="archive">{!isPending && "No preview"}</Placeholder>;
+
   return (
     <ul className="preview members" aria-label="Files in the archive" tabIndex={0}>
       {data.entries.map(({ key, size }) => (

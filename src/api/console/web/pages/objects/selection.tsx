@@ -22,10 +22,12 @@ function everythingIn({ prefix, filter }: ListingView): Entry {
 export function useSelection(view: ListingView, rows: readonly Entry[] | undefined) {
   const [chosen, select] = useStateOfView<Chosen>(view, NONE);
   const isEverything = chosen === "everything";
+
   const chosenRows = useMemo(
     () => (rows ?? []).filter(({ key }) => chosen === "everything" || chosen.has(key)),
     [rows, chosen],
   );
+
   const keys = useMemo(() => new Set(chosenRows.map(({ key }) => key)), [chosenRows]);
 
   return {
@@ -56,6 +58,7 @@ export function SelectionBar(props: {
 
   const everything = describeEntries(view.bucket, view.prefix, [everythingIn(view)]);
   const isPartial = hasMore && selection.hasAllRows && !isEverything;
+
   const status = (): string => {
     if (isEverything) return `Selected: ${everything}`;
     if (isPartial) return `The ${formatCount(entries.length)} loaded are selected.`;

@@ -51,6 +51,7 @@ export function ShareDialog(props: { bucket: string; objectKey: string; onClose:
 
 export function UploadLinkDialog({ bucket, prefix, onClose }: { bucket: string; prefix: string; onClose: () => void }) {
   const [mebibytes, setMebibytes] = useState<string>("1024");
+
   return (
     <Dialog title="Request files" onClose={onClose}>
       <p className="soft">
@@ -71,6 +72,7 @@ export function UploadLinkDialog({ bucket, prefix, onClose }: { bucket: string; 
 
 function PublicHint({ bucket, purpose }: { bucket: string; purpose: string }) {
   if (!useRights().may("s3:PutBucketPolicy", bucket)) return null;
+
   return (
     <p className="quiet">
       To {purpose}, <a href={href(`/buckets/${bucket}/`, { tab: "access" })}>make the folder public</a>.
@@ -86,12 +88,14 @@ function LinkForm(props: {
 }) {
   const [hours, setHours] = useState<string>("168");
   const [link, setLink] = useState<SharedLink & { isCopied: boolean }>();
+
   const create = async () => {
     const made = await props.create(Number(hours) * 3600);
     // Some browsers refuse the clipboard after a request. The link is shown in any case.
     const [copied] = await Promise.allSettled([copyText(made.url)]);
     setLink({ ...made, isCopied: copied.status === "fulfilled" });
   };
+
   if (link === undefined)
     return (
       <Form
@@ -105,6 +109,7 @@ function LinkForm(props: {
         {props.children}
       </Form>
     );
+
   return (
     <>
       <Field label="Link" mono value={link.url} autoFocus onFocus={(event) => event.target.select()}>

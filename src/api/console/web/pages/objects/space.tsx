@@ -27,6 +27,7 @@ export function Figure(props: { label: string; noun: string; amount: Amount | un
 export function CountingState({ of }: { of: readonly Counting<unknown>[] }) {
   const isRunning = of.some(({ state }) => state === "running");
   const isStopped = of.some(({ state }) => state === "stopped");
+
   const toggle = () => {
     for (const counting of of) {
       if (isRunning) counting.stop();

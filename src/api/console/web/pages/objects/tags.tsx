@@ -22,11 +22,14 @@ function tagProblem(text: string, part: "name" | "value"): string | null {
 export function TagsForm({ bucket, objectKey, tags }: { bucket: string; objectKey: string; tags: Pairs }) {
   const denied = useRights().denied("s3:PutObjectTagging", `${bucket}/${objectKey}`);
   const [draft, setDraft] = useState<Pairs | null>(null);
+
   const pairs = draft ?? tags;
+
   const save = async () => {
     await putTags(bucket, objectKey, pairs);
     notify("The tags are saved.");
   };
+
   return (
     <div className="panel-body">
       <Form
@@ -52,10 +55,12 @@ export function TagsForm({ bucket, objectKey, tags }: { bucket: string; objectKe
 
 export function TagDialog({ bucket, entries, what, onStarted, onClose }: SubjectDialogProps) {
   const [pairs, setPairs] = useState<Pairs>([["", ""]]);
+
   const start = async () => {
     if (pairs.length > 0) queueTagging(bucket, entries, pairs, what);
     onStarted();
   };
+
   return (
     <FormDialog name="tag-files" title={`Tag ${what}`} action="Add tags" onSubmit={start} onClose={onClose}>
       <p className="soft">A tag with the same name gets the new value. Other tags stay.</p>

@@ -24,6 +24,7 @@ export function UploadButton(target: BucketFolder) {
   const [dialog, open] = useDialog();
   const request = () => open((close) => <UploadLinkDialog {...target} onClose={close} />);
   useShortcuts({ u: denied === undefined ? files : undefined });
+
   return (
     <span className="split">
       <Button kind="primary" icon={Upload} denied={denied} onClick={files}>
@@ -61,6 +62,7 @@ export function DropTarget({ bucket, prefix }: BucketFolder) {
     event.preventDefault();
     setOver(true);
   });
+
   useListener("dragleave", (event) => event.relatedTarget === null && setOver(false));
   useListener("drop", (event) => take(event, event.dataTransfer));
   useListener("paste", (event) => take(event, event.clipboardData));

@@ -20,6 +20,7 @@ export function useCounting<T>(count: (signal: AbortSignal) => AsyncIterable<T>)
 
   useEffect(() => {
     const { signal } = round;
+
     const run = async () => {
       try {
         for await (const totals of startCount(signal)) {
@@ -31,6 +32,7 @@ export function useCounting<T>(count: (signal: AbortSignal) => AsyncIterable<T>)
         if (!signal.aborted) setOutcome({ state: "failed", error });
       }
     };
+
     background(run());
     return () => round.abort();
   }, [round]);
@@ -39,10 +41,12 @@ export function useCounting<T>(count: (signal: AbortSignal) => AsyncIterable<T>)
     round.abort();
     setOutcome((old) => (old.state === "running" ? { state: "stopped" } : old));
   };
+
   const restart = () => {
     setOutcome({ state: "running" });
     setLatest(undefined);
     setRound(new AbortController());
   };
+
   return { ...outcome, latest, stop, restart };
 }

@@ -53,12 +53,14 @@ async function readPage(view: ListingView, from: Query, signal: AbortSignal) {
     withVersions: showsDeleted,
     startAfter: startAfter || undefined,
   };
+
   const { entries, next } = await listPage(bucket, listing, from, signal);
 
   const matches = searchTest(isSearch ? filter : "", prefix, serverNowMs());
   // An empty object with the folder's own name only makes the folder exist.
   const isShown = (entry: Entry) => entry.isLatest && (entry.key !== prefix || entry.size > 0) && matches(entry);
   const rows = entries.filter(isShown);
+
   const lastKey = entries
     .map(({ key }) => key)
     .sort()
@@ -89,6 +91,7 @@ export function useListing(view: ListingView, loading: Loading) {
     structuralSharing: false,
     gcTime: 30_000,
   });
+
   const { data, hasNextPage, isFetching, isError, fetchNextPage, refetch } = query;
   const rows = useMemo(() => data?.pages.flatMap((page) => page.rows), [data]);
 
@@ -101,6 +104,7 @@ export function useListing(view: ListingView, loading: Loading) {
   const loadMore = useCallback(() => {
     if (canLoad) background(fetchNextPage({ cancelRefetch: false }));
   }, [canLoad, fetchNextPage]);
+
   useEffect(() => {
     if (view.isSearch || loading === "all" || rows?.length === 0) loadMore();
   }, [view.isSearch, loading, rows, loadMore]);
@@ -111,9 +115,11 @@ export function useListing(view: ListingView, loading: Loading) {
       sums.set(key, (sums.get(key) ?? 0) + count);
     return sums;
   }, [data]);
+
   const separateCounts = useVersionCounts(view, data?.pages[0]?.rows);
 
   const error = permission === "none" && !query.isFetched ? notPermitted() : query.error;
+
   return {
     query: { data: rows, error, refetch, dataUpdatedAt: query.dataUpdatedAt },
     /** Key → its number of versions, as far as it is known. Null if the list has no column for them. */
@@ -145,6 +151,7 @@ function useListPermission({ bucket, prefix, filter, isSearch }: ListingView): "
 function useVersionCounts(view: ListingView, firstRows: readonly Entry[] | undefined) {
   const { bucket, startAfter } = view;
   const prefix = view.prefix + view.filter;
+
   const details = useBucketDetails(bucket);
   const mayList = useRights().mayListVersions(bucket, prefix);
   const hasVersions = details?.versioning === true || details?.versioningSuspended === true;
@@ -159,6 +166,7 @@ function useVersionCounts(view: ListingView, firstRows: readonly Entry[] | undef
     refetchOnWindowFocus: false,
     gcTime: 0,
   });
+
   return isWanted ? (data ?? new Map<string, number>()) : null;
 }
 
@@ -178,5 +186,6 @@ async function countVersions(bucket: string, prefix: string, startAfter: string,
       break;
     }
   }
+
   return counts;
 }

@@ -22,9 +22,11 @@ function LockTag({ bucket, version }: { bucket: string; version: Entry }) {
     queryKey: ["head", bucket, version.key, version.versionId],
     queryFn: ({ signal }) => headersOf(bucket, version, signal),
   });
+
   const isHeld = data?.["x-amz-object-lock-legal-hold"] === "ON";
   const untilMs = Date.parse(data?.["x-amz-object-lock-retain-until-date"] ?? "");
   if (!isHeld && !(untilMs > serverNowMs())) return null;
+
   return (
     <span className="tag">
       <Icon of={Lock} />
@@ -37,6 +39,7 @@ export function Versions({ bucket, versions }: { bucket: string; versions: reado
   const rights = useRights();
   const [dialog, open] = useDialog();
   const canLock = useBucketDetails(bucket)?.locking === true;
+
   const restore = useChange(async (version: Entry) => {
     const isBelowMarkers = versions.find(({ kind }) => kind === "object") === version;
     await (isBelowMarkers ? undelete(bucket, version.key) : restoreVersion(bucket, version));
@@ -75,6 +78,7 @@ export function Versions({ bucket, versions }: { bucket: string; versions: reado
       <ol className="versions">
         {versions.map((version, i) => {
           const { versionId, kind, isLatest, size, modifiedMs } = version;
+
           return (
             <li key={versionId}>
               <span className={classes("dot", kind === "marker" ? "gone" : isLatest && "now")} />
@@ -100,6 +104,7 @@ export function Versions({ bucket, versions }: { bucket: string; versions: reado
 
 function DeleteVersionDialog({ bucket, version, onClose }: { bucket: string; version: Entry; onClose: () => void }) {
   const { key, versionId, modifiedMs } = version;
+
   return (
     <ConfirmDialog
       name="delete-version"

@@ -14,6 +14,7 @@ export function diffLines(before: string, after: string): DiffLine[] {
   const lines = aligned(before.split("\n"), after.split("\n"));
   const isShown = (i: number): boolean =>
     lines.slice(Math.max(0, i - CONTEXT_LINES), i + CONTEXT_LINES + 1).some(({ kind }) => kind !== "same");
+
   return lines.flatMap((line, i): DiffLine[] => {
     if (isShown(i)) return [line];
     return i === 0 || isShown(i - 1) ? [{ kind: "skipped", text: "…" }] : [];
@@ -34,11 +35,13 @@ function commonLengths(old: readonly string[], next: readonly string[]): (i: num
       table[i * width + j] = isSame ? common(i + 1, j + 1) + 1 : Math.max(common(i + 1, j), common(i, j + 1));
     }
   }
+
   return common;
 }
 
 function aligned(old: readonly string[], next: readonly string[]): DiffLine[] {
   const common = commonLengths(old, next);
+
   const kindAt = (i: number, j: number): DiffLine["kind"] => {
     if (old[i] === next[j]) return "same";
     const isRemoved = j === next.length || (i < old.length && common(i + 1, j) >= common(i, j + 1));
@@ -52,5 +55,6 @@ function aligned(old: readonly string[], next: readonly string[]): DiffLine[] {
     if (kind !== "added") i++;
     if (kind !== "removed") j++;
   }
+
   return lines;
 }

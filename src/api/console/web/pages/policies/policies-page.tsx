@@ -21,6 +21,7 @@ export function PoliciesPage() {
   const name = segments.slice(1).join("/");
   const bucket = useAccount().data?.Buckets?.[0]?.name ?? "example";
   const example = policyOf([{ bucket, folder: "", access: "write" }]);
+
   return (
     <Loaded query={usePolicies()} needs="admin:ListUserPolicies">
       {(all) => {
@@ -28,6 +29,7 @@ export function PoliciesPage() {
           return <PolicyEditor key="" name="" stored={policyText(all.get(params.get("from") ?? "") ?? example)} />;
         if (name === "") return <PolicyList all={all} />;
         if (all.has(name)) return <PolicyEditor key={name} name={name} stored={policyText(all.get(name))} />;
+
         return (
           <Empty icon={SearchX} title="There is no such policy">
             <a className="btn" href="#/policies">
@@ -45,6 +47,7 @@ function PolicyList({ all }: { all: ReadonlyMap<string, unknown> }) {
   const holders = useHolders().data;
   const [filter, setFilter] = useParam("filter");
   const [dialog, open] = useDialog();
+
   const rows = [...all.keys()].filter((name) => matchesFilter(name, filter));
 
   const actionsOf = (name: string): Action[] => [
@@ -69,6 +72,7 @@ function PolicyList({ all }: { all: ReadonlyMap<string, unknown> }) {
     { title: "Used by", className: "soft", width: 160, cell: (name) => holders && holdersText(holders.get(name)) },
     actionsColumn(String, actionsOf),
   ];
+
   return (
     <>
       <PageHead title="Policies">

@@ -63,22 +63,28 @@ function lint(text: string): Diagnostic[] {
 export function PolicyEditor({ name, stored }: { name: string; stored: string }) {
   const text = useStore(drafts).get(name) ?? stored;
   const isChanged = text !== stored || name === "";
+
   const holders = useHolders().data?.get(name);
   const tab = useRoute().params.get("tab") ?? "rules";
   const [dialog, open] = useDialog();
   const denied = useRights().denied("admin:CreatePolicy");
+
   const isValid = useMemo(() => mistakesIn(text).length === 0, [text]);
   useLeaveWarning(text !== stored);
+
   const edit = (next: string) => setDraft(name, next === stored ? null : next);
+
   const restore = (earlier: string) => {
     edit(earlier);
     navigate(hrefWith({ tab: null }));
   };
+
   const compare = (close: () => void) => (
     <Dialog title="Your changes" large onClose={close}>
       <Difference before={stored} after={text} />
     </Dialog>
   );
+
   const tabs: Tab[] = [{ id: "rules", text: "Rules", href: hrefWith({ tab: null }) }];
   if (name !== "") {
     tabs.push({ id: "holders", text: "Used by", count: holdersText(holders), href: hrefWith({ tab: "holders" }) });
@@ -90,6 +96,7 @@ export function PolicyEditor({ name, stored }: { name: string; stored: string })
     if (tab === "history") return <PolicyHistory name={name} stored={stored} onRestore={restore} />;
     return <Rules name={name} text={text} onChange={edit} />;
   };
+
   return (
     <>
       <PageHead
@@ -133,6 +140,7 @@ function Rules({ name, text, onChange }: { name: string; text: string; onChange:
     ],
     [buckets],
   );
+
   const mistakes = useMemo(() => mistakesIn(text), [text]);
   const rules = useMemo(() => rulesOf(name, text), [name, text]);
   const [decisive, setDecisive] = useState<Span | null>(null);
@@ -192,6 +200,7 @@ function HolderList({ holders }: { holders: Holders | undefined }) {
         </a>
       </Empty>
     );
+
   const list = (title: string, names: readonly string[], tab: string) =>
     names.length > 0 && (
       <section className="places">
@@ -205,6 +214,7 @@ function HolderList({ holders }: { holders: Holders | undefined }) {
         ))}
       </section>
     );
+
   return (
     <div className="scroll">
       {list("Groups", holders.groups, "groups")}
@@ -218,6 +228,7 @@ function SaveDialog(props: { name: string; stored: string; text: string; onClose
   const [newName, setNewName] = useState("");
   const policies = usePolicies();
   const holders = useHolders().data?.get(name);
+
   const save = async () => {
     await admin("PUT", "add-canned-policy", { query: { name: name || newName }, body: text });
     await policies.refetch();
@@ -225,8 +236,10 @@ function SaveDialog(props: { name: string; stored: string; text: string; onClose
     notify(`Saved ${name || newName}.`);
     navigate(href(`/policies/${name || newName}`), { replace: true });
   };
+
   const spelling = /[,/\s]/.test(newName) ? "A name cannot contain spaces, commas or slashes." : null;
   const problem = policies.data?.has(newName) ? "A policy with this name exists." : spelling;
+
   return (
     <FormDialog
       name="save-policy"

@@ -36,6 +36,7 @@ export function PolicyHistory(props: { name: string; stored: string; onRestore: 
     queryKey: ["identities", "policy history", name],
     queryFn: () => admin<Revision[]>("GET", "sherd/policy-history", { query: { name } }),
   });
+
   const show = (revisions: readonly Revision[]) => {
     if (revisions.length === 0)
       return (
@@ -45,7 +46,9 @@ export function PolicyHistory(props: { name: string; stored: string; onRestore: 
           text="The last 20 changes of a policy are kept, and can be undone here."
         />
       );
+
     const texts = [stored, ...revisions.map(({ document }) => policyText(document))];
+
     return (
       <ol className="page revisions">
         {revisions.map(({ replacedMs, replacedBy }, i) => (
@@ -68,6 +71,7 @@ export function PolicyHistory(props: { name: string; stored: string; onRestore: 
       </ol>
     );
   };
+
   return (
     <Loaded query={history} needs="admin:GetPolicy">
       {show}

@@ -39,6 +39,7 @@ export function statementSpans(text: string): Span[] {
     if (token === "{") depth++;
     if (token === "}") depth--;
   }
+
   return spans;
 }
 

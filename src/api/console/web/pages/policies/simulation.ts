@@ -38,12 +38,14 @@ export function simulate(rules: readonly Rule[], { user, action, path }: Questio
   const [bucket = "", ...folders] = path.replace(/^(?:s3:\/\/|arn:aws:s3:::)/, "").split("/");
   const key = folders.join("/");
   const isListing = /^s3:ListBucket/i.test(action);
+
   const known: Record<string, string> = {
     "aws:username": user,
     "aws:userid": user,
     "aws:currenttime": new Date().toISOString(),
     ...(isListing ? { "s3:prefix": key, "s3:delimiter": "/" } : {}),
   };
+
   const values = { get: (name: string) => (known[name] === undefined ? undefined : [known[name]]) };
   const request = {
     action,
@@ -51,6 +53,7 @@ export function simulate(rules: readonly Rule[], { user, action, path }: Questio
     principalNames: [user, `arn:aws:iam:::user/${user}`],
     values,
   };
+
   const { deny = [], allow = [] } = Object.groupBy(rules, ({ policy }) => evaluate([policy], request));
   const unlessDenied = allow.length > 0 ? "allow" : "none";
   const verdict: PolicyVerdict = deny.length > 0 ? "deny" : unlessDenied;

@@ -35,6 +35,7 @@ export function useRulesOf(name: string): Rule[] {
   const user = useUsers().data?.find((one) => one.name === name);
   const documents = usePolicies().data;
   const holders = useHolders().data;
+
   const names = [
     ...(user?.policies ?? []),
     ...(user?.groups ?? []).flatMap((group) => policiesHeldBy(holders, "groups", group)),
@@ -48,15 +49,18 @@ export function Reach({ rules, user }: { rules: readonly Rule[]; user: string })
   // If all patterns are in one bucket, the header names it.
   const [bucket = ""] = named[0]?.split("/") ?? [];
   const common = named.length > 0 && named.every((pattern) => pattern.startsWith(`${bucket}/`)) ? `${bucket}/` : "";
+
   const row = (pattern: string) => {
     const path = examplePathOf(pattern.includes("/") ? pattern : `${pattern}/*`, user);
     return Object.values(COLUMNS).map((action) => (
       <td key={action}>{MARKS[simulate(rules, { user, action, path }).verdict]}</td>
     ));
   };
+
   const isAdministrator = ACTION_NAMES.some(
     (action) => action.startsWith("admin:") && simulate(rules, { user, action, path: "" }).verdict === "allow",
   );
+
   return (
     <>
       <table className="inner reach">
@@ -102,6 +106,7 @@ function useBucketRules(path: string): Rule[] | undefined {
     enabled: /^[a-z0-9.-]{3,63}$/.test(bucket),
     structuralSharing: false,
   });
+
   return data;
 }
 
@@ -177,6 +182,7 @@ function Verdict(props: {
     if (source === draftName) return title;
     return source === BUCKET_POLICY ? `the ${source} (${title})` : `the policy ${source} (${title})`;
   };
+
   const decisive = deny[0] ?? allow[0];
   const reason = decisive ? ` by ${named(decisive)}` : ": no statement allows it";
 

@@ -44,20 +44,24 @@ function readPools() {
 export function PoolsPage() {
   const rights = useRights();
   const [dialog, open] = useDialog();
+
   const query = useQuery({
     queryKey: ["pools"],
     queryFn: readPools,
     refetchInterval: 2_000,
   });
+
   const { pools = [], bandwidth = 0, resize } = query.data ?? {};
   const isResizing = resize !== undefined;
   const isRebalancing = pools.some(({ rebalance }) => rebalance?.outcome === "running");
+
   const rebalance = () =>
     open((close) => (
       <FormDialog name="rebalance" title="Rebalance" action="Start" onSubmit={startRebalance} onClose={close}>
         <p>Objects move from fuller pools to emptier ones until all are equally full. Clients are not interrupted.</p>
       </FormDialog>
     ));
+
   return (
     <>
       <PageHead title="Pools">
@@ -105,8 +109,10 @@ function Pool({ pool, isOnly, isResizing }: { pool: PoolMoveFacts; isOnly: boole
   const { index, argument, state, totalBytes, freeBytes, drain, rebalance } = pool;
   const denied = useRights().denied("admin:Decommission");
   const [dialog, open] = useDialog();
+
   const name = `pool ${index + 1}`;
   const order = (verb: string) => admin("POST", `pools/${verb}`, { query: { pool: argument } });
+
   const confirm = () =>
     open((close) => (
       <ConfirmDialog
@@ -122,8 +128,10 @@ function Pool({ pool, isOnly, isResizing }: { pool: PoolMoveFacts; isOnly: boole
         </p>
       </ConfirmDialog>
     ));
+
   const isDraining = drain?.outcome === "running";
   const share = 1 - freeBytes / Math.max(1, totalBytes);
+
   return (
     <Card
       title={`Pool ${index + 1}`}
@@ -173,6 +181,7 @@ function amountOf(versions: number | null, bytes: number): string {
 
 function Move({ label, move }: { label: string; move: MoveFacts }) {
   const { bytes, bytesLeft, secondsLeft, uploads, failedKeys, obstacle } = move;
+
   return (
     <div>
       <p className="label">{label}</p>

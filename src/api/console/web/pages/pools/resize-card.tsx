@@ -8,6 +8,7 @@ import { formatBytes } from "../../ui/format.ts";
 
 export function ResizeCard({ resize, aside }: { resize: ResizeFacts; aside?: ReactNode }) {
   const { state, from, to, isTurnedBack, delays } = resize;
+
   return (
     <Card title={isTurnedBack ? "Resize, turned back" : "Resize"} aside={aside}>
       <div className="stack">
@@ -33,6 +34,7 @@ function Moved({ resize: { state, progress } }: { resize: ResizeFacts }) {
   if (progress === null) return <p>Nothing moves yet.</p>;
 
   const { share, bytes, bytesLeft, bytesPerSecond, secondsLeft } = progress;
+
   return (
     <div>
       <Progress

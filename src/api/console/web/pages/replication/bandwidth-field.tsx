@@ -16,6 +16,7 @@ export function bandwidthOf(text: string): number {
 export function BandwidthField(props: { value: string; onChange: (text: string) => void; hint: string }) {
   const isValid =
     props.value === "" || (Number.isSafeInteger(bandwidthOf(props.value)) && bandwidthOf(props.value) > 0);
+
   return (
     <Field
       label="Bandwidth limit in MB/s"

@@ -61,6 +61,7 @@ export function BucketLag({ bucket }: { bucket: string }) {
 export function TargetsLag({ targets }: { targets: readonly TargetStats[] }) {
   const most = (field: "pendingReplicationCount" | "failedReplicationCount" | "oldestPendingSeconds") =>
     Math.max(...targets.map((stats) => stats[field]));
+
   return (
     <Lag
       pending={most("pendingReplicationCount")}
@@ -103,12 +104,14 @@ export function Lag({ pending, failed, seconds, isBacklogComplete, comparison }:
     return <span className="tag red">{formatCount(comparison.differences)} differ</span>;
   if (pending === 0 && !isBacklogComplete) return <span className="tag gold">Checking</span>;
   if (pending === 0 && comparison?.state !== "equal") return <span className="tag">Sent, not compared</span>;
+
   if (pending === 0)
     return (
       <span className="tag green" title={verdictText(comparison)}>
         In sync
       </span>
     );
+
   return (
     <span className="tag gold">
       <Icon of={Clock} />

@@ -19,11 +19,13 @@ export function addressProblem(address: string): string | null {
 export function useRemoteFields(stored?: { readonly address: string; readonly accessKey: string }) {
   const [remote, setRemote] = useState({ address: "", accessKey: "", ...stored, secretKey: "" });
   const needsSecret = remote.address !== stored?.address || remote.accessKey !== stored.accessKey;
+
   const bind = (name: keyof typeof remote) => ({
     required: true,
     value: remote[name],
     onChange: (value: string) => setRemote({ ...remote, [name]: value.trim() }),
   });
+
   const fields = (
     <>
       <Field
@@ -44,5 +46,6 @@ export function useRemoteFields(stored?: { readonly address: string; readonly ac
       </div>
     </>
   );
+
   return [remote, fields] as const;
 }

@@ -44,6 +44,7 @@ export function ReplicationPage() {
   const targets = useFullSummary()?.replication ?? [];
   const buckets = (useAccount().data?.Buckets ?? []).filter(({ details }) => details?.replication);
   const rows = targets.map(targetRow);
+
   return (
     <>
       <PageHead title="Replication" />
@@ -80,6 +81,7 @@ export function ReplicationPage() {
 
 function targetRow(target: StatusSummary["replication"][number]): TableRow {
   const { host, isOnline, buckets, pending, pendingBytes, failed, lagSeconds, isBacklogComplete, comparison } = target;
+
   return [
     host,
     host,
@@ -100,11 +102,13 @@ function targetRow(target: StatusSummary["replication"][number]): TableRow {
 function Sites() {
   const rights = useRights();
   const [dialog, open] = useDialog();
+
   const query = useQuery({
     queryKey: ["sites"],
     queryFn: () => admin<SiteStatus>("GET", "site-replication/status"),
     refetchInterval: 10_000,
   });
+
   const { Enabled, InSync, Errors = {}, Comparisons = {}, Sites: byId = {}, StatsSummary = {} } = query.data ?? {};
   const sites = Object.values(byId);
 
@@ -119,12 +123,14 @@ function Sites() {
         <OnlineTag isOnline={Errors[name] === undefined} />
       </span>
     );
+
     const menu = <SiteMenu key="menu" site={site} open={open} />;
     const counts = [inSync("Buckets"), inSync("Users"), inSync("IAMPolicies")];
     return [name, name, endpoint, link, verdictText(Comparisons[deploymentID]), ...counts, menu] as const;
   });
 
   const add = () => open((close) => <AddSite sites={sites} onClose={close} />);
+
   return (
     <Card
       title="Sites"
@@ -171,5 +177,6 @@ function SiteMenu({ site, open }: { site: Site; open: OpenDialog }) {
       run: () => open((close) => <RemoveSite site={site} onClose={close} />),
     },
   ];
+
   return <ActionMenu label={`Actions for ${site.name}`} actions={actions} />;
 }

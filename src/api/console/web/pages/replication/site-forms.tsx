@@ -42,6 +42,7 @@ export function AddSite({ sites, onClose }: { sites: readonly Site[]; onClose: (
   const [members, setMembers] = useState(
     known.map((site) => ({ name: site.name, endpoints: site.endpoint, accessKey: "", secretKey: "" })),
   );
+
   const bind = (at: number, field: keyof (typeof members)[number]) => ({
     required: true,
     value: members[at]?.[field] ?? "",
@@ -55,6 +56,7 @@ export function AddSite({ sites, onClose }: { sites: readonly Site[]; onClose: (
       "Access key": cannotBeAdded(name, "the access key"),
       Address: cannotBeAdded(name, ""),
     };
+
     for (const [i, member] of members.entries()) {
       const shownName = known[i]?.name || "this site";
       refusals[`Root password of ${shownName}`] = cannotBeAdded(member.name, "the secret key");
@@ -112,6 +114,7 @@ export function EditSite({ site, onClose }: Props) {
       endpoint: address === site.endpoint ? "" : address,
       defaultbandwidth: { bandwidthLimitPerBucket: bandwidthOf(bandwidth), set: bandwidth !== storedBandwidth },
     };
+
     const outcome = await admin<{ status: string }>("PUT", "site-replication/edit", { sealed }).catch(
       refusedAt({ Address: /cannot be reached at|is not the site|change the address/ }),
     );

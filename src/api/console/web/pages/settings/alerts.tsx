@@ -87,6 +87,7 @@ export function Alerts() {
     queryFn: () => admin<Receiver[]>("GET", "sherd/alerts"),
     refetchInterval: 10_000,
   });
+
   const [dialog, open] = useDialog();
   const test = useChange(sendTest);
 
@@ -100,6 +101,7 @@ export function Alerts() {
       { label: "Edit", icon: Pencil, run: () => edit(receiver) },
       { label: "Remove", icon: Trash2, isDanger: true, denied, run: () => remove(receiver) },
     ];
+
     const controls = (
       <>
         <Button
@@ -113,6 +115,7 @@ export function Alerts() {
         <ActionMenu label={`Actions for ${shortNameOf(receiver)}`} actions={actions} />
       </>
     );
+
     const kind = kindOf(receiver) === "alert_mail" ? "Mail" : "Webhook";
     const address = <Name>{receiver.address}</Name>;
     return [receiver.name, shortNameOf(receiver), kind, address, stateOf(receiver), controls] as const;
@@ -123,6 +126,7 @@ export function Alerts() {
       Add receiver
     </Button>
   );
+
   return (
     <Card title="Alerts" aside={add}>
       <div className="stack">
@@ -175,12 +179,14 @@ function ReceiverDialog(props: { receiver?: Receiver; others: readonly Receiver[
   const { receiver, others, onClose } = props;
   const [kind, setKind] = useState<Kind>(receiver === undefined ? "alert_webhook" : kindOf(receiver));
   const [name, setName] = useState("");
+
   // Only what was changed is sent, so secrets stay as they are.
   const [changes, setChanges] = useState<Values>({});
 
   const id = receiver?.name ?? `${kind}:${name}`;
   const shown = (key: string, fallback = "") => changes[key] ?? receiver?.values[key] ?? fallback;
   const setter = (key: string) => (value: string) => setChanges({ ...changes, [key]: value });
+
   const changeKind = (next: Kind) => {
     setKind(next);
     setChanges({});
@@ -193,6 +199,7 @@ function ReceiverDialog(props: { receiver?: Receiver; others: readonly Receiver[
     const fixed = variable === undefined ? { onChange: setter(key) } : { hint: `${variable} sets it.` };
     return <Field key={key} {...row} {...kept} {...fixed} value={shown(key, key === "delay" ? "30s" : "")} />;
   };
+
   const nameProblem = others.some((other) => other.name === id) ? "Another receiver has this name." : problemOf(name);
 
   return (

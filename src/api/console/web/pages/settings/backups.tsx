@@ -45,6 +45,7 @@ const BACKUPS: readonly Backup[] = [
     async write(file) {
       type Outcome = { buckets: Record<string, Record<string, string | { error?: string }>> };
       const { buckets } = await admin<Outcome>("PUT", "import-bucket-metadata", await bodyOf(file));
+
       return Object.entries(buckets).flatMap(([bucket, results]) =>
         Object.values(results).flatMap((one) => {
           const error = typeof one === "string" ? one : one.error;
@@ -69,6 +70,7 @@ const BACKUPS: readonly Backup[] = [
 export function Backups() {
   const rights = useRights();
   const [dialog, open] = useDialog();
+
   return (
     <>
       <Card title="Export and import">
@@ -108,11 +110,13 @@ export function Backups() {
 
 function Import({ backup, onClose }: { backup: Backup; onClose: () => void }) {
   const [file, setFile] = useState<File>();
+
   const submit = async () => {
     const failures = await backup.write(file as File);
     if (failures.length > 0) throw new Error(`Imported, except for: ${failures.join("; ")}`);
     notify(`Imported ${file?.name}.`);
   };
+
   return (
     <FormDialog
       name="import-backup"
@@ -134,12 +138,15 @@ function History() {
     queryKey: ["config-history"],
     queryFn: () => admin<Change[]>("GET", "list-config-history-kv", { query: { count: "50" } }),
   });
+
   const [dialog, open] = useDialog();
+
   const rowOf = ({ restoreId, createTime, data }: Change) => {
     const apply = async () => {
       await admin("PUT", "restore-config-history-kv", { query: { restoreId } });
       if (data.includes("identity_")) needsRestart.set(true);
     };
+
     const ask = () =>
       open((close) => (
         <FormDialog
@@ -153,14 +160,17 @@ function History() {
           <Snippet label="the change" text={data} />
         </FormDialog>
       ));
+
     const time = <Time ms={Date.parse(createTime)} />;
     const button = (
       <Button small onClick={ask}>
         Apply again
       </Button>
     );
+
     return [restoreId, time, <Name key="what">{data.slice(0, 100)}</Name>, button] as const;
   };
+
   return (
     <Card title="Changes of the configuration">
       <Loaded query={query}>

@@ -31,6 +31,7 @@ export function BatchJobs() {
   const rights = useRights();
   const query = useQuery({ queryKey: ["batch-jobs"], queryFn: readJobs, refetchInterval: 5_000 });
   const [dialog, open] = useDialog();
+
   const rows = (query.data ?? []).map(({ id, type, started, metric }) => {
     const { objects = 0, objectsFailed = 0 } = metric.expired ?? metric.rotation ?? metric.replicate ?? {};
     const cancel = !metric.failed && !metric.complete && (
@@ -42,6 +43,7 @@ export function BatchJobs() {
         Cancel
       </Button>
     );
+
     return [
       id,
       id,
@@ -53,7 +55,9 @@ export function BatchJobs() {
       cancel,
     ] as const;
   });
+
   const start = () => open((close) => <NewJob onClose={close} />);
+
   return (
     <Card
       title="Batch jobs"
@@ -92,11 +96,14 @@ function JobState({ metric }: { metric: Metric }) {
 function NewJob({ onClose }: { onClose: () => void }) {
   const [jobType, setType] = useState<string>(TYPES[0]);
   const [drafts, setDrafts] = useState<Record<string, string>>({});
+
   const template = useQuery({
     queryKey: ["job-template", jobType],
     queryFn: () => adminText("GET", "generate-job", { query: { jobType } }),
   });
+
   const body = drafts[jobType] ?? template.data ?? "";
+
   return (
     <FormDialog
       name="start-batch-job"

@@ -60,6 +60,7 @@ async function test(form: ConfigForm, line: string, user = ""): Promise<string> 
 
 function Outcome({ text }: { text: string | undefined }) {
   if (text === undefined) return null;
+
   return (
     <p className="outcome" role="status">
       <Name>{text}</Name>
@@ -104,6 +105,7 @@ export function TestDialog({ entry, onClose }: { entry: ConfigEntry; onClose: ()
 
 export function RemoveDialog({ entry, onClose }: { entry: ConfigEntry; onClose: () => void }) {
   const { id, subSystem } = entry;
+
   return (
     <ConfirmDialog
       name="remove-config-entry"
@@ -130,6 +132,7 @@ function BucketsOfTarget({ id }: { id: string }) {
   const show = ({ count, names, unreadable }: Users) => {
     const more = count > names.length ? ` and ${formatCount(count - names.length)} more` : "";
     const list = names.length === 0 ? "" : `: ${names.join(", ")}${more}`;
+
     return (
       <>
         {count > 0 && (
@@ -142,6 +145,7 @@ function BucketsOfTarget({ id }: { id: string }) {
       </>
     );
   };
+
   return <Loaded query={query}>{show}</Loaded>;
 }
 
@@ -164,6 +168,7 @@ export function EntryDialog(props: {
   const asksName = entry === undefined && form.isNamed;
   const id = entry?.id ?? (asksName ? `${subSystem}:${name}` : subSystem);
   const stored = entry ?? (asksName ? undefined : entries.find((one) => one.id === id));
+
   const draft = drafts[subSystem] ?? {};
   const changed = { ...stateToKeep(entry), ...draft };
   const line = lineOf(id, changed);
@@ -224,6 +229,7 @@ function stateToKeep(entry: ConfigEntry | undefined): Values {
 function NameField(props: { name: string; isTaken: boolean; onChange: (name: string) => void }) {
   const isValid = /^[\w.-]{1,64}$/.test(props.name);
   const problem = isValid ? null : "Use letters, digits, dots and hyphens.";
+
   return (
     <Field
       label="Name"
@@ -267,6 +273,7 @@ function EntryFields(props: ValuesProps & { subSystem: string; line: string; was
   const isOdd = form.fields.filter(({ kind }) => kind !== "switch").length % 2 === 1;
   const controls = (fields: readonly ConfigField[]) =>
     fields.map((field) => <Control key={field.key} field={field} {...shared} />);
+
   return (
     <RefusedField value={refused}>
       {form.note && <p className="soft">{form.note}</p>}
@@ -312,6 +319,7 @@ function Control({ field, values, variables, onChange }: ValuesProps & { field: 
 
   if (kind === "switch") {
     const isOn = key === "enable" ? isEnabled(values) : /^(?:on|true)$/i.test(value);
+
     return (
       <Checkbox
         label={label}
@@ -345,6 +353,7 @@ function Control({ field, values, variables, onChange }: ValuesProps & { field: 
 function RedirectUri({ values }: { values: Values }) {
   const fixed = values["redirect_uri_dynamic"] === "on" ? "" : values["redirect_uri"];
   const uri = fixed || callbackUrl();
+
   return (
     <Field label="Redirect URI" hint="Register it for this client at the provider." mono value={uri}>
       <CopyButton kind="plain" small text={uri} label="Copy the redirect URI" />

@@ -14,24 +14,29 @@ export interface ConfigEntry {
 export function parseEntries(text: string): ConfigEntry[] {
   const entries: ConfigEntry[] = [];
   let environment = new Map<string, string>();
+
   for (const line of text.split("\n").filter(Boolean)) {
     const comment = /^# (\w[^=]*)=(.*)$/.exec(line);
     if (comment !== null) {
       environment.set(comment[1] ?? "", comment[2] ?? "");
       continue;
     }
+
     const [id = ""] = line.split(" ");
     const [subSystem = "", target] = id.split(":");
     const values: Record<string, string> = {};
     const variables: Record<string, string> = {};
+
     for (const [, key = "", quoted, plain = ""] of line.matchAll(/ (\w+)=(?:"((?:[^"\\]|\\.)*)"|(\S*))/g)) {
       const variable = `MINIO_${subSystem}_${key}`.toUpperCase() + (target === undefined ? "" : `_${target}`);
       values[key] = environment.get(variable) ?? quoted?.replace(/\\(.)/g, "$1") ?? plain;
       if (environment.has(variable)) variables[key] = variable;
     }
+
     entries.push({ id, subSystem, values, variables });
     environment = new Map();
   }
+
   return entries;
 }
 

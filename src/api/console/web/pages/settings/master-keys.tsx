@@ -27,7 +27,9 @@ async function readKeys() {
 export function MasterKeys() {
   const query = useQuery({ queryKey: ["master-keys"], queryFn: readKeys });
   const [dialog, open] = useDialog();
+
   const canCreate = query.data != null && query.data.name !== "SecretKey";
+
   return (
     <Card
       title="Master keys"
@@ -63,6 +65,7 @@ export function MasterKeys() {
 /** Proposes a key. It is made in the browser, and reaches the server only through the operator. */
 function FirstKey() {
   const [key] = useState(() => base64Of(crypto.getRandomValues(new Uint8Array(KEY_BYTES))));
+
   return (
     <div className="stack">
       <p className="soft">
@@ -83,6 +86,7 @@ function FirstKey() {
 
 function NewKey({ onClose }: { onClose: () => void }) {
   const [name, setName] = useState("");
+
   const submit = () =>
     admin("POST", `${API}/key/create`, { query: { "key-id": name } }).catch(
       refusedAt({ Name: /^(?:InvalidArgument|XMinioKMSKeyExists)/ }),

@@ -18,10 +18,12 @@ export async function restartServer(): Promise<void> {
   const orderedMs = performance.now();
   type Outcome = { results: { host: string; err?: string }[] };
   const { results } = await admin<Outcome>("POST", "service", { query: { action: "restart", type: "2" } });
+
   while (!(await hasStartedSince(orderedMs))) {
     if (performance.now() - orderedMs > TIMEOUT_MS) throw new Error("The server has not come back. Check its log.");
     await sleep(POLL_MS);
   }
+
   needsRestart.set(false);
   const missed = results.filter(({ err }) => err !== undefined).map(({ host }) => host);
   if (missed.length === 0) notify("The server has restarted.");

@@ -71,9 +71,11 @@ export const SECTIONS: readonly { id: string; text: string; needs: readonly stri
 export function SettingsPage() {
   const rights = useRights();
   const wanted = useRoute().segments[1];
+
   const sections = SECTIONS.filter(({ needs }) => needs.some((action) => rights.may(action)));
   const section = sections.find(({ id }) => id === wanted) ?? sections[0];
   const tabs = sections.map(({ id, text }) => ({ id, text, href: `#/settings/${id}` }));
+
   return (
     <>
       <RestartBanner />
@@ -90,6 +92,7 @@ function RestartBanner() {
   const restart = useChange(restartServer);
   const denied = useRights().denied("admin:ServiceRestart");
   if (!useStore(needsRestart)) return null;
+
   return (
     <>
       <div className="banner" role="status">
@@ -108,12 +111,14 @@ function RestartBanner() {
 function About() {
   const denied = useRights().denied("admin:ServiceRestart");
   const [dialog, open] = useDialog();
+
   const ask = () =>
     open((close) => (
       <FormDialog name="restart" title="Restart all nodes?" action="Restart" onSubmit={restartServer} onClose={close}>
         <p>Requests in flight are finished first. New ones fail until the nodes are back.</p>
       </FormDialog>
     ));
+
   return (
     <Card
       title="This deployment"

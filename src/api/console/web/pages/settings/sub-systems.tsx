@@ -27,6 +27,7 @@ export function SubSystems(props: { title: string; noun: string; names: RegExp; 
   const { title, noun, names, empty } = props;
   const query = useEntries();
   const [dialog, open] = useDialog();
+
   const entries = query.data ?? [];
   const subSystems = Object.keys(CONFIG_FORMS).filter((one) => names.test(one));
 
@@ -52,6 +53,7 @@ export function SubSystems(props: { title: string; noun: string; names: RegExp; 
         run: () => open((close) => <RemoveDialog entry={entry} onClose={close} />),
       },
     ];
+
     return [
       entry.id,
       nameOf(entry),
@@ -63,6 +65,7 @@ export function SubSystems(props: { title: string; noun: string; names: RegExp; 
   };
 
   const rows = entries.filter((entry) => subSystems.includes(entry.subSystem) && isSetUp(entry)).map(rowOf);
+
   return (
     <Card
       title={title}
@@ -84,6 +87,7 @@ export function SubSystems(props: { title: string; noun: string; names: RegExp; 
 export function SecurityHeaders() {
   const entries = useEntries().data ?? [];
   const [dialog, open] = useDialog();
+
   const entry = entries.find(({ id }) => id === "browser");
   if (entry === undefined) return null;
 
@@ -91,6 +95,7 @@ export function SecurityHeaders() {
   const seconds = Number(entry.values["hsts_seconds"]);
   const edit = () =>
     open((close) => <EntryDialog noun="setting" subSystems={[]} entries={entries} entry={entry} onClose={close} />);
+
   return (
     <Card
       title="Security headers of the console"

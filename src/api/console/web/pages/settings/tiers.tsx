@@ -28,9 +28,11 @@ export function useTiers() {
 export function Tiers() {
   const denied = useRights().denied("admin:SetTier");
   const [dialog, open] = useDialog();
+
   const rowOf = ({ Name, S3, MinIO, Azure, GCS }: Tier) => {
     const { Endpoint, Bucket, Prefix, AccessKey = "" } = { ...S3, ...MinIO, ...Azure, ...GCS };
     const path = `tier/${uriEncode(Name)}`;
+
     const remove = () =>
       open((close) => (
         <ConfirmDialog
@@ -43,6 +45,7 @@ export function Tiers() {
           <p>The server refuses this while a rule names the tier or objects are in it.</p>
         </ConfirmDialog>
       ));
+
     const actions = [
       {
         label: "Test",
@@ -55,6 +58,7 @@ export function Tiers() {
       },
       { label: "Remove", isDanger: true, denied, run: remove },
     ];
+
     return [
       Name,
       Name,
@@ -64,6 +68,7 @@ export function Tiers() {
       <ActionMenu key="menu" label={`Actions for ${Name}`} actions={actions} />,
     ] as const;
   };
+
   return (
     <Card
       title="Tiers"
@@ -137,16 +142,20 @@ function TierKeys({ name, accessKey, onClose }: { name: string; accessKey: strin
 function NewTier({ onClose }: { onClose: () => void }) {
   const [{ address, accessKey, secretKey }, fields] = useRemoteFields();
   const [tier, setTier] = useState({ Name: "", Bucket: "", Prefix: "", Region: "" });
+
   const bind = (key: keyof typeof tier) => ({
     value: tier[key],
     onChange: (value: string) => setTier({ ...tier, [key]: key === "Name" ? value.toUpperCase() : value }),
   });
+
   const { Name, ...backend } = tier;
   const S3 = { Endpoint: address, AccessKey: accessKey, SecretKey: secretKey, ...backend };
+
   const submit = () =>
     admin("PUT", "tier", { sealed: { Version: "v1", Type: "s3", Name, S3 } }).catch((error) =>
       blameField(error, REFUSALS_OF_NEW),
     );
+
   return (
     <FormDialog name="add-tier" title="Add tier" action="Test and add" onSubmit={submit} onClose={onClose}>
       {fields}

@@ -40,11 +40,14 @@ interface TraceRecord {
 
 export function TracePage() {
   const rights = useRights();
+
   const tabs = [
     { id: "requests", text: "Requests", href: "#/trace/requests", needs: "admin:ServerTrace" },
     { id: "logs", text: "Logs", href: "#/trace/logs", needs: "admin:ConsoleLog" },
   ].filter(({ needs }) => rights.may(needs));
+
   const current = useRoute().segments[1] || tabs[0]?.id || "";
+
   return (
     <>
       <PageHead title="Trace and logs" />
@@ -76,11 +79,13 @@ function LiveTable<Row extends { readonly id: number }>(props: {
   const [paused, setPaused] = useState<readonly Row[] | null>(null);
   const [dialog, open] = useDialog();
   const [scrolled, setScrolled] = useState<readonly Row[] | null>(null);
+
   const all = paused ?? scrolled ?? props.rows;
   const rows = all.filter((row) => filter === "" || hasWords(props.textOf(row), filter)).reverse();
   if (rows.length === 0 && scrolled !== null) setScrolled(null); // there is nothing to scroll back in
   const onScroll = ({ target }: UIEvent) => setScrolled((target as Element).scrollTop > 0 ? all : null);
   const save = () => saveFile(`${props.name}.jsonl`, rows.map((row) => `${JSON.stringify(row)}\n`).join(""));
+
   return (
     <>
       <div className="tools inline-fields">
@@ -164,6 +169,7 @@ function Requests() {
   const [filter] = useParam("filter");
   const [err, setErr] = useParam("errors");
   const [threshold, setThreshold] = useParam("slower");
+
   const { records, skipped, error } = useLive<TraceRecord>(
     "trace",
     { s3: "true", err, threshold },
@@ -172,6 +178,7 @@ function Requests() {
       perSecondMax: REQUESTS_PER_SECOND_MAX,
     },
   );
+
   return (
     <LiveTable
       name="Requests"
@@ -204,6 +211,7 @@ function RequestDialog({ record, onClose }: { record: TraceRecord; onClose: () =
   const lines = (first: string, headers: HeaderLists) =>
     [first, ...Object.entries(headers).map(([name, values]) => `${name}: ${values.join(", ")}`)].join("\n");
   const target = [request.path, request.rawquery].filter(Boolean).join("?");
+
   return (
     <Dialog large title={record.funcname.replace("s3.", "")} onClose={onClose}>
       {response.body !== undefined && <p className="failure">{errorOf(record)}</p>}
@@ -261,6 +269,7 @@ const LOG_COLUMNS: readonly Column<LogRow>[] = [
 function Logs() {
   const [level, setLevel] = useParam("level");
   const { records, error } = useServerLog();
+
   const rows: LogRow[] = [];
   for (const record of records.filter((one) => level === "" || one.level !== "INFO")) {
     const last = rows.at(-1);
@@ -268,6 +277,7 @@ function Logs() {
     if (isRepeat) last.repeats++;
     else rows.push({ ...record, repeats: 1 });
   }
+
   return (
     <LiveTable
       name="Log"

@@ -35,24 +35,29 @@ export function WhyDenied(props: {
     : names.findLast((name) => props.host.startsWith(`${name}.`));
   const { action, path } = questionOf(props.operation, `${inHost ? `/${inHost}` : ""}${props.path}`, props.rawQuery);
   const [bucket = ""] = path.split("/");
+
   const query = useQuery({
     queryKey: ["why-denied", accessKey, bucket],
     queryFn: async () => {
       const info = () => admin<KeyInfo>("GET", "info-access-key", { query: { accessKey } });
       const policy = () => s3("GET", bucket, { query: { policy: "" } }).then((response) => response.text());
+
       return {
         key: accessKey === "" ? null : await orElse(info(), null, "XMinioAdminNoSuchAccessKey"),
         bucketPolicy: bucket === "" ? "" : await orElse(policy(), "", "NoSuchBucketPolicy", "NoSuchBucket"),
       };
     },
   });
+
   const user = query.data?.key?.parentUser ?? accessKey;
   const rules = useRulesOf(user);
   const lockout = useLockout(user);
   const identities = [useUsers(), usePolicies(), useHolders()] as const;
+
   const isUser =
     identities.every(({ data }) => data !== undefined) && identities[0].data?.some(({ name }) => name === user);
   if (identities.some(({ isLoading }) => isLoading)) return null;
+
   return (
     <Loaded query={query} needs="admin:ListServiceAccounts and s3:GetBucketPolicy to see why it was denied">
       {({ key, bucketPolicy }) => (
@@ -86,13 +91,16 @@ function reasonOf(
   if (user === "" && ofBucket === "none")
     return "The request has no key, and the bucket's policy does not make this public.";
   if (user === "") return "The bucket's policy allows that today. Check the public access block.";
+
   const ofUser = rules === null ? null : simulate(rules, question);
   const denial = ofUser?.deny[0];
   if (denial !== undefined) return `The policy ${denial.source} (${denial.title}) denies that to ${user}.`;
+
   const ofKey =
     key === null || (key.impliedPolicy && ofUser !== null) ? null : simulate(rulesOf("", key.policy), question);
   if (key?.impliedPolicy === false && ofKey?.verdict !== "allow")
     return `This access key of ${user} has a narrower policy, which does not allow that.`;
+
   const unknownKeys = [ofUser, ofKey].flatMap((one) => one?.unknownKeys ?? []);
   const conditions = unknownKeys.length > 0 ? ` Conditions on ${unknownKeys.join(", ")} could not be tried.` : "";
   if (ofUser?.verdict === "none" && ofBucket === "none") return `No policy of ${user} allows that.${conditions}`;

@@ -43,6 +43,7 @@ export async function openPdf(bucket: string, { key, size }: Entry, signal: Abor
   const failure = Promise.withResolvers<never>();
   const range = new PDFDataRangeTransport(size, null);
   let readBytes = 0;
+
   range.requestDataRange = (start, end) => {
     readBytes += end - start;
     if (readBytes > READ_BYTES_MAX) return failure.reject(new Error(TOO_LARGE));
@@ -53,6 +54,7 @@ export async function openPdf(bucket: string, { key, size }: Entry, signal: Abor
 
   const port = new Worker(policy?.createScriptURL("") ?? WORKER_URL, { type: "module" });
   port.addEventListener("error", () => failure.reject(new Error("The PDF viewer has failed.")));
+
   const task = getDocument({
     range,
     worker: PDFWorker.create({ port, verbosity: 0 }),
@@ -73,6 +75,7 @@ export async function openPdf(bucket: string, { key, size }: Entry, signal: Abor
   });
 
   const pdf = await Promise.race([task.promise.catch(explain), failure.promise]);
+
   const draw: PdfDocument["draw"] = async (number, width) => {
     const page = await pdf.getPage(number);
     const natural = page.getViewport({ scale: 1 });
@@ -88,6 +91,7 @@ export async function openPdf(bucket: string, { key, size }: Entry, signal: Abor
     page.cleanup();
     return { canvas, text: items.map((item) => ("str" in item ? item.str : "")).join(" ") };
   };
+
   return { pages: pdf.numPages, draw: (page, width) => Promise.race([draw(page, width), failure.promise]) };
 }
 

@@ -24,6 +24,7 @@ export function PdfPreview({ bucket, entry }: PreviewProps) {
   const [problem, setProblem] = useState<string>();
   const [page, setPage] = useState(1);
   const [file] = useState(entry); // a changed file gets a new preview
+
   useEffect(() => {
     const closing = new AbortController();
     import("./pdf-document.ts")
@@ -36,6 +37,7 @@ export function PdfPreview({ bucket, entry }: PreviewProps) {
     setProblem(undefined);
     setPage(to);
   };
+
   return (
     <div className="preview-frame">
       {pdf === undefined || problem !== undefined ? (
@@ -75,6 +77,7 @@ export function PdfPreview({ bucket, entry }: PreviewProps) {
 function Page({ pdf, number, onProblem }: { pdf: PdfDocument; number: number; onProblem: (text: string) => void }) {
   const host = useRef<HTMLElement>(null);
   const [width, setWidth] = useState(0);
+
   useEffect(() => {
     const element = host.current as HTMLElement;
     const measure = () => setWidth(Math.min(PAGE_PX, STEP_PX * Math.ceil(element.offsetWidth / STEP_PX)));
@@ -85,11 +88,13 @@ function Page({ pdf, number, onProblem }: { pdf: PdfDocument; number: number; on
 
   useEffect(() => {
     let isWanted = true;
+
     const show = async () => {
       const { canvas, text } = await pdf.draw(number, width * devicePixelRatio);
       canvas.textContent = text; // for screen readers
       if (isWanted) host.current?.replaceChildren(canvas);
     };
+
     if (width > 0) show().catch((error: unknown) => isWanted && onProblem(messageOf(error)));
 
     return () => {

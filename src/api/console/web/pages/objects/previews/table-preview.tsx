@@ -39,6 +39,7 @@ export function TablePreview({ bucket, entry, format }: PreviewProps & { format:
     index,
     className: classes(rows.every((row) => !row[index] || NUMBER.test(row[index])) && "num"),
   }));
+
   return (
     <div className="preview-frame">
       <section className="preview tall" aria-label="First rows" tabIndex={0}>
@@ -73,6 +74,7 @@ export function TablePreview({ bucket, entry, format }: PreviewProps & { format:
 function summaryOf({ names, rows, isCut }: Table): string {
   const shown = plural(Math.min(rows.length, ROWS_MAX), "row");
   const columns = plural(names.length, "column");
+
   return [
     isCut || rows.length > ROWS_MAX ? `The first ${shown}` : shown,
     names.length > COLUMNS_MAX ? `${formatCount(COLUMNS_MAX)} of ${columns}` : columns,

@@ -56,6 +56,7 @@ function ThumbnailGrid(props: Props) {
     PageDown: pageRows * columns,
     PageUp: -pageRows * columns,
   };
+
   const controls = useGridControls(props, steps, focus);
 
   useEffect(() => {
@@ -74,6 +75,7 @@ function ThumbnailGrid(props: Props) {
   };
 
   const tabStop = focused >= first * columns && focused < end * columns ? focused : first * columns;
+
   const tile = (entry: Entry, index: number) => (
     <td
       key={keyOf(entry)}
@@ -94,6 +96,7 @@ function ThumbnailGrid(props: Props) {
 
   const rowCount = Math.ceil(rows.length / columns);
   const shownRows = Array.from({ length: end - first }, (_, offset) => first + offset);
+
   return (
     <>
       <label className="row all-tiles">
@@ -153,6 +156,7 @@ function useTileWindow(count: number) {
   const [measure] = useState(() => () => {
     const element = scroller.current;
     if (element === null) return;
+
     const columns = Math.max(2, Math.floor(element.clientWidth / TILE_MIN_PX));
     const top = Math.floor(element.scrollTop / ROW_PX);
     const pageRows = Math.ceil(Math.min(element.clientHeight, innerHeight) / ROW_PX);
@@ -163,6 +167,7 @@ function useTileWindow(count: number) {
       old.columns === columns && old.top === top && old.pageRows === pageRows ? old : { columns, top, pageRows },
     );
   });
+
   const [reveal] = useState(() => (row: number) => {
     const element = scroller.current as HTMLElement;
     const lowest = (row + 1) * ROW_PX - element.clientHeight;
@@ -187,11 +192,13 @@ function useTileWindow(count: number) {
   });
 
   const { columns, top, pageRows } = view;
+
   const focus = (to: number) => {
     const index = Math.max(0, Math.min(count - 1, to));
     reveal(Math.floor(index / columns));
     setFocused({ index });
   };
+
   const end = Math.min(Math.ceil(count / columns), top + pageRows + 1 + OVERSCAN_ROWS);
   const first = Math.max(0, Math.min(top, end - pageRows) - OVERSCAN_ROWS);
   return { scroller, columns, pageRows, first, end, measure, focused: focused.index, focus, reveal };

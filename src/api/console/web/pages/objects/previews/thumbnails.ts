@@ -42,6 +42,7 @@ export function useThumbnail(bucket: string, entry: Entry, mayRead: boolean): st
     retryOnMount: false,
     refetchOnWindowFocus: false,
   });
+
   return data;
 }
 
