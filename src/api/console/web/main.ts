@@ -24,11 +24,15 @@ async function start(): Promise<void> {
 
   const signedIn = isResumed ? null : showSignInForm();
   // The form is painted first. A hidden tab paints nothing, and loads the application after the sign-in.
-  if (signedIn !== null)
-    await Promise.race([signedIn, new Promise((painted) => requestAnimationFrame(() => setTimeout(painted)))]);
+  if (signedIn !== null) await Promise.race([signedIn, nextPaint()]);
+
   const [{ mountApp }] = await Promise.all([import("./shell/app.tsx"), signedIn]);
   document.getElementById("sign-in")?.remove();
   mountApp(document.getElementById("app") as HTMLElement);
+}
+
+function nextPaint(): Promise<void> {
+  return new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)));
 }
 
 background(start());

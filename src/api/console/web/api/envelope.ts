@@ -35,6 +35,7 @@ async function transform(direction: "encrypt" | "decrypt", secret: string, head:
   const key = await pbkdf2Async(sha256, secret, head.subarray(0, SALT_BYTES), { c: 8192, dkLen: 32 });
   const nonce = (n: number): Uint8Array => Uint8Array.of(...head.subarray(SALT_BYTES + 1), n, n >> 8, n >> 16, n >> 24);
   const tag = gcm(key, nonce(0)).encrypt(new Uint8Array(0));
+
   const step = SEGMENT_BYTES + (direction === "decrypt" ? TAG_BYTES : 0);
   const count = Math.max(1, Math.ceil(input.length / step));
 

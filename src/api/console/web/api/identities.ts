@@ -18,7 +18,7 @@ export interface Holders {
 }
 
 /** Splits a list of policies as the admin API writes it. */
-export function namesOf(list = ""): string[] {
+function namesOf(list = ""): string[] {
   return list.split(",").filter(Boolean);
 }
 

@@ -10,7 +10,7 @@ import { Store } from "./store.ts";
 const SESSION_ENDED = ["ExpiredToken", "InvalidAccessKeyId", "InvalidToken", "InvalidTokenId"];
 
 /** Whether an error means that the server no longer knows the session's keys. */
-export function endsSession(error: ApiError): boolean {
+function endsSession(error: ApiError): boolean {
   return SESSION_ENDED.includes(error.code);
 }
 

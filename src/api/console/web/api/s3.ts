@@ -6,6 +6,9 @@ import { currentKeys } from "./session.ts";
 import { type ApiRequest, presignedUrl, type Query, uriEncode } from "./sign.ts";
 import { parseXml, textOf } from "./xml.ts";
 
+/** As long as a session lasts. */
+const URL_SECONDS = 12 * 3600;
+
 export interface S3Options extends Omit<ApiRequest, "method" | "path"> {
   /** Without a key, the request is about the bucket. */
   readonly key?: string;
@@ -27,12 +30,13 @@ export function s3(method: string, bucket: string, { key, ...options }: S3Option
 
 /** Sends a request and returns the root of its XML. Long operations report errors there, after a status of 200. */
 export async function s3Xml(method: string, bucket: string, options: S3Options = {}): Promise<Element> {
-  const root = parseXml(await (await s3(method, bucket, options)).text());
+  const response = await s3(method, bucket, options);
+  const root = parseXml(await response.text());
   if (root.localName !== "Error") return root;
   throw new ApiError(500, textOf(root, "Code"), textOf(root, "Message"), textOf(root, "RequestId"));
 }
 
 /** Returns a URL for pictures, players and downloads. It is relative to the page, and ends with the session. */
 export async function objectUrl(bucket: string, key: string, query: Query = {}): Promise<string> {
-  return await presignedUrl(await currentKeys(), { method: "GET", path: pathOf(bucket, key), query }, 12 * 3600);
+  return await presignedUrl(await currentKeys(), { method: "GET", path: pathOf(bucket, key), query }, URL_SECONDS);
 }

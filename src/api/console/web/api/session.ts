@@ -14,8 +14,8 @@ import { findText, parseXml } from "./xml.ts";
 
 const SESSION_SECONDS = 12 * 3600;
 const DEFAULT_CREDENTIAL = "minioadmin";
-/** Marks that the well-known default credentials were used. It is not a secret. */
-const DEFAULT_MARK = "-default";
+/** Ends the `revokeType` of a session that began with the well-known default credentials. It is not a secret. */
+const DEFAULT_SUFFIX = "-default";
 
 export interface Session {
   readonly keys: Keys;
@@ -52,7 +52,7 @@ function sessionOf(keys: SessionKeys): Session {
     parent: String(claims.parent),
     expiresMs: Number(claims.exp) * 1000,
     revokeType,
-    usesDefaultCredentials: revokeType.endsWith(DEFAULT_MARK),
+    usesDefaultCredentials: revokeType.endsWith(DEFAULT_SUFFIX),
     hasEnded: false,
   };
 }
@@ -92,10 +92,10 @@ export async function renewWithProvider(): Promise<boolean> {
 /** Signs in as root, as a user, or with an access key. Throws ApiError. */
 export async function signInWithKey(accessKeyId: string, secretAccessKey: string): Promise<void> {
   const keys = { accessKeyId, secretAccessKey };
-  const mark = accessKeyId === DEFAULT_CREDENTIAL && secretAccessKey === DEFAULT_CREDENTIAL ? DEFAULT_MARK : "";
+  const suffix = accessKeyId === DEFAULT_CREDENTIAL && secretAccessKey === DEFAULT_CREDENTIAL ? DEFAULT_SUFFIX : "";
 
   try {
-    await assumeRole({ Action: "AssumeRole", TokenRevokeType: newRevokeType() + mark }, keys);
+    await assumeRole({ Action: "AssumeRole", TokenRevokeType: newRevokeType() + suffix }, keys);
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
 

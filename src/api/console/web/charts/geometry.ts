@@ -32,15 +32,17 @@ export function areaBelow(points: readonly XY[], baseY: number): string {
 /** Splits points at the gaps. */
 export function runsOf(points: readonly (XY | null)[]): XY[][] {
   const runs: XY[][] = [[]];
-  for (const point of points)
+  for (const point of points) {
     if (point === null) runs.push([]);
     else runs.at(-1)?.push(point);
+  }
   return runs.filter((run) => run.length > 0);
 }
 
 /** Returns a round number that is at least `value`. With a `base` of 1024, it is round in KiB, MiB and so on. */
 export function roundUp(value: number, base = 1000): number {
   const unit = base ** Math.max(0, Math.floor(Math.log(value) / Math.log(base)));
-  const power = 10 ** Math.floor(Math.log10(value / unit));
-  return unit * power * ([1, 1.5, 2, 3, 4, 5, 6, 8].find((factor) => factor * power * unit >= value) ?? 10);
+  const power = unit * 10 ** Math.floor(Math.log10(value / unit));
+  const factor = [1, 1.5, 2, 3, 4, 5, 6, 8].find((one) => one * power >= value) ?? 10;
+  return factor * power;
 }

@@ -29,7 +29,7 @@ export interface Task {
 /** Thrown by a task that would overwrite something. The person decides. */
 export class NameTaken extends Error {}
 
-export class TaskQueue {
+class TaskQueue {
   /** Increases when something has changed, ten times a second at most. */
   readonly version = new Store(0);
   readonly isPaused = new Store(false);

@@ -4,12 +4,15 @@ import { Checkbox } from "../../ui/fields.tsx";
 import { changeRules, xmlOf } from "./documents.ts";
 import { changed, setText } from "./rule-xml.ts";
 
-/** The element of each switch → its label and its hint. */
+/** By the name of its element. */
 const SWITCHES = {
-  ExistingObjectReplication: ["Copy the files that exist already", undefined],
-  DeleteMarkerReplication: ["Replicate deletions", "The copy keeps the old versions."],
-  DeleteReplication: ["Replicate permanent deletions of versions", "The copy then does not protect against mistakes."],
-} as const;
+  ExistingObjectReplication: { label: "Copy the files that exist already" },
+  DeleteMarkerReplication: { label: "Replicate deletions", hint: "The copy keeps the old versions." },
+  DeleteReplication: {
+    label: "Replicate permanent deletions of versions",
+    hint: "The copy then does not protect against mistakes.",
+  },
+};
 export type Switch = keyof typeof SWITCHES;
 export const SWITCH_NAMES = Object.keys(SWITCHES) as Switch[];
 
@@ -29,8 +32,7 @@ export function Switches(props: { enabled: readonly Switch[]; onChange: (enabled
   return SWITCH_NAMES.map((name) => (
     <Checkbox
       key={name}
-      label={SWITCHES[name][0]}
-      hint={SWITCHES[name][1]}
+      {...SWITCHES[name]}
       checked={enabled.includes(name)}
       onChange={(isOn) => onChange(isOn ? [...enabled, name] : enabled.filter((one) => one !== name))}
     />

@@ -178,21 +178,21 @@ function TargetFacts({ stats, bandwidthLimit }: { stats: TargetStats; bandwidthL
 
 function EditRule(props: { bucket: string; rule: Element; name: string; onClose: () => void }) {
   const { bucket, rule, name, onClose } = props;
-  const [prefix, setFolder] = useState(prefixOf(rule));
+  const [folder, setFolder] = useState(prefixOf(rule));
   const [priority, setPriority] = useState(textOf(rule, "Priority"));
   const [enabled, setEnabled] = useState(SWITCH_NAMES.filter((one) => isEnabled(rule, one)));
 
-  const submit = () => {
-    const to = changed(rule, (copy) => {
-      setPrefix(copy, prefix);
-      if (priority !== textOf(rule, "Priority")) setText(copy, ["Priority"], priority || "0");
-      for (const one of SWITCH_NAMES.filter((one) => enabled.includes(one) !== isEnabled(rule, one)))
-        setText(copy, [one, "Status"], enabled.includes(one) ? "Enabled" : "Disabled");
-    });
+  const applyTo = (copy: Element) => {
+    setPrefix(copy, folder);
+    if (priority !== textOf(rule, "Priority")) setText(copy, ["Priority"], priority || "0");
 
-    return changeRule(bucket, "replication", { from: xmlOf(rule), to }).catch(
-      refusedAt({ Priority: /different priority/ }),
-    );
+    const flipped = SWITCH_NAMES.filter((one) => enabled.includes(one) !== isEnabled(rule, one));
+    for (const one of flipped) setText(copy, [one, "Status"], enabled.includes(one) ? "Enabled" : "Disabled");
+  };
+
+  const submit = () => {
+    const saving = changeRule(bucket, "replication", { from: xmlOf(rule), to: changed(rule, applyTo) });
+    return saving.catch(refusedAt({ Priority: /different priority/ }));
   };
 
   return (
@@ -209,7 +209,7 @@ function EditRule(props: { bucket: string; rule: Element; name: string; onClose:
           hint="Empty: the whole bucket."
           mono
           autoFocus
-          value={prefix}
+          value={folder}
           onChange={setFolder}
         />
         <Field

@@ -39,10 +39,8 @@ const FILTERS: Readonly<Record<string, (bucket: BucketInfo) => boolean>> = {
 
 function protectionOf({ details }: BucketInfo): string {
   const words = [details?.versioning && "versions", details?.locking && "locked"];
-  return words
-    .filter(Boolean)
-    .join(", ")
-    .replace(/^./, (first) => first.toUpperCase());
+  const text = words.filter(Boolean).join(", ");
+  return text.replace(/^./, (first) => first.toUpperCase());
 }
 
 const NOTHING = <span className="quiet">–</span>;

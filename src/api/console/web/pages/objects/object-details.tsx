@@ -23,28 +23,10 @@ export function Details({ bucket, entry, headers }: Described) {
   const [dialog, open] = useDialog();
   const canLock = useBucketDetails(bucket)?.locking === true;
   const isPublic = useIsPublic(bucket)(entry);
-  const lockedUntil = headers["x-amz-object-lock-retain-until-date"];
+
   const denied = useRights().denied("s3:PutObject", `${bucket}/${entry.key}`);
 
-  const text = (name: string) => headers[name] && <Name>{headerText(headers[name])}</Name>;
   const described = { bucket, entry, headers };
-
-  const facts: [string, ReactNode][] = [
-    ["Size", formatBytes(entry.size) + (entry.size < 1000 ? "" : ` (${plural(entry.size, "byte")})`)],
-    ["Changed", <Time key="time" ms={entry.modifiedMs} />],
-    ["Type", text("content-type")],
-    ["Cache control", text("cache-control")],
-    ["Disposition", text("content-disposition")],
-    ["Encoding", text("content-encoding")],
-    ["ETag", entry.etag.replaceAll('"', "")],
-    ["Storage class", headers["x-amz-storage-class"]],
-    ["Encryption", headers["x-amz-server-side-encryption"]],
-    ["Replication", headers["x-amz-replication-status"]?.toLowerCase()],
-    ["Expires", /expiry-date="([^"]*)"/.exec(headers["x-amz-expiration"] ?? "")?.[1]],
-    ["Locked until", lockedUntil && <Time key="lock" ms={Date.parse(lockedUntil)} />],
-    ["Legal hold", headers["x-amz-object-lock-legal-hold"] === "ON" && "on"],
-    ...metadataOf(headers).map(([name, value]): [string, ReactNode] => [name, <Name key={name}>{value}</Name>]),
-  ];
 
   return (
     <div className="panel-body stack">
@@ -59,14 +41,12 @@ export function Details({ bucket, entry, headers }: Described) {
       />
       <Address label="S3 address" text={`s3://${bucket}/${entry.key}`} />
       <dl className="pairs">
-        {facts
-          .filter(([, value]) => Boolean(value))
-          .map(([name, value]) => (
-            <Fragment key={name}>
-              <dt>{name}</dt>
-              <dd>{value}</dd>
-            </Fragment>
-          ))}
+        {factsOf(entry, headers).map(([name, value]) => (
+          <Fragment key={name}>
+            <dt>{name}</dt>
+            <dd>{value}</dd>
+          </Fragment>
+        ))}
       </dl>
       <div className="row">
         <Button
@@ -85,6 +65,29 @@ export function Details({ bucket, entry, headers }: Described) {
       {dialog}
     </div>
   );
+}
+
+function factsOf(entry: Entry, headers: Described["headers"]): [name: string, value: ReactNode][] {
+  const lockedUntil = headers["x-amz-object-lock-retain-until-date"];
+  const text = (name: string) => headers[name] && <Name>{headerText(headers[name])}</Name>;
+
+  const facts: [string, ReactNode][] = [
+    ["Size", formatBytes(entry.size) + (entry.size < 1000 ? "" : ` (${plural(entry.size, "byte")})`)],
+    ["Changed", <Time key="time" ms={entry.modifiedMs} />],
+    ["Type", text("content-type")],
+    ["Cache control", text("cache-control")],
+    ["Disposition", text("content-disposition")],
+    ["Encoding", text("content-encoding")],
+    ["ETag", entry.etag.replaceAll('"', "")],
+    ["Storage class", headers["x-amz-storage-class"]],
+    ["Encryption", headers["x-amz-server-side-encryption"]],
+    ["Replication", headers["x-amz-replication-status"]?.toLowerCase()],
+    ["Expires", /expiry-date="([^"]*)"/.exec(headers["x-amz-expiration"] ?? "")?.[1]],
+    ["Locked until", lockedUntil && <Time key="lock" ms={Date.parse(lockedUntil)} />],
+    ["Legal hold", headers["x-amz-object-lock-legal-hold"] === "ON" && "on"],
+    ...metadataOf(headers).map(([name, value]): [string, ReactNode] => [name, <Name key={name}>{value}</Name>]),
+  ];
+  return facts.filter(([, value]) => Boolean(value));
 }
 
 function LockDialog({ bucket, entry: { key }, headers, onClose }: Described & { onClose: () => void }) {

@@ -14,7 +14,7 @@ import { examplePathOf, pathPatternsOf, type Rule, rulesOf, simulate } from "./s
 
 const COLUMNS = { List: "s3:ListBucket", Read: "s3:GetObject", Write: "s3:PutObject", Delete: "s3:DeleteObject" };
 const PATTERNS_MAX = 30;
-const MARKS = {
+const VERDICT_ICONS = {
   allow: (
     <>
       <Icon of={Check} className="ok" />
@@ -53,7 +53,7 @@ export function Reach({ rules, user }: { rules: readonly Rule[]; user: string })
   const row = (pattern: string) => {
     const path = examplePathOf(pattern.includes("/") ? pattern : `${pattern}/*`, user);
     return Object.values(COLUMNS).map((action) => (
-      <td key={action}>{MARKS[simulate(rules, { user, action, path }).verdict]}</td>
+      <td key={action}>{VERDICT_ICONS[simulate(rules, { user, action, path }).verdict]}</td>
     ));
   };
 

@@ -111,6 +111,7 @@ function Sites() {
 
   const { Enabled, InSync, Errors = {}, Comparisons = {}, Sites: byId = {}, StatsSummary = {} } = query.data ?? {};
   const sites = Object.values(byId);
+  const ownName = useSiteInfo().data?.name;
 
   const rows = sites.map((site) => {
     const { name, endpoint, deploymentID } = site;
@@ -124,7 +125,7 @@ function Sites() {
       </span>
     );
 
-    const menu = <SiteMenu key="menu" site={site} open={open} />;
+    const menu = <SiteMenu key="menu" site={site} isOwn={name === ownName} open={open} />;
     const counts = [inSync("Buckets"), inSync("Users"), inSync("IAMPolicies")];
     return [name, name, endpoint, link, verdictText(Comparisons[deploymentID]), ...counts, menu] as const;
   });
@@ -155,9 +156,8 @@ function Sites() {
   );
 }
 
-function SiteMenu({ site, open }: { site: Site; open: OpenDialog }) {
+function SiteMenu({ site, isOwn, open }: { site: Site; isOwn: boolean; open: OpenDialog }) {
   const rights = useRights();
-  const ownName = useSiteInfo().data?.name;
 
   const actions = [
     {
@@ -165,7 +165,7 @@ function SiteMenu({ site, open }: { site: Site; open: OpenDialog }) {
       denied: rights.denied("admin:SiteReplicationAdd"),
       run: () => open((close) => <EditSite site={site} onClose={close} />),
     },
-    site.name !== ownName && {
+    !isOwn && {
       label: "Resync",
       denied: rights.denied("admin:SiteReplicationResync"),
       run: () => open((close) => <ResyncSite site={site} onClose={close} />),

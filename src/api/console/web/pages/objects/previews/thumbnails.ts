@@ -35,7 +35,7 @@ export function useThumbnail(bucket: string, entry: Entry, mayRead: boolean): st
   const bytesMax = SVG.test(entry.key) ? SVG_BYTES_MAX : PICTURE_BYTES_MAX;
   const { data } = useQuery({
     queryKey: ["thumbnail", bucket, entry.key, entry.etag],
-    queryFn: ({ signal }) => inTurn(signal, () => thumbnailOf(bucket, entry, signal)),
+    queryFn: ({ signal }) => withReadSlot(signal, () => thumbnailOf(bucket, entry, signal)),
     enabled: mayRead && isPicture(entry) && entry.size > 0 && entry.size <= bytesMax,
     staleTime: "static",
     // Otherwise a file that is no picture would be read again whenever its tile or the window comes back.
@@ -46,28 +46,42 @@ export function useThumbnail(bucket: string, entry: Entry, mayRead: boolean): st
   return data;
 }
 
-async function inTurn<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+async function withReadSlot<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
   await sleep(SETTLE_MS);
   signal.throwIfAborted();
 
-  if (reads.running < READS_MAX) reads.running++;
-  else
-    await new Promise<void>((resolve, reject) => {
-      reads.waiting.add(resolve);
-      signal.addEventListener("abort", () => reads.waiting.delete(resolve) && reject(signal.reason));
-    });
+  await takeReadSlot(signal);
 
   try {
     return await work();
   } finally {
-    const [next] = reads.waiting;
-    if (next === undefined) reads.running--;
-    else {
-      reads.waiting.delete(next);
-      next();
-    }
+    releaseReadSlot();
     forgetOldest();
   }
+}
+
+async function takeReadSlot(signal: AbortSignal): Promise<void> {
+  if (reads.running < READS_MAX) {
+    reads.running++;
+    return;
+  }
+
+  await new Promise<void>((resolve, reject) => {
+    reads.waiting.add(resolve);
+    signal.addEventListener("abort", () => reads.waiting.delete(resolve) && reject(signal.reason));
+  });
+}
+
+/** Hands the slot to the read that has waited longest. */
+function releaseReadSlot(): void {
+  const [next] = reads.waiting;
+  if (next === undefined) {
+    reads.running--;
+    return;
+  }
+
+  reads.waiting.delete(next);
+  next();
 }
 
 function forgetOldest(): void {
