@@ -1,6 +1,8 @@
 /** The live streams of the admin API: trace, log, and samples of scanner, drives and network. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { renameSync, rmSync } from "node:fs";
+import { OPERATIONS } from "#api/s3/operations.ts";
+import { S3_ACTION_NAMES } from "#domain/iam/policy/s3-actions.ts";
 import { AdminClient } from "./admin-client.ts";
 import { AdminStream } from "./admin-stream.ts";
 import { KEYS, md5Header, type S3Server, startServer } from "./server.ts";
@@ -30,6 +32,56 @@ test("an S3 request is traced with MinIO's fields", async () => {
       stats: { inputbytes: 5, outputbytes: 0 },
     },
   });
+});
+
+/** Returns the keys of a new user whose policy allows `Action` on the objects of the bucket. */
+async function userWho(user: string, Action: string): Promise<typeof KEYS> {
+  const Statement = [{ Effect: "Allow", Action, Resource: "arn:aws:s3:::bucket/*" }];
+  const body = JSON.stringify({ Version: "2012-10-17", Statement });
+  await root.call("PUT", "add-canned-policy", { query: `name=${user}`, body });
+
+  const keys = { ...KEYS, user, secret: `${user}-secret` };
+  await root.call("PUT", "add-user", { query: `accessKey=${user}`, sealed: { secretKey: keys.secret, policy: user } });
+  return keys;
+}
+
+test("the trace names the action that was refused, for every operation", async () => {
+  await using trace = await AdminStream.open(s3, "trace?s3=true&err=true");
+  const known = Array.from(S3_ACTION_NAMES, (name) => name.toLowerCase());
+  const paths = { service: "/", bucket: "/bucket", object: "/bucket/k" };
+  const form = ['name="key"\r\n\r\nk', 'name="file"; filename="f"\r\n\r\nx']
+    .map((field) => `--cut\r\nContent-Disposition: form-data; ${field}\r\n`)
+    .join("");
+  const posted = { headers: { "content-type": "multipart/form-data; boundary=cut" }, body: `${form}--cut--\r\n` };
+
+  for (const { minioName, method, target, query, header, action, isForm, run } of OPERATIONS) {
+    if (run.name === "notImplemented") continue;
+
+    const headers = header === null ? {} : { [header]: "bucket/source" };
+    await s3.call(method, paths[target], {
+      query: query.join("&"),
+      anonymous: true,
+      ...(isForm ? posted : { headers }),
+    });
+
+    const { funcname, denial } = await trace.next();
+    const place = { bucket: target === "service" ? "" : "bucket", key: target === "object" || isForm ? "k" : "" };
+    expect({ funcname, denial }).toEqual({ funcname: `s3.${minioName}`, denial: { action, ...place } });
+    expect(known).toContain(action.toLowerCase());
+  }
+});
+
+test("the trace names a further permission that was refused, and the caller does not learn it", async () => {
+  const writer = await userWho("writer", "s3:PutObject");
+  const reader = await userWho("reader", "s3:GetObject");
+  await using trace = await AdminStream.open(s3, "trace?s3=true&err=true");
+
+  await s3.call("PUT", "/bucket/k", { keys: writer, headers: { "x-amz-copy-source": "bucket/source" } });
+  expect((await trace.next()).denial).toEqual({ action: "s3:GetObject", bucket: "bucket", key: "source" });
+
+  const { text } = await s3.call("GET", "/bucket/none", { keys: reader });
+  expect((await trace.next()).denial).toEqual({ action: "s3:ListBucket", bucket: "bucket", key: "none" });
+  expect(text).not.toContain("ListBucket");
 });
 
 test("the server filters by kind, error and duration", async () => {

@@ -304,8 +304,8 @@ describe("S3 operations", () => {
     const bodies = bodiesFor(bucket, part.headers.get("etag") ?? "");
     const values: Readonly<Record<string, string>> = { partNumber: "2", uploadId };
     const held = new Map<string, HeldRequest>();
-    for (const { name, method, target, query: names, header, hasSource, isForm } of OPERATIONS) {
-      if ((method !== "PUT" && method !== "POST") || hasSource || WITHOUT_BODY.includes(name)) continue;
+    for (const { name, method, target, query: names, header, source, isForm } of OPERATIONS) {
+      if ((method !== "PUT" && method !== "POST") || source !== null || WITHOUT_BODY.includes(name)) continue;
       const body = bodies[name] ?? "<a/>";
       const path =
         name === "CreateBucket"

@@ -133,6 +133,8 @@ export interface AdminOperation {
   readonly run: (call: AdminCall) => Promise<AdminReply>;
   /** Decides which front ends reach the operation (`node/ports/router.ts`). */
   readonly api: "admin" | "account" | "sites";
+  /** The name in the trace and the audit log, if it does not follow from the path. */
+  readonly minioName?: string;
 }
 
 const own = null;
@@ -179,7 +181,7 @@ const NO_INSPECT =
 const NO_DIAGNOSTICS = "This report is for the vendor of MinIO. sherd status --json describes the store.";
 
 export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
-  op("GET", "info", "ServerInfo", serverInfo),
+  { ...op("GET", "info", "ServerInfo", serverInfo), minioName: "ServerInfo" },
   op("GET", "storageinfo", "StorageInfo", storageInfo),
   op("GET", "datausageinfo", "DataUsageInfo", dataUsageInfo),
   ofAccount("GET", "accountinfo", accountInfo),

@@ -5,6 +5,7 @@
 
 import type { HeaderList } from "#base/http/response.ts";
 import type { HttpExchange, HttpRequest } from "#base/http/server.ts";
+import { operationNamed } from "#base/observe/served-operation.ts";
 import { type ErrorResponse, ServedRequest, type ServingDeps, type Surface } from "#base/observe/served-request.ts";
 import { IamError } from "#domain/iam/iam-error.ts";
 import { SettingsError } from "#features/settings/errors.ts";
@@ -134,7 +135,8 @@ function operationOf(request: HttpRequest) {
 async function run(served: ServedRequest, options: AdminOptions, scope: AdminScope): Promise<AdminReply> {
   const { request } = served.exchange;
   const { operation, names, api } = operationOf(request);
-  served.named(`${api}.${operation.path[0]}`);
+  const name = `${api}.${operation.path[0]}`;
+  served.named(operationNamed(name, operation.minioName ?? minioNameOf(name)));
 
   const call = new AdminCall(options.context, options.authenticate(request), names, api === "kms", scope);
   served.exchange.signedBy(call.ownUser, call.request.signer.principal.accessKey);
@@ -146,6 +148,17 @@ async function run(served: ServedRequest, options: AdminOptions, scope: AdminSco
   } finally {
     if (call.changesIdentities) await options.context.iam.options.register.awaitRevocations();
   }
+}
+
+/** MinIO names most operations after their path: `admin.set-config-kv` is SetConfigKV. */
+function minioNameOf(name: string): string {
+  const words = name.replace(/^admin\./, "").split(/[-.]/);
+  return words.map(capitalized).join("");
+}
+
+function capitalized(word: string): string {
+  const isAcronym = /^(?:kv|kms|iam|idp)$/.test(word);
+  return isAcronym ? word.toUpperCase() : word.charAt(0).toUpperCase() + word.slice(1);
 }
 
 function decoded(path: string): string {

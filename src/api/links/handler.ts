@@ -8,6 +8,7 @@
 import { OperatingError } from "#base/core/errors.ts";
 import { derivedExchange } from "#base/http/derived-exchange.ts";
 import type { HttpExchange, HttpHandler } from "#base/http/server.ts";
+import { operationNamed } from "#base/observe/served-operation.ts";
 import { ServedRequest, type ServingDeps } from "#base/observe/served-request.ts";
 import type { Bucket, Buckets } from "#domain/bucket/catalog.ts";
 import { generationOf } from "#domain/bucket/metadata-format.ts";
@@ -90,7 +91,7 @@ export function isSharedBucket(
 function sendRefusal(visit: HttpExchange, accessKey: string, refused: Refused, options: LinkOptions): Promise<void> {
   const { notice, code, cause = new Error(notice.title) } = refused;
   const shown = { rawPath: LINK_PATH + accessKey, rawQuery: "", headers: clientHeaders(visit.request) };
-  const served = new ServedRequest(derivedExchange(visit, shown), options, "SharedLink");
+  const served = new ServedRequest(derivedExchange(visit, shown), options, operationNamed("SharedLink"));
 
   return served.serve({
     family: "s3",

@@ -7,8 +7,8 @@
  */
 
 import { RANGE_QUERY } from "#features/replication/comparison/key-range.ts";
-import { WRITE_OFFSET } from "./call/headers.ts";
-import type { Operation, OperationFacts, OperationTarget } from "./call/operation.ts";
+import { copySourceOf, WRITE_OFFSET } from "./call/headers.ts";
+import type { Operation, OperationTarget } from "./call/operation.ts";
 import { isReplicated } from "./call/replica.ts";
 import { getBucketAcl, getObjectAcl, putBucketAcl, putObjectAcl } from "./operations/acl-operations.ts";
 import { deleteBucketEncryption, putBucketEncryption } from "./operations/bucket-encryption.ts";
@@ -115,19 +115,18 @@ import {
   toDelete,
   toDeleteBucket,
   toDeleteSome,
-  toDownloadSome,
   toHold,
-  toListBuckets,
   toRead,
   toReadAttributes,
   toRetain,
   toTag,
+  unlessAnonymous,
   unlessDenied,
 } from "./rights/operation-rights.ts";
 import { toReplicate } from "./rights/replica-rights.ts";
 
 /** Columns of a row that differ from the defaults in `op`. */
-type Columns = Partial<Pick<Operation, "query" | "header" | "action" | "rights"> & OperationFacts>;
+type Columns = Partial<Omit<Operation, "name" | "method" | "target" | "run">>;
 
 function op(
   name: string,
@@ -147,7 +146,11 @@ function op(
     rights: byAction,
     needsBucket: target !== "service",
     rescue: null,
-    hasSource: false,
+    source: null,
+    event: undefined,
+    minioName: name,
+    counts: null,
+    provesBucket: true,
     makesVersion: false,
     readsObject: false,
     streams: false,
@@ -212,7 +215,7 @@ export const OPERATIONS: readonly Operation[] = [
   op("ListenNotification", "GET", "service", listenForEvents, { query: ["events"], isLive: true }),
   op("ListBuckets", "GET", "service", listBuckets, {
     action: "s3:ListAllMyBuckets",
-    rights: toListBuckets,
+    rights: unlessAnonymous,
     reportsRegion: true,
   }),
 
@@ -331,28 +334,56 @@ export const OPERATIONS: readonly Operation[] = [
     query: ["versions"],
     action: "s3:ListBucketVersions",
     rights: orElse("s3:ListBucket"),
+    counts: "lists",
   }),
   op("ListObjectsV2", "GET", "bucket", listObjectsV2, {
     rescue: "read",
     query: ["list-type=2"],
     action: "s3:ListBucket",
+    counts: "lists",
   }),
   op("DeleteObjects", "POST", "bucket", deleteObjects, {
     rescue: "delete",
     query: ["delete"],
     action: "s3:DeleteObject",
     rights: toDeleteSome,
+    counts: "deletes",
+    minioName: "DeleteMultipleObjects",
   }),
   op("DownloadArchive", "POST", "bucket", downloadArchive, {
     query: ["x-sherd-archive"],
     action: "s3:GetObject",
-    rights: toDownloadSome,
+    rights: unlessAnonymous,
   }),
-  op("PostObject", "POST", "bucket", postObject, { action: "s3:PutObject", isForm: true, makesVersion: true }),
-  op("HeadBucket", "HEAD", "bucket", headBucket, { rescue: "read", rights: orElse("s3:ListBucket") }),
-  op("ListObjects", "GET", "bucket", listObjectsV1, { rescue: "read", action: "s3:ListBucket" }),
-  op("CreateBucket", "PUT", "bucket", createBucket, { rights: toCreateBucket, needsBucket: false }),
-  op("DeleteBucket", "DELETE", "bucket", deleteBucket, { rescue: "delete", rights: toDeleteBucket }),
+  op("PostObject", "POST", "bucket", postObject, {
+    action: "s3:PutObject",
+    isForm: true,
+    makesVersion: true,
+    event: "s3:ObjectCreated:Post",
+    counts: "writes",
+    minioName: "PostPolicyBucket",
+  }),
+  op("HeadBucket", "HEAD", "bucket", headBucket, {
+    rescue: "read",
+    action: "s3:ListBucket",
+    rights: orElse("s3:HeadBucket"),
+  }),
+  op("ListObjects", "GET", "bucket", listObjectsV1, {
+    rescue: "read",
+    action: "s3:ListBucket",
+    counts: "lists",
+    minioName: "ListObjectsV1",
+  }),
+  op("CreateBucket", "PUT", "bucket", createBucket, {
+    rights: toCreateBucket,
+    needsBucket: false,
+    minioName: "PutBucket",
+  }),
+  op("DeleteBucket", "DELETE", "bucket", deleteBucket, {
+    rescue: "delete",
+    rights: toDeleteBucket,
+    provesBucket: false,
+  }),
 
   ...["GET", "PUT", "POST", "DELETE"].map((method) =>
     op("ObjectTorrent", method, "object", notImplemented, { query: ["torrent"] }),
@@ -366,36 +397,65 @@ export const OPERATIONS: readonly Operation[] = [
     query: ["partNumber", "uploadId"],
     header: "x-amz-copy-source",
     action: "s3:PutObject",
-    hasSource: true,
+    source: copySourceOf,
+    counts: "writes",
+    minioName: "CopyObjectPart",
   }),
   op("UploadPart", "PUT", "object", uploadPart, {
     query: ["partNumber", "uploadId"],
     action: "s3:PutObject",
     streams: true,
+    counts: "writes",
+    minioName: "PutObjectPart",
   }),
-  op("ListParts", "GET", "object", listParts, { query: ["uploadId"], action: "s3:ListMultipartUploadParts" }),
+  op("ListParts", "GET", "object", listParts, {
+    query: ["uploadId"],
+    action: "s3:ListMultipartUploadParts",
+    minioName: "ListObjectParts",
+  }),
   op("CompleteMultipartUpload", "POST", "object", completeMultipartUpload, {
     query: ["uploadId"],
     action: "s3:PutObject",
+    event: "s3:ObjectCreated:CompleteMultipartUpload",
   }),
   op("CreateMultipartUpload", "POST", "object", createMultipartUpload, {
     query: ["uploads"],
     action: "s3:PutObject",
     makesVersion: true,
+    minioName: "NewMultipartUpload",
   }),
   op("AbortMultipartUpload", "DELETE", "object", abortMultipartUpload, { query: ["uploadId"] }),
   op("GetObjectAcl", "GET", "object", getObjectAcl, { query: ["acl"], rights: LIKE_GET_POLICY, readsObject: true }),
   op("PutObjectAcl", "PUT", "object", putObjectAcl, { query: ["acl"], rights: LIKE_PUT_POLICY }),
   op("DeleteObjectAcl", "DELETE", "object", notImplemented, { query: ["acl"] }),
   op("GetObjectTagging", "GET", "object", getObjectTagging, { query: ["tagging"] }),
-  op("PutObjectTagging", "PUT", "object", putObjectTagging, { query: ["tagging"], rights: toTag }),
-  op("DeleteObjectTagging", "DELETE", "object", deleteObjectTagging, { query: ["tagging"] }),
+  op("PutObjectTagging", "PUT", "object", putObjectTagging, {
+    query: ["tagging"],
+    rights: toTag,
+    event: "s3:ObjectCreated:PutTagging",
+  }),
+  op("DeleteObjectTagging", "DELETE", "object", deleteObjectTagging, {
+    query: ["tagging"],
+    event: "s3:ObjectCreated:DeleteTagging",
+  }),
   op("SelectObjectContent", "POST", "object", selectObjectContent, { query: ["select"], action: "s3:GetObject" }),
-  op("RestoreObject", "POST", "object", restoreObject, { query: ["restore"] }),
+  op("RestoreObject", "POST", "object", restoreObject, {
+    query: ["restore"],
+    event: "s3:ObjectRestore:Post",
+    minioName: "PostRestoreObject",
+  }),
   op("GetObjectRetention", "GET", "object", getObjectRetention, { query: ["retention"] }),
-  op("PutObjectRetention", "PUT", "object", putObjectRetention, { query: ["retention"], rights: toRetain }),
+  op("PutObjectRetention", "PUT", "object", putObjectRetention, {
+    query: ["retention"],
+    rights: toRetain,
+    event: "s3:ObjectCreated:PutRetention",
+  }),
   op("GetObjectLegalHold", "GET", "object", getObjectLegalHold, { query: ["legal-hold"] }),
-  op("PutObjectLegalHold", "PUT", "object", putObjectLegalHold, { query: ["legal-hold"], rights: toHold }),
+  op("PutObjectLegalHold", "PUT", "object", putObjectLegalHold, {
+    query: ["legal-hold"],
+    rights: toHold,
+    event: "s3:ObjectCreated:PutLegalHold",
+  }),
   op("GetObjectLambda", "GET", "object", notImplemented, { query: ["lambdaArn"] }),
   ...["PUT", "GET"].map((method) => op("RenameObject", method, "object", notImplemented, { query: ["renameObject"] })),
   op("HeadObject", "HEAD", "object", headObject, {
@@ -403,13 +463,16 @@ export const OPERATIONS: readonly Operation[] = [
     action: "s3:GetObject",
     rights: toRead,
     readsObject: true,
+    counts: "reads",
   }),
-  op("GetObject", "GET", "object", getObject, { rescue: "read", rights: toRead, readsObject: true }),
+  op("GetObject", "GET", "object", getObject, { rescue: "read", rights: toRead, readsObject: true, counts: "reads" }),
   op("CopyObject", "PUT", "object", copyObject, {
     header: "x-amz-copy-source",
     action: "s3:PutObject",
-    hasSource: true,
+    source: copySourceOf,
     makesVersion: true,
+    event: "s3:ObjectCreated:Copy",
+    counts: "writes",
   }),
   op("PutObjectExtract", "PUT", "object", extractArchive, {
     header: "x-amz-meta-snowball-auto-extract",
@@ -422,9 +485,10 @@ export const OPERATIONS: readonly Operation[] = [
     action: "s3:PutObject",
     makesVersion: true,
     streams: true,
+    counts: "writes",
   }),
-  op("PutObject", "PUT", "object", putObject, { makesVersion: true, streams: true }),
-  op("DeleteObject", "DELETE", "object", deleteObject, { rescue: "delete", rights: toDelete }),
+  op("PutObject", "PUT", "object", putObject, { makesVersion: true, streams: true, counts: "writes" }),
+  op("DeleteObject", "DELETE", "object", deleteObject, { rescue: "delete", rights: toDelete, counts: "deletes" }),
 ];
 
 /** The rows grouped by target and method, so that a request is compared with few of them. */

@@ -7,6 +7,7 @@
 import type { HeaderList } from "#base/http/response.ts";
 import type { HttpExchange, HttpRequest } from "#base/http/server.ts";
 import type { Rejection } from "#base/observe/metrics/request-counters.ts";
+import { operationNamed, UNKNOWN_OPERATION } from "#base/observe/served-operation.ts";
 import { type ErrorResponse, ServedRequest, type ServingDeps, type Surface } from "#base/observe/served-request.ts";
 import { type Bucket, UnreadableBucket } from "#domain/bucket/catalog.ts";
 import type { CorsRule } from "#domain/bucket/cors.ts";
@@ -15,7 +16,6 @@ import { ObjectError } from "#domain/object/context/errors.ts";
 import { isBucketName } from "#domain/object/context/names.ts";
 import { rescueContext } from "#domain/object/context/rescue.ts";
 import type { VersionInfo } from "#domain/object/context/types.ts";
-import { denied } from "./auth/access.ts";
 import { type AuthOptions, authenticate, forAnyRegion, type Identity } from "./auth/authenticate.ts";
 import type { Call, PostedForm } from "./call/call.ts";
 import { withoutLeadingSlashes } from "./call/headers.ts";
@@ -25,7 +25,7 @@ import { corsHeaders, preflight } from "./operations/cors.ts";
 import { validatorHeaders } from "./operations/object-operations.ts";
 import { asPut } from "./operations/post-object.ts";
 import { findOperation } from "./operations.ts";
-import { authorize, isAuthorized, missingKeySeenBy } from "./rights/authorize.ts";
+import { authorize, isAuthorized, requireToSeeAbsence } from "./rights/authorize.ts";
 import { BUCKET_GENERATION, requireSameBucket } from "./rights/replica-rights.ts";
 import { serveWebsite, siteOf, type WebsiteVisit } from "./website.ts";
 import { errorCodeOf, errorDocument, errorMessageOf, errorStatusOf } from "./wire/error-reply.ts";
@@ -48,6 +48,8 @@ const REJECTIONS: ReadonlyMap<string, Rejection> = new Map<S3Code, Rejection>([
   ["RequestTimeTooSkewed", "timestamp"],
 ]);
 const NOWHERE: RequestAddress = { bucket: "", key: "", hostBucket: "", isSite: false };
+const PREFLIGHT = { ...operationNamed("Preflight"), provesBucket: false };
+const WEBSITE = { ...operationNamed("Website"), event: undefined };
 
 export interface S3Options extends CallDeps, ServingDeps {
   /** Domains for virtual-host requests: `bucket.domain`. */
@@ -131,7 +133,7 @@ class S3Surface implements Surface {
     const { request, response } = served.exchange;
     const bucket = request.headers.has("origin") ? await bucketOfBrowser(options, place) : null;
     if (request.method === "OPTIONS") {
-      served.named("Preflight");
+      served.named(PREFLIGHT);
       await response.send(200, [...this.commonHeaders, ...preflight(request, bucket, options.cors, target)], "");
       return 200;
     }
@@ -140,7 +142,7 @@ class S3Surface implements Surface {
     if (cors.length > 0) this.commonHeaders = [...this.commonHeaders, ...cors];
     if (!place.isSite) return await this.operate(pairs, query, target);
 
-    served.named("Website");
+    served.named(WEBSITE);
     const facts = { place, query, pairs, requestId: served.id, commonHeaders: this.commonHeaders };
     return await serveWebsite(visitOf(options, served, facts));
   }
@@ -153,7 +155,7 @@ class S3Surface implements Surface {
     const found = findOperation(request.method, target, query, request.headers);
     const operation = found === "not-implemented" ? null : found;
     this.operation = operation;
-    served.named(operation?.name ?? "Unknown");
+    served.named(operation ?? UNKNOWN_OPERATION);
 
     const form = operation?.isForm === true ? await formOf(options, request, this.place.bucket) : null;
     const identity = form?.identity ?? authenticate(request, pairs, authOf(options, operation), this.place.hostBucket);
@@ -205,7 +207,8 @@ class S3Surface implements Surface {
     if (code === "ReplicationPermissionCheck") headers.push(["x-sherd-replication", "1"]);
     if (status === 503 || status === 429) headers.push(["Retry-After", "60"]);
 
-    const refusal = { status, code, headers, error, about: { bucket, key } };
+    const denial = error instanceof WireError ? error.detail.denial : undefined;
+    const refusal = { status, code, headers, error, denial, about: { bucket, key } };
     if (request.method === "HEAD" || status === 304) {
       headers.push(
         ["x-minio-error-code", code],
@@ -232,8 +235,7 @@ function readsLateErrors({ headers }: HttpRequest): boolean {
 
 /** Makes a call that is authorized again at its change, unless it is root's. */
 function callOf(operation: Operation, deps: CallDeps, request: HttpRequest, facts: CallFacts): RequestCall {
-  const call = new RequestCall(deps, request, facts);
-  call.operation = operation.name;
+  const call = new RequestCall(operation, deps, request, facts);
   if (facts.identity.principal.kind === "root") return call;
 
   call.remember(() => authorize(operation, call));
@@ -287,7 +289,8 @@ function noOperation(
 async function errorSeenBy(call: Call, operation: Operation, error: unknown): Promise<unknown> {
   if (!(error instanceof ObjectError) || error.code !== "NoSuchKey") return error;
   try {
-    return (await missingKeySeenBy(call, operation)) === "denied" ? denied() : error;
+    await requireToSeeAbsence(call, operation);
+    return error;
   } catch (other) {
     return other;
   }
@@ -342,8 +345,7 @@ function visitOf(
     objects: options.objects,
     async callFor(key) {
       const here = { ...facts, response, place: { ...place, key }, identity, form: null };
-      const call = new RequestCall(options, request, here);
-      call.operation = "Website";
+      const call = new RequestCall(WEBSITE, options, request, here);
       if (operation === null || operation === "not-implemented") return call;
 
       await call.require(() => authorize(operation, call));

@@ -4,6 +4,7 @@
 import { messageOf } from "#base/core/message-of.ts";
 import type { HeaderList } from "#base/http/response.ts";
 import type { HttpExchange, HttpRequest } from "#base/http/server.ts";
+import { operationNamed } from "#base/observe/served-operation.ts";
 import { type ErrorResponse, ServedRequest, type ServingDeps, type Surface } from "#base/observe/served-request.ts";
 import type { StoredIdentity } from "#domain/iam/documents.ts";
 import { IamError, type IamErrorCode } from "#domain/iam/iam-error.ts";
@@ -33,7 +34,7 @@ const VERSION = "2011-06-15";
 /** Limit for an unauthenticated body. AWS accepts tokens of 20,000 characters. */
 const BODY_BYTES_MAX = 128 * 1024;
 /** The operation's name in logs and metrics until the action is known. */
-const UNNAMED = "STS";
+const UNNAMED = operationNamed("STS");
 const FIELDS_MAX = 1000;
 
 const STATUS = {
@@ -73,7 +74,7 @@ export function isStsRequest({ method, rawPath, rawQuery, headers }: HttpRequest
 
 /** Serves one STS request. Errors are sent to the client as XML (docs/s3.md §6.3). */
 export function serveSts(exchange: HttpExchange, options: StsOptions): Promise<void> {
-  exchange.named(UNNAMED);
+  exchange.named(UNNAMED.name);
   const served = new ServedRequest(exchange, options, UNNAMED);
   return served.serve(new StsSurface(options, served));
 }
@@ -95,7 +96,8 @@ class StsSurface implements Surface {
 
   async handle(): Promise<number> {
     const { exchange, id } = this.served;
-    const { action, result } = await run(exchange.request, this.options, (name) => this.served.named(name));
+    const named = (name: string) => this.served.named(operationNamed(name));
+    const { action, result } = await run(exchange.request, this.options, named);
 
     const metadata: XmlNode = ["ResponseMetadata", [["RequestId", id]]];
     const body = xmlDocument(`${action}Response`, [[`${action}Result`, result], metadata], NAMESPACE);

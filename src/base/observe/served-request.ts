@@ -10,6 +10,7 @@ import type { HeaderList } from "#base/http/response.ts";
 import type { HttpExchange } from "#base/http/server.ts";
 import type { Log } from "./log.ts";
 import type { ApiCounter, RequestCounters } from "./metrics/request-counters.ts";
+import { type ServedOperation, UNKNOWN_OPERATION } from "./served-operation.ts";
 
 /** Status that is logged when the client disconnected before the response. MinIO and nginx use the same number. */
 const CANCELED = 499;
@@ -48,7 +49,7 @@ export interface FinishedRequest {
   readonly id: string;
   readonly exchange: HttpExchange;
   readonly family: Surface["family"];
-  readonly api: string;
+  readonly operation: ServedOperation;
   readonly bucket: string;
   readonly key: string;
   readonly objects: NamedObjects | undefined;
@@ -71,6 +72,13 @@ export interface RequestSigner {
   readonly claims: ReadonlyMap<string, string | readonly string[]>;
 }
 
+/** A permission that the caller lacks. `bucket` is "" for the service, and `key` is "" for the bucket itself. */
+export interface Denial {
+  readonly action: string;
+  readonly bucket: string;
+  readonly key: string;
+}
+
 /** An error response. */
 export interface ErrorResponse {
   readonly status: number;
@@ -83,6 +91,8 @@ export interface ErrorResponse {
   readonly error?: unknown;
   /** Additional fields for the log line. */
   readonly about?: Readonly<Record<string, unknown>>;
+  /** Only the trace shows it: it may tell of a key that the caller must not know. */
+  readonly denial?: Denial | undefined;
 }
 
 export interface Surface {
@@ -105,20 +115,20 @@ export class ServedRequest {
   /** The bucket counter in which this request is counted as in flight. */
   private ofBucket: ApiCounter | null = null;
 
-  /** `api` is the operation under which the request is counted until `named` is called. */
+  /** The request is counted under `operation` until `named` is called. */
   constructor(
     readonly exchange: HttpExchange,
     private readonly deps: ServingDeps,
-    private api = "Unknown",
+    private operation = UNKNOWN_OPERATION,
   ) {
     this.startedMs = deps.elapsedMs();
     this.id = deps.newRequestId();
   }
 
   /** Sets the operation. Called once, when it is known. */
-  named(api: string): void {
-    this.api = api;
-    this.exchange.named(api);
+  named(operation: ServedOperation): void {
+    this.operation = operation;
+    this.exchange.named(operation.name);
     this.begin();
   }
 
@@ -141,13 +151,13 @@ export class ServedRequest {
   }
 
   private summary(family: Surface["family"], status: number, refusal: ErrorResponse | null): FinishedRequest {
-    const { id, exchange, api, bucket, key, objects, caller, startedMs } = this;
+    const { id, exchange, operation, bucket, key, objects, caller, startedMs } = this;
     const { clientLeft, firstByteMs } = exchange.response;
     return {
       id,
       exchange,
       family,
-      api,
+      operation,
       bucket,
       key,
       objects,
@@ -163,7 +173,7 @@ export class ServedRequest {
     const { status, code, headers, body, error = thrown, about } = refusal;
     if (status >= 500 && status !== 501) {
       const stack = code === "InternalError" && error instanceof Error ? error.stack : undefined;
-      const facts = { requestId: this.id, api: this.api, ...about, code, message: messageOf(error) };
+      const facts = { requestId: this.id, api: this.operation.name, ...about, code, message: messageOf(error) };
       this.deps.log.error("request failed", { ...facts, drives: drivesOf(error), stack });
     }
 
@@ -176,7 +186,7 @@ export class ServedRequest {
 
   private begin(): void {
     this.isBegun = true;
-    this.ofBucket = this.deps.counts.begin(this.api, this.bucket);
+    this.ofBucket = this.deps.counts.begin(this.operation, this.bucket);
   }
 
   /**
@@ -184,14 +194,15 @@ export class ServedRequest {
    * byte was sent.
    */
   private count(status: number): void {
-    const { api, bucket } = this;
+    const { operation, bucket } = this;
     const { counts } = this.deps;
     const { response, receivedBytes } = this.exchange;
     if (!this.isBegun) this.begin();
 
     const isCanceled = response.clientLeft;
     const seconds = (response.firstByteMs - this.startedMs) / 1000;
-    counts.end(api, bucket, isCanceled ? CANCELED : status, seconds, receivedBytes, response.bytesSent, this.ofBucket);
-    if (isCanceled) counts.canceled(api, bucket);
+    const counted = isCanceled ? CANCELED : status;
+    counts.end(operation, bucket, counted, seconds, receivedBytes, response.bytesSent, this.ofBucket);
+    if (isCanceled) counts.canceled(operation, bucket);
   }
 }

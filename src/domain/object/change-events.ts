@@ -4,18 +4,6 @@ import type { CommittedChange } from "./context/commit-hooks.ts";
 import type { EventContent, ObjectEvent } from "./context/events.ts";
 import { versionInfo } from "./context/version-info.ts";
 
-/** By S3 operation. Other writes are a Put; other patches, such as ACLs, have no event. */
-const NAMES: Readonly<Record<string, string>> = {
-  CopyObject: "s3:ObjectCreated:Copy",
-  PostObject: "s3:ObjectCreated:Post",
-  CompleteMultipartUpload: "s3:ObjectCreated:CompleteMultipartUpload",
-  PutObjectTagging: "s3:ObjectCreated:PutTagging",
-  DeleteObjectTagging: "s3:ObjectCreated:DeleteTagging",
-  PutObjectRetention: "s3:ObjectCreated:PutRetention",
-  PutObjectLegalHold: "s3:ObjectCreated:PutLegalHold",
-  RestoreObject: "s3:ObjectRestore:Post",
-};
-
 /** What the write knows besides the change itself. */
 export interface ChangeDetails {
   /** The version with this id before the change, if it was read. */
@@ -48,7 +36,7 @@ export function eventsOf(committed: CommittedChange, { versionOf, shown }: Chang
 
   if (origin === "server") return [];
 
-  const name = NAMES[by.source?.operation ?? ""];
+  const name = by.source?.event;
   if (change.kind === "put") {
     const { sizeBytes, etag } = shown ?? { sizeBytes: change.staged.sizeBytes, etag: change.metaUsr.get("etag") ?? "" };
     const content = { sizeBytes, etag, metadata: change.metaUsr, internal: change.metaSys };

@@ -9,6 +9,7 @@ import { COMMANDS, EXIT_CODES } from "#app/cli/commands.ts";
 import { OTHER_VARIABLES } from "#app/cli/help-text.ts";
 import type { OptionRow } from "#app/config/option-row.ts";
 import { namesOf, OPTION_ROWS } from "#app/config/options.ts";
+import { operationNamed } from "#base/observe/served-operation.ts";
 import { KNOWN_DIFFERENCES } from "../../differential/known-differences.ts";
 import { setUp } from "../base/observe/metric-samples.ts";
 
@@ -105,8 +106,8 @@ const METRICS = {
 
 async function metricsPage(): Promise<string> {
   const { metrics } = setUp();
-  metrics.requests.end("GetObject", "b", 200, 0.01, 0, 1);
-  metrics.adminRequests.end("ServerInfo", "", 200, 0.01, 0, 1);
+  metrics.requests.end(operationNamed("GetObject"), "b", 200, 0.01, 0, 1);
+  metrics.adminRequests.end(operationNamed("ServerInfo"), "", 200, 0.01, 0, 1);
   const shown = new Set<string>();
   const sections: string[] = [];
   for (const [kind, about] of Object.entries(METRICS) as [keyof typeof METRICS, string][]) {

@@ -135,7 +135,7 @@ export class Access {
    */
   async require(...all: readonly WantedAccess[]): Promise<readonly VersionCheck[]> {
     const checks: VersionCheck[] = [];
-    for (const wanted of all) if ((await this.verdict(wanted, checks)) !== "allow") throw denied();
+    for (const wanted of all) if ((await this.verdict(wanted, checks)) !== "allow") throw denied(wanted);
     return checks;
   }
 
@@ -477,21 +477,24 @@ function namesOf({ kind, canonicalId, userName, parentUser }: Principal): readon
   ];
 }
 
-export function denied(): WireError {
-  return new WireError("AccessDenied", S3_ERRORS.AccessDenied.message);
+/** Returns AccessDenied. If a missing permission is the reason, the trace names it, by the first of its actions. */
+export function denied(wanted?: WantedAccess): WireError {
+  const denial = wanted && { action: wanted.anyOf[0], bucket: wanted.bucket, key: wanted.prefix ?? wanted.key };
+  return new WireError("AccessDenied", S3_ERRORS.AccessDenied.message, { denial });
 }
 
 /** Returns a check of the version that `wanted` names. */
 export function versionCheck(
-  { bucket, key, versionId }: Omit<WantedAccess, "anyOf">,
+  wanted: WantedAccess,
   isAllowed: (version: VersionAccess | null) => boolean,
 ): VersionCheck {
+  const { bucket, key, versionId } = wanted;
   return {
     bucket,
     key,
     versionId: versionId?.toLowerCase() || undefined,
     require(version) {
-      if (!isAllowed(version)) throw denied();
+      if (!isAllowed(version)) throw denied(wanted);
     },
   };
 }

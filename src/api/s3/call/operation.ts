@@ -2,7 +2,9 @@
  * Defines a row of the operation table (operations.ts): which requests mean the operation, what it needs, and its
  * handler.
  */
+import type { ServedOperation } from "#base/observe/served-operation.ts";
 import type { Rescue } from "#domain/object/context/rescue.ts";
+import type { RequestSource } from "#domain/object/context/types.ts";
 import type { WantedAccess } from "../auth/access.ts";
 import type { Call, S3Reply } from "./call.ts";
 
@@ -14,8 +16,7 @@ export type OperationTarget = "service" | "bucket" | "object";
  */
 export type Rights = (call: Call, operation: Operation) => readonly WantedAccess[] | Promise<readonly WantedAccess[]>;
 
-export interface Operation extends OperationFacts {
-  readonly name: string;
+export interface Operation extends ServedOperation {
   readonly method: string;
   readonly target: OperationTarget;
   /** Query keys that the request must have. "k=v" also requires the value. */
@@ -25,13 +26,11 @@ export interface Operation extends OperationFacts {
   readonly action: string;
   readonly rights: Rights;
   readonly run: (call: Call) => Promise<S3Reply | null>;
-}
-
-export interface OperationFacts {
   /** Whether the bucket in the path must exist. */
   readonly needsBucket: boolean;
-  /** Whether the operation reads the object in `x-amz-copy-source`. */
-  readonly hasSource: boolean;
+  /** Returns the other object that the operation reads. The caller needs `s3:GetObject` on it. */
+  readonly source: ((call: Call) => Pick<WantedAccess, "bucket" | "key" | "versionId">) | null;
+  readonly event: RequestSource["event"];
   /**
    * Whether the operation creates a version, at once or when its upload completes. Then headers can set tags, object
    * lock and an ACL.

@@ -75,8 +75,6 @@ export class RequestCall implements Call, PermitDeps, Revocable {
   permit: RequestPermit | undefined = undefined;
   sender: Sender | undefined = undefined;
   namedObjects: NamedObjects | undefined = undefined;
-  /** The name of the operation. */
-  operation = "";
   /** The operation that must stay allowed while the response is sent. */
   private watched: Operation | null = null;
   private authorize: Authorize | null = null;
@@ -84,6 +82,7 @@ export class RequestCall implements Call, PermitDeps, Revocable {
   sending: WantedAccess | null = null;
 
   constructor(
+    private readonly operation: Pick<Operation, "name" | "event">,
     private readonly deps: CallDeps,
     readonly request: HttpRequest,
     facts: CallFacts,
@@ -122,7 +121,8 @@ export class RequestCall implements Call, PermitDeps, Revocable {
     const { remoteAddress: address, headers } = this.request;
     const userAgent = headers.get("user-agent")?.slice(0, USER_AGENT_MAX) ?? "";
     const { parentUser } = this.identity.principal;
-    return { operation: this.operation, id: this.requestId, address, userAgent, parentUser };
+    const { name, event } = this.operation;
+    return { operation: name, event, id: this.requestId, address, userAgent, parentUser };
   }
 
   get accessKey(): string | null {
@@ -225,7 +225,7 @@ export class RequestCall implements Call, PermitDeps, Revocable {
   private async authorizeAgain(deps: CallDeps, { principal, bucket }: Judged): Promise<void> {
     const { response, query, identity, form, requestId, commonHeaders } = this;
     const facts = { response, place: this, query, identity, form, requestId, commonHeaders };
-    const call = new RequestCall(deps, this.request, facts);
+    const call = new RequestCall(this.operation, deps, this.request, facts);
     call.evaluateAs(principal, bucket);
 
     if (this.sending !== null) await call.access.require(this.sending);

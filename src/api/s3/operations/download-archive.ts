@@ -10,11 +10,11 @@ import { ObjectError } from "#domain/object/context/errors.ts";
 import { modTimeMs } from "#domain/object/context/version-info.ts";
 import { openObject } from "#domain/object/get-object.ts";
 import { listObjects } from "#domain/object/list-objects.ts";
-import { denied } from "../auth/access.ts";
+import { denied, type WantedAccess } from "../auth/access.ts";
 import { accessOf } from "../auth/access-facts.ts";
 import { type Call, pausesOf } from "../call/call.ts";
 import { readDocument } from "../call/request-body.ts";
-import { mayList, onObject } from "../rights/authorize.ts";
+import { mayList, onListing, onObject } from "../rights/authorize.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { ZipWriter } from "../wire/zip-writer.ts";
 import { recordRead } from "./event-operations.ts";
@@ -86,7 +86,7 @@ class Archive implements Disposable {
   private missing = 0;
   private reservedBytes = SHARE_BYTES;
   private isFull = false;
-  private wasDenied = false;
+  private firstDenied: WantedAccess | null = null;
 
   /** Takes over one share of `zipMemory` from its caller. */
   constructor(
@@ -109,7 +109,7 @@ class Archive implements Disposable {
     while (!this.isFull) {
       await this.pause();
       await permit?.renew();
-      if (!(await mayList(this.call, prefix))) return this.deny(prefix);
+      if (!(await mayList(this.call, prefix))) return this.deny(prefix, onListing(bucket, prefix));
 
       const page = await listObjects(objects, { bucket, prefix, delimiter: "", after, maxKeys: PAGE_KEYS, signal });
       for (const { key } of page.objects) await this.addObject(key);
@@ -132,20 +132,20 @@ class Archive implements Disposable {
     this.call.sending = null;
     await permit?.renew(); // a download can outlast the key that began it
     const reading = { ...onObject("s3:GetObject", bucket, key), headers: {} };
-    if (!(await this.call.access.may(reading))) return this.deny(key);
+    if (!(await this.call.access.may(reading))) return this.deny(key, reading);
     this.call.sending = reading;
 
     await using opened = await openObject(objects, { bucket, key, conditions: {} }).catch(async (error: unknown) => {
       if (!(error instanceof ObjectError)) throw error;
       // As in a GET, only a caller who may list learns that a key does not exist.
-      if (error.code === "NoSuchKey" && !(await mayList(this.call, key))) this.deny(key);
+      if (error.code === "NoSuchKey" && !(await mayList(this.call, key))) this.deny(key, onListing(bucket, key));
       else this.note(key, error.message);
       return null;
     });
     if (opened === null) return;
 
     const { inline, info } = opened;
-    if (!(await this.call.access.mayUse(reading, accessOf(info)))) return this.deny(key);
+    if (!(await this.call.access.mayUse(reading, accessOf(info)))) return this.deny(key, reading);
     recordRead(this.call, info);
 
     // Unpackers would take an object with such a key for a folder, and drop its content.
@@ -161,7 +161,7 @@ class Archive implements Disposable {
 
   /** Throws AccessDenied instead of sending an archive that has nothing but refusals. */
   async finish(): Promise<void> {
-    if (this.wasDenied && this.zip.heldBytes === 0) throw denied();
+    if (this.firstDenied !== null && this.zip.heldBytes === 0) throw denied(this.firstDenied);
 
     if (this.missing > NOTED_MAX) this.notes.push(`and ${this.missing - NOTED_MAX} more`);
     const text = Buffer.from(`These objects are not in this archive:\n\n${this.notes.join("\n")}\n`);
@@ -180,8 +180,8 @@ class Archive implements Disposable {
     return isFree;
   }
 
-  private deny(key: string): void {
-    this.wasDenied = true;
+  private deny(key: string, wanted: WantedAccess): void {
+    this.firstDenied ??= wanted;
     this.note(key, "Access denied.");
   }
 

@@ -11,7 +11,6 @@ import type { VersionCheck } from "#domain/object/context/types.ts";
 import { TAGGING_KEY } from "#domain/object/context/version-info.ts";
 import { actionsOn, denied, versionCheck, type WantedAccess } from "../auth/access.ts";
 import type { Call } from "../call/call.ts";
-import { copySourceOf } from "../call/headers.ts";
 import type { Operation } from "../call/operation.ts";
 import { decodeTags } from "../wire/header-text.ts";
 
@@ -21,8 +20,8 @@ export async function authorize(operation: Operation, call: Call): Promise<reado
   if (expected !== undefined) await requireExpectedOwner(call, expected, call.bucket);
 
   const checks: VersionCheck[] = [];
-  if (operation.hasSource) {
-    const source = copySourceOf(call);
+  if (operation.source !== null) {
+    const source = operation.source(call);
     const { bucket, key } = source;
     call.access.values.setCopySource(`${bucket}/${key}`);
     if (operation.makesVersion) checks.push(...(await seeCopiedTags(call, source)));
@@ -35,7 +34,7 @@ export async function authorize(operation: Operation, call: Call): Promise<reado
 
     // Only callers who may list the bucket learn that a key does not exist. Others get AccessDenied.
     const learnsOfAbsence = operation.readsObject && (await isMissing(wanted, call)) && (await mayList(call));
-    if (!learnsOfAbsence) throw denied();
+    if (!learnsOfAbsence) throw denied(wanted);
 
     // The key is missing, the request goes on to say so, and a PUT comes before its read.
     checks.push(versionCheck(wanted, isNone));
@@ -58,9 +57,10 @@ async function seeCopiedTags(call: Call, source: Omit<WantedAccess, "anyOf">): P
   if (call.parameter("x-amz-tagging-directive") === "REPLACE" || access.mayEverything) return [];
   if (!(await requestsTags(call))) return [];
 
-  const tagging = await access.taggingOf({ ...source, anyOf: ["s3:GetObject"] });
+  const reading: WantedAccess = { ...source, anyOf: ["s3:GetObject"] };
+  const tagging = await access.taggingOf(reading);
   access.values.setRequestTags(decodeTags(tagging));
-  return [versionCheck(source, (version) => (version?.metaUsr.get(TAGGING_KEY) ?? "") === tagging)];
+  return [versionCheck(reading, (version) => (version?.metaUsr.get(TAGGING_KEY) ?? "") === tagging)];
 }
 
 /** Whether a policy that applies to the bucket has conditions on the tags that the request sets. */
@@ -110,7 +110,7 @@ const EXPECTED_OWNER = "x-amz-expected-bucket-owner";
  */
 export function isAuthorized(operation: Operation, call: Call): boolean {
   return (
-    isUnrestricted(call.identity.principal) && !operation.hasSource && call.parameter(EXPECTED_OWNER) === undefined
+    isUnrestricted(call.identity.principal) && operation.source === null && call.parameter(EXPECTED_OWNER) === undefined
   );
 }
 
@@ -121,12 +121,9 @@ async function requireExpectedOwner(call: Call, expected: string | undefined, bu
   if (owner !== null && owner !== expected && expected !== ACCOUNT_NUMBER) throw denied();
 }
 
-/**
- * Whether this caller may learn that a key does not exist. As on AWS, a read reveals that only to callers who may list
- * the bucket.
- */
-export async function missingKeySeenBy(call: Call, operation: Operation): Promise<"told" | "denied"> {
-  return !operation.readsObject || (await mayList(call)) ? "told" : "denied";
+/** Throws AccessDenied unless the caller may learn that the key does not exist. As on AWS, a read needs to list. */
+export async function requireToSeeAbsence(call: Call, operation: Operation): Promise<void> {
+  if (operation.readsObject && !(await mayList(call))) throw denied(onListing(call.bucket, call.key));
 }
 
 async function isMissing(wanted: WantedAccess, call: Call): Promise<boolean> {
@@ -135,7 +132,12 @@ async function isMissing(wanted: WantedAccess, call: Call): Promise<boolean> {
 
 /** Whether the caller may list the keys that begin with `prefix`, by default the request's key. */
 export async function mayList(call: Call, prefix = call.key): Promise<boolean> {
-  return await call.access.may({ anyOf: ["s3:ListBucket"], bucket: call.bucket, key: "", prefix });
+  return await call.access.may(onListing(call.bucket, prefix));
+}
+
+/** Returns the permission to list the keys that begin with `prefix`. */
+export function onListing(bucket: string, prefix: string): WantedAccess {
+  return { anyOf: ["s3:ListBucket"], bucket, key: "", prefix };
 }
 
 /**
@@ -183,7 +185,8 @@ export async function visibleBuckets(
   limit: number,
 ): Promise<readonly ListedBucket[]> {
   const { access, objects } = call;
-  const canListAll = await access.may({ anyOf: ["s3:ListAllMyBuckets"], bucket: "", key: "" });
+  const listingAll: WantedAccess = { anyOf: ["s3:ListAllMyBuckets"], bucket: "", key: "" };
+  const canListAll = await access.may(listingAll);
 
   const seen: ListedBucket[] = [];
   for await (const bucket of objects.buckets.list(isWanted)) {
@@ -199,7 +202,7 @@ export async function visibleBuckets(
   for await (const bucket of objects.buckets.list((name) => !isWanted(name))) {
     if (access.ownsBucket(bucket.settings) && (await maySee(call, bucket))) return seen;
   }
-  throw denied();
+  throw denied(listingAll);
 }
 
 /** False if the bucket's settings cannot be read, because its policy may deny it. */

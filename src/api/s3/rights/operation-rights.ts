@@ -6,7 +6,6 @@
 import { denied, type WantedAccess } from "../auth/access.ts";
 import { requestedArchive } from "../call/archive-key.ts";
 import type { Call } from "../call/call.ts";
-import { copySourceOf } from "../call/headers.ts";
 import type { Operation, Rights } from "../call/operation.ts";
 import { GRANT_HEADERS } from "./acl-document.ts";
 import { onBypass, onObject, requestsLock, requestsTags } from "./authorize.ts";
@@ -46,9 +45,9 @@ export const toCompare: Rights = ({ bucket, query }, operation) => [
   },
 ];
 
-/** Allows every caller who is not anonymous. The response contains only buckets that the caller may see. */
-export const toListBuckets: Rights = ({ access }) => {
-  if (access.principal.kind === "anonymous") throw denied();
+/** Denies only anonymous callers. The handler checks the row's action for each bucket or key. */
+export const unlessAnonymous: Rights = ({ access, bucket }, { action }) => {
+  if (access.principal.kind === "anonymous") throw denied({ anyOf: [action], bucket, key: "" });
   return [];
 };
 
@@ -91,13 +90,8 @@ export const toDelete: Rights = (call, operation) => [...onKey(call, operation, 
 
 /** Denies callers who can delete nothing in the bucket, before the body is read. The handler checks each key. */
 export const toDeleteSome: Rights = async ({ access, bucket }) => {
-  if (!(await access.mayBeAllowed(["s3:DeleteObject", "s3:DeleteObjectVersion"], bucket))) throw denied();
-  return [];
-};
-
-/** Denies anonymous callers. The handler checks each key. */
-export const toDownloadSome: Rights = ({ access }) => {
-  if (access.principal.kind === "anonymous") throw denied();
+  const anyOf = ["s3:DeleteObject", "s3:DeleteObjectVersion"] as const;
+  if (!(await access.mayBeAllowed(anyOf, bucket))) throw denied({ anyOf, bucket, key: "" });
   return [];
 };
 
@@ -117,8 +111,8 @@ function onKey(call: Call, operation: Operation, key: string): WantedAccess[] {
   // A write replaces the latest version, whichever the query names.
   const versionId = operation.action === "s3:PutObject" ? "" : call.query.get("versionId");
   const wanted = [onObject(operation.action, call.bucket, key, versionId)];
-  if (operation.hasSource) {
-    const source = copySourceOf(call);
+  if (operation.source !== null) {
+    const source = operation.source(call);
     wanted.push(onObject("s3:GetObject", source.bucket, source.key, source.versionId ?? ""));
   }
   if (operation.makesVersion) wanted.push(...onHeaders(call));

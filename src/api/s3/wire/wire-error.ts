@@ -2,9 +2,10 @@
  * WireError reports an invalid request. Its code is an S3 error code; errors.ts has the status and the default message.
  */
 import { OperatingError } from "#base/core/errors.ts";
+import type { Denial } from "#base/observe/served-request.ts";
 import type { S3Code } from "./errors.ts";
 
-export class WireError extends OperatingError<S3Code> {}
+export class WireError extends OperatingError<S3Code, { denial: Denial | undefined }> {}
 
 /** Longest part of a client's value that an error repeats, in characters. */
 const SHOWN_VALUE_MAX = 128;

@@ -1,4 +1,7 @@
-/** The records that `mc admin trace` shows. Their fields are MinIO's. Source: docs/admin.md §3.10. */
+/**
+ * The records that `mc admin trace` shows. Their fields are MinIO's, but for `user` and `denial`.
+ * Source: docs/admin.md §3.10.
+ */
 import { z } from "zod";
 import { formatRfc3339 } from "#base/core/formats/go-time.ts";
 import type { HttpRequest } from "#base/http/server.ts";
@@ -64,40 +67,12 @@ export function openTraceFeed(
   });
 }
 
-/** Where MinIO's name of an operation differs from AWS's. Filters and rules of log collectors match on MinIO's. */
-const MINIO_NAMES: ReadonlyMap<string, string> = new Map([
-  ["CreateBucket", "PutBucket"],
-  ["CreateMultipartUpload", "NewMultipartUpload"],
-  ["UploadPart", "PutObjectPart"],
-  ["UploadPartCopy", "CopyObjectPart"],
-  ["ListParts", "ListObjectParts"],
-  ["ListObjects", "ListObjectsV1"],
-  ["DeleteObjects", "DeleteMultipleObjects"],
-  ["PostObject", "PostPolicyBucket"],
-  ["RestoreObject", "PostRestoreObject"],
-  ["admin.info", "ServerInfo"],
-]);
-
-/** Admin operations are named after their path: `admin.set-config-kv` is SetConfigKV. */
-export function minioNameOf({ family, api }: FinishedRequest): string {
-  const name = MINIO_NAMES.get(api);
-  if (name !== undefined || family !== "admin") return name ?? api;
-
-  const words = api.replace(/^admin\./, "").split(/[-.]/);
-  return words.map(capitalized).join("");
-}
-
-function capitalized(word: string): string {
-  const isAcronym = /^(?:kv|kms|iam|idp)$/.test(word);
-  return isAcronym ? word.toUpperCase() : word.charAt(0).toUpperCase() + word.slice(1);
-}
-
 /** Converts an HTTP request. As in MinIO, only S3 calls have the type `s3`. */
 export function spanOfRequest(request: FinishedRequest): TraceSpan {
-  const { family, status, durationMs, exchange, refusal } = request;
+  const { family, operation, status, durationMs, exchange, refusal } = request;
   return {
     type: family === "s3" ? "s3" : "internal",
-    name: `${family}.${minioNameOf(request)}`,
+    name: `${family}.${operation.minioName}`,
     path: redactLinks(decodeLeniently(exchange.request.rawPath)),
     durationMs,
     error: status >= 400 ? (refusal?.code ?? String(status)) : undefined,
@@ -141,7 +116,8 @@ function recordOf(span: TraceSpan, node: string, clock: Clock): object {
       timetofirstbyte: nanoseconds(request.firstByteMs),
     },
   };
-  return { ...record, user: userNameOf(request.caller), bytes: receivedBytes + response.bytesSent, http };
+  const user = userNameOf(request.caller);
+  return { ...record, user, denial: request.refusal?.denial, bytes: receivedBytes + response.bytesSent, http };
 }
 
 /** The parent of a provider's user is a hash or a distinguished name, so these claims come first. */

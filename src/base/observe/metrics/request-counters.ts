@@ -4,18 +4,18 @@
  * successful request, so that invented names take no memory, and at most BUCKETS_MAX buckets do. It loses them
  * when it is deleted.
  */
+import type { RequestKind, ServedOperation } from "../served-operation.ts";
 
 /** Status of a request whose client disconnected. It counts neither as a success nor as an error. */
 const CANCELED = 499;
 /** Upper bounds of the time to the first byte, in seconds. One more slot counts all longer times. */
 export const TTFB_SECONDS = [0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10] as const;
 export const BUCKETS_MAX = 1000;
-/** A success of these operations does not show that the bucket exists. */
-const WITHOUT_BUCKET: ReadonlySet<string> = new Set(["DeleteBucket", "Preflight"]);
 
 export type Rejection = "auth" | "header" | "timestamp" | "invalid";
 
 export interface ApiCounter {
+  readonly kind: RequestKind | null;
   total: number;
   errors4xx: number;
   errors5xx: number;
@@ -43,15 +43,15 @@ export class RequestCounters {
   bucketsLeftOut = 0;
 
   /**
-   * Counts a request as in flight. `end` must follow with the same name, and with what this returns: the counter of the
-   * bucket, or null if it has none yet.
+   * Counts a request as in flight. `end` must follow with the same operation, and with what this returns: the counter
+   * of the bucket, or null if it has none yet.
    */
-  begin(api: string, bucket: string): ApiCounter | null {
-    this.api(api).inflight++;
+  begin(operation: ServedOperation, bucket: string): ApiCounter | null {
+    apiOf(this.apis, operation).inflight++;
     const known = this.buckets.get(bucket);
     if (known === undefined) return null;
 
-    const own = apiOf(known.apis, api);
+    const own = apiOf(known.apis, operation);
     own.inflight++;
     return own;
   }
@@ -61,7 +61,7 @@ export class RequestCounters {
    * response, or NaN if none was sent.
    */
   end(
-    api: string,
+    operation: ServedOperation,
     bucket: string,
     status: number,
     seconds: number,
@@ -71,7 +71,7 @@ export class RequestCounters {
   ): void {
     if (begun !== null) begun.inflight--;
 
-    const counter = this.api(api);
+    const counter = apiOf(this.apis, operation);
     counter.inflight--;
     count(counter, status, seconds);
     this.bytesIn += bytesIn;
@@ -79,17 +79,17 @@ export class RequestCounters {
     if (bucket === "") return;
 
     // A bucket that had counters when the request began, and has none now, was deleted meanwhile.
-    const known = this.buckets.get(bucket) ?? (begun === null ? this.admit(api, bucket, status) : null);
+    const known = this.buckets.get(bucket) ?? (begun === null ? this.admit(operation, bucket, status) : null);
     if (known === null) return;
-    count(apiOf(known.apis, api), status, seconds);
+    count(apiOf(known.apis, operation), status, seconds);
     known.bytesIn += bytesIn;
     known.bytesOut += bytesOut;
   }
 
   /** Counts a request whose client disconnected before the end of the response. Called in addition to `end`. */
-  canceled(api: string, bucket: string): void {
-    this.api(api).canceled++;
-    const own = this.buckets.get(bucket)?.apis.get(api);
+  canceled(operation: ServedOperation, bucket: string): void {
+    apiOf(this.apis, operation).canceled++;
+    const own = this.buckets.get(bucket)?.apis.get(operation.name);
     if (own !== undefined) own.canceled++;
   }
 
@@ -98,8 +98,8 @@ export class RequestCounters {
     for (const name of this.buckets.keys()) if (!names.has(name)) this.buckets.delete(name);
   }
 
-  private admit(api: string, bucket: string, status: number): BucketCounter | null {
-    if (status >= 400 || WITHOUT_BUCKET.has(api)) return null;
+  private admit(operation: ServedOperation, bucket: string, status: number): BucketCounter | null {
+    if (status >= 400 || !operation.provesBucket) return null;
     if (this.buckets.size >= BUCKETS_MAX) {
       this.bucketsLeftOut++;
       return null;
@@ -109,23 +109,20 @@ export class RequestCounters {
     this.buckets.set(bucket, fresh);
     return fresh;
   }
-
-  private api(name: string): ApiCounter {
-    return apiOf(this.apis, name);
-  }
 }
 
-function apiOf(apis: Map<string, ApiCounter>, name: string): ApiCounter {
+function apiOf(apis: Map<string, ApiCounter>, { name, counts }: ServedOperation): ApiCounter {
   let counter = apis.get(name);
   if (counter === undefined) {
-    counter = freshCounter();
+    counter = freshCounter(counts);
     apis.set(name, counter);
   }
   return counter;
 }
 
-function freshCounter(): ApiCounter {
+function freshCounter(kind: RequestKind | null): ApiCounter {
   return {
+    kind,
     total: 0,
     errors4xx: 0,
     errors5xx: 0,

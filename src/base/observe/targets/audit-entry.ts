@@ -2,7 +2,7 @@
 import { statusText } from "#base/http/response.ts";
 import { decodeLeniently, redactHeaders, redactLinks, redactQuery } from "../live/redact.ts";
 import type { NodeIdentity } from "../live/server-log.ts";
-import { minioNameOf, nanoseconds, sentHeadersOf, type TraceSpan } from "../live/trace.ts";
+import { nanoseconds, sentHeadersOf, type TraceSpan } from "../live/trace.ts";
 import type { FinishedRequest } from "../served-request.ts";
 
 /** No valid key or version id is longer. */
@@ -23,7 +23,7 @@ export function auditOfRequest(finished: FinishedRequest, { node, deploymentId }
     event: "",
     trigger: "incoming",
     api: {
-      name: minioNameOf(finished),
+      name: finished.operation.minioName,
       bucket: finished.bucket || undefined,
       object: finished.bucket === "" ? undefined : finished.key || undefined,
       objects: finished.objects?.map(({ key, versionText }) => ({

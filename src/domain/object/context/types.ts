@@ -151,6 +151,8 @@ export interface Caller {
 export interface RequestSource {
   /** The name of the S3 operation, or `batch:` and the type of the job. */
   readonly operation: string;
+  /** The event of the version that it writes or patches. Without one, a write is a Put and a patch has no event. */
+  readonly event?: `s3:Object${"Created" | "Restore"}:${string}` | undefined;
   readonly id: string;
   readonly address: string;
   readonly userAgent: string;

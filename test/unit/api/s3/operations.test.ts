@@ -76,7 +76,7 @@ const named = (is: (row: Operation) => boolean): string[] => [
 
 test("the table says which operations differ from the others, and in what", () => {
   const facts = {
-    hasSource: named((row) => row.hasSource),
+    hasSource: named((row) => row.source !== null),
     isForm: named((row) => row.isForm),
     reportsRegion: named((row) => row.reportsRegion),
     streams: named((row) => row.streams),
@@ -102,15 +102,30 @@ test("the table says which operations differ from the others, and in what", () =
   });
 });
 
+/** Where a request is served or observed. Elsewhere such names are actions of policies or elements of XML. */
+const ON_THE_WAY = ["api/s3/", "api/console/web/pages/trace/", "features/events/", "domain/object/", "base/observe/"];
+
 test("no code except the table depends on the name of an operation", async () => {
-  const name = `"(?:${named(() => true).join("|")})"`;
-  const asked = new RegExp(`(?:[!=]==|\\bcase)\\s*${name}|\\[[^\\][]*${name}[^\\][]*\\]`, "g");
-  const folder = join(import.meta.dir, "../../../../src/api/s3");
+  const name = `(?:${named(() => true).join("|")})`;
+  const forms = [
+    `(?:[!=]==|\\bcase)\\s*"${name}"`, // a comparison
+    `\\[[^\\][]*"${name}"[^\\][]*\\]`, // a list, or an entry of a map
+    `^ *${name}: `, // a key of a record
+    `"${name} ${name}\\b`, // a list of words
+    `[(|^]${name}[)|$]`, // a regular expression
+  ];
+  const asked = new RegExp(forms.join("|"), "gm");
+
+  const folder = join(import.meta.dir, "../../../../src");
   const found: string[] = [];
-  for (const file of new Glob("**/*.ts").scanSync(folder)) {
-    const text = await Bun.file(join(folder, file)).text();
-    if (file !== "operations.ts") found.push(...(text.match(asked) ?? []).map((code) => `${file}: ${code}`));
+  for (const file of new Glob("**/*.{ts,tsx}").scanSync(folder)) {
+    if (file === "api/s3/operations.ts" || !ON_THE_WAY.some((layer) => file.startsWith(layer))) continue;
+
+    const code = (await Bun.file(join(folder, file)).text()).replace(/\/\*\*.*?\*\//gs, "");
+    found.push(...(code.match(asked) ?? []).map((text) => `${file}: ${text}`));
   }
   expect(found).toEqual([]);
-  expect('name === "PutObject" || new Set(["GetObject", "x"])'.match(asked)).toHaveLength(2);
+
+  const sample = 'a === "PutObject" || ["GetObject", "x"] || "GetObject HeadObject" || /^HeadBucket$/\n  CopyObject: 1';
+  expect(sample.match(asked)).toHaveLength(forms.length);
 });

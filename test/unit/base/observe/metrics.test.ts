@@ -1,11 +1,15 @@
 /** Metrics: counts in, Prometheus text out; names and labels as dashboards ask for them; bounded and cheap. */
 import { expect, test } from "bun:test";
+import { OPERATIONS } from "#api/s3/operations.ts";
 import { VERSION } from "#app/config/version.ts";
 import { Metrics, metricsKindOf } from "#base/observe/metrics/metrics.ts";
 import { parseProcess } from "#base/observe/metrics/process-usage.ts";
 import { BUCKETS_MAX } from "#base/observe/metrics/request-counters.ts";
+import { operationNamed } from "#base/observe/served-operation.ts";
 import { addKmsMetrics } from "#domain/kms/metrics.ts";
 import { setUp, USAGE } from "./metric-samples.ts";
+
+const rowOf = (name: string) => OPERATIONS.find((row) => row.name === name) ?? operationNamed(name);
 
 /** Samples by "name{labels}", without the server label. */
 function samplesOf(text: string): Map<string, number> {
@@ -27,10 +31,10 @@ test("requests are counted by API, by outcome and by time to the first byte", as
     [404, 0.05],
     [503, 11],
   ] as const) {
-    metrics.requests.begin("GetObject", "b");
-    metrics.requests.end("GetObject", "b", status, seconds, 0, 100);
+    metrics.requests.begin(rowOf("GetObject"), "b");
+    metrics.requests.end(rowOf("GetObject"), "b", status, seconds, 0, 100);
   }
-  metrics.requests.begin("PutObject", "b");
+  metrics.requests.begin(rowOf("PutObject"), "b");
   metrics.requests.rejected.timestamp++;
   const samples = samplesOf(await metrics.render("node"));
   const of = (name: string) => samples.get(`minio_s3_requests_${name}`);
@@ -82,9 +86,9 @@ test("cluster metrics cover capacity with and without parity, and the health of 
 
 test("existing buckets have counters of their own, and their number is bounded", async () => {
   const { metrics } = setUp();
-  metrics.requests.end("HeadBucket", "made-up", 404, 0, 0, 0);
-  for (let i = 0; i < BUCKETS_MAX + 5; i++) metrics.requests.end("PutObject", `b${i}`, 200, 0, 10, 0);
-  metrics.requests.end("PutObject", "b1", 403, 0, 0, 0);
+  metrics.requests.end(rowOf("HeadBucket"), "made-up", 404, 0, 0, 0);
+  for (let i = 0; i < BUCKETS_MAX + 5; i++) metrics.requests.end(rowOf("PutObject"), `b${i}`, 200, 0, 10, 0);
+  metrics.requests.end(rowOf("PutObject"), "b1", 403, 0, 0, 0);
   const samples = samplesOf(await metrics.render("bucket"));
   expect(samples.get('minio_bucket_requests_total{bucket="b1",api="putobject"}')).toBe(2);
   expect(samples.get('minio_bucket_requests_4xx_errors_total{bucket="b1",api="putobject"}')).toBe(1);
@@ -95,13 +99,13 @@ test("existing buckets have counters of their own, and their number is bounded",
 
 test("a deleted bucket loses its counters, and no request that ends later brings them back", () => {
   const { requests } = setUp().metrics;
-  for (const bucket of ["deleted", "kept"]) requests.end("PutObject", bucket, 200, 0, 10, 0);
-  const inFlight = requests.begin("GetObject", "deleted");
+  for (const bucket of ["deleted", "kept"]) requests.end(rowOf("PutObject"), bucket, 200, 0, 10, 0);
+  const inFlight = requests.begin(rowOf("GetObject"), "deleted");
 
   requests.keepBuckets(new Set(["kept"]));
-  requests.end("GetObject", "deleted", 200, 0, 0, 10, inFlight);
-  requests.end("DeleteBucket", "deleted", 204, 0, 0, 0);
-  requests.end("Preflight", "made-up", 200, 0, 0, 0);
+  requests.end(rowOf("GetObject"), "deleted", 200, 0, 0, 10, inFlight);
+  requests.end(rowOf("DeleteBucket"), "deleted", 204, 0, 0, 0);
+  requests.end({ ...operationNamed("Preflight"), provesBucket: false }, "made-up", 200, 0, 0, 0);
   expect([...requests.buckets.keys()]).toEqual(["kept"]);
 });
 
@@ -117,11 +121,11 @@ test("bucket metrics cover usage", async () => {
 
 test("requests of a bucket count as in flight until they end", async () => {
   const { requests } = setUp().metrics;
-  requests.end("GetObject", "b", 200, 0, 0, 0); // the bucket has counters from now on
-  const begun = requests.begin("GetObject", "b");
+  requests.end(rowOf("GetObject"), "b", 200, 0, 0, 0); // the bucket has counters from now on
+  const begun = requests.begin(rowOf("GetObject"), "b");
   expect(requests.buckets.get("b")?.apis.get("GetObject")?.inflight).toBe(1);
-  requests.end("GetObject", "b", 200, 0, 0, 0, begun);
-  requests.end("GetObject", "new", 200, 0, 0, 0, requests.begin("GetObject", "new"));
+  requests.end(rowOf("GetObject"), "b", 200, 0, 0, 0, begun);
+  requests.end(rowOf("GetObject"), "new", 200, 0, 0, 0, requests.begin(rowOf("GetObject"), "new"));
   expect([...requests.buckets.values()].map(({ apis }) => apis.get("GetObject")?.inflight)).toEqual([0, 0]);
 });
 
@@ -168,7 +172,7 @@ test("resource metrics cover the machine's memory and load", async () => {
 
 test("scrapes do not disturb each other and every family has help and type", async () => {
   const { metrics } = setUp();
-  metrics.requests.end("GetObject", "b", 200, 0.01, 0, 1);
+  metrics.requests.end(rowOf("GetObject"), "b", 200, 0.01, 0, 1);
   const [a, b] = await Promise.all([metrics.render("cluster"), metrics.render("cluster")]);
   expect(a).toBe(b);
   expect(a.match(/^# HELP /gm)?.length).toBe(a.match(/^# TYPE /gm)?.length ?? 0);

@@ -4,6 +4,7 @@ import { AssertionError } from "#base/core/assert.ts";
 import type { HttpExchange } from "#base/http/server.ts";
 import type { Log } from "#base/observe/log.ts";
 import { type ApiCounter, RequestCounters } from "#base/observe/metrics/request-counters.ts";
+import { operationNamed } from "#base/observe/served-operation.ts";
 import { type ErrorResponse, ServedRequest, type Surface } from "#base/observe/served-request.ts";
 
 /** Serves one request, and returns the outcome. */
@@ -23,7 +24,7 @@ async function outcomeOf(handle: Surface["handle"], refusal: Partial<ErrorRespon
   const exchange = { response: reply, receivedBytes: 3, named: () => undefined } as unknown as HttpExchange;
   const log = { error: (message: string, facts: object) => logged.push({ message, ...facts }) } as unknown as Log;
   const served = new ServedRequest(exchange, { log, counts, newRequestId: () => "ID", elapsedMs: () => 1_000 });
-  served.named("GetObject");
+  served.named(operationNamed("GetObject"));
   const refused = { status: 503, code: "SlowDown", headers: [], body: "", ...refusal };
   const end = await served.serve({ family: "s3", handle, refusal: () => refused }).then(
     () => "served",

@@ -2,6 +2,7 @@
 
 import { Activity, Download, Pause, Play, ScrollText } from "lucide-react";
 import { type ReactNode, type UIEvent, useState } from "react";
+import type { Denial } from "#base/observe/served-request.ts";
 import { useRights } from "../../api/account.ts";
 import { decodeUtf8 } from "../../api/encoding.ts";
 import { detailsOf, type LogRecord, type Numbered, useLive, useServerLog } from "../../api/live.ts";
@@ -29,6 +30,7 @@ interface TraceRecord {
   readonly path: string;
   /** The owner of the key, if the request was authenticated. */
   readonly user?: string;
+  readonly denial?: Denial;
   /** In nanoseconds. */
   readonly dur: number;
   readonly http: {
@@ -215,13 +217,11 @@ function RequestDialog({ record, onClose }: { record: TraceRecord; onClose: () =
   return (
     <Dialog large title={record.funcname.replace("s3.", "")} onClose={onClose}>
       {response.body !== undefined && <p className="failure">{errorOf(record)}</p>}
-      {errorOf(record).startsWith("AccessDenied: Access Denied") && (
+      {record.denial !== undefined && (
         <WhyDenied
           accessKey={accessKeyOf(record) === ANONYMOUS ? "" : accessKeyOf(record)}
-          operation={record.funcname.replace("s3.", "")}
-          path={record.path}
+          denial={record.denial}
           rawQuery={request.rawquery ?? ""}
-          host={request.headers["Host"]?.[0] ?? ""}
         />
       )}
       <Facts

@@ -1,6 +1,6 @@
 /** Explains an AccessDenied of the trace, by evaluating today's policies with the server's own code. */
 import { useQuery } from "@tanstack/react-query";
-import { useAccount } from "../../api/account.ts";
+import type { Denial } from "#base/observe/served-request.ts";
 import { admin } from "../../api/admin.ts";
 import { orElse } from "../../api/errors.ts";
 import { useHolders, usePolicies, useUsers } from "../../api/identities.ts";
@@ -10,7 +10,6 @@ import { href } from "../../ui/route.ts";
 import { Loaded } from "../../ui/states.tsx";
 import { type Question, type Rule, rulesOf, simulate } from "../policies/simulation.ts";
 import { useLockout, useRulesOf } from "../policies/try-it.tsx";
-import { questionOf } from "./request-action.ts";
 
 interface KeyInfo {
   readonly parentUser: string;
@@ -20,21 +19,11 @@ interface KeyInfo {
 }
 
 /** `accessKey` is "" for an anonymous request. */
-export function WhyDenied(props: {
-  accessKey: string;
-  operation: string;
-  path: string;
-  rawQuery: string;
-  host: string;
-}) {
-  const { accessKey } = props;
-  // In a virtual-hosted request, the bucket is in the host name and not in the path.
-  const names = (useAccount().data?.Buckets ?? []).map(({ name }) => name);
-  const inHost = names.includes(props.path.split("/")[1] ?? "")
-    ? undefined
-    : names.findLast((name) => props.host.startsWith(`${name}.`));
-  const { action, path } = questionOf(props.operation, `${inHost ? `/${inHost}` : ""}${props.path}`, props.rawQuery);
-  const [bucket = ""] = path.split("/");
+export function WhyDenied(props: { accessKey: string; denial: Denial; rawQuery: string }) {
+  const { accessKey, denial } = props;
+  const { action, bucket } = denial;
+  const prefix = action.startsWith("s3:ListBucket") ? new URLSearchParams(props.rawQuery).get("prefix") : null;
+  const path = [bucket, denial.key || prefix].filter(Boolean).join("/");
 
   const query = useQuery({
     queryKey: ["why-denied", accessKey, bucket],
