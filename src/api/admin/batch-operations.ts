@@ -5,7 +5,7 @@ import { BatchError, describe, JOB_TYPES } from "#features/batch/definition.ts";
 import type { JobRecord } from "#features/batch/job-store.ts";
 import { summaryOf } from "#features/batch/running-job.ts";
 import { TEMPLATES } from "#features/batch/templates.ts";
-import { type AdminCall, type AdminReply, emptyReply, HIDDEN_KEY, jsonReply } from "./call.ts";
+import { type AdminCall, type AdminReply, emptyReply, HIDDEN_KEY, jsonReply, linesReply } from "./call.ts";
 import { type AdminCode, AdminError } from "./errors.ts";
 
 /** The bit of `types` by which `mc batch status` asks for metrics. */
@@ -35,7 +35,7 @@ export function listJobTypes(): Promise<AdminReply> {
 }
 
 /** Starts the job in the body, with the caller's permissions. */
-export async function startJob(call: AdminCall): Promise<AdminReply> {
+export async function startJob(call: AdminCall): Promise<AdminReply<"POST start-job">> {
   const yaml = Buffer.from(await call.body(DEFINITION_BYTES_MAX)).toString("utf8");
 
   const { kind, accessKey } = call.principal;
@@ -56,7 +56,7 @@ export async function startJob(call: AdminCall): Promise<AdminReply> {
 }
 
 /** Lists unfinished and finished jobs, by type and then oldest first. */
-export async function listJobs(call: AdminCall): Promise<AdminReply> {
+export async function listJobs(call: AdminCall): Promise<AdminReply<"GET list-jobs">> {
   const wanted = call.optional("jobType");
   const records = (await call.context.batch.list()).filter(({ type }) => wanted === "" || type === wanted);
   const jobs = records
@@ -69,7 +69,7 @@ export async function listJobs(call: AdminCall): Promise<AdminReply> {
   return jsonReply({ jobs: jobs.length === 0 ? null : jobs }, TEXT);
 }
 
-export async function jobStatus(call: AdminCall): Promise<AdminReply> {
+export async function jobStatus(call: AdminCall): Promise<AdminReply<"GET status-job">> {
   return jsonReply({ LastMetric: metricOf(await shownTo(call, await jobOf(call, "jobId"))) }, TEXT);
 }
 
@@ -93,13 +93,13 @@ export async function batchMetrics(call: AdminCall): Promise<AdminReply> {
   const limit = Number(call.optional("n")) || Number.POSITIVE_INFINITY;
   let records = id === "" ? await batch.list() : [await jobOf(call, "by-jobID")];
 
-  async function* lines(): AsyncGenerator<string> {
+  async function* lines() {
     for (let count = 1; ; count++) {
       const final = count >= limit || batch.isStopped || (id !== "" && records[0]?.state !== "running");
       const shown = await Promise.all(records.map((record) => shownTo(call, record)));
       const Jobs = Object.fromEntries(shown.map((record) => [record.id, metricOf(record)]));
       const batchJobs = { collected: new Date(clock.nowMs()).toISOString(), Jobs };
-      yield `${JSON.stringify({ hosts: [server.endpoint], aggregated: { batchJobs }, final })}\n`;
+      yield { hosts: [server.endpoint], aggregated: { batchJobs }, final };
       if (final) return;
 
       await clock.sleep(POLL_MS);
@@ -112,7 +112,7 @@ export async function batchMetrics(call: AdminCall): Promise<AdminReply> {
     }
   }
 
-  return { status: 200, headers: [["Content-Type", "application/json"]], body: lines() };
+  return linesReply(lines());
 }
 
 async function jobOf(call: AdminCall, parameter: string): Promise<JobRecord> {

@@ -191,7 +191,7 @@ const NOTICE_BYTES_MAX = 256;
 
 type Status = { isSet: boolean; error?: string };
 
-export async function importBucketMetadata(call: AdminCall): Promise<AdminReply> {
+export async function importBucketMetadata(call: AdminCall): Promise<AdminReply<"PUT import-bucket-metadata">> {
   const only = call.optional("bucket");
   const buckets: Record<string, Record<string, Status | string>> = {};
   for (const [name, files] of filesByBucket(unzipped(await call.body(ARCHIVE_BYTES_MAX)))) {

@@ -12,7 +12,7 @@ export async function bucketNamed(call: AdminCall): Promise<Bucket> {
   return bucket;
 }
 
-export async function getBucketQuota(call: AdminCall): Promise<AdminReply> {
+export async function getBucketQuota(call: AdminCall): Promise<AdminReply<"GET get-bucket-quota">> {
   const bucket = await bucketNamed(call);
   return jsonReply(quotaOf(bucket.metadata.documents.quota) ?? { quota: 0, size: 0, rate: 0, requests: 0 });
 }

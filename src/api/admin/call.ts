@@ -9,6 +9,7 @@ import { OperatingError } from "#base/core/errors.ts";
 import { notAllowed } from "#base/core/formats/destinations.ts";
 import { parseStrictJson, RepeatedNameError } from "#base/core/formats/strict-json.ts";
 import type { HeaderList } from "#base/http/response.ts";
+import type { ResponseOf } from "#base/responses/admin-responses.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import { isObject, type JsonObject } from "#domain/iam/documents.ts";
 import type { IamChange, IamWriter } from "#domain/iam/iam-change.ts";
@@ -56,7 +57,13 @@ export interface AdminRequest {
   discardBody(isWanted: () => boolean): Promise<void>;
 }
 
-export interface AdminReply {
+/** What the handler of a route such as "GET info" returns. */
+export type AdminReply<Route extends string = ""> = Reply<ResponseOf<Route>>;
+
+/** `Shape` is that of the body's JSON, or of each of its lines. It exists only for the compiler. */
+export type Shaped<Shape> = { readonly shape?: Shape };
+
+export interface Reply<Shape> extends Shaped<Shape> {
   readonly status: number;
   readonly headers: HeaderList;
   /**
@@ -306,11 +313,11 @@ export class AdminCall {
     return objectOf(await this.opened(), restrictions);
   }
 
-  async sealed(value: unknown): Promise<AdminReply> {
-    return await this.sealedText(JSON.stringify(value));
+  async sealed<Shape>(value: Shape): Promise<Reply<Shape>> {
+    return await this.sealedText<Shape>(JSON.stringify(value));
   }
 
-  async sealedText(text: string): Promise<AdminReply> {
+  async sealedText<Shape>(text: string & Shaped<Shape>): Promise<Reply<Shape>> {
     const { signer, signal, wantsPbkdf2 } = this.request;
     const method = wantsPbkdf2 === true ? "sealFast" : "seal";
     const body = await this.node.envelope[method](signer.secretKey, new TextEncoder().encode(text), signal);
@@ -338,11 +345,19 @@ export function mayDo(
   return unlessDenied || verdict === "allow";
 }
 
-export function jsonReply(value: unknown, contentType = "application/json"): AdminReply {
+export function jsonReply<Shape>(value: Shape, contentType = "application/json"): Reply<Shape> {
   return { status: 200, headers: [["Content-Type", contentType]], body: JSON.stringify(value) };
 }
 
-export function emptyReply(status = 200, headers: HeaderList = []): AdminReply {
+/** Streams a line of JSON for each value. */
+export function linesReply<Shape>(values: AsyncIterable<Shape>, contentType = "application/json"): Reply<Shape> {
+  async function* lines(): AsyncGenerator<string> {
+    for await (const value of values) yield `${JSON.stringify(value)}\n`;
+  }
+  return { status: 200, headers: [["Content-Type", contentType]], body: lines() };
+}
+
+export function emptyReply(status = 200, headers: HeaderList = []): Reply<never> {
   return { status, headers, body: "" };
 }
 

@@ -27,7 +27,7 @@ import { physicalDrives, secondPlaceOf } from "#store/heal/drives/physical-drive
 import { type HealStatus, healStatus } from "#store/heal/heal-status.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 import type { AdminContext } from "./context.ts";
-import { withHealInfo } from "./heal-info.ts";
+import { type Drive, withHealInfo } from "./heal-info.ts";
 import { serverList } from "./server-list.ts";
 
 interface Shape {
@@ -44,35 +44,34 @@ function shapeOf({ pools }: Node): Shape {
 }
 
 /** Returns an entry for every position of every set. */
-async function drivesOf({ node, nodes }: AdminContext): Promise<JsonObject[]> {
+async function drivesOf({ node, nodes }: AdminContext): Promise<Drive[]> {
   const { pools } = node;
   const sets = pools.activeSets;
   const space = await StoreSpace.measure(pools);
   const drives = sets.flatMap((set) => drivesOfSet(set, space.sharesOf(set)));
   if (nodes === null) return drives;
 
-  return drives.map((drive) => ({ ...drive, path: nodes.placeOf(String(drive["endpoint"])).path }));
+  return drives.map((drive) => ({ ...drive, path: nodes.placeOf(drive.endpoint).path }));
 }
 
 /** Joins the entries of the two slots that a drive has during a resize. It is online only if both are. */
-function onePerDrive({ node, nodes }: AdminContext, entries: readonly JsonObject[]): JsonObject[] {
-  const bySlot = new Map(entries.map((one) => [[one["pool_index"], one["set_index"], one["disk_index"]].join(), one]));
+function onePerDrive({ node, nodes }: AdminContext, entries: readonly Drive[]): Drive[] {
+  const bySlot = new Map(entries.map((one) => [[one.pool_index, one.set_index, one.disk_index].join(), one]));
 
-  return physicalDrives(node.pools, nodes).flatMap((drive): JsonObject[] => {
+  return physicalDrives(node.pools, nodes).flatMap((drive) => {
     const { endpoint, path, slots } = drive;
-    const own = slots.flatMap<JsonObject>(
-      ({ set, position }) => bySlot.get([set.poolIndex, set.setIndex, position].join()) ?? [],
-    );
-    if (own.length === 0) return []; // its pool has joined since the entries were made
+    const own = slots.flatMap(({ set, position }) => bySlot.get([set.poolIndex, set.setIndex, position].join()) ?? []);
+    const [first] = own;
+    if (first === undefined) return []; // its pool has joined since the entries were made
 
-    const state = own.every((one) => one["state"] === "ok") ? "ok" : "offline";
-    const { healing, heal_info } = own.find((one) => one["healing"] === true) ?? {};
-    return [{ ...own[0], endpoint, path, state, healing, heal_info, also_at: secondPlaceOf(drive) }];
+    const state = own.every((one) => one.state === "ok") ? "ok" : "offline";
+    const { healing, heal_info } = own.find((one) => one.healing === true) ?? {};
+    return [{ ...first, endpoint, path, state, healing, heal_info, also_at: secondPlaceOf(drive) }];
   });
 }
 
 /** Like `drivesOf`, but while a drive is being rebuilt it also queries the peers for the progress. */
-async function drivesWithProgress(call: AdminCall): Promise<JsonObject[]> {
+async function drivesWithProgress(call: AdminCall): Promise<Drive[]> {
   const { context } = call;
   const drives = await drivesOf(context);
   if (!drives.some(({ healing }) => healing === true)) return drives;
@@ -92,11 +91,11 @@ export async function backgroundHealStatus(call: AdminCall): Promise<AdminReply>
   const { standardParity, reducedParity } = storeParity(pools);
   const [plain, status] = await Promise.all([drivesOf(call.context), shownHealStatus(call)]);
   const drives = plain.map((drive) => withHealInfo(drive, status, clock.nowMs()));
-  const healing = onePerDrive(call.context, drives).filter((drive) => drive["healing"] === true);
+  const healing = onePerDrive(call.context, drives).filter((drive) => drive.healing === true);
 
   const sets = pools.activeSets.map(({ poolIndex, setIndex }) => {
-    const disks = drives.filter((drive) => drive["pool_index"] === poolIndex && drive["set_index"] === setIndex);
-    const isHealing = disks.some((drive) => drive["healing"] === true);
+    const disks = drives.filter((drive) => drive.pool_index === poolIndex && drive.set_index === setIndex);
+    const isHealing = disks.some((drive) => drive.healing === true);
     return {
       id: `${poolIndex}-${setIndex}`,
       pool_index: poolIndex,
@@ -122,7 +121,7 @@ export async function backgroundHealStatus(call: AdminCall): Promise<AdminReply>
 }
 
 /** `spaces`: shares of the file systems, because `mc` adds them up. */
-function drivesOfSet(set: ErasureSet, spaces: Spaces): JsonObject[] {
+function drivesOfSet(set: ErasureSet, spaces: Spaces): Drive[] {
   return set.drives.map((drive, position) => {
     const facts = spaces[position] ?? null;
     const isThere = drive !== null && isOnline(drive) && facts !== null;
@@ -175,7 +174,7 @@ function logTargetsOf({ observers }: Node): JsonObject {
   return Object.fromEntries([...streams].map(([stream, targets]) => [stream, targets.map(stateOf)]));
 }
 
-export async function serverInfo(call: AdminCall): Promise<AdminReply> {
+export async function serverInfo(call: AdminCall): Promise<AdminReply<"GET info">> {
   const { context } = call;
   const { server } = context;
   const drives = onePerDrive(context, await drivesWithProgress(call));
@@ -217,11 +216,11 @@ export async function serverInfo(call: AdminCall): Promise<AdminReply> {
 }
 
 /** Returns pool → set → space and usage. Usage is not counted by set, so the first set shows the total. */
-function setsOf({ pools }: Node, drives: readonly JsonObject[], total: Usage["total"]): JsonObject {
+function setsOf({ pools }: Node, drives: readonly Drive[], total: Usage["total"]): JsonObject {
   const found: Record<string, Record<string, JsonObject>> = {};
   for (const set of pools.activeSets) {
-    const own = drives.filter((d) => d["pool_index"] === set.poolIndex && d["set_index"] === set.setIndex);
-    const sum = (field: string): number => own.reduce((all, drive) => all + Number(drive[field] ?? 0), 0);
+    const own = drives.filter((d) => d.pool_index === set.poolIndex && d.set_index === set.setIndex);
+    const sum = (field: "usedspace" | "totalspace") => own.reduce((all, drive) => all + (drive[field] ?? 0), 0);
     const isFirst = set === pools.activeSets[0];
 
     const pool = found[String(set.poolIndex)] ?? {};
@@ -268,8 +267,8 @@ export async function storageInfo(call: AdminCall): Promise<AdminReply> {
   const count = (state: string): JsonObject => {
     const found: Record<string, number> = { [context.server.endpoint]: 0 };
     for (const drive of drives) {
-      const node = context.nodes?.placeOf(String(drive["endpoint"])).node ?? context.server.endpoint;
-      found[node] = (found[node] ?? 0) + Number(drive["state"] === state);
+      const node = context.nodes?.placeOf(drive.endpoint).node ?? context.server.endpoint;
+      found[node] = (found[node] ?? 0) + Number(drive.state === state);
     }
     return found;
   };
@@ -342,9 +341,9 @@ export async function dataUsageInfo(call: AdminCall): Promise<AdminReply> {
 
 const NEW_OBJECT = { kind: "any version", key: "" } as const;
 
-export async function accountInfo(call: AdminCall): Promise<AdminReply> {
+export async function accountInfo(call: AdminCall): Promise<AdminReply<"GET accountinfo">> {
   const { context } = call;
-  const buckets: JsonObject[] = [];
+  const buckets = [];
   const isExtended = call.optional("extended") === "true";
 
   // Counting costs time for each bucket. With `bucket=NAME` the console asks for one, and with `bucket=` for none.
@@ -388,7 +387,7 @@ export async function accountInfo(call: AdminCall): Promise<AdminReply> {
 }
 
 /** What the console's list of buckets shows, and MinIO does not report. */
-function extrasOf({ lifecycle, metadata }: Bucket, may: (action: EqualRequest["action"]) => boolean): JsonObject {
+function extrasOf({ lifecycle, metadata }: Bucket, may: (action: EqualRequest["action"]) => boolean) {
   const tagging = taggingOf(metadata);
   return {
     lifecycle: lifecycle.length > 0,
@@ -397,7 +396,7 @@ function extrasOf({ lifecycle, metadata }: Bucket, may: (action: EqualRequest["a
   };
 }
 
-function detailsOf({ versioning, metadata: { documents } }: Bucket): JsonObject {
+function detailsOf({ versioning, metadata: { documents } }: Bucket) {
   return {
     versioning: versioning.status === "Enabled",
     versioningSuspended: versioning.status === "Suspended",

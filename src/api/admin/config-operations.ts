@@ -62,7 +62,7 @@ export async function importConfig(call: AdminCall): Promise<AdminReply> {
   return emptyReply();
 }
 
-export async function listConfigHistory(call: AdminCall): Promise<AdminReply> {
+export async function listConfigHistory(call: AdminCall): Promise<AdminReply<"GET list-config-history-kv">> {
   const count = Number(call.optional("count") || "10");
   if (!Number.isInteger(count) || count < 1 || count > HISTORY_MAX) {
     throw new AdminError("InvalidArgument", `count must be a number from 1 to ${HISTORY_MAX}.`);
@@ -85,7 +85,7 @@ export async function clearConfigHistory(call: AdminCall): Promise<AdminReply> {
   return emptyReply();
 }
 
-export function helpConfig(call: AdminCall): Promise<AdminReply> {
+export function helpConfig(call: AdminCall): Promise<AdminReply<"GET help-config-kv">> {
   const name = call.optional("subSys");
   if (name === "") {
     const keysHelp = [...SUB_SYSTEMS].map(([key, { description, hasTargets }]) => ({

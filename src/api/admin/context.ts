@@ -3,6 +3,7 @@
 import type { CautiousTime } from "#base/core/cautious-time.ts";
 import type { Activity } from "#base/observe/history/activity.ts";
 import type { MetricHistory } from "#base/observe/history/metric-history.ts";
+import type { TakeoverReport } from "#base/responses/settings.ts";
 import type { IamStore } from "#domain/iam/iam-store.ts";
 import type { Principal, RequestOrigin } from "#domain/iam/principal.ts";
 import type { TestProvider } from "#domain/iam/provider-test.ts";
@@ -14,7 +15,6 @@ import type { Notifier } from "#features/events/notifier.ts";
 import type { Node } from "#features/node.ts";
 import type { Replicator } from "#features/replication/replicator.ts";
 import type { ConfigStore } from "#features/settings/config-store.ts";
-import type { TakeoverReport } from "#features/settings/takeover-report.ts";
 import type { SiteReplication } from "#features/sites/site-replication.ts";
 import type { Tiers } from "#features/tiers/tiers.ts";
 import type { StoreLevel } from "#store/erasure/level/store-level.ts";

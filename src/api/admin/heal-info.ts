@@ -1,10 +1,18 @@
 /** Adds the progress of healing to the drives that the admin API shows. Source: docs/admin.md §3.6. */
 
-import type { JsonObject } from "#domain/iam/documents.ts";
+import type { DriveInfo } from "#base/responses/servers.ts";
 import type { HealStatus } from "#store/heal/heal-status.ts";
 
+export interface Drive extends DriveInfo {
+  readonly uuid?: string;
+  readonly totalspace?: number;
+  readonly usedspace?: number;
+  readonly healing?: boolean | undefined;
+  readonly heal_info?: object | undefined;
+}
+
 /** Returns the drive's entry with `heal_info` added if it is healing. `nowMs` is ms since the Unix epoch. */
-export function withHealInfo(drive: JsonObject, { drives, buckets }: HealStatus, nowMs: number): JsonObject {
+export function withHealInfo(drive: Drive, { drives, buckets }: HealStatus, nowMs: number): Drive {
   const { healing: _, ...plain } = drive;
   const { uuid, endpoint, path, pool_index, set_index, disk_index } = drive;
   const found = drives.find(

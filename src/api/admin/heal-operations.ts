@@ -20,7 +20,7 @@ interface Settings extends JsonObject {
   readonly set: number | undefined;
 }
 
-export async function heal(call: AdminCall): Promise<AdminReply> {
+export async function heal(call: AdminCall): Promise<AdminReply<"POST heal/**">> {
   const { clock } = call.node;
   const { heals } = call.context;
 
@@ -97,11 +97,11 @@ function settingsOf(body: JsonObject): Settings {
   };
 }
 
-function started({ token, client, startedMs }: Pick<SequenceFacts, "token" | "client" | "startedMs">): AdminReply {
+function started({ token, client, startedMs }: Pick<SequenceFacts, "token" | "client" | "startedMs">) {
   return jsonReply({ clientToken: token, clientAddress: client, startTime: new Date(startedMs) });
 }
 
-async function poll(call: AdminCall, path: string, token: string): Promise<AdminReply> {
+async function poll(call: AdminCall, path: string, token: string) {
   const { context } = call;
   const status = await context.heals.poll(token);
   if (status === "silent") throw new AdminError("ServiceUnavailable", "The node that runs this heal is unreachable.");
@@ -141,10 +141,10 @@ async function poll(call: AdminCall, path: string, token: string): Promise<Admin
   });
 }
 
-function resultOf({ pools }: Node, item: HealItem, resultId: number): JsonObject {
+function resultOf({ pools }: Node, item: HealItem, resultId: number) {
   const { type, bucket, key, versionId, detail, dataShards, sizeBytes } = item;
   const drives = item.sets.flatMap((set) => pools.activeSets.find(({ id }) => id === set)?.drives ?? []);
-  const shown = (states: readonly string[]): JsonObject => ({
+  const shown = (states: readonly string[]) => ({
     drives: states.map((state, i) => ({ uuid: "", endpoint: drives[i]?.endpoint ?? "", state })),
   });
 

@@ -46,7 +46,7 @@ const CODES = {
   NotSupported: "NotImplemented",
 } as const;
 
-export async function kmsStatus(call: AdminCall): Promise<AdminReply> {
+export async function kmsStatus(call: AdminCall): Promise<AdminReply<"GET /minio/kms/v1/status">> {
   requireKmsAction(call, "Status");
   const kms = kmsOf(call);
   const { endpoints } = await kms.status();
@@ -78,7 +78,7 @@ export async function createKmsKey(call: AdminCall): Promise<AdminReply> {
 }
 
 /** Lists the master keys that match the pattern and that the caller may see. */
-export async function listKmsKeys(call: AdminCall): Promise<AdminReply> {
+export async function listKmsKeys(call: AdminCall): Promise<AdminReply<"GET /minio/kms/v1/key/list">> {
   const pattern = call.optional("pattern") || "*";
   requireKmsAction(call, "ListKeys");
 
@@ -91,7 +91,7 @@ export async function listKmsKeys(call: AdminCall): Promise<AdminReply> {
 }
 
 /** Checks a master key: makes a data key and decrypts it again. */
-export async function kmsKeyStatus(call: AdminCall): Promise<AdminReply> {
+export async function kmsKeyStatus(call: AdminCall): Promise<AdminReply<"GET /minio/kms/v1/key/status">> {
   const kms = kmsOf(call);
   const keyId = call.optional("key-id") || kms.defaultKeyId;
   requireKmsAction(call, "KeyStatus", keyId);

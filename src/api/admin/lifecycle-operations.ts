@@ -3,23 +3,23 @@
 import { FormatError } from "#base/core/format-error.ts";
 import { parseLongXmlDocument } from "#base/core/formats/xml.ts";
 import { mapLimit } from "#base/core/map-limit.ts";
+import type { PassState, StatusRow } from "#base/responses/lifecycle.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import { readStoredLifecycle, storedLifecycle } from "#domain/bucket/lifecycle-document.ts";
 import { mergedPrefixes } from "#domain/bucket/lifecycle-plan.ts";
 import { startLifecycle } from "#domain/object/buckets.ts";
 import { bucketOf } from "#domain/object/context/context.ts";
 import { hasObjectLock } from "#domain/object/object-lock.ts";
-import type { PassState } from "#features/lifecycle/bucket-state.ts";
 import { previewLifecycle } from "#features/lifecycle/preview.ts";
 import { statusOf } from "#features/lifecycle/status.ts";
-import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
+import { type AdminCall, type AdminReply, jsonReply, linesReply } from "./call.ts";
 import { AdminError } from "./errors.ts";
 
 const RULES_BYTES_MAX = 2 * 1024 * 1024;
 const READS_AT_ONCE = 16;
 
 /** Streams a line of JSON for each page searched. The body, if any, has rules to use instead of the bucket's. */
-export async function previewRules(call: AdminCall): Promise<AdminReply> {
+export async function previewRules(call: AdminCall): Promise<AdminReply<"POST lifecycle/preview">> {
   const { objects } = call.node;
   const name = call.parameter("bucket");
   const body = await call.body(RULES_BYTES_MAX);
@@ -32,20 +32,20 @@ export async function previewRules(call: AdminCall): Promise<AdminReply> {
   const atMs = call.optional("at") === "" ? objects.time.nowMs() : Date.parse(call.optional("at"));
   if (Number.isNaN(atMs)) throw new AdminError("InvalidArgument", "at is not a date.");
 
-  async function* lines(): AsyncGenerator<string> {
+  async function* lines() {
     for await (const line of previewLifecycle(objects, { bucket, atMs, signal: call.request.signal })) {
       call.requireListing(await bucketOf(objects, name), "");
-      yield `${JSON.stringify(line)}\n`;
+      yield line;
     }
   }
-  return { status: 200, headers: [["Content-Type", "application/x-ndjson"]], body: lines() };
+  return linesReply(lines(), "application/x-ndjson");
 }
 
 /** Reports the named bucket, or all that have rules or may have: one that cannot be read has only an `error`. */
-export async function lifecycleStatus(call: AdminCall): Promise<AdminReply> {
+export async function lifecycleStatus(call: AdminCall): Promise<AdminReply<"GET lifecycle/status">> {
   const { objects } = call.node;
   const { tiers } = call.context;
-  const unreadable: object[] = [];
+  const unreadable: StatusRow[] = [];
   const buckets = await bucketsOf(call, (bucket) => unreadable.push({ bucket, error: "its settings cannot be read" }));
   const failing = await tiers.work.failures.ofAllNodes(call.optional("bucket") || null);
 
@@ -67,7 +67,7 @@ async function shownPass(call: AdminCall, bucket: string, pass: PassState): Prom
 }
 
 /** Ends the waiting period of the named bucket's rules, or of all. Returns the buckets' names. */
-export async function startRules(call: AdminCall): Promise<AdminReply> {
+export async function startRules(call: AdminCall): Promise<AdminReply<"POST lifecycle/start">> {
   const buckets = await bucketsOf(call);
   const requireRight = (bucket: Bucket): void =>
     call.requireRequest({ action: "s3:PutLifecycleConfiguration", bucket });

@@ -4,14 +4,14 @@ import { withTimeout } from "#base/core/timeout.ts";
 import { type Feed, FeedLimitError } from "#base/observe/live/feed.ts";
 import { KEPT_ENTRIES_MAX } from "#base/observe/live/server-log.ts";
 import { TRACE_TYPES } from "#base/observe/live/trace.ts";
-import type { AdminCall, AdminReply } from "./call.ts";
+import type { AdminCall, AdminReply, Reply, Shaped } from "./call.ts";
 import { AdminError } from "./errors.ts";
 
 /** JSON decoders skip blanks between values. */
 const KEEP_ALIVE = { text: " ", everyMs: 1_000 };
 
 /** Streams trace records. Kinds that sherd does not produce are ignored, because `mc admin trace --all` names them. */
-export function trace(call: AdminCall): Promise<AdminReply> {
+export function trace(call: AdminCall): Promise<AdminReply<"GET trace">> {
   const isSet = (name: string): boolean => call.optional(name) === "true";
   let types = 0;
   for (const [name, bit] of Object.entries(TRACE_TYPES)) if (isSet(name) || isSet("all")) types |= bit;
@@ -24,7 +24,7 @@ export function trace(call: AdminCall): Promise<AdminReply> {
 }
 
 /** Streams the last `limit` log entries of each node, or all that are kept, and then the new ones. */
-export function followLog(call: AdminCall): Promise<AdminReply> {
+export function followLog(call: AdminCall): Promise<AdminReply<"GET log">> {
   const limit = Number(call.optional("limit"));
   const filter = {
     node: call.optional("node"),
@@ -42,7 +42,7 @@ export function durationMsOf(call: AdminCall, name: string, defaultMs: number): 
 }
 
 /** A response that proxies must pass on piece by piece. */
-export function streamReply(body: AsyncIterable<string>): AdminReply {
+export function streamReply<Line>(body: AsyncIterable<string & Shaped<Line>>): Reply<Line> {
   const headers = [
     ["Content-Type", "text/event-stream"],
     ["Cache-Control", "no-cache"],
@@ -71,10 +71,10 @@ async function* follow<Item, Filter>(
 }
 
 /** Yields blanks until `work` has ended, so that the connection does not time out, and then a line for each value. */
-export async function* withKeepAlive(
+export async function* withKeepAlive<Line>(
   { context }: AdminCall,
-  work: Promise<readonly unknown[]>,
-): AsyncGenerator<string> {
+  work: Promise<readonly Line[]>,
+): AsyncGenerator<string & Shaped<Line>> {
   const lines = work.then((values) => values.map((value) => `${JSON.stringify(value)}\n`).join(""));
   for (;;) {
     const text = await withTimeout(context.node.clock, KEEP_ALIVE.everyMs, lines);

@@ -7,7 +7,7 @@ import { AdminError } from "./errors.ts";
 
 const COUNT_DEFAULT = "10";
 
-export async function topLocks(call: AdminCall): Promise<AdminReply> {
+export async function topLocks(call: AdminCall): Promise<AdminReply<"GET top/locks">> {
   const { nodeLocks, peers, clock } = call.node;
   const { server } = call.context;
   const count = call.optional("count") || COUNT_DEFAULT;

@@ -1,15 +1,15 @@
 /** Serializes large JSON documents in time slices, so that other requests can run in between. */
 import { Pace } from "#base/core/pace.ts";
-import type { AdminCall } from "./call.ts";
+import type { AdminCall, Shaped } from "./call.ts";
 
 const ENTRIES_BETWEEN_PAUSES = 64;
 
 /** Returns the JSON of an object, sorted by name. Entries for which `shown` returns undefined are left out. */
-export async function jsonObjectOf<T>(
+export async function jsonObjectOf<T, Shown>(
   call: AdminCall,
   entries: Iterable<readonly [name: string, value: T]>,
-  shown: (value: T, name: string) => unknown,
-): Promise<string> {
+  shown: (value: T, name: string) => Shown | undefined,
+): Promise<string & Shaped<Record<string, Shown>>> {
   const byName = new Map(entries);
   const members = await joined(call, [...byName.keys()].sort(), (name) => {
     const value = shown(byName.get(name) as T, name);

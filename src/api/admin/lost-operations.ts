@@ -3,6 +3,7 @@
 import { NewerDocumentError, newerOrThrow } from "#base/core/formats/document-type.ts";
 import { formatRfc3339 } from "#base/core/formats/go-time.ts";
 import { mapLimit } from "#base/core/map-limit.ts";
+import type { LostVersion } from "#base/responses/servers.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { setHealth } from "#store/erasure/set/health.ts";
 import { readRecord, recordNames, versionOf } from "#store/heal/lost-records.ts";
@@ -15,7 +16,7 @@ const READS_AT_ONCE = 16;
 const MARKER = /^(\d{1,6})\/([0-9a-f-]{0,40})$/;
 
 /** Lists one page of lost versions. A page covers one set, and may be empty even if more pages follow. */
-export async function listLostVersions(call: AdminCall): Promise<AdminReply> {
+export async function listLostVersions(call: AdminCall): Promise<AdminReply<"GET lost-versions">> {
   const [, from, after = ""] = MARKER.exec(call.optional("marker") || "0/") ?? [];
   const { activeSets } = call.node.pools;
   const number = Number(from);
@@ -40,7 +41,7 @@ export async function listLostVersions(call: AdminCall): Promise<AdminReply> {
 }
 
 /** Null: the version has been deleted or overwritten since it was recorded. */
-async function describe(call: AdminCall, set: ErasureSet, name: string): Promise<Record<string, string> | null> {
+async function describe(call: AdminCall, set: ErasureSet, name: string): Promise<LostVersion | null> {
   const record = await readRecord(set, name).catch(newerOrThrow);
   if (record instanceof NewerDocumentError) {
     return {

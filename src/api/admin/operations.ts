@@ -139,18 +139,30 @@ export interface AdminOperation {
 
 const own = null;
 
-function op(method: string, path: string, action: string | null, run: AdminOperation["run"]): AdminOperation {
+/** A handler must return the shape that `base/responses/` has for its route. */
+type Handler<Route extends string> = (call: AdminCall) => Promise<AdminReply<Route>>;
+
+function op<M extends string, P extends string>(
+  method: M,
+  path: P,
+  action: string | null,
+  run: Handler<`${M} ${P}`>,
+): AdminOperation {
   return { method, path: path.split("/"), action, run, api: "admin" };
 }
 
 /** An operation that a console without administration needs. There it acts only on the caller's own account. */
-function ofAccount(method: string, path: string, run: AdminOperation["run"]): AdminOperation {
+function ofAccount<M extends string, P extends string>(method: M, path: P, run: Handler<`${M} ${P}`>): AdminOperation {
   return { ...op(method, path, own, run), api: "account" };
 }
 
 /** An operation that only other sites call. */
 function ofSites(method: string, path: string, action: string, run: AdminOperation["run"]): AdminOperation {
   return { ...op(method, path, action, run), api: "sites" };
+}
+
+function ofKms<M extends string, P extends string>(method: M, path: P, run: Handler<`${M} /minio/kms/v1/${P}`>) {
+  return op<string, string>(method, path, own, run);
 }
 
 function notImplemented(): Promise<AdminReply> {
@@ -360,13 +372,13 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
 
 /** Operations of the KMS API, below `/minio/kms/v1/`. */
 export const KMS_OPERATIONS: readonly AdminOperation[] = [
-  op("GET", "status", own, kmsStatus),
-  op("GET", "version", own, kmsVersion),
-  op("GET", "metrics", own, notImplemented),
-  op("GET", "apis", own, notImplemented),
-  op("POST", "key/create", own, createKmsKey),
-  op("GET", "key/list", own, listKmsKeys),
-  op("GET", "key/status", own, kmsKeyStatus),
+  ofKms("GET", "status", kmsStatus),
+  ofKms("GET", "version", kmsVersion),
+  ofKms("GET", "metrics", notImplemented),
+  ofKms("GET", "apis", notImplemented),
+  ofKms("POST", "key/create", createKmsKey),
+  ofKms("GET", "key/list", listKmsKeys),
+  ofKms("GET", "key/status", kmsKeyStatus),
 ];
 
 type Table = ReadonlyMap<string, readonly AdminOperation[]>;

@@ -33,7 +33,7 @@ export async function poolStatus(call: AdminCall): Promise<AdminReply> {
 }
 
 /** sherd's own status, with everything that `sherd pool` shows. */
-export async function poolMoves(call: AdminCall): Promise<AdminReply> {
+export async function poolMoves(call: AdminCall): Promise<AdminReply<"GET pools/moves">> {
   requireRightToSee(call, "Decommission", "Rebalance");
 
   const { moves, resizer } = call.context;

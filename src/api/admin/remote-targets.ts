@@ -2,6 +2,7 @@
 
 import { z } from "zod";
 import type { TargetKind } from "#base/remote/replica.ts";
+import type { Target } from "#base/responses/buckets.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import { isObject, type JsonObject } from "#domain/iam/documents.ts";
 import { isBucketName } from "#domain/object/context/names.ts";
@@ -68,14 +69,14 @@ function notFound(): AdminError {
   return new AdminError("XMinioAdminRemoteTargetNotFoundError", "The remote target does not exist");
 }
 
-/** Returns the target without its secrets. */
-function shown(target: StoredTarget): JsonObject {
+/** Returns the target without its secrets. Its fields are not checked: they are shown as MinIO or sherd stored them. */
+function shown(target: StoredTarget): Target {
   const credentials = isObject(target["credentials"]) ? target["credentials"] : {};
   const { [KIND_FIELD]: _, ...fields } = target;
-  return { ...fields, credentials: { accessKey: credentials["accessKey"] ?? "" } };
+  return { ...fields, credentials: { accessKey: credentials["accessKey"] ?? "" } } as Target;
 }
 
-export async function listRemoteTargets(call: AdminCall): Promise<AdminReply> {
+export async function listRemoteTargets(call: AdminCall): Promise<AdminReply<"GET list-remote-targets">> {
   const type = call.optional("type");
   const isOne = call.optional("bucket") !== "";
   const buckets = isOne ? [{ settings: await bucketNamed(call) }] : call.node.objects.buckets.list();
@@ -115,7 +116,7 @@ async function withHealth(call: AdminCall, bucket: Bucket, targets: readonly Sto
   });
 }
 
-export async function setRemoteTarget(call: AdminCall): Promise<AdminReply> {
+export async function setRemoteTarget(call: AdminCall): Promise<AdminReply<"PUT set-remote-target">> {
   const bucket = await bucketNamed(call);
   const requested = await call.openedJson();
   if (call.optional("update") === "true") return await updateTarget(call, bucket, requested);
@@ -124,7 +125,7 @@ export async function setRemoteTarget(call: AdminCall): Promise<AdminReply> {
   refuseSynchronous(requested);
 
   const same = (await storedTargetsOf(call.node.objects, bucket)).find((known) => isSameTarget(known, target));
-  if (same !== undefined && isInUse(bucket, textField(same, "arn"))) return jsonReply(same["arn"]);
+  if (same !== undefined && isInUse(bucket, textField(same, "arn"))) return jsonReply(textField(same, "arn"));
 
   requireOtherBucket(call, bucket, target);
   await requireRightsForTarget(call, bucket, [], target);
@@ -147,7 +148,7 @@ export async function setRemoteTarget(call: AdminCall): Promise<AdminReply> {
 }
 
 /** Changes the fields that the query names, and no others. */
-async function updateTarget(call: AdminCall, bucket: Bucket, requested: JsonObject): Promise<AdminReply> {
+async function updateTarget(call: AdminCall, bucket: Bucket, requested: JsonObject) {
   const arn = textField(requested, "arn");
   if (arn === "") throw new AdminError("XMinioAdminConfigBadJSON", "The ARN of the remote target is missing.");
 

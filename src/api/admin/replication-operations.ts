@@ -8,7 +8,7 @@ import { type BacklogEntry, type BacklogFilter, listBacklog, retryFailed } from 
 import type { ComparisonPass } from "#features/replication/comparison/comparison-state.ts";
 import { type TargetReport, targetReports } from "#features/replication/comparison/target-reports.ts";
 import { bucketNamed } from "./bucket-operations.ts";
-import { type AdminCall, type AdminReply, HIDDEN_KEY, jsonReply } from "./call.ts";
+import { type AdminCall, type AdminReply, HIDDEN_KEY, jsonReply, linesReply, type Reply } from "./call.ts";
 
 /** A target that hangs delays the report of each of its buckets by the timeout of a probe. */
 const BUCKETS_AT_ONCE = 32;
@@ -27,7 +27,7 @@ export function listRecentBacklog(call: AdminCall): Promise<AdminReply> {
 }
 
 /** `mc replicate backlog --full`. */
-export function listFullBacklog(call: AdminCall): Promise<AdminReply> {
+export function listFullBacklog(call: AdminCall): Promise<AdminReply<"POST replication/diff">> {
   return lines(call, false, ({ key, versionId, dueNs, arn, version, failure }) => {
     const status = failure === null ? "PENDING" : "FAILED";
     return {
@@ -44,14 +44,14 @@ export function listFullBacklog(call: AdminCall): Promise<AdminReply> {
 }
 
 /** `sherd replicate failed`. */
-export function listFailedVersions(call: AdminCall): Promise<AdminReply> {
+export function listFailedVersions(call: AdminCall): Promise<AdminReply<"GET replication/failed">> {
   return lines(call, true, ({ key, versionId, arn, version, failure }) => ({
     key,
     versionId,
     kind: kindOf(version),
     arn,
     time: formatRfc3339(failure?.timeNs ?? 0n),
-    reason: failure?.reason,
+    reason: failure?.reason ?? "",
   }));
 }
 
@@ -61,7 +61,7 @@ function kindOf({ isPurged, isDeleteMarker }: BacklogEntry["version"]): string {
 }
 
 /** `sherd replicate retry`. */
-export async function retryFailedVersions(call: AdminCall): Promise<AdminReply> {
+export async function retryFailedVersions(call: AdminCall): Promise<AdminReply<"POST replication/retry">> {
   return jsonReply({ queued: await retryFailed(call.context.replicator, await filterOf(call)) });
 }
 
@@ -83,16 +83,16 @@ export async function replicationStatus(call: AdminCall): Promise<AdminReply> {
     }
   }
 
-  async function* body(): AsyncGenerator<string> {
+  async function* body() {
     const all = named === null ? await Array.fromAsync(buckets.list()) : [{ name: named.name, settings: named }];
     for (let at = 0; at < all.length; at += BUCKETS_AT_ONCE) {
       const reports = all.slice(at, at + BUCKETS_AT_ONCE).map(({ name, settings }) => linesOf(name, settings));
-      for (const line of (await Promise.all(reports)).flat()) yield `${JSON.stringify(line)}\n`;
+      yield* (await Promise.all(reports)).flat();
     }
-    yield `${JSON.stringify({ isDone: true })}\n`;
+    yield { isDone: true };
   }
 
-  return { status: 200, headers: [["Content-Type", "application/x-ndjson"]], body: body() };
+  return linesReply(body(), "application/x-ndjson");
 }
 
 async function shownReport(call: AdminCall, report: TargetReport): Promise<TargetReport> {
@@ -111,20 +111,20 @@ async function filterOf(call: AdminCall): Promise<Omit<BacklogFilter, "onlyFaile
   return { bucket, prefix: call.optional("prefix"), arn: call.optional("arn"), signal: call.request.signal };
 }
 
-async function lines(
+async function lines<Line>(
   call: AdminCall,
   onlyFailed: boolean,
-  lineOf: (entry: BacklogEntry, bucket: string) => object,
-): Promise<AdminReply> {
+  lineOf: (entry: BacklogEntry, bucket: string) => Line,
+): Promise<Reply<Line>> {
   const filter = { ...(await filterOf(call)), onlyFailed };
   const { bucket, prefix } = filter;
   call.requireListing(bucket, prefix);
 
-  async function* body(): AsyncGenerator<string> {
+  async function* body() {
     for await (const entry of listBacklog(call.context.replicator, filter)) {
       call.requireListing(call.node.objects.buckets.known(bucket.name) ?? bucket, prefix);
-      yield `${JSON.stringify(lineOf(entry, bucket.name))}\n`;
+      yield lineOf(entry, bucket.name);
     }
   }
-  return { status: 200, headers: [["Content-Type", "application/json"]], body: body() };
+  return linesReply(body());
 }

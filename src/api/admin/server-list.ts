@@ -1,22 +1,22 @@
 /** The servers of `mc admin info`: this node and the others, each with its drives. Source: docs/admin.md §3.1. */
 
-import type { JsonObject } from "#domain/iam/documents.ts";
+import type { DriveInfo, NodeInfo } from "#base/responses/servers.ts";
 import type { AdminContext } from "./context.ts";
 
 /** Returns one entry per node. `drives` lists the drives of all nodes. */
 export function serverList(
   { server, node: { clock }, nodes }: AdminContext,
-  drives: readonly JsonObject[],
+  drives: readonly DriveInfo[],
   poolNumbers: readonly number[],
-): JsonObject[] {
+): NodeInfo[] {
   const others = nodes?.others() ?? [];
   const own = { name: server.endpoint, isConnected: true, build: server, startedMs: server.startedMs };
   const all = [own, ...others];
   const network = Object.fromEntries(all.map(({ name, isConnected }) => [name, isConnected ? "online" : "offline"]));
 
-  return all.map((node): JsonObject => {
+  return all.map((node) => {
     const { name, isConnected, build, startedMs } = node;
-    const has = ({ endpoint }: JsonObject): boolean => nodes === null || nodes.placeOf(String(endpoint)).node === name;
+    const has = ({ endpoint }: DriveInfo): boolean => nodes === null || nodes.placeOf(endpoint).node === name;
     return {
       state: isConnected ? "online" : "offline",
       endpoint: name,

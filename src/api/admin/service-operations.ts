@@ -23,7 +23,7 @@ export function handleServiceRequests(peers: Peers, clock: Clock, control: Admin
   });
 }
 
-export async function service(call: AdminCall): Promise<AdminReply> {
+export async function service(call: AdminCall): Promise<AdminReply<"POST service">> {
   const action = call.optional("action");
   if (action === "freeze" || action === "unfreeze") {
     throw new AdminError("NotImplemented", "The server cannot be frozen. Stop it, or block its port.");
@@ -51,6 +51,6 @@ export async function service(call: AdminCall): Promise<AdminReply> {
 }
 
 /** Responds when all that was acknowledged before the call is in the drives' folders. */
-export async function flushLogs(call: AdminCall): Promise<AdminReply> {
+export async function flushLogs(call: AdminCall): Promise<AdminReply<"POST sherd/flush">> {
   return jsonReply({ failures: await call.context.flushLogs() });
 }

@@ -21,7 +21,7 @@ import {
   TIER_TYPES,
   type TierConfig,
 } from "#features/tiers/tier-config.ts";
-import { type AdminCall, type AdminReply, emptyReply, jsonReply, textField } from "./call.ts";
+import { type AdminCall, type AdminReply, emptyReply, jsonReply, linesReply, textField } from "./call.ts";
 import { AdminError } from "./errors.ts";
 
 const RESERVED = ["STANDARD", "REDUCED_REDUNDANCY"];
@@ -70,8 +70,8 @@ function blockOf({ Type, S3, MinIO }: z.infer<typeof NEW_TIER>): Backend | null 
 }
 
 /** Lists the tiers without their secrets. */
-export async function listTiers(call: AdminCall): Promise<AdminReply> {
-  const shown = (block: unknown): object => {
+export async function listTiers(call: AdminCall): Promise<AdminReply<"GET tier">> {
+  const shown = (block: unknown) => {
     const { Endpoint, AccessKey, Bucket, Prefix, Region, StorageClass } = BACKEND.parse(block ?? {});
     if (block == null) return {};
     return { Endpoint: redactUrls(Endpoint), AccessKey, SecretKey: "REDACTED", Bucket, Prefix, Region, StorageClass };
@@ -125,7 +125,7 @@ export async function removeTier(call: AdminCall): Promise<AdminReply> {
 }
 
 /** Counts the versions of each tier and storage class in the key index. There are no daily figures. */
-export async function tierStats(call: AdminCall): Promise<AdminReply> {
+export async function tierStats(call: AdminCall): Promise<AdminReply<"GET tier-stats">> {
   const { objects, clock } = call.node;
   const { tiers } = call.context;
   const configs = await tiers.registry.all();
@@ -164,14 +164,14 @@ export function surveyTier(verb: "verify" | "recall"): (call: AdminCall) => Prom
     if (survey.bucket !== "") await bucketOf(objects, survey.bucket);
     if (verb === "recall") await requireUnused(call, survey.tier, survey.bucket);
 
-    async function* lines(): AsyncGenerator<string> {
+    async function* lines() {
       const readsContent = call.optional("content") === "true";
       for await (const line of verb === "verify" ? verifyTier(survey, readsContent) : recallTier(survey)) {
         call.confirm();
-        yield `${JSON.stringify(line)}\n`;
+        yield line;
       }
     }
-    return { status: 200, headers: [["Content-Type", "application/x-ndjson"]], body: lines() };
+    return linesReply(lines(), "application/x-ndjson");
   };
 }
 

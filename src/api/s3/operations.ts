@@ -6,6 +6,7 @@
  * docs/s3.md §1.
  */
 
+import { operationNamed } from "#base/observe/served-operation.ts";
 import { RANGE_QUERY } from "#features/replication/comparison/key-range.ts";
 import { copySourceOf, WRITE_OFFSET } from "./call/headers.ts";
 import type { Operation, OperationTarget } from "./call/operation.ts";
@@ -136,7 +137,7 @@ function op(
   columns: Columns = {},
 ): Operation {
   return {
-    name,
+    ...operationNamed(name),
     method,
     target,
     run,
@@ -148,9 +149,6 @@ function op(
     rescue: null,
     source: null,
     event: undefined,
-    minioName: name,
-    counts: null,
-    provesBucket: true,
     makesVersion: false,
     readsObject: false,
     streams: false,

@@ -1,6 +1,7 @@
 /** AdminApi calls MinIO's admin API at an alias, by default the command's first operand. */
 
 import type { RemoteRequest, WholeResponse } from "#base/remote/client.ts";
+import type { ResponseOf } from "#base/responses/admin-responses.ts";
 import type { PasswordEnvelope } from "#domain/iam/password-envelope.ts";
 import { type Call, jsonIn } from "./call.ts";
 import type { Connection } from "./connection.ts";
@@ -9,6 +10,7 @@ import { remotePlaceOf } from "./places.ts";
 
 type Method = RemoteRequest["method"];
 type Query = NonNullable<RemoteRequest["query"]>;
+type Parsed<Route extends string> = NonNullable<ResponseOf<Route>>;
 
 export class AdminApi {
   readonly server: Connection;
@@ -28,13 +30,13 @@ export class AdminApi {
     return await this.send(method, operation, query, await envelope.seal(this.server.alias.secretKey ?? "", plain));
   }
 
-  async get<T>(operation: string, query: Query = {}): Promise<T> {
-    return parsed(await this.send("GET", operation, query));
+  async get<P extends string>(operation: P, query: Query = {}): Promise<Parsed<`GET ${P}`>> {
+    return parsed<`GET ${P}`>(await this.send("GET", operation, query));
   }
 
   /** Like `get`, for a response that is encrypted. */
-  async getSealed<T>(operation: string, query: Query = {}): Promise<T> {
-    return parsed({ body: await this.getOpened(operation, query) });
+  async getSealed<P extends string>(operation: P, query: Query = {}): Promise<Parsed<`GET ${P}`>> {
+    return parsed<`GET ${P}`>({ body: await this.getOpened(operation, query) });
   }
 
   async getOpened(operation: string, query: Query = {}): Promise<Buffer> {
@@ -43,10 +45,10 @@ export class AdminApi {
     return Buffer.from(await envelope.open(this.server.alias.secretKey ?? "", body));
   }
 
-  /** Yields the values of a response that has one on each line. `T` is not checked. */
-  async *lines<T>(method: Method, operation: string, query: Query = {}): AsyncGenerator<T> {
+  /** Yields the values of a response that has one on each line. */
+  async *lines<M extends Method, P extends string>(method: M, operation: P, query: Query = {}) {
     using response = await this.server.send(adminRequest(method, operation, query));
-    yield* jsonLines(response.body, { parse: (value) => value as T });
+    yield* jsonLines(response.body, { parse: (value) => value as ResponseOf<`${M} ${P}`> });
   }
 
   /** Loaded on demand, so that other commands start without the codec. */
@@ -63,8 +65,8 @@ export function adminRequest(method: Method, operation: string, query: Query = {
   return { method, path: `/minio/admin/v3/${operation}`, query, headers, body };
 }
 
-/** `T` is not checked: the client only prints what it gets. Go writes an empty list as null. */
-export function parsed<T>({ body }: Pick<WholeResponse, "body">): T {
+/** The shape is not checked: the client only prints what it gets. Go writes an empty list as null. */
+export function parsed<Route extends string>({ body }: Pick<WholeResponse, "body">): Parsed<Route> {
   const text = body.toString().trim();
-  return jsonIn(text === "null" ? "[]" : text, "the server's response") as T;
+  return jsonIn(text === "null" ? "[]" : text, "the server's response") as Parsed<Route>;
 }

@@ -141,7 +141,7 @@ export class Call {
   }
 
   /** Prints a result: the lines, or with --json the fields. */
-  async say(lines: string | readonly string[], fields: Fields): Promise<void> {
+  async say(lines: string | readonly string[], fields: object): Promise<void> {
     if (this.has("json")) await this.print([JSON.stringify({ status: "success", ...fields })]);
     else await this.print([lines].flat().map(withVisibleControls));
   }

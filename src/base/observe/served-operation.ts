@@ -17,7 +17,7 @@ export interface ServedOperation {
   readonly provesBucket: boolean;
 }
 
-/** Returns an operation that has no row in the table of S3. */
+/** Returns an operation that differs from others only in its name. */
 export function operationNamed(name: string, minioName = name): ServedOperation {
   return { name, minioName, counts: null, provesBucket: true };
 }

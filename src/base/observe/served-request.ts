@@ -8,6 +8,7 @@ import { messageOf } from "#base/core/message-of.ts";
 import { drivesOf } from "#base/core/quorum-error.ts";
 import type { HeaderList } from "#base/http/response.ts";
 import type { HttpExchange } from "#base/http/server.ts";
+import type { Denial } from "./live/records.ts";
 import type { Log } from "./log.ts";
 import type { ApiCounter, RequestCounters } from "./metrics/request-counters.ts";
 import { type ServedOperation, UNKNOWN_OPERATION } from "./served-operation.ts";
@@ -70,13 +71,6 @@ export interface RequestSigner {
   /** The user who owns a service account or a session. Otherwise "". */
   readonly parentUser: string;
   readonly claims: ReadonlyMap<string, string | readonly string[]>;
-}
-
-/** A permission that the caller lacks. `bucket` is "" for the service, and `key` is "" for the bucket itself. */
-export interface Denial {
-  readonly action: string;
-  readonly bucket: string;
-  readonly key: string;
 }
 
 /** An error response. */

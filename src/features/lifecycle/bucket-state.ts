@@ -6,11 +6,11 @@
 import { z } from "zod";
 import { type Backoff, delayAfter } from "#base/core/backoff.ts";
 import { documentType } from "#base/core/formats/document-type.ts";
+import { PASS } from "#base/responses/lifecycle.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import { atOnceFromMs } from "#domain/bucket/lifecycle-plan.ts";
 import { hasStarted, rulesDigest } from "#domain/bucket/lifecycle-start.ts";
 import type { Store } from "#store/erasure/store.ts";
-import { COUNTS } from "./tally.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -19,21 +19,6 @@ const DAY_MS = 24 * HOUR_MS;
 const RETRY: Backoff = { firstMs: 15_000, maxMs: HOUR_MS };
 
 export const STATE_FOLDER = "config/sherd-lifecycle/";
-
-export const PASS = COUNTS.extend({
-  /** See `revisionOf`. */
-  revision: z.string(),
-  isDryRun: z.boolean(),
-  startedMs: z.number(),
-  endedMs: z.number().nullable().default(null),
-  /** Every key up to this one is done. */
-  after: z.string().default(""),
-  keys: z.number().default(0),
-  /** Keys and uploads that are due and could not be changed, and the last reason. */
-  failed: z.number().default(0),
-  failure: z.string().default(""),
-});
-export type PassState = z.infer<typeof PASS>;
 
 const STATE = z.object({
   running: PASS.nullable().default(null),

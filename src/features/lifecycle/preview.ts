@@ -1,20 +1,14 @@
 /** A dry run of lifecycle rules: the pass without its commits, summed up by rule. */
-import { z } from "zod";
 import { present } from "#base/core/assert.ts";
 import { forEachLimit } from "#base/core/map-limit.ts";
+import type { Preview } from "#base/responses/lifecycle.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
 import { previewKey } from "#domain/object/expire-key.ts";
 import { type Search, searchKeys, searchUploads } from "./search.ts";
-import { COUNTS, countingSink, noCounts } from "./tally.ts";
+import { countingSink, noCounts } from "./tally.ts";
 
 const KEYS_AT_ONCE = 16;
 const EXAMPLES_MAX = 20;
-
-const RULE_PREVIEW = COUNTS.extend({ id: z.string(), isEnabled: z.boolean(), examples: z.array(z.string()) });
-
-/** One line of the response. Only the last one has `rules`. `keys` counts the keys searched so far. */
-export const PREVIEW = z.object({ keys: z.number(), atMs: z.number(), rules: z.array(RULE_PREVIEW).optional() });
-export type Preview = z.infer<typeof PREVIEW>;
 
 /** Yields progress after every page, and the result last. Throws QuorumError. */
 export async function* previewLifecycle(ctx: ObjectContext, search: Search): AsyncGenerator<Preview> {

@@ -1,28 +1,17 @@
 /** The state of lifecycle in one bucket, as the admin API reports it. Any node can read it from the drives. */
-import { z } from "zod";
+import type { BucketStatus } from "#base/responses/lifecycle.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import { hasStarted } from "#domain/bucket/lifecycle-start.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
-import { loadState, nextPassMs, PASS, revisionOf, summaryOf } from "./bucket-state.ts";
+import { loadState, nextPassMs, revisionOf, summaryOf } from "./bucket-state.ts";
 
 const DAY_MS = 86_400_000;
 
-export const BUCKET_STATUS = z.object({
-  bucket: z.string(),
-  /** The number of enabled rules. */
-  rules: z.number(),
-  hasStarted: z.boolean(),
-  /** When the next pass is due, or when the rules start; ms since 1970. Null while a pass is due or running. */
-  nextMs: z.number().nullable(),
-  /** A pass has been due for more than a day, and has not begun. */
-  isOverdue: z.boolean().default(false),
-  running: PASS.nullable(),
-  last: PASS.nullable(),
-});
-export type BucketStatus = z.infer<typeof BUCKET_STATUS>;
-
 /** Throws QuorumError. */
-export async function statusOf(objects: ObjectContext, bucket: Bucket): Promise<BucketStatus> {
+export async function statusOf(
+  objects: ObjectContext,
+  bucket: Bucket,
+): Promise<Omit<BucketStatus, "failingTransitions">> {
   const state = await loadState(objects.store, bucket.name);
   const nowMs = objects.time.nowMs();
   const nextMs = nextPassMs(summaryOf(bucket), state, nowMs);

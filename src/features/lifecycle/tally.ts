@@ -1,23 +1,7 @@
 /** What a lifecycle pass has done, or a dry run would do. */
-import { z } from "zod";
+import { COUNTS, type LifecycleCounts } from "#base/responses/lifecycle.ts";
 import type { LifecycleStep } from "#domain/bucket/lifecycle-plan.ts";
 import type { StepSink } from "#domain/object/expire-key.ts";
-
-const count = z.number().default(0);
-
-export const COUNTS = z.object({
-  /** Versions with data that were removed, and their size as clients see it. */
-  versions: count,
-  bytes: count,
-  markersAdded: count,
-  markersRemoved: count,
-  uploads: count,
-  /** Versions that are due for a tier. A queue moves them, so they may not be there yet. */
-  transitions: count,
-  /** Versions that are due, but locked or not replicated yet. */
-  held: count,
-});
-export type LifecycleCounts = z.infer<typeof COUNTS>;
 
 export function noCounts(): LifecycleCounts {
   return COUNTS.parse({});

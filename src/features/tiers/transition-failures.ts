@@ -5,6 +5,7 @@
 import { z } from "zod";
 import { PEER_TOPIC, type Peers } from "#base/core/peers.ts";
 import { RpcTopic } from "#base/core/rpc-topic.ts";
+import { FAILING_TRANSITIONS, type FailingTransitions } from "#base/responses/lifecycle.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import type { KeyName } from "#domain/object/context/remote-data.ts";
 
@@ -15,16 +16,6 @@ const KEYS_MAX = 100;
 /** Bounds a response between nodes. */
 const BUCKETS_MAX = 1_000;
 const MESSAGE_MAX = 300;
-
-export const FAILING_TRANSITIONS = z.object({
-  /** A lower bound. */
-  keys: z.number(),
-  /** For how long the oldest of their versions has been due. */
-  ageMs: z.number(),
-  /** The tier, and the last reason. */
-  failure: z.string(),
-});
-export type FailingTransitions = z.infer<typeof FAILING_TRANSITIONS>;
 
 const REPORT = new RpcTopic(PEER_TOPIC.failingTransitions, {
   request: z.object({ bucket: z.string().nullable() }),

@@ -6,7 +6,7 @@ import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "../call.
 import type { AdminContext } from "../context.ts";
 import { AdminError } from "../errors.ts";
 
-export async function listAlertReceivers({ context }: AdminCall): Promise<AdminReply> {
+export async function listAlertReceivers({ context }: AdminCall): Promise<AdminReply<"GET sherd/alerts">> {
   const receivers = await context.alerts.receivers();
   return jsonReply(receivers.map((receiver) => described(context, receiver)));
 }

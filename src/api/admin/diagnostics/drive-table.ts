@@ -5,7 +5,7 @@ import { StoreSpace } from "#store/erasure/pools/set-space.ts";
 import { physicalDrives, secondPlaceOf } from "#store/heal/drives/physical-drives.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
 
-export async function driveTable({ context }: AdminCall): Promise<AdminReply> {
+export async function driveTable({ context }: AdminCall): Promise<AdminReply<"GET sherd/drives">> {
   const { pools } = context.node;
   const { nodes, server } = context;
   const { samples } = context.status;

@@ -7,7 +7,7 @@ import { AdminError } from "../errors.ts";
 const EVENTS_MAX = 1_000;
 
 /** Parameters: `seconds` (how far back, by default an hour) and `node` (by default all). */
-export async function metricHistory(call: AdminCall): Promise<AdminReply> {
+export async function metricHistory(call: AdminCall): Promise<AdminReply<"GET sherd/history">> {
   if (!call.may("Prometheus")) call.requireNow("ServerInfo");
 
   const { history, server } = call.context;
@@ -15,7 +15,7 @@ export async function metricHistory(call: AdminCall): Promise<AdminReply> {
 }
 
 /** Parameters: as for `metricHistory`, and `bucket`, whose series are returned. */
-export async function bucketTraffic(call: AdminCall): Promise<AdminReply> {
+export async function bucketTraffic(call: AdminCall): Promise<AdminReply<"GET sherd/bucket-traffic">> {
   // Like the Prometheus endpoint, it shows the names of all buckets.
   if (!call.may("Prometheus")) call.requireNow("DataUsageInfo");
 
@@ -27,7 +27,7 @@ export async function bucketTraffic(call: AdminCall): Promise<AdminReply> {
 }
 
 /** Parameters: `before` (milliseconds since 1970, by default no bound) and `limit` (by default 100). */
-export async function storeEvents(call: AdminCall): Promise<AdminReply> {
+export async function storeEvents(call: AdminCall): Promise<AdminReply<"GET sherd/events">> {
   const beforeMs = Number(call.optional("before") || Number.MAX_SAFE_INTEGER);
   const limit = Number(call.optional("limit") || 100);
   if (Number.isNaN(beforeMs) || !Number.isInteger(limit) || limit < 1 || limit > EVENTS_MAX) {

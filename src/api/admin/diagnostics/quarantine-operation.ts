@@ -9,7 +9,7 @@ const LISTED_MAX = 250;
 const SETS_AT_ONCE = 4;
 
 /** Counts the versions on all drives that respond. With `list=true`, it also describes some of them. */
-export async function listQuarantine(call: AdminCall): Promise<AdminReply> {
+export async function listQuarantine(call: AdminCall): Promise<AdminReply<"GET sherd/quarantine">> {
   const sets = call.node.pools.activeSets;
   const counts = await mapLimit(sets, SETS_AT_ONCE, countQuarantine);
 

@@ -6,7 +6,7 @@ import { type AdminCall, type AdminReply, HIDDEN_KEY, jsonReply } from "../call.
 /** Callers who see only the state get a summary of up to this age, so that any user cannot keep the nodes busy. */
 const SHARED_MS = 5_000;
 
-export async function statusSummary(call: AdminCall): Promise<AdminReply> {
+export async function statusSummary(call: AdminCall): Promise<AdminReply<"GET sherd/summary">> {
   const seesAll = call.may("ServerInfo");
   const summary = await call.context.status.summary(seesAll ? 0 : SHARED_MS);
   return jsonReply(seesAll ? await shownSummary(call, summary) : { state: summary.state });

@@ -16,7 +16,7 @@ const NAMES_MAX = 20;
 type Send = (values: ReadonlyMap<string, string>) => Promise<void>;
 
 /** Tries one line of configuration, on top of the stored values of its target, without storing it. */
-export async function testConfig(call: AdminCall): Promise<AdminReply> {
+export async function testConfig(call: AdminCall): Promise<AdminReply<"POST sherd/test-config">> {
   const { config, testProvider } = call.context;
   const [text] = await openedChange(call);
   const [line, ...more] = parseConfigText(text);
@@ -56,7 +56,7 @@ function testSenderOf({ notifier, node }: AdminContext, subSystem: string): Send
 }
 
 /** The buckets whose rules name the parameter `target`, such as `notify_webhook:hook`. */
-export async function targetBuckets(call: AdminCall): Promise<AdminReply> {
+export async function targetBuckets(call: AdminCall): Promise<AdminReply<"GET sherd/target-buckets">> {
   const { buckets } = call.node.objects;
   const { notifier } = call.context;
   const { subSystem, target } = parseTarget(call.parameter("target"));

@@ -1,6 +1,7 @@
 /** Admin API: service accounts and temporary keys. Source: docs/admin.md §3.3. */
 
 import { formatRfc3339, parseRfc3339 } from "#base/core/formats/go-time.ts";
+import type { AccessKey, KeyInfo, KeysOfUser } from "#base/responses/identities.ts";
 import { claimsOf, type JsonObject, type StoredIdentity } from "#domain/iam/documents.ts";
 import { IamError } from "#domain/iam/iam-error.ts";
 import { mergedDocument } from "#domain/iam/policies.ts";
@@ -38,7 +39,7 @@ export type ProviderUser = Required<Holder>;
 export async function createServiceAccount(
   call: AdminCall,
   findUser?: (target: string) => Promise<ProviderUser>,
-): Promise<AdminReply> {
+): Promise<AdminReply<"PUT add-service-account">> {
   const body = await call.openedJson(["policy", "expiration"]);
 
   const { iam } = call.context;
@@ -197,7 +198,7 @@ export function visibleKeysOf(call: AdminCall, user: string): readonly StoredIde
   return keys;
 }
 
-export async function infoServiceAccount(call: AdminCall): Promise<AdminReply> {
+export async function infoServiceAccount(call: AdminCall): Promise<AdminReply<"GET info-service-account">> {
   const accessKey = call.parameter("accessKey");
   const { state } = call.context.iam;
   requireSightOf(call, state.identities.service.get(accessKey));
@@ -210,7 +211,7 @@ export async function infoTemporaryAccount(call: AdminCall): Promise<AdminReply>
   return await call.sealed(described(call, identity));
 }
 
-export async function infoAccessKey(call: AdminCall): Promise<AdminReply> {
+export async function infoAccessKey(call: AdminCall): Promise<AdminReply<"GET info-access-key">> {
   const accessKey = call.optional("accessKey") || call.principal.accessKey;
   const { state } = call.context.iam;
   const entry = state.find(accessKey);
@@ -244,7 +245,7 @@ function providerNamedBy(claim: (name: string) => string): "ldap" | "openid" | "
   return claim("sub") !== "" ? "openid" : "builtin";
 }
 
-function described(call: AdminCall, identity: StoredIdentity): JsonObject {
+function described(call: AdminCall, identity: StoredIdentity): KeyInfo {
   const { iam } = call.context;
   const inline = inlineDocument(claimsOf(identity));
   const isImplied = inline === null || isEmptyPolicy(inline);
@@ -264,11 +265,11 @@ function described(call: AdminCall, identity: StoredIdentity): JsonObject {
   };
 }
 
-export async function listServiceAccounts(call: AdminCall): Promise<AdminReply> {
+export async function listServiceAccounts(call: AdminCall): Promise<AdminReply<"GET list-service-accounts">> {
   const user = call.optional("user");
   const isOther = user !== "" && user !== call.principal.accessKey;
   const found = visibleKeysOf(call, isOther ? user : call.ownUser);
-  const accounts = await jsonArrayOf(call, found, (account) => ({
+  const shown = (account: StoredIdentity): AccessKey => ({
     parentUser: account.parentUser,
     accountStatus: account.isEnabled ? "on" : "off",
     impliedPolicy: inlineDocument(claimsOf(account)) === null,
@@ -277,8 +278,9 @@ export async function listServiceAccounts(call: AdminCall): Promise<AdminReply> 
     ...(account.description === "" ? {} : { description: account.description }),
     expiration: expirationText(account),
     ...(sharedBy(account.claims)?.isFolder === true ? { sharesFolder: true } : {}),
-  }));
+  });
 
+  const accounts = await jsonArrayOf(call, found, shown);
   return await call.sealedText(`{"accounts":${found.length === 0 ? "null" : accounts}}`);
 }
 
@@ -316,7 +318,7 @@ function requireRightsToRemove(call: AdminCall, accessKey: string): void {
   if (identity !== undefined) requireRightsToRemoveKeysOf(call, holderOf(identity));
 }
 
-export async function listAccessKeys(call: AdminCall): Promise<AdminReply> {
+export async function listAccessKeys(call: AdminCall): Promise<AdminReply<"GET list-access-keys-bulk">> {
   const { state, options } = call.context.iam;
   const users = call.all("users");
   const isAll = call.optional("all") === "true";
@@ -346,8 +348,8 @@ export function listTypeOf(text: string): ListType {
 }
 
 /** A user's keys as lists show them. Undefined if only one kind is asked for, and the user has none of it. */
-export function keysByType(call: AdminCall, user: string, type: ListType): JsonObject | undefined {
-  const keys = (kind: "service" | "sts"): readonly JsonObject[] | null => {
+export function keysByType(call: AdminCall, user: string, type: ListType): KeysOfUser | undefined {
+  const keys = (kind: "service" | "sts") => {
     const found = call.context.iam.state.childrenOf(kind, user);
     if (found.length === 0) return null;
     return found.map((key) => ({

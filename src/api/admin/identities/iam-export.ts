@@ -6,6 +6,7 @@
 import { formatRfc3339 } from "#base/core/formats/go-time.ts";
 import { parseStrictJson } from "#base/core/formats/strict-json.ts";
 import { Pace } from "#base/core/pace.ts";
+import type { ImportedIdentities } from "#base/responses/identities.ts";
 import { claimsOf, isObject, type JsonObject, policyNames } from "#domain/iam/documents.ts";
 import type { IamChange } from "#domain/iam/iam-change.ts";
 import { IamError } from "#domain/iam/iam-error.ts";
@@ -105,11 +106,6 @@ export async function exportIam(call: AdminCall): Promise<AdminReply> {
   return { status: 200, headers: [["Content-Type", "application/zip"]], body: zipped(files) };
 }
 
-interface Outcome {
-  readonly added: Record<string, string[]>;
-  readonly failed: Record<string, { name: string; error: string }[]>;
-}
-
 export async function importIam(call: AdminCall): Promise<AdminReply> {
   const { failed } = await imported(call);
   const [first] = Object.values(failed).flat();
@@ -117,15 +113,13 @@ export async function importIam(call: AdminCall): Promise<AdminReply> {
   return emptyReply();
 }
 
-export async function importIamV2(call: AdminCall): Promise<AdminReply> {
-  const { added, failed } = await imported(call);
-  const named = Object.entries(failed).map(([what, list]) => [what, list.map(({ name, error }) => ({ name, error }))]);
-  return jsonReply({ skipped: {}, removed: {}, added, failed: Object.fromEntries(named) });
+export async function importIamV2(call: AdminCall): Promise<AdminReply<"PUT import-iam-v2">> {
+  return jsonReply({ skipped: {}, removed: {}, ...(await imported(call)) });
 }
 
-async function imported(call: AdminCall): Promise<Outcome> {
+async function imported(call: AdminCall): Promise<ImportedIdentities> {
   const files = unzipped(await call.body(ARCHIVE_BYTES_MAX));
-  const outcome: Outcome = { added: {}, failed: {} };
+  const outcome: ImportedIdentities = { added: {}, failed: {} };
   const pace = new Pace(call.node.clock);
 
   const each = async (

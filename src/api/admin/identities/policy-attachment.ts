@@ -58,7 +58,7 @@ async function changeHistory(
   }
 }
 
-export function infoCannedPolicy(call: AdminCall): Promise<AdminReply> {
+export function infoCannedPolicy(call: AdminCall): Promise<AdminReply<"GET info-canned-policy">> {
   const name = call.parameter("name");
   const policy = call.context.iam.state.policies.get(name);
   if (policy === undefined) throw new IamError("NoSuchPolicy", "The canned policy does not exist.");
@@ -75,7 +75,7 @@ export function infoCannedPolicy(call: AdminCall): Promise<AdminReply> {
   return Promise.resolve(jsonReply(info, TEXT));
 }
 
-export async function listCannedPolicies(call: AdminCall): Promise<AdminReply> {
+export async function listCannedPolicies(call: AdminCall): Promise<AdminReply<"GET list-canned-policies">> {
   const body = await jsonObjectOf(call, call.context.iam.state.policies, ({ document }) => document);
   return { status: 200, headers: [["Content-Type", "application/json"]], body };
 }
@@ -174,7 +174,7 @@ async function ldapTarget(call: AdminCall, user: string, group: string): Promise
 
 // ---- policy entities
 
-export async function policyEntities(call: AdminCall): Promise<AdminReply> {
+export async function policyEntities(call: AdminCall): Promise<AdminReply<"GET idp/builtin/policy-entities">> {
   for (const action of ["ListGroups", "ListUsers", "ListUserPolicies"]) call.requireNow(action);
 
   const users = call.all("user");
@@ -186,35 +186,29 @@ export async function policyEntities(call: AdminCall): Promise<AdminReply> {
   const userMappings = users.sort().flatMap((user) => ofUser(state, user));
   return await call.sealed({
     timestamp: formatRfc3339(call.node.clock.nowNs()),
-    ...listed("userMappings", userMappings),
-    ...listed("groupMappings", ofGroups(state, groups.sort())),
-    ...(policies.length > 0 || wantsAll ? listed("policyMappings", await ofPolicies(call, policies)) : {}),
+    userMappings: unlessEmpty(userMappings),
+    groupMappings: unlessEmpty(ofGroups(state, groups.sort())),
+    policyMappings: policies.length > 0 || wantsAll ? unlessEmpty(await ofPolicies(call, policies)) : undefined,
   });
 }
 
-function listed(name: string, entries: readonly unknown[]): Readonly<Record<string, unknown>> {
-  return entries.length === 0 ? {} : { [name]: entries };
+function unlessEmpty<T>(entries: readonly T[]): readonly T[] | undefined {
+  return entries.length === 0 ? undefined : entries;
 }
 
 function policiesOf(state: IamState, user: string): string[] {
   return [...new Set([...state.mapped("user", user), ...state.mapped("sts", user)])].sort();
 }
 
-function ofUser(state: IamState, user: string): readonly unknown[] {
+function ofUser(state: IamState, user: string) {
   const policies = policiesOf(state, user);
   const memberOf = ofGroups(state, state.groupsOf(user));
   if (policies.length === 0 && memberOf.length === 0) return [];
 
-  return [
-    {
-      user,
-      policies: policies.length === 0 ? null : policies,
-      ...(memberOf.length === 0 ? {} : { memberOfMappings: memberOf }),
-    },
-  ];
+  return [{ user, policies: policies.length === 0 ? null : policies, memberOfMappings: unlessEmpty(memberOf) }];
 }
 
-function ofGroups(state: IamState, groups: readonly string[]): readonly unknown[] {
+function ofGroups(state: IamState, groups: readonly string[]) {
   return groups.flatMap((group) => {
     const policies = [...state.mapped("group", group)].sort();
     return policies.length === 0 ? [] : [{ group, policies }];
@@ -222,10 +216,10 @@ function ofGroups(state: IamState, groups: readonly string[]): readonly unknown[
 }
 
 /** Returns the holders of the wanted policies, or of all policies if none is named. */
-async function ofPolicies(call: AdminCall, wanted: readonly string[]): Promise<readonly unknown[]> {
+async function ofPolicies(call: AdminCall, wanted: readonly string[]) {
   const { state } = call.context.iam;
   const pace = new Pace(call.node.clock);
-  const found: unknown[] = [];
+  const found = [];
   for (const policy of [...new Set(wanted.length > 0 ? wanted : state.attachedPolicies())].sort()) {
     await pace.pause();
     const names = (...kinds: MappingKind[]): readonly string[] | null => {

@@ -73,7 +73,9 @@ function oneKeyOfEachUser({ context }: AdminCall): Map<string, StoredIdentity> {
 }
 
 /** Lists the keys of several LDAP users by DN. */
-export async function listLdapAccessKeysBulk(call: AdminCall): Promise<AdminReply> {
+export async function listLdapAccessKeysBulk(
+  call: AdminCall,
+): Promise<AdminReply<"GET idp/ldap/list-access-keys-bulk">> {
   const dns = await requestedDns(call, call.all("userDNs"), call.optional("all") === "true");
   const type = listTypeOf(call.optional("listType"));
   const users = dns.map((dn) => [dn, dn] as const);

@@ -83,7 +83,7 @@ export async function deleteUser(call: AdminCall): Promise<AdminReply> {
   return emptyReply();
 }
 
-function userInfo(state: IamState, user: StoredIdentity): Readonly<Record<string, unknown>> {
+function userInfo(state: IamState, user: StoredIdentity) {
   const { accessKey } = user;
   const mapping = state.mappingOf("user", accessKey);
   const memberOf = state.groupsOf(accessKey);
@@ -95,7 +95,7 @@ function userInfo(state: IamState, user: StoredIdentity): Readonly<Record<string
   };
 }
 
-export function getUserInfo(call: AdminCall): Promise<AdminReply> {
+export function getUserInfo(call: AdminCall): Promise<AdminReply<"GET user-info">> {
   const accessKey = call.parameter("accessKey");
   call.requireNow("GetUser", accessKey === call.principal.accessKey);
 
@@ -103,7 +103,7 @@ export function getUserInfo(call: AdminCall): Promise<AdminReply> {
   return Promise.resolve(jsonReply(userInfo(iam.state, requireUser(iam, iam.state, accessKey))));
 }
 
-export async function listUsers(call: AdminCall): Promise<AdminReply> {
+export async function listUsers(call: AdminCall): Promise<AdminReply<"GET list-users">> {
   const { state } = call.context.iam;
   return await call.sealedText(await jsonObjectOf(call, state.identities.user, (user) => userInfo(state, user)));
 }
@@ -147,7 +147,7 @@ export async function updateGroupMembers(call: AdminCall): Promise<AdminReply> {
   return emptyReply();
 }
 
-export function getGroup(call: AdminCall): Promise<AdminReply> {
+export function getGroup(call: AdminCall): Promise<AdminReply<"GET group">> {
   const name = call.parameter("group");
   const { state } = call.context.iam;
   const group = requireGroup(state, name);
@@ -162,7 +162,7 @@ export function getGroup(call: AdminCall): Promise<AdminReply> {
   );
 }
 
-export function listGroups(call: AdminCall): Promise<AdminReply> {
+export function listGroups(call: AdminCall): Promise<AdminReply<"GET groups">> {
   return Promise.resolve(jsonReply([...call.context.iam.state.groups.keys()].sort()));
 }
 

@@ -5,7 +5,7 @@ import type { Membership, Site } from "#features/sites/membership.ts";
 import { addSites, removeSites, setExpiryReplication, updateSite } from "#features/sites/site-changes.ts";
 import { accessKeyOf } from "#features/sites/site-keys.ts";
 import { cancelSiteResync, siteResyncStatus, startSiteResync } from "#features/sites/site-resync.ts";
-import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
+import { type AdminCall, type AdminReply, jsonReply, linesReply } from "../call.ts";
 import { AdminError } from "../errors.ts";
 
 export const NEVER = "0001-01-01T00:00:00Z";
@@ -23,15 +23,12 @@ const PeerInfo = z.object({
 const Removal = z.object({ sites: z.array(z.string()).nullish(), all: z.boolean().default(false) });
 
 /** A site in the form that mc expects. */
-export function peerInfo(
-  { endpoint, name, id, bytesPerSecond }: Site,
-  { replicatesExpiry = false }: Membership,
-): object {
+export function peerInfo({ endpoint, name, id, bytesPerSecond }: Site, { replicatesExpiry = false }: Membership) {
   const defaultbandwidth = { bandwidthLimitPerBucket: bytesPerSecond, set: bytesPerSecond > 0, updatedAt: NEVER };
   return { endpoint, name, deploymentID: id, sync: "", defaultbandwidth, "replicate-ilm-expiry": replicatesExpiry };
 }
 
-export async function addSiteReplication(call: AdminCall): Promise<AdminReply> {
+export async function addSiteReplication(call: AdminCall): Promise<AdminReply<"PUT site-replication/add">> {
   // The other sites get everything, including root's access keys.
   const requireRoot = (): void => {
     if (!isUnrestricted(call.principal)) throw new AdminError("AccessDenied", "Only root can add sites.");
@@ -48,7 +45,7 @@ export async function addSiteReplication(call: AdminCall): Promise<AdminReply> {
   return jsonReply({ success: true, status: ["The sites replicate to each other now.", ...notes].join(" ") });
 }
 
-export function siteReplicationInfo({ context }: AdminCall): Promise<AdminReply> {
+export function siteReplicationInfo({ context }: AdminCall): Promise<AdminReply<"GET site-replication/info">> {
   const { group } = context.sites;
   if (group === null) return Promise.resolve(jsonReply({ enabled: false }));
 
@@ -58,7 +55,7 @@ export function siteReplicationInfo({ context }: AdminCall): Promise<AdminReply>
   return Promise.resolve(jsonReply({ enabled: true, ...info }));
 }
 
-export async function editSiteReplication(call: AdminCall): Promise<AdminReply> {
+export async function editSiteReplication(call: AdminCall): Promise<AdminReply<"PUT site-replication/edit">> {
   const enables = call.optional("enableILMExpiryReplication") === "true";
   const disables = call.optional("disableILMExpiryReplication") === "true";
   if (enables && disables) throw refused("Either enable or disable the replication of expiry rules.");
@@ -81,12 +78,12 @@ export async function editSiteReplication(call: AdminCall): Promise<AdminReply> 
   return updated("The site was updated.", failures);
 }
 
-function updated(status: string, failures: readonly string[]): AdminReply {
+function updated(status: string, failures: readonly string[]) {
   const late = failures.length === 0 ? "" : ` Other sites take it over when they are back: ${failures.join("; ")}`;
   return jsonReply({ success: true, status: status + late });
 }
 
-export async function removeSiteReplication(call: AdminCall): Promise<AdminReply> {
+export async function removeSiteReplication(call: AdminCall): Promise<AdminReply<"PUT site-replication/remove">> {
   const { sites, all } = parsed(Removal, await call.body(64 * 1024));
   const failures = await removeSites(call.context.sites, all ? null : (sites ?? []));
 
@@ -99,7 +96,7 @@ export async function removeSiteReplication(call: AdminCall): Promise<AdminReply
   return jsonReply({ status: "Partial", errorDetail: `${failures.join("; ")}. ${advice}` });
 }
 
-export async function resyncSite(call: AdminCall): Promise<AdminReply> {
+export async function resyncSite(call: AdminCall): Promise<AdminReply<"PUT site-replication/resync/op">> {
   const { rng } = call.node;
   const { sites } = call.context;
   const op = call.parameter("operation");
@@ -124,11 +121,11 @@ export async function resyncMetrics(call: AdminCall): Promise<AdminReply> {
   const { server } = call.context;
   const limit = Number(call.optional("n")) || Number.POSITIVE_INFINITY;
 
-  async function* lines(): AsyncGenerator<string> {
+  async function* lines() {
     let siteResync = first;
     for (let count = 1; ; count++) {
       const final = siteResync.resyncStatus !== "Ongoing" || count >= limit;
-      yield `${JSON.stringify({ hosts: [server.endpoint], aggregated: { siteResync }, final })}\n`;
+      yield { hosts: [server.endpoint], aggregated: { siteResync }, final };
       if (final) return;
 
       await clock.sleep(RESYNC_POLL_MS + siteResync.numBuckets);
@@ -138,7 +135,7 @@ export async function resyncMetrics(call: AdminCall): Promise<AdminReply> {
     }
   }
 
-  return { status: 200, headers: [["Content-Type", "application/json"]], body: lines() };
+  return linesReply(lines());
 }
 
 async function resyncProgress(call: AdminCall) {

@@ -45,7 +45,7 @@ const COUNTED = {
   policy: ["ReplicatedIAMPolicies", "TotalIAMPoliciesCount"],
 } as const;
 
-export async function siteReplicationStatus(call: AdminCall): Promise<AdminReply> {
+export async function siteReplicationStatus(call: AdminCall): Promise<AdminReply<"GET site-replication/status">> {
   const { group } = call.context.sites;
   if (group === null) return jsonReply({ Enabled: false });
 
@@ -54,7 +54,7 @@ export async function siteReplicationStatus(call: AdminCall): Promise<AdminReply
   const rules = expiryRulesOf(entities.bucket);
   const ids = status.views.map(({ site }) => site.id);
 
-  const statsOf = (kind: Kind): object => {
+  const statsOf = (kind: Kind) => {
     const isRequested = (name: string): boolean =>
       call.optional("entity") === kind && call.optional("entityvalue") === name;
     const listed = [...entities[kind]].filter(([name, entity]) => !isInSync(entity) || isRequested(name));
@@ -148,7 +148,7 @@ function bucketRow({ hashes: scoped, isBehind }: SubjectStatus, site: number): o
   };
 }
 
-function summaryOf(entities: Record<Kind, Map<string, Entity>>, site: number): object {
+function summaryOf(entities: Record<Kind, Map<string, Entity>>, site: number): Record<string, number> {
   const counts = Object.entries(COUNTED).flatMap(([kind, [replicated, total]]) => {
     const held = [...entities[kind as Kind].values()].filter(({ main, mapping }) => has(main ?? mapping, site));
     return [
@@ -175,7 +175,7 @@ function expiryRulesOf(buckets: ReadonlyMap<string, Entity>): ExpiryRule[] {
   });
 }
 
-function expirySummaryOf(rules: readonly ExpiryRule[], site: number): object {
+function expirySummaryOf(rules: readonly ExpiryRule[], site: number) {
   const held = rules.filter(({ isHeld }) => isHeld[site]);
   return {
     ReplicatedILMExpiryRules: held.filter((rule) => rule.isInSync).length,
@@ -184,9 +184,9 @@ function expirySummaryOf(rules: readonly ExpiryRule[], site: number): object {
 }
 
 /** Rules of different buckets can have the same id, so the bucket is named too, unless the id was asked for. */
-function expiryStatsOf(call: AdminCall, rules: readonly ExpiryRule[], ids: readonly string[]): object {
+function expiryStatsOf(call: AdminCall, rules: readonly ExpiryRule[], ids: readonly string[]) {
   const requested = call.optional("entity") === "ilm-expiry-rule" ? call.optional("entityvalue") : null;
-  const stats = new Map<string, object>();
+  const stats = new Map<string, Record<string, Record<string, unknown>>>();
   for (const rule of rules) {
     const name = rule.id === requested ? rule.id : `${rule.bucket}/${rule.id}`;
     if (rule.isInSync && (name !== requested || stats.has(name))) continue;

@@ -20,14 +20,14 @@ const KEYS_EACH_MAX = 1_000;
 /** The share of the free space that the object test may fill. */
 const FREE_SHARE_MAX = 0.25;
 
-export function driveSpeed(call: AdminCall): Promise<AdminReply> {
+export function driveSpeed(call: AdminCall): Promise<AdminReply<"POST speedtest/drive">> {
   const blockBytes = numberOf(call, "blocksize", { fallback: 4 * MIB, min: 4 * KIB, max: 64 * MIB });
   const fileBytes = numberOf(call, "filesize", { min: blockBytes, max: 1024 * GIB });
   if (blockBytes % (4 * KIB) !== 0) throw new AdminError("InvalidArgument", "blocksize must be a multiple of 4 KiB.");
 
   const { version } = call.context.server;
   const isSerial = call.optional("serial") === "true";
-  const lineOf = ({ endpoint, drives = [], error }: NodeResult): object => {
+  const lineOf = ({ endpoint, drives = [], error }: NodeResult) => {
     const drivePerf = drives.map(({ write, read, ...drive }) => ({
       ...drive,
       readThroughput: read,
@@ -40,7 +40,7 @@ export function driveSpeed(call: AdminCall): Promise<AdminReply> {
   return Promise.resolve(streamReply(withKeepAlive(call, lines)));
 }
 
-export function netSpeed(call: AdminCall): Promise<AdminReply> {
+export function netSpeed(call: AdminCall): Promise<AdminReply<"POST speedtest/net">> {
   if (onOtherNodes(call.node.peers).length === 0) {
     throw new AdminError(
       "NotImplemented",
@@ -62,7 +62,7 @@ export function netSpeed(call: AdminCall): Promise<AdminReply> {
 }
 
 /** Runs in a new bucket, which is deleted afterwards. The concurrency is not tuned. */
-export async function objectSpeed(call: AdminCall): Promise<AdminReply> {
+export async function objectSpeed(call: AdminCall): Promise<AdminReply<"POST speedtest/object">> {
   const { pools, peers, objects, rng } = call.node;
   const { server } = call.context;
   const sizeBytes = numberOf(call, "size", { min: 1, max: 5 * GIB });
@@ -145,7 +145,7 @@ function durationOf(call: AdminCall): number {
   return Math.min(DURATION_MS.max, durationMsOf(call, "duration", 0) || DURATION_MS.fallback);
 }
 
-function statsOf(nodes: readonly NodeResult[], phase: "put" | "get", sizeBytes: number): object {
+function statsOf(nodes: readonly NodeResult[], phase: "put" | "get", sizeBytes: number) {
   const phases = nodes.flatMap(({ objects }): Phase[] => (objects === undefined ? [] : [objects[phase]]));
   const ratesOf = (perSecond: number) => ({
     throughputPerSec: Math.round(perSecond * sizeBytes),
@@ -165,7 +165,7 @@ function statsOf(nodes: readonly NodeResult[], phase: "put" | "get", sizeBytes: 
 }
 
 /** In nanoseconds. `l5p` and `s5p` are the means of the longest and the shortest 5 %. */
-function timingsOf(samplesMs: readonly number[]): Record<string, number> {
+function timingsOf(samplesMs: readonly number[]) {
   const sorted = Float64Array.from(samplesMs).sort();
   const at = (share: number): number => sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))] ?? 0;
   const mean = (values: Float64Array): number =>
@@ -187,5 +187,6 @@ function timingsOf(samplesMs: readonly number[]): Record<string, number> {
     range: at(1) - at(0),
     sdev: Math.sqrt(mean(sorted.map((value) => (value - avg) ** 2))),
   };
-  return Object.fromEntries(Object.entries(timings).map(([name, ms]) => [name, nanoseconds(ms)]));
+  const entries = Object.entries(timings).map(([name, ms]) => [name, nanoseconds(ms)]);
+  return Object.fromEntries(entries) as typeof timings;
 }

@@ -2,7 +2,7 @@
  * WireError reports an invalid request. Its code is an S3 error code; errors.ts has the status and the default message.
  */
 import { OperatingError } from "#base/core/errors.ts";
-import type { Denial } from "#base/observe/served-request.ts";
+import type { Denial } from "#base/observe/live/records.ts";
 import type { S3Code } from "./errors.ts";
 
 export class WireError extends OperatingError<S3Code, { denial: Denial | undefined }> {}

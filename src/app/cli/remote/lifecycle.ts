@@ -10,21 +10,12 @@ import { bytesText } from "#base/core/formats/bytes-text.ts";
 import { counted } from "#base/core/formats/counted.ts";
 import { durationText } from "#base/observe/progress.ts";
 import { RemoteError } from "#base/remote/errors.ts";
-import { PREVIEW, type Preview } from "#features/lifecycle/preview.ts";
-import { BUCKET_STATUS } from "#features/lifecycle/status.ts";
-import type { LifecycleCounts } from "#features/lifecycle/tally.ts";
-import { FAILING_TRANSITIONS } from "#features/tiers/transition-failures.ts";
+import { type LifecycleCounts, PREVIEW, type Preview, STATUS_ROW, type StatusRow } from "#base/responses/lifecycle.ts";
 import type { Print } from "./operands.ts";
 import { timeText } from "./time-text.ts";
 
 const PATH = "/minio/admin/v3/lifecycle";
 const DATE = /^\d{4}-\d\d-\d\d(T.+(Z|[+-]\d\d:\d\d))?$/;
-
-const STATUS = z.union([
-  BUCKET_STATUS.extend({ failingTransitions: FAILING_TRANSITIONS.nullable().default(null) }),
-  z.object({ bucket: z.string(), error: z.string() }),
-]);
-type Status = z.infer<typeof STATUS>;
 
 export async function previewRules({ server, bucket }: RemotePath, call: Call, print: Print): Promise<number> {
   const at = call.text("at") ?? "";
@@ -54,7 +45,7 @@ export async function startRules({ server, bucket }: RemotePath, call: Call, pri
 /** Returns the exit code: 1 if a bucket's rules are not carried out, or its state is not known. */
 export async function lifecycleStatus({ server, bucket }: RemotePath, call: Call, print: Print): Promise<number> {
   const query = { bucket: bucket || undefined };
-  const buckets = z.array(STATUS).parse(await server.json({ method: "GET", path: `${PATH}/status`, query }));
+  const buckets = z.array(STATUS_ROW).parse(await server.json({ method: "GET", path: `${PATH}/status`, query }));
 
   print(shown(call, buckets, buckets.length === 0 ? noRules(bucket) : buckets.flatMap(statusLines)));
   return buckets.some(needsAttention) ? 1 : 0;
@@ -90,7 +81,7 @@ function elementOf(name: string, value: unknown): string {
   return `<${name}>${content.join("")}</${name}>`;
 }
 
-function needsAttention(status: Status): boolean {
+function needsAttention(status: StatusRow): boolean {
   if ("error" in status) return true;
   const hasFailed = [status.running, status.last].some((pass) => pass !== null && pass.failed > 0);
   return hasFailed || status.isOverdue || status.failingTransitions !== null;
@@ -125,7 +116,7 @@ export function previewLines(bucket: string, { keys, atMs, rules = [] }: Preview
   ];
 }
 
-function statusLines(status: Status): string[] {
+function statusLines(status: StatusRow): string[] {
   if ("error" in status) return [`${status.bucket}: not known, because ${status.error}`];
 
   const { bucket, rules, hasStarted, nextMs, isOverdue, running, last, failingTransitions } = status;

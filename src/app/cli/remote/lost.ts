@@ -2,24 +2,14 @@
  * `sherd lost`: queries a running server for the lost versions of the whole store. Exits with 1 if there may be any.
  */
 
-import { z } from "zod";
 import type { Call } from "#app/client/call.ts";
 import type { Connection } from "#app/client/connection.ts";
 import type { RemotePath } from "#app/client/places.ts";
 import { setName } from "#base/observe/status/status-verdict.ts";
+import { LOST_PAGE, type LostVersion } from "#base/responses/servers.ts";
 import type { Print } from "./operands.ts";
 
 const PATH = "/minio/admin/v3/lost-versions";
-const text = z.string();
-const PAGE = z.object({
-  pool: z.number(),
-  set: z.number(),
-  readable: z.boolean(),
-  overflowed: z.boolean(),
-  versions: z.array(z.object({ bucket: text, key: text, versionId: text, modTime: text, found: text, reason: text })),
-  nextMarker: text,
-});
-type Page = z.infer<typeof PAGE>;
 
 /** Runs `sherd lost`, and returns its exit code. */
 export async function lost({ server }: RemotePath, call: Call, print: Print): Promise<number> {
@@ -43,14 +33,14 @@ export async function lost({ server }: RemotePath, call: Call, print: Print): Pr
 }
 
 /** The name is quoted, because a key may have control characters. */
-function lineOf({ bucket, key, versionId, modTime, found }: Page["versions"][number]): string {
+function lineOf({ bucket, key, versionId, modTime, found }: LostVersion): string {
   const version = versionId === "" ? "no readable metadata" : `version ${versionId}  written ${modTime}`;
   return `${JSON.stringify(`${bucket}/${key}`)}  ${version}  found lost ${found}`;
 }
 
-async function* pages(server: Connection): AsyncGenerator<Page> {
+async function* pages(server: Connection) {
   for (let marker = "0/"; marker !== ""; ) {
-    const page = PAGE.parse(await server.json({ method: "GET", path: PATH, query: { marker } }));
+    const page = LOST_PAGE.parse(await server.json({ method: "GET", path: PATH, query: { marker } }));
     yield page;
     marker = page.nextMarker;
   }

@@ -1,6 +1,5 @@
 /** `sherd pool`: shows the pools of a running server, and starts, follows and cancels drains and rebalances. */
 
-import { z } from "zod";
 import type { Call } from "#app/client/call.ts";
 import type { Connection } from "#app/client/connection.ts";
 import { optionalSizeBytes } from "#app/config/option-values.ts";
@@ -11,50 +10,17 @@ import { bytesText } from "#base/core/formats/bytes-text.ts";
 import { counted } from "#base/core/formats/counted.ts";
 import { numberText, progressLine, shareOf, sumOf } from "#base/observe/status/move-progress.ts";
 import type { MoveFacts, PoolMoveFacts } from "#base/observe/status/pool-facts.ts";
-import { RESIZE_FACTS, resizeLines } from "#base/observe/status/resize-facts.ts";
+import { resizeLines } from "#base/observe/status/resize-facts.ts";
 import { RemoteError } from "#base/remote/errors.ts";
+import type { ResponseOf } from "#base/responses/admin-responses.ts";
+import { POOL_MOVES } from "#base/responses/servers.ts";
 import type { Print, RunOnServer } from "./operands.ts";
 
 const POLL_MS = 500;
 /** A node that is followed may restart. The command gives up when it has not responded for this long. */
 const SILENCE_MS_MAX = 120_000;
 
-const count = z.number();
-const text = z.string();
-
-const MOVE = z.object({
-  outcome: z.enum(["running", "complete", "canceled"]),
-  startedMs: count,
-  endedMs: count.nullable(),
-  versions: count,
-  bytes: count,
-  versionsLeft: count.nullable(),
-  bytesLeft: count.nullable(),
-  secondsLeft: count.nullable(),
-  versionsPerSecond: count,
-  bytesPerSecond: count,
-  bucket: text,
-  key: text,
-  uploads: count,
-  uploadKeys: z.array(text),
-  failedKeys: count,
-  isStuck: z.boolean(),
-  obstacle: text,
-  failures: z.array(z.object({ bucket: text, key: text, message: text })),
-});
-const POOL = z.object({
-  index: count,
-  argument: text,
-  state: text,
-  changedMs: count,
-  totalBytes: count,
-  freeBytes: count,
-  drain: MOVE.nullable(),
-  rebalance: MOVE.nullable(),
-});
-const STATUS = z.object({ pools: z.array(POOL), bandwidth: count, resize: RESIZE_FACTS.optional() });
-
-type Status = z.infer<typeof STATUS>;
+type Status = ResponseOf<"GET pools/moves">;
 type Kind = "drain" | "rebalance";
 
 class PoolError extends OperatingError<"NoSuchPool"> {}
@@ -169,7 +135,7 @@ class Session {
   }
 
   private async read(): Promise<Status> {
-    return STATUS.parse(await this.server.json({ method: "GET", path: "/minio/admin/v3/pools/moves" }));
+    return POOL_MOVES.parse(await this.server.json({ method: "GET", path: "/minio/admin/v3/pools/moves" }));
   }
 
   private async post(operation: string, query: Readonly<Record<string, string>> = {}): Promise<void> {

@@ -4,20 +4,13 @@ import { z } from "zod";
 import type { Call } from "#app/client/call.ts";
 import { jsonLines } from "#app/client/json-lines.ts";
 import type { RemotePath } from "#app/client/places.ts";
+import { FAILED_VERSION, QUEUED } from "#base/responses/buckets.ts";
 import type { Print } from "./operands.ts";
 
 /** The server queues all failed versions before it responds. */
 const RETRY_TIMEOUT_MS = 3_600_000;
 
 const PATH = "/minio/admin/v3/replication";
-const QUEUED = z.object({ queued: z.number() });
-const FailedVersion = z.object({
-  key: z.string(),
-  versionId: z.string(),
-  kind: z.string(),
-  arn: z.string(),
-  reason: z.string(),
-});
 
 export async function retryFailed({ server, bucket, key }: RemotePath, call: Call, print: Print): Promise<number> {
   const request = { method: "POST", path: `${PATH}/retry`, query: { bucket, prefix: key } } as const;
@@ -34,7 +27,7 @@ export async function listFailed(place: RemotePath, call: Call, print: Print): P
 
   let count = 0;
   for await (const line of jsonLines(response.body, z.unknown())) {
-    const { key, versionId, kind, arn, reason } = FailedVersion.parse(line);
+    const { key, versionId, kind, arn, reason } = FAILED_VERSION.parse(line);
     const text = `${JSON.stringify(key)}, ${kind} ${versionId}, to ${arn}\n  ${reason}`;
     print(`${call.has("json") ? JSON.stringify(line) : text}\n`);
     count++;

@@ -2,32 +2,13 @@
 
 import { UsageError } from "#app/config/usage-error.ts";
 import { isRefusal } from "#base/remote/errors.ts";
+import type { KeysOfUser } from "#base/responses/identities.ts";
 import { AdminApi } from "../admin-api.ts";
 import { type Call, jsonIn } from "../call.ts";
 import type { Provider } from "./policies.ts";
 
-const PATHS = { builtin: "", ldap: "idp/ldap/" };
+const PATHS = { builtin: "", ldap: "idp/ldap/" } as const;
 const NEVER = "1970-01-01T00:00:00Z";
-
-interface ListedKey {
-  readonly accessKey: string;
-  readonly expiration?: string;
-}
-
-interface KeysOfUser {
-  readonly serviceAccounts: readonly ListedKey[] | null;
-  readonly stsKeys: readonly ListedKey[] | null;
-}
-
-interface KeyInfo {
-  readonly parentUser: string;
-  readonly accountStatus: string;
-  readonly impliedPolicy: boolean;
-  readonly policy: string;
-  readonly name?: string;
-  readonly description?: string;
-  readonly expiration?: string;
-}
 
 /** The client makes the keys, so that a request that is repeated cannot leave a second one behind. */
 export async function addKey(call: Call, provider: Provider = "builtin"): Promise<void> {
@@ -100,7 +81,7 @@ export async function removeKey(call: Call): Promise<void> {
 
 export async function keyInfo(call: Call): Promise<void> {
   for (const accessKey of call.operands.slice(1)) {
-    const info = await new AdminApi(call).getSealed<KeyInfo>("info-service-account", { accessKey });
+    const info = await new AdminApi(call).getSealed("info-service-account", { accessKey });
     const lines = [
       `AccessKey: ${accessKey}`,
       `ParentUser: ${info.parentUser}`,
@@ -116,7 +97,7 @@ export async function keyInfo(call: Call): Promise<void> {
 
 export async function listKeysOfUser(call: Call): Promise<void> {
   const query = { user: call.operand(1) };
-  const found = await new AdminApi(call).getSealed<{ accounts: ListedKey[] | null }>("list-service-accounts", query);
+  const found = await new AdminApi(call).getSealed("list-service-accounts", query);
 
   for (const { accessKey, expiration } of found.accounts ?? []) {
     await call.say(`${accessKey.padEnd(20)} | ${expiryText(expiration)}`, { accessKey, expiration });
@@ -134,13 +115,9 @@ export async function listKeysOfUsers(call: Call, provider: Provider = "builtin"
 /** Without names, these are all users, or only the caller if it may not see others. */
 async function keysOfUsers(call: Call, provider: Provider): Promise<[string, KeysOfUser][]> {
   const api = new AdminApi(call);
-  const ask = async (query: Readonly<Record<string, string | string[]>>): Promise<[string, KeysOfUser][]> =>
-    Object.entries(
-      await api.getSealed<Record<string, KeysOfUser>>(`${PATHS[provider]}list-access-keys-bulk`, {
-        listType: "all",
-        ...query,
-      }),
-    );
+  const path = `${PATHS[provider]}list-access-keys-bulk` as const;
+  const ask = async (query: Readonly<Record<string, string | string[]>>) =>
+    Object.entries(await api.getSealed(path, { listType: "all", ...query }));
 
   const names = call.operands.slice(1);
   if (names.length > 0) return await ask({ [provider === "ldap" ? "userDNs" : "users"]: names });

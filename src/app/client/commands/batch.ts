@@ -1,22 +1,13 @@
 /** The commands `batch …`. */
+import type { Job, JobMetric } from "#base/responses/buckets.ts";
 import { AdminApi, adminRequest, parsed } from "../admin-api.ts";
-import { type Call, ClientError, type Fields } from "../call.ts";
+import { type Call, ClientError } from "../call.ts";
 
 const POLL_MS = 1_000;
 
-type Job = Record<"id" | "type" | "user" | "started", string>;
-
-/** One of the sections has the counts, by the type of the job. */
-interface JobMetric extends Partial<Record<"replicate" | "rotation" | "expired", Fields>> {
-  readonly complete: boolean;
-  readonly failed: boolean;
-  /** Only sherd has it. */
-  readonly failure?: string;
-}
-
 export async function start(call: Call): Promise<void> {
   const definition = Buffer.from(await call.document(call.operand(1)));
-  const result = parsed<Job>(
+  const result = parsed<"POST start-job">(
     await new AdminApi(call).server.callOnce(adminRequest("POST", "start-job", {}, definition)),
   );
   await call.say(`Started the job \`${result.id}\`.`, { result });
@@ -31,7 +22,7 @@ export async function printYaml(call: Call, verb: "generate" | "describe"): Prom
 
 export async function list(call: Call): Promise<void> {
   const api = new AdminApi(call);
-  const found = await api.get<{ jobs: Job[] | null }>("list-jobs", { jobType: call.text("type") });
+  const found = await api.get("list-jobs", { jobType: call.text("type") });
 
   const jobs: (Job & { status: string })[] = [];
   for (const job of found.jobs ?? []) {
@@ -67,7 +58,7 @@ export async function cancel(call: Call): Promise<void> {
 }
 
 async function metricOf(api: AdminApi, jobId: string): Promise<JobMetric> {
-  return (await api.get<{ LastMetric: JobMetric }>("status-job", { jobId })).LastMetric;
+  return (await api.get("status-job", { jobId })).LastMetric;
 }
 
 function stateOf({ complete, failed }: JobMetric): string {

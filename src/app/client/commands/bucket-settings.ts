@@ -27,7 +27,7 @@ export async function putQuota(call: Call, bytes: number): Promise<void> {
 
 export async function quotaInfo(call: Call): Promise<void> {
   const { bucket } = bucketOf(call, call.operand(0));
-  const found = await new AdminApi(call).get<{ quota?: number; size?: number }>("get-bucket-quota", { bucket });
+  const found = await new AdminApi(call).get("get-bucket-quota", { bucket });
   await sayQuota(call, bucket, found.size || found.quota || 0);
 }
 

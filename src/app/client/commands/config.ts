@@ -2,7 +2,7 @@
 import { basename } from "node:path";
 import { readPieces, replaceFile, statOf } from "#base/sys/user-files.ts";
 import { AdminApi, adminRequest, parsed } from "../admin-api.ts";
-import { type Call, ClientError, type Fields } from "../call.ts";
+import { type Call, ClientError } from "../call.ts";
 import { remotePlaceOf } from "../places.ts";
 
 const PAIR = /(\w+)=(?:"((?:[^"\\]|\\.)*)"|(\S*))/g;
@@ -13,10 +13,7 @@ export async function setConfig(call: Call): Promise<void> {
   if (line.includes("=")) return await change(call, "PUT", "set-config-kv");
 
   const query = { subSys: call.operand(1).replace(/:.*/, ""), key: call.operand(2) };
-  const help = await new AdminApi(call).get<{ keysHelp: { key: string; description: string }[] }>(
-    "help-config-kv",
-    query,
-  );
+  const help = await new AdminApi(call).get("help-config-kv", query);
   await call.say(
     help.keysHelp.map(({ key, description }) => `${key.padEnd(30)}  ${description}`),
     { help },
@@ -75,10 +72,7 @@ export async function configHistory(call: Call): Promise<void> {
   }
 
   const query = { count: String(call.integer("count") ?? 10) };
-  const found = await api.getSealed<Record<"restoreId" | "createTime" | "data", string>[]>(
-    "list-config-history-kv",
-    query,
-  );
+  const found = await api.getSealed("list-config-history-kv", query);
 
   const entries = found.map(({ data, ...entry }) => ({ ...entry, targets: data }));
   await call.say(
@@ -95,7 +89,7 @@ export async function restoreConfig(call: Call): Promise<void> {
 
 export async function kmsKeyStatus(call: Call): Promise<void> {
   const request = { method: "GET", path: "/minio/kms/v1/key/status", query: { "key-id": call.operand(1) } } as const;
-  const status = parsed<Record<string, string | undefined>>(await new AdminApi(call).server.call(request));
+  const status = parsed<"GET /minio/kms/v1/key/status">(await new AdminApi(call).server.call(request));
 
   const keyId = status["key-id"];
   const problem = status["encryption-error"] ?? status["decryption-error"];
@@ -126,8 +120,7 @@ export async function exportArchive(call: Call, kind: "iam" | "bucket"): Promise
 }
 
 export async function importIdentities(call: Call): Promise<void> {
-  type Outcome = { added: Record<string, unknown[]>; failed: Record<string, { name: string; error: unknown }[]> };
-  const outcome = await sendArchive<Outcome>(call, "import-iam-v2");
+  const outcome = await sendArchive(call, "import-iam-v2");
 
   await call.say(
     Object.entries(outcome.added).map(([kind, names]) => `${kind}: ${names.length} imported`),
@@ -139,24 +132,25 @@ export async function importIdentities(call: Call): Promise<void> {
 }
 
 export async function importBuckets(call: Call): Promise<void> {
-  type Result = { readonly error?: string } & Record<string, { readonly error?: string }>;
-  const { buckets } = await sendArchive<{ buckets?: Record<string, Result> }>(call, "import-bucket-metadata");
+  const { buckets } = await sendArchive(call, "import-bucket-metadata");
   const results = Object.entries(buckets ?? {});
   if (results.length === 0) call.warn("The archive has no such buckets, so nothing was imported.");
 
   for (const [bucket, { error, ...settings }] of results) {
-    const problems = Object.entries(settings).flatMap(([name, one]) => (one.error ? [`${name}: ${one.error}`] : []));
-    if (error) problems.push(error);
+    const problems = Object.entries(settings).flatMap(([name, one]) => {
+      return typeof one === "object" && one.error ? [`${name}: ${one.error}`] : [];
+    });
+    if (error) problems.push(String(error));
 
     if (problems.length > 0) await call.fail(bucket, problems.join("; "));
     else await call.say(`Imported the settings of ${bucket}.`, { bucket, settings });
   }
 }
 
-async function sendArchive<T extends Fields>(call: Call, operation: string): Promise<T> {
+async function sendArchive<P extends string>(call: Call, operation: P) {
   const { bucket } = remotePlaceOf(call, call.operand(0));
   const pieces: Buffer[] = [];
   for await (const piece of readPieces(call.operand(1))) pieces.push(Buffer.from(piece));
 
-  return parsed(await new AdminApi(call).send("PUT", operation, { bucket }, Buffer.concat(pieces)));
+  return parsed<`PUT ${P}`>(await new AdminApi(call).send("PUT", operation, { bucket }, Buffer.concat(pieces)));
 }

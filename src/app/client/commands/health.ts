@@ -5,11 +5,12 @@ import { counted } from "#base/core/formats/counted.ts";
 import { durationText } from "#base/observe/progress.ts";
 import { RemoteClient } from "#base/remote/client.ts";
 import { RemoteError } from "#base/remote/errors.ts";
+import type { NodeInfo, ObjectSpeed, ServerInfo, SpeedLine } from "#base/responses/servers.ts";
 import { fetchTransport } from "#base/sys/net/transport.ts";
 import { readSettingFile } from "#base/sys/setting-files.ts";
 import { AdminApi, adminRequest, parsed } from "../admin-api.ts";
 import { LOCAL } from "../aliases.ts";
-import { type Call, ClientError, type Fields } from "../call.ts";
+import { type Call, ClientError } from "../call.ts";
 import type { Connection } from "../connection.ts";
 import { remotePlaceOf } from "../places.ts";
 
@@ -73,7 +74,7 @@ export async function ping(call: Call): Promise<void> {
 export async function service(call: Call, action: "restart" | "stop"): Promise<void> {
   const query = { action, "dry-run": String(call.has("dry-run")), type: "2" };
   const response = await new AdminApi(call).server.callOnce(adminRequest("POST", "service", query));
-  const result = parsed<{ results?: { host: string; err?: string }[] }>(response);
+  const result = parsed<"POST service">(response);
 
   const done = call.has("dry-run") ? `can ${action}` : `has been told to ${action}`;
   await call.say(`\`${call.operand(0)}\` ${done}.`, { serverURL: call.operand(0), result });
@@ -126,24 +127,8 @@ function clientsOfContainer({ shell }: Call): RemoteClient[] {
   return origins.map((origin) => new RemoteClient({ origin, region: "", credentials }, deps));
 }
 
-interface NodeInfo {
-  readonly endpoint: string;
-  readonly state: string;
-  readonly uptime?: number;
-  readonly version?: string;
-  readonly drives?: readonly { readonly state: string }[];
-}
-
-interface ServerInfo {
-  readonly servers?: readonly NodeInfo[];
-  readonly usage?: { readonly size: number };
-  readonly buckets?: { readonly count: number };
-  readonly objects?: { readonly count: number };
-  readonly backend?: { readonly onlineDisks: number; readonly offlineDisks: number; readonly standardSCParity: number };
-}
-
 export async function serverInfo(call: Call): Promise<void> {
-  const info = await new AdminApi(call).get<ServerInfo>("info");
+  const info: Partial<ServerInfo> = await new AdminApi(call).get("info");
   const { servers = [], usage, buckets, objects, backend } = info;
 
   const counts = `${counted(buckets?.count ?? 0, "bucket")}, ${counted(objects?.count ?? 0, "object")}`;
@@ -167,24 +152,9 @@ function nodeLines({ endpoint, state, uptime = 0, version = "", drives = [] }: N
 
 export async function topLocks(call: Call): Promise<void> {
   const query = { count: String(call.integer("count") ?? 10) };
-  for (const lock of await new AdminApi(call).get<Fields[]>("top/locks", query)) {
-    await call.say(["time", "owner", "source", "resource"].map((name) => lock[name]).join("  "), lock);
+  for (const lock of await new AdminApi(call).get("top/locks", query)) {
+    await call.say([lock.time, lock.owner, lock.source, lock.resource].join("  "), lock);
   }
-}
-
-interface SpeedResult extends Fields {
-  readonly endpoint?: string;
-  readonly string?: string;
-  readonly drivePerf?: readonly { path: string; readThroughput: number; writeThroughput: number; error?: string }[];
-  readonly nodeResults?: readonly { endpoint: string; tx: number; rx: number; error?: string }[];
-  readonly PUTStats?: ObjectSpeed;
-  readonly GETStats?: ObjectSpeed;
-}
-
-interface ObjectSpeed {
-  readonly throughputPerSec: number;
-  readonly objectsPerSec: number;
-  readonly servers?: readonly { readonly endpoint: string; readonly err?: string }[];
 }
 
 export async function speedTest(call: Call, kind: "drive" | "net" | "object"): Promise<void> {
@@ -195,7 +165,7 @@ export async function speedTest(call: Call, kind: "drive" | "net" | "object"): P
     object: { duration, size: String(call.bytes("size") ?? 64 * 1024 ** 2), concurrent: call.text("concurrent") },
   };
 
-  for await (const result of new AdminApi(call).lines<SpeedResult>("POST", `speedtest/${kind}`, queries[kind])) {
+  for await (const result of new AdminApi(call).lines("POST", `speedtest/${kind}`, queries[kind])) {
     await call.say(speedLines(result), result);
 
     const { string, drivePerf = [], nodeResults = [], PUTStats, GETStats } = result;
@@ -205,7 +175,7 @@ export async function speedTest(call: Call, kind: "drive" | "net" | "object"): P
   }
 }
 
-function speedLines({ endpoint, drivePerf = [], nodeResults = [], PUTStats, GETStats }: SpeedResult): string[] {
+function speedLines({ endpoint, drivePerf = [], nodeResults = [], PUTStats, GETStats }: SpeedLine): string[] {
   const rate = (bytes: number): string => `${bytesText(bytes)}/s`;
   const ofObjects = (verb: string, stats?: ObjectSpeed): string[] =>
     stats === undefined ? [] : [`${verb}: ${rate(stats.throughputPerSec)}, ${stats.objectsPerSec} objects/s`];

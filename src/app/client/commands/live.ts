@@ -1,7 +1,8 @@
 /** The commands `watch`, `admin trace` and `admin logs`. They run until they are interrupted, or the server stops. */
 import { Glob } from "#base/core/formats/glob.ts";
+import type { HeaderLists, TraceRecord } from "#base/observe/live/records.ts";
 import { AdminApi } from "../admin-api.ts";
-import { type Call, ClientError, type Fields } from "../call.ts";
+import { type Call, ClientError } from "../call.ts";
 import { jsonLines } from "../json-lines.ts";
 import { remotePlaceOf } from "../places.ts";
 import { ruleOfFlags } from "./events.ts";
@@ -10,18 +11,6 @@ interface EventRecord {
   readonly eventTime: string;
   readonly eventName: string;
   readonly s3: { readonly bucket: { readonly name: string }; readonly object: { key: string; size?: number } };
-}
-
-type HeaderLists = Readonly<Record<string, readonly string[]>>;
-
-interface TraceRecord extends Fields {
-  readonly path: string;
-  /** In nanoseconds. */
-  readonly dur: number;
-  readonly http?: {
-    readonly request: { readonly method: string; readonly rawquery?: string; readonly headers?: HeaderLists };
-    readonly response: { readonly statuscode: number; readonly headers?: HeaderLists; readonly body?: string };
-  };
 }
 
 export async function watch(call: Call): Promise<void> {
@@ -51,7 +40,7 @@ export async function trace(call: Call): Promise<void> {
   const paths = Glob.of((call.text("path-pattern") ?? "*").replace(/^\//, ""));
   const methods = call.texts("method").map((method) => method.toUpperCase());
 
-  for await (const record of new AdminApi(call).lines<TraceRecord>("GET", "trace", query)) {
+  for await (const record of new AdminApi(call).lines("GET", "trace", query)) {
     const hasMethod = methods.length === 0 || methods.includes(record.http?.request.method ?? "");
     if (!hasMethod || !paths.matches(record.path.replace(/^\//, ""))) continue;
 
@@ -79,9 +68,9 @@ function detailLines({ http }: TraceRecord): string[] {
 export async function logs(call: Call): Promise<void> {
   const query = { node: call.operand(1), limit: String(call.integer("last") ?? 0), logType: "all" };
 
-  for await (const entry of new AdminApi(call).lines<Fields & { error?: Fields }>("GET", "log", query)) {
+  for await (const entry of new AdminApi(call).lines("GET", "log", query)) {
     const { time, node, level, message, error, ConsoleMsg } = entry;
-    await call.say([time, node, level, message || error?.["message"] || ConsoleMsg].filter(Boolean).join("  "), entry);
+    await call.say([time, node, level, message || error?.message || ConsoleMsg].filter(Boolean).join("  "), entry);
   }
   throw ended();
 }

@@ -1,16 +1,9 @@
 /** The commands `admin policy …`. */
 import { UsageError } from "#app/config/usage-error.ts";
+import type { Names } from "#base/responses/identities.ts";
 import { AdminApi } from "../admin-api.ts";
 import type { Call, Fields } from "../call.ts";
 import { unless } from "../connection.ts";
-
-type Names = readonly string[] | null;
-
-interface Entities {
-  readonly userMappings?: readonly { readonly user: string; readonly policies: Names }[];
-  readonly groupMappings?: readonly { readonly group: string; readonly policies: Names }[];
-  readonly policyMappings?: readonly { readonly policy: string; readonly users: Names; readonly groups: Names }[];
-}
 
 /** Who keeps the users: the server, or a directory. */
 export type Provider = "builtin" | "ldap";
@@ -24,13 +17,13 @@ export async function create(call: Call): Promise<void> {
 }
 
 export async function list(call: Call): Promise<void> {
-  const policies = await new AdminApi(call).get<Fields>("list-canned-policies");
+  const policies = await new AdminApi(call).get("list-canned-policies");
   for (const name of Object.keys(policies).sort()) await call.say(name, fieldsOf(name));
 }
 
 export async function info(call: Call): Promise<void> {
   const name = call.operand(1);
-  const policyInfo = await new AdminApi(call).get<Fields>("info-canned-policy", { name, v: "2" });
+  const policyInfo = await new AdminApi(call).get("info-canned-policy", { name, v: "2" });
   await call.say(JSON.stringify(policyInfo), fieldsOf(name, policyInfo));
 }
 
@@ -85,7 +78,7 @@ export async function entities(call: Call): Promise<void> {
   if (flags.some((flag) => call.texts(flag).length > 1)) throw new UsageError("give each flag once");
 
   const query = Object.fromEntries(flags.map((flag) => [flag, call.text(flag)]));
-  const result = await new AdminApi(call).getSealed<Entities>("idp/builtin/policy-entities", query);
+  const result = await new AdminApi(call).getSealed("idp/builtin/policy-entities", query);
 
   const { userMappings = [], groupMappings = [], policyMappings = [] } = result;
   const text = (names: Names): string => names?.join(", ") || "none";

@@ -8,6 +8,7 @@ import {
   type XmlContent,
   type XmlElement,
 } from "#base/core/formats/xml.ts";
+import type { Target } from "#base/responses/buckets.ts";
 import { AdminApi, parsed } from "../admin-api.ts";
 import { aliasInUrl, type FoundAlias } from "../aliases.ts";
 import { type Call, ClientError, type Fields } from "../call.ts";
@@ -23,8 +24,6 @@ const SWITCHES: Readonly<Record<string, readonly string[]>> = {
   "existing-objects": ["ExistingObjectReplication"],
   "metadata-sync": ["SourceSelectionCriteria", "ReplicaModifications"],
 };
-
-type Target = Fields & { readonly arn: string; readonly endpoint: string; readonly targetbucket: string };
 
 export async function add(call: Call): Promise<void> {
   const url = call.operand(0);
@@ -165,7 +164,7 @@ export async function resync(call: Call, op: "start" | "status"): Promise<void> 
       ? { "replication-reset": "", "reset-id": call.shell.rng.uuid() }
       : { "replication-reset-status": "" };
   const response = await server.call({ method: op === "start" ? "PUT" : "GET", bucket, query: { ...query, arn } });
-  const resyncInfo = parsed<{ target?: Fields[] }>(response);
+  const resyncInfo = parsed(response) as { target?: Fields[] };
 
   const lines = (resyncInfo.target ?? []).map(resyncLine);
   await call.say(lines.length === 0 ? "There is no resync." : lines, { op, url, resyncInfo, targetArn: "" });
@@ -177,7 +176,7 @@ function resyncLine({ arn, resyncStatus, replicationCount = 0, failedReplication
 
 export async function backlog(call: Call): Promise<void> {
   const { bucket, key } = placeInBucket(call, call.operand(0));
-  for await (const diff of new AdminApi(call).lines<Fields>("POST", "replication/diff", { bucket, prefix: key })) {
+  for await (const diff of new AdminApi(call).lines("POST", "replication/diff", { bucket, prefix: key })) {
     const { replTimestamp, rStatus, dStatus, versionId, object } = diff;
     await call.say(`${replTimestamp}  ${rStatus || dStatus}  ${versionId}  ${object}`, diff);
   }
@@ -275,6 +274,6 @@ async function putRules({ server, bucket }: RemotePath, rules: readonly XmlConte
 }
 
 async function targetsOf(call: Call, bucket: string): Promise<Target[]> {
-  const request = new AdminApi(call).get<Target[]>("list-remote-targets", { bucket, type: "" });
+  const request = new AdminApi(call).get("list-remote-targets", { bucket, type: "" });
   return (await unless("XMinioAdminRemoteTargetNotFoundError", request)) ?? [];
 }

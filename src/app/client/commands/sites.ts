@@ -1,6 +1,8 @@
 /** The commands `admin replicate …`, for site replication. A site has the name of the alias with which it was added. */
 import { UsageError } from "#app/config/usage-error.ts";
 import { bytesText } from "#base/core/formats/bytes-text.ts";
+import type { WholeResponse } from "#base/remote/client.ts";
+import type { Site, SiteStatus } from "#base/responses/sites.ts";
 import { AdminApi, parsed } from "../admin-api.ts";
 import { type Call, ClientError, type Fields } from "../call.ts";
 import { remotePlaceOf } from "../places.ts";
@@ -18,24 +20,6 @@ const KINDS = [
   ["expiry rules", "ILMExpiryRules", "ILMExpiryStats"],
 ] as const;
 
-interface Site {
-  readonly name: string;
-  readonly endpoint: string;
-  readonly deploymentID: string;
-  readonly defaultbandwidth?: { readonly bandwidthLimitPerBucket: number };
-}
-
-type BySite<T> = Readonly<Record<string, T>>;
-
-type Status = Partial<Record<(typeof KINDS)[number][2], Record<string, BySite<Fields>> | null>> & {
-  readonly Enabled: boolean;
-  /** Only sherd has these two. */
-  readonly InSync?: boolean;
-  readonly Errors?: Readonly<Record<string, string>>;
-  readonly Sites: BySite<Site>;
-  readonly StatsSummary: BySite<Readonly<Record<string, number>>>;
-};
-
 export async function add(call: Call): Promise<void> {
   const sites = call.operands.map((operand) => {
     const { name, alias } = remotePlaceOf(call, operand).server;
@@ -43,7 +27,7 @@ export async function add(call: Call): Promise<void> {
   });
 
   const query = { ...VERSION, replicateILMExpiry: String(call.has("replicate-ilm-expiry")) };
-  await report(call, parsed(await new AdminApi(call).sendSealed("PUT", "site-replication/add", query, sites)));
+  await report(call, await new AdminApi(call).sendSealed("PUT", "site-replication/add", query, sites));
 }
 
 export async function update(call: Call): Promise<void> {
@@ -64,7 +48,7 @@ export async function update(call: Call): Promise<void> {
     enableILMExpiryReplication: String(enables),
     disableILMExpiryReplication: String(disables),
   };
-  await report(call, parsed(await new AdminApi(call).sendSealed("PUT", "site-replication/edit", query, site)));
+  await report(call, await new AdminApi(call).sendSealed("PUT", "site-replication/edit", query, site));
 }
 
 export async function remove(call: Call): Promise<void> {
@@ -73,24 +57,25 @@ export async function remove(call: Call): Promise<void> {
   if (!call.has("force") || all === sites.length > 0) throw new UsageError("give --force, and either sites or --all");
 
   const body = Buffer.from(JSON.stringify({ sites, all }));
-  await report(call, parsed(await new AdminApi(call).send("PUT", "site-replication/remove", VERSION, body)));
+  await report(call, await new AdminApi(call).send("PUT", "site-replication/remove", VERSION, body));
 }
 
 /** The server responds with 200 also if the change has reached only some sites. */
-async function report(call: Call, result: Fields): Promise<void> {
-  await call.say(String(result["status"]), result);
+async function report(call: Call, response: WholeResponse): Promise<void> {
+  const result = parsed<"PUT site-replication/add">(response);
+  await call.say(result.status, result);
 
-  const problem = result["errorDetail"] || result["initialSyncErrorMessage"];
+  const problem = result.errorDetail || result.initialSyncErrorMessage;
   if (problem) await call.fail("", problem);
 }
 
-function infoOf(call: Call): Promise<{ enabled: boolean; sites?: Site[] }> {
+function infoOf(call: Call) {
   return new AdminApi(call).get("site-replication/info", VERSION);
 }
 
 export async function info(call: Call): Promise<void> {
   const found = await infoOf(call);
-  const lines = (found.sites ?? []).map(({ deploymentID, name, endpoint, defaultbandwidth }) => {
+  const lines = (found.sites ?? []).map(({ deploymentID, name, endpoint, defaultbandwidth }: Partial<Site>) => {
     const limit = defaultbandwidth?.bandwidthLimitPerBucket;
     return `${deploymentID}  ${name}  ${endpoint}${limit ? `  ${bytesText(limit)}/s for each bucket` : ""}`;
   });
@@ -103,19 +88,19 @@ export async function status(call: Call): Promise<void> {
     "true",
   ]);
   const query = { ...VERSION, ...Object.fromEntries(wanted) };
-  const found = await new AdminApi(call).get<Status>("site-replication/status", query);
+  const found = await new AdminApi(call).get("site-replication/status", query);
   await call.say(found.Enabled ? statusLines(found) : "Site replication is not set up.", found);
 }
 
-function statusLines(found: Status): string[] {
+function statusLines(found: SiteStatus): string[] {
   const lines =
     found.InSync === undefined ? [] : [found.InSync ? "All sites are in sync." : "The sites are not in sync."];
 
-  for (const [id, { name, endpoint }] of Object.entries(found.Sites)) {
+  for (const [id, { name, endpoint }] of Object.entries(found.Sites ?? {})) {
     const error = found.Errors?.[name];
     lines.push("", `${name}  ${endpoint}${error === undefined ? "" : `  does not respond: ${error}`}`);
 
-    const counts = found.StatsSummary[id] ?? {};
+    const counts = found.StatsSummary?.[id] ?? {};
     for (const [label, counted, field] of KINDS) {
       const total = counts[`Total${counted}Count`] ?? 0;
       if (total > 0) lines.push(`  ${label}: ${counts[`Replicated${counted}`] ?? 0} of ${total} in sync`);
@@ -143,15 +128,15 @@ function differencesIn(row: Fields): string[] {
 export async function resync(call: Call, operation: "start" | "cancel"): Promise<void> {
   const body = Buffer.from(JSON.stringify(await peerOf(call)));
   const query = { ...VERSION, operation };
-  await report(call, parsed(await new AdminApi(call).send("PUT", "site-replication/resync/op", query, body)));
+  await report(call, await new AdminApi(call).send("PUT", "site-replication/resync/op", query, body));
 }
 
 /** Shows the present state, and does not wait for the end. */
 export async function resyncStatus(call: Call): Promise<void> {
   const query = { types: RESYNC_METRICS, n: "1", "by-depID": (await peerOf(call)).deploymentID };
 
-  for await (const line of new AdminApi(call).lines<{ aggregated: { siteResync?: Fields } }>("GET", "metrics", query)) {
-    const progress = line.aggregated.siteResync;
+  for await (const line of new AdminApi(call).lines("GET", "metrics", query)) {
+    const progress = (line as { aggregated: { siteResync?: Fields } }).aggregated.siteResync;
     if (progress === undefined) throw new ClientError("there is no resync to this site");
 
     const { resyncStatus: state, replicationCount = 0, failedReplicationCount = 0 } = progress;
@@ -165,7 +150,7 @@ async function peerOf(call: Call): Promise<Site> {
   const named = sites.find(({ name }) => name === call.operand(1));
   if (named !== undefined) return named;
 
-  const { deploymentID } = await new AdminApi(call, call.operand(1)).get<Fields>("info");
+  const { deploymentID } = await new AdminApi(call, call.operand(1)).get("info");
   const site = sites.find((one) => one.deploymentID === deploymentID);
   if (site === undefined) throw new ClientError(`${call.operand(1)} is not one of the sites`);
   return site;

@@ -13,14 +13,6 @@ const POLL_MS = 1_000;
 /** The types of tier, and the field that has their settings. */
 const BLOCKS = new Map(Object.entries({ minio: "MinIO", s3: "S3" } as const));
 
-type Backend = Partial<Record<"Endpoint" | "Bucket" | "Prefix", string>>;
-type Tier = Record<"Name" | "Type", string> & Partial<Record<"MinIO" | "S3", Backend>>;
-
-interface TierUsage {
-  readonly Name: string;
-  readonly Stats: Record<"totalSize" | "numVersions", number>;
-}
-
 export async function add(call: Call): Promise<void> {
   const Type = call.operand(0).toLowerCase();
   const Name = call.operand(2).toUpperCase();
@@ -65,16 +57,16 @@ export async function change(call: Call, verb: "check" | "update" | "rm"): Promi
 }
 
 export async function list(call: Call): Promise<void> {
-  const tiers = await new AdminApi(call).get<Tier[]>("tier");
+  const tiers = await new AdminApi(call).get("tier");
   const lines = tiers.map((tier) => {
-    const { Endpoint, Bucket, Prefix = "" } = tier[BLOCKS.get(tier.Type) ?? "S3"] ?? {};
+    const { Endpoint, Bucket, Prefix = "" } = tier[BLOCKS.get(tier.Type ?? "") ?? "S3"] ?? {};
     return `${tier.Name}  ${tier.Type}  ${Endpoint === undefined ? "" : `${Endpoint}/${Bucket}/${Prefix}`}`;
   });
   await call.say(lines.length === 0 ? "There are no tiers." : lines, { tiers });
 }
 
 export async function info(call: Call): Promise<void> {
-  const all = await new AdminApi(call).get<TierUsage[]>("tier-stats");
+  const all = await new AdminApi(call).get("tier-stats");
   const tiers = all.filter(({ Name }) => call.operand(1) === "" || Name === call.operand(1).toUpperCase());
 
   const lines = tiers.map(

@@ -1,21 +1,10 @@
 /** The commands `admin user …` and `admin group …`. */
+import type { UserInfo } from "#base/responses/identities.ts";
 import { AdminApi } from "../admin-api.ts";
 import type { Call, Fields } from "../call.ts";
 import { keysOf } from "./alias.ts";
 
 type Status = "enabled" | "disabled";
-
-interface User {
-  readonly status: string;
-  readonly policyName?: string;
-  readonly memberOf?: readonly string[];
-}
-
-interface Group {
-  readonly status: string;
-  readonly members: readonly string[] | null;
-  readonly policy: string;
-}
 
 export async function addUser(call: Call): Promise<void> {
   const [accessKey = "", secretKey = ""] = await keysOf(call, call.operands.slice(1));
@@ -26,7 +15,7 @@ export async function addUser(call: Call): Promise<void> {
 
 export async function listUsers(call: Call): Promise<void> {
   const api = new AdminApi(call);
-  const users = await api.getSealed<Record<string, User>>("list-users");
+  const users = await api.getSealed("list-users");
 
   for (const [name, user] of Object.entries(users)) {
     const line = `${user.status.padEnd(9)}  ${name.padEnd(20)}  ${(user.policyName ?? "").padEnd(20)}`;
@@ -37,7 +26,7 @@ export async function listUsers(call: Call): Promise<void> {
 export async function userInfo(call: Call): Promise<void> {
   const api = new AdminApi(call);
   const accessKey = call.operand(1);
-  const user = await api.get<User>("user-info", { accessKey });
+  const user = await api.get("user-info", { accessKey });
 
   const { status, policyName = "", memberOf = [] } = user;
   const lines = [`AccessKey: ${accessKey}`, `Status: ${status}`, `PolicyName: ${policyName}`];
@@ -45,10 +34,10 @@ export async function userInfo(call: Call): Promise<void> {
   await call.say([...lines, `MemberOf: [${memberOf.join(" ")}]`], fields);
 }
 
-async function fieldsOf(api: AdminApi, accessKey: string, user: User): Promise<Fields> {
+async function fieldsOf(api: AdminApi, accessKey: string, user: UserInfo): Promise<Fields> {
   const groups: Fields[] = [];
   for (const name of user.memberOf ?? []) {
-    const { policy } = await api.get<Group>("group", { group: name });
+    const { policy } = await api.get("group", { group: name });
     groups.push({ name, policies: policy === "" ? undefined : policy.split(",") });
   }
 
@@ -88,13 +77,13 @@ async function changeMembers(call: Call, isRemove: boolean) {
 }
 
 export async function listGroups(call: Call): Promise<void> {
-  const groups = await new AdminApi(call).get<string[]>("groups");
+  const groups = await new AdminApi(call).get("groups");
   await call.say(groups, { groups });
 }
 
 export async function groupInfo(call: Call): Promise<void> {
   const groupName = call.operand(1);
-  const { status, policy, members } = await new AdminApi(call).get<Group>("group", { group: groupName });
+  const { status, policy, members } = await new AdminApi(call).get("group", { group: groupName });
 
   const lines = [
     `Group: ${groupName}`,

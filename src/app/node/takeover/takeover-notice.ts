@@ -5,10 +5,10 @@
 
 import { messageOf } from "#base/core/message-of.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
+import type { TakeoverReport } from "#base/responses/settings.ts";
 import { decodeBucketMetadata } from "#domain/bucket/metadata-format.ts";
 import type { ConfigStore } from "#features/settings/config-store.ts";
 import { ignoredBucketSettings, mayHaveOldFiles } from "#features/settings/ignored-settings.ts";
-import type { TakeoverReport } from "#features/settings/takeover-report.ts";
 import { MINIO_STATE_PATH, minioPeersIn } from "#features/sites/minio-state.ts";
 import { clusterHealth } from "#store/erasure/set/health.ts";
 import type { Store } from "#store/erasure/store.ts";

@@ -6,6 +6,7 @@ import { z } from "zod";
 import { EVENT_TEXTS } from "../history/events.ts";
 import { entryText, type LogFields } from "../log.ts";
 import type { Feed, Feeds } from "./feed.ts";
+import type { LogRecord } from "./records.ts";
 
 export const KEPT_ENTRIES_MAX = 1_000;
 /** Longer values of fields are cut. A client can choose some of them, such as the key. */
@@ -40,7 +41,7 @@ export class ServerLog {
   constructor(feeds: Feeds, identity: NodeIdentity) {
     const isWanted = ({ node }: LogFilter): boolean =>
       node === "" || node.toLowerCase() === identity.node.toLowerCase();
-    const render = (entry: LogEntry): string => JSON.stringify(logRecordOf(entry, identity));
+    const render = (entry: LogEntry): string => JSON.stringify(logRecordOf(entry, identity) satisfies LogRecord);
     const backlog = (filter: LogFilter): string[] =>
       isWanted(filter) ? this.kept.slice(-filter.last).map(render) : [];
 
@@ -67,8 +68,8 @@ function keep(entries: LogEntry[], entry: LogEntry): void {
   if (entries.length > KEPT_ENTRIES_MAX) entries.shift();
 }
 
-/** Returns the entry as clients and `logger_webhook` targets receive it. `event` and `fields` exist only in sherd. */
-export function logRecordOf({ timeMs, level, event, fields }: LogEntry, { node, deploymentId }: NodeIdentity): object {
+/** Returns the entry as clients and `logger_webhook` targets receive it. */
+export function logRecordOf({ timeMs, level, event, fields }: LogEntry, { node, deploymentId }: NodeIdentity) {
   const { requestId, api, bucket, key } = fields;
   const message = entryText(event, fields);
   return {

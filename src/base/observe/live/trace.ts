@@ -1,13 +1,11 @@
-/**
- * The records that `mc admin trace` shows. Their fields are MinIO's, but for `user` and `denial`.
- * Source: docs/admin.md §3.10.
- */
+/** Makes the records that `mc admin trace` shows. Source: docs/admin.md §3.10. */
 import { z } from "zod";
 import { formatRfc3339 } from "#base/core/formats/go-time.ts";
 import type { HttpRequest } from "#base/http/server.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import type { FinishedRequest, RequestSigner } from "../served-request.ts";
 import type { Feed, Feeds } from "./feed.ts";
+import type { TraceRecord } from "./records.ts";
 import { decodeLeniently, redactHeaders, redactLinks, redactQuery } from "./redact.ts";
 import type { NodeIdentity } from "./server-log.ts";
 
@@ -84,7 +82,7 @@ export function nanoseconds(ms: number): number {
   return Number.isFinite(ms) ? Math.round(ms * 1e6) : 0;
 }
 
-function recordOf(span: TraceSpan, node: string, clock: Clock): object {
+function recordOf(span: TraceSpan, node: string, clock: Clock): TraceRecord {
   const { type, name, path, durationMs, error, request, bytes, details } = span;
   const dur = nanoseconds(durationMs);
   const endNs = BigInt(Math.floor(clock.nowMs())) * 1_000_000n;

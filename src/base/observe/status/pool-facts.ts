@@ -1,43 +1,49 @@
 /** The states of pools, drains and rebalances, as the admin call `pools/moves` reports them on every node. */
+import { z } from "zod";
+
+const count = z.number();
+const text = z.string();
 
 /** The drain or the rebalance of one pool. Times are ms since 1970. Null: it is not known. */
-export interface MoveFacts {
-  readonly outcome: "running" | "complete" | "canceled";
-  readonly startedMs: number;
-  readonly endedMs: number | null;
+const MOVE_FACTS = z.object({
+  outcome: z.enum(["running", "complete", "canceled"]),
+  startedMs: count,
+  endedMs: count.nullable(),
   /** Moved so far. Delete markers and the store's own documents count as versions. */
-  readonly versions: number;
-  readonly bytes: number;
-  readonly versionsLeft: number | null;
-  readonly bytesLeft: number | null;
-  readonly versionsPerSecond: number;
-  readonly bytesPerSecond: number;
-  readonly secondsLeft: number | null;
+  versions: count,
+  bytes: count,
+  versionsLeft: count.nullable(),
+  bytesLeft: count.nullable(),
+  versionsPerSecond: count,
+  bytesPerSecond: count,
+  secondsLeft: count.nullable(),
   /** Where the mover of one set is; "" = between two passes. */
-  readonly bucket: string;
-  readonly key: string;
+  bucket: text,
+  key: text,
   /** Open uploads that a drain waits for, and the keys of some of them. */
-  readonly uploads: number;
-  readonly uploadKeys: readonly string[];
+  uploads: count,
+  uploadKeys: z.array(text).readonly(),
   /** Keys that could not be moved and are retried, and some of them with the reason. */
-  readonly failedKeys: number;
-  readonly failures: readonly { readonly bucket: string; readonly key: string; readonly message: string }[];
+  failedKeys: count,
+  failures: z.array(z.object({ bucket: text, key: text, message: text })).readonly(),
   /** Nothing but failing keys has been left for minutes, or the mover has lacked room for as long. */
-  readonly isStuck: boolean;
+  isStuck: z.boolean(),
   /** Any other reason for a delay; "" = none. A key in it is a JSON string of `bucket/key`, so it can be hidden. */
-  readonly obstacle: string;
-}
+  obstacle: text,
+});
+export type MoveFacts = z.infer<typeof MOVE_FACTS>;
 
-export interface PoolMoveFacts {
+export const POOL_MOVE_FACTS = z.object({
   /** The place in the command line, from 0. */
-  readonly index: number;
-  readonly argument: string;
-  readonly state: string;
-  readonly changedMs: number;
+  index: count,
+  argument: text,
+  state: text,
+  changedMs: count,
   /** Usable bytes, without parity. */
-  readonly totalBytes: number;
-  readonly freeBytes: number;
+  totalBytes: count,
+  freeBytes: count,
   /** The last one; null = there has been none. */
-  readonly drain: MoveFacts | null;
-  readonly rebalance: MoveFacts | null;
-}
+  drain: MOVE_FACTS.nullable(),
+  rebalance: MOVE_FACTS.nullable(),
+});
+export type PoolMoveFacts = z.infer<typeof POOL_MOVE_FACTS>;
