@@ -1,22 +1,10 @@
 /** Access keys (MinIO's service accounts). */
 
+import type { AccessKey } from "#base/responses/identities.ts";
 import { escaped, type Grant } from "#domain/iam/policy/grant-policy.ts";
 import { admin } from "./admin.ts";
 import { grantsText } from "./grants.ts";
 import { type Keys, randomText } from "./sign.ts";
-
-export interface AccessKey {
-  readonly accessKey: string;
-  readonly parentUser: string;
-  readonly accountStatus: "on" | "off";
-  /** Whether it has all permissions of its user. */
-  readonly impliedPolicy: boolean;
-  readonly name?: string;
-  readonly description?: string;
-  readonly expiration: string;
-  /** Set for the key of a short link to a folder. */
-  readonly sharesFolder?: boolean;
-}
 
 export interface NewAccessKey {
   readonly name?: string;
@@ -45,15 +33,14 @@ export function newSecretKey(): string {
 /** Creates an access key. Throws ApiError. */
 export async function createAccessKey({ expiresMs, ...rest }: NewAccessKey): Promise<Keys> {
   const expiration = expiresMs === undefined ? undefined : new Date(expiresMs).toISOString();
-  type Created = { credentials: { accessKey: string; secretKey: string } };
-  const { credentials } = await admin<Created>("PUT", "add-service-account", { sealed: { ...rest, expiration } });
+  const { credentials } = await admin("PUT", "add-service-account", { sealed: { ...rest, expiration } });
   return { accessKeyId: credentials.accessKey, secretAccessKey: credentials.secretKey };
 }
 
 /** Lists the keys of a user, or of the signed-in person if `user` is "". Throws ApiError. */
 export async function listAccessKeys(user: string): Promise<AccessKey[]> {
   const query = { user: user || undefined };
-  return (await admin<{ accounts: AccessKey[] | null }>("GET", "list-service-accounts", { query })).accounts ?? [];
+  return (await admin("GET", "list-service-accounts", { query })).accounts ?? [];
 }
 
 /** Throws ApiError. */

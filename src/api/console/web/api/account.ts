@@ -1,6 +1,7 @@
 /** The signed-in person's buckets and permissions. The server's own policy code evaluates them in the browser. */
 import { useQuery } from "@tanstack/react-query";
 import { useMemo } from "react";
+import type { Account, Quota } from "#base/responses/buckets.ts";
 import {
   type AccessRequest,
   allowsSome,
@@ -14,47 +15,9 @@ import { admin } from "./admin.ts";
 import { whyDenied } from "./request.ts";
 import { hello } from "./server.ts";
 
-/** In bytes. `size` is the newer name of `quota`. */
-export interface Quota {
-  readonly quota?: number;
-  readonly size?: number;
-  readonly quotatype?: string;
-}
-
 /** Returns the limit that the server enforces, or null. MinIO's old FIFO quotas have no effect. */
 export function quotaBytes(quota: Quota | null | undefined): number | null {
   return quota?.quotatype === "fifo" ? null : quota?.size || quota?.quota || null;
-}
-
-export interface BucketInfo {
-  readonly name: string;
-  /** Bytes of all versions. */
-  readonly size: number;
-  readonly objects: number;
-  /** Null while the bucket has not been counted. */
-  readonly objectHistogram: unknown;
-  readonly created: string;
-  /** The server's own verdict, which includes the bucket's policy. */
-  readonly access: { readonly read: boolean; readonly write: boolean };
-  readonly details: {
-    readonly versioning: boolean;
-    readonly versioningSuspended: boolean;
-    readonly locking: boolean;
-    readonly replication: boolean;
-    readonly quota: Quota | null;
-    readonly public?: boolean;
-    readonly lifecycle?: boolean;
-    /** The XML of the bucket's tags. */
-    readonly tagging?: string;
-  } | null;
-}
-
-export interface Account {
-  readonly AccountName: string;
-  readonly Policy: { readonly Statement: readonly { readonly Sid?: string }[] | null };
-  readonly Buckets: readonly BucketInfo[] | null;
-  /** Whether the server can encrypt. */
-  readonly HasMasterKey?: boolean;
 }
 
 /** Queries the account with all its buckets, once a minute. With thousands of buckets that takes seconds. */
@@ -77,7 +40,7 @@ export function useAccountWith(bucket: string | undefined) {
   return useQuery({
     queryKey: ["account", bucket],
     async queryFn() {
-      const account = await admin<Account>("GET", "accountinfo", { query: { extended: "true", bucket } });
+      const account = await admin("GET", "accountinfo", { query: { extended: "true", bucket } });
 
       const rights = new Rights(account);
       whyDenied.set((action, resource) => rights.denied(action, resource));

@@ -1,4 +1,5 @@
 /** The client of the admin API. Paths are below `/minio/admin/v3/`, or absolute. All functions throw ApiError. */
+import type { ResponseOf } from "#base/responses/admin-responses.ts";
 import { isSealed, seal, unseal } from "./envelope.ts";
 import { sendWith, withSession } from "./request.ts";
 import type { Keys, Query } from "./sign.ts";
@@ -42,12 +43,21 @@ export function adminText(method: string, path: string, options: AdminOptions = 
 }
 
 /** Returns the response's JSON, decrypted if it is encrypted, or null for an empty body. */
-export async function admin<T = null>(method: string, path: string, options: AdminOptions = {}): Promise<T> {
-  return JSON.parse((await adminText(method, path, options)) || "null") as T;
+export async function admin<M extends string, P extends string>(method: M, path: P, options: AdminOptions = {}) {
+  return JSON.parse((await adminText(method, path, options)) || "null") as ResponseOf<`${M} ${P}`>;
+}
+
+/** Returns the options for `useQuery` of a GET. */
+export function adminQuery<P extends string>(path: P, query: Query = {}) {
+  return { queryKey: ["admin", path, query], queryFn: () => admin("GET", path, { query }) };
 }
 
 /** Yields each line of a streamed response as JSON, until it ends or `options.signal` aborts. Skips blank lines. */
-export async function* adminLines<T>(method: string, path: string, options: AdminOptions = {}): AsyncGenerator<T> {
+export async function* adminLines<M extends string, P extends string>(
+  method: M,
+  path: P,
+  options: AdminOptions = {},
+): AsyncGenerator<ResponseOf<`${M} ${P}`>> {
   const { body } = await adminResponse(method, path, options);
   if (body === null) return;
 
@@ -58,9 +68,9 @@ export async function* adminLines<T>(method: string, path: string, options: Admi
     for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
       const lines = (rest + piece.value).split("\n");
       rest = (lines.pop() ?? "").trimStart();
-      for (const line of lines) if (line.trim() !== "") yield JSON.parse(line) as T;
+      for (const line of lines) if (line.trim() !== "") yield JSON.parse(line);
     }
-    if (rest !== "") yield JSON.parse(rest) as T;
+    if (rest !== "") yield JSON.parse(rest);
   } finally {
     await Promise.allSettled([reader.cancel()]); // an aborted stream rejects again
   }

@@ -34,10 +34,7 @@ function useIdentities<T>(name: string, action: string, queryFn: () => Promise<T
 /** All users, by name. */
 export function useUsers() {
   return useIdentities("users", "admin:ListUsers", async (): Promise<User[]> => {
-    const all = await admin<Record<string, { status: string; policyName?: string; memberOf?: string[] }>>(
-      "GET",
-      "list-users",
-    );
+    const all = await admin("GET", "list-users");
 
     return Object.entries(all)
       .map(([name, user]) => ({
@@ -52,7 +49,7 @@ export function useUsers() {
 
 /** The names of all groups. */
 export function useGroups() {
-  return useIdentities("groups", "admin:ListGroups", () => admin<string[]>("GET", "groups"));
+  return useIdentities("groups", "admin:ListGroups", () => admin("GET", "groups"));
 }
 
 export interface Group {
@@ -68,7 +65,7 @@ export function groupQuery(group: string) {
     queryKey: ["identities", "group", group],
     staleTime: 5_000,
     async queryFn({ signal }): Promise<Group> {
-      const found = await admin<{ status: string; members: string[] | null; policy: string }>("GET", "group", {
+      const found = await admin("GET", "group", {
         query: { group },
         signal,
       });
@@ -84,7 +81,7 @@ export function groupQuery(group: string) {
 }
 
 async function readPolicies(): Promise<Map<string, unknown>> {
-  const all = await admin<Record<string, unknown>>("GET", "list-canned-policies");
+  const all = await admin("GET", "list-canned-policies");
   return new Map(Object.entries(all).sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
@@ -113,8 +110,7 @@ export async function policyFor(grant: Grant): Promise<string> {
 
 /** Returns the name of each attached policy → those who hold it, including directory users and groups. */
 export async function readHolders(): Promise<Map<string, Holders>> {
-  type Mapping = { policy: string; users: string[] | null; groups: string[] | null };
-  const { policyMappings = [] } = await admin<{ policyMappings?: Mapping[] }>("GET", "idp/builtin/policy-entities");
+  const { policyMappings = [] } = await admin("GET", "idp/builtin/policy-entities");
   return new Map(
     policyMappings.map(({ policy, users, groups }) => [policy, { users: users ?? [], groups: groups ?? [] }]),
   );

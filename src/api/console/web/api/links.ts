@@ -48,7 +48,7 @@ export async function createDownloadLink(
 
   const expiresMs = serverNowMs() + seconds * 1000;
   const json = { bucket, key, expiration: new Date(expiresMs).toISOString() };
-  const creating = admin<{ path: string }>("POST", "sherd/links", { json });
+  const creating = admin("POST", "sherd/links", { json });
   const made = isFolder ? await creating : await orElse(creating, null, "AccessDenied");
   if (made === null) return await createSessionLink(bucket, key, query, seconds);
 

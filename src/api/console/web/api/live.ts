@@ -2,6 +2,7 @@
 
 import { useEffect, useEffectEvent, useState } from "react";
 import { type Backoff, delayAfter } from "#base/core/backoff.ts";
+import type { LogRecord } from "#base/observe/live/records.ts";
 import { adminLines } from "./admin.ts";
 import { background, sleep } from "./background.ts";
 import { ApiError } from "./errors.ts";
@@ -52,7 +53,7 @@ class Follower<T> {
 
       try {
         let isFirst = true;
-        for await (const record of adminLines<T>("GET", path, { query, signal })) {
+        for await (const record of adminLines("GET", path, { query, signal }) as AsyncGenerator<T>) {
           if (isFirst && this.options.replays) this.records = [];
           isFirst = false;
           failures = 1;
@@ -124,14 +125,6 @@ export function useLive<T>(path: string, query: Query, options: LiveOptions<T> =
   }, [path, queryJson, replays, perSecondMax]);
 
   return live;
-}
-
-export interface LogRecord {
-  readonly time: string;
-  readonly level: "INFO" | "WARNING" | "ERROR";
-  readonly node: string;
-  readonly event: string;
-  readonly fields: Readonly<Record<string, unknown>>;
 }
 
 /** Follows the log of all nodes, beginning with their recent entries. It needs admin:ConsoleLog. */

@@ -15,7 +15,7 @@ import {
   signInWithKey,
   signInWithLdap,
 } from "../api/session.ts";
-import { type ServerInfo, useFullSummary } from "../api/status.ts";
+import { useFullSummary } from "../api/status.ts";
 import { signInProblem } from "../sign-in/form.ts";
 import { Button } from "../ui/controls.tsx";
 import { FormDialog } from "../ui/dialog.tsx";
@@ -67,7 +67,7 @@ export function Banners() {
 function useNodeNames(): readonly string[] {
   const { data } = useQuery({
     queryKey: ["node names"],
-    queryFn: async () => (await admin<ServerInfo>("GET", "info")).servers.map(({ endpoint }) => endpoint),
+    queryFn: async () => (await admin("GET", "info")).servers.map(({ endpoint }) => endpoint),
     enabled: (useFullSummary()?.nodes.all ?? 1) > 1,
     staleTime: "static",
   });

@@ -1,5 +1,6 @@
 /** The first versions of a bucket that a replication target lacks. */
 import { useQuery } from "@tanstack/react-query";
+import type { WaitingVersion } from "#base/responses/buckets.ts";
 import { admin, adminLines } from "../../api/admin.ts";
 import { Table } from "../../ui/card.tsx";
 import { Name, Time } from "../../ui/controls.tsx";
@@ -15,12 +16,12 @@ interface Props {
 }
 
 /** Queries the first lines of a stream. */
-function useFirst<Line>(method: string, path: string, { bucket, arn }: Props) {
+function useFirst<M extends string, P extends string>(method: M, path: P, { bucket, arn }: Props) {
   return useQuery({
     queryKey: [path, bucket, arn],
     queryFn: async ({ signal }) => {
-      const found: Line[] = [];
-      for await (const line of adminLines<Line>(method, path, { query: { bucket, arn }, signal }))
+      const found = [];
+      for await (const line of adminLines(method, path, { query: { bucket, arn }, signal }))
         if (found.push(line) === VERSIONS_SHOWN) break;
       return found;
     },
@@ -33,10 +34,9 @@ function Extent({ count }: { count: number }) {
 }
 
 export function Waiting(props: Props) {
-  type Line = { object: string; versionId: string; replTimestamp: string; deletemarker: boolean; dStatus?: string };
-  const query = useFirst<Line>("POST", "replication/diff", props);
+  const query = useFirst("POST", "replication/diff", props);
 
-  const rowOf = ({ object, versionId, replTimestamp, deletemarker, dStatus }: Line) => {
+  const rowOf = ({ object, versionId, replTimestamp, deletemarker, dStatus }: WaitingVersion) => {
     const written = deletemarker ? "Delete marker" : "Version";
     const change = dStatus === undefined ? written : "Deleted version";
 
@@ -64,7 +64,7 @@ export function Waiting(props: Props) {
 
 export function Refused(props: Props) {
   const { bucket, arn, onClose } = props;
-  const query = useFirst<{ key: string; versionId: string; reason?: string }>("GET", "replication/failed", props);
+  const query = useFirst("GET", "replication/failed", props);
 
   const retry = () => admin("POST", "replication/retry", { query: { bucket, arn } });
 

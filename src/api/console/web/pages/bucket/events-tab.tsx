@@ -1,8 +1,9 @@
 /** A bucket's notification rules: which events go to which target. */
 import { Bell, Plus } from "lucide-react";
 import { useState } from "react";
+import type { ServerInfo } from "#base/responses/servers.ts";
 import { useRights } from "../../api/account.ts";
-import { type ServerInfo, useServerInfo } from "../../api/status.ts";
+import { useServerInfo } from "../../api/status.ts";
 import { element, parseXml, textOf, textsOf } from "../../api/xml.ts";
 import { OnlineTag } from "../../ui/card.tsx";
 import { Button, Name } from "../../ui/controls.tsx";

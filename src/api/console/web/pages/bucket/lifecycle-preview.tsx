@@ -1,5 +1,6 @@
 /** What a lifecycle rule does: in words, and in the figures of a dry run on the server. */
 import { useEffect, useState } from "react";
+import type { LifecycleCounts, Preview as PreviewLine } from "#base/responses/lifecycle.ts";
 import { useRights } from "../../api/account.ts";
 import { adminLines } from "../../api/admin.ts";
 import { background } from "../../api/background.ts";
@@ -13,15 +14,6 @@ import { RuleScope } from "./rule-list.tsx";
 
 const PREVIEW_DELAY_MS = 400;
 const EXAMPLES_SHOWN = 3;
-
-export interface Counts {
-  readonly versions: number;
-  readonly bytes: number;
-  readonly markersAdded: number;
-  readonly uploads: number;
-  readonly transitions: number;
-  readonly held: number;
-}
 
 export function RuleSentence({ rule, state }: { rule: Element; state: BucketState }) {
   return (
@@ -39,8 +31,7 @@ export function Preview({ bucket, rule }: { bucket: string; rule: string }) {
 
 /** Lets the server run the rule without committing. Closing the dialog or typing on cancels the search. */
 function DryRun({ bucket, rule }: { bucket: string; rule: string }) {
-  type Line = { keys: number; rules?: (Counts & { examples: string[] })[] };
-  const [line, setLine] = useState<Line>({ keys: 0 });
+  const [line, setLine] = useState<Omit<PreviewLine, "atMs">>({ keys: 0 });
   const [error, setError] = useState<unknown>(null);
 
   useEffect(() => {
@@ -48,7 +39,7 @@ function DryRun({ bucket, rule }: { bucket: string; rule: string }) {
     const options = { query: { bucket }, body: element("LifecycleConfiguration", [rule]), signal: abort.signal };
 
     const run = async () => {
-      for await (const next of adminLines<Line>("POST", "lifecycle/preview", options)) setLine(next);
+      for await (const next of adminLines("POST", "lifecycle/preview", options)) setLine(next);
     };
 
     const timer = setTimeout(() => background(run().catch(setError)), PREVIEW_DELAY_MS);
@@ -77,7 +68,7 @@ function DryRun({ bucket, rule }: { bucket: string; rule: string }) {
 }
 
 /** "permanently delete 1,204 files or versions (9.80 GiB), abort 2 uploads", or "". */
-function effectsOf({ versions, bytes, markersAdded, uploads, transitions, held }: Counts): string {
+function effectsOf({ versions, bytes, markersAdded, uploads, transitions, held }: LifecycleCounts): string {
   const removed = plural(versions, "file or version", "files or versions");
   const effects = [
     versions > 0 && `permanently delete ${removed} (${formatBytes(bytes)})`,

@@ -1,8 +1,9 @@
 /** A bucket's lifecycle rules as sentences, and the state of their last run. */
 import { useQuery } from "@tanstack/react-query";
 import { CalendarClock, Plus } from "lucide-react";
+import type { BucketStatus } from "#base/responses/lifecycle.ts";
 import { useRights } from "../../api/account.ts";
-import { admin } from "../../api/admin.ts";
+import { adminQuery } from "../../api/admin.ts";
 import { childrenOf } from "../../api/xml.ts";
 import { Card, Facts } from "../../ui/card.tsx";
 import { Button, Time } from "../../ui/controls.tsx";
@@ -11,19 +12,9 @@ import { formatBytes, formatCount, formatDuration, plural } from "../../ui/forma
 import { Failure, Loaded } from "../../ui/states.tsx";
 import { useSetting } from "./documents.ts";
 import { EditRule, NewRule } from "./lifecycle-forms.tsx";
-import { type Counts, Preview, RuleSentence } from "./lifecycle-preview.tsx";
+import { Preview, RuleSentence } from "./lifecycle-preview.tsx";
 import { useBucketState } from "./lifecycle-state.ts";
 import { RulesTab } from "./rule-list.tsx";
-
-type Pass = Counts & { keys: number; startedMs: number; failed: number; failure: string; isDryRun: boolean };
-interface Status {
-  readonly hasStarted: boolean;
-  readonly nextMs: number | null;
-  readonly isOverdue: boolean;
-  readonly running: Pass | null;
-  readonly last: Pass | null;
-  readonly failingTransitions: { readonly keys: number; readonly ageMs: number; readonly failure: string } | null;
-}
 
 const NO_RULES = {
   icon: CalendarClock,
@@ -72,20 +63,16 @@ export function LifecycleTab({ bucket }: { bucket: string }) {
   );
 }
 
-function PassTag({ status: { running, last, isOverdue, failingTransitions } }: { status: Status }) {
+function PassTag({ status: { running, last, isOverdue, failingTransitions } }: { status: BucketStatus }) {
   if (failingTransitions || running?.failed || last?.failed) return <span className="tag red">Failing</span>;
   if (isOverdue) return <span className="tag gold">Overdue</span>;
   return (running ?? last)?.isDryRun ? <span className="tag">Dry run</span> : null;
 }
 
 function Passes({ bucket }: { bucket: string }) {
-  const query = useQuery({
-    queryKey: ["lifecycle", bucket],
-    queryFn: () => admin<Status[]>("GET", "lifecycle/status", { query: { bucket } }),
-    refetchInterval: 5_000,
-  });
+  const query = useQuery({ ...adminQuery("lifecycle/status", { bucket }), refetchInterval: 5_000 });
 
-  const status = query.data?.[0];
+  const status = query.data?.find((row) => "hasStarted" in row);
   const { hasStarted = true, nextMs = null, running = null, last = null, failingTransitions: failing } = status ?? {};
   const pass = running ?? last;
 

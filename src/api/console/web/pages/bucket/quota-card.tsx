@@ -1,7 +1,8 @@
 /** A bucket's quota, beside what the bucket holds. */
 import { useQuery } from "@tanstack/react-query";
-import { type Account, type Quota, quotaBytes } from "../../api/account.ts";
-import { admin } from "../../api/admin.ts";
+import type { Quota } from "#base/responses/buckets.ts";
+import { quotaBytes } from "../../api/account.ts";
+import { admin, adminQuery } from "../../api/admin.ts";
 import { Checkbox, FieldError } from "../../ui/fields.tsx";
 import { formatBytes } from "../../ui/format.ts";
 import { bytesOf, type Size, SizeField, sizeOf } from "../../ui/size-field.tsx";
@@ -14,10 +15,7 @@ interface Draft {
 }
 
 export function QuotaCard({ bucket }: { bucket: string }) {
-  const query = useQuery({
-    queryKey: ["quota", bucket],
-    queryFn: () => admin<Quota>("GET", "get-bucket-quota", { query: { bucket } }),
-  });
+  const query = useQuery(adminQuery("get-bucket-quota", { bucket }));
 
   const usage = useQuery({ queryKey: ["used-bytes", bucket], queryFn: () => readUsedBytes(bucket) });
 
@@ -74,7 +72,7 @@ export function QuotaCard({ bucket }: { bucket: string }) {
 
 /** Returns null while the bucket has not been counted, and if the person may not see its size. */
 async function readUsedBytes(bucket: string): Promise<number | null> {
-  const { Buckets } = await admin<Account>("GET", "accountinfo", { query: { bucket } });
+  const { Buckets } = await admin("GET", "accountinfo", { query: { bucket } });
   const info = Buckets?.[0];
   return info?.objectHistogram == null ? null : info.size;
 }

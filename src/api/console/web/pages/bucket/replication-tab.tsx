@@ -3,6 +3,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { Plus, RefreshCw } from "lucide-react";
 import { useState } from "react";
+import type { Target } from "#base/responses/buckets.ts";
 import { useRights } from "../../api/account.ts";
 import { s3 } from "../../api/s3.ts";
 import { childrenOf, textOf } from "../../api/xml.ts";
@@ -25,7 +26,7 @@ import { arnOf, isEnabled, SWITCH_NAMES, Switches } from "./replication-rule.tsx
 import { RuleScope, RulesTab } from "./rule-list.tsx";
 import { changed, prefixOf, setPrefix, setText } from "./rule-xml.ts";
 import { EditTarget, NewTarget } from "./target-forms.tsx";
-import { listTargets, removeUnusedTarget, type Target } from "./targets.ts";
+import { listTargets, removeUnusedTarget } from "./targets.ts";
 
 const NO_RULES = {
   icon: RefreshCw,

@@ -1,5 +1,6 @@
 /** The forms that add and edit a replication target. */
 import { useState } from "react";
+import type { Target } from "#base/responses/buckets.ts";
 import { useBucketDetails } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
 import { ApiError, messageOf } from "../../api/errors.ts";
@@ -13,15 +14,7 @@ import { addressProblem, REMOTE_REFUSALS, useRemoteFields } from "../replication
 import { enableVersioning, readSetting } from "./documents.ts";
 import { refusedAt } from "./refusals.ts";
 import { putRule, type Switch, Switches } from "./replication-rule.tsx";
-import {
-  addressOf,
-  listTargets,
-  NO_TARGET,
-  type RemoteBucket,
-  replicateBack,
-  type Target,
-  targetBody,
-} from "./targets.ts";
+import { addressOf, listTargets, NO_TARGET, type RemoteBucket, replicateBack, targetBody } from "./targets.ts";
 
 const REFUSALS = {
   ...REMOTE_REFUSALS,
@@ -54,7 +47,7 @@ function useTargetFields(bucket: string, stored?: Target) {
     const query = { bucket, ...Object.fromEntries(set.map(([name]) => [name, "true"])) };
 
     try {
-      return await admin<string>("PUT", "set-remote-target", {
+      return await admin("PUT", "set-remote-target", {
         query,
         sealed: { ...targetBody(destination), ...more },
       });

@@ -1,4 +1,5 @@
 /** The admin API for a bucket's replication targets. All functions throw ApiError. */
+import type { Target } from "#base/responses/buckets.ts";
 import { arnOf, createAccessKey, DESCRIPTION_MAX, deleteAccessKey } from "../../api/access-keys.ts";
 import { admin } from "../../api/admin.ts";
 import { orElse } from "../../api/errors.ts";
@@ -24,19 +25,6 @@ const OBJECT_ACTIONS = [
 ];
 const DELETE_ACTIONS = ["ReplicateDelete", "DeleteObject", "DeleteObjectVersion"];
 
-export interface Target {
-  readonly arn: string;
-  /** "host:port". */
-  readonly endpoint: string;
-  readonly secure: boolean;
-  readonly region?: string;
-  readonly targetbucket: string;
-  readonly credentials: { readonly accessKey: string };
-  /** In bytes per second. */
-  readonly bandwidthlimit?: number;
-  readonly isOnline: boolean;
-}
-
 /** A bucket on some server, with keys for it. */
 export interface RemoteBucket {
   /** "https://host:port". */
@@ -48,7 +36,7 @@ export interface RemoteBucket {
 }
 
 export function listTargets(bucket: string): Promise<Target[]> {
-  return orElse(admin<Target[]>("GET", "list-remote-targets", { query: { bucket } }), [], NO_TARGET);
+  return orElse(admin("GET", "list-remote-targets", { query: { bucket } }), [], NO_TARGET);
 }
 
 /** Does nothing if the target is gone, or if a rule names it. */

@@ -2,7 +2,8 @@
 
 import { Database, Download, Globe, Plug, Plus, SearchX, Trash2 } from "lucide-react";
 import { useMemo } from "react";
-import { type BucketInfo, quotaBytes, useAccount, useRights } from "../../api/account.ts";
+import type { BucketInfo } from "#base/responses/buckets.ts";
+import { quotaBytes, useAccount, useRights } from "../../api/account.ts";
 import { parseTagging } from "../../api/tags.ts";
 import { parseXml } from "../../api/xml.ts";
 import { csvOf, saveFile } from "../../ui/browser.ts";

@@ -1,6 +1,6 @@
 /** How each bucket has grown in the last 30 days, from the sizes that the server records once a day. */
 import { useQuery } from "@tanstack/react-query";
-import type { BucketInfo } from "../../api/account.ts";
+import type { BucketInfo } from "#base/responses/buckets.ts";
 import { admin } from "../../api/admin.ts";
 import { serverNowMs } from "../../api/server.ts";
 import { DAY_MS } from "../../ui/format.ts";
@@ -16,7 +16,7 @@ type Point = readonly [timeMs: number, bytes: number];
 export function useGrowth(): (bucket: BucketInfo) => readonly Point[] {
   const { data } = useQuery({
     queryKey: ["bucket sizes"],
-    queryFn: async () => new Map(Object.entries(await admin<Record<string, Point[]>>("GET", "sherd/bucket-sizes"))),
+    queryFn: async () => new Map(Object.entries(await admin("GET", "sherd/bucket-sizes"))),
     staleTime: "static", // it changes once a day
   });
 

@@ -1,19 +1,13 @@
 /** One line for administrators whose drives come from MinIO, with the list of differences behind it. */
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
+import type { TakeoverReport } from "#base/responses/settings.ts";
 import { useRights } from "../../api/account.ts";
-import { admin } from "../../api/admin.ts";
+import { adminQuery } from "../../api/admin.ts";
 import { Button, Name } from "../../ui/controls.tsx";
 import { Dialog, useDialog } from "../../ui/dialog.tsx";
 
 const STORAGE_KEY = `sherd-takeover ${location.pathname}`;
-
-/** The response of `sherd/takeover`. */
-interface Report {
-  readonly isComplete: boolean;
-  readonly isFromMinio: boolean;
-  readonly ignored: readonly { readonly bucket?: string; readonly settings: string }[];
-}
 
 export function TakeoverNotice() {
   const [dialog, open] = useDialog();
@@ -21,8 +15,7 @@ export function TakeoverNotice() {
   const [dismissed, setDismissed] = useState(() => localStorage.getItem(STORAGE_KEY));
 
   const { data } = useQuery({
-    queryKey: ["takeover"],
-    queryFn: () => admin<Report>("GET", "sherd/takeover"),
+    ...adminQuery("sherd/takeover"),
     enabled: useRights().may("admin:ServerInfo"),
     staleTime: "static",
     refetchInterval: ({ state }) => state.data?.isComplete === false && 2_000,
@@ -53,7 +46,7 @@ export function TakeoverNotice() {
   );
 }
 
-function Differences({ report: { ignored }, onClose }: { report: Report; onClose: () => void }) {
+function Differences({ report: { ignored }, onClose }: { report: TakeoverReport; onClose: () => void }) {
   return (
     <Dialog title="What is different from MinIO" onClose={onClose}>
       <ul className="points soft">

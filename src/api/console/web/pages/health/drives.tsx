@@ -24,7 +24,7 @@ export function driveIdOf({ pool, set, position }: Pick<DriveDetails, "pool" | "
 export function useDrives({ headline }: StatusSummary) {
   return useQuery({
     queryKey: ["drives", headline],
-    queryFn: () => admin<DriveDetails[]>("GET", "sherd/drives"),
+    queryFn: () => admin("GET", "sherd/drives"),
     placeholderData: (previous) => previous,
     refetchInterval: 30_000,
   });

@@ -20,8 +20,7 @@ export function useEvents() {
 
   return useInfiniteQuery({
     queryKey: ["events", headline, drives?.length, nodes?.online],
-    queryFn: ({ pageParam }) =>
-      admin<StoreEvent[]>("GET", "sherd/events", { query: { before: pageParam, limit: String(PAGE) } }),
+    queryFn: ({ pageParam }) => admin("GET", "sherd/events", { query: { before: pageParam, limit: String(PAGE) } }),
     initialPageParam: "",
     getNextPageParam: (page) => (page.length < PAGE ? null : String(page.at(-1)?.timeMs)),
     select: ({ pages }) => pages.flat(),

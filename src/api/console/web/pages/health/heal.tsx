@@ -1,6 +1,7 @@
 /** Heals a bucket, a folder or one object by hand, like `mc admin heal --recursive`. */
 
 import { useState } from "react";
+import type { HealProgress, HealResult, HealStart } from "#base/responses/servers.ts";
 import { admin } from "../../api/admin.ts";
 import { background, sleep } from "../../api/background.ts";
 import { ApiError } from "../../api/errors.ts";
@@ -17,30 +18,18 @@ const FINDINGS_SHOWN = 100;
 const DEEP_SCAN = 2;
 const PATH_LABEL = "Bucket, folder or object";
 
-type Drives = { readonly drives: readonly { readonly state: string }[] };
-type Item = {
-  resultId: number;
-  type: string;
-  bucket: string;
-  object: string;
-  detail: string;
-  before: Drives;
-  after: Drives;
-};
-type Status = { Summary: string; Detail?: string; Items: Item[] | null };
-
 interface Tally {
   readonly state: "Running" | "Finished" | "Stopped";
   readonly checked: number;
   readonly healed: number;
   readonly incomplete: number;
-  readonly findings: readonly Item[];
+  readonly findings: readonly HealResult[];
 }
 
-const badIn = ({ drives }: Drives): number => drives.filter(({ state }) => state !== "ok").length;
-const isIncomplete = (item: Item): boolean => item.detail !== "" || badIn(item.after) > 0;
+const badIn = ({ drives }: HealResult["before"]): number => drives.filter(({ state }) => state !== "ok").length;
+const isIncomplete = (item: HealResult): boolean => item.detail !== "" || badIn(item.after) > 0;
 
-function withItems(tally: Tally, items: readonly Item[]): Tally {
+function withItems(tally: Tally, items: readonly HealResult[]): Tally {
   const objects = items.filter(({ type }) => type === "object");
   const damaged = items.filter((item) => item.detail !== "" || (item.type === "object" && badIn(item.before) > 0));
   // An offline drive concerns every object of its set, which would hide the damage of single ones.
@@ -58,7 +47,7 @@ function withItems(tally: Tally, items: readonly Item[]): Tally {
 }
 
 /** "Healed", "1 corrupt, 2 offline", or the server's error. */
-function outcomeOf(item: Item): string {
+function outcomeOf(item: HealResult): string {
   const states = Map.groupBy(
     item.after.drives.filter(({ state }) => state !== "ok"),
     ({ state }) => state,
@@ -74,13 +63,13 @@ function atPathField(error: unknown): never {
 
 /** Starts the heal at `path` of the admin API, and reports its tally until it ends. `signal` stops it. */
 async function heal(path: string, json: object, signal: AbortSignal, report: (tally: Tally) => void): Promise<void> {
-  const { clientToken } = await admin<{ clientToken: string }>("POST", path, { json }).catch(atPathField);
+  const { clientToken } = (await admin("POST", path, { json }).catch(atPathField)) as HealStart;
   let sum: Tally = { state: "Running", checked: 0, healed: 0, incomplete: 0, findings: [] };
 
   try {
     while (!signal.aborted) {
       report(sum);
-      const { Summary, Detail, Items } = await admin<Status>("POST", path, { query: { clientToken } });
+      const { Summary, Detail, Items } = (await admin("POST", path, { query: { clientToken } })) as HealProgress;
       sum = withItems(sum, Items ?? []);
 
       if (Summary === "stopped") throw new Error(Detail || "Somebody has stopped this heal.");
@@ -103,7 +92,7 @@ export function HealDialog({ onClose }: { onClose: () => void }) {
 
   const run = async () => {
     const segments = typedPath.replace(/^(s3:\/)?\//, "").split("/");
-    const path = `heal/${segments.map(uriEncode).join("/")}`;
+    const path = `heal/${segments.map(uriEncode).join("/")}` as const;
     const json = { recursive: true, dryRun, scanMode: isDeep ? DEEP_SCAN : 1 };
 
     setTally(null);
@@ -149,7 +138,7 @@ export function HealDialog({ onClose }: { onClose: () => void }) {
 }
 
 function TallyView({ tally }: { tally: Tally }) {
-  const rowOf = (item: Item): TableRow => [
+  const rowOf = (item: HealResult): TableRow => [
     String(item.resultId),
     <Name key="name">{`${item.bucket}/${item.object}`}</Name>,
     <span key="state" className={isIncomplete(item) ? "mending" : undefined}>

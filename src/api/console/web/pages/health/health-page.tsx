@@ -2,9 +2,10 @@
 import { FileDown, Gauge, ScanSearch, Server, TriangleAlert } from "lucide-react";
 import { useState } from "react";
 import type { StatusSummary } from "#base/observe/status/status-summary.ts";
+import type { ServerInfo } from "#base/responses/servers.ts";
 import { useRights } from "../../api/account.ts";
 import { ApiError } from "../../api/errors.ts";
-import { type ServerInfo, useFullSummary, useHistory, useServerInfo, useSummary } from "../../api/status.ts";
+import { useFullSummary, useHistory, useServerInfo, useSummary } from "../../api/status.ts";
 import { driveStateText, healedShare, type TroubledDrive } from "../../charts/band.tsx";
 import { FIRST_BYTE, formatRate, REQUESTS, TRAFFIC } from "../../charts/charts.ts";
 import { movedShare, timeLeft } from "../../charts/progress.ts";

@@ -1,7 +1,7 @@
 /** The erasure sets as bands of drives, and the details of one drive. */
 import { type ReactNode, useState } from "react";
 import type { StatusSummary } from "#base/observe/status/status-summary.ts";
-import type { ServerInfo } from "../../api/status.ts";
+import type { ServerInfo } from "#base/responses/servers.ts";
 import { Band, driveStateText, type SetRow, type Shard, shardsOf } from "../../charts/band.tsx";
 import { weakestFirst } from "../../shell/state-card.tsx";
 import { Facts } from "../../ui/card.tsx";

@@ -1,6 +1,7 @@
 /** The speed tests of objects, drives and the network. Closing the dialog cancels a test. */
 
 import { useState } from "react";
+import type { ObjectSpeed, SpeedLine } from "#base/responses/servers.ts";
 import { adminLines } from "../../api/admin.ts";
 import { formatRate } from "../../charts/charts.ts";
 import { Table, type TableRow } from "../../ui/card.tsx";
@@ -14,24 +15,6 @@ const SIZES = [4096, MIB, 16 * MIB, 64 * MIB];
 const DRIVE_FILE_BYTES = 256 * MIB;
 
 type Kind = "object" | "drive" | "net";
-
-interface Phase {
-  readonly throughputPerSec: number;
-  readonly objectsPerSec: number;
-  /** In nanoseconds. */
-  readonly responseTime: { readonly p50: number; readonly p99: number };
-  readonly servers: readonly { endpoint: string; err: string }[];
-}
-
-/** A line of any of the three responses. */
-interface Line {
-  readonly PUTStats?: Phase;
-  readonly GETStats?: Phase;
-  readonly endpoint?: string;
-  readonly string?: string;
-  readonly drivePerf?: readonly { path: string; readThroughput: number; writeThroughput: number; error?: string }[];
-  readonly nodeResults?: readonly { endpoint: string; tx: number; rx: number; error?: string }[];
-}
 
 const KINDS = [
   ["object", "Objects"],
@@ -60,17 +43,17 @@ const TESTS = {
 
 const hostOf = (endpoint = ""): string => endpoint.replace(/^https?:\/\//, "");
 
-function phaseRow(name: string, { throughputPerSec, objectsPerSec, responseTime }: Phase): TableRow {
+function phaseRow(name: string, { throughputPerSec, objectsPerSec, responseTime }: ObjectSpeed): TableRow {
   const times = [responseTime.p50, responseTime.p99].map((ns) => `${(ns / 1e6).toFixed(1)} ms`);
   return [name, name, formatRate(throughputPerSec), `${formatCount(objectsPerSec)}/s`, ...times];
 }
 
-function objectRows(lines: readonly Line[]): TableRow[] {
+function objectRows(lines: readonly SpeedLine[]): TableRow[] {
   const phases = lines.flatMap(({ PUTStats, GETStats }) => Object.entries({ Write: PUTStats, Read: GETStats }));
   return phases.flatMap(([name, phase]) => (phase === undefined ? [] : [phaseRow(name, phase)]));
 }
 
-function driveRows(lines: readonly Line[]): TableRow[] {
+function driveRows(lines: readonly SpeedLine[]): TableRow[] {
   const drives = lines.flatMap(({ endpoint, drivePerf = [] }) => drivePerf.map((drive) => ({ ...drive, endpoint })));
   drives.sort((a, b) => a.writeThroughput - b.writeThroughput);
 
@@ -80,13 +63,13 @@ function driveRows(lines: readonly Line[]): TableRow[] {
   });
 }
 
-function networkRows(lines: readonly Line[]): TableRow[] {
+function networkRows(lines: readonly SpeedLine[]): TableRow[] {
   const nodes = lines.flatMap(({ nodeResults = [] }) => nodeResults);
   return nodes.map(({ endpoint, tx, rx }) => [endpoint, hostOf(endpoint), formatRate(tx), formatRate(rx)]);
 }
 
 /** A node or drive that fails does not fail the test. */
-function errorsOf(lines: readonly Line[]): string[] {
+function errorsOf(lines: readonly SpeedLine[]): string[] {
   const all = lines.flatMap(({ endpoint, string, PUTStats, drivePerf = [], nodeResults = [] }) => [
     [hostOf(endpoint), string],
     ...drivePerf.map(({ path, error }) => [path, error]),
@@ -100,17 +83,17 @@ export function SpeedTestDialog({ isCluster, onClose }: { isCluster: boolean; on
   const [kind, setKind] = useState<Kind>("object");
   const [size, setSize] = useState(String(MIB));
   const [duration, setDuration] = useState<string>("5s");
-  const [result, setResult] = useState<{ kind: Kind; lines: Line[] } | "running" | null>(null);
+  const [result, setResult] = useState<{ kind: Kind; lines: SpeedLine[] } | "running" | null>(null);
   const newSignal = useUnmountSignal();
 
   const run = async () => {
     const signal = newSignal();
     setResult("running");
     const query = { size, duration, concurrent: "16", filesize: String(DRIVE_FILE_BYTES) };
-    const lines: Line[] = [];
+    const lines: SpeedLine[] = [];
 
     try {
-      for await (const line of adminLines<Line>("POST", `speedtest/${kind}`, { query, signal })) lines.push(line);
+      for await (const line of adminLines("POST", `speedtest/${kind}`, { query, signal })) lines.push(line);
     } finally {
       setResult(lines.length === 0 ? null : { kind, lines });
     }
@@ -153,7 +136,7 @@ export function SpeedTestDialog({ isCluster, onClose }: { isCluster: boolean; on
   );
 }
 
-function Results({ kind, lines }: { kind: Kind; lines: readonly Line[] }) {
+function Results({ kind, lines }: { kind: Kind; lines: readonly SpeedLine[] }) {
   return (
     <>
       <Table label="Results" titles={TESTS[kind].titles} rows={TESTS[kind].rowsOf(lines)} />

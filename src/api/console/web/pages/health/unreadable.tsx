@@ -1,7 +1,8 @@
 /** Versions with too few shards: those that are lost, and those in quarantine. */
 import { useQuery } from "@tanstack/react-query";
+import type { LostVersion } from "#base/responses/servers.ts";
 import { useRights } from "../../api/account.ts";
-import { admin } from "../../api/admin.ts";
+import { admin, adminQuery } from "../../api/admin.ts";
 import { Card, Table } from "../../ui/card.tsx";
 import { Button, CopyButton, Name, Snippet, Time } from "../../ui/controls.tsx";
 import { Dialog, useDialog } from "../../ui/dialog.tsx";
@@ -11,17 +12,13 @@ import { Loaded } from "../../ui/states.tsx";
 
 const LOST_SHOWN = 250;
 
-type Version = { readonly bucket: string; readonly key: string; readonly versionId: string };
-type Quarantine = { count: number; versions: (Version & { id: string; movedMs: number; drives: string[] })[] };
-
 /** Renders nothing while there are no such versions. */
 export function Unreadable({ lost, isCluster }: { lost: number; isCluster: boolean }) {
   const denied = useRights().denied("admin:Heal");
   const [dialog, open] = useDialog();
 
   const { data } = useQuery({
-    queryKey: ["quarantine"],
-    queryFn: () => admin<Quarantine>("GET", "sherd/quarantine"),
+    ...adminQuery("sherd/quarantine"),
     refetchInterval: 60_000,
     enabled: denied === undefined,
   });
@@ -60,12 +57,11 @@ export function Unreadable({ lost, isCluster }: { lost: number; isCluster: boole
 }
 
 async function readLost() {
-  type Page = { versions: (Version & { found: string; reason: string })[]; nextMarker: string };
-  const versions: Page["versions"] = [];
+  const versions: LostVersion[] = [];
   let marker = "";
 
   do {
-    const page = await admin<Page>("GET", "lost-versions", { query: { marker } });
+    const page = await admin("GET", "lost-versions", { query: { marker } });
     versions.push(...page.versions);
     marker = page.nextMarker;
   } while (marker !== "" && versions.length < LOST_SHOWN);
@@ -107,10 +103,7 @@ function LostDialog({ onClose }: { onClose: () => void }) {
 }
 
 function QuarantineDialog({ isCluster, onClose }: { isCluster: boolean; onClose: () => void }) {
-  const query = useQuery({
-    queryKey: ["quarantine", "list"],
-    queryFn: () => admin<Quarantine>("GET", "sherd/quarantine", { query: { list: "true" } }),
-  });
+  const query = useQuery(adminQuery("sherd/quarantine", { list: "true" }));
 
   return (
     <Dialog large title="Quarantine" onClose={onClose}>

@@ -2,8 +2,9 @@
 
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
+import type { AccessKey } from "#base/responses/identities.ts";
 import { grantsIn, policyOf } from "#domain/iam/policy/grant-policy.ts";
-import { type AccessKey, createAccessKey, descriptionOf, keyNameFor } from "../../api/access-keys.ts";
+import { createAccessKey, descriptionOf, keyNameFor } from "../../api/access-keys.ts";
 import { admin } from "../../api/admin.ts";
 import { serverNowMs } from "../../api/server.ts";
 import { type Keys, randomText } from "../../api/sign.ts";
@@ -168,8 +169,7 @@ export function EditKeyDialog({ of, onClose }: { of: AccessKey; onClose: () => v
 }
 
 async function readPermissions(accessKey: string): Promise<Permissions> {
-  type Info = { policy: string; impliedPolicy: boolean };
-  const { policy, impliedPolicy } = await admin<Info>("GET", "info-service-account", { query: { accessKey } });
+  const { policy, impliedPolicy } = await admin("GET", "info-service-account", { query: { accessKey } });
   if (impliedPolicy) return { scope: "all", grants: [] };
 
   const document = JSON.parse(policy);

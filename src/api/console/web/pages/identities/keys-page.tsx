@@ -1,9 +1,10 @@
 /** Access keys: one's own, and for administrators those of any user. */
 import { useQuery } from "@tanstack/react-query";
 import { Ban, CircleCheck, KeyRound, Pencil, Plus, Trash2 } from "lucide-react";
-import { type AccessKey, deleteAccessKey, expiryOf, LINK_NAME, listAccessKeys } from "../../api/access-keys.ts";
+import type { AccessKey, KeyUse } from "#base/responses/identities.ts";
+import { deleteAccessKey, expiryOf, LINK_NAME, listAccessKeys } from "../../api/access-keys.ts";
 import { type Rights, useRights } from "../../api/account.ts";
-import { admin } from "../../api/admin.ts";
+import { admin, adminQuery } from "../../api/admin.ts";
 import { serverNowMs } from "../../api/server.ts";
 import { session } from "../../api/session.ts";
 import { Button, Icon, Name, SearchBox, Time } from "../../ui/controls.tsx";
@@ -29,8 +30,7 @@ export function OwnerSelect() {
   const [user, setUser] = useParam("user");
 
   const { data } = useQuery({
-    queryKey: ["key owners"],
-    queryFn: () => admin<object>("GET", "list-access-keys-bulk", { query: { all: "true", listType: "svcacc-only" } }),
+    ...adminQuery("list-access-keys-bulk", { all: "true", listType: "svcacc-only" }),
     enabled: rights.may("admin:ListUsers") && rights.may("admin:ListServiceAccounts"),
   });
 
@@ -59,12 +59,6 @@ export function Expiry({ of }: { of: AccessKey }) {
   return ms < serverNowMs() ? <span className="tag">Expired</span> : <Time ms={ms} />;
 }
 
-interface KeyUse {
-  /** The start of the last day on which the key was used, or null if no use is recorded. */
-  readonly usedMs: number | null;
-  readonly idleSinceMs: number;
-}
-
 const UNUSED_DAYS = 90;
 
 function LastUse({ use }: { use: KeyUse | undefined }) {
@@ -81,10 +75,7 @@ export function KeysPage() {
   const [filter, setFilter] = useParam("filter");
   const [dialog, open] = useDialog();
 
-  const uses = useQuery({
-    queryKey: ["key uses", user],
-    queryFn: () => admin<Record<string, KeyUse>>("GET", "sherd/key-uses", { query: { user } }),
-  }).data;
+  const uses = useQuery(adminQuery("sherd/key-uses", { user })).data;
 
   const columns = [...columnsOf(uses), actionsColumn(nameOf, (key) => actionsOf(key, rights, open))];
 

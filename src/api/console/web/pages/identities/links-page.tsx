@@ -1,7 +1,8 @@
 /** Shared links. Each is an access key whose description is the path of its object or folder (`api/links.ts`). */
 
 import { Folder, Inbox, Link } from "lucide-react";
-import { type AccessKey, deleteAccessKey, expiryOf, LINK_NAME } from "../../api/access-keys.ts";
+import type { AccessKey } from "#base/responses/identities.ts";
+import { deleteAccessKey, expiryOf, LINK_NAME } from "../../api/access-keys.ts";
 import { splitKey } from "../../api/objects.ts";
 import { Button, Icon, Name, SearchBox } from "../../ui/controls.tsx";
 import { type Column, DataTable } from "../../ui/data-table.tsx";

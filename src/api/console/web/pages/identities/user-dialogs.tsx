@@ -1,7 +1,8 @@
 /** The dialogs that create, edit and delete a user, and replace its secret key. */
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
-import { type AccessKey, listAccessKeys, newSecretKey } from "../../api/access-keys.ts";
+import type { AccessKey } from "#base/responses/identities.ts";
+import { listAccessKeys, newSecretKey } from "../../api/access-keys.ts";
 import { useRights } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
 import { changeMembers, changePolicies, difference, type User, useGroups, useUsers } from "../../api/identities.ts";

@@ -1,7 +1,8 @@
 /** The earlier documents of a policy, and the difference between two of them. */
 import { useQuery } from "@tanstack/react-query";
 import { History } from "lucide-react";
-import { admin } from "../../api/admin.ts";
+import type { Revision } from "#base/responses/identities.ts";
+import { adminQuery } from "../../api/admin.ts";
 import { Button, Name, Time } from "../../ui/controls.tsx";
 import { Empty, Loaded } from "../../ui/states.tsx";
 import { diffLines } from "./line-diff.ts";
@@ -23,19 +24,10 @@ export function Difference({ before, after }: { before: string; after: string })
   );
 }
 
-interface Revision {
-  readonly document: unknown;
-  readonly replacedMs: number;
-  readonly replacedBy: string;
-}
-
 /** `onRestore` gets the text of an earlier document, to put it into the editor. */
 export function PolicyHistory(props: { name: string; stored: string; onRestore: (text: string) => void }) {
   const { name, stored, onRestore } = props;
-  const history = useQuery({
-    queryKey: ["identities", "policy history", name],
-    queryFn: () => admin<Revision[]>("GET", "sherd/policy-history", { query: { name } }),
-  });
+  const history = useQuery(adminQuery("sherd/policy-history", { name }));
 
   const show = (revisions: readonly Revision[]) => {
     if (revisions.length === 0)

@@ -2,7 +2,6 @@
 import { useQuery } from "@tanstack/react-query";
 import { Scale } from "lucide-react";
 import type { MoveFacts, PoolMoveFacts } from "#base/observe/status/pool-facts.ts";
-import type { ResizeFacts } from "#base/observe/status/resize-facts.ts";
 import { useRights } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
 import { formatRate } from "../../charts/charts.ts";
@@ -38,7 +37,7 @@ async function startRebalance(): Promise<void> {
 }
 
 function readPools() {
-  return admin<{ pools: PoolMoveFacts[]; bandwidth: number; resize?: ResizeFacts }>("GET", "pools/moves");
+  return admin("GET", "pools/moves");
 }
 
 export function PoolsPage() {

@@ -1,16 +1,10 @@
 /** How far a replication target is behind. */
 import { queryOptions, useQueries, useQuery } from "@tanstack/react-query";
 import { Clock } from "lucide-react";
+import type { Verdict } from "#base/responses/sites.ts";
 import { s3 } from "../../api/s3.ts";
 import { Icon } from "../../ui/controls.tsx";
 import { formatCount, formatDuration, formatMoment, plural } from "../../ui/format.ts";
-
-/** What the comparisons with a target have found. `endedMs` is null if none has ended. */
-export interface Verdict {
-  readonly state: "equal" | "differs" | "unknown";
-  readonly endedMs: number | null;
-  readonly differences: number;
-}
 
 export interface TargetStats {
   readonly replicationCount: number;

@@ -2,8 +2,9 @@
 import { useQuery } from "@tanstack/react-query";
 import { Plus } from "lucide-react";
 import type { StatusSummary } from "#base/observe/status/status-summary.ts";
+import type { Site } from "#base/responses/sites.ts";
 import { useAccount, useRights } from "../../api/account.ts";
-import { admin } from "../../api/admin.ts";
+import { adminQuery } from "../../api/admin.ts";
 import { useFullSummary, useSummary } from "../../api/status.ts";
 import { Card, OnlineTag, Table, type TableRow } from "../../ui/card.tsx";
 import { Button } from "../../ui/controls.tsx";
@@ -13,8 +14,8 @@ import { ActionMenu } from "../../ui/menu.tsx";
 import { PageHead } from "../../ui/page.tsx";
 import { href } from "../../ui/route.ts";
 import { Loaded } from "../../ui/states.tsx";
-import { Lag, type Verdict, verdictText } from "./lag.tsx";
-import { AddSite, EditSite, RemoveSite, ResyncSite, type Site, useSiteInfo } from "./site-forms.tsx";
+import { Lag, verdictText } from "./lag.tsx";
+import { AddSite, EditSite, RemoveSite, ResyncSite, useSiteInfo } from "./site-forms.tsx";
 
 const BUCKETS_SHOWN = 200;
 const SITE_TITLES = [
@@ -27,17 +28,6 @@ const SITE_TITLES = [
   ">Policies in sync",
   "",
 ];
-
-interface SiteStatus {
-  readonly Enabled: boolean;
-  readonly InSync?: boolean;
-  /** By the site's name. */
-  readonly Errors?: Readonly<Record<string, string>>;
-  /** By the site's id. */
-  readonly Comparisons?: Readonly<Record<string, Verdict>>;
-  readonly Sites?: Readonly<Record<string, Site>>;
-  readonly StatsSummary?: Readonly<Record<string, Readonly<Record<string, number>>>>;
-}
 
 export function ReplicationPage() {
   const rights = useRights();
@@ -103,11 +93,7 @@ function Sites() {
   const rights = useRights();
   const [dialog, open] = useDialog();
 
-  const query = useQuery({
-    queryKey: ["sites"],
-    queryFn: () => admin<SiteStatus>("GET", "site-replication/status"),
-    refetchInterval: 10_000,
-  });
+  const query = useQuery({ ...adminQuery("site-replication/status"), refetchInterval: 10_000 });
 
   const { Enabled, InSync, Errors = {}, Comparisons = {}, Sites: byId = {}, StatsSummary = {} } = query.data ?? {};
   const sites = Object.values(byId);

@@ -1,6 +1,7 @@
 /** The forms that add, edit, resync and remove a site. */
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
+import type { Site } from "#base/responses/sites.ts";
 import { useRights } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
 import { s3Endpoint } from "../../api/server.ts";
@@ -11,17 +12,9 @@ import { refusedAt } from "../bucket/refusals.ts";
 import { BandwidthField, bandwidthOf, bandwidthText } from "./bandwidth-field.tsx";
 import { addressProblem, useRemoteFields } from "./remote-fields.tsx";
 
-export interface Site {
-  readonly name: string;
-  readonly endpoint: string;
-  readonly deploymentID: string;
-  /** In bytes per second. */
-  readonly defaultbandwidth: { readonly bandwidthLimitPerBucket: number };
-}
-
 /** `name` is that of this site. */
 function readSiteInfo() {
-  return admin<{ enabled: boolean; name?: string; sites?: Site[] }>("GET", "site-replication/info");
+  return admin("GET", "site-replication/info");
 }
 
 /** Queries the list of sites, if the person may see it. */
@@ -64,9 +57,7 @@ export function AddSite({ sites, onClose }: { sites: readonly Site[]; onClose: (
     }
 
     const sealed = [...members, { name, endpoints: address, ...keys }];
-    const outcome = await admin<{ status: string }>("PUT", "site-replication/add", { sealed }).catch(
-      refusedAt(refusals),
-    );
+    const outcome = await admin("PUT", "site-replication/add", { sealed }).catch(refusedAt(refusals));
     notify(outcome.status);
   };
 
@@ -115,7 +106,7 @@ export function EditSite({ site, onClose }: Props) {
       defaultbandwidth: { bandwidthLimitPerBucket: bandwidthOf(bandwidth), set: bandwidth !== storedBandwidth },
     };
 
-    const outcome = await admin<{ status: string }>("PUT", "site-replication/edit", { sealed }).catch(
+    const outcome = await admin("PUT", "site-replication/edit", { sealed }).catch(
       refusedAt({ Address: /cannot be reached at|is not the site|change the address/ }),
     );
     notify(outcome.status);
@@ -144,7 +135,7 @@ export function EditSite({ site, onClose }: Props) {
 export function ResyncSite({ site: { name, deploymentID }, onClose }: Props) {
   const resync = async () => {
     const options = { query: { operation: "start" }, json: { deploymentID } };
-    const outcome = await admin<{ errorDetail?: string }>("PUT", "site-replication/resync/op", options);
+    const outcome = await admin("PUT", "site-replication/resync/op", options);
     notify(`The resync to ${name} has started. ${outcome.errorDetail ?? ""}`, {
       isError: Boolean(outcome.errorDetail),
     });
@@ -165,7 +156,7 @@ export function ResyncSite({ site: { name, deploymentID }, onClose }: Props) {
 
 export function RemoveSite({ site: { name }, onClose }: Props) {
   const remove = async () => {
-    const outcome = await admin<{ errorDetail?: string }>("PUT", "site-replication/remove", {
+    const outcome = await admin("PUT", "site-replication/remove", {
       json: { sites: [name] },
     });
     if (outcome.errorDetail) notify(outcome.errorDetail, { isError: true });

@@ -2,7 +2,8 @@
 import { useQuery } from "@tanstack/react-query";
 import { Pencil, Plus, Send, Trash2 } from "lucide-react";
 import { useState } from "react";
-import { admin } from "../../api/admin.ts";
+import type { AlertReceiver } from "#base/responses/settings.ts";
+import { admin, adminQuery } from "../../api/admin.ts";
 import { ApiError, messageOf } from "../../api/errors.ts";
 import { Card, Table } from "../../ui/card.tsx";
 import { Button, Name } from "../../ui/controls.tsx";
@@ -17,20 +18,6 @@ import { lineOf } from "./config-lines.ts";
 
 type Kind = "alert_webhook" | "alert_mail";
 type Values = Readonly<Record<string, string>>;
-
-interface Receiver {
-  /** Such as "alert_mail" or "alert_webhook:chat". */
-  readonly name: string;
-  readonly isEnabled: boolean;
-  readonly address: string;
-  /** Without the secrets that are set. */
-  readonly values: Values;
-  /** Key → the environment variable that sets it. */
-  readonly variables: Values;
-  readonly pending: number;
-  readonly failure: string | null;
-  readonly sentMs: number | null;
-}
 
 interface FieldRow {
   readonly key: string;
@@ -78,24 +65,20 @@ const SECURITIES = [
   ["none", "None, for a server on this machine"],
 ] as const;
 
-const kindOf = ({ name }: Receiver) => name.split(":")[0] as Kind;
-const shortNameOf = ({ name }: Receiver) => name.split(":")[1] ?? "default";
+const kindOf = ({ name }: AlertReceiver) => name.split(":")[0] as Kind;
+const shortNameOf = ({ name }: AlertReceiver) => name.split(":")[1] ?? "default";
 
 export function Alerts() {
-  const query = useQuery({
-    queryKey: ["alerts"],
-    queryFn: () => admin<Receiver[]>("GET", "sherd/alerts"),
-    refetchInterval: 10_000,
-  });
+  const query = useQuery({ ...adminQuery("sherd/alerts"), refetchInterval: 10_000 });
 
   const [dialog, open] = useDialog();
   const test = useChange(sendTest);
 
-  const edit = (receiver?: Receiver) =>
+  const edit = (receiver?: AlertReceiver) =>
     open((close) => <ReceiverDialog receiver={receiver} others={query.data ?? []} onClose={close} />);
-  const remove = (receiver: Receiver) => open((close) => <RemoveDialog receiver={receiver} onClose={close} />);
+  const remove = (receiver: AlertReceiver) => open((close) => <RemoveDialog receiver={receiver} onClose={close} />);
 
-  const rowOf = (receiver: Receiver) => {
+  const rowOf = (receiver: AlertReceiver) => {
     const denied = Object.keys(receiver.variables).length > 0 ? "Environment variables set it." : undefined;
     const actions = [
       { label: "Edit", icon: Pencil, run: () => edit(receiver) },
@@ -148,18 +131,18 @@ export function Alerts() {
   );
 }
 
-async function sendTest(receiver: Receiver): Promise<void> {
+async function sendTest(receiver: AlertReceiver): Promise<void> {
   await admin("POST", "sherd/alerts/test", { query: { name: receiver.name } });
   notify(`The test was delivered to ${shortNameOf(receiver)}.`);
 }
 
-function stateOf({ isEnabled, pending, failure, sentMs }: Receiver) {
+function stateOf({ isEnabled, pending, failure, sentMs }: AlertReceiver) {
   if (!isEnabled) return "Disabled";
   if (failure !== null) return <span className="bad">{`${plural(pending, "alert")} not delivered: ${failure}`}</span>;
   return sentMs === null ? "No alert so far" : `Last alert ${formatMoment(sentMs)}`;
 }
 
-function RemoveDialog({ receiver, onClose }: { receiver: Receiver; onClose: () => void }) {
+function RemoveDialog({ receiver, onClose }: { receiver: AlertReceiver; onClose: () => void }) {
   return (
     <ConfirmDialog
       name="remove-alert-receiver"
@@ -175,7 +158,7 @@ function RemoveDialog({ receiver, onClose }: { receiver: Receiver; onClose: () =
   );
 }
 
-function ReceiverDialog(props: { receiver?: Receiver; others: readonly Receiver[]; onClose: () => void }) {
+function ReceiverDialog(props: { receiver?: AlertReceiver; others: readonly AlertReceiver[]; onClose: () => void }) {
   const { receiver, others, onClose } = props;
   const [kind, setKind] = useState<Kind>(receiver === undefined ? "alert_webhook" : kindOf(receiver));
   const [name, setName] = useState("");

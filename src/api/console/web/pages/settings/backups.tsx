@@ -2,8 +2,9 @@
 import { useQuery } from "@tanstack/react-query";
 import { Download, Upload } from "lucide-react";
 import { useState } from "react";
+import type { ConfigChange } from "#base/responses/settings.ts";
 import { useRights } from "../../api/account.ts";
-import { admin, adminResponse, adminText } from "../../api/admin.ts";
+import { admin, adminQuery, adminResponse, adminText } from "../../api/admin.ts";
 import { background } from "../../api/background.ts";
 import { saveFile } from "../../ui/browser.ts";
 import { Card, Table } from "../../ui/card.tsx";
@@ -32,8 +33,7 @@ const BACKUPS: readonly Backup[] = [
     needs: ["admin:ExportIAM", "admin:ImportIAM"],
     read: () => archiveOf("export-iam"),
     async write(file) {
-      type Outcome = { failed: Record<string, { name: string; error: string }[]> };
-      const { failed } = await admin<Outcome>("PUT", "import-iam-v2", await bodyOf(file));
+      const { failed } = await admin("PUT", "import-iam-v2", await bodyOf(file));
       return Object.values(failed).flatMap((list) => list.map(({ name, error }) => `${name}: ${error}`));
     },
   },
@@ -43,8 +43,7 @@ const BACKUPS: readonly Backup[] = [
     needs: ["admin:ExportBucketMetadata", "admin:ImportBucketMetadata"],
     read: () => archiveOf("export-bucket-metadata"),
     async write(file) {
-      type Outcome = { buckets: Record<string, Record<string, string | { error?: string }>> };
-      const { buckets } = await admin<Outcome>("PUT", "import-bucket-metadata", await bodyOf(file));
+      const { buckets } = await admin("PUT", "import-bucket-metadata", await bodyOf(file));
 
       return Object.entries(buckets).flatMap(([bucket, results]) =>
         Object.values(results).flatMap((one) => {
@@ -133,15 +132,11 @@ function Import({ backup, onClose }: { backup: Backup; onClose: () => void }) {
 }
 
 function History() {
-  type Change = { restoreId: string; createTime: string; data: string };
-  const query = useQuery({
-    queryKey: ["config-history"],
-    queryFn: () => admin<Change[]>("GET", "list-config-history-kv", { query: { count: "50" } }),
-  });
+  const query = useQuery(adminQuery("list-config-history-kv", { count: "50" }));
 
   const [dialog, open] = useDialog();
 
-  const rowOf = ({ restoreId, createTime, data }: Change) => {
+  const rowOf = ({ restoreId, createTime, data }: ConfigChange) => {
     const apply = async () => {
       await admin("PUT", "restore-config-history-kv", { query: { restoreId } });
       if (data.includes("identity_")) needsRestart.set(true);

@@ -2,6 +2,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { Plus } from "lucide-react";
 import { useState } from "react";
+import type { JobMetric } from "#base/responses/buckets.ts";
 import { useRights } from "../../api/account.ts";
 import { admin, adminText } from "../../api/admin.ts";
 import { Card, Table } from "../../ui/card.tsx";
@@ -15,15 +16,10 @@ import { Failure, Loaded } from "../../ui/states.tsx";
 const JOBS_SHOWN = 20;
 const TYPES = ["expire", "replicate", "keyrotate"] as const;
 
-type Counts = { objects?: number; objectsFailed?: number };
-type Metric = { complete: boolean; failed: boolean; failure: string } & Partial<
-  Record<"expired" | "rotation" | "replicate", Counts>
->;
-
 async function readJobs() {
-  const { jobs } = await admin<{ jobs: { id: string; type: string; started: string }[] | null }>("GET", "list-jobs");
+  const { jobs } = await admin("GET", "list-jobs");
   const newest = (jobs ?? []).sort((a, b) => b.started.localeCompare(a.started)).slice(0, JOBS_SHOWN);
-  const statusOf = (jobId: string) => admin<{ LastMetric: Metric }>("GET", "status-job", { query: { jobId } });
+  const statusOf = (jobId: string) => admin("GET", "status-job", { query: { jobId } });
   return await Promise.all(newest.map(async (job) => ({ ...job, metric: (await statusOf(job.id)).LastMetric })));
 }
 
@@ -82,7 +78,7 @@ export function BatchJobs() {
   );
 }
 
-function JobState({ metric }: { metric: Metric }) {
+function JobState({ metric }: { metric: JobMetric }) {
   const tag = (tone: string, text: string) => (
     <span className={`tag ${tone}`} title={metric.failure}>
       {text}

@@ -2,7 +2,8 @@
 import { useMutation, useQuery } from "@tanstack/react-query";
 import { PlugZap } from "lucide-react";
 import { useContext, useEffect, useRef, useState } from "react";
-import { admin, adminResponse } from "../../api/admin.ts";
+import type { TargetBuckets } from "#base/responses/settings.ts";
+import { admin, adminQuery, adminResponse } from "../../api/admin.ts";
 import { messageOf } from "../../api/errors.ts";
 import { callbackUrl } from "../../sign-in/openid.ts";
 import { Button, CopyButton, classes, Name } from "../../ui/controls.tsx";
@@ -46,14 +47,11 @@ function errorOf(problem: ConfigProblem | null, otherwise: unknown): unknown {
 
 /** Lets the server try a line without storing it. Returns what it has found. Throws FieldError or ApiError. */
 async function test(form: ConfigForm, line: string, user = ""): Promise<string> {
-  type Outcome = { ok: boolean; message: string };
   const refuse = (error: unknown): never => {
     throw errorOf(problemOfChange(form, messageOf(error)), error);
   };
 
-  const { ok, message } = await admin<Outcome>("POST", "sherd/test-config", { query: { user }, sealed: line }).catch(
-    refuse,
-  );
+  const { ok, message } = await admin("POST", "sherd/test-config", { query: { user }, sealed: line }).catch(refuse);
   if (!ok) throw errorOf(problemOfConnection(form, message), new Error(message));
   return message;
 }
@@ -122,14 +120,9 @@ export function RemoveDialog({ entry, onClose }: { entry: ConfigEntry; onClose: 
 }
 
 function BucketsOfTarget({ id }: { id: string }) {
-  type Users = { count: number; names: string[]; unreadable: number };
-  const query = useQuery({
-    queryKey: ["target-buckets", id],
-    queryFn: () => admin<Users>("GET", "sherd/target-buckets", { query: { target: id } }),
-    gcTime: 0,
-  });
+  const query = useQuery({ ...adminQuery("sherd/target-buckets", { target: id }), gcTime: 0 });
 
-  const show = ({ count, names, unreadable }: Users) => {
+  const show = ({ count, names, unreadable }: TargetBuckets) => {
     const more = count > names.length ? ` and ${formatCount(count - names.length)} more` : "";
     const list = names.length === 0 ? "" : `: ${names.join(", ")}${more}`;
 

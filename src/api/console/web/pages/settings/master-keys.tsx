@@ -17,10 +17,9 @@ const API = "/minio/kms/v1";
 const KEY_BYTES = 32;
 
 async function readKeys() {
-  type Status = { name: string; "default-key-id": string; state: { KeyStoreReachable: boolean } };
-  const status = await orElse(admin<Status>("GET", `${API}/status`), null, "NotImplemented");
+  const status = await orElse(admin("GET", `${API}/status`), null, "NotImplemented");
   if (status === null) return null;
-  const keys = status.state.KeyStoreReachable ? await admin<{ name: string }[]>("GET", `${API}/key/list`) : [];
+  const keys = status.state.KeyStoreReachable ? await admin("GET", `${API}/key/list`) : [];
   return { ...status, names: keys.map(({ name }) => name) };
 }
 

@@ -3,7 +3,6 @@
 import { admin } from "../../api/admin.ts";
 import { sleep } from "../../api/background.ts";
 import { ApiError } from "../../api/errors.ts";
-import type { ServerInfo } from "../../api/status.ts";
 import { Store } from "../../api/store.ts";
 import { notify } from "../../ui/toasts.tsx";
 
@@ -16,8 +15,7 @@ export const needsRestart = new Store(false);
 /** Throws if the server refuses, or is not back after five minutes. */
 export async function restartServer(): Promise<void> {
   const orderedMs = performance.now();
-  type Outcome = { results: { host: string; err?: string }[] };
-  const { results } = await admin<Outcome>("POST", "service", { query: { action: "restart", type: "2" } });
+  const { results } = await admin("POST", "service", { query: { action: "restart", type: "2" } });
 
   while (!(await hasStartedSince(orderedMs))) {
     if (performance.now() - orderedMs > TIMEOUT_MS) throw new Error("The server has not come back. Check its log.");
@@ -33,7 +31,7 @@ export async function restartServer(): Promise<void> {
 async function hasStartedSince(timeMs: number): Promise<boolean> {
   try {
     // The first server is the one that responds. Its uptime is in whole seconds.
-    const [own] = (await admin<ServerInfo>("GET", "info")).servers;
+    const [own] = (await admin("GET", "info")).servers;
     return 1000 * ((own?.uptime ?? 0) + 1) <= performance.now() - timeMs;
   } catch (error) {
     if (error instanceof ApiError && error.isTransient) return false;

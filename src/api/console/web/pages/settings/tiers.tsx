@@ -2,8 +2,9 @@
 import { useQuery } from "@tanstack/react-query";
 import { Plus } from "lucide-react";
 import { useState } from "react";
+import type { Tier } from "#base/responses/buckets.ts";
 import { useRights } from "../../api/account.ts";
-import { admin } from "../../api/admin.ts";
+import { admin, adminQuery } from "../../api/admin.ts";
 import { messageOf } from "../../api/errors.ts";
 import { uriEncode } from "../../api/sign.ts";
 import { Card, Table } from "../../ui/card.tsx";
@@ -16,13 +17,10 @@ import { Loaded } from "../../ui/states.tsx";
 import { notify } from "../../ui/toasts.tsx";
 import { useRemoteFields } from "../replication/remote-fields.tsx";
 
-type Backend = Readonly<Partial<Record<"Endpoint" | "Bucket" | "Prefix" | "AccessKey", string>>>;
-type Tier = { readonly Name: string } & Readonly<Record<"S3" | "MinIO" | "Azure" | "GCS", Backend>>;
-
 /** Queries the tiers, if the person may list them. */
 export function useTiers() {
   const enabled = useRights().may("admin:ListTier");
-  return useQuery({ queryKey: ["tiers"], queryFn: () => admin<Tier[]>("GET", "tier"), enabled });
+  return useQuery({ ...adminQuery("tier"), enabled });
 }
 
 export function Tiers() {

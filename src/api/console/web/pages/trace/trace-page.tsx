@@ -2,10 +2,10 @@
 
 import { Activity, Download, Pause, Play, ScrollText } from "lucide-react";
 import { type ReactNode, type UIEvent, useState } from "react";
-import type { Denial } from "#base/observe/served-request.ts";
+import type { HeaderLists, LogRecord, TraceRecord } from "#base/observe/live/records.ts";
 import { useRights } from "../../api/account.ts";
 import { decodeUtf8 } from "../../api/encoding.ts";
-import { detailsOf, type LogRecord, type Numbered, useLive, useServerLog } from "../../api/live.ts";
+import { detailsOf, type Numbered, useLive, useServerLog } from "../../api/live.ts";
 import { saveFile } from "../../ui/browser.ts";
 import { Facts } from "../../ui/card.tsx";
 import { Button, Chip, classes, Name, SearchBox, Snippet } from "../../ui/controls.tsx";
@@ -21,24 +21,7 @@ import { WhyDenied } from "./why-denied.tsx";
 const REQUESTS_PER_SECOND_MAX = 200;
 const ANONYMOUS = "anonymous";
 
-type HeaderLists = Readonly<Record<string, readonly string[]>>;
-
-interface TraceRecord {
-  readonly nodename: string;
-  readonly funcname: string;
-  readonly time: string;
-  readonly path: string;
-  /** The owner of the key, if the request was authenticated. */
-  readonly user?: string;
-  readonly denial?: Denial;
-  /** In nanoseconds. */
-  readonly dur: number;
-  readonly http: {
-    readonly request: { method: string; path: string; rawquery?: string; headers: HeaderLists; client: string };
-    readonly response: { headers: HeaderLists; body?: string; statuscode: number };
-    readonly stats: { inputbytes: number; outputbytes: number; timetofirstbyte: number };
-  };
-}
+type RequestRecord = TraceRecord & Required<Pick<TraceRecord, "http">>;
 
 export function TracePage() {
   const rights = useRights();
@@ -125,28 +108,28 @@ function LiveTable<Row extends { readonly id: number }>(props: {
 const milliseconds = (ns: number): string => `${(ns / 1e6).toFixed(ns < 1e8 ? 1 : 0)} ms`;
 
 /** The server removes signatures from a trace, and leaves the access key. */
-function accessKeyOf({ http: { request } }: TraceRecord): string {
+function accessKeyOf({ http: { request } }: RequestRecord): string {
   const signed = Object.entries(request.headers).find(([name]) => name.toLowerCase() === "authorization")?.[1][0];
   return /(?:Credential=|^AWS |AWSAccessKeyId=)([^/%:&]+)/.exec(signed ?? request.rawquery ?? "")?.[1] ?? ANONYMOUS;
 }
 
 /** A key that the server has not accepted belongs to nobody, so it is shown as it was sent. */
-function userOf(record: TraceRecord): string {
+function userOf(record: RequestRecord): string {
   return record.user ?? accessKeyOf(record);
 }
 
 /** Returns "Code: message" of an error response, or "". */
-function errorOf({ http: { response } }: TraceRecord): string {
+function errorOf({ http: { response } }: RequestRecord): string {
   return decodeUtf8(atob(response.body ?? ""));
 }
 
-function Status({ http: { response } }: TraceRecord) {
+function Status({ http: { response } }: RequestRecord) {
   const status = response.statuscode;
   const tone = status >= 500 ? "red" : status >= 400 && "gold";
   return <span className={classes("tag", tone)}>{status}</span>;
 }
 
-const REQUEST_COLUMNS: readonly Column<TraceRecord>[] = [
+const REQUEST_COLUMNS: readonly Column<RequestRecord>[] = [
   { title: "Time", width: 104, className: "optional", cell: ({ time }) => CLOCK_WITH_SECONDS.format(Date.parse(time)) },
   { title: "Status", width: 72, cell: Status },
   { title: "Operation", width: 190, className: "optional", cell: ({ funcname }) => funcname.replace("s3.", "") },
@@ -161,7 +144,7 @@ const REQUEST_COLUMNS: readonly Column<TraceRecord>[] = [
   { title: "Duration", width: 110, className: "num", cell: ({ dur }) => milliseconds(dur) },
 ];
 
-function textOfRequest(row: TraceRecord): string {
+function textOfRequest(row: RequestRecord): string {
   const { request, response } = row.http;
   const caller = `${userOf(row)} ${accessKeyOf(row)}`;
   return [row.path, row.funcname, caller, response.statuscode, errorOf(row), request.client].join(" ");
@@ -172,7 +155,7 @@ function Requests() {
   const [err, setErr] = useParam("errors");
   const [threshold, setThreshold] = useParam("slower");
 
-  const { records, skipped, error } = useLive<TraceRecord>(
+  const { records, skipped, error } = useLive<RequestRecord>(
     "trace",
     { s3: "true", err, threshold },
     {
@@ -208,7 +191,7 @@ function Requests() {
   );
 }
 
-function RequestDialog({ record, onClose }: { record: TraceRecord; onClose: () => void }) {
+function RequestDialog({ record, onClose }: { record: RequestRecord; onClose: () => void }) {
   const { request, response, stats } = record.http;
   const lines = (first: string, headers: HeaderLists) =>
     [first, ...Object.entries(headers).map(([name, values]) => `${name}: ${values.join(", ")}`)].join("\n");

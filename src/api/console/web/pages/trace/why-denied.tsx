@@ -1,6 +1,7 @@
 /** Explains an AccessDenied of the trace, by evaluating today's policies with the server's own code. */
 import { useQuery } from "@tanstack/react-query";
-import type { Denial } from "#base/observe/served-request.ts";
+import type { Denial } from "#base/observe/live/records.ts";
+import type { KeyInfo } from "#base/responses/identities.ts";
 import { admin } from "../../api/admin.ts";
 import { orElse } from "../../api/errors.ts";
 import { useHolders, usePolicies, useUsers } from "../../api/identities.ts";
@@ -10,13 +11,6 @@ import { href } from "../../ui/route.ts";
 import { Loaded } from "../../ui/states.tsx";
 import { type Question, type Rule, rulesOf, simulate } from "../policies/simulation.ts";
 import { useLockout, useRulesOf } from "../policies/try-it.tsx";
-
-interface KeyInfo {
-  readonly parentUser: string;
-  /** False if the key has a narrower policy of its own. */
-  readonly impliedPolicy: boolean;
-  readonly policy: string;
-}
 
 /** `accessKey` is "" for an anonymous request. */
 export function WhyDenied(props: { accessKey: string; denial: Denial; rawQuery: string }) {
@@ -28,7 +22,7 @@ export function WhyDenied(props: { accessKey: string; denial: Denial; rawQuery: 
   const query = useQuery({
     queryKey: ["why-denied", accessKey, bucket],
     queryFn: async () => {
-      const info = () => admin<KeyInfo>("GET", "info-access-key", { query: { accessKey } });
+      const info = () => admin("GET", "info-access-key", { query: { accessKey } });
       const policy = () => s3("GET", bucket, { query: { policy: "" } }).then((response) => response.text());
 
       return {
