@@ -1,6 +1,12 @@
 /** What drives report about operations in doubt: truth tables. */
 import { describe, expect, test } from "bun:test";
-import { doubtQuorum, type Evidence, evaluateDoubts, evidenceOf, refutesRemoval } from "#store/erasure/protocol/doubts.ts";
+import {
+  doubtQuorum,
+  type Evidence,
+  evaluateDoubts,
+  evidenceOf,
+  refutesRemoval,
+} from "#store/erasure/protocol/doubts.ts";
 import { applyChange } from "#store/storage/commit/commit-rules.ts";
 import type { Change, KeyState } from "#store/storage/drive/drive.ts";
 import { STAMP_KEY, stampEntry } from "#store/storage/xl-meta/version-stamp.ts";

@@ -279,7 +279,6 @@ function BucketTable({ buckets }: { buckets: readonly BucketInfo[] }) {
 
   return (
     <>
-      {" "}
       <div className="tools">
         <SearchBox label="Filter by name or tag" value={filter} onChange={setFilter} />
         <span className="chips optional">{chips}</span>
