@@ -242,6 +242,26 @@ test("a write whose data a drive could not rename is rolled back, also after a r
   }
 });
 
+test("a write whose drives have filled up reads no more of its body", async () => {
+  const drives = ["/d1", "/d2", "/d3"];
+  const disk = SimulatedDisk.create(codec, 1, drives);
+  const shape = { pools: [drives], parity: 1, reducedParity: 1, inlineBytesMax: 0 };
+  const { pools } = await simulatedStore(codec, disk, { clock, rng: seededRng(1) }, shape);
+  await pools.makeBucket("bucket");
+
+  const block = new Uint8Array(1024 * 1024);
+  let blocksRead = 0;
+  const next = (): Promise<Uint8Array | null> => {
+    if (++blocksRead === 3) for (const prefix of drives) disk.fail({ prefix, effect: Errno.ENOSPC });
+    return Promise.resolve(blocksRead > 100 ? null : block);
+  };
+
+  const request = { bucket: "bucket", key: "k", digests: 0, storageClass: "STANDARD", signal: NO_SIGNAL };
+  const staging = pools.stage({ ...request, body: { next }, sizeBytes: 100 * block.length, inline: "unversioned" });
+  expect(await outcomeOf(staging)).toBe("StorageFull");
+  expect(blocksRead).toBeLessThan(30);
+});
+
 // ---- drives that are replaced, absent or emptied
 
 test("a write on all four drives survives a crash in which two of them are lost and replaced", async () => {

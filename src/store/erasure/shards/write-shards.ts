@@ -393,7 +393,8 @@ class ShardFiles {
     this.bufferReleases[position] = error.buffersFreed;
   }
 
-  private check(): void {
+  /** Throws QuorumError if too few drives are left. */
+  check(): void {
     if (this.alive >= this.quorum) return;
 
     const full = this.failures.filter((f) => f.code === "NoSpace").length;
@@ -469,6 +470,7 @@ async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding):
 
       while (inFlight.length >= blocksInFlight(set) + block.runBlocks - 1) await inFlight.shift();
       options.signal.throwIfAborted();
+      files.check(); // a write that has failed must not read the rest of its body
     }
 
     if (options.sizeBytes !== null) {
