@@ -12,7 +12,7 @@ import type { Rng } from "#base/sys/rng.ts";
 import { Pools } from "#store/erasure/pools/pools.ts";
 import { HintStore } from "#store/erasure/repair/hint-store.ts";
 import { BackgroundWork } from "#store/erasure/set/background-work.ts";
-import { ErasureSet, type SetLinks, type SetResources } from "#store/erasure/set/erasure-set.ts";
+import { ErasureSet, type SetHooks, type SetResources } from "#store/erasure/set/erasure-set.ts";
 import { Stamps } from "#store/erasure/set/stamps.ts";
 import type { Drive, DriveOutcome } from "#store/storage/drive/drive.ts";
 import { MetaCopier } from "#store/storage/local/meta-copier.ts";
@@ -126,7 +126,7 @@ export class Node {
     const resources = this.newResources(number);
     const { background } = resources;
 
-    const links: SetLinks = {
+    const hooks: SetHooks = {
       // A closed store keeps its hints in memory.
       hintsOf: (set) => Object.assign(new HintStore(set, background), { isClosed: true }),
       contendedOf: () => null,
@@ -134,7 +134,7 @@ export class Node {
     };
     const all = world.drives.map((_, index) => this.remoteDrive(index));
     const pools = Array.from({ length: shape.pools }, (_, pool) => {
-      const set = new ErasureSet(pool, 0, world.inPool(pool, all), shape.parity, shape.parity, resources, links);
+      const set = new ErasureSet(pool, 0, world.inPool(pool, all), shape.parity, shape.parity, resources, hooks);
       return { id: `${pool}`, argument: `${pool}`, sets: [set], placement: "SIPMOD+PARITY" } as const;
     });
 

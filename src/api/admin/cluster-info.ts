@@ -23,7 +23,7 @@ import { type Spaces, StoreSpace, storeParity } from "#store/erasure/pools/set-s
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { isOnline } from "#store/erasure/set/health.ts";
 import type { StoredUsage } from "#store/erasure/store.ts";
-import { physicalDrives, secondPlaceOf } from "#store/heal/drives/physical-drives.ts";
+import { physicalDrives, secondPositionOf } from "#store/heal/drives/physical-drives.ts";
 import { type HealStatus, healStatus } from "#store/heal/heal-status.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 import type { AdminContext } from "./context.ts";
@@ -66,7 +66,7 @@ function onePerDrive({ node, nodes }: AdminContext, entries: readonly Drive[]): 
 
     const state = own.every((one) => one.state === "ok") ? "ok" : "offline";
     const { healing, heal_info } = own.find((one) => one.healing === true) ?? {};
-    return [{ ...first, endpoint, path, state, healing, heal_info, also_at: secondPlaceOf(drive) }];
+    return [{ ...first, endpoint, path, state, healing, heal_info, also_at: secondPositionOf(drive) }];
   });
 }
 

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { POOL_MOVE_FACTS } from "#base/observe/status/pool-facts.ts";
 import { RESIZE_FACTS } from "#base/observe/status/resize-facts.ts";
-import type { SlotPlace } from "#base/observe/status/status-summary.ts";
+import type { SlotPosition } from "#base/observe/status/status-summary.ts";
 
 export interface ServerResponses {
   "GET info": ServerInfo;
@@ -52,7 +52,7 @@ export interface DriveInfo {
   readonly set_index: number;
   readonly disk_index: number;
   /** Its second slot, during a resize. */
-  readonly also_at?: SlotPlace | undefined;
+  readonly also_at?: SlotPosition | undefined;
 }
 
 const text = z.string();

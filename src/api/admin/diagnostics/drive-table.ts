@@ -2,7 +2,7 @@
 
 import type { DriveDetails } from "#base/observe/status/status-summary.ts";
 import { StoreSpace } from "#store/erasure/pools/set-space.ts";
-import { physicalDrives, secondPlaceOf } from "#store/heal/drives/physical-drives.ts";
+import { physicalDrives, secondPositionOf } from "#store/heal/drives/physical-drives.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
 
 export async function driveTable({ context }: AdminCall): Promise<AdminReply<"GET sherd/drives">> {
@@ -38,7 +38,7 @@ export async function driveTable({ context }: AdminCall): Promise<AdminReply<"GE
       pool: set.poolIndex,
       set: set.setIndex,
       position,
-      alsoAt: secondPlaceOf(drive),
+      alsoAt: secondPositionOf(drive),
       disk: ofSlots[0]?.disk ?? null,
       space: sizes,
       errors: errors.length === 0 ? null : errors.reduce((sum, count) => sum + count),

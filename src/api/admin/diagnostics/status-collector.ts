@@ -22,7 +22,7 @@ import type { Pools } from "#store/erasure/pools/pools.ts";
 import { type Spaces, StoreSpace } from "#store/erasure/pools/set-space.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { isOnline, setHealth } from "#store/erasure/set/health.ts";
-import { type PhysicalDrive, physicalDrives, secondPlaceOf } from "#store/heal/drives/physical-drives.ts";
+import { type PhysicalDrive, physicalDrives, secondPositionOf } from "#store/heal/drives/physical-drives.ts";
 import type { HealReports } from "#store/heal/heal-report.ts";
 import { type HealingDrive, type HealStatus, healStatus } from "#store/heal/heal-status.ts";
 import { recordNames } from "#store/heal/lost-records.ts";
@@ -203,7 +203,7 @@ function onePerDrive(drives: readonly PhysicalDrive[], rows: ReadonlyMap<Erasure
     const cause = troubles.find((row) => row.state === worst.state && row.path === path) ?? worst;
     const [{ set, position }] = slots;
     return [
-      { ...cause, endpoint, path, pool: set.poolIndex, set: set.setIndex, position, alsoAt: secondPlaceOf(drive) },
+      { ...cause, endpoint, path, pool: set.poolIndex, set: set.setIndex, position, alsoAt: secondPositionOf(drive) },
     ];
   });
 }

@@ -20,7 +20,7 @@ import { Pools } from "#store/erasure/pools/pools.ts";
 import { resolveAll } from "#store/erasure/protocol/resolve-doubt.ts";
 import type { CopyJudge } from "#store/erasure/repair/hint-store.ts";
 import type { BackgroundWork } from "#store/erasure/set/background-work.ts";
-import type { SetLinks, SetResources } from "#store/erasure/set/erasure-set.ts";
+import type { SetHooks, SetResources } from "#store/erasure/set/erasure-set.ts";
 import { readQuorum } from "#store/erasure/set/quorum.ts";
 import { ManagedSet } from "#store/heal/drives/managed-set.ts";
 import { faultText } from "#store/storage/slot/empty-slot.ts";
@@ -58,7 +58,7 @@ import {
 } from "./seen-pools.ts";
 import type { StoreDeps, StoreSettings } from "./store-deps.ts";
 
-export interface PoolOpening extends Pick<SetLinks, "contendedOf"> {
+export interface PoolOpening extends Pick<SetHooks, "contendedOf"> {
   readonly deps: StoreDeps;
   readonly settings: StoreSettings;
   readonly resources: SetResources;
@@ -490,7 +490,7 @@ function setsOf(
   pool: OpenedPool,
   poolIndex: number,
   layout: PoolLayout,
-  opening: PoolOpening & Pick<SetLinks, "otherPoolsOf">,
+  opening: PoolOpening & Pick<SetHooks, "otherPoolsOf">,
 ): ManagedSet[] {
   const { endpoints } = layout;
   const setCount = pool.format.sets.length;
@@ -513,7 +513,7 @@ function setsOf(
 
   return Array.from({ length: setCount }, (_, setIndex) => {
     const slots = places.slice(setIndex * setSize, (setIndex + 1) * setSize);
-    const shape = { poolIndex, setIndex, slots, standardParity, reducedParity, links: { contendedOf, otherPoolsOf } };
+    const shape = { poolIndex, setIndex, slots, standardParity, reducedParity, hooks: { contendedOf, otherPoolsOf } };
     return new ManagedSet({ ...shape, resources, background, log, hintBytesMax, seenAs });
   });
 }

@@ -45,8 +45,8 @@ const SHARED_DISK = z.object({
 /** The bytes on the drives' file systems, each counted once. Objects and their parity are estimates. */
 const SPACE = z.object({ objectBytes: count, parityBytes: count, otherBytes: count, freeBytes: count });
 
-const SLOT_PLACE = z.object({ pool: count, set: count, position: count });
-export type SlotPlace = z.infer<typeof SLOT_PLACE>;
+const SLOT_POSITION = z.object({ pool: count, set: count, position: count });
+export type SlotPosition = z.infer<typeof SLOT_POSITION>;
 
 /** A row of the admin call `sherd/drives`. What its node or the drive does not report is null. */
 export interface DriveDetails {
@@ -57,7 +57,7 @@ export interface DriveDetails {
   readonly set: number;
   readonly position: number;
   /** Its second slot, during a resize. */
-  readonly alsoAt?: SlotPlace | undefined;
+  readonly alsoAt?: SlotPosition | undefined;
   readonly disk: DiskLabel | null;
   /** Of its whole file system. */
   readonly space: Readonly<Record<"totalBytes" | "usedBytes" | "totalInodes" | "freeInodes", number>> | null;
@@ -76,7 +76,7 @@ const DRIVE = z.object({
   set: count,
   position: count,
   /** Its second slot, during a resize. The state is the worse of the two. */
-  alsoAt: SLOT_PLACE.optional(),
+  alsoAt: SLOT_POSITION.optional(),
   /** "unreachable": its node is offline. "failing": it is online, but returns errors. */
   state: z.enum(["unreachable", "offline", "failing", "full", "rebuilding", "catching-up"]),
   /** Why it is offline, according to its node, or "". */

@@ -106,7 +106,7 @@ function failureDomainOf(drive: Drive | null | undefined): unknown {
 }
 
 /** The parts of a set that need the set itself, or the rest of the store. */
-export interface SetLinks {
+export interface SetHooks {
   /** Called at the end of the set's constructor, like `contendedOf`. */
   hintsOf(set: ErasureSet): HintSink;
   /** Null: there are no other nodes. */
@@ -152,7 +152,7 @@ export class ErasureSet {
     readonly standardParity: number,
     readonly reducedParity: number,
     readonly resources: SetResources,
-    private readonly links: SetLinks,
+    private readonly hooks: SetHooks,
   ) {
     this.id = Number(Bun.hash.xxHash64(drives[0]?.id ?? `${poolIndex}/${setIndex}`) >> 16n);
     this.positions = new Set(drives.keys());
@@ -175,8 +175,8 @@ export class ErasureSet {
     this.distributions = drives.map((_, start) => distributionFrom(start, drives.length));
 
     assert(standardParity * 2 <= drives.length, "parity is at most half of the set");
-    this.contended = links.contendedOf(this);
-    this.hints = links.hintsOf(this);
+    this.contended = hooks.contendedOf(this);
+    this.hints = hooks.hintsOf(this);
   }
 
   get size(): number {
@@ -243,7 +243,7 @@ export class ErasureSet {
 
   /** The sets of a key in the other pools. Writes there fence the key in this set. */
   otherPoolsOf(key: ObjectPath): readonly ErasureSet[] {
-    return this.links.otherPoolsOf(this, key);
+    return this.hooks.otherPoolsOf(this, key);
   }
 
   /** Positions with a drive. */

@@ -8,7 +8,7 @@ import type { Log } from "#base/observe/log.ts";
 import { spacesOf } from "#store/erasure/pools/set-space.ts";
 import { HintStore } from "#store/erasure/repair/hint-store.ts";
 import type { BackgroundWork } from "#store/erasure/set/background-work.ts";
-import { ErasureSet, type SetLinks, type SetResources } from "#store/erasure/set/erasure-set.ts";
+import { ErasureSet, type SetHooks, type SetResources } from "#store/erasure/set/erasure-set.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import { clearRebuildFlag } from "#store/storage/repair/rebuild-flag.ts";
 import type { DriveRecord } from "#store/storage/slot/drive-identity.ts";
@@ -24,7 +24,7 @@ export interface ManagedSetOptions {
   readonly standardParity: number;
   readonly reducedParity: number;
   readonly resources: SetResources;
-  readonly links: Omit<SetLinks, "hintsOf">;
+  readonly hooks: Omit<SetHooks, "hintsOf">;
   readonly background: BackgroundWork;
   readonly log: Log;
   /** Size limit for each drive's hints. */
@@ -51,7 +51,7 @@ export class ManagedSet implements SetOfSlot {
     const { poolIndex, setIndex, standardParity, reducedParity } = shape;
     const hintsOf = (set: ErasureSet): HintStore => new HintStore(set, background, shape.hintBytesMax);
     this.set = new ErasureSet(poolIndex, setIndex, seen, standardParity, reducedParity, resources, {
-      ...shape.links,
+      ...shape.hooks,
       hintsOf,
     });
     this.hintStore = this.set.hints as HintStore;

@@ -1,6 +1,6 @@
 /** The drives of a store as an operator counts them. During a resize a drive has a slot in each of two sets. */
 import { resolve } from "node:path";
-import type { SlotPlace } from "#base/observe/status/status-summary.ts";
+import type { SlotPosition } from "#base/observe/status/status-summary.ts";
 import { takesData } from "#store/erasure/layout/layout.ts";
 import type { SetsOfStore } from "#store/erasure/pools/set-space.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
@@ -46,7 +46,7 @@ export function physicalDrives(store: SetsOfStore, nodes: DriveHosts | null, set
 }
 
 /** Where the drive's second slot is; undefined = it has none. */
-export function secondPlaceOf({ slots: [, second] }: PhysicalDrive): SlotPlace | undefined {
+export function secondPositionOf({ slots: [, second] }: PhysicalDrive): SlotPosition | undefined {
   return second && { pool: second.set.poolIndex, set: second.set.setIndex, position: second.position };
 }
 

@@ -1,7 +1,7 @@
 /** The two slots that a drive has during a resize are one drive. */
 import { expect, test } from "bun:test";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
-import { physicalDrives, secondPlaceOf } from "#store/heal/drives/physical-drives.ts";
+import { physicalDrives, secondPositionOf } from "#store/heal/drives/physical-drives.ts";
 import { innerSlotOf } from "#store/storage/drive/paths.ts";
 
 function storeOf(...pools: (readonly string[])[]) {
@@ -15,7 +15,7 @@ function storeOf(...pools: (readonly string[])[]) {
 test("a drive is shown once, under the pool that takes new data", () => {
   const drives = physicalDrives(storeOf(["/d1/", "/d2"], [innerSlotOf("/d1"), "/d3"]), null);
 
-  expect(drives.map((drive) => [drive.endpoint, drive.slots[0].set.poolIndex, secondPlaceOf(drive)])).toEqual([
+  expect(drives.map((drive) => [drive.endpoint, drive.slots[0].set.poolIndex, secondPositionOf(drive)])).toEqual([
     ["/d1", 1, { pool: 0, set: 0, position: 0 }],
     ["/d2", 0, undefined],
     ["/d3", 1, undefined],

@@ -1,5 +1,5 @@
 /** An erasure set as a band of shards, one for each drive. */
-import type { SlotPlace, StatusSummary } from "#base/observe/status/status-summary.ts";
+import type { SlotPosition, StatusSummary } from "#base/observe/status/status-summary.ts";
 import { formatShare } from "../ui/card.tsx";
 import { classes } from "../ui/controls.tsx";
 import { useWidth } from "./geometry.ts";
@@ -40,7 +40,7 @@ export function driveStateText(trouble: TroubledDrive | undefined): string {
 
 /** Returns the drives of a set in their order, with what the summary says about them. */
 export function shardsOf({ drives }: StatusSummary, set: SetRow): Shard[] {
-  const isAt = (at: SlotPlace | undefined, position: number) =>
+  const isAt = (at: SlotPosition | undefined, position: number) =>
     at?.pool === set.pool && at.set === set.set && at.position === position;
   return Array.from({ length: set.drives }, (_, position) => ({
     position,
