@@ -87,7 +87,7 @@ async function requirePromisesCover(set: ErasureSet, reading: KeyReading, floor:
   // A lost version is on fewer than half of the drives, and can still be deleted.
   const neededOf = (copies: readonly number[]): number => Math.min(readQuorum(set.size), copies.length);
   const isCovered = ({ header, copies }: MergedVersion): boolean => {
-    // A drive whose promise no stamp can exceed accepts no write.
+    // Skip drives that promised a stamp beyond the valid range: they refuse every write.
     const withoutCopy = promises.filter((promised, i) => !copies.includes(i) && promised < fence);
     const highest = withoutCopy.reduce(later, 0n);
     const keepers = copies.filter((i) => removals[i]?.has(header.versionId) !== true);
@@ -156,7 +156,8 @@ async function finishOrRollBack(
   const holders = set.size - missedIn(votes).length;
   if (verdict === "short" && !prefersPrecommit(plan, votes, holders)) {
     const isGone = await rollBack(set, key, stamp, votes);
-    // A drive that was replaced meanwhile confirms too, although a resolver may have counted its predecessor.
+    // A drive accepts, and this process is frozen. A resolver counts that drive and commits. The drive is replaced, and
+    // its empty successor confirms the rollback. So a late confirmation proves nothing.
     if (isGone && set.clock.elapsedMs() - proposal.sentMs < EVIDENCE_MS) return "gone";
   }
 

@@ -99,14 +99,16 @@ export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
   const changed = changeOf(doubt);
   if (showsResult(own, changed, stamp)) return "settled";
 
-  // E2. A refused write is replaced like a committed one. If it were settled, its writer would report success.
+  // E2. A write is refused, and a later one then puts the same version id. The drive looks just as if the first had
+  // committed. Counting it as settled would make its writer report success.
   const { put, removed } = changed;
   const isOutlived = (version: XlVersion): boolean => own.some((held) => isOrFollows(held, version, stamp));
   if (put.length > 0 && put.every(isOutlived)) return "replaced";
 
   if (state.isIncomplete === true) return "inconclusive";
   if (isAgainstRemoval(own, removed, stamp)) return "not";
-  // E3. A low promise does not show that it never had the removal: it may have replaced a drive that did.
+  // E3. A drive accepts a removal and is replaced. Its successor is rebuilt without the version, and has a low promise.
+  // So a low promise does not show that the removal never got here.
   return removed.length > 0 ? "absent" : "not";
 }
 

@@ -344,7 +344,7 @@ async function query(
   positions: readonly number[],
   { into, how }: { readonly into: (KeyState | undefined)[]; readonly how: ReadCall },
 ): Promise<readonly Slow[]> {
-  // A drive whose rebuild ends during the request may have responded before that.
+  // An incomplete drive responds, its rebuild ends, and then the response arrives. So look before the request.
   const rebuilding = set.rebuilding.size === 0 ? NO_POSITIONS : new Set(set.rebuilding);
   const where = { into, rebuilding };
 

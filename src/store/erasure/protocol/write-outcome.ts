@@ -221,11 +221,13 @@ function isBeyondHelp({ proposal, votes }: Hearing, bound: readonly Witness[]): 
   const { changes } = proposal;
   const drives = votes.length;
 
-  // A final drive that was not fenced may have counted for the write under a later resolver's fence.
+  // A later resolver fences a drive, counts it for the write, and then a newer write is settled there. The drive
+  // refuses this fence and shows no doubt, so only its versions can tell that it is against the write.
   const clean = bound.filter((one) => (one.isFenced ? !one.isInDoubt : isAgainst(proposal, one)));
   if (clean.length === drives) return true;
 
-  // A drive that lacks a version counts for its removal. So does one whose put of that id is yet to be rolled back.
+  // A drive refuses this removal, and then loses the version to another one, or to the rollback of its put. A resolver
+  // that comes later counts it for this removal. So only drives that keep every version are against it.
   const keepsAll = ({ state }: Witness): boolean => {
     const held = new Set(versionIdsOf(settledOf(state)));
     return removedIn(changes).every((id) => held.has(id));
