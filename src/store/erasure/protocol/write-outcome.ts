@@ -222,7 +222,7 @@ function isBeyondHelp({ proposal, votes }: Hearing, bound: readonly Witness[]): 
   const drives = votes.length;
 
   // A later resolver fences a drive, counts it for the write, and then a newer write is settled there. The drive
-  // refuses this fence and shows no doubt, so only its versions can tell that it is against the write.
+  // refuses this fence and shows no doubt. So it must prove that it never had the write.
   const clean = bound.filter((one) => (one.isFenced ? !one.isInDoubt : isAgainst(proposal, one)));
   if (clean.length === drives) return true;
 
