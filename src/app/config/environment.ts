@@ -3,8 +3,9 @@
  * `MINIO_*` variables are logged and ignored. Two kinds abort startup: those with which MinIO protected data or access
  * in a way that sherd lacks, and those that look like root's credentials while root has none (ADR 0029).
  */
+
+import { nearestOrHelp } from "#base/core/formats/nearest-name.ts";
 import { type Environment, FILE_VARIABLES, isSetByImage, looksLikeCredentials } from "./environment-files.ts";
-import { nearestOrHelp } from "./nearest-name.ts";
 import { UsageError } from "./usage-error.ts";
 
 /** Configuration of identity providers, which takes precedence over the stored one. `admin` checks its keys. */

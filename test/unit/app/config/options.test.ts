@@ -3,8 +3,8 @@ import { describe, expect, test } from "bun:test";
 import { type Command, parseCommandLine } from "#app/cli/command-line.ts";
 import { COMMANDS, CONNECTION_FLAGS, type CommandRow } from "#app/cli/commands.ts";
 import { GROUPS } from "#app/cli/help-text.ts";
-import { editDistance, nearestName } from "#app/config/nearest-name.ts";
 import { OPTION_ROWS, type ServerOptions } from "#app/config/options.ts";
+import { editDistance, nearestName } from "#base/core/formats/nearest-name.ts";
 
 function serverOptions(flags: readonly string[], env: Record<string, string | undefined> = {}): ServerOptions {
   const command = parseCommandLine(["server", ...flags, "./d1"], env);

@@ -1,4 +1,5 @@
 /** Checks the text of a policy with the server's own parser, and locates statements and mistakes in it. */
+import { editDistance } from "#base/core/formats/nearest-name.ts";
 import { type PolicyKind, parsePolicy } from "#domain/iam/policy/policy.ts";
 import { PolicyError } from "#domain/iam/policy/policy-error.ts";
 import { ACTION_NAMES, lintPolicy } from "#domain/iam/policy/policy-lint.ts";
@@ -92,15 +93,4 @@ function nearestAction(word: string): string {
   const typed = word.toLowerCase();
   const cost = (name: string): number => (name.startsWith(typed) ? name.length - 1000 : editDistance(typed, name));
   return ACTION_NAMES.reduce((best, name) => (cost(name.toLowerCase()) < cost(best.toLowerCase()) ? name : best));
-}
-
-function editDistance(a: string, b: string): number {
-  let row = Array.from({ length: b.length + 1 }, (_, j) => j);
-  for (let i = 0; i < a.length; i++) {
-    const next = [i + 1];
-    for (let j = 0; j < b.length; j++)
-      next.push(Math.min(next[j]! + 1, row[j + 1]! + 1, row[j]! + Number(a[i] !== b[j])));
-    row = next;
-  }
-  return row[b.length]!;
 }
