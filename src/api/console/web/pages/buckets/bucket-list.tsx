@@ -158,7 +158,7 @@ export function BucketList() {
 
   const content = () => {
     if (buckets.length > 0) return <BucketTable buckets={buckets} />;
-    if (isFirst) return <FirstBucket />;
+    if (isFirst) return isCreating ? null : <FirstBucket />;
     if (hasFolders) return null;
 
     const advice = "Ask your administrator for a policy that names one.";
@@ -187,7 +187,7 @@ export function BucketList() {
       </PageHead>
       <PermittedFolders />
       <Loaded query={account}>{content}</Loaded>
-      {isCreating && !isFirst && (
+      {isCreating && (
         <Dialog title="Create a bucket" onClose={() => setCreating("")}>
           <CreateBucketForm onCancel={() => setCreating("")} />
         </Dialog>
