@@ -6,6 +6,7 @@ import { formOf } from "#api/s3/sts.ts";
 import { loadCodec } from "#base/codec/native.ts";
 import { FormatError } from "#base/core/format-error.ts";
 import { isSignedBy, signToken, tokenClaims } from "#base/core/formats/jwt.ts";
+import { normalDn } from "#base/core/formats/dn.ts";
 import { realRng } from "#base/sys/rng.ts";
 import { ConfigSeal } from "#domain/iam/config-seal.ts";
 import {
@@ -19,7 +20,6 @@ import {
   encodePolicy,
 } from "#domain/iam/documents.ts";
 import { documentName } from "#domain/iam/iam-state.ts";
-import { normalDn } from "#domain/iam/ldap.ts";
 import { PasswordEnvelope, SealError } from "#domain/iam/password-envelope.ts";
 import { compiledOrDenied, inlineDocument, isEmptyPolicy } from "#domain/iam/principals.ts";
 import { StsError } from "#domain/iam/sts.ts";

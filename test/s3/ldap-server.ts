@@ -5,6 +5,7 @@
 
 import type { AddressInfo } from "node:net";
 import { createServer, type Socket } from "node:net";
+import { foldedDn } from "#base/core/formats/dn.ts";
 
 export interface LdapEntry {
   readonly dn: string;
@@ -77,7 +78,12 @@ export async function startLdapServer(entries: readonly LdapEntry[]): Promise<Ld
     }
     if (tag !== 0x63) return [];
     const base = parts[0]?.body.toString() as string;
-    const found = entries.filter((entry) => entry.dn.endsWith(base) && matches(parts[6] as Element, entry));
+    const isBaseOnly = parts[1]?.body[0] === 0;
+    const isInScope = ({ dn }: LdapEntry): boolean =>
+      isBaseOnly ? foldedDn(dn) === foldedDn(base) : dn.endsWith(base);
+    const found = entries.filter((entry) => isInScope(entry) && matches(parts[6] as Element, entry));
+    if (isBaseOnly && found.length === 0) return [result(0x65, 32)];
+
     const wanted = children((parts[7] as Element).body).map(({ body }) => body.toString());
     const attributesOf = ({ attributes }: LdapEntry): Buffer[] =>
       Object.entries(attributes)

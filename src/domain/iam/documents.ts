@@ -5,6 +5,7 @@
  */
 
 import { FormatError, unlessMalformed } from "#base/core/format-error.ts";
+import { isDn, normalDn } from "#base/core/formats/dn.ts";
 import { NewerDocumentError } from "#base/core/formats/document-type.ts";
 import { formatRfc3339, GO_ZERO_TIME, parseRfc3339 } from "#base/core/formats/go-time.ts";
 import { tokenClaims } from "#base/core/formats/jwt.ts";
@@ -111,7 +112,7 @@ export function decodeIdentity(bytes: Uint8Array): StoredIdentity {
   const expiresNs = timeOf(credentials["expiration"]);
   const sessionToken = text("sessionToken");
 
-  return {
+  return withNormalDns({
     accessKey: text("accessKey"),
     secretKey: text("secretKey"),
     sessionToken,
@@ -128,7 +129,20 @@ export function decodeIdentity(bytes: Uint8Array): StoredIdentity {
     clientSignature: optionalTextOf(file["sherdClientSignature"]),
     revocationId: optionalTextOf(file["sherdRevocationId"]),
     secretTag: optionalTextOf(file["sherdSecretTag"]),
-  };
+  });
+}
+
+/** Gives the key of an LDAP user the normal DNs. Older releases of MinIO and sherd have stored other spellings. */
+function withNormalDns(key: StoredIdentity): StoredIdentity {
+  if (!isDn(key.parentUser)) return key;
+
+  const claims = claimsOf(key);
+  if (!("ldapUser" in claims)) return key;
+
+  const parent = normalDn(key.parentUser);
+  const groups = key.groups.map(normalDn);
+  if (parent === key.parentUser) return { ...key, groups };
+  return { ...key, parentUser: parent, groups, claims: { ...claims, parent, ldapUser: parent } };
 }
 
 /** Encodes a user, service account or temporary key as MinIO's `identity.json`. */

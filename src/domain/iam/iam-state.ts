@@ -5,6 +5,7 @@
  */
 
 import { unlessMalformed } from "#base/core/format-error.ts";
+import { normalDn } from "#base/core/formats/dn.ts";
 import { GO_ZERO_TIME } from "#base/core/formats/go-time.ts";
 import { CANNED_POLICIES } from "./canned-policies.ts";
 import {
@@ -136,6 +137,12 @@ export class IamState {
     group: new Map(),
     sts: new Map(),
   };
+  /** Normal DN → other spellings of it that have a mapping. Older releases wrote them, and other sites still may. */
+  private readonly spellings: Readonly<Record<MappingKind, Map<string, Set<string>>>> = {
+    user: new Map(),
+    group: new Map(),
+    sts: new Map(),
+  };
   private readonly revoked = new SiloRevocations();
   /** Called synchronously for each change of the state. */
   onChange: (name: DocumentName) => void = () => undefined;
@@ -236,6 +243,10 @@ export class IamState {
   setMapping(kind: MappingKind, name: string, mapping: StoredMapping | null): void {
     for (const policy of this.mappings[kind].get(name)?.policies ?? []) unlink(this.holders[kind], policy, name);
     for (const policy of mapping?.policies ?? []) link(this.holders[kind], policy, name);
+
+    const normal = normalDn(name);
+    if (mapping === null) unlink(this.spellings[kind], normal, name);
+    else if (normal !== name) link(this.spellings[kind], normal, name);
 
     if (mapping === null) this.mappings[kind].delete(name);
     else this.mappings[kind].set(name, mapping);
@@ -360,7 +371,10 @@ export class IamState {
   }
 
   holdersOf(kind: MappingKind, policy: string): Iterable<string> {
-    return [...(this.holders[kind].get(policy) ?? [])].filter((name) => this.mappingOf(kind, name) !== undefined);
+    const names = [...(this.holders[kind].get(policy) ?? [])].filter(
+      (name) => this.mappingOf(kind, name) !== undefined,
+    );
+    return new Set(names.map((name) => this.normalName(kind, name)));
   }
 
   /** Returns the names of all policies that are attached to someone, some of them repeatedly. */
@@ -368,8 +382,22 @@ export class IamState {
     return Object.values(this.holders).flatMap((byPolicy) => [...byPolicy.keys()]);
   }
 
+  /** Returns the policies that are attached to a name, under any spelling if it is a DN. */
   mapped(kind: MappingKind, name: string): readonly string[] {
-    return this.mappingOf(kind, name)?.policies ?? [];
+    const names = [this.normalName(kind, name), ...this.otherSpellings(kind, name)];
+    return [...new Set(names.flatMap((one) => this.mappingOf(kind, one)?.policies ?? []))];
+  }
+
+  /** Returns the name under which a mapping is stored. MinIO once let its own users and groups look like DNs. */
+  normalName(kind: MappingKind, name: string): string {
+    const isBuiltin = kind === "user" || (kind === "group" && this.groups.has(name));
+    return isBuiltin ? name : normalDn(name);
+  }
+
+  /** Returns the spellings of a DN that have a mapping, without the normal one. */
+  otherSpellings(kind: MappingKind, name: string): readonly string[] {
+    const normal = this.normalName(kind, name);
+    return [...(this.spellings[kind].get(normal) ?? [])].filter((other) => this.normalName(kind, other) === normal);
   }
 
   /** Returns the mapping of a name, unless it was made for another user of that name. */

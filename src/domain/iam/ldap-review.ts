@@ -3,12 +3,12 @@
  * this a user who has left would keep access.
  */
 
+import { foldedDn, normalDn } from "#base/core/formats/dn.ts";
 import type { Log } from "#base/observe/log.ts";
 import { type LdapDirectory, LdapError } from "#base/sys/net/ldap-directory.ts";
 import type { JobTable } from "#store/jobs/job-table.ts";
 import { claimsOf, type StoredIdentity } from "./documents.ts";
 import type { IamStore } from "./iam-store.ts";
-import { normalDn } from "./ldap.ts";
 
 /** If this many users are all missing, the lookup account or the search settings are more likely to be wrong. */
 const IMPLAUSIBLE_USERS = 3;
@@ -83,7 +83,7 @@ export async function reviewLdapKeys(iam: IamStore, ldap: LdapDirectory, log: Lo
 
 /** Returns the key as it must be for this user, or null if it is so already. */
 function revisedKey(key: StoredIdentity, user: FoundUser, updatedNs: bigint): StoredIdentity | null {
-  if (user === null || normalDn(user.dn).toLowerCase() !== normalDn(key.parentUser).toLowerCase()) {
+  if (user === null || foldedDn(user.dn) !== foldedDn(key.parentUser)) {
     return { ...key, isEnabled: false, updatedNs };
   }
 

@@ -1,7 +1,4 @@
-/**
- * Configuration of the LDAP provider, and the normal form of distinguished names. Source: docs/admin.md §4, docs/s3.md
- * §6.3.
- */
+/** Configuration of the LDAP provider. Source: docs/admin.md §4, docs/s3.md §6.3. */
 import type { LdapOptions } from "#base/sys/net/ldap-directory.ts";
 
 /** Reads the options from the values of the sub-system `identity_ldap`. Returns null if LDAP is not configured. */
@@ -28,24 +25,4 @@ export function ldapOptions(values: ReadonlyMap<string, string>): LdapOptions | 
     groupBases: bases("group_search_base_dn"),
     groupFilter: value("group_search_filter"),
   };
-}
-
-/**
- * Writes a DN with attribute types in lower case, and without spaces around commas and equal signs. Policies are
- * attached to this form.
- */
-export function normalDn(dn: string): string {
-  return dn
-    .split(/(?<!\\),/)
-    .map((part) => {
-      const equals = part.indexOf("=");
-      if (equals < 0) return part.trim();
-      return `${part.slice(0, equals).trim().toLowerCase()}=${part.slice(equals + 1).trim()}`;
-    })
-    .join(",");
-}
-
-/** Whether the text starts like an LDAP distinguished name (`attribute=`). */
-export function isDn(text: string): boolean {
-  return /^[A-Za-z0-9.-]+=/.test(text);
 }

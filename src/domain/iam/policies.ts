@@ -145,7 +145,13 @@ export async function putAttached(change: IamChange, target: PolicyHolder, polic
   const user = target.kind === "user" ? change.state.identities.user.get(target.name) : undefined;
   const userId = user === undefined ? undefined : (user.userId ?? "");
   const updatedNs = change.options.clock.nowNs();
-  await change.putMapping(mappingOf(target), target.name, { policies, userId, updatedNs });
+  const kind = mappingOf(target);
+  await change.putMapping(kind, change.state.normalName(kind, target.name), { policies, userId, updatedNs });
+
+  // Last, so that an interrupted change loses no Deny.
+  for (const name of change.state.otherSpellings(kind, target.name)) {
+    await change.putMapping(kind, name, { policies: [], updatedNs });
+  }
 }
 
 function requireTarget(iam: IamWriter, state: IamState, { kind, name }: PolicyHolder): void {

@@ -3,11 +3,11 @@
  * Throws StsError. Source: docs/s3.md §6.3.
  */
 import { OperatingError } from "#base/core/errors.ts";
+import { normalDn } from "#base/core/formats/dn.ts";
 import type { ClientCertificate } from "#base/http/socket.ts";
 import { type LdapDirectory, LdapError } from "#base/sys/net/ldap-directory.ts";
 import type { JsonObject, StoredIdentity } from "./documents.ts";
 import type { IamStore } from "./iam-store.ts";
-import { normalDn } from "./ldap.ts";
 import type { LoginLimiter, Try } from "./login-limiter.ts";
 import { claimedPolicies, type OpenIdProviders, ProviderError, type VerifiedToken } from "./openid.ts";
 import { evaluate, type Statement } from "./policy/policy.ts";

@@ -3,6 +3,7 @@
  * that cannot be imported are reported by name, and the others are imported. Source: docs/admin.md §3.3.
  */
 
+import { normalDn } from "#base/core/formats/dn.ts";
 import { formatRfc3339 } from "#base/core/formats/go-time.ts";
 import { parseStrictJson } from "#base/core/formats/strict-json.ts";
 import { Pace } from "#base/core/pace.ts";
@@ -163,14 +164,20 @@ async function imported(call: AdminCall): Promise<ImportedIdentities> {
   );
 
   for (const [file, kind, result] of MAPPING_FILES) {
-    await each(file, result, (name, value) =>
+    // An archive can have one DN in several spellings, each with some of its policies.
+    const taken = new Map<string, readonly string[]>();
+
+    await each(file, result, (spelling, value) =>
       call.change(async (change) => {
-        const policies = policyNames(textField(fieldsIn(value), "policy"));
+        const name = change.state.normalName(kind, spelling);
+        const listed = policyNames(textField(fieldsIn(value), "policy"));
+        const policies = [...new Set([...(taken.get(name) ?? []), ...listed])];
         requireAttachingNotDenied(call);
         requireRightsInPolicies(call, [...policies, ...change.state.mapped(kind, name)]);
 
         requirePolicies(change.state, policies);
         await putAttached(change, { kind, name }, policies);
+        taken.set(name, policies);
       }),
     );
   }
@@ -214,10 +221,12 @@ async function importServiceAccount(
 ): Promise<void> {
   const text = (name: string): string => textField(value, name);
   const isEnabled = isEnabledIn(value);
-  const groups = textsField(value, "groups");
   const given = isObject(value["claims"]) ? value["claims"] : {};
+  const isOfLdap = "ldapUser" in given;
+  const parent = isOfLdap ? normalDn(text("parent")) : text("parent");
+  const groups = isOfLdap ? textsField(value, "groups").map(normalDn) : textsField(value, "groups");
 
-  requireRightsToActAs(call, { user: text("parent"), groups, claims: given }, granted);
+  requireRightsToActAs(call, { user: parent, groups, claims: given }, granted);
   const known = change.state.identities.service.get(accessKey);
   call.requireNotDenied(known === undefined ? "CreateServiceAccount" : "UpdateServiceAccount");
   if (known !== undefined) requireRightsToActAs(call, holderOf(known), granted);
@@ -230,14 +239,15 @@ async function importServiceAccount(
     expiresNs: expiryFrom(text("expiration")),
   };
 
-  if (known !== undefined && known.parentUser === text("parent")) {
+  if (known !== undefined && known.parentUser === parent) {
     await updateServiceAccount(change, accessKey, { ...fields, isEnabled });
     return;
   }
 
-  if (text("parent") === "") throw new IamError("InvalidArgument", "A service account needs a parent.");
+  if (parent === "") throw new IamError("InvalidArgument", "A service account needs a parent.");
   const claims = Object.fromEntries(Object.entries(given).filter(([name]) => !DERIVED.has(name)));
-  await addServiceAccount(change, { ...fields, parent: text("parent"), groups, claims, accessKey });
+  if (isOfLdap) claims["ldapUser"] = parent;
+  await addServiceAccount(change, { ...fields, parent, groups, claims, accessKey });
   if (!isEnabled) await updateServiceAccount(change, accessKey, { isEnabled: false });
 }
 

@@ -1,4 +1,5 @@
 /** Admin API: canned policies, and the users and groups to which they are attached. Source: docs/admin.md §3.3. */
+import { isDn, normalDn } from "#base/core/formats/dn.ts";
 import { formatRfc3339 } from "#base/core/formats/go-time.ts";
 import { messageOf } from "#base/core/message-of.ts";
 import { Pace } from "#base/core/pace.ts";
@@ -6,7 +7,6 @@ import type { ConfigDocuments } from "#domain/iam/config-documents.ts";
 import { type JsonObject, policyNames } from "#domain/iam/documents.ts";
 import { IamError } from "#domain/iam/iam-error.ts";
 import type { IamState, MappingKind } from "#domain/iam/iam-state.ts";
-import { isDn, normalDn } from "#domain/iam/ldap.ts";
 import {
   attachedTo,
   changeAttached,
@@ -91,23 +91,31 @@ export async function removeCannedPolicy(call: AdminCall): Promise<AdminReply> {
   return emptyReply();
 }
 
-/**
- * Returns the user or group of this name. If LDAP is configured, the name of an unknown user is taken for that of an
- * LDAP user.
- */
-function targetNamed(call: AdminCall, name: string, isGroup: boolean): PolicyHolder {
-  if (isGroup) return { kind: "group", name };
+/** A user or group as a request names it. */
+interface NamedHolder {
+  readonly kind: "user" | "group";
+  readonly name: string;
+}
 
-  const isProviders = call.context.providers.ldap !== null && !call.context.iam.state.identities.user.has(name);
-  return { kind: isProviders ? "sts" : "user", name };
+/** If LDAP is configured, an unknown user is taken for one of LDAP, and so is an unknown group with a DN. */
+function isOfLdap({ context }: AdminCall, { kind, name }: NamedHolder): boolean {
+  if (context.providers.ldap === null) return false;
+
+  const { groups, identities } = context.iam.state;
+  return kind === "group" ? isDn(name) && !groups.has(name) : !identities.user.has(name);
 }
 
 export async function setUserOrGroupPolicy(call: AdminCall): Promise<AdminReply> {
-  const name = call.parameter("userOrGroup");
+  const kind = call.optional("isGroup") === "true" ? "group" : "user";
+  const named = { kind, name: call.parameter("userOrGroup") } as const;
   const policies = policyNames(call.optional("policyName"));
+
+  requireRightToAttach(call); // before the LDAP server is queried
+  const how = policies.length === 0 ? "detach" : "attach";
+  const target = isOfLdap(call, named) ? await ldapTarget(call, named, how) : named;
+
   await call.change(async (change) => {
     requireRightToAttach(call);
-    const target = targetNamed(call, name, call.optional("isGroup") === "true");
     requireRightsInPolicies(call, [...policies, ...attachedTo(change.state, target)]);
     await setAttached(change, target, policies);
   });
@@ -144,7 +152,8 @@ async function change(call: AdminCall, how: "attach" | "detach", whose: "builtin
     throw new AdminError("InvalidRequest", "Policies, and either a user or a group, must be given.");
   }
 
-  const target = whose === "ldap" ? await ldapTarget(call, user, group) : builtinTarget(user, group);
+  const named: NamedHolder = group === "" ? { kind: "user", name: user } : { kind: "group", name: group };
+  const target = whose === "ldap" ? await ldapTarget(call, named, how) : named;
 
   const changed = await call.change(async (writer) => {
     requireRightToAttach(call);
@@ -156,20 +165,25 @@ async function change(call: AdminCall, how: "attach" | "detach", whose: "builtin
   return await call.sealed({ [how === "attach" ? "policiesAttached" : "policiesDetached"]: changed, updatedAt });
 }
 
-function builtinTarget(user: string, group: string): PolicyHolder {
-  return group === "" ? { kind: "user", name: user } : { kind: "group", name: group };
-}
-
-/** Finds a group by DN, or a user by DN or login name. */
-async function ldapTarget(call: AdminCall, user: string, group: string): Promise<PolicyHolder> {
+/**
+ * Finds a group by DN, or a user by DN or login name. Only the directory knows the case of a DN's values, under which
+ * a sign-in looks for policies. What it no longer has can still lose its policies.
+ */
+async function ldapTarget(
+  call: AdminCall,
+  { kind, name }: NamedHolder,
+  how: "attach" | "detach",
+): Promise<PolicyHolder> {
   const { ldap } = call.context.providers;
   if (ldap === null) throw new AdminError("XMinioLDAPNotEnabled", "LDAP is not configured.");
-  if (group !== "") return { kind: "ldap-group", name: normalDn(group) };
-  if (isDn(user)) return { kind: "sts", name: normalDn(user) };
 
-  const found = await ldap.find(user);
-  if (found === null) throw new IamError("NoSuchUser", "The LDAP server has no such user.");
-  return { kind: "sts", name: normalDn(found.dn) };
+  const given: PolicyHolder = { kind: kind === "group" ? "ldap-group" : "sts", name: normalDn(name) };
+  if (how === "detach" && attachedTo(call.context.iam.state, given).length > 0) return given;
+
+  const dn = kind === "group" || isDn(name) ? await ldap.locate(kind, name) : (await ldap.find(name))?.dn;
+  if (typeof dn === "string") return { ...given, name: normalDn(dn) };
+  if (how === "detach" && isDn(name)) return given;
+  throw new IamError(kind === "group" ? "NoSuchGroup" : "NoSuchUser", `The LDAP server has no such ${kind}.`);
 }
 
 // ---- policy entities

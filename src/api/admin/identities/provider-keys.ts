@@ -1,7 +1,7 @@
 /** Admin API: the access keys of LDAP and OpenID users. Source: docs/identities.md. */
+import { firstValueOf, foldedDn, isDn, normalDn } from "#base/core/formats/dn.ts";
 import { claimsOf, type StoredIdentity } from "#domain/iam/documents.ts";
 import { IamError } from "#domain/iam/iam-error.ts";
-import { isDn, normalDn } from "#domain/iam/ldap.ts";
 import type { AdminCall, AdminReply } from "../call.ts";
 import { AdminError } from "../errors.ts";
 import { jsonArrayOf, jsonObjectOf } from "../long-json.ts";
@@ -17,9 +17,9 @@ export function createLdapAccessKey(call: AdminCall): Promise<AdminReply> {
   const ldap = directoryOf(call);
   return createServiceAccount(call, async (target): Promise<ProviderUser> => {
     // Groups are searched by login name, so a DN works only if it begins with that name.
-    const name = isDn(target) ? (/=([^,]*)/.exec(target)?.[1]?.trim() ?? "") : target;
+    const name = isDn(target) ? firstValueOf(target) : target;
     const found = await ldap.find(name);
-    if (found === null || (isDn(target) && normalDn(found.dn).toLowerCase() !== normalDn(target).toLowerCase())) {
+    if (found === null || (isDn(target) && foldedDn(found.dn) !== foldedDn(target))) {
       throw new IamError("NoSuchUser", "The LDAP server has no user with this login name.");
     }
 
@@ -35,8 +35,16 @@ export function createLdapAccessKey(call: AdminCall): Promise<AdminReply> {
 
 /** The DN of a user who is given by DN or login name. Null if the directory does not know the name. */
 async function dnOf(call: AdminCall, user: string): Promise<string | null> {
-  const dn = isDn(user) ? user : (await directoryOf(call).find(user))?.dn;
-  return dn === undefined ? null : normalDn(dn);
+  if (!isDn(user)) {
+    const found = await directoryOf(call).find(user);
+    return found === null ? null : normalDn(found.dn);
+  }
+
+  // Keys can be revoked while the directory is down, and after it has lost their user.
+  const dn = normalDn(user);
+  const { state } = call.context.iam;
+  if (state.countOf("sts", dn) + state.countOf("service", dn) > 0) return dn;
+  return normalDn((await directoryOf(call).locate("user", user)) ?? dn);
 }
 
 function isCaller({ principal, ownUser }: AdminCall, user: string): boolean {

@@ -6,6 +6,7 @@ import { isIP } from "node:net";
 import type { ConnectionOptions } from "node:tls";
 import { Client, ResultCodeError, type SearchResult } from "ldapts";
 import { OperatingError } from "#base/core/errors.ts";
+import { foldedDn } from "#base/core/formats/dn.ts";
 import type { TrustStore } from "./trust-store.ts";
 
 export class LdapError extends OperatingError<"Unreachable" | "Ambiguous"> {}
@@ -18,6 +19,8 @@ const ENTRIES_MAX = 1000;
  * too. Treated as an outage, they would reveal who exists, and would not count as failed attempts.
  */
 const REFUSALS: readonly number[] = [19, 32, 48, 49, 50, 53];
+/** The result codes of a search for what is not there: referral, no such object, invalid DN. */
+const ABSENCES: readonly number[] = [10, 32, 34];
 /** The attributes that a filter compares with the user's name, such as `uid` in `(uid=%s)`. */
 const NAME_ATTRIBUTE = /\(([\w.-]+)=%s\)/g;
 
@@ -47,12 +50,18 @@ export interface LdapDirectory {
   find(name: string): Promise<LdapUser | null>;
   /** Returns null if there is not exactly one such user, the password is wrong, or the account is locked. */
   login(name: string, password: string): Promise<LdapUser | null>;
+  /** Returns a DN as the server spells it. Null if there is no such entry below the bases of users, or of groups. */
+  locate(kind: "user" | "group", dn: string): Promise<string | null>;
 }
 
 /** Returns a client for one LDAP server. Nothing is connected until the first call. */
 export function ldapDirectory(options: LdapOptions, trust: TrustStore): LdapDirectory {
   return {
     find: (name) => withConnection(options, trust, async (client) => await findUser(client, options, name)),
+    locate: (kind, dn) =>
+      withConnection(options, trust, (client) =>
+        locateEntry(client, dn, kind === "user" ? options.userBases : options.groupBases),
+      ),
     login: (name, password) =>
       withConnection(options, trust, async (client) => {
         // LDAP takes an empty password for an anonymous bind, which succeeds. For some servers a NUL ends a password.
@@ -132,6 +141,19 @@ async function findUser(client: Client, options: LdapOptions, name: string): Pro
     throw new LdapError("Ambiguous", `Several users of the LDAP server have the name ${name}.`);
   }
   return user === undefined ? null : { dn: user.dn, groups: await groupsOf(client, options, user) };
+}
+
+async function locateEntry(client: Client, dn: string, bases: readonly string[]): Promise<string | null> {
+  const isBelowBase = (entry: string): boolean =>
+    bases.some((base) => `,${foldedDn(entry)}`.endsWith(`,${foldedDn(base)}`));
+
+  try {
+    const { searchEntries } = await client.search(dn, { scope: "base", attributes: ["dn"] });
+    return searchEntries.map((entry) => entry.dn).find(isBelowBase) ?? null;
+  } catch (error) {
+    if (error instanceof ResultCodeError && ABSENCES.includes(error.code)) return null;
+    throw error;
+  }
 }
 
 interface UserEntry {

@@ -313,3 +313,26 @@ test("keys whose inline policies are large when compiled do not all stay compile
   expect(await staysBeside40("arn:aws:s3:::b/*")).toBe(true);
   expect(await staysBeside40(`arn:${"*a?".repeat(600)}`)).toBe(false);
 });
+
+test("DNs that older releases stored in other spellings count, and a change stores MinIO's", async () => {
+  const old = "CN=Doe\\2C John,dc=x";
+  const normal = "cn=Doe\\, John,dc=x";
+  const put = (path: string, file: object) => drives.set(`config/iam/${path}`, Buffer.from(JSON.stringify(file)));
+  put(`policydb/sts-users/${old}.json`, { policy: "readonly" });
+  put(`policydb/sts-users/${normal}.json`, { policy: "writeonly" });
+  put("policydb/groups/cn=D\\c3\\a9ny,dc=x.json", { policy: "diagnostics" });
+
+  const claims = { parent: old, ldapUser: old, "sa-policy": "inherited-policy" };
+  const credentials = { secretKey: "the-secret", parentUser: old, groups: ["cn=Dény,dc=x"], claims };
+  put("service-accounts/key/identity.json", { credentials });
+
+  const iam = open();
+  await iam.reload();
+  expect(iam.find("key")?.principal).toMatchObject({ parentUser: normal, policies: { length: 3 } });
+
+  await changeAttached(iam, { kind: "sts", name: normal }, ["writeonly"], "detach");
+  expect(iam.state.mapped("sts", normal)).toEqual(["readonly"]);
+  expect([...drives.keys()].filter((path) => path.includes("sts-users"))).toEqual([
+    `config/iam/policydb/sts-users/${normal}.json`,
+  ]);
+});
