@@ -13,6 +13,8 @@ export interface LdapEntry {
   readonly password: string | null;
   /** The result code of every bind, as for a locked account. */
   readonly refusal?: number;
+  /** The result code with which a search ends that finds this entry, as at a limit. The entry is left out. */
+  readonly cutsSearch?: number;
   readonly attributes: Readonly<Record<string, readonly string[]>>;
 }
 export interface LdapServer {
@@ -89,8 +91,10 @@ export async function startLdapServer(entries: readonly LdapEntry[]): Promise<Ld
       Object.entries(attributes)
         .filter(([name]) => wanted.includes(name))
         .map(([name, values]) => encode(0x30, encode(4, name), encode(0x31, ...values.map((one) => encode(4, one)))));
-    const answers = found.map((entry) => encode(0x64, encode(4, entry.dn), encode(0x30, ...attributesOf(entry))));
-    return [...answers, result(0x65, 0)];
+    const sent = found.filter((entry) => entry.cutsSearch === undefined);
+    const code = found.find((entry) => entry.cutsSearch !== undefined)?.cutsSearch ?? 0;
+    const answers = sent.map((entry) => encode(0x64, encode(4, entry.dn), encode(0x30, ...attributesOf(entry))));
+    return [...answers, result(0x65, code)];
   };
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {

@@ -6,6 +6,8 @@ import { startLdapServer } from "../s3/ldap-server.ts";
 
 const INTERNS = "cn=interns,ou=groups";
 const password = "password";
+/** Time limit, size limit and administrative limit. */
+const LIMITS = [3, 4, 11];
 const server = await startLdapServer([
   { dn: "cn=lookup", password, attributes: {} },
   { dn: "uid=alice,ou=people", password, attributes: { uid: ["alice"] } },
@@ -14,6 +16,11 @@ const server = await startLdapServer([
   { dn: "cn=one,ou=people", password, attributes: { uid: ["twin"] } },
   { dn: "cn=two,ou=people", password, attributes: { uid: ["twin"] } },
   { dn: INTERNS, password: null, attributes: { memberUid: ["alice"] } },
+  ...LIMITS.flatMap((code) => [
+    { dn: `uid=cut${code},ou=people`, password, attributes: { uid: [`cut${code}`] } },
+    { dn: `cn=sent${code},ou=groups`, password: null, attributes: { memberUid: [`cut${code}`] } },
+    { dn: `cn=unsent${code},ou=groups`, password: null, cutsSearch: code, attributes: { memberUid: [`cut${code}`] } },
+  ]),
 ]);
 afterAll(() => server.stop());
 
@@ -47,4 +54,9 @@ test("a locked or ambiguous account looks like a wrong password, and a busy serv
   expect(await directory.login("twin", password)).toBeNull();
   await expect(directory.find("twin")).rejects.toThrow("Several users");
   await expect(directory.login("busy", password)).rejects.toThrow("cannot be queried");
+});
+
+test.each(LIMITS)("a search for groups that ends with the result %d yields no user", async (code) => {
+  await expect(directory.login(`cut${code}`, password)).rejects.toMatchObject({ code: "Incomplete" });
+  await expect(directory.find(`cut${code}`)).rejects.toMatchObject({ code: "Incomplete" });
 });

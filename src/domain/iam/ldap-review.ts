@@ -56,7 +56,8 @@ export async function reviewLdapKeys(iam: IamStore, ldap: LdapDirectory, log: Lo
     try {
       users.set(name, await ldap.find(name));
     } catch (error) {
-      if (!(error instanceof LdapError) || error.code !== "Ambiguous") throw error;
+      // An answer that is ambiguous or incomplete leaves this user's keys as they are, and does not stop the others.
+      if (!(error instanceof LdapError) || error.code === "Unreachable") throw error;
     }
   }
   if (users.size >= IMPLAUSIBLE_USERS && users.values().every((user) => user === null)) {

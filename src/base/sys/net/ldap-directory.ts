@@ -4,15 +4,14 @@
  */
 import { isIP } from "node:net";
 import type { ConnectionOptions } from "node:tls";
-import { Client, ResultCodeError, type SearchResult } from "ldapts";
+import { Client, ResultCodeError } from "ldapts";
 import { OperatingError } from "#base/core/errors.ts";
 import { foldedDn } from "#base/core/formats/dn.ts";
 import type { TrustStore } from "./trust-store.ts";
 
-export class LdapError extends OperatingError<"Unreachable" | "Ambiguous"> {}
+export class LdapError extends OperatingError<"Unreachable" | "Ambiguous" | "Incomplete"> {}
 
 const TIMEOUT_MS = 10_000;
-const ENTRIES_MAX = 1000;
 /**
  * The result codes of a bind that concern the account (RFC 4511): constraint violation, no such object, inappropriate
  * authentication, invalid credentials, insufficient access, unwilling to perform. Servers use them for locked accounts
@@ -21,6 +20,8 @@ const ENTRIES_MAX = 1000;
 const REFUSALS: readonly number[] = [19, 32, 48, 49, 50, 53];
 /** The result codes of a search for what is not there: referral, no such object, invalid DN. */
 const ABSENCES: readonly number[] = [10, 32, 34];
+/** The result codes of a search that was cut short: time limit, size limit, administrative limit. */
+const LIMITS: readonly number[] = [3, 4, 11];
 /** The attributes that a filter compares with the user's name, such as `uid` in `(uid=%s)`. */
 const NAME_ATTRIBUTE = /\(([\w.-]+)=%s\)/g;
 
@@ -194,14 +195,16 @@ async function groupsOf(client: Client, options: LdapOptions, { dn, names }: Use
   return [...groups];
 }
 
+/** Returns all entries or throws, because a group that is left out may be one with a Deny. */
 async function search(client: Client, base: string, filter: string, attributes: readonly string[] = []) {
-  const result: SearchResult = await client.search(base, {
-    scope: "sub",
-    filter,
-    attributes: ["dn", ...attributes],
-    sizeLimit: ENTRIES_MAX,
-  });
-  return result.searchEntries;
+  try {
+    // With a `sizeLimit`, the library would return a truncated result as if it were whole.
+    const { searchEntries } = await client.search(base, { scope: "sub", filter, attributes: ["dn", ...attributes] });
+    return searchEntries;
+  } catch (cause) {
+    if (!(cause instanceof ResultCodeError) || !LIMITS.includes(cause.code)) throw cause;
+    throw new LdapError("Incomplete", `A limit of the LDAP server cut a search short: ${cause.name}`, {}, { cause });
+  }
 }
 
 /** Fills in `%s` and `%d` in one pass, so that nothing in a name or a DN is taken for a part of the filter. */

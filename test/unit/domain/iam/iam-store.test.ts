@@ -7,11 +7,13 @@ import { NO_PEERS } from "#base/core/peers.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { Loops } from "#base/observe/loops.ts";
 import type { Clock } from "#base/sys/clock.ts";
+import { type LdapDirectory, LdapError } from "#base/sys/net/ldap-directory.ts";
 import { realRng } from "#base/sys/rng.ts";
 import { ConfigDocuments, type SystemDocuments } from "#domain/iam/config-documents.ts";
 import { ConfigSeal } from "#domain/iam/config-seal.ts";
 import { IamError } from "#domain/iam/iam-error.ts";
 import { IamStore } from "#domain/iam/iam-store.ts";
+import { reviewLdapKeys } from "#domain/iam/ldap-review.ts";
 import { PasswordEnvelope } from "#domain/iam/password-envelope.ts";
 import { changeAttached, putPolicy, setAttached } from "#domain/iam/policies.ts";
 import { evaluate } from "#domain/iam/policy/policy.ts";
@@ -335,4 +337,27 @@ test("DNs that older releases stored in other spellings count, and a change stor
   expect([...drives.keys()].filter((path) => path.includes("sts-users"))).toEqual([
     `config/iam/policydb/sts-users/${normal}.json`,
   ]);
+});
+
+test("a search that is cut short leaves its user's groups, and does not stop the review of others", async () => {
+  const iam = await loaded();
+  for (const ldapUsername of ["many", "few"]) {
+    const session = { parent: `uid=${ldapUsername}`, groups: ["cn=old"], claims: { ldapUsername } };
+    await addSession(iam, {
+      ...session,
+      expiresMs: START_MS + 3_600_000,
+      policy: "",
+      tokenRevokeType: "",
+      attach: null,
+    });
+  }
+
+  const find = (name: string) =>
+    name === "many"
+      ? Promise.reject(new LdapError("Incomplete", "size limit"))
+      : Promise.resolve({ dn: "uid=few", groups: ["cn=new"] });
+  await reviewLdapKeys(iam, { find } as unknown as LdapDirectory, SILENT, new AbortController().signal);
+
+  const groupsOf = (user: string) => iam.state.childrenOf("sts", user)[0]?.groups;
+  expect([groupsOf("uid=many"), groupsOf("uid=few")]).toEqual([["cn=old"], ["cn=new"]]);
 });
