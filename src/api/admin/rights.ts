@@ -7,6 +7,7 @@ import { Pace } from "#base/core/pace.ts";
 import { CANNED_POLICIES, CONSOLE_ADMIN } from "#domain/iam/canned-policies.ts";
 import { claimsOf, type JsonObject, type StoredIdentity } from "#domain/iam/documents.ts";
 import { isOfCaller, mayGrant, type Right } from "#domain/iam/grants.ts";
+import { Budget } from "#domain/iam/policy/budget.ts";
 import { parsePolicy, type Statement } from "#domain/iam/policy/policy.ts";
 import { PolicyError } from "#domain/iam/policy/policy-error.ts";
 import { ACCOUNT_NUMBER, canonicalIdOf } from "#domain/iam/principal.ts";
@@ -130,7 +131,7 @@ function requireGivenByBuckets(
 
 /**
  * Whether a statement selects this user through conditions on the caller's identity. A condition that also depends on
- * anything else is assumed to hold.
+ * anything else, or that costs too much, is assumed to hold.
  */
 function isChosenByCondition(
   { conditions }: Statement,
@@ -144,7 +145,10 @@ function isChosenByCondition(
   ]);
 
   const choosing = conditions.filter(({ needs }) => needs.some(isOfCaller));
-  return choosing.length > 0 && choosing.every((one) => one.needs.some((key) => !known.has(key)) || one.holds(known));
+  const budget = new Budget();
+  const holdsAll = (): boolean =>
+    choosing.every((one) => one.needs.some((key) => !known.has(key)) || one.holds(known, budget));
+  return choosing.length > 0 && budget.run(holdsAll, true);
 }
 
 /** Returns the statements of a bucket policy. A policy that cannot be parsed grants nothing. */

@@ -98,6 +98,11 @@ export class AccessFacts {
     });
   }
 
+  /** Resolves when other requests have had their turn. */
+  yieldNow(): Promise<void> {
+    return this.objects.clock.yieldNow();
+  }
+
   async bucket(name: string): Promise<Bucket | null> {
     return await this.objects.buckets.get(name);
   }

@@ -13,6 +13,7 @@
 import type { AccessSettings, Ownership } from "#domain/bucket/access-settings.ts";
 import { type Acl, allows, type Permission } from "#domain/bucket/acl.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
+import { Budget, EVALUATION_STEPS_MAX } from "#domain/iam/policy/budget.ts";
 import {
   type AccessRequest,
   allowsSome,
@@ -112,9 +113,15 @@ interface Subject {
   readonly owner: string;
 }
 
+const TURN_STEPS = EVALUATION_STEPS_MAX / 2;
+
 export class Access {
   /** Whether a decision depended on the tags or the ACL of a version. */
   hasReadVersion = false;
+  private readonly budget = new Budget();
+  /** When the budget has spent this much, the request lets others run before its next decision. */
+  private turnEndSteps = TURN_STEPS;
+  private nextTurn: Promise<void> | null = null;
 
   constructor(
     private readonly facts: AccessFacts,
@@ -165,7 +172,9 @@ export class Access {
 
   /** Like `may`, for a version that the request has read already. */
   async mayUse(wanted: WantedAccess, version: VersionAccess): Promise<boolean> {
-    return this.mayEverything || this.decide(wanted, await this.bucket(wanted.bucket), version) === "allow";
+    return (
+      this.mayEverything || (await this.decideInTurn(wanted, await this.bucket(wanted.bucket), version)) === "allow"
+    );
   }
 
   /**
@@ -181,12 +190,30 @@ export class Access {
     if (isThere && bucket === null && principal.kind === "anonymous") {
       throw new ObjectError("NoSuchBucket", "The specified bucket does not exist", { bucket: wanted.bucket });
     }
-    if (bucket === null || !this.dependsOnVersion(wanted, bucket)) return this.decide(wanted, bucket, null);
+    if (bucket === null || !this.dependsOnVersion(wanted, bucket)) return this.decideInTurn(wanted, bucket, null);
 
     this.hasReadVersion = true;
-    const verdict = this.decide(wanted, bucket, await this.facts.version(wanted));
+    const verdict = await this.decideInTurn(wanted, bucket, await this.facts.version(wanted));
     if (verdict === "allow") checks?.push(this.checkOf(wanted, bucket));
     return verdict;
+  }
+
+  /**
+   * Like `decide`, but waits if the request has used up its turn. A Pace in the caller does not suffice: keys that are
+   * worked on concurrently all pass it before the first of them is decided.
+   */
+  private decideInTurn(
+    wanted: WantedAccess,
+    bucket: Bucket | null,
+    version: VersionAccess | null,
+  ): PolicyVerdict | Promise<PolicyVerdict> {
+    if (this.budget.spentSteps < this.turnEndSteps) return this.decide(wanted, bucket, version);
+
+    this.nextTurn ??= this.facts.yieldNow().then(() => {
+      this.turnEndSteps = this.budget.spentSteps + TURN_STEPS;
+      this.nextTurn = null;
+    });
+    return this.nextTurn.then(() => this.decideInTurn(wanted, bucket, version));
   }
 
   private checkOf(wanted: WantedAccess, bucket: Bucket): VersionCheck {
@@ -375,13 +402,15 @@ export class Access {
   }
 
   private verdictOn(action: string, wanted: WantedAccess, subject: Subject): PolicyVerdict {
-    const { principal } = this;
+    const { principal, budget } = this;
     const question = questionOf(action, wanted, { principal, values: subject.values });
-    const byIdentity = principal.canonicalId === ROOT_ACCOUNT_ID ? "allow" : evaluate(principal.policies, question);
-    const byPolicy = evaluate(subject.attached, question);
+    const byIdentity =
+      principal.canonicalId === ROOT_ACCOUNT_ID ? "allow" : evaluate(principal.policies, question, budget);
+    const byPolicy = evaluate(subject.attached, question, budget);
     if (byPolicy === "deny" || byIdentity === "deny") return "deny";
 
-    const bySession = principal.sessionPolicy === null ? "allow" : evaluate([principal.sessionPolicy], question);
+    const bySession =
+      principal.sessionPolicy === null ? "allow" : evaluate([principal.sessionPolicy], question, budget);
     if (bySession !== "allow") return bySession;
     if (wanted.needsName === true && byIdentity !== "allow") return "none";
 

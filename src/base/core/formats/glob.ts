@@ -7,6 +7,11 @@
  * GlobBuilder adds literal text separately, so that a wildcard in it has no effect.
  */
 
+/** Is told the cost of a match before the work is done, and may throw. A step takes a few nanoseconds. */
+export interface StepMeter {
+  spend(steps: number): void;
+}
+
 export class Glob {
   private readonly first: Run;
   private readonly last: Run;
@@ -24,9 +29,12 @@ export class Glob {
     return new GlobBuilder().pattern(pattern).build();
   }
 
-  matches(text: string): boolean {
+  matches(text: string, meter?: StepMeter): boolean {
     const { runs, first, last, lengthMin } = this;
-    if (text.length < lengthMin || !first.isAt(text, 0)) return false;
+    if (text.length < lengthMin) return false;
+
+    meter?.spend(first.stepsToCompare + last.stepsToCompare);
+    if (!first.isAt(text, 0)) return false;
     if (runs.length === 1) return text.length === lengthMin;
 
     const end = text.length - last.length;
@@ -35,6 +43,8 @@ export class Glob {
     let at = first.length;
     for (let i = 1; i < runs.length - 1; i++) {
       const run = runs[i] as Run;
+      meter?.spend(run.stepsToSearch(text.length - at));
+
       const found = run.findIn(text, at);
       if (found < 0 || found + run.length > end) return false;
       at = found + run.length;
@@ -63,6 +73,16 @@ class Run {
 
   get stepsPerCharacter(): number {
     return this.holes === null ? 1 : wordsFor(this.length);
+  }
+
+  /** Without holes, the engine compares and searches many characters in a step. */
+  get stepsToCompare(): number {
+    return this.holes === null ? 1 + (this.length >> 6) : this.length;
+  }
+
+  stepsToSearch(characters: number): number {
+    const isPlain = this.holes === null;
+    return 4 + (isPlain ? (characters >> 2) * (1 + (this.length >> 8)) : characters * (2 + wordsFor(this.length)));
   }
 
   isAt(text: string, at: number): boolean {

@@ -4,6 +4,7 @@
  * `IfExists` or `ForAllValues:`. Throws PolicyError for an unknown operator and for a value of the wrong kind.
  */
 import { parseIpRange } from "#base/core/formats/ip-range.ts";
+import type { Budget } from "./budget.ts";
 import { malformed } from "./policy-error.ts";
 import { type ConditionValues, conditionKey, PolicyText } from "./policy-text.ts";
 
@@ -18,14 +19,18 @@ export interface Condition {
   readonly differsOnMinio: boolean;
   /** All keys that the condition reads, including those of variables. */
   readonly needs: readonly string[];
-  holds(values: ConditionValues): boolean;
+  holds(values: ConditionValues, budget: Budget): boolean;
 }
 
 /** Compares a value of the request with one of the document. */
-type Test = (actual: string, values: ConditionValues) => boolean;
+type Test = (actual: string, values: ConditionValues, budget: Budget) => boolean;
 
 interface Operator {
   readonly negated: boolean;
+  /** Whether the tests get the request's value in lower case. */
+  readonly ignoresCase?: boolean;
+  /** The cost of one test with a value of this length, without its PolicyText. Default: `stepsToParse`. */
+  readonly steps?: (length: number) => number;
   readonly test: (wanted: string, hasVariables: boolean) => { readonly test: Test; readonly needs?: readonly string[] };
 }
 
@@ -34,12 +39,15 @@ type Qualifier = (typeof QUALIFIERS)[number] | "";
 
 const VALUES_MAX = 1000;
 
+const stepsToParse = (length: number): number => 64 + 10 * length;
+
 function text(isWild: boolean, negated: boolean): Operator {
   return {
     negated,
+    steps: () => 3,
     test: (wanted, hasVariables) => {
       const pattern = PolicyText.parse(wanted, { isWild, hasVariables });
-      return { test: (actual, values) => pattern.matches(actual, values), needs: pattern.variables };
+      return { test: (actual, values, budget) => pattern.matches(actual, values, budget), needs: pattern.variables };
     },
   };
 }
@@ -47,9 +55,13 @@ function text(isWild: boolean, negated: boolean): Operator {
 function anyCase(negated: boolean): Operator {
   return {
     negated,
+    ignoresCase: true,
+    steps: () => 3,
     test: (wanted, hasVariables) => {
       const pattern = PolicyText.parse(wanted, { isWild: false, hasVariables });
-      const same: Test = (actual, values) => pattern.filled(values)?.toLowerCase() === actual.toLowerCase();
+      const fixed = wanted.includes("${") ? null : wanted.toLowerCase();
+      const same: Test = (actual, values, budget) =>
+        (fixed ?? pattern.filled(values, budget)?.toLowerCase()) === actual;
       return { test: same, needs: pattern.variables };
     },
   };
@@ -113,9 +125,10 @@ function arn(negated: boolean): Operator {
       const fields = arnFields(wanted).map((f) => PolicyText.parse(f, { isWild: true, hasVariables }));
       return {
         needs: fields.flatMap((f) => f.variables),
-        test: (actual, values) => {
+        test: (actual, values, budget) => {
           const found = arnFields(actual);
-          return found.length === fields.length && fields.every((f, i) => f.matches(found[i] as string, values));
+          if (found.length !== fields.length) return false;
+          return fields.every((field, i) => field.matches(found[i] as string, values, budget));
         },
       };
     },
@@ -214,20 +227,24 @@ function conditionOf(name: string, keyName: string, wanted: readonly string[], h
   // The header may begin with a slash, and the request's value never does.
   const compared = key === "s3:x-amz-copy-source" ? wanted.map((value) => value.replace(/^\//, "")) : wanted;
   const tests = compared.map((value) => found.test(value, hasVariables));
-  const { negated } = found;
-  const agrees = (actual: string, values: ConditionValues): boolean =>
-    tests.some(({ test }) => test(actual, values)) !== negated;
+  const { negated, ignoresCase = false, steps = stepsToParse } = found;
+  const agrees: Test = (actual, values, budget) => {
+    budget.spend(tests.length * steps(actual.length) + (ignoresCase ? actual.length : 0));
+
+    const given = ignoresCase ? actual.toLowerCase() : actual;
+    return tests.some(({ test }) => test(given, values, budget)) !== negated;
+  };
   const holdsIfAbsent = isOptional || (negated && qualifier === "");
 
   return {
     ...facts,
     needs: [key, ...tests.flatMap((t) => t.needs ?? [])],
-    holds(values) {
+    holds(values, budget) {
       const actual = values.get(key);
       if (actual === undefined || actual.length === 0) return holdsIfAbsent;
 
       const all = qualifier === "ForAllValues:" || (qualifier === "" && negated);
-      return all ? actual.every((v) => agrees(v, values)) : actual.some((v) => agrees(v, values));
+      return all ? actual.every((v) => agrees(v, values, budget)) : actual.some((v) => agrees(v, values, budget));
     },
   };
 }

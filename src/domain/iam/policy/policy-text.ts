@@ -4,6 +4,7 @@
  * never as wildcards. If a variable has neither a value nor a default, the text matches nothing.
  */
 import { type Glob, GlobBuilder } from "#base/core/formats/glob.ts";
+import type { Budget } from "./budget.ts";
 
 /** The condition keys of a request (see `conditionKey`) and their values. */
 export interface ConditionValues {
@@ -18,6 +19,8 @@ interface Variable {
 type Part = { readonly text: string; readonly isLiteral: boolean } | Variable;
 
 const VARIABLE_BYTES_MAX = 512;
+/** What it costs to build a pattern: for each wildcard and variable, and for each character if `?` needs tables. */
+const BUILD_STEPS = 32;
 
 /**
  * Returns the normal form of a condition key: lower case up to the first slash. What follows is the key of a tag and
@@ -29,6 +32,8 @@ export function conditionKey(name: string): string {
 }
 
 export class PolicyText {
+  private readonly buildSteps: number;
+
   private constructor(
     private readonly parts: readonly Part[],
     private readonly isWild: boolean,
@@ -37,7 +42,9 @@ export class PolicyText {
     readonly variables: readonly string[],
     /** The text in the document. */
     readonly source: string,
-  ) {}
+  ) {
+    this.buildSteps = fixed === null ? (source.length >> 2) + BUILD_STEPS * source.split(/[*?$]/).length : 0;
+  }
 
   /** Parses a text. `isWild` says that `*` and `?` are wildcards. */
   static parse(
@@ -50,14 +57,26 @@ export class PolicyText {
     return new PolicyText(parts, isWild, fixed, variables, text);
   }
 
-  matches(text: string, values: ConditionValues): boolean {
-    const glob = this.fixed ?? build(this.parts, this.isWild, values, text.length);
-    return glob?.matches(text) ?? false;
+  matches(text: string, values: ConditionValues, budget: Budget): boolean {
+    if (this.fixed !== null) return this.fixed.matches(text, budget);
+
+    budget.spend(this.buildSteps);
+    const length = this.lengthOfValues(values);
+    if (length > text.length) return false;
+
+    budget.spend(this.source.includes("?") ? length * BUILD_STEPS : length >> 2);
+    return build(this.parts, this.isWild, values)?.matches(text, budget) ?? false;
+  }
+
+  private lengthOfValues(values: ConditionValues): number {
+    let length = 0;
+    for (const part of this.parts) if ("key" in part) length += valueOfVariable(part, values)?.length ?? 0;
+    return length;
   }
 
   /** Whether every text that begins with `start` matches. False if that is not certain. */
-  matchesAllFrom(start: string, values: ConditionValues): boolean {
-    return this.isWild && this.source.endsWith("*") && this.matches(start, values);
+  matchesAllFrom(start: string, values: ConditionValues, budget: Budget): boolean {
+    return this.isWild && this.source.endsWith("*") && this.matches(start, values, budget);
   }
 
   /** Whether some text that begins with `start` matches. True if that is not certain. */
@@ -72,11 +91,13 @@ export class PolicyText {
   /**
    * Returns the text with the variables' values, or null if one has none. For operators that compare without wildcards.
    */
-  filled(values: ConditionValues): string | null {
+  filled(values: ConditionValues, budget: Budget): string | null {
     let text = "";
     for (const part of this.parts) {
       const value = "key" in part ? valueOfVariable(part, values) : part.text;
       if (value === null) return null;
+
+      budget.spend(8 + value.length);
       text += value;
     }
     return text;
@@ -88,24 +109,13 @@ function valueOfVariable(variable: Variable, values: ConditionValues | null): st
   return found?.length === 1 ? (found[0] as string) : variable.otherwise;
 }
 
-/**
- * Builds the pattern. Returns null if a variable has no value, or if the values are longer than `lengthMax`, the length
- * of the text to match.
- */
-function build(
-  parts: readonly Part[],
-  isWild: boolean,
-  values: ConditionValues | null,
-  lengthMax = Number.POSITIVE_INFINITY,
-): Glob | null {
+/** Builds the pattern. Returns null if a variable has no value. */
+function build(parts: readonly Part[], isWild: boolean, values: ConditionValues | null): Glob | null {
   const builder = new GlobBuilder();
-  let filled = 0;
   for (const part of parts) {
     if ("key" in part) {
       const value = valueOfVariable(part, values);
       if (value === null) return null;
-      filled += value.length;
-      if (filled > lengthMax) return null;
       builder.literal(value);
     } else if (part.isLiteral || !isWild) {
       builder.literal(part.text);

@@ -1,12 +1,13 @@
 /**
  * The policy language. `parsePolicy` compiles a JSON document, `evaluate` evaluates policies by AWS's rules: an
  * explicit Deny wins over an Allow, and without either the verdict is "none". Identity policies must not name
- * principals, resource policies must. Matching takes time proportional to the pattern times the text, and uses no
- * regular expressions from users. A policy has at most 20 KiB and 400 statements. Source: docs/s3.md §4.15.
+ * principals, resource policies must. Matching has a budget of steps, and uses no regular expressions from users. A
+ * policy has at most 20 KiB and 400 statements. Source: docs/s3.md §4.15.
  */
 
 import { Glob } from "#base/core/formats/glob.ts";
 import { parseStrictJson, RepeatedNameError } from "#base/core/formats/strict-json.ts";
+import { Budget } from "./budget.ts";
 import { type Condition, parseConditions } from "./condition.ts";
 import { malformed, PolicyError } from "./policy-error.ts";
 import { type ConditionValues, PolicyText } from "./policy-text.ts";
@@ -79,14 +80,29 @@ export type Reach = "any version" | "any key below";
 
 export type PolicyVerdict = "allow" | "deny" | "none";
 
-/** Evaluates policies for one request: "deny" if any Deny applies, else "allow" if any Allow does, else "none". */
-export function evaluate(policies: readonly Policy[], question: AccessRequest): PolicyVerdict {
-  const action = question.action.toLowerCase();
+/** A request while it is evaluated. Its action is in lower case. */
+interface Question extends AccessRequest {
+  readonly budget: Budget;
+}
+
+/**
+ * Evaluates policies for one request: "deny" if any Deny applies, else "allow" if any Allow does, else "none". It is
+ * also "deny" if the budget does not suffice, because a statement that was not evaluated may be a Deny.
+ */
+export function evaluate(policies: readonly Policy[], request: AccessRequest, budget = new Budget()): PolicyVerdict {
+  if (policies.length === 0) return "none";
+
+  const { action, resource, principalNames, values, reach, needsName } = request;
+  const question = { action: action.toLowerCase(), resource, principalNames, values, reach, needsName, budget };
+  return budget.run(() => verdictOf(policies, question), "deny");
+}
+
+function verdictOf(policies: readonly Policy[], question: Question): PolicyVerdict {
   let verdict: PolicyVerdict = "none";
   for (const { statements } of policies) {
     for (const statement of statements) {
       if (statement.effect === "Allow" && verdict === "allow") continue;
-      if (!applies(statement, action, question)) continue;
+      if (!applies(statement, question)) continue;
       if (statement.effect === "Deny") return "deny";
       verdict = "allow";
     }
@@ -103,9 +119,10 @@ export function allowsSome({ statements }: Policy, actionNames: readonly string[
   );
 }
 
-function applies(statement: Statement, action: string, question: AccessRequest): boolean {
+function applies(statement: Statement, question: Question): boolean {
   const { actions, principals, resources, conditions } = statement;
-  if (actions.list.some((glob) => glob.matches(action)) === actions.negated) return false;
+  const { action, budget } = question;
+  if (actions.list.some((glob) => glob.matches(action, budget)) === actions.negated) return false;
   if (question.needsName === true && statement.effect === "Allow" && !spellsOut(statement, action)) return false;
 
   const isAdmin = action.startsWith("admin:");
@@ -118,10 +135,10 @@ function applies(statement: Statement, action: string, question: AccessRequest):
 
   if (question.reach !== undefined) return appliesToMany(statement, question);
   if (resources !== null && !isAdmin && !action.startsWith("sts:")) {
-    if (isNamed(statement, resources, action, question) === resources.negated) return false;
+    if (isNamed(statement, resources, question) === resources.negated) return false;
   }
 
-  return conditions.every((condition) => condition.holds(question.values));
+  return conditions.every((condition) => condition.holds(question.values, budget));
 }
 
 /**
@@ -131,19 +148,18 @@ function applies(statement: Statement, action: string, question: AccessRequest):
 function isNamed(
   { effect, principals }: Statement,
   { list, negated }: Patterns<PolicyText>,
-  action: string,
-  { resource, values }: AccessRequest,
+  { action, resource, values, budget }: Question,
 ): boolean {
-  const isNamedAsIs = list.some((text) => text.matches(resource, values));
+  const isNamedAsIs = list.some((text) => text.matches(resource, values, budget));
   if (principals !== null || resource.includes("/") || !action.startsWith("s3:")) return isNamedAsIs;
 
-  const isNamedWithSlash = list.some((text) => text.matches(`${resource}/`, values));
+  const isNamedWithSlash = list.some((text) => text.matches(`${resource}/`, values, budget));
   const restricts = (effect === "Deny") !== negated;
   if (restricts) return isNamedAsIs || isNamedWithSlash;
   if (isNamedWithSlash) return isNamedAsIs || GIVEN_WITH_OBJECTS.includes(action);
 
   // On MinIO a pattern such as `*-logs` gives nothing by itself, and a takeover must widen nobody's rights.
-  return list.some((text) => text.filled(values) === resource);
+  return list.some((text) => text.filled(values, budget) === resource);
 }
 
 function spellsOut({ actions, actionNames }: Statement, action: string): boolean {
@@ -151,21 +167,23 @@ function spellsOut({ actions, actionNames }: Statement, action: string): boolean
 }
 
 /** Checks resources and conditions for a question with a `reach`. What is not known counts against the caller. */
-function appliesToMany({ effect, resources, conditions }: Statement, question: AccessRequest): boolean {
-  const { resource, values, reach } = question;
+function appliesToMany({ effect, resources, conditions }: Statement, question: Question): boolean {
+  const { resource, values, reach, budget } = question;
   const isDeny = effect === "Deny";
 
   if (resources !== null) {
     const needsAll = isDeny === resources.negated;
     const names = (text: PolicyText): boolean => {
       if (text.variables.some(isOfVersion)) return !needsAll;
-      if (reach === "any version") return text.matches(resource, values);
-      return needsAll ? text.matchesAllFrom(resource, values) : text.matchesSomeFrom(resource);
+      if (reach === "any version") return text.matches(resource, values, budget);
+      return needsAll ? text.matchesAllFrom(resource, values, budget) : text.matchesSomeFrom(resource);
     };
     if (resources.list.some(names) === resources.negated) return false;
   }
 
-  return conditions.every((condition) => (condition.needs.some(isOfVersion) ? isDeny : condition.holds(values)));
+  return conditions.every((condition) =>
+    condition.needs.some(isOfVersion) ? isDeny : condition.holds(values, budget),
+  );
 }
 
 /** Whether the value of a condition key differs between the versions of objects. */
