@@ -5,7 +5,7 @@
  */
 import { Pace } from "#base/core/pace.ts";
 import { CANNED_POLICIES, CONSOLE_ADMIN } from "#domain/iam/canned-policies.ts";
-import { claimsOf, type JsonObject, type StoredIdentity } from "#domain/iam/documents.ts";
+import { claimsOf, type JsonObject, policyNames, type StoredIdentity } from "#domain/iam/documents.ts";
 import { isOfCaller, mayGrant, type Right } from "#domain/iam/grants.ts";
 import { Budget } from "#domain/iam/policy/budget.ts";
 import { parsePolicy, type Statement } from "#domain/iam/policy/policy.ts";
@@ -58,6 +58,26 @@ export function requireRightsOf(call: AdminCall, { user, groups = [], claims = {
   const { iam } = call.context;
   if (user === iam.options.root.accessKey) requireRight(call, "root");
   else requireRightsInPolicies(call, iam.known.namesHeldBy(user, groups, claims));
+}
+
+/**
+ * Requires the permissions in which keys of the caller's own user may exceed the caller. That happens only with OpenID,
+ * where each role and each token gives its own policies.
+ */
+export function requireRightsInOwnKeys(call: AdminCall, keys: readonly Holder[]): void {
+  if (!call.principal.claims.has("jwt:sub")) return;
+
+  const { known } = call.context.iam;
+  const own = call.principal.policies;
+  const namesOf = ({ user, groups = [], claims = {} }: Holder): string =>
+    (known.effectiveNames(user, groups, claims) ?? []).join(",");
+
+  for (const names of new Set(keys.map(namesOf))) {
+    const theirs = known.policiesNamed(policyNames(names));
+    const given = theirs.filter((policy) => !own.includes(policy)).flatMap(({ statements }) => statements);
+    const lacked = own.filter((policy) => !theirs.includes(policy)).flatMap(({ statements }) => statements);
+    requireRight(call, [...given, ...lacked.filter(({ effect }) => effect === "Deny")]);
+  }
 }
 
 /**

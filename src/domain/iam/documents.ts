@@ -268,6 +268,18 @@ export function claimsOf({ sessionToken, claims }: Pick<StoredIdentity, "session
   return { ...tokenClaims(sessionToken), ...claims };
 }
 
+/**
+ * The claim of an OpenID session with the policies that its token named, as `{names: "a,b"}`. Being an object, it is
+ * neither a condition key nor part of audit entries.
+ */
+export const TOKEN_POLICIES_CLAIM = "sherd-policies";
+
+/** Returns the names in TOKEN_POLICIES_CLAIM, or null if there is no such claim. */
+export function tokenPolicies(claims: JsonObject): readonly string[] | null {
+  const claim = claims[TOKEN_POLICIES_CLAIM];
+  return isObject(claim) ? policyNames(textOf(claim["names"])) : null;
+}
+
 /** Whether a parsed JSON value is an object, and not null or an array. */
 export function isObject(value: unknown): value is JsonObject {
   return typeof value === "object" && value !== null && !Array.isArray(value);

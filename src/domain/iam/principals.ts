@@ -9,7 +9,7 @@ import { isSignedBy } from "#base/core/formats/jwt.ts";
 import { parseStrictJson } from "#base/core/formats/strict-json.ts";
 import { Generations } from "#base/core/generations.ts";
 import type { Clock } from "#base/sys/clock.ts";
-import { claimsOf, isObject, type JsonObject, policyNames, type StoredIdentity } from "./documents.ts";
+import { claimsOf, isObject, type JsonObject, policyNames, type StoredIdentity, tokenPolicies } from "./documents.ts";
 import { IamError } from "./iam-error.ts";
 import type { DocumentName, IamState, IdentityKind } from "./iam-state.ts";
 import { withCurrentGrants } from "./policy/grant-policy.ts";
@@ -176,6 +176,7 @@ export class Principals implements Identities {
       ...state.mapped("sts", user),
       ...ofGroups,
       ...(typeof roleArn === "string" ? (this.roles.get(roleArn) ?? []) : []),
+      ...(tokenPolicies(claims) ?? []),
       ...(typeof policy === "string" ? policyNames(policy) : []),
     ];
   }
@@ -255,12 +256,16 @@ export class Principals implements Identities {
   }
 
   /**
-   * Returns the policies of the role in the claims, or of the user, or those that the provider's claim names. Null if
-   * the user or one of its groups is disabled.
+   * Returns the policies of the role in the claims, or of the session's own token, or of the user, or those that the
+   * provider's claim names. Null if the user or one of its groups is disabled.
    */
   effectiveNames(parent: string, groups: readonly string[], claims: JsonObject): readonly string[] | null {
     const role = claims["roleArn"];
     if (typeof role === "string") return this.roles.get(role) ?? [];
+
+    // The mapping of an OpenID user has the policies of its latest sign-in, which may have been with a stronger token.
+    const ofToken = tokenPolicies(claims);
+    if (ofToken !== null) return ofToken;
 
     const names = this.policyNamesOf(parent, groups);
     if (names === null || names.length > 0) return names;

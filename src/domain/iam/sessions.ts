@@ -4,7 +4,7 @@
  * changes; clients get them without that signature (session-token.ts). Throws IamError. Source: docs/s3.md §6.3.
  */
 import { signToken } from "#base/core/formats/jwt.ts";
-import { claimsOf, type JsonObject, type StoredIdentity } from "./documents.ts";
+import { claimsOf, type JsonObject, type StoredIdentity, TOKEN_POLICIES_CLAIM } from "./documents.ts";
 import { BATCH, type IamChange, type IamWriter, IDENTITIES_MAX, inBatches, KEYS_OF_USER_MAX } from "./iam-change.ts";
 import { IamError } from "./iam-error.ts";
 import type { IamState } from "./iam-state.ts";
@@ -29,6 +29,7 @@ const OURS: ReadonlySet<string> = new Set([
   "sa-policy",
   "sherd-maker",
   "sherd-session",
+  TOKEN_POLICIES_CLAIM,
   "roleArn",
   "tokenRevokeType",
   "ldapUser",

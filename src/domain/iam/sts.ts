@@ -6,7 +6,7 @@ import { OperatingError } from "#base/core/errors.ts";
 import { normalDn } from "#base/core/formats/dn.ts";
 import type { ClientCertificate } from "#base/http/socket.ts";
 import { type LdapDirectory, LdapError } from "#base/sys/net/ldap-directory.ts";
-import type { JsonObject, StoredIdentity } from "./documents.ts";
+import { type StoredIdentity, TOKEN_POLICIES_CLAIM } from "./documents.ts";
 import type { IamStore } from "./iam-store.ts";
 import type { LoginLimiter, Try } from "./login-limiter.ts";
 import { claimedPolicies, type OpenIdProviders, ProviderError, type VerifiedToken } from "./openid.ts";
@@ -126,13 +126,15 @@ export async function assumeRoleWithWebIdentity(
     );
   }
 
-  const claims: JsonObject = foreignClaims(verifiedToken.claims);
+  const names = policies.join(",");
+  const ours = role === null ? { [claimName]: names, [TOKEN_POLICIES_CLAIM]: { names } } : { roleArn: role.arn };
+
   requireNotDenied(iam, policies, request);
   const identity = await addSession(iam, {
     ...request,
     parent: verifiedToken.parent,
     groups: [],
-    claims: role === null ? { ...claims, [claimName]: policies.join(",") } : { ...claims, roleArn: role.arn },
+    claims: { ...foreignClaims(verifiedToken.claims), ...ours },
     expiresMs: sessionEnd(iam, request, verifiedToken.expiresMs),
     attach: role === null ? policies : null,
   });

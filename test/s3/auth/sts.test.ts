@@ -319,9 +319,32 @@ test("a token that is expired, foreign, unsigned or without known policies is re
 
 test("claims of a provider cannot name a parent, a role or an access key", async () => {
   const claims = { policy: "readonly", parent: KEYS.user, roleArn: "arn:minio:iam:::role/x", accessKey: KEYS.user };
-  const session = clientOf(await webIdentity(await token({ claims })));
+  const forged = { ...claims, "sherd-policies": { names: "consoleAdmin" } };
+  const session = clientOf(await webIdentity(await token({ claims: forged })));
   expect((await session.call("GET", "list-users")).status).toBe(403);
   expect((await session.s3("GET", "/bucket/k")).status).toBe(200);
+});
+
+const signIn = async (policy: string): Promise<AdminClient> =>
+  clientOf(await webIdentity(await token({ claims: { policy } })));
+const writes = async (client: AdminClient): Promise<number> =>
+  (await client.s3("PUT", "/bucket/of-person", { body: "x" })).status;
+
+async function addKey(by: AdminClient, accessKey: string): Promise<number> {
+  return (await by.call("PUT", "add-service-account", { sealed: { accessKey, secretKey: "their-secret" } })).status;
+}
+
+test("a session keeps the policies of its token, and an access key follows the latest sign-in", async () => {
+  const weak = await signIn("readonly");
+  expect(await addKey(weak, "follower")).toBe(200);
+  const key = new AdminClient(s3, "follower", "their-secret");
+
+  const strong = await signIn("readwrite");
+  expect([await writes(weak), await writes(strong), await writes(key)]).toEqual([403, 200, 200]);
+  expect([await addKey(weak, "stronger"), await addKey(strong, "equal")]).toEqual([403, 200]);
+
+  await signIn("readonly");
+  expect([await writes(weak), await writes(strong), await writes(key)]).toEqual([403, 200, 403]);
 });
 
 // ---- LDAP

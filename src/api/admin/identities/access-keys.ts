@@ -2,7 +2,7 @@
 
 import { formatRfc3339, parseRfc3339 } from "#base/core/formats/go-time.ts";
 import type { AccessKey, KeyInfo, KeysOfUser } from "#base/responses/identities.ts";
-import { claimsOf, type JsonObject, type StoredIdentity } from "#domain/iam/documents.ts";
+import { claimsOf, type JsonObject, type StoredIdentity, TOKEN_POLICIES_CLAIM } from "#domain/iam/documents.ts";
 import { IamError } from "#domain/iam/iam-error.ts";
 import { mergedDocument } from "#domain/iam/policies.ts";
 import type { ConditionValues } from "#domain/iam/policy/policy-text.ts";
@@ -26,11 +26,13 @@ import {
   type Holder,
   holderOf,
   requireRightsInDocument,
+  requireRightsInOwnKeys,
   requireRightsToActAs,
   requireRightsToRemoveKeysOf,
 } from "../rights.ts";
 
 const NEVER = "1970-01-01T00:00:00Z";
+const CLAIMS_OF_ONE_KEY = ["exp", "accessKey", "sessionPolicy", "parent", "sa-policy", TOKEN_POLICIES_CLAIM];
 
 /** A user of an identity provider, with what its keys must record. */
 export type ProviderUser = Required<Holder>;
@@ -67,7 +69,7 @@ export async function createServiceAccount(
     return await addServiceAccount(change, {
       parent: isOwn ? call.ownUser : (provided?.user ?? target),
       groups: (provided ?? own)?.groups ?? [],
-      claims: provided?.claims ?? providerClaims(own),
+      claims: provided?.claims ?? providerClaims(call, own),
       accessKey: textField(body, "accessKey"),
       secretKey: textField(body, "secretKey"),
       inlinePolicy: restrictionOf(call, own, inlinePolicy(body["policy"])),
@@ -98,14 +100,16 @@ export function restrictionOf(
 }
 
 /**
- * Returns the claims that connect a key with its provider's user. Restriction and lifetime of the calling key are left
- * out.
+ * Returns the claims that connect a new key with its provider's user. Restriction, lifetime and token policies of the
+ * calling key are left out. Throws AccessDenied if the key would then have more than the caller.
  */
-export function providerClaims(own: StoredIdentity | undefined): JsonObject {
+export function providerClaims(call: AdminCall, own: StoredIdentity | undefined): JsonObject {
   if (own === undefined || own.parentUser === "") return {};
-  const { exp, accessKey, sessionPolicy, parent, ...rest } = claimsOf(own);
-  delete (rest as Record<string, unknown>)["sa-policy"];
-  return withoutLinkClaim(rest);
+
+  const lasting = Object.entries(claimsOf(own)).filter(([name]) => !CLAIMS_OF_ONE_KEY.includes(name));
+  const claims = withoutLinkClaim(Object.fromEntries(lasting));
+  requireRightsInOwnKeys(call, [{ ...holderOf(own), claims }]);
+  return claims;
 }
 
 /** Adds `svc:DurationSeconds` to the condition values. */
@@ -249,7 +253,7 @@ function described(call: AdminCall, identity: StoredIdentity): KeyInfo {
   const { iam } = call.context;
   const inline = inlineDocument(claimsOf(identity));
   const isImplied = inline === null || isEmptyPolicy(inline);
-  const names = iam.known.policyNamesOf(identity.parentUser, identity.groups) ?? [];
+  const names = iam.known.effectiveNames(identity.parentUser, identity.groups, claimsOf(identity)) ?? [];
   const isRoots = identity.parentUser === iam.options.root.accessKey;
   const impliedPolicy = (): JsonObject | null => (isRoots ? null : mergedDocument(iam.state, names));
   const policy = isImplied ? impliedPolicy() : inline;

@@ -44,7 +44,7 @@ export async function createShortLink(call: AdminCall): Promise<AdminReply<"POST
     await addServiceAccount(change, {
       parent: call.ownUser,
       groups: own?.groups ?? [],
-      claims: { ...providerClaims(own), ...linkClaims(shared) },
+      claims: { ...providerClaims(call, own), ...linkClaims(shared) },
       accessKey,
       secretKey: newSecretKey(rng),
       inlinePolicy: restrictionOf(call, own, linkPolicy(shared)),
