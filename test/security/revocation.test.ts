@@ -237,7 +237,14 @@ function slowDown({ options: { documents, clock } }: IamStore, ms: number): void
 }
 
 const LONG_WORK: [string, (iam: IamStore) => Promise<unknown>][] = [
-  ["revokes many keys", (iam) => removeSessions(iam, sessionsOf(iam.state, "anna", null))],
+  [
+    "revokes many keys",
+    (iam) =>
+      removeSessions(
+        iam,
+        sessionsOf(iam.state, "anna", null).map(({ accessKey }) => accessKey),
+      ),
+  ],
   ["removes a user with many keys", (iam) => removeUser(iam, "anna")],
   ["reads all identities again", (iam) => iam.reload()],
   ["has a long queue of AssumeRole", (iam) => Promise.all(Array.from({ length: 8 }, () => session(iam)))],

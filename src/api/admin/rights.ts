@@ -64,13 +64,13 @@ export function requireRightsOf(call: AdminCall, { user, groups = [], claims = {
  * Requires the permissions in which keys of the caller's own user may exceed the caller. That happens only with OpenID,
  * where each role and each token gives its own policies.
  */
-export function requireRightsInOwnKeys(call: AdminCall, keys: readonly Holder[]): void {
+export function requireRightsInOwnKeys(call: AdminCall, keys: readonly StoredIdentity[]): void {
   if (!call.principal.claims.has("jwt:sub")) return;
 
   const { known } = call.context.iam;
   const own = call.principal.policies;
-  const namesOf = ({ user, groups = [], claims = {} }: Holder): string =>
-    (known.effectiveNames(user, groups, claims) ?? []).join(",");
+  const namesOf = (key: StoredIdentity): string =>
+    (known.effectiveNames(key.parentUser, key.groups, claimsOf(key)) ?? []).join(",");
 
   for (const names of new Set(keys.map(namesOf))) {
     const theirs = known.policiesNamed(policyNames(names));
@@ -188,6 +188,17 @@ function statementsOf(document: Uint8Array): readonly Statement[] {
 export function requireRightsToRemoveKeysOf(call: AdminCall, holder: Holder): void {
   if (holder.user === call.context.iam.options.root.accessKey) requireEverything(call);
   else requireRightsOf(call, holder);
+}
+
+/** Requires the permissions of another user, and those that its sessions have by their groups, roles and tokens. */
+export function requireRightsToRevoke(call: AdminCall, user: string, sessions: readonly StoredIdentity[]): void {
+  requireRightsToRemoveKeysOf(call, { user });
+  if (mayGrant(call.principal, ALL)) return;
+
+  const { known } = call.context.iam;
+  const groups = [...new Set(sessions.flatMap((session) => session.groups))];
+  const ofTokens = sessions.flatMap((session) => known.namesHeldBy(user, [], claimsOf(session)));
+  requireRightsInPolicies(call, [...known.namesHeldBy(user, groups, {}), ...ofTokens]);
 }
 
 /**

@@ -127,9 +127,9 @@ async function evictIfFull(iam: IamStore, change: IamChange, parent: string): Pr
 }
 
 /** Returns the temporary keys of a user: all, or those with this `tokenRevokeType`. */
-export function sessionsOf(state: IamState, user: string, type: string | null): readonly string[] {
+export function sessionsOf(state: IamState, user: string, type: string | null): readonly StoredIdentity[] {
   const isSelected = (key: StoredIdentity): boolean => type === null || claimsOf(key)["tokenRevokeType"] === type;
-  return [...state.keysOf("sts", user)].filter(isSelected).map(({ accessKey }) => accessKey);
+  return [...state.keysOf("sts", user)].filter(isSelected);
 }
 
 /** Removes temporary keys, in as many changes as that takes. */

@@ -347,6 +347,49 @@ test("a session keeps the policies of its token, and an access key follows the l
   expect([await writes(weak), await writes(strong), await writes(key)]).toEqual([403, 200, 403]);
 });
 
+test("nobody ends or takes over the stronger keys of an OpenID user, not even that user's other sessions", async () => {
+  const keeper = { Effect: "Allow", Action: ["admin:UpdateServiceAccount", "admin:RemoveServiceAccount"] };
+  const denial = { Effect: "Deny", Action: ["s3:PutObject"], Resource: ["arn:aws:s3:::bucket/*"] };
+  for (const [name, statement] of Object.entries({ keeper, denial })) {
+    await root.call("PUT", "add-canned-policy", { query: `name=${name}`, plain: { ...READ, Statement: [statement] } });
+  }
+
+  const weaker = [await signIn("keeper"), await signIn("keeper,readwrite,denial")];
+  const strong = await signIn("keeper,readwrite");
+  await addKey(strong, "strong-key");
+  const query = "accessKey=strong-key";
+  for (const weak of weaker) {
+    const answers = [
+      await weak.call("POST", "update-service-account", { query, sealed: { newSecretKey: "stolen-secret" } }),
+      await weak.call("DELETE", "delete-service-account", { query }),
+      await weak.call("POST", "revoke-tokens/openid", { query: "fullRevoke=true" }),
+    ];
+    expect(answers.map(({ status }) => status)).toEqual([403, 403, 403]);
+  }
+
+  const { parentUser } = (await root.call("GET", "info-service-account", { query })).json;
+  expect((await strong.call("DELETE", "delete-service-account", { query })).status).toBe(204);
+
+  await signIn("keeper");
+  const other = await user("keeper", "keeper");
+  const revoke = { query: `fullRevoke=true&user=${parentUser}` };
+  expect(
+    (await new AdminClient(s3, other.user, other.secret).call("POST", "revoke-tokens/openid", revoke)).status,
+  ).toBe(403);
+});
+
+test("a console that was renewed with fewer policies signs out with all its sessions", async () => {
+  const renew = async (policy: string): Promise<AdminClient> => {
+    const WebIdentityToken = await token({ claims: { policy } });
+    return clientOf(await sts({ Action: "AssumeRoleWithWebIdentity", WebIdentityToken, TokenRevokeType: "console-a" }));
+  };
+  const before = await renew("readwrite");
+  const after = await renew("readonly");
+
+  await after.call("POST", "revoke-tokens/openid", { query: "tokenRevokeType=console-a" });
+  expect(await writes(before)).toBe(403);
+});
+
 // ---- LDAP
 
 const ldapIdentity = async (LDAPUsername: string, LDAPPassword: string): Promise<Answer> =>

@@ -7,6 +7,7 @@ import { IamError } from "#domain/iam/iam-error.ts";
 import { mergedDocument } from "#domain/iam/policies.ts";
 import type { ConditionValues } from "#domain/iam/policy/policy-text.ts";
 import { inlineDocument, isEmptyPolicy, NO_POLICY } from "#domain/iam/principals.ts";
+import { CONSOLE_SESSION } from "#domain/iam/revoke-types.ts";
 import {
   addServiceAccount,
   inlinePolicy,
@@ -29,6 +30,7 @@ import {
   requireRightsInOwnKeys,
   requireRightsToActAs,
   requireRightsToRemoveKeysOf,
+  requireRightsToRevoke,
 } from "../rights.ts";
 
 const NEVER = "1970-01-01T00:00:00Z";
@@ -108,7 +110,7 @@ export function providerClaims(call: AdminCall, own: StoredIdentity | undefined)
 
   const lasting = Object.entries(claimsOf(own)).filter(([name]) => !CLAIMS_OF_ONE_KEY.includes(name));
   const claims = withoutLinkClaim(Object.fromEntries(lasting));
-  requireRightsInOwnKeys(call, [{ ...holderOf(own), claims }]);
+  requireRightsInOwnKeys(call, [{ ...own, claims, sessionToken: "" }]);
   return claims;
 }
 
@@ -166,6 +168,8 @@ export async function changeServiceAccount(call: AdminCall): Promise<AdminReply>
     call.requireNow("UpdateServiceAccount", false, withDuration(call, expiresNs));
     const known = requireServiceAccount(change.state, accessKey);
     if (isTakeover(known)) requireRightsToActAs(call, holderOf(known), granted);
+    else requireRightsInOwnKeys(call, [known]);
+
     await updateServiceAccount(change, accessKey, wanted);
     return known.parentUser;
   });
@@ -313,7 +317,10 @@ export async function removeEndedKeys(call: AdminCall, user: string): Promise<vo
 
 function requireRightsToRemove(call: AdminCall, accessKey: string): void {
   const identity = call.context.iam.state.identities.service.get(accessKey);
-  if (isOwner(call, identity) && call.may("RemoveServiceAccount", true)) return;
+  if (identity !== undefined && isOwner(call, identity) && call.may("RemoveServiceAccount", true)) {
+    requireRightsInOwnKeys(call, [identity]);
+    return;
+  }
 
   // A caller who may not remove a key gets the same error as for a key that does not exist.
   if (!call.may("RemoveServiceAccount")) {
@@ -384,8 +391,14 @@ export async function revokeTokens(call: AdminCall, user: string): Promise<Admin
 
   const keys = await call.change(({ state }) => {
     call.requireNow("RemoveServiceAccount", isOwn);
-    if (!isOwn) requireRightsToRemoveKeysOf(call, { user });
-    return Promise.resolve(sessionsOf(state, user, isFull ? null : type));
+    const sessions = sessionsOf(state, user, isFull ? null : type);
+
+    // A console renews its session under one random type, perhaps with fewer policies, and must be able to sign out.
+    const isOneConsole = !isFull && type.startsWith(CONSOLE_SESSION);
+    if (!isOwn) requireRightsToRevoke(call, user, sessions);
+    else if (!isOneConsole) requireRightsInOwnKeys(call, sessions);
+
+    return Promise.resolve(sessions.map(({ accessKey }) => accessKey));
   });
 
   // The caller's own key goes last, because the steps after it would be refused.

@@ -21,7 +21,9 @@ export async function signOut({ everywhere = false } = {}): Promise<void> {
     const query = everywhere ? { fullRevoke: "true" } : { tokenRevokeType: revokeType };
     const revoked = sendWith(keys, { method: "POST", path: `/minio/admin/v3/revoke-tokens/${kind}`, query });
     // A person without any policy may not even revoke their own keys, which then allow nothing anyway.
-    await orElse(revoked, null, "InvalidAccessKeyId", "ExpiredToken", "AccessDenied");
+    // With OpenID the refusal means that another session is stronger and stays valid, which the person must learn.
+    const harmless = everywhere && kind === "openid" ? [] : ["AccessDenied"];
+    await orElse(revoked, null, "InvalidAccessKeyId", "ExpiredToken", ...harmless);
   }
 
   channel.postMessage(null);
