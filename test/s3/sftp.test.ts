@@ -187,6 +187,16 @@ describe.if(HAS_CLIENT)(`SFTP${HAS_CLIENT ? "" : " (skipped: OpenSSH's client is
     expect(await Promise.all(codes)).toEqual([0, 255]);
   });
 
+  test("an access key with the name of an LDAP user does not lock that user out", async () => {
+    await root.call("PUT", "add-service-account", { sealed: { accessKey: "alice", secretKey: "squatter-secret" } });
+
+    const codes = [];
+    for (const password of ["alice-password", "squatter-secret", "wrong"]) {
+      codes.push((await sftp({ user: "alice", password }, "pwd")).code);
+    }
+    expect(codes).toEqual([0, 0, 255]);
+  });
+
   test("a certificate must be trusted, current, unrestricted, for this user, and its key must have signed", () => {
     keygen("-t", "ecdsa", "-N", "", "-f", "ecdsa");
     keygen("-t", "rsa", "-b", "1024", "-N", "", "-f", "rsa");

@@ -22,11 +22,8 @@ export async function logIn(
   const name = user.slice(0, user.length - suffix.length);
   const found = suffix === "=ldap" ? null : iam.find(name);
 
-  if (found === null && suffix !== "=svc" && providers.ldap !== null && "password" in proof) {
-    const request = { action: "SFTP", name, password: proof.password, address };
-    const session = await assumeRoleWithLdapIdentity(deps, request, LDAP_SESSION);
-    return { accessKey: session.accessKey, secretKey: session.secretKey, sessionToken: clientTokenOf(session) };
-  }
+  const isForLdap = suffix !== "=svc" && providers.ldap !== null && "password" in proof;
+  if (found === null && isForLdap) return await logInWithLdap(deps, { name, password: proof.password, address });
 
   const attempt = loginLimiter.beginWithKey(name, address);
   if (attempt === null) return null;
@@ -36,10 +33,26 @@ export async function logIn(
     "password" in proof
       ? isSame(proof.password, found?.secretKey ?? "")
       : found?.principal.kind !== "root" && authorities?.admit(name, proof, iam.options.clock.nowMs()) === true;
+
+  // Any user can give an access key the name of an LDAP user. The attempt above counts unless the directory accepts.
+  if (!isProven && isForLdap && found?.principal.kind === "service-account") {
+    const credentials = await logInWithLdap(deps, { name, password: proof.password, address });
+    attempt.refund();
+    return credentials;
+  }
   if (!isProven || found === null || found.sessionToken !== null) return null;
 
   attempt.refund();
   return { accessKey: name, secretKey: found.secretKey, sessionToken: "" };
+}
+
+/** Throws StsError if the login is refused. */
+async function logInWithLdap(
+  deps: StsDeps,
+  from: { readonly name: string; readonly password: string; readonly address: string },
+): Promise<Credentials> {
+  const session = await assumeRoleWithLdapIdentity(deps, { action: "SFTP", ...from }, LDAP_SESSION);
+  return { accessKey: session.accessKey, secretKey: session.secretKey, sessionToken: clientTokenOf(session) };
 }
 
 function isSame(a: string, b: string): boolean {
