@@ -51,7 +51,10 @@ export function requireNoSiteKey(accessKey: string): void {
 
 export function requireSecretKey(secretKey: string): void {
   if (secretKey.length < SECRET_KEY_MIN || secretKey.length > NAME_BYTES_MAX) {
-    throw new IamError("InvalidSecretKey", `The secret key must have ${SECRET_KEY_MIN} to ${NAME_BYTES_MAX} characters.`);
+    throw new IamError(
+      "InvalidSecretKey",
+      `The secret key must have ${SECRET_KEY_MIN} to ${NAME_BYTES_MAX} characters.`,
+    );
   }
 }
 
