@@ -5,8 +5,8 @@ import { expect } from "bun:test";
 import { formOf } from "#api/s3/sts.ts";
 import { loadCodec } from "#base/codec/native.ts";
 import { FormatError } from "#base/core/format-error.ts";
-import { isSignedBy, signToken, tokenClaims } from "#base/core/formats/jwt.ts";
 import { normalDn } from "#base/core/formats/dn.ts";
+import { isSignedBy, signToken, tokenClaims } from "#base/core/formats/jwt.ts";
 import { realRng } from "#base/sys/rng.ts";
 import { ConfigSeal } from "#domain/iam/config-seal.ts";
 import {
