@@ -90,7 +90,7 @@ function startWorker(clock: Clock): Queue {
 
   const objects = { clock, buckets: { get: () => ({ name: "bucket" }) } };
   const ruleCache = { lacksRuleFor: () => false, rules: () => [{ arn: ARN, isEnabled: true }] };
-  const deps = { objects, ruleCache, log, links: { of: () => new Map([[ARN, targetState]]) } } as never;
+  const deps = { objects, ruleCache, log, targetStates: { of: () => new Map([[ARN, targetState]]) } } as never;
   const handler = new OutboxHandler({ bucket: "bucket", state: "pending", arn: ARN }, deps);
   const lanes = { use: () => ({ [Symbol.dispose]() {} }), leaseFor: () => stopping } as never;
 
