@@ -30,9 +30,9 @@ test("a read that races with a refused change of metadata and an overwrite does 
   expect(lastSeen(at)).toEqual({ content: 2, tag: 7, note: 0 });
 });
 
-test("a change of metadata does not undo an earlier one that most of its drives have missed", async () => {
-  const at = await Race.start({ nodes: 5 });
-  at.disturb(1, "commit", [4, 5], REFUSED);
+test("a change of metadata does not undo an earlier one that half of its drives have missed", async () => {
+  const at = await Race.start({ nodes: 6 });
+  at.disturb(1, "commit", [5, 6], REFUSED);
   await at.run(at.clients.tag({ node: 1, key }, 7));
   at.disturb(2, "commit", [1, 2], REFUSED);
   await at.run(at.clients.tag({ node: 2, key }, 8, "note"));
@@ -42,12 +42,12 @@ test("a change of metadata does not undo an earlier one that most of its drives 
 });
 
 test("drives that are rolled forward to a metadata change get the earlier one that they have missed", async () => {
-  const at = await Race.start({ nodes: 5 });
-  at.disturb(1, "commit", [4, 5], REFUSED);
+  const at = await Race.start({ nodes: 6 });
+  at.disturb(1, "commit", [5, 6], REFUSED);
   await at.run(at.clients.tag({ node: 1, key }, 7));
-  at.disturb(2, "commit", [3, 4, 5], DELAYED);
+  at.disturb(2, "commit", [4, 5, 6], DELAYED);
   await at.run(at.clients.tag({ node: 2, key }, 8, "note"));
-  await at.get(3, [3]);
+  await at.get(3, [4]);
   await at.get(3, [1, 2]);
   at.expect("ok ok unknown 1 1");
   expect(lastSeen(at)).toEqual({ content: 1, tag: 7, note: 8 });
