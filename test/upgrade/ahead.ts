@@ -82,7 +82,7 @@ const MEMBER: readonly Edit[] = [
   ),
   before(
     "src/store/cluster/hello.ts",
-    "  },\n  DEFAULT_FACTS,\n",
+    "});\n\nexport const hello",
     `ahead: since(${WIRE}, shape((to) => to.uint(7), (from) => from.uint() === 7 && ${say("member read")}), false),\n`,
   ),
 ];
