@@ -76,3 +76,26 @@ test("a bucket that is empty but for the files of a NAS names one of them", asyn
   rmSync(at("data/bucket/photos/@eaDir"), { recursive: true });
   expect((await s3.call("DELETE", "/bucket")).status).toBe(204);
 });
+
+test("a server on old copies of half of a set exits when the current drives come", async () => {
+  await startOn("./d{1...2}");
+  cpSync(at("d1"), at("copy"), { recursive: true });
+  await s3.restart();
+  await s3.call("DELETE", "/bucket/key");
+  await s3.halt();
+
+  rmSync(at("d1"), { recursive: true });
+  renameSync(at("copy"), at("d1"));
+  renameSync(at("d2"), at("away"));
+  await s3.restart();
+
+  const exits = s3.logged(/drives are old copies/);
+  renameSync(at("away"), at("d2"));
+  await exits;
+
+  await s3.halt();
+  expect(await s3.refusal()).toContain("bring back deleted objects: ./d1");
+
+  rmSync(at("d1"), { recursive: true });
+  await s3.restart(undefined, { SHERD_ALLOW_ROOT_DRIVE: "on" });
+});

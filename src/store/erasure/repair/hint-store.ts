@@ -352,11 +352,12 @@ export class HintStore implements HintSink {
 
   /**
    * Called before a drive that joins later serves requests. Until `joined`, even across a crash, it does not vote on
-   * any key. `isReplaced`: the drive was empty, and is rebuilt regardless of its hints. Throws if it must stay out.
+   * any key. `isReplaced`: the drive was empty, and is rebuilt regardless of its hints.
+   * False: it must stay out, because the other drives may be old copies.
    */
-  async joins(position: number, drive: Drive, isReplaced: boolean): Promise<void> {
+  async joins(position: number, drive: Drive, isReplaced: boolean): Promise<boolean> {
     const isUnread = this.firstRuns?.[position] === null;
-    if (isUnread && !(await this.meet(position, drive))) throw new Error("it may be newer than the other drives");
+    if (isUnread && !(await this.meet(position, drive))) return false;
 
     this.joining.add(position);
     const own = textOfNote(await drive.maintenance.readNote(this.runNote));
@@ -379,6 +380,7 @@ export class HintStore implements HintSink {
     const marked = await drive.maintenance.writeNote(this.runNote, open, true);
     if (marked.ok) this.seen[position] = this.run;
     await this.begin();
+    return true;
   }
 
   /** Called once the drive serves requests. From now on it gets hints like any other drive. */

@@ -76,13 +76,14 @@ export class ManagedSet implements SetOfSlot {
     return spaces.length > 0 && spaces.every(({ isOnRoot }) => isOnRoot === true);
   }
 
-  async arrives(place: DriveSlot, { drive, isReplaced }: Arrival): Promise<void> {
+  async arrives(place: DriveSlot, { drive, isReplaced }: Arrival): Promise<boolean> {
     const position = this.slots.indexOf(place);
     const isIncomplete = isReplaced || drive.hasGap;
     if (isIncomplete) this.set.rebuilding.add(position);
 
-    await this.hintStore.joins(position, drive, isReplaced);
+    if (!(await this.hintStore.joins(position, drive, isReplaced))) return false;
     if (!isIncomplete) this.set.rebuilding.delete(position); // the original drive is back in place of its replacement
+    return true;
   }
 
   async arrived(place: DriveSlot, arrival: Arrival): Promise<void> {

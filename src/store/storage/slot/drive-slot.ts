@@ -33,6 +33,7 @@ const REOPEN_BACKOFF: Backoff = { firstMs: 2_000, maxMs: 600_000 };
 
 /** For a drive whose place has been taken by one that can be used. */
 const EXCHANGED: Fault = { reason: "it was removed or replaced", advice: "What is there now is used in a moment." };
+const MAYBE_NEWER: Fault = { reason: "it may be newer than the other drives of its set", advice: "" };
 /** For a directory that is empty. It may stay so, or be on its way to being removed. */
 const EMPTIED: Fault = { reason: "it was emptied or replaced", advice: "" };
 
@@ -58,8 +59,8 @@ export interface SetOfSlot {
   recall(slot: DriveSlot): Promise<DriveRecord | null>;
   /** True if some drives of the set respond, and all of those are on the root file systems of their machines. */
   isOnRoot(): Promise<boolean>;
-  /** Called when a drive is attached. The drive serves requests once this resolves. */
-  arrives(slot: DriveSlot, arrival: Arrival): Promise<void>;
+  /** Called when a drive is attached. The drive serves requests once this resolves to true. */
+  arrives(slot: DriveSlot, arrival: Arrival): Promise<boolean>;
   /** Called once the drive serves requests. */
   arrived(slot: DriveSlot, arrival: Arrival): Promise<void>;
 }
@@ -307,13 +308,16 @@ export class DriveSlot implements OpenedDrive {
     this.failedOpens = 0;
     this.attachedMs = this.options.deps.clock.elapsedMs();
 
+    let isWelcome = false;
     try {
-      await this.options.set.arrives(this, { drive, isReplaced });
-    } catch (error) {
-      this.drive = null; // no reader or writer knows the drive yet
-      await drive.abandon();
-      throw error;
+      isWelcome = await this.options.set.arrives(this, { drive, isReplaced });
+    } finally {
+      if (!isWelcome) {
+        this.drive = null; // no reader or writer knows the drive yet
+        await drive.abandon();
+      }
     }
+    if (!isWelcome) return this.refuse(MAYBE_NEWER);
 
     this.isAttaching = true;
     this.guard.attach(drive);
