@@ -115,6 +115,16 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     remove-if commit1=xxt... fence1=....hh
     resolve rest=..x...
     put`,
+  "a read that meets the remains of an older version reads again": `2+2
+    put rest=x..u
+    get read2=...h
+    put`,
+  "a resolver does not wait for a drive that has been healed past the doubt": `3+3
+    put rest=....xx
+    remove commit1=.hhhxx
+    replace
+    heal read1=..h...
+    resume pick=1 commit1=x.....`,
   "a commit that arrives after its roll-forward is not part of a fast quorum": `3+3
     put rest=....xx
     remove-if commit1=h.xx..

@@ -22,6 +22,20 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     test: "a drive that forgets a roll-forward shows a higher promise",
   },
   {
+    name: "no-second-read",
+    file: "src/store/erasure/protocol/read-version.ts",
+    find: "if (merged.hasRemnants) return true;",
+    replace: "return false;",
+    test: "remains of an older version",
+  },
+  {
+    name: "help-any",
+    file: RESOLVE,
+    find: " && acceptors.some((holder) => mayRollForward(state, holder))",
+    replace: "",
+    test: "healed past the doubt",
+  },
+  {
     name: "fence-forgotten",
     file: MEMORY,
     find: "fenced: this.floor,",
