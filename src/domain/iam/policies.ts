@@ -148,9 +148,9 @@ export async function putAttached(change: IamChange, target: PolicyHolder, polic
   const kind = mappingOf(target);
   await change.putMapping(kind, change.state.normalName(kind, target.name), { policies, userId, updatedNs });
 
-  // Last, so that an interrupted change loses no Deny.
+  // Nodes and sites of an older release look only under their own spelling.
   for (const name of change.state.otherSpellings(kind, target.name)) {
-    await change.putMapping(kind, name, { policies: [], updatedNs });
+    await change.putMapping(kind, name, { policies, updatedNs });
   }
 }
 

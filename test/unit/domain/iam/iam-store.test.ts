@@ -316,7 +316,7 @@ test("keys whose inline policies are large when compiled do not all stay compile
   expect(await staysBeside40(`arn:${"*a?".repeat(600)}`)).toBe(false);
 });
 
-test("DNs that older releases stored in other spellings count, and a change stores MinIO's", async () => {
+test("DNs that older releases stored in other spellings count, and a change reaches all of them", async () => {
   const old = "CN=Doe\\2C John,dc=x";
   const normal = "cn=Doe\\, John,dc=x";
   const put = (path: string, file: object) => drives.set(`config/iam/${path}`, Buffer.from(JSON.stringify(file)));
@@ -334,9 +334,8 @@ test("DNs that older releases stored in other spellings count, and a change stor
 
   await changeAttached(iam, { kind: "sts", name: normal }, ["writeonly"], "detach");
   expect(iam.state.mapped("sts", normal)).toEqual(["readonly"]);
-  expect([...drives.keys()].filter((path) => path.includes("sts-users"))).toEqual([
-    `config/iam/policydb/sts-users/${normal}.json`,
-  ]);
+  const stored = [old, normal].map((name) => iam.state.mappingOf("sts", name)?.policies);
+  expect(stored).toEqual([["readonly"], ["readonly"]]);
 });
 
 test("a search that is cut short leaves its user's groups, and does not stop the review of others", async () => {
