@@ -3,6 +3,7 @@
  * missed: after a crash, a long outage, or a period under MinIO. Buckets are compared by their key indexes, once those
  * are built, and walked only if a drive cannot build one. System documents are not indexed and are always walked.
  */
+import { QuorumError } from "#base/core/quorum-error.ts";
 import type { HintStore } from "#store/erasure/repair/hint-store.ts";
 import { inspectKey } from "#store/erasure/repair/inspect-key.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
@@ -64,6 +65,9 @@ export class ComparisonJob implements Job {
   }
 
   async begin(): Promise<void> {
+    await this.hintStore.meetLateDrives();
+    if (this.hintStore.isRefused) throw new QuorumError("ReadQuorum", "half of the drives are old copies");
+
     const { log } = this.deps;
     // After a takeover, operators wait for the comparison. Otherwise it follows any return of a drive.
     if (this.hintStore.hasForeignWrites) log.info("drive comparison started", this.set.logFields);

@@ -88,3 +88,37 @@ test("current drives that were started alone are joined by the others", async ()
     for (const node of order) await all.time.finish(node.stop());
   }
 });
+
+test("a late drive without notes does not lift the refusal of old copies", async () => {
+  const all = await SimulatedCluster.start(loadCodec(), 1, SHAPE);
+  const [current, restored] = [all.node(1), all.node(2)];
+  const copy = restored.disk.fork(1);
+  await all.time.finish(restored.stop());
+
+  // As on a drive that has been replaced.
+  const { maintenance } = present(all.store(1).drives()[1], "a drive");
+  for (const name of ["run", "seen"]) await all.time.finish(maintenance.writeNote(`debt-1/${name}`, null, true));
+
+  current.kill();
+  restored.disk = copy;
+  for (const node of [restored, current]) await all.time.finish(node.start());
+  await all.time.pass(5_000);
+  await all.time.finish(present(all.store(2).sets[0], "a set").hintStore.meetLateDrives());
+
+  await all.time.finish(restored.stop());
+  expect(await all.time.finish(restored.start().catch(String))).toContain("older than the other drives");
+});
+
+test.each([
+  { offline: [], keepsRuns: false },
+  { offline: [4], keepsRuns: true },
+])("a process is retired while $offline is offline: its runs stay: $keepsRuns", async ({ offline, keepsRuns }) => {
+  const all = await SimulatedCluster.start(loadCodec(), 1, { ...SHAPE, nodes: 4, drivesEach: 1 });
+  for (const number of offline) all.node(number).kill();
+  await all.time.pass(30_000);
+
+  const { hintStore } = present(all.store(1).sets[0], "a set");
+  const peer = all.store(2).resources.stamps.node;
+  await all.time.finish(hintStore.retire(peer));
+  expect(await all.time.finish(hintStore.hasRun(peer))).toBe(keepsRuns);
+});

@@ -75,11 +75,13 @@ export class HintStore implements HintSink {
    * more than half have been read, because one of those took part in the last run.
    */
   private firstRuns: (number | null)[] | null = null;
-  private isMeeting = false;
+  private meeting: Promise<void> | null = null;
   private judge: CopyJudge = () => null;
   private readonly refused = Promise.withResolvers<string>();
   /** Resolves with the judge's reason if a drive that comes after `open` shows that the others are old copies. */
   readonly refusal = this.refused.promise;
+  /** Once true, no further drive is read or written, so that the next start finds the same evidence. */
+  isRefused = false;
 
   constructor(
     private readonly set: ErasureSet,
@@ -315,20 +317,20 @@ export class HintStore implements HintSink {
   // ---- drives that join later
 
   /** After a start with at most half of the set: reads the drives that have come online since. Call it regularly. */
-  async meetLateDrives(): Promise<void> {
-    if (this.isMeeting) return;
+  meetLateDrives(): Promise<void> {
+    this.meeting ??= this.meetOnlineDrives().finally(() => {
+      this.meeting = null;
+    });
+    return this.meeting;
+  }
 
-    this.isMeeting = true;
-    try {
-      for (const [position, drive] of this.set.drives.entries()) {
-        if (this.firstRuns?.[position] !== null || drive === null || !isOnline(drive)) continue;
-        if (!(await this.meet(position, drive))) continue;
+  private async meetOnlineDrives(): Promise<void> {
+    for (const [position, drive] of this.set.drives.entries()) {
+      if (this.firstRuns?.[position] !== null || drive === null || !isOnline(drive)) continue;
+      if (!(await this.meet(position, drive))) continue;
 
-        this.advance();
-        await this.begin();
-      }
-    } finally {
-      this.isMeeting = false;
+      await this.catchUp(drive, true);
+      await this.begin();
     }
   }
 
@@ -337,10 +339,11 @@ export class HintStore implements HintSink {
     const run = await drive.maintenance.readNote(this.runNote);
     const seen = await drive.maintenance.readNote(`${this.folder}/seen`);
     if (this.firstRuns === null) return true;
-    if (!run.ok || !seen.ok) return false;
+    if (!run.ok || !seen.ok || this.isRefused) return false;
 
     const refusal = this.refusalOf(this.firstRuns, runsSeenIn(seen));
     if (refusal !== null) {
+      this.isRefused = true;
       this.refused.resolve(refusal);
       return false;
     }
@@ -370,17 +373,25 @@ export class HintStore implements HintSink {
       this.unsure.add(position);
     }
 
-    if (run > this.run) this.comparesAll = true; // the drive took part in a run in which no present drive did
-    if (isUnread || run !== this.run) await this.adopt(drive);
-
-    this.run = Math.max(this.run, run);
-    this.advance();
+    await this.catchUp(drive, isUnread);
     await this.flush();
     const open = new TextEncoder().encode(`${this.run} open\n`);
     const marked = await drive.maintenance.writeNote(this.runNote, open, true);
     if (marked.ok) this.seen[position] = this.run;
     await this.begin();
     return true;
+  }
+
+  /** Takes over what only this drive knows, and advances to a run that is later than its own. */
+  private async catchUp(drive: Drive, isUnread: boolean): Promise<void> {
+    const own = textOfNote(await drive.maintenance.readNote(this.runNote));
+    const run = runOf(own);
+
+    if (run > this.run) this.comparesAll = true; // the drive took part in a run in which no present drive did
+    if (isUnread || run !== this.run) await this.adopt(drive);
+
+    this.run = Math.max(this.run, run);
+    this.advance();
   }
 
   /** Called once the drive serves requests. From now on it gets hints like any other drive. */
@@ -428,6 +439,9 @@ export class HintStore implements HintSink {
     if (!(await this.inherit(peer, [...this.set.positions]))) this.comparesAll = true;
     await this.flush();
 
+    // An offline drive keeps its numbers. If they began anew on the others, those would later seem to be old copies.
+    const runNotes = this.set.drives.every(isOnline) ? ["seen", "run"] : [];
+
     // The run of this process is marked open, so a crash before the hints are durable leads to a comparison.
     const removals = this.set.drives.map(async (drive) => {
       if (drive === null) return;
@@ -437,7 +451,7 @@ export class HintStore implements HintSink {
           await drive.maintenance.writeNote(`${folder}/${position}/${name}`, null, false);
         }
       }
-      for (const name of ["seen", "run"]) await drive.maintenance.writeNote(`${folder}/${name}`, null, false);
+      for (const name of runNotes) await drive.maintenance.writeNote(`${folder}/${name}`, null, false);
     });
     await Promise.all(removals);
   }

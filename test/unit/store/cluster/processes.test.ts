@@ -88,8 +88,8 @@ test("a write keeps enough spare shards for the loss of a node, however many pro
   };
   const own = [{ state: "ok" } as Drive, ...drivesOf("", 3).slice(1)];
   const drives = [...own, ...drivesOf("b", 2), ...drivesOf("c", 4), ...drivesOf("d", 2)];
-  const links = { contendedOf: () => null, hintsOf: () => null } as never;
-  const set = new ErasureSet(0, 0, drives, 4, 1, { clock: realClock() } as never, links);
+  const hooks = { contendedOf: () => null, hintsOf: () => null } as never;
+  const set = new ErasureSet(0, 0, drives, 4, 1, { clock: realClock() } as never, hooks);
   expect(set.nodes.map(({ length }) => length)).toEqual([4, 4, 4, 4]);
   expect(spareOf(set, 4)).toBe(4);
 });
