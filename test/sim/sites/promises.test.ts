@@ -8,7 +8,7 @@ import { seedsToRun } from "../seeded.ts";
 import { randomGroupRun } from "./random-group.ts";
 
 /** A user changes his key before his revocation has arrived. None of the first 40 seeds has that. */
-const RARE_SEEDS = [76];
+const RARE_SEEDS = [55];
 const SEEDS = IS_DEEP ? seedsToRun("SITES", 40, RARE_SEEDS) : seedsToRun("SITES", 1);
 
 test.each(SEEDS)("promises between sites, seed %d", randomGroupRun);
