@@ -112,8 +112,8 @@ test("a call reads for a moment only, and an abandoned reading is closed when it
   expect(must(await new DriveListing(lister, FOLDER).next(""))).toMatchObject({ names: [], isLast: false });
   expect(openDirectories()).toBe(1);
 
-  for (const expire of expiries) await expire();
-  expect(openDirectories()).toBe(0);
+  for (const expire of expiries) expire();
+  await waitFor("the directory is closed", () => openDirectories() === 0);
   expect(await namesOn(lister)).toEqual(all);
 });
 
