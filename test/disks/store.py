@@ -61,8 +61,9 @@ class Disk:
         run("losetup", "--detach", self.device)  # takes effect when its last user has gone, even after a kill
 
         self.settings = f"/sys/block/{os.path.basename(self.device)}"
-        with open(f"{self.settings}/queue/read_ahead_kb", "w") as setting:
-            setting.write("128")
+        for name, value in (("read_ahead_kb", "128"), ("rotational", "1")):
+            with open(f"{self.settings}/queue/{name}", "w") as setting:
+                setting.write(value)
 
         self.mount()
         cleanup.callback(succeeds, "umount", folder)

@@ -24,7 +24,7 @@ const MARKER = "11111111-1111-4111-8111-111111111111";
 const identify: DriveDeps["identify"] = (_, path) => {
   const mountPoint = path.slice(0, path.lastIndexOf("/"));
   const record = { path, mountPoint, isOnRoot: false, device: "", model: "", serial: "" };
-  return Promise.resolve({ record, location: { fileSystem: mountPoint, disk: mountPoint } });
+  return Promise.resolve({ record, location: { fileSystem: mountPoint, disk: mountPoint }, isSolidState: false });
 };
 
 class Lab {

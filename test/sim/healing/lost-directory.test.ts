@@ -15,7 +15,7 @@ async function start(disk: SimulatedDisk, mounted: readonly string[] | null) {
   const identify: DriveDeps["identify"] = (_, path) => {
     const isOnRoot = mounted?.includes(path) !== true;
     const record = { path, mountPoint: isOnRoot ? "/" : path, isOnRoot, device: "", model: "", serial: `S${path}` };
-    return Promise.resolve({ record, location: { isOnRoot } });
+    return Promise.resolve({ record, location: { isOnRoot }, isSolidState: false });
   };
   const drives = { allowRootDrive: false, ...(mounted === null ? {} : { identify }) };
   const store = await simulatedStore(

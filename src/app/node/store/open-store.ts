@@ -87,7 +87,6 @@ export function startCodec(options: ServerOptions, runtime: Runtime): RunningCod
   const { flows } = memoryBudget(runtime.memoryLimitBytes);
   const flowThreads = new FlowThreads(native, Math.min(flows.threads, Math.ceil(keptFilesMax / 2)));
   const linksMax = Math.min(flows.links, Math.ceil(keptFilesMax / 8));
-  codec.symbols.sherd_read_ahead(flows.readAheadBytes);
   return {
     codec,
     native,
@@ -261,7 +260,13 @@ function depsOf(
     absolute: (endpoint) => peerNodes?.pathOf(endpoint) ?? runtime.absolute(endpoint),
     resizeNote: note,
     owners,
-    identify: identifyDrive,
+    async identify(lane, path) {
+      const identity = await identifyDrive(lane, path);
+
+      // It saves seeks, but the kernel needs three times the CPU time for such reads. So only hard disks turn it on.
+      if (!identity.isSolidState) codec.symbols.sherd_read_ahead(budget.flows.readAheadBytes);
+      return identity;
+    },
     mountNotes: runtime.homeFolder === undefined ? undefined : new MountNotes(runtime.homeFolder),
     ...(peerNodes === null ? {} : clusterDeps(peerNodes)),
     time: keeper.time,

@@ -31,6 +31,8 @@ export interface DriveRecord {
 export interface DriveIdentity {
   readonly location: DriveLocation;
   readonly record: DriveRecord;
+  /** False also if it is unknown. */
+  readonly isSolidState: boolean;
 }
 
 /** A line of /proc/self/mountinfo. Source: proc_pid_mountinfo(5). */
@@ -53,17 +55,18 @@ export interface KernelFiles {
 export async function identifyDrive(disk: DriveDisk, path: string): Promise<DriveIdentity> {
   const isOnRoot = (await mountKindOf(disk, path)) === "root";
   const mount = await mountAt(disk, path);
-  const hardware = mount === null ? NO_HARDWARE : await hardwareOf({ disk, sysfs: "/sys" }, mount);
+  const { isSolidState, ...hardware } = mount === null ? NO_HARDWARE : await hardwareOf({ disk, sysfs: "/sys" }, mount);
   const record = { path, mountPoint: mount?.mountPoint ?? "", isOnRoot, ...hardware };
 
   // Device numbers are unique within one kernel, across its processes and containers. The boot id names that kernel.
   const kernel = await readAttribute(disk, "/proc/sys/kernel/random/boot_id");
-  if (mount === null || kernel === "") return { record, location: { isOnRoot } };
+  if (mount === null || kernel === "") return { record, location: { isOnRoot }, isSolidState };
 
   // A directory with a quota has its space to itself, but for its second slot during a resize.
   const quota = mount.hasProjectQuotas ? ` ${await mountOf(disk, path)} ${driveOf(path)}` : "";
   const fileSystem = `${kernel} ${mount.number}${quota}`;
-  return { record, location: { fileSystem, disk: `${kernel} ${hardware.device || mount.number}`, isOnRoot } };
+  const location = { fileSystem, disk: `${kernel} ${hardware.device || mount.number}`, isOnRoot };
+  return { record, location, isSolidState };
 }
 
 /** The mount that contains an existing directory; null = unknown. */
@@ -81,8 +84,8 @@ export function findMount(mountinfo: string, id: string): Mount | null {
   return { number, mountPoint, source, hasProjectQuotas: options.split(",").includes("prjquota") };
 }
 
-type Hardware = Pick<DriveRecord, "device" | "model" | "serial">;
-const NO_HARDWARE: Hardware = { device: "", model: "", serial: "" };
+type Hardware = Pick<DriveRecord, "device" | "model" | "serial"> & Pick<DriveIdentity, "isSolidState">;
+const NO_HARDWARE: Hardware = { device: "", model: "", serial: "", isSolidState: false };
 
 /** Follows partitions and volumes down to their disk. Stops at a device that spans several, such as a RAID. */
 export async function hardwareOf({ disk, sysfs }: KernelFiles, { number, source }: Mount): Promise<Hardware> {
@@ -104,7 +107,9 @@ export async function hardwareOf({ disk, sysfs }: KernelFiles, { number, source 
       folder = `${sysfs}/class/block/${below[0]}`;
     } else {
       const model = printable(await readAttribute(disk, `${folder}/device/model`));
-      return { device: `/dev/${name}`, model, serial: printable(await serialOf(disk, folder)) };
+      const serial = printable(await serialOf(disk, folder));
+      const isSolidState = (await readAttribute(disk, `${folder}/queue/rotational`)) === "0";
+      return { device: `/dev/${name}`, model, serial, isSolidState };
     }
   }
   return NO_HARDWARE;

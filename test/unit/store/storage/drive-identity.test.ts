@@ -33,15 +33,17 @@ test("partitions and volumes lead to their disk, and a RAID is a device of its o
   addDevice("sda/sda2", "8:2", "partition");
   addDevice("dm-0", "253:0", "disk", { "slaves/sda2": "" });
   addDevice("nvme0n1", "259:0", "disk", { "device/model": "PM9A3\n", "device/serial": "S64H \n" });
+  write("devices/sda/queue/rotational", "1\n");
+  write("devices/nvme0n1/queue/rotational", "0\n");
   addDevice("md0", "9:0", "disk", { "slaves/sda2": "", "slaves/nvme0n1": "" });
   const of = (number: string, source = "") =>
     hardwareOf({ disk, sysfs }, { number, source, mountPoint: "/", hasProjectQuotas: false });
 
-  const sda = { device: "/dev/sda", model: "ST16000NM001G", serial: "ZL2K9" };
+  const sda = { device: "/dev/sda", model: "ST16000NM001G", serial: "ZL2K9", isSolidState: false };
   expect([await of("8:2"), await of("253:0"), await of("0:35", "/dev/sda2")]).toEqual([sda, sda, sda]);
-  expect(await of("259:0")).toEqual({ device: "/dev/nvme0n1", model: "PM9A3", serial: "S64H" });
-  expect(await of("9:0")).toEqual({ device: "/dev/md0", model: "", serial: "" });
-  expect(await of("0:40", "tmpfs")).toEqual({ device: "", model: "", serial: "" });
+  expect(await of("259:0")).toEqual({ device: "/dev/nvme0n1", model: "PM9A3", serial: "S64H", isSolidState: true });
+  expect(await of("9:0")).toEqual({ device: "/dev/md0", model: "", serial: "", isSolidState: false });
+  expect(await of("0:40", "tmpfs")).toEqual({ device: "", model: "", serial: "", isSolidState: false });
 });
 
 test("a mount is found by its id", () => {
