@@ -134,7 +134,7 @@ linearizability: build ## clients and faults against real nodes, with a check of
 	@test/linearizability/run.sh $(ARGS)
 
 crash: setup ## kill -9 before every step of every operation, then under load for KILL_SECONDS (default 60)
-	@scripts/codec.sh && CRASH_STRIDE=1 KILL_SECONDS=$${KILL_SECONDS:-60} scripts/test-summary.sh test/process/crash.trial.ts test/process/kill-loop.test.ts
+	@scripts/codec.sh && CRASH_STRIDE=1 KILL_SECONDS=$${KILL_SECONDS:-60} scripts/test-summary.sh test/process/crash.trial.ts test/process/kill-loop.trial.ts
 
 memory: build ## slow clients, a PUT of 5 GiB, 10,000 parts, 1,000 clients in 256 MiB: 4 minutes, 12 GB below TMPDIR
 	@SHERD_BIN=$(CURDIR)/dist/sherd bun test/memory/main.ts
@@ -151,7 +151,7 @@ client-test: build ## the same command lines with `sherd client` and with MinIO'
 	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/test-summary.sh test/compat/client.trial.ts
 
 interop: build ## site replication with mc, and import from a real MinIO (`minio` on the PATH, or MINIO=FILE)
-	@SHERD_BIN=$(CURDIR)/dist/sherd MINIO='$(MINIO)' IMPORT_FROM=minio scripts/test-summary.sh test/s3/import.test.ts
+	@SHERD_BIN=$(CURDIR)/dist/sherd MINIO='$(MINIO)' IMPORT_FROM=minio scripts/test-summary.sh test/s3/import.trial.ts
 	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/test-summary.sh test/targets/minio-client.trial.ts
 	@SHERD_BIN=$(CURDIR)/dist/sherd MINIO='$(MINIO)' test/compat/sites.sh
 
