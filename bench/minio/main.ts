@@ -145,8 +145,9 @@ async function runSetup(setup: Setup, program: string): Promise<void> {
   for (const workload of workloads) if (workload.isIsolated === true) await runRows(setup, program, [workload]);
 }
 
+/** Only once, on the first pair of four nodes. */
 function measuresIdle(setup: Setup): boolean {
-  return setup.name === "4 nodes" && only.test("idle");
+  return setup.name === "4 nodes" && only.test("idle") && notes.length === 0;
 }
 
 /** Runs `workloads` on one fresh pair of deployments. */
