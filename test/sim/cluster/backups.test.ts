@@ -49,6 +49,32 @@ test.each([
   expect(reasons).toEqual(new Array(refusals).fill(expect.stringContaining("older than the other drives")));
 });
 
+test("an old copy and a drive that missed a removal bring nothing back, whichever node reads", async () => {
+  const all = await SimulatedCluster.start(loadCodec(), 1, { ...SHAPE, nodes: 4, drivesEach: 1 });
+  const path = "config/document";
+  await all.time.finish(all.store(2).pools.writeDocument(path, Uint8Array.of(1)));
+  await all.time.pass(5_000);
+  const copy = all.node(4).disk.fork(1);
+
+  // A node knows the copy by a run of its own that the copy lacks.
+  for (const node of all.nodes) {
+    await all.time.finish(node.stop());
+    await all.time.finish(node.start());
+    await all.time.pass(5_000);
+  }
+
+  await all.time.finish(all.node(1).stop());
+  await all.time.finish(all.store(2).pools.removeDocument(path));
+  for (const number of [2, 3, 4]) await all.time.finish(all.node(number).stop());
+
+  all.node(4).disk = copy;
+  await all.time.finish(Promise.all(all.nodes.map((node) => node.start())));
+  await all.time.pass(5_000);
+
+  const reads = all.nodes.map(({ number }) => all.store(number).pools.readDocument(path));
+  expect(await all.time.finish(Promise.all(reads))).toEqual([null, null, null, null]);
+});
+
 test.each(["stop", "kill"] as const)("old copies that were started alone give way after a %s", async (end) => {
   const all = await SimulatedCluster.start(loadCodec(), 1, { ...SHAPE, hasMaintenance: true });
   const [current, restored] = [all.node(1), all.node(2)];

@@ -3,10 +3,12 @@
  * it.
  */
 import { expect, test } from "bun:test";
+import { present } from "#base/core/assert.ts";
 import { Errno } from "#base/sys/disk.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
 import { healDrives } from "#store/heal/drives/drive-healer.ts";
 import { HealQueue } from "#store/heal/heal-queue.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { clearRebuildFlag } from "#store/storage/repair/rebuild-flag.ts";
 import {
@@ -37,14 +39,19 @@ const KEY = { bucket: "bucket", path: "k" };
 const V1 = "11111111-1111-4111-8111-111111111111";
 const V2 = "22222222-2222-4222-8222-222222222222";
 
-/** Keys of each kind whose delete a drive can miss, deleted while the first drive rejects writes. */
-async function deletedWithout(disk: SimulatedDisk, { pools }: SimulatedStore): Promise<void> {
+/**
+ * Keys of each kind whose delete a drive can miss, deleted while the first drive rejects writes. Returns a copy of the
+ * disk from before the deletes.
+ */
+async function deletedWithout(disk: SimulatedDisk, { pools }: SimulatedStore): Promise<SimulatedDisk> {
   await pools.makeBucket("bucket");
   await putBytes(pools, "k", Buffer.alloc(900_000, "k"));
   await putBytes(pools, "small", Buffer.alloc(900, "s"));
   await putBytes(pools, "versions", Buffer.alloc(800_000, "1"), V1);
   await putBytes(pools, "versions", Buffer.alloc(2_000, "2"), V2);
   await pools.background.idle();
+  const before = disk.fork(1);
+
   const lift = disk.fail({ prefix: "/d1", effect: Errno.EROFS });
   await deleteKey(pools, "k");
   await deleteKey(pools, "small");
@@ -57,6 +64,7 @@ async function deletedWithout(disk: SimulatedDisk, { pools }: SimulatedStore): P
   });
   await pools.background.idle();
   lift();
+  return before;
 }
 
 /** Returns how many drives have a version of the key. */
@@ -131,6 +139,20 @@ test("hints survive a clean stop, with their deletes", async () => {
     keysWithHints: 0,
   });
   expect(await unlike(again, ["k", "small", "versions"])).toEqual([]);
+});
+
+test.each([1, 2, 3])("a missed delete and an old copy of drive %d do not make a quorum together", async (position) => {
+  const disk = SimulatedDisk.create(codec, 8, DRIVES);
+  const store = await managedStore(disk, 8);
+  const before = await deletedWithout(disk, store);
+
+  const old = await simulatedStore(codec, before, { clock, rng: seededRng(9) });
+  (store.set.drives as (Drive | null)[])[position] = present(old.set.drives[position], "the old copy");
+  await evaluate(store);
+
+  await store.replay.round(signal);
+  expect({ k: await heldBy(store, "k"), keysWithHints: keysWithHints(store) }).toEqual({ k: 0, keysWithHints: 0 });
+  await evaluate(store);
 });
 
 test("without a hint, settled deletes on most drives let any heal remove the key", async () => {

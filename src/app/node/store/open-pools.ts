@@ -388,6 +388,9 @@ class PoolOpener {
     const refusal = refusals.find((reason) => reason !== null);
     if (refusal !== undefined) throw new StartError("WrongDrive", refusal);
 
+    const peers = this.deps.peers?.others.map(({ number }) => number) ?? [];
+    await Promise.all(managed.map(({ hintStore }) => hintStore.inheritBesideOldCopy(peers)));
+
     for (const { set } of this.deps.isReadOnly === true ? [] : managed) {
       const { decided, waiting } = await resolveAll(set);
       if (decided > 0 || waiting.length > 0) {

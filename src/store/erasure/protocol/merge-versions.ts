@@ -17,6 +17,8 @@ export interface View {
   readonly isIntact?: boolean;
   /** The drive has replaced another one. What it lacks proves nothing. */
   readonly isRebuilding?: boolean;
+  /** The removals that the drive missed: version id -> stamp. */
+  readonly removed?: ReadonlyMap<string, Stamp> | null;
   readonly meta: XlMeta | null;
 }
 
@@ -29,6 +31,12 @@ interface Vote {
 /** Identifies one write of a version across drives, regardless of later metadata changes. */
 export function versionName(header: XlHeader): string {
   return `${header.versionId} ${header.type} ${header.writeStamp}`;
+}
+
+/** Whether this write of a version is among the removals that a drive missed. */
+export function isRemoved({ versionId, writeStamp }: XlHeader, removed: View["removed"]): boolean {
+  const removedAt = removed?.get(versionId);
+  return removedAt !== undefined && writeStamp <= removedAt;
 }
 
 /** What the drives are known to have lost. */
@@ -123,9 +131,12 @@ function votesByName(views: readonly View[]): ReadonlyMap<string, readonly Vote[
   // Most versions are equal on all drives, and making their names is most of the cost of a key with many versions.
   const byTime = new Map<bigint, { readonly header: XlHeader; readonly group: Vote[] }>();
 
-  for (const { meta, drive, isBehind = false } of views) {
+  for (const { meta, drive, removed, isBehind = false } of views) {
     for (const version of meta?.versions ?? []) {
       const { header } = version;
+      // Drive 1 misses a removal, and drive 4 is then exchanged for an old copy. Together they would be a read quorum.
+      if (isRemoved(header, removed)) continue;
+
       let known = byTime.get(header.modTime);
       if (known === undefined || !isSameHeader(known.header, header)) {
         const name = versionName(header);

@@ -48,7 +48,7 @@ export interface SetShape {
   readonly dataShards: number;
   /** Positions of replaced drives that are being rebuilt. What such a drive lacks proves nothing. */
   readonly rebuilding: ReadonlySet<number>;
-  readonly hints?: Pick<HintSink, "hasOnlyMissed"> | null;
+  readonly hints?: Pick<HintSink, "hasOnlyMissed" | "removed"> | null;
 }
 
 /** An operation is in doubt, and the responding drives cannot determine whether it committed. */
@@ -186,6 +186,7 @@ export function reconcileKey(
         isBehind,
         isIntact,
         isRebuilding: set.rebuilding.has(i),
+        removed: set.hints?.removed(i, key) ?? null,
         meta,
       });
     }

@@ -12,7 +12,7 @@
  */
 import type { Stamp } from "#store/storage/drive/drive.ts";
 import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
-import { versionName } from "../protocol/merge-versions.ts";
+import { isRemoved, versionName } from "../protocol/merge-versions.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
 import { majorityOf, readQuorum } from "../set/quorum.ts";
 
@@ -39,17 +39,13 @@ export function goneVersions(
 
   const kept = new Set(versions.map(({ header }) => header.versionId));
   const undecidedIds = new Set(undecided.map(({ versionId }) => versionId));
-  const hasHint: Proof = ({ versionId, writeStamp }) => {
-    const removedAt = removed?.get(versionId);
-    return removedAt !== undefined && writeStamp <= removedAt;
-  };
   const isDeletedSince = keyIsGone(reading, position, own.stamp);
   const isAbsentFromIntactDrives = rebuilding.has(position) ? othersShowNone(reading, rebuilding) : NO_PROOF;
 
   return held.flatMap(({ header }) => {
     if (kept.has(header.versionId)) return [];
     // Only a hint is independent of what the offline drives hold (ADR 0050).
-    if (hasHint(header)) return [header.versionId];
+    if (isRemoved(header, removed)) return [header.versionId];
     if (undecidedIds.has(header.versionId)) return [];
     return isDeletedSince(header) || isAbsentFromIntactDrives(header) ? [header.versionId] : [];
   });

@@ -427,6 +427,21 @@ export class HintStore implements HintSink {
     return isAll;
   }
 
+  /**
+   * Adopts the hints of these peers if `open` has found an old copy of a drive. That copy and a drive that missed a
+   * removal would be a read quorum for every node that does not know of the removal.
+   */
+  async inheritBesideOldCopy(peers: readonly number[]): Promise<void> {
+    if (this.unsure.size === 0) return;
+
+    for (const peer of peers) {
+      const listings = await this.set.each((drive) => drive.maintenance.noteNames(folderOf(peer)));
+      const names = new Set(listings.flatMap((listing) => (listing.ok ? listing.value : [])));
+      const hinted = [...this.set.positions].filter((position) => names.has(String(position)));
+      if (hinted.length > 0) await this.inherit(peer, hinted);
+    }
+  }
+
   /** Whether the peer with this number has opened its hints on this set, and has not been retired since. */
   async hasRun(peer: number): Promise<boolean> {
     const runNotes = await this.set.each((drive) => drive.maintenance.readNote(`${folderOf(peer)}/run`));
