@@ -177,6 +177,13 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     get read2=...h
     remove drive=1 settle1=...f
     resume`,
+  "a reader looks again before it disregards an older change": `2+1
+    put
+    tag commit1=.x. settle1=.xx
+    get read1=.h.
+    put-version rest=.x.
+    remove drive=1 commit1=.x.
+    put-dated`,
   "a reader looks again if few drives show the newest stamp": `2+2
     put
     put rest=x... settle1=xxxx

@@ -175,7 +175,7 @@ inline dropIfChanging() {
   :: own && RULE(second_look_at_restored) -> answer = NO_ANSWER
   :: agreeing == responded && responded >= (answer == 0 -> N : K) -> skip
   :: RULE(second_look) && (hasRemnants || found < HALF || (answer != 0 && holders < MAJORITY)) -> answer = NO_ANSWER
-  :: RULE(second_look_at_disregarded) && version > OLD && HAS(disregarded, WRITE_OF(version)) -> answer = NO_ANSWER
+  :: RULE(second_look_at_disregarded) && disregarded != 0 -> answer = NO_ANSWER
   :: else
   fi
 }

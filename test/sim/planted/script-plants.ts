@@ -382,6 +382,13 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     test: "that its reading has disregarded",
   },
   {
+    name: "older-change-at-first-look",
+    file: "src/store/erasure/protocol/read-version.ts",
+    find: "if (rolledBack.size > 0) return true;",
+    replace: "if ([...rolledBack].some((stamp) => states.every((one) => (one?.stamp ?? 0n) <= stamp))) return true;",
+    test: "disregards an older change",
+  },
+  {
     name: "heal-hides-a-tag",
     file: DOUBTS,
     find: "return hasAll && ",

@@ -211,6 +211,9 @@ function mayBeChanging(set: ErasureSet, { merged, states, rolledBack }: KeyReadi
   // Drive 1 has missed an acknowledged write, and responds. A later write commits on the others. A resolver rolls back
   // the last copy of the first one on drive 2, which responds then. Both show what was replaced before the read began.
   if (states.some(isRestored)) return true;
+  // Drive 1 responds with an acknowledged change in doubt. Its version is removed from drive 2, which responds then.
+  // So the change seems refused, and drive 1 seems to have what was replaced before the read began.
+  if (rolledBack.size > 0) return true;
 
   let newest = 0n;
   let shown = 0;
@@ -221,8 +224,6 @@ function mayBeChanging(set: ErasureSet, { merged, states, rolledBack }: KeyReadi
   }
 
   if (2 * shown < set.size) return true;
-  // The write may have been committed, and then removed from a drive that responded later and has forgotten its stamp.
-  if (rolledBack.has(newest)) return true;
   return merged.versions.some(({ holders }) => holders.length < majorityOf(set.size));
 }
 
