@@ -43,7 +43,15 @@ import {
 } from "./metadata-format.ts";
 import { type NotificationRule, readStoredNotification } from "./notification.ts";
 import { withLegacyLock } from "./object-lock.ts";
-import { decodeOwnDocuments, encodeOwnDocuments, ownDocumentsPath } from "./own-documents.ts";
+import {
+  type CounterpartTimes,
+  counterpartTimes,
+  decodeOwnDocuments,
+  encodeOwnDocuments,
+  ownDocumentsIn,
+  ownDocumentsPath,
+  supersededIn,
+} from "./own-documents.ts";
 import { type ReplicationRule, readStoredReplication } from "./replication-rules.ts";
 import { parseStoredVersioning, type Versioning } from "./versioning.ts";
 
@@ -306,7 +314,8 @@ export class BucketCatalog {
     inGroup: Pick<NewBucket, "generation" | "revocationId"> = { generation: 0 },
   ): Promise<boolean> {
     const now = this.clock.nowNs();
-    const bytes = encodeBucketMetadata(firstMetadata(name, now, { ...inGroup, documents, own }));
+    const metadata = firstMetadata(name, now, { ...inGroup, documents, own });
+    const bytes = encodeBucketMetadata(metadata);
 
     const made = await this.store.changeDocument(documentPath(name), async (current) =>
       current === null && (await this.store.statBucket(name)) === null ? bytes : current,
@@ -316,7 +325,7 @@ export class BucketCatalog {
       return false;
     }
 
-    if (own.size > 0) await this.store.writeDocument(ownDocumentsPath(name), encodeOwnDocuments(own, now));
+    if (own.size > 0) await this.store.writeDocument(ownDocumentsPath(name), firstOwnDocuments(own, metadata));
     await this.store.makeBucket(name, made.modTimeNs);
     await this.announce(name);
     return true;
@@ -328,10 +337,10 @@ export class BucketCatalog {
    */
   async replace(target: SettingsTarget, bucket: NewBucket): Promise<void> {
     const { name } = target;
-    const now = this.clock.nowNs();
-    await this.changeMetadata(target, () => firstMetadata(name, now, bucket));
+    const metadata = firstMetadata(name, this.clock.nowNs(), bucket);
+    await this.changeMetadata(target, () => metadata);
     await this.store.changeDocument(ownDocumentsPath(name), () =>
-      bucket.own.size === 0 ? null : encodeOwnDocuments(bucket.own, now),
+      bucket.own.size === 0 ? null : firstOwnDocuments(bucket.own, metadata),
     );
     await this.announce(name, true);
   }
@@ -434,11 +443,12 @@ export class BucketCatalog {
   ): Promise<void> {
     const { name, revocationId = "" } = target;
     const setsOwn = setsAny(own);
+    const now = this.clock.nowNs();
 
     // Only the first write is authorized again, because it may revoke the very permission that the second would need.
-    if (setsOwn) await this.changeOwn(target, own);
+    if (setsOwn) await this.changeOwn(target, own, now);
     await this.changeMetadata(setsOwn ? { name } : target, ({ metadata }) =>
-      withDocument(withPolicyRevocation(metadata, revocationId), which, document, this.clock.nowNs()),
+      withDocument(withPolicyRevocation(metadata, revocationId), which, document, now),
     );
     if (!setsOwn) await this.changeOwn({ name }, own);
 
@@ -470,19 +480,24 @@ export class BucketCatalog {
     await this.announce(target.name, revokes);
   }
 
-  private async changeOwn(target: SettingsTarget, documents: OwnDocuments): Promise<void> {
+  /** `changedNs`: the time that the documents' counterparts in the metadata file will get. */
+  private async changeOwn(target: SettingsTarget, documents: OwnDocuments, changedNs = GO_ZERO_TIME): Promise<void> {
     const { name, confirm } = target;
     if (documents.size === 0) return;
 
     const setsOwn = setsAny(documents);
+    if (setsOwn) await this.removeSuperseded(name);
+
     let created = GO_ZERO_TIME;
-    const noteCreated = ({ metadata, storedCreated }: Bucket): BucketMetadataFile => {
+    let times: CounterpartTimes = {};
+    await this.changeMetadata(target, ({ metadata, storedCreated }) => {
       created = storedCreated;
+      times = counterpartTimes(documents, metadata, changedNs);
+
       // Silo's rules go before sherd's, which hide them. After a crash in between they must not apply again.
       const kept = documents.get("cors")?.length === 0 ? withoutSiloCors(metadata) : metadata;
       return setsOwn && !namesOwnDocuments(kept) ? namingOwnDocuments(kept) : kept;
-    };
-    await this.changeMetadata(target, noteCreated);
+    });
 
     await this.store.changeDocument(ownDocumentsPath(name), async (current) => {
       const bucket = confirm === undefined ? null : await this.load(name);
@@ -493,7 +508,18 @@ export class BucketCatalog {
 
       const merged = new Map([...known, ...documents]);
       const changed = new Map([...merged].filter(([, document]) => document.length > 0));
-      return changed.size === 0 ? null : encodeOwnDocuments(changed, created, known.size > 0 ? current : null);
+      return changed.size === 0 ? null : encodeOwnDocuments(changed, created, known.size > 0 ? current : null, times);
+    });
+  }
+
+  /** Removes what MinIO has superseded. It would count again as soon as the metadata name the own documents. */
+  private async removeSuperseded(name: string): Promise<void> {
+    await this.store.changeDocument(ownDocumentsPath(name), async (current) => {
+      const bucket = current === null ? null : await this.load(name);
+      if (current === null || bucket === null || supersededIn(current, bucket.metadata).length === 0) return current;
+
+      const kept = ownDocumentsIn(current, bucket.metadata, bucket.storedCreated);
+      return kept.size === 0 ? null : encodeOwnDocuments(kept, bucket.storedCreated, current);
     });
   }
 
@@ -548,7 +574,7 @@ export class BucketCatalog {
     const storedCreated = stored?.created ?? GO_ZERO_TIME;
 
     const ownBytes = await this.readOwnDocuments(name, metadata);
-    const own = new Map(ownBytes === null ? [] : decodeOwnDocuments(ownBytes, storedCreated));
+    const own = new Map(ownBytes === null ? [] : ownDocumentsIn(ownBytes, metadata, storedCreated));
     const siloCors = siloCorsOf(metadata);
     if (siloCors.length > 0 && !own.has("cors")) own.set("cors", siloCors);
 
@@ -598,6 +624,10 @@ function firstMetadata(name: string, nowNs: bigint, bucket: NewBucket): BucketMe
     metadata = withDocument(metadata, which as BucketDocument, document, nowNs);
   }
   return own.size > 0 ? namingOwnDocuments(metadata) : metadata;
+}
+
+function firstOwnDocuments(own: OwnDocuments, metadata: BucketMetadataFile): Uint8Array {
+  return encodeOwnDocuments(own, metadata.created, null, counterpartTimes(own, metadata, metadata.created));
 }
 
 /**

@@ -3,22 +3,31 @@ import { expect, test } from "bun:test";
 import { NO_PEERS } from "#base/core/peers.ts";
 import { Loops } from "#base/observe/loops.ts";
 import type { Clock } from "#base/sys/clock.ts";
-import { BucketCatalog } from "#domain/bucket/catalog.ts";
-import { encodeBucketMetadata, newBucketMetadata, withDocument } from "#domain/bucket/metadata-format.ts";
+import { BucketCatalog, documentPath } from "#domain/bucket/catalog.ts";
+import {
+  type BucketDocument,
+  decodeBucketMetadata,
+  encodeBucketMetadata,
+  newBucketMetadata,
+  withDocument,
+} from "#domain/bucket/metadata-format.ts";
+import { encodeOwnDocuments, ownDocumentsPath } from "#domain/bucket/own-documents.ts";
 import { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 import type { DocumentChange, Store } from "#store/erasure/store.ts";
 
 const SILENT = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
 
-function catalogOf(name: string, files: ReadonlyMap<string, Uint8Array> = new Map()) {
-  const clock = { ms: 0, yields: 0 };
+function catalogOf(name: string, files = new Map<string, Uint8Array>()) {
+  const clock = { ms: 0, ns: 1n, yields: 0 };
   const store = {
     listBuckets: () => Promise.resolve([{ name }]),
     statBucket: (asked: string) => Promise.resolve(asked === name ? 1n : null),
     readDocument: (path: string) => Promise.resolve(files.get(path) ?? null),
     hasStrayCopy: () => Promise.resolve(false),
-    changeDocument: async (_: string, change: DocumentChange) => {
-      await change(null, 0n);
+    changeDocument: async (path: string, change: DocumentChange) => {
+      const bytes = await change(files.get(path) ?? null, 0n);
+      if (bytes === null) files.delete(path);
+      else files.set(path, bytes);
       return null;
     },
   };
@@ -26,7 +35,7 @@ function catalogOf(name: string, files: ReadonlyMap<string, Uint8Array> = new Ma
     clock.yields++;
     return Promise.resolve();
   };
-  const times = { elapsedMs: () => clock.ms, nowNs: () => 1n, yieldNow };
+  const times = { elapsedMs: () => clock.ms, nowNs: () => clock.ns++, yieldNow };
   const documents = store as Partial<Store> as Store;
   const nowhere = { peers: NO_PEERS, clock: times as Partial<Clock> as Clock, log: SILENT };
   const register = new ChangeRegister({ pools: [], ...nowhere, loops: new Loops(nowhere.clock, SILENT) });
@@ -75,4 +84,67 @@ test("many lifecycle rules are parsed with pauses, and again only when they have
   store(2);
   clock.ms += 2_000;
   expect((await catalog.get("b"))?.lifecycle).toHaveLength(2);
+});
+
+const NOTHING = new Uint8Array(0);
+
+/** A bucket whose settings both servers change. */
+function sharedBucket() {
+  const files = new Map([[documentPath("b"), encodeBucketMetadata(newBucketMetadata("b", 1n))]]);
+  const { catalog, clock } = catalogOf("b", files);
+  clock.ns = 100n;
+
+  // MinIO drops the keys that it does not know. Its clock is behind.
+  const changeOnMinio = (which: BucketDocument, text: string): void => {
+    const before = decodeBucketMetadata(files.get(documentPath("b")) ?? NOTHING);
+    const after = withDocument({ ...before, unknownKeys: new Map() }, which, Buffer.from(text), 50n);
+    files.set(documentPath("b"), encodeBucketMetadata(after));
+  };
+  const ownNames = async () => [...((await catalog.readCurrent("b"))?.metadata.own.keys() ?? [])];
+  return { files, catalog, changeOnMinio, ownNames };
+}
+
+test.each([
+  ["ownPolicy", "policy", ""],
+  ["ownPolicy", "policy", "{}"],
+  ["ownTagging", "tagging", ""],
+  ["ownTagging", "tagging", "<Tagging/>"],
+  ["transitionMinimum", "lifecycle", ""],
+] as const)("%s ends for good when MinIO sets %s to %p, and outlasts its other changes", async (own, which, text) => {
+  const { catalog, changeOnMinio, ownNames } = sharedBucket();
+  await catalog.setDocument({ name: "b" }, which, NOTHING, new Map([[own, Buffer.from("x")]]));
+  changeOnMinio("quota", "{}");
+  await catalog.setOwnDocuments({ name: "b" }, new Map([["website", Buffer.from("x")]]));
+  changeOnMinio("quota", "");
+  expect(await ownNames()).toEqual([own, "website"]);
+
+  changeOnMinio(which, text);
+  expect(await ownNames()).toEqual(["website"]);
+
+  await catalog.setOwnDocuments({ name: "b" }, new Map([["acl", Buffer.from("x")]]));
+  expect(await ownNames()).toEqual(["website", "acl"]);
+
+  await catalog.setDocument({ name: "b" }, which, NOTHING, new Map([[own, Buffer.from("y")]]));
+  expect(await ownNames()).toContain(own);
+});
+
+test("a policy counts if the server died between the writes of the two files", async () => {
+  const { files, catalog, changeOnMinio, ownNames } = sharedBucket();
+  await catalog.setDocument({ name: "b" }, "policy", NOTHING, new Map([["ownPolicy", Buffer.from("old")]]));
+  const metadata = files.get(documentPath("b")) ?? NOTHING;
+  await catalog.setDocument({ name: "b" }, "policy", NOTHING, new Map([["ownPolicy", Buffer.from("new")]]));
+  files.set(documentPath("b"), metadata);
+
+  changeOnMinio("quota", "{}");
+  expect(await ownNames()).toEqual(["ownPolicy"]);
+});
+
+test("a policy that 1.0.0-rc.1 has stored gives way to one of MinIO", async () => {
+  const { files, changeOnMinio, ownNames } = sharedBucket();
+  files.set(ownDocumentsPath("b"), encodeOwnDocuments(new Map([["ownPolicy", Buffer.from("x")]]), 1n));
+  changeOnMinio("quota", "{}");
+  expect(await ownNames()).toEqual(["ownPolicy"]);
+
+  changeOnMinio("policy", "{}");
+  expect(await ownNames()).toEqual([]);
 });
