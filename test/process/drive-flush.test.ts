@@ -1,7 +1,7 @@
 /** `sherd drive flush` after kill -9 brings acknowledged writes into MinIO's layout, which then needs no log. */
 
 import { afterAll, expect, test } from "bun:test";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { crc32c } from "#store/storage/log/log-record.ts";
@@ -67,4 +67,22 @@ test("after kill -9, drive flush brings every acknowledged object into the tree,
   await using again = await ServerProcess.start({ cwd });
   for (const [key, body] of bodies) expect((await again.client.get(`/flush/dir/${key}`)).bytes.equals(body)).toBe(true);
   expect(await again.stop()).toBe(0);
+});
+
+test("a stop and drive flush both name an offline drive, whose log could bring back what MinIO deletes", async () => {
+  const folder = mkdtempSync(join(cwd, "offline-"));
+  await using server = await ServerProcess.start({ cwd: folder });
+  await server.client.put("/flush", "");
+  await server.client.put("/flush/key", "secret");
+  renameSync(join(folder, "d4"), join(folder, "away"));
+  writeFileSync(join(folder, "d4"), "");
+  await server.stop();
+  expect(server.lines.filter((line) => line.includes("not flushed"))).toEqual([expect.stringContaining("d4")]);
+
+  const flush = Bun.spawn([...PROGRAM, "drive", "flush", "./d{1...4}"], {
+    cwd: folder,
+    stdout: "ignore",
+    stderr: "ignore",
+  });
+  expect(await flush.exited).toBe(1);
 });

@@ -1,6 +1,6 @@
 /**
  * `sherd drive flush`: applies the commit logs, so that MinIO finds every acknowledged write on the drives. Exits with
- * 1 if a log could not be applied, or a resize has not ended.
+ * 1 if a drive is offline, a log could not be applied, or a resize has not ended.
  */
 import { openStore } from "#app/node/store/open-store.ts";
 import { faultText } from "#store/storage/slot/empty-slot.ts";
@@ -14,7 +14,8 @@ export const flush: RunCommand = async ({ options, endpoints }, runtime) => {
   const left = [...(await store.flush())];
   for (const slot of store.localSlots) {
     const fault = await slot.fault();
-    if (fault?.isNewer === true) left.push(faultText(slot.endpoint, fault));
+    if (slot.drive === null)
+      left.push(fault === null ? `${slot.endpoint} is offline` : faultText(slot.endpoint, fault));
   }
 
   if (store.resize?.sources.some((id) => store.pools.layout.stateOf({ id }) !== "drained") === true) {

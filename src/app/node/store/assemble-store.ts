@@ -155,10 +155,9 @@ export async function assembleStore(
       for (const { hintStore } of sets) await hintStore.close();
 
       if (beforeDrives !== undefined) await beforeDrives();
-      const open = drives();
       unclosed = await closeSlots(slots, silent, syncs, clock);
       warnAboutUnclosed(unclosed, log);
-      if (deps.isReadOnly !== true) await warnAboutDoubts(open, log);
+      if (deps.isReadOnly !== true) warnAboutUnflushed(slots, log);
     },
     makeDrivesPlain: async () => await keeper?.makePlain(unclosed),
   };
@@ -278,13 +277,14 @@ function warnAboutUnclosed(endpoints: readonly string[], log: Log): void {
   }
 }
 
-/** Warns about in-doubt writes. They stay in the commit log, where MinIO would not see them. */
-async function warnAboutDoubts(closed: readonly LocalDrive[], log: Log): Promise<void> {
-  for (const drive of closed) {
-    const doubts = await drive.doubts(null);
-    if (!doubts.ok || doubts.value.length === 0) continue;
-    const message = `${drive.endpoint}: in-doubt writes will be resolved at the next startup. Do not start MinIO on it before that`;
-    log.warn("not flushed", { keys: doubts.value.length, message });
+/** MinIO would not see what a commit log still holds, and a later replay could bring back what MinIO has deleted. */
+function warnAboutUnflushed(slots: readonly DriveSlot[], log: Log): void {
+  for (const { remote, drive, endpoint } of slots) {
+    if (remote !== null || drive?.isFlushed === true) continue;
+
+    const cause = drive === null ? "is offline, so its commit log may have writes" : "has writes in its commit log";
+    const message = `${endpoint} ${cause} that only the next startup applies. Do not start MinIO on it before that`;
+    log.warn("not flushed", { message });
   }
 }
 

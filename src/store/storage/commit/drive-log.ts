@@ -81,6 +81,8 @@ export interface DriveLogOptions {
 }
 
 export class DriveLog {
+  /** The log is closed, and the next start will replay nothing. */
+  isFlushed = false;
   readonly gate = new BucketGate();
   readonly memory: KeyMemory;
   readonly overlay: Overlay;
@@ -325,7 +327,7 @@ export class DriveLog {
 
   /**
    * Stops cleanly. The directory tree then holds everything, unless an operation is in doubt or the drive cannot be
-   * written.
+   * written. `isFlushed` tells afterwards.
    */
   async close(): Promise<void> {
     const isDrained = (await this.health.refusal()) === null && (await this.apply.drain());
@@ -344,7 +346,8 @@ export class DriveLog {
     if (isEmpty) {
       const sequence = this.log.durableSequence;
       const floor = memory.floorAfterRestart;
-      await noteFile.write({ sequence, floor, isClean: true, session, segment: -1, offset: 0, salt });
+      const error = await noteFile.write({ sequence, floor, isClean: true, session, segment: -1, offset: 0, salt });
+      this.isFlushed = error === 0;
 
       // A clean log needs no markers.
       const markers = [markerOf(files.root, session), `${files.system}/tmp/${await inodeMarkerOf(files)}`];

@@ -295,6 +295,11 @@ export class LocalDrive implements Drive {
     await this.folders.pages.close();
   }
 
+  /** Whether `close` has left an empty commit log. */
+  get isFlushed(): boolean {
+    return this.log.isFlushed;
+  }
+
   /** Remembers that the path leads to this drive now, for `missing`. */
   remember(): Promise<void> {
     return this.files.remember();
