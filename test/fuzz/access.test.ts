@@ -55,7 +55,7 @@ fuzz("a policy document", {
     expect(evaluate([policy, policy], question)).toBe(verdict);
     isPublicPolicy(policy);
     // MinIO gets only JSON of the version that it knows.
-    if (minioReads(policy)) expect(policy.version).toBe("2012-10-17");
+    if (minioReads(input, "bucket")) expect(policy.version).toBe("2012-10-17");
   },
 });
 

@@ -9,11 +9,11 @@ import { accessSettings } from "#domain/bucket/access-settings.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import { parseCors, storedCors } from "#domain/bucket/cors.ts";
 import { DocumentError } from "#domain/bucket/document-error.ts";
-import { storedEncryption } from "#domain/bucket/encryption.ts";
+import { storedEncryption, withDefaultKey } from "#domain/bucket/encryption.ts";
 import { storedLifecycle } from "#domain/bucket/lifecycle-document.ts";
 import { storedNotification } from "#domain/bucket/notification.ts";
 import { parseLockConfiguration } from "#domain/bucket/object-lock.ts";
-import { quotaOf } from "#domain/bucket/quota.ts";
+import { quotaOf, storedQuota } from "#domain/bucket/quota.ts";
 import { storedReplication, targetArns } from "#domain/bucket/replication.ts";
 import { storedTagging } from "#domain/bucket/tagging.ts";
 import { parseVersioning } from "#domain/bucket/versioning.ts";
@@ -129,7 +129,7 @@ const IMPORTS: readonly Import[] = [
         throw new ObjectError("KmsKeyNotFound", "The specified KMS key does not exist.");
       }
 
-      await setBucketDocument(objects, bucket, "encryption", document);
+      await setBucketDocument(objects, bucket, "encryption", withDefaultKey(document, kms.defaultKeyId));
     },
   },
   {
@@ -145,8 +145,9 @@ const IMPORTS: readonly Import[] = [
     result: "quota",
     action: "admin:SetBucketQuota",
     async set({ objects }, bucket, content) {
-      if (quotaOf(content) === null) throw new DocumentError("Malformed", "The quota is not a JSON object.");
-      await setBucketDocument(objects, bucket, "quota", content);
+      const quota = quotaOf(content);
+      if (quota === null) throw new DocumentError("Malformed", "The quota is not a JSON object.");
+      await setBucketDocument(objects, bucket, "quota", storedQuota(quota));
     },
   },
   {
@@ -160,7 +161,7 @@ const IMPORTS: readonly Import[] = [
         throw new AdminError("AccessDenied", "Access Denied: the bucket blocks public policies.");
       }
 
-      await setBucketPolicy(objects, bucket, content, minioReads(policy));
+      await setBucketPolicy(objects, bucket, content, minioReads(content, bucket));
     },
   },
   {

@@ -1,6 +1,6 @@
 /** Admin API: quota of buckets. Source: docs/admin.md §3.4. */
 import type { Bucket } from "#domain/bucket/catalog.ts";
-import { quotaOf } from "#domain/bucket/quota.ts";
+import { quotaOf, storedQuota } from "#domain/bucket/quota.ts";
 import { setBucketDocument } from "#domain/object/buckets.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";
@@ -35,10 +35,7 @@ export async function setBucketQuota(call: AdminCall): Promise<AdminReply> {
     throw new AdminError("InvalidArgument", "The only type of quota is hard.");
   }
 
-  const hasLimit = quota > 0 || size > 0;
-  const document = hasLimit
-    ? JSON.stringify({ quota, size, rate: bytes("rate"), requests: bytes("requests"), quotatype: "hard" })
-    : "";
+  const document = storedQuota({ quota, size, rate: bytes("rate"), requests: bytes("requests") });
   await setBucketDocument(call.objects(), bucket.name, "quota", document);
   return emptyReply();
 }

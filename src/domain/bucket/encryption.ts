@@ -1,5 +1,12 @@
 /** Default encryption of a bucket: checks the client's document, and reads the stored one. Source: docs/s3.md §4.14. */
-import { allChildren, firstChild, textOf, type XmlContent, type XmlElement } from "#base/core/formats/xml.ts";
+import {
+  allChildren,
+  escapeXml,
+  firstChild,
+  textOf,
+  type XmlContent,
+  type XmlElement,
+} from "#base/core/formats/xml.ts";
 import { DocumentError, invalidElement, malformed } from "./document-error.ts";
 import { storedDocument } from "./stored-document.ts";
 
@@ -37,6 +44,24 @@ export function storedEncryption(root: XmlElement): { readonly document: Uint8Ar
   return { document, keyId: keyId === undefined ? null : withoutArn(keyId) };
 }
 
+const KMS_WITHOUT_KEY = /(?<=<SSEAlgorithm>aws:kms<\/SSEAlgorithm>)(?!<KMSMasterKeyID>)/;
+const DEFAULT_KEY = /<!--default--><KMSMasterKeyID>[^<]*<\/KMSMasterKeyID>/;
+
+/**
+ * MinIO serves no request for a bucket whose rule has aws:kms and no key. Such a rule therefore gets the present default
+ * key, behind a comment by which sherd knows to ignore it. MinIO drops the comment if the rule is put there.
+ */
+export function withDefaultKey(document: Uint8Array, defaultKeyId: string): Uint8Array {
+  const key = `<!--default--><KMSMasterKeyID>${escapeXml(defaultKeyId)}</KMSMasterKeyID>`;
+  const text = Buffer.from(document).toString();
+  return Buffer.from(text.replace(KMS_WITHOUT_KEY, () => key));
+}
+
+/** The inverse of `withDefaultKey`: the document as its author meant it. */
+export function withoutDefaultKey(document: Uint8Array): Uint8Array {
+  return Buffer.from(Buffer.from(document).toString().replace(DEFAULT_KEY, ""));
+}
+
 /** On AWS a bucket key only saves calls of the KMS. It is stored because tools wait until they read it back. */
 function bucketKeyOf(rule: XmlElement): XmlContent | null {
   const isEnabled = textOf(rule, "BucketKeyEnabled")?.toLowerCase();
@@ -66,7 +91,7 @@ export type BucketEncryption =
 
 /** Reads the stored document. Throws if the algorithm is unknown, because data must not be stored unencrypted then. */
 export function defaultEncryption(document: Uint8Array): BucketEncryption {
-  const text = new TextDecoder().decode(document);
+  const text = new TextDecoder().decode(document).replace(DEFAULT_KEY, "");
   const algorithm = /<SSEAlgorithm>([^<]*)<\/SSEAlgorithm>/.exec(text)?.[1]?.trim();
   const keyId = /<KMSMasterKeyID>([^<]*)<\/KMSMasterKeyID>/.exec(text)?.[1]?.trim() ?? "";
 

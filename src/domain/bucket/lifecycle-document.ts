@@ -6,7 +6,6 @@
 import { FormatError } from "#base/core/format-error.ts";
 import {
   allChildren,
-  contentOf,
   firstChild,
   parseLongXmlDocument,
   textOf,
@@ -15,7 +14,7 @@ import {
 } from "#base/core/formats/xml.ts";
 import { DocumentError, invalidElement, malformed } from "./document-error.ts";
 import type { Expiration, LifecycleFilter, LifecycleRule, Transition } from "./lifecycle.ts";
-import { storedDocument } from "./stored-document.ts";
+import { storedDocument, unambiguous } from "./stored-document.ts";
 
 const RULES_MAX = 1000;
 /** Of all rules together. Each is evaluated for every version. */
@@ -32,7 +31,18 @@ const REMOVALS: ReadonlyMap<string, readonly string[]> = new Map([
   ["AbortIncompleteMultipartUpload", ["DaysAfterInitiation"]],
 ]);
 const OF_RULE = ["ID", "Status", "Filter", "Prefix", "Transition", "NoncurrentVersionTransition", ...REMOVALS.keys()];
+/** The elements that have others, each with those that are stored. */
+const PARENTS: ReadonlyMap<string, readonly string[]> = new Map([
+  ...REMOVALS,
+  ["Rule", OF_RULE],
+  ["Filter", ["And", ...CONDITIONS]],
+  ["And", CONDITIONS],
+  ["Tag", ["Key", "Value"]],
+  ["Transition", ["Days", "Date", "StorageClass"]],
+  ["NoncurrentVersionTransition", ["NoncurrentDays", "NewerNoncurrentVersions", "StorageClass"]],
+]);
 const DAY_MS = 86_400_000;
+const YEAR_10000_MS = Date.UTC(10_000, 0);
 const ISO_DATE = /^\d{4}-\d{2}-\d{2}(T\d{2}:\d{2}:\d{2}(\.\d{1,9})?(Z|[+-]\d{2}:\d{2}))?$/;
 
 /** Checks a client's document and returns it as it is stored. `newId` makes ids for rules without one. */
@@ -42,7 +52,7 @@ export function storedLifecycle(
   hasObjectLock: boolean,
   tiers: ReadonlySet<string> = new Set(),
 ): Uint8Array {
-  const rules = allChildren(root, "Rule");
+  const rules = allChildren(root, "Rule").map(unambiguous);
   if (rules.length === 0 || rules.length > RULES_MAX) throw malformed(`Between 1 and ${RULES_MAX} rules are needed.`);
 
   const ids = new Set<string>();
@@ -60,9 +70,31 @@ export function storedLifecycle(
       throw new DocumentError("LifecycleWithObjectLock", "Object lock forbids rules that remove all versions.");
     }
 
-    return ["Rule", [["ID", id], ...element.children.filter((c) => c.name !== "ID").map(contentOf)]];
+    return ["Rule", [["ID", id], ...storedChildren(element).filter(([name]) => name !== "ID")]];
   });
   return storedDocument("LifecycleConfiguration", nodes);
+}
+
+/** Writes checked elements as MinIO can parse them. It serves no request for a bucket whose rules it cannot. */
+function storedChildren(parent: XmlElement): XmlContent[] {
+  const known = PARENTS.get(parent.name) ?? [];
+  const kept = parent.children.filter((child) => known.includes(child.name) && !isIdle(child, parent));
+
+  return kept.map((child): XmlContent => {
+    const { name, text } = child;
+    if (PARENTS.has(name)) return [name, storedChildren(child)];
+    return [name, name === "Date" ? new Date(text).toISOString().replace(".000Z", "Z") : text];
+  });
+}
+
+/** Whether an element has no effect here, and MinIO would refuse it or prefer it to the one that has. */
+function isIdle(element: XmlElement, parent: XmlElement): boolean {
+  const { name, text } = element;
+  if (name === "DelMarkerExpiration") return firstChild(element, "Days") === undefined;
+  if (parent.name !== "NoncurrentVersionExpiration") return false;
+
+  if (name === "NoncurrentDays") return Number(text) === 0;
+  return name === "MaxNoncurrentVersions" && Number(textOf(parent, "NewerNoncurrentVersions")) > 0;
 }
 
 /**
@@ -234,7 +266,8 @@ function dateOrDays(
   if (days !== null) throw malformed(`${action} must have Days or Date, not both.`);
 
   const dateMs = ISO_DATE.test(date) ? Date.parse(date) : Number.NaN;
-  if (Number.isNaN(dateMs)) throw malformed(`The date of ${action} is not an ISO 8601 date.`);
+  if (Number.isNaN(dateMs) || dateMs >= YEAR_10000_MS)
+    throw malformed(`The date of ${action} is not an ISO 8601 date.`);
   if (dateMs % DAY_MS !== 0) throw invalidElement("'Date' must be at midnight GMT", "Date", date);
   return { days: null, dateMs };
 }

@@ -145,7 +145,10 @@ export function storedNotification(
       );
     }
   }
-  return storedDocument("NotificationConfiguration", queues.map(nodeOf));
+
+  // MinIO cannot parse a document that has the same queue twice.
+  const distinct = new Map(queues.map((queue) => [JSON.stringify(queue), queue]));
+  return storedDocument("NotificationConfiguration", [...distinct.values()].map(nodeOf));
 }
 
 function targetOf(arn: string): string {
@@ -163,7 +166,13 @@ function queueOf(element: XmlElement): Queue {
   requireKnown(events);
 
   if (new Set(events).size < events.length) throw invalidElement("An event is named twice.", "Event");
-  return { id: textOf(element, "Id") ?? "", arn, events, ...filterOf(element) };
+
+  // MinIO would fail on the whole bucket.
+  const filter = filterOf(element);
+  if (Object.values(filter).some((value) => /\\|(?:^|\/)\.\.?(?:\/|$)/.test(value))) {
+    throw invalidElement("A filter cannot have a backslash, or the path segment . or ..", "FilterRule.Value");
+  }
+  return { id: textOf(element, "Id") ?? "", arn, events, ...filter };
 }
 
 function filterOf(element: XmlElement): { prefix: string; suffix: string } {

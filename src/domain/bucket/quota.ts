@@ -34,3 +34,12 @@ export function quotaBytes(document: Uint8Array): number | null {
   const bytes = quota === null ? 0 : quota.size || quota.quota;
   return bytes > 0 && quota?.quotatype !== "fifo" ? bytes : null;
 }
+
+/** Returns the stored document, which is empty without a limit. MinIO parses only whole numbers, and needs the type. */
+export function storedQuota({ quota, size, rate, requests, quotatype }: BucketQuota): string {
+  if (quota + size === 0 || quotatype === "fifo") return "";
+
+  const whole = (_: string, value: unknown): unknown =>
+    typeof value === "number" ? Math.min(Math.ceil(value), Number.MAX_SAFE_INTEGER) : value;
+  return JSON.stringify({ quota, size, rate, requests, quotatype: "hard" }, whole);
+}

@@ -8,7 +8,7 @@ import { FormatError } from "#base/core/format-error.ts";
 import { allChildren, contentOf, firstChild, textOf, type XmlElement } from "#base/core/formats/xml.ts";
 import { DocumentError, malformed } from "./document-error.ts";
 import { replicationRules } from "./replication-rules.ts";
-import { storedDocument } from "./stored-document.ts";
+import { storedDocument, unambiguous } from "./stored-document.ts";
 
 const RULES_MAX = 1000;
 const ID_MAX = 255;
@@ -46,8 +46,7 @@ export function storedReplication(root: XmlElement, known: ReadonlySet<string>):
     }
     priorities.add(priority);
 
-    const bucket = textOf(firstChild(rule, "Destination") ?? rule, "Bucket") ?? "";
-    if (bucket === "") throw malformed("A rule has no destination.");
+    const bucket = destinationOf(firstChild(rule, "Destination") ?? rule, role);
     const arn = role === "" ? bucket : role;
     if (!known.has(arn)) throw new DocumentError("NoSuchRemoteTarget", "The remote target does not exist.", { arn });
   }
@@ -57,7 +56,21 @@ export function storedReplication(root: XmlElement, known: ReadonlySet<string>):
   if (parsed.some((rule) => rule.tags.length > 0 && rule.deleteMarkers)) {
     throw new DocumentError("InvalidRequest", "Delete marker replication is not supported with a tag filter.");
   }
-  return storedDocument("ReplicationConfiguration", root.children.map(contentOf));
+  return storedDocument("ReplicationConfiguration", unambiguous(root).children.map(contentOf));
+}
+
+/** Returns the destination's ARN. Refuses what would make MinIO fail on the whole bucket, and has no effect here. */
+function destinationOf(destination: XmlElement, role: string): string {
+  const bucket = textOf(destination, "Bucket") ?? "";
+  if (bucket === "") throw malformed("A rule has no destination.");
+  if (role !== "" && !/^arn:(?:aws:s3:::|minio:replication:)/.test(bucket)) {
+    throw malformed("A destination must be the ARN of a bucket.");
+  }
+
+  if (!["", "STANDARD", "REDUCED_REDUNDANCY"].includes(textOf(destination, "StorageClass") ?? "")) {
+    throw new DocumentError("InvalidStorageClass", "Set the storage class of replicas in the remote target.");
+  }
+  return bucket;
 }
 
 function requireStatus(element: XmlElement, what: string): void {

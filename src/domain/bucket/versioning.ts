@@ -60,9 +60,12 @@ export function parseStoredVersioning(document: Uint8Array): Versioning {
 
 /** Encodes a versioning configuration as the stored XML document. */
 export function storedVersioning(versioning: Versioning): Uint8Array {
+  // They have no effect while versioning is suspended, and MinIO cannot parse them then.
+  const excluded = versioning.status === "Suspended" ? [] : versioning.excludedPrefixes;
+
   return storedDocument("VersioningConfiguration", [
     ["Status", versioning.status],
-    ...versioning.excludedPrefixes.map((prefix): XmlContent => ["ExcludedPrefixes", [["Prefix", prefix]]]),
+    ...excluded.map((prefix): XmlContent => ["ExcludedPrefixes", [["Prefix", prefix]]]),
     versioning.excludeFolders ? ["ExcludeFolders", true] : null,
   ]);
 }

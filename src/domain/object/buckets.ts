@@ -3,6 +3,7 @@
  */
 
 import type { Bucket, SettingsTarget } from "#domain/bucket/catalog.ts";
+import { withoutDefaultKey } from "#domain/bucket/encryption.ts";
 import { readStoredLifecycle } from "#domain/bucket/lifecycle-document.ts";
 import { hasStarted, startEntry } from "#domain/bucket/lifecycle-start.ts";
 import type { BucketDocument, OwnDocument, OwnDocuments } from "#domain/bucket/metadata-format.ts";
@@ -314,8 +315,8 @@ export async function setOwnDocument(
   await ctx.buckets.setOwnDocuments(settingsTarget(ctx, await bucketOf(ctx, name)), new Map([[which, document]]));
 }
 
-/** Returns a document as it is stored. It is empty if the bucket has none. */
+/** Returns a document as clients see it. It is empty if the bucket has none. */
 export async function bucketDocument(ctx: ObjectContext, name: string, which: BucketDocument): Promise<Uint8Array> {
   const { metadata } = await bucketOf(ctx, name);
-  return metadata.documents[which];
+  return which === "encryption" ? withoutDefaultKey(metadata.documents[which]) : metadata.documents[which];
 }

@@ -1,7 +1,7 @@
 /**
  * PutBucketEncryption and DeleteBucketEncryption. Source: docs/s3.md §4.14.
  */
-import { storedEncryption } from "#domain/bucket/encryption.ts";
+import { storedEncryption, withDefaultKey } from "#domain/bucket/encryption.ts";
 import { setBucketDocument } from "#domain/object/buckets.ts";
 import { type Call, reply, type S3Reply } from "../call/call.ts";
 import { readXmlRequest } from "../call/request-body.ts";
@@ -21,7 +21,7 @@ export async function putBucketEncryption(call: Call): Promise<S3Reply> {
     throw new WireError("KMS.NotFoundException", "The specified KMS key does not exist.");
   }
 
-  await setBucketDocument(call.objects, call.bucket, "encryption", document);
+  await setBucketDocument(call.objects, call.bucket, "encryption", withDefaultKey(document, kms.defaultKeyId));
   return reply(200);
 }
 

@@ -38,7 +38,7 @@ export async function putBucketPolicy(call: Call): Promise<S3Reply> {
 
   const policy = checkedPolicy(document, call.bucket);
   if (isPublicPolicy(policy)) await requireNotBlocked(call, "BlockPublicPolicy");
-  await setBucketPolicy(call.objects, call.bucket, document, minioReads(policy));
+  await setBucketPolicy(call.objects, call.bucket, document, minioReads(document, call.bucket));
   return reply(204);
 }
 

@@ -4,16 +4,10 @@ import { minioReads } from "#domain/iam/policy/minio-policy.ts";
 import { parsePolicy } from "#domain/iam/policy/policy.ts";
 import { isPublicPolicy } from "#domain/iam/policy/public-policy.ts";
 
-const policy = (extra: object): ReturnType<typeof parsePolicy> =>
-  parsePolicy(
-    JSON.stringify({
-      Version: "2012-10-17",
-      Statement: [
-        { Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource: "arn:aws:s3:::bucket/*", ...extra },
-      ],
-    }),
-    "resource",
-  );
+const STATEMENT = { Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource: "arn:aws:s3:::bucket/*" };
+const textOf = (extra: object): string =>
+  JSON.stringify({ Version: "2012-10-17", Statement: [{ ...STATEMENT, ...extra }] });
+const policy = (extra: object): ReturnType<typeof parsePolicy> => parsePolicy(textOf(extra), "resource");
 
 test.each([
   [{}, true],
@@ -47,6 +41,22 @@ test.each([
   [{ NotAction: "s3:GetObject", Action: undefined }, false],
   [{ Action: "s3:GetObjectAcl" }, false],
   [{ Resource: "*" }, false],
+  [{ Resource: "arn:aws:s3:::b*x" }, false],
+  [{ Action: "s3:*", Resource: "arn:aws:s3:::bucket" }, false],
+  [{ Principal: { AWS: "**" } }, false],
+  [{ Sid: 1 }, false],
+  [{ Condition: {} }, false],
+  [{ Condition: { StringLike: {} } }, false],
+  [{ Condition: { StringLike: { "aws:referer": "a" } } }, false],
+  [{ Condition: { StringLike: { "aws:Referer": ["a", "a"] } } }, false],
+  [{ Condition: { Bool: { "aws:Referer": "true" } } }, false],
+  [{ Condition: { IpAddress: { "aws:SourceIp": ["10.0.0.1", "2001:db8::/32"] } } }, true],
+  [{ Condition: { IpAddress: { "aws:SourceIp": "2001:db8::1" } } }, false],
 ])("MinIO may be given a statement with %j: %p", (extra, wanted) => {
-  expect(minioReads(policy(extra))).toBe(wanted);
+  expect(minioReads(Buffer.from(textOf(extra)), "bucket")).toBe(wanted);
 });
+
+test.each([`\ufeff${textOf({})}`, JSON.stringify({ Version: "2012-10-17", Statement: STATEMENT })])(
+  "MinIO may not be given %s",
+  (text) => expect(minioReads(Buffer.from(text), "bucket")).toBe(false),
+);
