@@ -5,7 +5,9 @@
 
 import type { Codec } from "#base/codec/native.ts";
 import { messageOf } from "#base/core/message-of.ts";
-import { decodeBucketMetadata } from "#domain/bucket/metadata-format.ts";
+import { accessSettings } from "#domain/bucket/access-settings.ts";
+import { type BucketMetadataFile, decodeBucketMetadata } from "#domain/bucket/metadata-format.ts";
+import { ownDocumentsIn, ownDocumentsPath } from "#domain/bucket/own-documents.ts";
 import type { ConfigSeal } from "#domain/iam/config-seal.ts";
 import { SealError } from "#domain/iam/password-envelope.ts";
 import { bucketPolicyGivesMore } from "#domain/iam/policy/lost-rights.ts";
@@ -77,7 +79,8 @@ export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
       ...new Set(sets.flat().flatMap((drive) => files.names(`${drive}/.minio.sys/${folder}`))),
     ];
     const document = (path: string): Uint8Array | null => documentOf(takeover, path);
-    const identities = await adviseIdentities({ names, document, seal, rootUser });
+    const hasSherdRun = names("").includes("sherd");
+    const identities = await adviseIdentities({ names, document, seal, rootUser, hasSherdRun });
     notes.push(...identities.notes);
     if (identities.obstacle !== null) obstacles.push(identities.obstacle);
   }
@@ -210,5 +213,19 @@ function adviseBucket(takeover: Takeover, bucket: string): string[] {
         "judged as AWS does. Check it before the start",
     );
   }
-  return notes;
+  return metadata === null ? notes : [...notes, ...adviseGoingBack(takeover, bucket, metadata)];
+}
+
+/** Names the access settings of a bucket that MinIO would not apply. */
+function adviseGoingBack(takeover: Takeover, bucket: string, metadata: BucketMetadataFile): string[] {
+  const bytes = documentOf(takeover, ownDocumentsPath(bucket));
+  if (bytes === null) return [];
+
+  const own = ownDocumentsIn(bytes, metadata, metadata.created);
+  const before = `before going back to MinIO, check bucket ${bucket}`;
+  if (own.has("ownPolicy")) return [`${before}: MinIO cannot read its policy, and will serve it without one`];
+
+  const isRestricted = accessSettings({ ...metadata, own }, "").block?.RestrictPublicBuckets === true;
+  const hasPolicy = metadata.documents.policy.length > 0;
+  return isRestricted && hasPolicy ? [`${before}: MinIO will apply its policy without the public access block`] : [];
 }

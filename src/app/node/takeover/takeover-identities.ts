@@ -7,6 +7,7 @@ import { messageOf } from "#base/core/message-of.ts";
 import type { ConfigSeal } from "#domain/iam/config-seal.ts";
 import { claimsOf, decodeIdentity, decodePolicy, type JsonObject } from "#domain/iam/documents.ts";
 import { differingConditions, missingBucketArns } from "#domain/iam/policy/lost-rights.ts";
+import { unreadByMinio } from "#domain/iam/policy/minio-policy.ts";
 import { compiledOrDenied, inlineDocument } from "#domain/iam/principals.ts";
 
 export interface IdentityFiles {
@@ -16,6 +17,8 @@ export interface IdentityFiles {
   readonly document: (path: string) => Uint8Array | null;
   readonly seal: ConfigSeal;
   readonly rootUser: string;
+  /** Whether sherd has served these drives, so that they may have policies that MinIO does not understand. */
+  readonly hasSherdRun: boolean;
 }
 
 /** Each user that is opened may cost a request to a KMS. Keys and policies are all opened, for what they allow. */
@@ -46,7 +49,7 @@ export async function adviseIdentities(
         if (kind === "users") continue;
 
         parents.set(identity.parentUser, (parents.get(identity.parentUser) ?? 0) + 1);
-        notes.push(...lostRights(`the policy of access key ${name}`, inlineDocument(claimsOf(identity))));
+        notes.push(...lostRights(by, `the policy of access key ${name}`, inlineDocument(claimsOf(identity))));
       } catch (error) {
         return { notes, obstacle: `users and access keys cannot be read (such as ${name}): ${messageOf(error)}` };
       }
@@ -72,13 +75,13 @@ async function notesOnPolicy(by: IdentityFiles, name: string): Promise<string[]>
   if (stored === null) return [];
 
   try {
-    return lostRights(`policy ${name}`, decodePolicy(await by.seal.open(path, stored)).document);
+    return lostRights(by, `policy ${name}`, decodePolicy(await by.seal.open(path, stored)).document);
   } catch (error) {
     return [`policy ${name} cannot be read: ${messageOf(error)}`];
   }
 }
 
-function lostRights(policy: string, document: JsonObject | null): string[] {
+function lostRights(by: IdentityFiles, policy: string, document: JsonObject | null): string[] {
   if (document === null) return [];
 
   const compiled = compiledOrDenied(document);
@@ -91,5 +94,12 @@ function lostRights(policy: string, document: JsonObject | null): string[] {
   const gained =
     `${policy} may allow more than on MinIO: its conditions on ${keys.join(", ")} are judged as AWS does ` +
     "if a request has no such value, or several. Check it before the start";
-  return [...(arns.length > 0 ? [lost] : []), ...(keys.length > 0 ? [gained] : [])];
+  const notes = [...(arns.length > 0 ? [lost] : []), ...(keys.length > 0 ? [gained] : [])];
+
+  const unread = by.hasSherdRun ? unreadByMinio(document, compiled) : null;
+  if (unread === null) return notes;
+  return [
+    ...notes,
+    `before going back to MinIO, rewrite ${policy}: it has ${unread}, so MinIO may ignore it, a Deny too`,
+  ];
 }
