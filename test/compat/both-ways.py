@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
 """Drives go from one server to the other and back: what sherd wrote, MinIO shows, and the other way round.
 
-    MINIO=/path/to/minio [SHERD_BIN=dist/sherd] python3 test/compat/both-ways.py [TOPOLOGY…]
+    MINIO=/path/to/minio [SHERD_BIN=dist/sherd] python3 test/compat/both-ways.py [TOPOLOGY…] [settings]
 
 For each topology and each of the two as the first writer: the first writes objects of every kind, the second shows exactly
 the same, overwrites and deletes some and adds its own, and the first shows that. Everything that a client can see is compared:
 listings of versions, content, ranges, headers, tags, checksums, parts, uploads in progress, encryption. Then both write the same requests on
 drives of their own, and the decoded xl.meta of the two are compared but for times, ids and signatures (xl-meta-shape.ts).
-Needs boto3 and, for the last part, bun in PATH. By hand, not in CI: no MinIO is installed there. Last line: the counts.
+`settings` takes the documents of odd_settings.py to MinIO, and some that MinIO has changed back to sherd.
+Needs boto3, and bun and mc in PATH. By hand, not in CI: no MinIO is installed there. Last line: the counts.
 """
 import base64
 import hashlib
@@ -22,12 +23,19 @@ import subprocess
 import sys
 import tempfile
 import time
+import urllib.error
 import urllib.request
 import warnings
 
 import boto3
+from botocore.auth import S3SigV4Auth
+from botocore.awsrequest import AWSRequest
 from botocore.config import Config
+from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
+
+sys.dont_write_bytecode = True
+import odd_settings  # noqa: E402
 
 os.environ["BOTO_EXPERIMENTAL__NO_EMPTY_CONTINUE_HEADER"] = "1"  # or boto3 misreads the answer after an empty body
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -44,6 +52,8 @@ TOPOLOGIES = {
                                  "MINIO_COMPRESSION_ENABLE": "on", "MINIO_COMPRESSION_EXTENSIONS": ".txt",
                                  "MINIO_COMPRESSION_MIME_TYPES": "text/*", "MINIO_COMPRESSION_ALLOW_ENCRYPTION": "on"}),
 }
+SETTINGS = (["d1"], {"MINIO_KMS_SECRET_KEY": TOPOLOGIES["protected"][1]["MINIO_KMS_SECRET_KEY"],
+                     "MINIO_NOTIFY_WEBHOOK_ENABLE_HOOK": "on", "MINIO_NOTIFY_WEBHOOK_ENDPOINT_HOOK": "http://127.0.0.1:9"})
 CUSTOMER_KEY = "a key of a client, of 32 letters!"[:32]
 PROTECTIONS = {"sse-s3": {"ServerSideEncryption": "AES256"}, "sse-kms": {"ServerSideEncryption": "aws:kms"},
                "sse-kms-context": {"ServerSideEncryption": "aws:kms", "SSEKMSKeyId": "my-key",
@@ -94,7 +104,7 @@ def certificates(folder):
 
 class Server:
     def __init__(self, kind, folder, topology):
-        args, env = TOPOLOGIES[topology]
+        args, env = SETTINGS if topology == "settings" else TOPOLOGIES[topology]
         with socket.socket() as probe:
             probe.bind(("127.0.0.1", 0))
             port = probe.getsockname()[1]
@@ -109,6 +119,7 @@ class Server:
         self.process = subprocess.Popen(command, cwd=folder, env=own, stdout=self.log, stderr=self.log)
         self.endpoint = f"http{'s' if tls else ''}://127.0.0.1:{port}"
         self.kind = kind
+        self.binary, self.env = command[0], own
         until = time.monotonic() + 40
         while not self.ready():
             if self.process.poll() is not None or time.monotonic() > until:
@@ -126,6 +137,19 @@ class Server:
                                           context=ssl._create_unverified_context()).status == 200
         except OSError:
             return False
+
+    def ask(self, method, path, body="", is_signed=True):
+        """Sends a document as it is. Returns status, headers and text."""
+        data = body.encode()
+        request = AWSRequest(method, self.endpoint + path, data=data,
+                             headers={"Content-MD5": base64.b64encode(hashlib.md5(data).digest()).decode(), "Content-Type": "text/plain"})
+        if is_signed:
+            S3SigV4Auth(Credentials(USER, SECRET), "s3", "us-east-1").add_auth(request)
+        try:
+            response = urllib.request.urlopen(urllib.request.Request(request.url, data or None, dict(request.headers), method=method))
+        except urllib.error.HTTPError as error:
+            response = error
+        return response.status, response.headers, response.read().decode()
 
     def __enter__(self):
         return self
@@ -361,6 +385,94 @@ def same_shape(topology, scratch):
         check(f"{topology}: xl.meta of {name}", shapes["minio"].get(name), shapes["sherd"].get(name))
 
 
+def remote_target(server, bucket):
+    """Lets the bucket replicate to "replicas" on the same server. Returns the ARN."""
+    url = server.endpoint.replace("//", f"//{USER}:{SECRET}@")
+    subprocess.run(["mc", "replicate", "add", f"store/{bucket}", "--remote-bucket", f"{url}/replicas"],
+                   env={**server.env, "MC_HOST_store": url}, check=True, capture_output=True)
+    return server.s3.get_bucket_replication(Bucket=bucket)["ReplicationConfiguration"]["Rules"][0]["Destination"]["Bucket"]
+
+
+def effects(server, bucket):
+    status, headers, _ = server.ask("GET", f"/{bucket}/key")
+    return {"status": status, "expires": "x-amz-expiration" in headers,
+            "is public": server.ask("GET", f"/{bucket}/key", is_signed=False)[0] == 200,
+            "new objects": server.ask("PUT", f"/{bucket}/new", "new")[1]["x-amz-server-side-encryption"]}
+
+
+def put_odd_settings(server):
+    """Returns the documents that were accepted and their effects, by bucket."""
+    enabled = odd_settings.versioning("Enabled", "")[1]
+    server.ask("PUT", "/replicas")
+    server.ask("PUT", "/replicas?versioning", enabled)
+
+    accepted = {}
+    for number, (name, document) in enumerate(odd_settings.OF_BUCKETS):
+        bucket = f"odd-{number}"
+        server.ask("PUT", f"/{bucket}")
+        server.ask("PUT", f"/{bucket}/key", "content")
+        if name in ("replication", "object-lock"):
+            server.ask("PUT", f"/{bucket}?versioning", enabled)
+        if name == "replication":
+            document = document.replace("TARGET", remote_target(server, bucket))
+
+        if server.ask("PUT", f"/{bucket}?{name}", document.replace("BUCKET", bucket))[0] < 300:
+            accepted[bucket] = document, effects(server, bucket)
+    return accepted
+
+
+def settings_go_back(scratch):
+    """MinIO serves every bucket, and neither allows nor expires more. What it changes stays changed."""
+    print("-- settings: sherd accepts odd ones, minio serves the buckets and changes some, sherd follows", flush=True)
+    folder = tempfile.mkdtemp(prefix="settings-", dir=scratch)
+    public = odd_settings.policy(Action=["s3:GetObject", "s3:PutObjectAcl"])[1]
+    changed = ("kept", "deleted", "replaced", "made-again")
+
+    with Server("sherd", folder, "settings") as server:
+        accepted = put_odd_settings(server)
+        check("sherd accepts most documents", True, len(accepted) > 0.8 * len(odd_settings.OF_BUCKETS))
+        policies = {f"odd-{number}": document for number, document in enumerate(odd_settings.OF_USERS)
+                    if server.ask("PUT", f"/minio/admin/v3/add-canned-policy?name=odd-{number}", document)[0] == 200}
+        for bucket in changed:
+            server.ask("PUT", f"/{bucket}")
+            server.ask("PUT", f"/{bucket}?policy", public.replace("BUCKET", bucket))
+
+        server.ask("PUT", "/blocked")
+        server.ask("PUT", "/blocked?policy", odd_settings.policy()[1].replace("BUCKET", "blocked"))
+        server.s3.put_public_access_block(Bucket="blocked", PublicAccessBlockConfiguration={"RestrictPublicBuckets": True})
+    plan = subprocess.run([server.binary, "plan", f"{folder}/d1"], env=server.env, capture_output=True, text=True).stdout
+
+    check("the plan names a bucket whose policy minio cannot read", True, "check bucket kept:" in plan)
+    check("the plan names a bucket that becomes public", True, "check bucket blocked:" in plan)
+
+    # One policy that MinIO cannot parse keeps it from loading the others.
+    with Server("sherd", folder, "settings") as server:
+        for name in [name for name in policies if f"rewrite policy {name}:" in plan]:
+            server.ask("DELETE", f"/minio/admin/v3/remove-canned-policy?name={name}")
+            del policies[name]
+    check("the plan passes the ordinary policies", True, len(policies) > len(odd_settings.OF_USERS) / 2)
+
+    with Server("minio", folder, "settings") as server:
+        for bucket, (document, before) in accepted.items():
+            found = effects(server, bucket)
+            at_most = {name: before[name] and found[name] for name in ("expires", "is public")}
+            check(f"minio with {document}", {**before, **at_most}, found)
+
+        for name, document in policies.items():
+            check(f"minio reads {document}", 200, server.ask("GET", f"/minio/admin/v3/info-canned-policy?name={name}")[0])
+
+        server.ask("PUT", "/kept?tagging", odd_settings.tagging("a")[1])
+        server.ask("DELETE", "/deleted?policy")
+        server.ask("PUT", "/replaced?policy", odd_settings.policy(Effect="Deny")[1].replace("BUCKET", "replaced"))
+        server.ask("DELETE", "/made-again")
+        server.ask("PUT", "/made-again")
+
+    with Server("sherd", folder, "settings") as server:
+        having = [bucket for bucket in changed if "PutObjectAcl" in server.ask("GET", f"/{bucket}?policy")[2]]
+        check("the buckets that still have sherd's policy", ["kept"], having)
+    shutil.rmtree(folder)
+
+
 def main():
     warnings.filterwarnings("ignore")  # certificates of a moment
     if "MINIO" not in os.environ:
@@ -368,7 +480,10 @@ def main():
         return
     scratch = tempfile.mkdtemp(prefix="both-ways-", dir=os.environ.get("TMPDIR", "/tmp"))
     try:
-        for topology in sys.argv[1:] or TOPOLOGIES:
+        for topology in sys.argv[1:] or [*TOPOLOGIES, "settings"]:
+            if topology == "settings":
+                settings_go_back(scratch)
+                continue
             there_and_back(topology, "sherd", "minio", scratch)
             there_and_back(topology, "minio", "sherd", scratch)
             if topology in ("one", "four", "sixteen"):
