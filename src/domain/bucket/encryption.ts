@@ -48,7 +48,7 @@ const KMS_WITHOUT_KEY = /(?<=<SSEAlgorithm>aws:kms<\/SSEAlgorithm>)(?!<KMSMaster
 const DEFAULT_KEY = /<!--default--><KMSMasterKeyID>[^<]*<\/KMSMasterKeyID>/;
 
 /**
- * MinIO serves no request for a bucket whose rule has aws:kms and no key. Such a rule therefore gets the present default
+ * MinIO serves no request for a bucket whose rule has aws:kms and no key. So such a rule gets the present default
  * key, behind a comment by which sherd knows to ignore it. MinIO drops the comment if the rule is put there.
  */
 export function withDefaultKey(document: Uint8Array, defaultKeyId: string): Uint8Array {

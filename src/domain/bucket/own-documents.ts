@@ -32,7 +32,7 @@ const COUNTERPARTS: ReadonlyMap<OwnDocument, BucketDocument> = new Map([
   ["transitionMinimum", "lifecycle"],
 ]);
 
-/** For each own document, the times of change of its counterpart with which it counts, in ns since 1970. Only compared. */
+/** For each own document, the times of change of its counterpart with which it counts, in ns since 1970. */
 export type CounterpartTimes = Readonly<Record<string, readonly string[]>>;
 
 const Time = z.string().regex(/^-?\d{1,20}$/);
@@ -94,7 +94,7 @@ export function ownDocumentsIn(bytes: Uint8Array, metadata: BucketMetadataFile, 
 
 /** Returns the documents in the file that no longer count, because MinIO has changed their counterparts. */
 export function supersededIn(bytes: Uint8Array, metadata: BucketMetadataFile): OwnDocument[] {
-  // MinIO drops this key whenever it writes. While it is there, other times are of concurrent requests or of 1.0.0-rc.1.
+  // MinIO drops this key whenever it writes. With it, other times come from concurrent requests or 1.0.0-rc.1.
   if (namesOwnDocuments(metadata)) return [];
 
   const { documents, counterparts } = parse(bytes);
