@@ -86,6 +86,21 @@ test("of responses that nobody reads, the client with the most loses its oldest"
   expect(dropped).toEqual(["/greedy1", "/greedy2"]);
 });
 
+test.each(["small", "chunked"])("%s responses that nobody reads count against the same limit", async (kind) => {
+  const piece = new Uint8Array(32 * 1024);
+  const dropped = new Tally();
+  await using server = bareServer(
+    async ({ response }) => {
+      if (kind === "small") return await response.send(200, [], piece);
+      const sink = response.start(200, [], null);
+      while (!response.clientLeft) await sink.write(piece).catch(() => undefined);
+    },
+    { heldBytesMax: { unread: piece.length / 2 }, cutOff: () => dropped.add() },
+  );
+  for (const socket of await connections(2, server.port)) socket.pause().write(GET.repeat(500));
+  await dropped.reaches(1);
+});
+
 test("one-byte chunks on many connections are read a few per turn", async () => {
   const read = new Tally();
   await using server = bareServer(async ({ request: { body }, response }) => {

@@ -1,4 +1,7 @@
 /** Floods over TLS (ADR 0047), counted as in floods.test.ts. */
+import { BlockPool } from "#base/core/memory/block-pool.ts";
+import { SlowClients } from "#base/core/memory/slow-clients.ts";
+import type { HttpResponder } from "#base/http/response.ts";
 import { afterAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -106,3 +109,62 @@ test.each(["plain", "TLS"])(
     ]);
   },
 );
+
+const BLOCK = Uint8Array.from({ length: 256 * 1024 }, (_, i) => i % 251);
+const BODY_BYTES = 32 * BLOCK.length;
+
+/** The ways to send a long body. */
+const SENDERS = {
+  async copies(response: HttpResponder): Promise<void> {
+    response.start(200, [], BODY_BYTES);
+    await response.stream(async (sink) => {
+      while (response.bytesSent < BODY_BYTES) await sink.write(BLOCK);
+    });
+  },
+  async blocks(response: HttpResponder): Promise<void> {
+    const sink = response.start(200, [], BODY_BYTES);
+    while (response.bytesSent < BODY_BYTES) await sink.write(BLOCK);
+  },
+};
+
+test.each([
+  ["plain", "copies"],
+  ["TLS", "copies"],
+  ["TLS", "blocks"],
+] as const)("stalled %s downloads of %s share one memory limit, and another user's is complete", async (kind, way) => {
+  const pool = new BlockPool(BLOCK.length);
+  using _ = await pool.acquire(BLOCK.length); // puts the pool under pressure
+  const [begun, dropped] = [new Tally(), [] as string[]];
+  await using server = bareServer(
+    async (exchange) => {
+      exchange.signedBy(exchange.request.rawPath);
+      begun.add();
+      await SENDERS[way](exchange.response).catch(() => undefined);
+      await exchange.response.end();
+    },
+    {
+      tls: kind === "TLS" ? tls : null,
+      slowClients: new SlowClients([pool]),
+      heldBytesMax: { unread: 1024 * 1024 },
+      cutOff: ({ user }) => dropped.push(user),
+    },
+  );
+  const stalled = async (path: string) => {
+    const socket = kind === "TLS" ? await secured(server.port) : connect(server.port, "127.0.0.1");
+    const before = begun.all;
+    socket.on("error", () => undefined).pause();
+    socket.write(`GET ${path} HTTP/1.0\r\n\r\n`);
+    await begun.reaches(before + 1);
+    return socket;
+  };
+
+  const greedy = [];
+  while (dropped.length === 0 && greedy.length < 70) greedy.push(await stalled("/greedy"));
+  const modest = await stalled("/modest");
+  const received = Buffer.concat(await modest.toArray());
+
+  expect(new Set(dropped)).toEqual(new Set(["/greedy"]));
+  expect(greedy.length).toBeGreaterThan(9); // more than would fit without small pieces
+  expect(received.subarray(-BODY_BYTES).equals(Buffer.concat(Array(32).fill(BLOCK)))).toBe(true);
+  for (const socket of greedy) socket.destroy();
+});

@@ -7,6 +7,7 @@ import type { DeadlineWatch, Watched } from "#base/core/deadline-watch.ts";
 import { type BodyConnection, type BodyRules, RequestBody } from "./body.ts";
 import { HeadParser, type RequestHead } from "./head.ts";
 import { COST, Inbox, type InputKind, type Intake } from "./intake.ts";
+import type { MemoryHolder, MemoryShares } from "./memory-shares.ts";
 import { type ResponseConnection, statusLine } from "./response.ts";
 import { freeReceived, type Socket, type SocketEvents } from "./socket.ts";
 import { SocketConnection } from "./socket-connection.ts";
@@ -24,6 +25,8 @@ const UNAVAILABLE = Buffer.from(`${statusLine(503)}Retry-After: 1\r\nConnection:
 
 export interface ConnectionRules extends BodyRules {
   readonly intake: Intake;
+  /** Bounds what responses hold until their clients have read it. */
+  readonly unread: MemoryShares;
   readonly headerBytesMax: number;
   /** Deadline for the first byte of a request. */
   readonly idle: DeadlineWatch;
@@ -61,6 +64,8 @@ export class HttpConnection implements SocketEvents, BodyConnection, ResponseCon
   /** The request whose handler is running, or null. */
   running: { look(): void } | null = null;
   private body: RequestBody | null = null;
+  /** The entry in the shares of unread responses, until the socket has drained. */
+  private unread: (MemoryHolder & { readonly user: string }) | null = null;
   private lingeredBytes = 0;
   private deadline: DeadlineWatch | null = null;
   private readonly watched: Watched = { ticks: 0, late: () => this.late() };
@@ -98,7 +103,24 @@ export class HttpConnection implements SocketEvents, BodyConnection, ResponseCon
     this.holdRest();
   }
 
+  countUnread(client: Client, keptBytes: number): void {
+    const { socket, rules } = this;
+    // The TLS layer has its own copy of what it could not send.
+    const bytes = keptBytes + (socket.tls === null ? 0 : socket.unsentBytes);
+    if (bytes === 0 || this.isClosed) return;
+
+    const drop = (): void => {
+      rules.cutOff(client, "it is not reading its responses, and other requests need the memory");
+      this.close();
+    };
+    this.unread ??= { user: client.user, drop };
+    rules.unread.set(this.unread.user, this.unread, bytes);
+  }
+
   drained(): void {
+    if (this.unread !== null) this.rules.unread.remove(this.unread.user, this.unread);
+    this.unread = null;
+
     const { onDrain } = this;
     this.onDrain = null;
     onDrain?.();

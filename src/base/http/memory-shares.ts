@@ -42,6 +42,11 @@ export class MemoryShares {
     this.bytes += bytes;
   }
 
+  /** Whether more than half of the limit is in use. Holders that can do with less should then. */
+  get isUnderPressure(): boolean {
+    return this.bytes > this.bytesMax / 2;
+  }
+
   /** What all holders of a client hold. */
   bytesOf(client: string): number {
     return this.byClient.get(client)?.bytes ?? 0;

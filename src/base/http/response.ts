@@ -1,13 +1,15 @@
 /**
  * The response to an HTTP request. Bodies are sent with backpressure. Under memory pressure, a slow client holds only
  * SLOW.pieceBytes in addition to the kernel's buffers. Its response is preempted: it releases the rest to waiting
- * requests. Sizes are in bytes, times in milliseconds.
+ * requests. Whatever waits for a client outside the pools counts against its share of unread responses. Sizes are in
+ * bytes, times in milliseconds.
  */
 import { closeSync } from "node:fs";
 import { STATUS_CODES } from "node:http";
 import { assert } from "#base/core/assert.ts";
 import type { Client } from "#base/core/client-queue.ts";
 import type { SlowClients } from "#base/core/memory/slow-clients.ts";
+import type { SpareBuffers } from "#base/core/memory/spare-buffers.ts";
 import { noop } from "#base/core/noop.ts";
 import type { ByteSink, SentOnLoan, SocketLoan } from "#base/core/streams/byte-stream.ts";
 import type { BulkSender } from "./bulk-sender.ts";
@@ -29,6 +31,8 @@ const PROBATION = { fromBodyBytes: 2 * 1024 * 1024, unsentBytes: 128 * 1024, unt
 const SLOW = {
   /** Size of the pieces that are written under memory pressure. */
   pieceBytes: 128 * 1024,
+  /** Their size while unread responses are short of memory, so that more slow clients fit. It is one TLS record. */
+  smallPieceBytes: 16 * 1024,
   /** A client that needs longer for a piece is preempted. */
   timeoutMs: 20,
   /**
@@ -69,6 +73,8 @@ export interface ResponseRules {
   readonly sendBulk: BulkSender;
   readonly calls: SocketCalls;
   readonly unread: MemoryShares;
+  /** Buffers for the pieces that are written under memory pressure. */
+  readonly pieces: SpareBuffers;
   readonly sending: TurnBudget;
   readonly slowClients: SlowClients;
   readonly cutOff: (client: Client, why: string) => void;
@@ -85,6 +91,11 @@ export interface ResponseConnection {
   needsStatusLine: boolean;
   /** Called once, when all written bytes have been sent or the connection is closed. */
   onDrain: (() => void) | null;
+  /**
+   * Counts memory against the client's share until the socket has drained: `keptBytes` outside the pools, and what the
+   * socket has copied. Other connections may be closed for it.
+   */
+  countUnread(client: Client, keptBytes: number): void;
   /** Signals that the whole response has been written. */
   finish(): void;
   close(): void;
@@ -144,7 +155,7 @@ export class ConnectionResponder implements HttpResponder, ByteSink {
   private burstStart: number | null = null;
   /** Resolves when the client has read everything that was written. */
   private taking: Promise<void> = SENT;
-  /** Buffer of the piece that was written last. */
+  /** The piece that the connection has not sent yet. */
   private copy: Uint8Array | null = null;
 
   constructor(
@@ -170,18 +181,8 @@ export class ConnectionResponder implements HttpResponder, ByteSink {
 
   /** Sends a whole body without copying it. */
   private async sendLarge(bytes: Uint8Array): Promise<void> {
-    if (!this.give(bytes)) {
-      const { client, rules } = this;
-      const drop = (): void => {
-        rules.cutOff(client, "it is not reading its responses, and other requests need the memory");
-        this.connection.close();
-      };
-      const unread = { drop };
-
-      rules.unread.set(client.user, unread, bytes.buffer.byteLength);
-      await this.taken(false).then(noop, noop); // a failure shows in `clientLeft`
-      rules.unread.remove(client.user, unread);
-    }
+    const isSent = this.give(bytes, bytes.buffer.byteLength);
+    if (!isSent) await this.taken(false).then(noop, noop); // a failure shows in `clientLeft`
     await this.end();
   }
 
@@ -228,6 +229,7 @@ export class ConnectionResponder implements HttpResponder, ByteSink {
         if (!(error instanceof Preempted)) throw error;
         this.rules.slowClients.reclaimNext();
         await this.taking;
+        this.recycleCopy();
       }
     }
     this.burstStart = null;
@@ -257,6 +259,7 @@ export class ConnectionResponder implements HttpResponder, ByteSink {
     const send = (): void => {
       connection.needsStatusLine = false;
       if (rest.length > 0) connection.socket.write(rest);
+      if (connection.socket.unsentBytes > 0) connection.countUnread(this.client, rest.length);
       connection.finish();
     };
     if (isWhole) this.rules.responses.add(send);
@@ -306,12 +309,18 @@ export class ConnectionResponder implements HttpResponder, ByteSink {
         rest = rest.subarray(sent);
       }
 
-      const piece = bulk === null ? rest : rest.subarray(0, PROBE_BYTES);
+      const piece = bulk === null ? this.firstPieceOf(rest) : rest.subarray(0, PROBE_BYTES);
       const turn = this.rules.sending.spend(piece.length, this);
       if (turn !== null) await turn;
-      if (!this.give(piece)) await this.taken(false);
+      if (!this.give(piece, 0)) await this.taken(false);
       rest = rest.subarray(piece.length);
     }
+  }
+
+  /** Returns all bytes, unless they will be copied while there is little room for copies. */
+  private firstPieceOf(bytes: Uint8Array): Uint8Array {
+    const isCopied = this.isChunked || this.connection.socket.tls !== null;
+    return isCopied && this.rules.unread.isUnderPressure ? bytes.subarray(0, SLOW.smallPieceBytes) : bytes;
   }
 
   /** Lends the socket after `start`, for a body of known length without TLS. */
@@ -355,29 +364,39 @@ export class ConnectionResponder implements HttpResponder, ByteSink {
 
   /** Writes under memory pressure. Throws Preempted if the client is slow, or has used its quantum. */
   private async writeCopies(bytes: Uint8Array, burstStart: number): Promise<void> {
-    const { slowClients } = this.rules;
+    const { slowClients, sending, pieces } = this.rules;
     if (slowClients.isWantedFrom(this.client) && this.bytesSent - burstStart >= SLOW.burstBytes) throw new Preempted();
 
-    for (let at = 0; at < bytes.length; at += SLOW.pieceBytes) {
-      const turn = this.rules.sending.spend(SLOW.pieceBytes, this);
+    for (let rest = bytes; rest.length > 0; ) {
+      const turn = sending.spend(Math.min(rest.length, this.pieceBytes), this);
       if (turn !== null) await turn;
-      const piece = this.copied(bytes.subarray(at, at + SLOW.pieceBytes));
-      if (!this.give(piece)) await this.taken(true);
+
+      // The connection keeps a piece until the client has read it, and must not keep memory that others wait for.
+      const copy = pieces.take(Math.min(rest.length, this.pieceBytes));
+      copy.set(rest.subarray(0, copy.length));
+      rest = rest.subarray(copy.length);
+
+      this.copy = copy;
+      if (!this.give(copy, copy.buffer.byteLength)) await this.taken(true);
+      this.recycleCopy();
     }
   }
 
-  /**
-   * Copies a piece to a buffer of its own. The connection keeps it until the client has read it, and must not keep
-   * memory that others wait for.
-   */
-  private copied(piece: Uint8Array): Uint8Array {
-    this.copy ??= new Uint8Array(new ArrayBuffer(SLOW.pieceBytes));
-    this.copy.set(piece);
-    return this.copy.subarray(0, piece.length);
+  /** Call it when the client has read the piece. */
+  private recycleCopy(): void {
+    if (this.copy !== null) this.rules.pieces.give(this.copy);
+    this.copy = null;
   }
 
-  /** Writes to the connection. Returns false if its buffer is full. */
-  private give(bytes: Uint8Array): boolean {
+  private get pieceBytes(): number {
+    return this.rules.unread.isUnderPressure ? SLOW.smallPieceBytes : SLOW.pieceBytes;
+  }
+
+  /**
+   * Writes to the connection. Returns false if its buffer is full. `keptBytes` is the memory that `bytes` keep in use,
+   * unless their writer accounts for it.
+   */
+  private give(bytes: Uint8Array, keptBytes: number): boolean {
     const { connection, unsentHead } = this;
     const { socket } = connection;
     if (connection.isClosed || this.isOver) throw new HttpError("ClientGone", "the client disconnected");
@@ -398,7 +417,10 @@ export class ConnectionResponder implements HttpResponder, ByteSink {
       socket.write(joined(unsentHead, null, ""));
       socket.write(bytes);
     }
-    return socket.unsentBytes === 0;
+    if (socket.unsentBytes === 0) return true;
+
+    connection.countUnread(this.client, keptBytes + (this.isChunked ? bytes.length : 0));
+    return false;
   }
 
   /**

@@ -12,6 +12,7 @@ import { DeadlineWatch } from "#base/core/deadline-watch.ts";
 import type { IpRange } from "#base/core/formats/ip-range.ts";
 import { networkOf } from "#base/core/formats/network-of.ts";
 import { SlowClients } from "#base/core/memory/slow-clients.ts";
+import { SpareBuffers } from "#base/core/memory/spare-buffers.ts";
 import { noop } from "#base/core/noop.ts";
 import type { ByteSource } from "#base/core/streams/byte-stream.ts";
 import type { TurnWatch } from "#base/core/turn-watch.ts";
@@ -60,6 +61,8 @@ const SENDING: Adaptation = {
  * buffered responses that clients have not read.
  */
 export const HELD_BYTES_MAX = { signed: 2048 * 1024 * 1024, unsigned: 256 * 1024 * 1024, unread: 256 * 1024 * 1024 };
+/** Buffers that are kept for the next piece of a response. */
+const SPARE_PIECE_BYTES = 2 * 1024 * 1024;
 /** A request that moves fewer bytes than this between two looks is stalled: 80 kB a second. */
 const STALLED_BYTES = 8_000;
 /** Idle timeout for a client that is still sending a rejected body. */
@@ -223,6 +226,7 @@ function servingOptions(options: HttpServerOptions): ServingOptions {
     responses: new TurnQueue(RESPONSES),
     sending: new TurnBudget(SENT_BYTES_MAX, SENDING),
     unread: new MemoryShares(held("unread")),
+    pieces: new SpareBuffers(SPARE_PIECE_BYTES),
     standardHeaders: new StandardHeaders(options.idleMs),
   };
 }
