@@ -328,7 +328,7 @@ const OPTIONS = {
     schema: integerBetween(1, 1_000_000),
     fallback: "16384",
     value: "N",
-    help: "maximum open connections, if file descriptors allow; above it, idle connections are closed",
+    help: "maximum open connections, if memory and file descriptors allow; above it, idle connections are closed",
   }),
   trustedProxies: row({
     flag: "trusted-proxies",

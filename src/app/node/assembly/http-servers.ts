@@ -36,6 +36,11 @@ export class HttpServers {
     const { options } = this;
     const { clock, log, threads, certificates, budget, gatewayToken, turns, stops } = this.facilities;
 
+    const connectionsMax = Math.min(
+      on.connectionsMax ?? options.connectionsMax,
+      certificates === null ? budget.connections.plain : budget.connections.tls,
+    );
+
     const server = startHttpServer({
       host: on.host,
       port: on.port,
@@ -43,7 +48,7 @@ export class HttpServers {
       requestsCertificates: on.requestsCertificates,
       upgrade: on.upgrade,
       handlerAt: () => on.handler,
-      connectionsMax: connectionsMaxOf({ connectionsMax: on.connectionsMax ?? options.connectionsMax }),
+      connectionsMax: connectionsMaxOf({ connectionsMax }),
 
       headerBytesMax: HEADER_BYTES_MAX,
       heldBytesMax: budget.heldBytes,

@@ -18,6 +18,8 @@ const KEYS_MIN = 1024;
 const KEYS_MAX = 65_536;
 /** What a busy process takes without any of the budgets. */
 const BASE_BYTES = 128 * MIB;
+/** What a connection takes with its request, besides the budgets, including garbage collector headroom. */
+const CONNECTION_BYTES = { plain: 16 * 1024, tls: 64 * 1024 };
 
 export interface MemoryBudget {
   /** Blocks of shards that are being written and read. */
@@ -37,6 +39,8 @@ export interface MemoryBudget {
   readonly spareBytes: number;
   /** See HELD_BYTES_MAX in http/server.ts. */
   readonly heldBytes: { readonly signed: number; readonly unsigned: number; readonly unread: number };
+  /** Open connections of a port. */
+  readonly connections: { readonly plain: number; readonly tls: number };
   readonly bucketCacheBytes: number;
   /** For all drives together: the page cache of their key indexes, and the keys that only their commit logs have. */
   readonly indexCacheBytes: number;
@@ -87,6 +91,10 @@ export function memoryBudget(limitBytes = Number.POSITIVE_INFINITY): MemoryBudge
     gatheringBytes: share(32, 128),
     spareBytes: share(32, 32),
     heldBytes: { signed: signedBytes, unsigned: share(8, 256), unread: share(8, 256) },
+    connections: {
+      plain: Math.floor((limit - BASE_BYTES) / CONNECTION_BYTES.plain),
+      tls: Math.floor((limit - BASE_BYTES) / CONNECTION_BYTES.tls),
+    },
     bucketCacheBytes: share(8, 128),
     indexCacheBytes: limit / 64,
     loggedKeys: limit / 8 / KEY_BYTES,

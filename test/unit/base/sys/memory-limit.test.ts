@@ -64,3 +64,8 @@ test("the queues that fill up while targets are down take 12 MiB of the smallest
   const { logBytes, eventLaneBytes, tierBytes } = memoryBudget(256 * 2 ** 20).queues;
   expect(logBytes + eventLaneBytes + tierBytes).toBe(12 * 2 ** 20);
 });
+
+test("a small limit admits fewer connections, and fewer still with TLS", () => {
+  expect(memoryBudget(256 * MIB).connections).toEqual({ plain: 8192, tls: 2048 });
+  expect(memoryBudget().connections.tls).toBe(Number.POSITIVE_INFINITY);
+});
