@@ -1,5 +1,6 @@
 /** Admin API: dry runs of lifecycle rules, the state of the passes, and starting found rules. */
 
+import { parsedBytesOf } from "#base/core/formats/xml-reader.ts";
 import { FormatError } from "#base/core/format-error.ts";
 import { parseLongXmlDocument } from "#base/core/formats/xml.ts";
 import { mapLimit } from "#base/core/map-limit.ts";
@@ -99,7 +100,7 @@ async function bucketsOf(call: AdminCall, onUnreadable?: (bucket: string) => voi
   return buckets.filter(({ lifecycle }) => lifecycle.length > 0);
 }
 
-async function withRules({ context }: AdminCall, bucket: Bucket, body: Uint8Array): Promise<Bucket> {
+async function withRules({ context, request }: AdminCall, bucket: Bucket, body: Uint8Array): Promise<Bucket> {
   const pause = (): Promise<void> => context.node.clock.yieldNow();
   let unnamed = 0;
   const newId = (): string => {
@@ -107,6 +108,7 @@ async function withRules({ context }: AdminCall, bucket: Bucket, body: Uint8Arra
     return `unnamed-${unnamed}`;
   };
 
+  request.signal.holdsMore?.(parsedBytesOf(body));
   try {
     const root = await parseLongXmlDocument(body, "LifecycleConfiguration", pause);
     const document = storedLifecycle(root, newId, hasObjectLock(bucket), await context.tiers.names());

@@ -3,6 +3,7 @@
  * handler. Errors are JSON. `observe/served-request.ts` has what is common to all APIs. Source: docs/admin.md §1.
  */
 
+import { excerptOf } from "#base/core/formats/excerpt.ts";
 import type { HeaderList } from "#base/http/response.ts";
 import type { HttpExchange, HttpRequest } from "#base/http/server.ts";
 import { operationNamed } from "#base/observe/served-operation.ts";
@@ -97,7 +98,7 @@ class AdminSurface implements Surface {
     const { code, status, message } = factsOf(error, options);
     const body = {
       Code: code,
-      Message: message,
+      Message: excerptOf(message),
       Resource: served.exchange.request.rawPath,
       RequestId: served.id,
       HostId: options.hostId,

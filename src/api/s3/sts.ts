@@ -1,6 +1,7 @@
 /**
  * Serves the security token service (STS): a form sent by POST to `/`, answered in XML. Source: docs/s3.md §6.3.
  */
+import { excerptOf } from "#base/core/formats/excerpt.ts";
 import { messageOf } from "#base/core/message-of.ts";
 import type { HeaderList } from "#base/http/response.ts";
 import type { HttpExchange, HttpRequest } from "#base/http/server.ts";
@@ -112,7 +113,7 @@ class StsSurface implements Surface {
       [
         ["Type", ""],
         ["Code", code],
-        ["Message", message],
+        ["Message", excerptOf(message)],
       ],
     ];
     const body = xmlDocument("ErrorResponse", [facts, ["RequestId", this.served.id]], NAMESPACE);

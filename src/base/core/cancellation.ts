@@ -8,6 +8,8 @@ export interface Cancellation {
   readonly client?: Client | undefined;
   /** Reports how many bytes the work holds in memory outside pools. They count against the client's share. */
   holds?(bytes: number): void;
+  /** Like `holds`, for what the work has made of its input. The reports add up, and a negative one gives back. */
+  holdsMore?(bytes: number): void;
   /** Calls `run` if the client leaves within its body, until the result is disposed. It costs more than a check. */
   onAbort?(run: (reason: Error) => void): Disposable;
   /** Ends the request's body and its response soon after its key, or its right to the response, is revoked. */

@@ -62,7 +62,7 @@ const SENDING: Adaptation = {
  */
 export const HELD_BYTES_MAX = { signed: 2048 * 1024 * 1024, unsigned: 256 * 1024 * 1024, unread: 256 * 1024 * 1024 };
 /** Buffers that are kept for the next piece of a response. */
-const SPARE_PIECE_BYTES = 2 * 1024 * 1024;
+const SPARE_PIECE_BYTES = 4 * 1024 * 1024;
 /** A request that moves fewer bytes than this between two looks is stalled: 80 kB a second. */
 const STALLED_BYTES = 8_000;
 /** Idle timeout for a client that is still sending a rejected body. */
@@ -351,6 +351,9 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
   private hasSlowClient = false;
   /** Bytes received and sent until the last look. */
   private movedBytes = 0;
+  /** What `holds` reported last, and the sum of what `holdsMore` has reported. */
+  private heldBytes = 0;
+  private addedBytes = 0;
 
   constructor(
     private readonly connection: HttpConnection,
@@ -427,7 +430,13 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
   }
 
   holds(bytes: number): void {
-    if (!this.response.isOver) this.connection.inbox.keep(bytes);
+    this.heldBytes = bytes;
+    if (!this.response.isOver) this.connection.inbox.keep(bytes + this.addedBytes);
+  }
+
+  holdsMore(bytes: number): void {
+    this.addedBytes += bytes;
+    this.holds(this.heldBytes);
   }
 
   onAbort(run: (reason: Error) => void): Disposable {

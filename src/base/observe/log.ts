@@ -2,6 +2,7 @@
  * Log writes one line per event: text for a terminal, JSON otherwise. Callers must not pass secrets, so they log names
  * and numbers, never headers. `--quiet` suppresses the level "info".
  */
+import { excerptOf } from "#base/core/formats/excerpt.ts";
 import type { Clock } from "#base/sys/clock.ts";
 
 export type LogLevel = "debug" | "info" | "warn" | "error";
@@ -33,7 +34,7 @@ export function createLog(options: LogOptions): Log {
   const emit = (level: LogLevel, event: string, given: LogFields): void => {
     if ((options.quiet && level === "info") || (level === "debug" && options.debug !== true)) return;
 
-    const fields = { ...options.fields, ...given };
+    const fields = withExcerpts({ ...options.fields, ...given });
     const time = new Date(options.clock.nowMs()).toISOString();
     const line = options.json
       ? onOneLine(JSON.stringify({ time, level, event, ...fields }))
@@ -47,6 +48,14 @@ export function createLog(options: LogOptions): Log {
     warn: (event, fields = {}) => emit("warn", event, fields),
     error: (event, fields = {}) => emit("error", event, fields),
   };
+}
+
+/** A field may repeat what a client has sent. */
+function withExcerpts(fields: LogFields): LogFields {
+  const entries = Object.entries(fields);
+  return Object.fromEntries(
+    entries.map(([name, value]) => [name, typeof value === "string" ? excerptOf(value) : value]),
+  );
 }
 
 const PLAIN = { debug: "DEBUG ", info: "", warn: "WARN ", error: "ERROR " };

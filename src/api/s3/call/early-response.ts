@@ -45,6 +45,18 @@ export class EarlyResponse {
     await this.response.end();
   }
 
+  /** Stops, and sends status 200 with a document from `xmlInPieces`. Each piece waits until the last one is read. */
+  async finishInPieces(pieces: Iterable<string>): Promise<void> {
+    if (!this.stop()) this.writing = this.write(XML_DECLARATION);
+    await this.writing;
+
+    for (const piece of pieces) {
+      if (this.response.clientLeft) return;
+      await this.write(piece);
+    }
+    await this.response.end();
+  }
+
   private schedule(): () => void {
     return this.clock.after(KEEP_ALIVE.intervalMs, () => {
       const isFirst = this.sink === null; // XML allows no spaces before the declaration

@@ -4,6 +4,7 @@
  * after the last byte. Throws WireError. Source: docs/s3.md §2.7, §3.2.
  */
 
+import { parsedBytesOf } from "#base/core/formats/xml-reader.ts";
 import {
   CHECKSUM_ALGORITHMS,
   type ChecksumAlgorithm,
@@ -318,6 +319,7 @@ export async function readDocument(
 
 /**
  * Reads an XML body and returns its root, which must have this name. Parsing a long document yields to other requests.
+ * The elements count against the client's share of memory until the request ends.
  */
 export async function readXmlRequest(call: Call, bytesMax: number, root: string): Promise<XmlElement> {
   return await xmlOf(call, await readDocument(call, bytesMax), root);
@@ -325,5 +327,6 @@ export async function readXmlRequest(call: Call, bytesMax: number, root: string)
 
 /** Parses an XML body that was read before. Otherwise like `readXmlRequest`. */
 export async function xmlOf(call: Call, document: Uint8Array, root: string): Promise<XmlElement> {
+  call.signal.holdsMore?.(parsedBytesOf(document));
   return await parseLongXml(document, root, pausesOf(call));
 }

@@ -2,6 +2,8 @@
  * Operations on objects: put, append, get, head, copy, delete. Source: docs/s3.md §4.2 to §4.8.
  */
 
+import type { EarlyResponse } from "../call/early-response.ts";
+import { excerptOf } from "#base/core/formats/excerpt.ts";
 import { OperatingError } from "#base/core/errors.ts";
 import { forEachLimit } from "#base/core/map-limit.ts";
 import { type Header, type HeaderList, headerValue } from "#base/http/response.ts";
@@ -63,7 +65,7 @@ import { isVeeamDocument, veeamDocument } from "../call/veeam-documents.ts";
 import { isBypassRequested, onObject, requireDeletion } from "../rights/authorize.ts";
 import { errorCodeOf, errorMessageOf } from "../wire/error-reply.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";
-import { child, childrenOf, childText, type XmlNode, xmlDocument } from "../wire/xml.ts";
+import { child, childrenOf, childText, type XmlNode, xmlDocument, xmlInPieces } from "../wire/xml.ts";
 import { aclOfNewVersion } from "./acl-operations.ts";
 import { serveMember } from "./archive-operations.ts";
 import { publishAccess, recordRead } from "./event-operations.ts";
@@ -71,6 +73,8 @@ import { expirationHeader } from "./lifecycle-operations.ts";
 import { readThrough } from "./read-through.ts";
 
 const DELETE_DOCUMENT_BYTES_MAX = 4 * 1024 * 1024;
+/** A DeleteResult that repeats more of its request is sent in pieces. Escaping can make it five times as long. */
+const ECHOED_CHARACTERS_MAX = 128 * 1024;
 const DELETE_KEYS_MAX = 1000;
 const DELETES_AT_ONCE = 16;
 
@@ -458,7 +462,7 @@ function deleteConditions(size: string | undefined, time: string | undefined): C
   };
 }
 
-export async function deleteObjects(call: Call): Promise<S3Reply> {
+export async function deleteObjects(call: Call): Promise<S3Reply | null> {
   const root = await readXmlRequest(call, DELETE_DOCUMENT_BYTES_MAX, "Delete");
   const requested = childrenOf(root, "Object");
   if (requested.length === 0 || requested.length > DELETE_KEYS_MAX) {
@@ -480,7 +484,11 @@ export async function deleteObjects(call: Call): Promise<S3Reply> {
   await forEachLimit(groups, DELETES_AT_ONCE, (group) => deleteGroup(call, group, { outcomes, pause }));
 
   const results = entries.map((entry) => deleteResultXml(entry, outcomes.get(entry) as DeletionOutcome, quiet));
-  return xmlReply(200, xmlDocument("DeleteResult", results));
+  const characters = entries.reduce((sum, { key, versionText }) => sum + key.length + versionText.length, 0);
+  if (characters <= ECHOED_CHARACTERS_MAX) return xmlReply(200, xmlDocument("DeleteResult", results));
+
+  await (call.earlyResponse as EarlyResponse).finishInPieces(xmlInPieces("DeleteResult", results));
+  return null;
 }
 
 interface DeleteEntry {
@@ -543,7 +551,9 @@ async function authorizedDeletion(call: Call, entry: DeleteEntry): Promise<Delet
   return { bucket: call.bucket, key, by, conditions, bypassGovernance: isBypassRequested(call), ...version };
 }
 
-function deleteResultXml({ key, versionText }: DeleteEntry, outcome: DeletionOutcome, quiet: boolean): XmlNode | null {
+function deleteResultXml(entry: DeleteEntry, outcome: DeletionOutcome, quiet: boolean): XmlNode | null {
+  const key = excerptOf(entry.key);
+  const versionText = excerptOf(entry.versionText);
   const version: XmlNode | null = versionText === "" ? null : ["VersionId", versionText];
   if (outcome instanceof OperatingError) {
     return ["Error", [["Code", errorCodeOf(outcome)], ["Message", errorMessageOf(outcome)], ["Key", key], version]];

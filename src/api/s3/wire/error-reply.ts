@@ -3,6 +3,7 @@
  * docs/s3.md §5.
  */
 
+import { excerptOf } from "#base/core/formats/excerpt.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { HttpError } from "#base/http/error.ts";
 import { DocumentError } from "#domain/bucket/document-error.ts";
@@ -42,7 +43,8 @@ export function errorCodeOf(error: unknown): S3Code {
 /** Returns the message to send to the client: AWS's fixed text for some codes, otherwise the error's own. */
 export function errorMessageOf(error: unknown): string {
   const code = errorCodeOf(error);
-  return FIXED_MESSAGE_CODES.has(code) || !(error instanceof Error) ? S3_ERRORS[code].message : error.message;
+  if (FIXED_MESSAGE_CODES.has(code) || !(error instanceof Error)) return S3_ERRORS[code].message;
+  return excerptOf(error.message);
 }
 
 /**
@@ -115,7 +117,7 @@ export function errorDocument(
   },
 ): string {
   const optional = (name: string, value: unknown): XmlNode | null =>
-    value === undefined || (value === "" && name !== "ArgumentValue") ? null : [name, String(value)];
+    value === undefined || (value === "" && name !== "ArgumentValue") ? null : [name, excerptOf(String(value))];
 
   const given =
     error instanceof WireError || error instanceof ObjectError || error instanceof DocumentError ? error.detail : {};
@@ -130,7 +132,7 @@ export function errorDocument(
       optional("Cause", causeOf(error)),
       optional("Key", detail["key"] ?? where.key),
       optional("BucketName", detail["bucket"] ?? where.bucket),
-      ["Resource", where.resource],
+      ["Resource", excerptOf(where.resource)],
       optional("Region", detail["region"]),
       ["RequestId", where.requestId],
       ["HostId", where.hostId],

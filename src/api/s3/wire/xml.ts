@@ -17,6 +17,7 @@ import { WireError } from "./wire-error.ts";
 
 export const S3_NAMESPACE = "http://s3.amazonaws.com/doc/2006-03-01/";
 export const XML_DECLARATION = '<?xml version="1.0" encoding="UTF-8"?>\n';
+const PIECE_CHARACTERS = 32 * 1024;
 
 export type XmlNode = XmlContent;
 
@@ -42,6 +43,19 @@ export function xmlListing(
   const head = before.map(writeElement).join("");
   const tail = after.map(writeElement).join("");
   return `${XML_DECLARATION}<${root} xmlns="${S3_NAMESPACE}">${head}${elements}${tail}</${root}>`;
+}
+
+/** Builds a document like `xmlDocument`, without its declaration. A piece is built only when it is asked for. */
+export function* xmlInPieces(root: string, children: readonly (XmlNode | null)[]): Generator<string> {
+  let piece = `<${root} xmlns="${S3_NAMESPACE}">`;
+  for (const node of children) {
+    piece += writeElement(node);
+    if (piece.length < PIECE_CHARACTERS) continue;
+
+    yield piece;
+    piece = "";
+  }
+  yield `${piece}</${root}>`;
 }
 
 /** Parses a short document whose root has this name. */

@@ -3,6 +3,7 @@
  * builds them. Elements are known by their local names. Attributes are checked and dropped. DTDs are not supported; of
  * entities only the five predefined ones are. Throws FormatError.
  */
+import { isAscii } from "node:buffer";
 import { FormatError } from "../format-error.ts";
 
 /** An element with either text or children. */
@@ -23,6 +24,8 @@ const NAME_MAX = 256;
 const BLANKS_MAX = 1024;
 /** Characters parsed between two yields to the event loop. */
 const PIECE = 32 * 1024;
+/** Memory that a start or end tag takes in the parsed document. */
+const TAG_BYTES = 96;
 const NO_CHILDREN: readonly XmlElement[] = [];
 
 const BLANK = 0x20;
@@ -50,6 +53,16 @@ class Open {
     const name = this.tag.slice(this.tag.indexOf(":") + 1);
     return { name, text: this.text, children: this.children ?? NO_CHILDREN };
   }
+}
+
+/** Estimates the memory that a document takes once it is parsed, without parsing it. */
+export function parsedBytesOf(document: Uint8Array): number {
+  let tags = 0;
+  for (let at = document.indexOf(LESS); at >= 0 && tags < 2 * MARKUP_MAX; at = document.indexOf(LESS, at + 1)) tags++;
+
+  // One character beyond ASCII doubles the size of the text. The text of an element with references is a wide copy.
+  const textFactor = (isAscii(document) ? 1 : 2) + (document.includes(AMPERSAND) ? 2 : 0);
+  return document.length * textFactor + tags * TAG_BYTES;
 }
 
 /** Parses a document and returns its root. */

@@ -2,6 +2,7 @@
  * ServerLog keeps the recent log entries of a node and publishes new ones, for `mc admin logs`. Entries have MinIO's
  * fields. Source: docs/admin.md §3.10.
  */
+import { excerptOf } from "#base/core/formats/excerpt.ts";
 import { z } from "zod";
 import { EVENT_TEXTS } from "../history/events.ts";
 import { entryText, type LogFields } from "../log.ts";
@@ -52,7 +53,7 @@ export class ServerLog {
   add(given: LogEntry): LogEntry {
     const cut = Object.entries(given.fields).map(([name, value]) => [
       name,
-      typeof value === "string" && value.length > VALUE_LENGTH_MAX ? `${value.slice(0, VALUE_LENGTH_MAX)}…` : value,
+      typeof value === "string" ? excerptOf(value, VALUE_LENGTH_MAX) : value,
     ]);
     const entry = { ...given, fields: Object.fromEntries(cut) as LogFields };
 

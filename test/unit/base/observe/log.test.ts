@@ -14,6 +14,13 @@ test.each([false, true])("no text of a client ends a log line or controls a term
   expect(lines[0]).toContain("no such key");
 });
 
+test.each([false, true])("a log line has only the beginning of a long text, as JSON: %p", (json) => {
+  const lines: string[] = [];
+  const log = createLog({ json, quiet: false, clock: realClock(), write: (line) => lines.push(line) });
+  log.error("request failed", { message: "m".repeat(100_000), key: "k".repeat(100_000) });
+  expect(lines[0]?.length).toBeLessThan(10_000);
+});
+
 test("names without special characters have no quotes in messages", () => {
   const lines: string[] = [];
   const log = createLog({ json: false, quiet: false, clock: realClock(), write: (line) => lines.push(line) });
