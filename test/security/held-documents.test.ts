@@ -2,6 +2,7 @@
  * Documents, forms and small objects are read into memory. A client that withholds their last bytes holds only a
  * limited share.
  */
+import { parseXmlDocument, textOf } from "#base/core/formats/xml.ts";
 import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
@@ -53,6 +54,52 @@ test.each([
     await s3.call("HEAD", "/bucket"); // the server has read the body then
   }
   await closed.reaches(6);
+});
+
+test.each([
+  ["the elements of a document", `<a/>`.repeat(5_000), "a"],
+  ["the records of a query", "", "a".repeat(200_000)],
+])("%s count against the same limit", async (_, elements, content) => {
+  await s3.call("PUT", "/bucket/records", { body: content });
+  const { head } = requestOf(s3, "POST", "/bucket", { query: "delete=", body: TEXT });
+  const unfinished = await sent(s3.port, head + TEXT.slice(10));
+  const closed = new Promise((resolve) => unfinished.on("close", resolve));
+  await s3.call("HEAD", "/bucket"); // the server has read the body then
+
+  const formats = "<InputSerialization><CSV/></InputSerialization><OutputSerialization><CSV/></OutputSerialization>";
+  const sql = "<Expression>select * from s3object</Expression><ExpressionType>SQL</ExpressionType>";
+  const body = `<SelectObjectContentRequest>${sql}${formats}${elements}</SelectObjectContentRequest>`;
+  expect((await s3.call("POST", "/bucket/records", { query: "select=&select-type=2", body })).status).toBe(200);
+  await closed;
+});
+
+const LONG = '"'.repeat(100_000);
+const tagging = (tag: string): string => `<Tagging><TagSet><Tag>${tag}</Tag></TagSet></Tagging>`;
+
+test.each([
+  ["POST /bucket?delete=", `<Delete><Object><Key>${LONG}</Key></Object></Delete>`],
+  ["POST /bucket?delete=", `<Delete><Object><Key>k</Key><VersionId>${LONG}</VersionId></Object></Delete>`],
+  ["POST /bucket?delete=", `<Delete><Object><Key>k</Key><Size>${LONG}</Size></Object></Delete>`],
+  ["PUT /bucket?tagging=", tagging(`<Key>${LONG}</Key><Value>v</Value>`)],
+  ["PUT /bucket?tagging=", tagging(`<Key>k</Key><Value>${LONG}</Value>`)],
+  ["PUT /bucket?policy=", JSON.stringify({ Version: "2012-10-17", Statement: [{ Effect: "<".repeat(15_000) }] })],
+  [
+    "PUT /other?",
+    `<CreateBucketConfiguration><LocationConstraint>${LONG}</LocationConstraint></CreateBucketConfiguration>`,
+  ],
+])("the response to %s repeats only the beginning of a long text (%#)", async (line, body) => {
+  const [method = "", path = "", query = ""] = line.split(/[ ?]/);
+  expect((await s3.call(method, path, { query, body })).text.length).toBeLessThan(50_000);
+});
+
+test("a long result of DeleteObjects is sent in pieces, with its keys whole", async () => {
+  const keys = Array.from({ length: 150 }, (_, i) => String(i).padEnd(1024, '"'));
+  const body = `<Delete>${keys.map((key) => `<Object><Key>${key}</Key></Object>`).join("")}</Delete>`;
+  const { headers, text } = await s3.call("POST", "/bucket", { query: "delete=", body });
+
+  expect(headers.has("content-length")).toBe(false);
+  const results = parseXmlDocument(Buffer.from(text), "DeleteResult").children;
+  expect(results.map((result) => textOf(result, "Key"))).toEqual(keys);
 });
 
 test("documents that end in the same turn are parsed a few per turn, and not for a client that has disconnected", async () => {

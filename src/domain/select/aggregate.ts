@@ -3,10 +3,10 @@
  * value, COUNT is 0 and the others are null.
  */
 import { calculate, floatOf, type Numeric, numericOf } from "./values/arithmetic.ts";
-import { SelectError } from "./values/errors.ts";
+import { resultTooLong, SelectError } from "./values/errors.ts";
 import type { Evaluate, InputRow } from "./values/row.ts";
 import type { AggregateName } from "./values/statement.ts";
-import { compareValues, Float, parseNumber, type Value } from "./values/value.ts";
+import { compareValues, detached, Float, parseNumber, RECORD_CHARACTERS_MAX, type Value } from "./values/value.ts";
 
 export class Aggregate {
   private count = 0;
@@ -33,24 +33,29 @@ export class Aggregate {
     if (this.name === "sum" || this.name === "avg") {
       this.total = calculate("+", this.total, numericOf(value, this.untyped));
     } else if (this.name !== "count") {
-      this.compare(value);
+      this.compare(value, row);
     }
   }
 
-  private compare(given: Value): void {
+  private compare(given: Value, row: InputRow): void {
     const value = this.untyped && typeof given === "string" ? (parseNumber(given) ?? given) : given;
     if (value instanceof Float && Number.isNaN(value.value)) return; // it has no order
 
-    if (this.extreme === null) {
-      this.extreme = value;
-      return;
-    }
-
-    const order = compareValues(value, this.extreme);
+    // The first value is compared with itself, so that no list or object is ever kept.
+    const order = compareValues(value, this.extreme ?? value);
     if (order === null) {
       throw new SelectError("IncorrectSqlFunctionArgumentType", "MIN and MAX need values of one kind.");
     }
-    if (this.name === "min" ? order < 0 : order > 0) this.extreme = value;
+
+    const isBeyond = this.name === "min" ? order < 0 : order > 0;
+    if (isBeyond || this.extreme === null) this.extreme = typeof value === "string" ? this.kept(value, row) : value;
+  }
+
+  /** Returns the text that replaces the extreme. Those of all aggregates must fit into one record. */
+  private kept(text: string, row: InputRow): string {
+    row.keptCharacters += text.length - (typeof this.extreme === "string" ? this.extreme.length : 0);
+    if (row.keptCharacters > RECORD_CHARACTERS_MAX) throw resultTooLong();
+    return detached(text);
   }
 
   result(): Value {

@@ -89,6 +89,7 @@ export async function selectObject(
     elapsedMs: () => ctx.clock.elapsedMs(),
     yieldNow,
     emit: (text) => receiver.records(text),
+    holdsMore: (bytes) => signal.holdsMore?.(bytes),
   });
 
   if (request.input.kind === "parquet") {

@@ -1,6 +1,7 @@
 /**
  * SelectRun evaluates a statement over input that arrives in pieces. It yields to other requests after working for
- * SLICE_MS. It holds one piece of the input, one record and one block of the output. Throws SelectError.
+ * SLICE_MS. Meanwhile it holds one piece of the input and one block of the output, and reports their size. Only one
+ * run at a time has a parsed record. Throws SelectError.
  */
 
 import { compileStatement, type Plan } from "./compile.ts";
@@ -11,6 +12,7 @@ import { type OutputFormat, type OutputRecord, recordWriter } from "./formats/ou
 import { SelectError } from "./values/errors.ts";
 import { ANY_COLUMNS, type Columns, CsvColumns, InputRow, JsonColumns } from "./values/row.ts";
 import type { SelectStatement } from "./values/statement.ts";
+import { detached } from "./values/value.ts";
 
 export interface CsvSource {
   readonly kind: "csv";
@@ -46,10 +48,14 @@ export interface SelectRunOptions {
   readonly yieldNow: () => Promise<void>;
   /** Takes a block of the output. */
   readonly emit: (text: string) => Promise<void>;
+  /** Takes the change in the bytes that the run holds, before it waits. */
+  readonly holdsMore?: (bytes: number) => void;
 }
 
 const PIECE_BYTES = 64 * 1024;
 const BLOCK_CHARACTERS = 64 * 1024;
+/** Bytes of memory for a character of input, one of output with its UTF-8, and a column of a header. */
+const HELD = { input: 2, output: 4, column: 256 };
 const SLICE_MS = 0.5;
 /** If a slice takes longer, the clock is read after each record. */
 const LONG_MS = 2;
@@ -77,6 +83,10 @@ export class SelectRun {
   private answered = 0;
   private recordsPerClockRead = RECORDS_PER_CLOCK_READ;
   private block = "";
+  /** The output since the run last waited. It consists of parts of the input. */
+  private fresh = "";
+  private headerBytes = 0;
+  private heldBytes = 0;
   private sliceStarted = 0;
   private stepsLeft = STEPS_FREE;
 
@@ -124,7 +134,8 @@ export class SelectRun {
     const plan = this.plan ?? compileStatement(this.options.statement, ANY_COLUMNS, this.options.nowMs);
     if (plan.isAggregated && plan.limit > 0) {
       const members = (plan.columns ?? []).map(({ name, evaluate }) => [name, evaluate(this.row)] as const);
-      this.block += this.write(members);
+      this.fresh += this.write(members);
+      this.settle();
     }
     await this.flush();
   }
@@ -145,6 +156,7 @@ export class SelectRun {
   private begin(header: readonly string[] | null): void {
     const { statement, input } = this.options;
     this.headerDue = false;
+    this.headerBytes = (header ?? []).reduce((sum, name) => sum + HELD.column + 2 * HELD.input * name.length, 0);
 
     const columns = input.kind === "csv" ? new CsvColumns(statement.alias, header) : jsonColumns(statement);
     const plan = this.useColumns(columns);
@@ -165,10 +177,30 @@ export class SelectRun {
       if (this.headerDue) this.begin((this.options.input as CsvSource).header === "USE" ? [...this.row.fields] : null);
       else this.take();
 
-      if (this.block.length >= BLOCK_CHARACTERS) await this.flush();
+      if (this.block.length + this.fresh.length >= BLOCK_CHARACTERS) {
+        this.settle();
+        await this.flush();
+      }
+
       const isDue = rowsRead % this.recordsPerClockRead === 0 || this.row.spent > STEPS_PER_CLOCK_READ;
-      if (isDue && this.isSliceOver()) await this.pause();
+      if (isDue && this.isSliceOver()) {
+        this.settle();
+        await this.pause();
+      }
     }
+    this.settle();
+  }
+
+  /** Lets go of the last record, and reports what the run still holds. Call it before the run waits. */
+  private settle(): void {
+    this.row.clear();
+    this.block += detached(this.fresh);
+    this.fresh = "";
+
+    const input = ((this.csv ?? this.json)?.heldCharacters ?? 0) + this.row.keptCharacters;
+    const bytes = this.headerBytes + input * HELD.input + this.block.length * HELD.output;
+    this.options.holdsMore?.(bytes - this.heldBytes);
+    this.heldBytes = bytes;
   }
 
   /** Whether the slice is over. Adapts how often the clock is read to how long records take. */
@@ -202,7 +234,7 @@ export class SelectRun {
       return;
     }
 
-    this.block += this.write(
+    this.fresh += this.write(
       plan.columns === null
         ? (this.columns as Columns).all(row)
         : plan.columns.map(({ name, evaluate }) => [name, evaluate(row)] as const),

@@ -2,6 +2,7 @@
  * Parses and checks the SelectObjectContentRequest document. Throws WireError. Source: docs/s3.md §4.20.
  */
 
+import { NODES_MAX } from "#domain/select/syntax/token-reader.ts";
 import type { Packing } from "#domain/object/archive/unpack-stream.ts";
 import { compileStatement } from "#domain/select/compile.ts";
 import type { OutputFormat } from "#domain/select/formats/output-format.ts";
@@ -22,6 +23,8 @@ export type ParsedSelect = Pick<SelectObjectRequest, "statement" | "input" | "pa
 /** Enough for the longest expression, 256 KiB, with every character escaped. */
 const DOCUMENT_BYTES_MAX = 2 * 1024 * 1024;
 const DELIMITER_CHARACTERS_MAX = 16;
+/** Memory of one part of an expression, parsed and compiled. */
+const NODE_BYTES = 256;
 
 export async function readSelectRequest(call: Call): Promise<ParsedSelect> {
   const document = await readDocument(call, DOCUMENT_BYTES_MAX);
@@ -72,6 +75,7 @@ async function statementOf(root: XmlElement, { objects, signal }: Call): Promise
   await objects.clock.yieldNow();
   signal.throwIfAborted();
   const statement = parseSelect(expression);
+  signal.holdsMore?.(Math.min(expression.length, NODES_MAX) * NODE_BYTES);
   await objects.clock.yieldNow();
   compileStatement(statement, ANY_COLUMNS, 0); // finds errors that do not depend on data before data is read
   return statement;

@@ -4,9 +4,9 @@
  * only at the field's start. Blank lines and comments are skipped. "\r" before "\n" belongs to the end of a line.
  * Throws SelectError.
  */
-import { recordTooLong, SelectError } from "../values/errors.ts";
+import { recordTooLong, SelectError, tooManyValues } from "../values/errors.ts";
 import type { InputRow } from "../values/row.ts";
-import { RECORD_CHARACTERS_MAX } from "../values/value.ts";
+import { RECORD_CHARACTERS_MAX, RECORD_VALUES_MAX } from "../values/value.ts";
 
 const CR = 13;
 
@@ -35,9 +35,16 @@ export class CsvReader {
   private nextQuote = -1;
   private nextField = -1;
   private nextRecord = -1;
+  /** Matches the escape character and the one after it. */
+  private readonly escaped: RegExp;
 
   constructor(private readonly format: CsvInput) {
+    this.escaped = new RegExp(`${format.escape.replace(/\W/, "\\$&")}(.)`, "gs");
     if (format.quote === "") this.nextQuote = Number.POSITIVE_INFINITY;
+  }
+
+  get heldCharacters(): number {
+    return this.text.length;
   }
 
   push(text: string): void {
@@ -110,6 +117,7 @@ export class CsvReader {
     let count = 0;
     let at = start;
     while (count < needed) {
+      if (count === RECORD_VALUES_MAX) throw tooManyValues();
       const end = this.fieldFrom(at);
       fields[count] = this.text.slice(at, Math.min(end, stop));
       count++;
@@ -143,6 +151,7 @@ export class CsvReader {
       const end = Math.min(field, record, text.length);
       value += text.slice(at, isLast ? this.withoutReturn(at, end) : end);
       if (count < this.fieldsNeeded) {
+        if (count === RECORD_VALUES_MAX) throw tooManyValues();
         fields[count] = value;
         count++;
       }
@@ -164,25 +173,22 @@ export class CsvReader {
   private insideQuotes(from: number): { value: string; next: number } | null {
     const { text, format } = this;
     const { quote, escape: escapeCharacter } = format;
-    let value = "";
-    let start = from;
+    let hasEscapes = false;
 
     for (let at = from; at < text.length; at++) {
       const c = text[at] as string;
       if (c === escapeCharacter && escapeCharacter !== quote) {
-        if (at + 1 >= text.length) break;
-        value += text.slice(start, at) + (text[at + 1] as string);
-        start = at + 2;
+        hasEscapes = true;
         at++;
       } else if (c === quote) {
         if (at + 1 >= text.length && !this.ended) return null; // another quote may follow
         if (escapeCharacter !== quote || text[at + 1] !== quote) {
-          value += text.slice(start, at);
+          const inner = text.slice(from, at);
+          const value = hasEscapes ? inner.replace(this.escaped, "$1") : inner;
           this.requireOneLine(value);
           return { value, next: at + 1 };
         }
-        value += text.slice(start, at + 1);
-        start = at + 2;
+        hasEscapes = true;
         at++;
       }
     }

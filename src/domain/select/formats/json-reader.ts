@@ -69,6 +69,10 @@ export class JsonReader {
     this.steps = from[0]?.kind === "elements" ? from.slice(1) : from;
   }
 
+  get heldCharacters(): number {
+    return this.text.length;
+  }
+
   push(text: string): void {
     const kept = [this.at, this.recordFrom, this.nameFrom].filter((place) => place >= 0);
     const from = Math.min(...kept);

@@ -1,10 +1,10 @@
 /**
  * Parses one JSON value. Unlike JSON.parse, it keeps integers of 64 bits, distinguishes 1.0 from 1, and keeps the order
  * of members. Objects become Maps, so that no name has a special meaning. Throws JSONParsingError for anything that
- * RFC 8259 does not allow.
+ * RFC 8259 does not allow, and OverMaxRecordSize.
  */
-import { SelectError } from "../values/errors.ts";
-import { Float, integer, type Value } from "../values/value.ts";
+import { SelectError, tooManyValues } from "../values/errors.ts";
+import { Float, integer, RECORD_VALUES_MAX, type Value } from "../values/value.ts";
 
 export const JSON_DEPTH_MAX = 128;
 const NUMBER = /-?(?:0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?/y;
@@ -49,6 +49,7 @@ export function isBlank(code: number): boolean {
 
 class JsonText {
   private at = 0;
+  private values = 0;
 
   constructor(private readonly text: string) {}
 
@@ -59,6 +60,9 @@ class JsonText {
 
   value(depth: number): Value {
     if (depth > JSON_DEPTH_MAX) throw jsonError();
+    this.values++;
+    if (this.values > RECORD_VALUES_MAX) throw tooManyValues();
+
     this.skipBlanks();
     switch (this.text.charCodeAt(this.at)) {
       case QUOTE:

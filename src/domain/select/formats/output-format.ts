@@ -1,7 +1,7 @@
 /**
  * Formats records of the output as CSV or JSON. Their length is limited like that of input records.
  */
-import { SelectError } from "../values/errors.ts";
+import { resultTooLong } from "../values/errors.ts";
 import { csvText, jsonObject, RECORD_CHARACTERS_MAX, type Value } from "../values/value.ts";
 
 export interface CsvOutput {
@@ -27,9 +27,7 @@ export function recordWriter(format: OutputFormat): (members: OutputRecord) => s
   const write = format.kind === "csv" ? csvWriter(format) : jsonWriter(format);
   return (members) => {
     const text = write(members);
-    if (text.length > RECORD_CHARACTERS_MAX) {
-      throw new SelectError("OverMaxRecordSize", "The length of a record in the result is greater than 1 MiB.");
-    }
+    if (text.length > RECORD_CHARACTERS_MAX) throw resultTooLong();
     return text;
   };
 }
@@ -55,7 +53,7 @@ function csvWriter(format: CsvOutput): (members: OutputRecord) => string {
     for (let i = 0; i < members.length; i++) {
       if (i > 0) text += fieldDelimiter;
       text += field((members[i] as OutputRecord[number])[1]);
-      if (text.length > RECORD_CHARACTERS_MAX) return text;
+      if (text.length > RECORD_CHARACTERS_MAX) throw resultTooLong();
     }
 
     // An empty field alone is quoted, because readers would skip the blank line.

@@ -7,7 +7,7 @@ import type { Token } from "./lexer.ts";
 /** Deepest nesting of expressions. Parsing and evaluation are recursive. */
 const DEPTH_MAX = 100;
 /** Most parts of an expression. It limits the work for one record and the depth of chained operators. */
-const NODES_MAX = 10_000;
+export const NODES_MAX = 10_000;
 
 export class TokenReader {
   private at = 0;

@@ -75,3 +75,11 @@ export class SelectError extends OperatingError<SelectErrorCode> {}
 export function recordTooLong(): SelectError {
   return new SelectError("OverMaxRecordSize", "The length of a record in the input is greater than 1 MiB.");
 }
+
+export function tooManyValues(): SelectError {
+  return new SelectError("OverMaxRecordSize", "A record in the input has too many fields or values.");
+}
+
+export function resultTooLong(): SelectError {
+  return new SelectError("OverMaxRecordSize", "The length of a record in the result is greater than 1 MiB.");
+}

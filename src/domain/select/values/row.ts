@@ -12,6 +12,8 @@ const STEPS_MAX = 4 * 1024 * 1024;
 export class InputRow {
   /** Steps of the current record. */
   spent = 0;
+  /** Characters that aggregates keep of this and earlier records. */
+  keptCharacters = 0;
 
   /** For CSV: the record's fields, up to the last one that is needed. */
   fields: string[] = [];
@@ -27,6 +29,12 @@ export class InputRow {
         "The SQL expression takes too many steps for a record this long.",
       );
     }
+  }
+
+  /** Lets go of the record, which may take many times the memory of its text. */
+  clear(): void {
+    this.fields = [];
+    this.value = undefined;
   }
 
   /** Call before the next record is evaluated. */

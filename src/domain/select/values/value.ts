@@ -3,6 +3,7 @@
  * that is exact, otherwise bigints of up to 64 bits. Float marks decimals and floats, so that 2.0 / 4 is not an integer
  * division.
  */
+import { resultTooLong } from "./errors.ts";
 import { Timestamp, timestampText } from "./timestamp.ts";
 
 /** A number whose type is not an integer. */
@@ -23,6 +24,8 @@ export type Value = undefined | null | boolean | number | bigint | string | Floa
 
 /** Longest record in the input or the output. */
 export const RECORD_CHARACTERS_MAX = 1024 * 1024;
+/** Most fields of a CSV record, and most values in a JSON record. Each may take 100 times the memory of its text. */
+export const RECORD_VALUES_MAX = 100_000;
 const INT64_MAX = 2n ** 63n - 1n;
 const INT64_MIN = -(2n ** 63n);
 
@@ -167,12 +170,26 @@ export function jsonText(value: Value): string {
   if (value instanceof Float) return Number.isFinite(value.value) ? String(value.value) : "null";
   if (value instanceof Timestamp) return `"${timestampText(value)}"`;
   if (Array.isArray(value)) return `[${value.map((member: Value) => jsonText(member)).join(",")}]`;
-  if (isStruct(value)) return jsonObject([...value]);
+  if (isStruct(value)) return jsonObject(value);
   return String(value);
 }
 
-/** Formats members in order. MISSING ones are left out. */
-export function jsonObject(members: readonly (readonly [string, Value])[]): string {
-  const shown = members.filter(([, value]) => value !== undefined);
-  return `{${shown.map(([name, value]) => `${JSON.stringify(name)}:${jsonText(value)}`).join(",")}}`;
+/** Formats members in order. MISSING ones are left out. Throws OverMaxRecordSize as soon as they exceed a record. */
+export function jsonObject(members: Iterable<readonly [string, Value]>): string {
+  const shown: string[] = [];
+  let characters = 0;
+  for (const [name, value] of members) {
+    if (value === undefined) continue;
+
+    const member = `${JSON.stringify(name)}:${jsonText(value)}`;
+    characters += member.length;
+    if (characters > RECORD_CHARACTERS_MAX) throw resultTooLong();
+    shown.push(member);
+  }
+  return `{${shown.join(",")}}`;
+}
+
+/** Copies text that is kept beyond its record. A part of a string keeps the whole string in memory. */
+export function detached(text: string): string {
+  return Buffer.from(text).toString();
 }

@@ -1,4 +1,5 @@
 /** Reading records: CSV and JSON cut at any place give the same, limits hold, and a scan range has each record once. */
+import { jsonObject, RECORD_VALUES_MAX } from "#domain/select/values/value.ts";
 import { expect, test } from "bun:test";
 import { ScanRange } from "#domain/select/formats/scan-range.ts";
 import { CSV_OUT, codeOf, csvWith, DOCUMENT, type How, JSON_OUT, runSelect } from "./run-select.ts";
@@ -167,4 +168,33 @@ test.each(["\n", "\r\n", "::"])("neighboring scan ranges have each record once, 
   for (const piece of [1, 2, 3, 100])
     for (let cut = 1; cut < data.length; cut++)
       expect(read(0, cut - 1, piece) + read(cut, data.length - 1, piece)).toBe(data.toString());
+});
+
+test.each([
+  ["CSV", (count: number) => ",".repeat(count - 1), csvWith({})],
+  ["CSV with quotes", (count: number) => `""${",".repeat(count - 1)}`, csvWith({})],
+  ["JSON", (count: number) => `[${"0,".repeat(count - 2)}0]`, DOCUMENT],
+])("a record of %s has a limited number of values", async (_, recordOf, input) => {
+  const run = (count: number) => runSelect("select * from s3object", `${recordOf(count)}\n`, { input });
+  expect(await codeOf(() => run(RECORD_VALUES_MAX))).toBe("none");
+  expect(await codeOf(() => run(RECORD_VALUES_MAX + 1))).toBe("OverMaxRecordSize");
+});
+
+test("fields of CSV behind those that are needed do not count", async () => {
+  expect(await runSelect("select _1 from s3object", `a${",".repeat(2 * RECORD_VALUES_MAX)}\n`)).toBe("a\n");
+});
+
+test("a record of JSON output is given up as soon as it is too long", () => {
+  const members = Array.from({ length: 100 }, () => ["a", "x".repeat(400_000)] as const).values();
+  expect(() => jsonObject(members)).toThrow("greater than 1 MiB");
+  expect(members.toArray()).toHaveLength(97);
+});
+
+test("MIN and MAX keep no more than one record together, and no list", async () => {
+  const sql = "select char_length(min(_1)), char_length(max(_1)) from s3object";
+  expect(await runSelect(sql, `${"x".repeat(500_000)}\n`)).toBe("500000,500000\n");
+  expect(await codeOf(() => runSelect(sql, `${"x".repeat(600_000)}\n`))).toBe("OverMaxRecordSize");
+
+  const ofList = () => runSelect("select max(a) from s3object", '{"a":[1]}', { input: DOCUMENT });
+  expect(await codeOf(ofList)).toBe("IncorrectSqlFunctionArgumentType");
 });
