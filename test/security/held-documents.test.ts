@@ -2,11 +2,12 @@
  * Documents, forms and small objects are read into memory. A client that withholds their last bytes holds only a
  * limited share.
  */
-import { parseXmlDocument, textOf } from "#base/core/formats/xml.ts";
+
 import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
+import { parseXmlDocument, textOf } from "#base/core/formats/xml.ts";
 import { readText } from "#base/core/streams/read-whole.ts";
 import { ONE_PROCESS, requestOf, type S3Server, startServer } from "../s3/server.ts";
 import { bareServer, nextTurn } from "../unit/base/http/bare-server.ts";

@@ -1,7 +1,5 @@
 /** Floods over TLS (ADR 0047), counted as in floods.test.ts. */
-import { BlockPool } from "#base/core/memory/block-pool.ts";
-import { SlowClients } from "#base/core/memory/slow-clients.ts";
-import type { HttpResponder } from "#base/http/response.ts";
+
 import { afterAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -9,6 +7,9 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect as connectTls, type TLSSocket } from "node:tls";
+import { BlockPool } from "#base/core/memory/block-pool.ts";
+import { SlowClients } from "#base/core/memory/slow-clients.ts";
+import type { HttpResponder } from "#base/http/response.ts";
 import type { SocketCalls } from "#base/http/socket.ts";
 import { CertificateFolder } from "#base/http/tls.ts";
 import { bareServer, codec, nextTurn } from "../unit/base/http/bare-server.ts";

@@ -1,8 +1,8 @@
 /** Admin API: dry runs of lifecycle rules, the state of the passes, and starting found rules. */
 
-import { parsedBytesOf } from "#base/core/formats/xml-reader.ts";
 import { FormatError } from "#base/core/format-error.ts";
 import { parseLongXmlDocument } from "#base/core/formats/xml.ts";
+import { parsedBytesOf } from "#base/core/formats/xml-reader.ts";
 import { mapLimit } from "#base/core/map-limit.ts";
 import type { PassState, StatusRow } from "#base/responses/lifecycle.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";

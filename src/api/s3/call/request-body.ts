@@ -4,7 +4,6 @@
  * after the last byte. Throws WireError. Source: docs/s3.md §2.7, §3.2.
  */
 
-import { parsedBytesOf } from "#base/core/formats/xml-reader.ts";
 import {
   CHECKSUM_ALGORITHMS,
   type ChecksumAlgorithm,
@@ -14,6 +13,7 @@ import {
   checksumFromBase64,
   DIGEST,
 } from "#base/codec/checksum.ts";
+import { parsedBytesOf } from "#base/core/formats/xml-reader.ts";
 import type { ByteSource, Scatter } from "#base/core/streams/byte-stream.ts";
 import { readText } from "#base/core/streams/read-whole.ts";
 import type { Digests, ObjectBody } from "#domain/object/context/types.ts";

@@ -2,13 +2,13 @@
  * Parses and checks the SelectObjectContentRequest document. Throws WireError. Source: docs/s3.md §4.20.
  */
 
-import { NODES_MAX } from "#domain/select/syntax/token-reader.ts";
 import type { Packing } from "#domain/object/archive/unpack-stream.ts";
 import { compileStatement } from "#domain/select/compile.ts";
 import type { OutputFormat } from "#domain/select/formats/output-format.ts";
 import type { SelectObjectRequest } from "#domain/select/select-object.ts";
 import type { InputFormat } from "#domain/select/select-run.ts";
 import { parseSelect } from "#domain/select/syntax/parser.ts";
+import { NODES_MAX } from "#domain/select/syntax/token-reader.ts";
 import { ANY_COLUMNS } from "#domain/select/values/row.ts";
 import type { SelectStatement } from "#domain/select/values/statement.ts";
 import { WireError } from "../wire/wire-error.ts";

@@ -2,9 +2,8 @@
  * Operations on objects: put, append, get, head, copy, delete. Source: docs/s3.md §4.2 to §4.8.
  */
 
-import type { EarlyResponse } from "../call/early-response.ts";
-import { excerptOf } from "#base/core/formats/excerpt.ts";
 import { OperatingError } from "#base/core/errors.ts";
+import { excerptOf } from "#base/core/formats/excerpt.ts";
 import { forEachLimit } from "#base/core/map-limit.ts";
 import { type Header, type HeaderList, headerValue } from "#base/http/response.ts";
 import { appendObject as append } from "#domain/object/append-object.ts";
@@ -35,6 +34,7 @@ import { putObject as put } from "#domain/object/put-object.ts";
 import { accessOf } from "../auth/access-facts.ts";
 import { requestedArchive } from "../call/archive-key.ts";
 import { type Call, type HeaderValues, pausesOf, reply, type S3Reply, xmlReply } from "../call/call.ts";
+import type { EarlyResponse } from "../call/early-response.ts";
 import { customerKeyFrom, encryptionFrom, encryptionHeaders, readingKeyFrom } from "../call/encryption-headers.ts";
 import {
   type ByteRange,

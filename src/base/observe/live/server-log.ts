@@ -2,8 +2,9 @@
  * ServerLog keeps the recent log entries of a node and publishes new ones, for `mc admin logs`. Entries have MinIO's
  * fields. Source: docs/admin.md §3.10.
  */
-import { excerptOf } from "#base/core/formats/excerpt.ts";
+
 import { z } from "zod";
+import { excerptOf } from "#base/core/formats/excerpt.ts";
 import { EVENT_TEXTS } from "../history/events.ts";
 import { entryText, type LogFields } from "../log.ts";
 import type { Feed, Feeds } from "./feed.ts";

@@ -1,7 +1,8 @@
 /** Reading records: CSV and JSON cut at any place give the same, limits hold, and a scan range has each record once. */
-import { jsonObject, RECORD_VALUES_MAX } from "#domain/select/values/value.ts";
+
 import { expect, test } from "bun:test";
 import { ScanRange } from "#domain/select/formats/scan-range.ts";
+import { jsonObject, RECORD_VALUES_MAX } from "#domain/select/values/value.ts";
 import { CSV_OUT, codeOf, csvWith, DOCUMENT, type How, JSON_OUT, runSelect } from "./run-select.ts";
 
 /** Returns the response, which has to be the same however the input is cut. */
