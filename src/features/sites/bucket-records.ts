@@ -29,9 +29,12 @@ import {
 import { type BucketRemovals, fromBackup } from "./bucket-removals.ts";
 import { asUnreadable, SiteError } from "./errors.ts";
 import { expiryOf, isExpiryField, withExpiry } from "./expiry-rules.ts";
+import { meaningOfSetting } from "./meaning.ts";
 import { areEqual, type Content, type Hashes, hashesOf, type RecordSource, type SubjectWrite } from "./records.ts";
 
 const LOCK_WITHOUT_DEFAULT = encodeSetting(storedLockConfiguration({ retention: null }));
+/** The settings that decide who may use a bucket's objects. */
+const ACCESS_SETTINGS = [POLICY, "publicAccessBlock", "acl", "ownershipControls"];
 
 /** A bucket that another site has and this one lacks. */
 interface Arrival {
@@ -43,6 +46,7 @@ export interface BucketRecordOptions {
   readonly replicatesExpiry: boolean;
   /** Whether a scan turns versioning on where it is off. */
   readonly enablesVersioning: boolean;
+  readonly hasAccounts: () => boolean;
 }
 
 export class BucketRecords implements RecordSource {
@@ -198,9 +202,7 @@ export class BucketRecords implements RecordSource {
     const { name } = old;
     const hasData = await removals.hasUnseenData(old);
 
-    const values = new Map(arrival.values);
-    // The other sites refuse a locked version unless its bucket has object lock.
-    if (hasData && hasObjectLock(old) && !values.has("objectLock")) values.set("objectLock", LOCK_WITHOUT_DEFAULT);
+    const values = hasData ? this.settingsForData(old, arrival.values) : arrival.values;
     const next = this.newBucket({ ...arrival, values });
 
     // A real removal comes first, because only that fails if a client writes meanwhile.
@@ -209,6 +211,27 @@ export class BucketRecords implements RecordSource {
     await objects.buckets.replace({ name, confirm: (current) => requireSame(old, current) }, next);
     if (hasData) await removals.resend(await bucketOf(objects, name));
     await objects.store.abortUploads(name, (upload) => belongsTo(old, upload));
+  }
+
+  /**
+   * The settings of a bucket that takes over the versions of `old`. Throws SiteError if it has other access settings:
+   * whoever may remove an empty bucket at one site could otherwise publish what was written at another. The old
+   * settings cannot win either, because the new bucket may have versions too.
+   */
+  private settingsForData(old: Bucket, arriving: FieldValues): FieldValues {
+    const before = settingsOf(old);
+    const compared = this.options.hasAccounts() ? [...ACCESS_SETTINGS, "owner"] : ACCESS_SETTINGS;
+    const differing = compared.filter((name) => !meanTheSame(before.get(name), arriving.get(name)));
+    if (differing.length > 0) throw otherAccess(differing);
+
+    const values = new Map(arriving);
+    // An administrator's policy still wins over what a user sets meanwhile at a third site.
+    const policy = before.get(POLICY) ?? null;
+    if (revocationIdIn(policy) !== "") values.set(POLICY, policy);
+
+    // The other sites refuse a locked version unless its bucket has object lock.
+    if (hasObjectLock(old) && !values.has("objectLock")) values.set("objectLock", LOCK_WITHOUT_DEFAULT);
+    return values;
   }
 
   private async changeSettings(bucket: Bucket, values: FieldValues): Promise<void> {
@@ -269,6 +292,19 @@ function valuesOf(generation: number, values: SubjectWrite["values"]): FieldValu
     if (parsed.generation === generation) own.set(parsed.name, value);
   }
   return own;
+}
+
+function meanTheSame(one: string | undefined, other: string | null | undefined): boolean {
+  return meaningOfSetting(one ?? null) === meaningOfSetting(other ?? null);
+}
+
+function otherAccess(settings: readonly string[]): SiteError {
+  return new SiteError(
+    "Waiting",
+    `the bucket was removed and made again on another site, and differs in: ${settings.join(", ")}. This site keeps ` +
+      "the old one, because it has versions that were written meanwhile. Make these settings equal on both sites, " +
+      "or copy the versions elsewhere and delete them here",
+  );
 }
 
 function requireSame(bucket: Bucket, current: Bucket): void {

@@ -34,8 +34,8 @@ function meaningOfIdentity(identity: StoredIdentity): string {
   return hashOf(canonical({ secretKey, isEnabled, parentUser, groups, userId, policy, expires: `${expiresNs}` }));
 }
 
-/** A hash. `value` is that of a field of a bucket's setting. */
-export function meaningOfSetting(value: string): string {
+/** A hash. `value` is that of a field of a bucket's setting, or null if it is not set. */
+export function meaningOfSetting(value: string | null): string {
   const documents = decodeSetting(value).map((document) => canonicalText(Buffer.from(document).toString()));
   return hashOf(JSON.stringify(documents));
 }

@@ -81,7 +81,8 @@ export class MinioSites {
     });
 
     const removals = new BucketRemovals(deps, [], signal);
-    const buckets = new BucketRecords(objects, removals, { replicatesExpiry: false, enablesVersioning: false });
+    const options = { replicatesExpiry: false, enablesVersioning: false, hasAccounts: deps.hasAccounts };
+    const buckets = new BucketRecords(objects, removals, options);
     const ledger = new RecordLedger({ documents, register, clock }, TAKEOVER_TOKEN);
     this.sync = new RecordSync(ledger, [new IamRecords(iam), buckets], id, clock, { backdates: true });
   }

@@ -7,11 +7,17 @@ import { addSiteMetrics } from "./metrics.ts";
 import { SiteReplication } from "./site-replication.ts";
 
 /** Reads the list of sites. No site is contacted before the node serves. */
-export async function openSites(node: Node, iam: IamStore, replicator: Replicator): Promise<SiteReplication> {
+export async function openSites(
+  node: Node,
+  iam: IamStore,
+  replicator: Replicator,
+  hasAccounts: () => boolean,
+): Promise<SiteReplication> {
   const sites = new SiteReplication({
     id: node.deploymentId,
     iam,
     replicator,
+    hasAccounts,
     objects: node.objects,
     pools: node.pools,
     documents: node.documents,

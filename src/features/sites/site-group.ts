@@ -42,6 +42,8 @@ export interface SiteDeps
   readonly id: string;
   readonly iam: IamStore;
   readonly replicator: Replicator;
+  /** Whether each user is an account of its own. Only then does the owner of a bucket count. */
+  readonly hasAccounts: () => boolean;
 }
 
 export interface GroupHost {
@@ -90,7 +92,7 @@ export class SiteGroup {
     readonly own: Site,
     private readonly host: GroupHost,
   ) {
-    const { iam, objects, documents, register, envelope, transport } = deps;
+    const { iam, objects, documents, register, envelope, transport, hasAccounts } = deps;
     const { clock } = objects;
     const { signal } = this.stopping;
     this.limiter = new LogLimiter(clock, ONCE_A_MINUTE);
@@ -116,7 +118,8 @@ export class SiteGroup {
     this.identities = new IamRecords(iam);
     this.removals = new BucketRemovals(deps, this.peers, signal);
     const replicatesExpiry = this.membership.replicatesExpiry === true;
-    const buckets = new BucketRecords(objects, this.removals, { replicatesExpiry, enablesVersioning: true });
+    const options = { replicatesExpiry, enablesVersioning: true, hasAccounts };
+    const buckets = new BucketRecords(objects, this.removals, options);
 
     const token = stored.keepsLedger === true ? TAKEOVER_TOKEN : own.token;
     const ledger = new RecordLedger({ documents, register, clock }, token);

@@ -1,4 +1,4 @@
-/** An administrator's change of a bucket's policy holds against the user whom it locks out. */
+/** A bucket's policy holds against the user whom it locks out, also if he replaces the bucket at another site. */
 import { expect, spyOn, test } from "bun:test";
 import { BucketRecords } from "#features/sites/bucket-records.ts";
 import { IS_DEEP } from "../depth.ts";
@@ -78,6 +78,81 @@ test("a policy that locks a user out wins over his later changes on another site
   await b.setPolicy(denying("somebody"), CLERK);
   await world.time.pass(SYNCED_MS);
   expect(await deniedAt(a, b), "a change that knows of it wins").toEqual(["somebody", "somebody"]);
+  world.end();
+});
+
+const PUBLIC = {
+  Version: "2012-10-17",
+  Statement: [{ Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource: "arn:aws:s3:::photos/*" }],
+};
+const BLOCK =
+  "<PublicAccessBlockConfiguration><BlockPublicPolicy>true</BlockPublicPolicy></PublicAccessBlockConfiguration>";
+const WITH_ACLS = "<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule></OwnershipControls>";
+
+async function makeAgain(site: Deployment): Promise<void> {
+  for (const method of ["DELETE", "PUT"] as const) await site.do(site.clientOf(THIEF).call({ method, bucket: BUCKET }));
+}
+
+test("versions enter a bucket that was made again only when its access settings are those of the old one", async () => {
+  const { world, a, b } = await twoSites();
+  world.cut(a, b);
+  await a.put("secret", "of a");
+  await makeAgain(b);
+  await b.put("other", "of b");
+
+  // Each step ends one difference and begins the next.
+  const steps: Record<string, () => Promise<unknown>> = {
+    policy: () => b.setPolicy(PUBLIC, THIEF),
+    publicAccessBlock: () => a.putXml("", { publicAccessBlock: "" }, BLOCK).then(() => b.setPolicy(null)),
+    ownershipControls: async () => {
+      for (const site of [a, b]) await site.putXml("", { ownershipControls: "" }, WITH_ACLS);
+      await a.call("DELETE", "", { query: { ownershipControls: "" } });
+      await a.call("DELETE", "", { query: { publicAccessBlock: "" } });
+    },
+    acl: async () => {
+      await b.call("PUT", "", { query: { acl: "" }, headers: { "x-amz-acl": "public-read" } });
+      await a.putXml("", { ownershipControls: "" }, WITH_ACLS);
+    },
+    owner: async () => {
+      await a.call("PUT", "", { query: { acl: "" }, headers: { "x-amz-acl": "public-read" } });
+      Object.assign(a.parts.access.facts, { hasAccounts: true });
+    },
+  };
+  for (const [setting, step] of Object.entries(steps)) {
+    await step();
+    world.network.mendAll();
+    await world.time.pass(2 * SYNCED_MS);
+    expect([setting, await b.read("secret"), await a.read("other")]).toEqual([setting, null, null]);
+    world.cut(a, b);
+  }
+
+  Object.assign(a.parts.access.facts, { hasAccounts: false });
+  world.network.mendAll();
+  await world.time.pass(6 * SYNCED_MS);
+  for (const site of [a, b]) expect((await site.list())?.map(({ key }) => key)).toEqual(["other", "secret"]);
+  expect(world.log().join()).toContain("made again on another site, and differs in");
+  world.end();
+});
+
+test("a user whom a policy locks out does not get rid of it by making the bucket again", async () => {
+  const { world, a, b } = await twoSites();
+  world.cut(a, b);
+  await a.setPolicy(denying("thief"), KEEPER);
+  await a.put("secret", "of a");
+  await makeAgain(b);
+
+  world.network.mendAll();
+  await world.time.pass(2 * SYNCED_MS);
+  expect([await deniedAt(a), await b.read("secret")]).toEqual([["thief"], null]);
+
+  // Only `a` can pull. It takes the new bucket, whose policy is then changed without knowledge of the versions.
+  world.network.cut(b, a);
+  await b.setPolicy(denying("thief"), CLERK);
+  await world.time.pass(2 * SYNCED_MS);
+  await b.setPolicy(denying("nobody"), CLERK);
+  world.network.mendAll();
+  await world.time.pass(2 * SYNCED_MS);
+  expect([await deniedAt(a, b), await b.read("secret")]).toEqual([["thief", "thief"], "of a"]);
   world.end();
 });
 

@@ -56,7 +56,7 @@ export async function openFeatures(node: BuiltNode, targetTypes = TARGET_TYPES):
   const notifier = await openEvents(node, config, budget, options.readOnly ? [] : targetTypes);
 
   const replicator = openReplication(node);
-  const sites = await openSites(node, iam, replicator);
+  const sites = await openSites(node, iam, replicator, () => access.facts.hasAccounts);
   const access = openAccess(node, iam, options, (accessKey) => sites.isPeerKey(accessKey));
 
   openLifecycle(node, budget);
