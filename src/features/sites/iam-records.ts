@@ -95,6 +95,20 @@ export class IamRecords implements RecordSource {
     return found;
   }
 
+  /** Access key, user and time of storing of the sessions that other sites would get. */
+  async sessions(): Promise<[accessKey: string, user: string, storedMs: number][]> {
+    const pace = new Pace(this.clock);
+    const found: [string, string, number][] = [];
+    for (const [accessKey, stored] of this.iam.state.identities.sts) {
+      await pace.pause();
+      const name = { type: "identity", kind: "sts", name: accessKey } as const;
+      if (this.hasEnded(name, stored) || this.portable(name, stored) === null) continue;
+
+      found.push([accessKey, stored.parentUser, Number(stored.updatedNs / 1_000_000n)]);
+    }
+    return found;
+  }
+
   async read(subject: string): Promise<Content> {
     const bytes = await this.documents.read(subject);
     const name = nameOf(subject);

@@ -2,6 +2,7 @@
 import { documentName, identityPath, policyPath } from "#domain/iam/iam-state.ts";
 import { type Drift, type DriftingSite, driftBetween, subjectText } from "./drift.ts";
 import { invalid } from "./errors.ts";
+import { lineageOf } from "./membership.ts";
 import type { ResponseOf } from "./peer-protocol.ts";
 
 /** A message names this many things, and counts the others. */
@@ -27,6 +28,7 @@ export function checkJoin(sites: readonly JoiningSite[]): string[] {
     takeover !== null || (membership !== null && isGroupFromMinio);
   for (const [one, other] of meeting) {
     if (!isFromMinio(one) || !isFromMinio(other)) checkNames(one, other);
+    checkReunion(one, other);
   }
 
   const drifts = meeting.flatMap((pair) => {
@@ -34,6 +36,11 @@ export function checkJoin(sites: readonly JoiningSite[]): string[] {
     return one === undefined || other === undefined ? [] : driftBetween(one, other);
   });
   return [...acceptedDrift(drifts), ...absentPeers(sites)];
+}
+
+/** The groups from which a site may have identities. */
+export function groupsOf({ membership, former }: JoiningSite): string[] {
+  return [...(membership === null ? [] : lineageOf(membership)), ...(former?.groups ?? [])];
 }
 
 function checkSettings(one: JoiningSite, other: JoiningSite): void {
@@ -95,6 +102,46 @@ function collisionsOf(site: JoiningSite, other: JoiningSite): string[] {
     return document.name === other.rootUser || theirs.has(identityPath(otherKind, document.name));
   };
   return site.identities.filter(([subject, meaning]) => collides(subject, meaning)).map(([subject]) => subject);
+}
+
+/** Sites that have shared their identities must have the same ones: what only one has, the other may have revoked. */
+function checkReunion(one: JoiningSite, other: JoiningSite): void {
+  if (new Set(groupsOf(one)).isDisjointFrom(new Set(groupsOf(other)))) return;
+
+  const names = [...surplusOf(one, other), ...surplusOf(other, one)];
+  if (names.length === 0) return;
+
+  throw invalid(
+    `The sites "${one.name}" and "${other.name}" have shared their identities before, so joining them could bring ` +
+      `back what one of them has revoked: ${listed(names)}. Remove these, or make them on the other site too. ` +
+      "Or erase the drives of one site, and add it as an empty one.",
+  );
+}
+
+/** Names the identities of `site` that `other` lacks. */
+function surplusOf(site: JoiningSite, other: JoiningSite): string[] {
+  // An interrupted join has listed `other` anew. It was checked then, and `site` may have pulled from new sites since.
+  const token = site.membership?.sites.find(({ id }) => id === other.site)?.token;
+  if (token !== undefined && token !== other.former?.token) return [];
+
+  const subjects = new Set(other.identities.map(([subject]) => subject));
+  const documents = site.identities.filter(([subject]) => !subjects.has(subject));
+
+  // The other site has never had a session that began after they parted, such as that of the operator's console.
+  const partedMs = Math.max(leftMsOf(site), leftMsOf(other));
+  const keys = new Set(other.sessions.map(([accessKey]) => accessKey));
+  const sessions = site.sessions.filter(([accessKey, , storedMs]) => storedMs <= partedMs && !keys.has(accessKey));
+
+  const names = [
+    ...documents.map(([subject]) => subjectText(subject)),
+    ...sessions.map(([, user]) => `a session of ${JSON.stringify(user)}`),
+  ];
+  return names.map((name) => `${name} is only on ${site.name}`);
+}
+
+/** 0 for a site that is in a group. */
+function leftMsOf({ membership, former }: JoiningSite): number {
+  return membership === null ? (former?.untilMs ?? 0) : 0;
 }
 
 function drifting({ site: id, name, takeover }: JoiningSite): DriftingSite[] {

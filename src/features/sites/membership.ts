@@ -54,6 +54,8 @@ export const Membership = z.object({
   removed: z.array(Token).default([]),
   /** Whether the expiry rules of buckets are kept equal on all sites. */
   replicatesExpiry: z.boolean().optional(),
+  /** The earlier groups of its members. A new member gets identities that stem from them. */
+  ancestors: z.array(z.string()).optional(),
 });
 export type Membership = z.infer<typeof Membership>;
 
@@ -80,6 +82,11 @@ export function merged(one: Membership, other: Membership): Membership {
   const removed = new Set([...one.removed, ...other.removed]);
   const sites = later.sites.filter(({ token }) => !removed.has(token));
   return { ...later, sites, removed: [...removed].sort() };
+}
+
+/** The group and its ancestors. */
+export function lineageOf({ group, ancestors = [] }: Membership): string[] {
+  return [group, ...ancestors];
 }
 
 function isLater({ revision: one }: Membership, { revision: other }: Membership): boolean {

@@ -8,6 +8,7 @@ import { RemoteError } from "#base/remote/errors.ts";
 import { type PasswordEnvelope, SealError } from "#domain/iam/password-envelope.ts";
 import { VERDICT } from "#features/replication/comparison/comparison-state.ts";
 import { TakeoverHistory } from "./drift.ts";
+import { FormerGroups } from "./former-groups.ts";
 import { Membership, PairSecrets } from "./membership.ts";
 import { type RecordValues, type RemoteRecords, SUBJECTS_AT_ONCE } from "./record-sync.ts";
 import { SHARDS, SubjectState, type Subjects } from "./records.ts";
@@ -40,6 +41,9 @@ export const PEER_CALLS = {
       rootUser: z.string(),
       /** Null unless MinIO had joined the site with others, which have not all joined it again. */
       takeover: TakeoverHistory.nullable(),
+      former: FormerGroups.nullable().default(null),
+      /** Access key and user of every session, and when the site stored it, in ms since 1970. */
+      sessions: z.array(z.tuple([z.string(), z.string(), z.number()])).default([]),
     }),
   },
   /** Hands over a new list of sites. Signed by a member, or by root, who can also join the site and give it secrets. */

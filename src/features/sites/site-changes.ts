@@ -6,8 +6,9 @@ import { credentialsProblem, RemoteError } from "#base/remote/errors.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import { newSecretKey } from "#domain/iam/key-text.ts";
 import { invalid } from "./errors.ts";
+import { readFormerGroups } from "./former-groups.ts";
 import { IamRecords } from "./iam-records.ts";
-import { checkJoin } from "./join-checks.ts";
+import { checkJoin, groupsOf } from "./join-checks.ts";
 import { type Membership, type PairSecrets, type PeerSite, SITES_MAX, type Site } from "./membership.ts";
 import { PeerClient, type ResponseOf } from "./peer-protocol.ts";
 import { hashOf } from "./records.ts";
@@ -55,8 +56,9 @@ interface Recipient {
  * The facts that another site checks before this one joins. `providers` is a hash of the identity providers' settings.
  */
 export async function describeSite(sites: SiteReplication, providers: string): Promise<Description> {
-  const { id, iam, objects } = sites.deps;
-  const identities = await new IamRecords(iam).fingerprints();
+  const { id, iam, objects, documents } = sites.deps;
+  const records = new IamRecords(iam);
+  const identities = await records.fingerprints();
   const peers = sites.group?.peers.map(({ site }) => site) ?? [];
 
   return {
@@ -71,6 +73,8 @@ export async function describeSite(sites: SiteReplication, providers: string): P
     attachedPolicies: [...new Set(iam.state.attachedPolicies())],
     rootUser: iam.options.root.accessKey,
     takeover: await sites.minio.describe(),
+    former: await readFormerGroups(documents),
+    sessions: await records.sessions(),
     nowMs: objects.clock.nowMs(),
   };
 }
@@ -105,7 +109,10 @@ export async function addSites(
   dealSecrets(members, rng);
 
   const listed = members.map(({ entry }) => entry);
-  const membership = revised(sites, before, listed, options.replicatesExpiry || before?.replicatesExpiry);
+  const revision = revised(sites, before, listed, options.replicatesExpiry || before?.replicatesExpiry);
+  const ancestors = [...new Set(candidates.flatMap(groupsOf))].filter((group) => group !== revision.group);
+  const membership = { ...revision, ancestors };
+
   const own = members.find(({ site }) => site === sites.deps.id);
   await sites.adopt(membership, present(own, "this site among the members").secrets);
 
@@ -300,7 +307,8 @@ function revised(
   const removed = [...(before?.removed ?? []), ...leaving.map(({ token }) => token)].sort();
 
   const revision = { timeMs, site: deps.id };
-  return { group: before?.group ?? rng.uuid(), revision, sites: [...sites], removed, replicatesExpiry };
+  const group = before?.group ?? rng.uuid();
+  return { group, revision, sites: [...sites], removed, replicatesExpiry, ancestors: before?.ancestors };
 }
 
 function originOf(endpoint: string): string {

@@ -11,6 +11,7 @@ import type { Bucket } from "#domain/bucket/catalog.ts";
 import type { RuleSet, RuleSource } from "#features/replication/rule-cache.ts";
 import type { RemoteTarget } from "#features/replication/targets.ts";
 import { SiteError } from "./errors.ts";
+import { noteGroup } from "./former-groups.ts";
 import { RecordLedger } from "./ledger.ts";
 import {
   adopted,
@@ -156,6 +157,9 @@ export class SiteReplication implements RuleSource, GroupHost {
     if (isKnown && secrets === null) return;
 
     const nowMs = objects.clock.nowMs();
+    const before = await readMembership(documents);
+    if (before !== null) await noteGroup(documents, before.membership, id, nowMs);
+
     const inheritance = secrets === null ? null : await this.minio.inheritance();
     let leftAs: string | undefined;
     await changeMembership(documents, (stored) => {

@@ -1,7 +1,8 @@
-/** Sites that come back from a backup, or with empty drives. */
+/** Sites that come back from a backup, with empty drives, or after their removal. */
 import { expect, test } from "bun:test";
 import { messageOf } from "#base/core/message-of.ts";
 import { IS_DEEP } from "../depth.ts";
+import type { Deployment } from "./deployment.ts";
 import { World } from "./world.ts";
 
 /** By then the sites have compared their records twice. */
@@ -81,5 +82,39 @@ test("a site that starts with empty drives is not added until its predecessor is
 
   const empty = await world.add("b");
   expect(await a.join([empty]).catch(messageOf)).toContain("mc admin replicate rm SITE b --force");
+  world.end();
+});
+
+test("a removed site does not bring back what was revoked since, also through a site that it never knew", async () => {
+  const world = new World();
+  const a = await world.add("a");
+  const b = await world.add("b");
+  const anna = { accessKey: "anna", secretKey: "secret-of-anna" };
+  for (const accessKey of ["anna", "fired"])
+    await a.admin("PUT", "add-user", { query: { accessKey }, sealed: { secretKey: anna.secretKey } });
+
+  const body = Buffer.from("Action=AssumeRole&Version=2011-06-15");
+  const headers = { "content-type": "application/x-www-form-urlencoded" };
+  await a.do(a.clientOf(anna).call({ method: "POST", path: "/", headers, body }));
+  await a.join([b]);
+  await world.time.pass(COMPARED_MS);
+
+  const revoke = async (site: Deployment): Promise<void> => {
+    await site.admin("DELETE", "remove-user", { query: { accessKey: "fired" } });
+    await site.admin("POST", "revoke-tokens/builtin", { query: { user: "anna", fullRevoke: "true" } });
+  };
+  const refusal = 'user "fired" is only on b; a session of "anna" is only on b.';
+  await a.expel(b);
+  await revoke(a);
+  expect(await a.join([b]).catch(messageOf)).toContain(refusal);
+
+  const c = await world.add("c");
+  await a.join([c]);
+  await world.time.pass(COMPARED_MS);
+  await c.expel(a);
+  expect(await c.join([b]).catch(messageOf)).toContain(refusal);
+
+  await revoke(b);
+  await c.join([b]);
   world.end();
 });
