@@ -25,7 +25,7 @@ const OWN_FIELDS: readonly string[] = [
 
 export interface Revocable {
   /**
-   * Random. It is replaced when the document is created and with each revocation (revocation.ts), and other changes
+   * Random. It changes when the document is created and with each revocation (revocation.ts), and other changes
    * keep it. Undefined in documents written by MinIO.
    */
   readonly revocationId?: string | undefined;

@@ -27,8 +27,14 @@ interface Piece {
   readonly conditions: readonly Condition[];
 }
 
-interface Steps {
+/** What is left of the work that one comparison may do. */
+export interface Steps {
   left: number;
+}
+
+/** The steps of one comparison. When they are used up, nothing covers anything. */
+export function newSteps(): Steps {
+  return { left: STEPS_MAX };
 }
 
 /** Whether `maker` provably has all of `right`, and may therefore grant or revoke it. */
@@ -37,7 +43,7 @@ export function mayGrant(maker: Principal, right: Right): boolean {
   if (right === "root") return false;
   if (right.length === 0) return true;
 
-  const steps: Steps = { left: STEPS_MAX };
+  const steps = newSteps();
   const layers = layersOf(maker);
   if (layers.every((layer) => hasEverything(layer, steps))) return true;
 
@@ -154,7 +160,7 @@ function widened(source: string): string {
 }
 
 /** Whether `wide` matches everything that `narrow` matches. Only a star covers a star. */
-function covers(wide: string, narrow: string, steps: Steps): boolean {
+export function covers(wide: string, narrow: string, steps: Steps): boolean {
   let at = 0;
   let token = 0;
   // The last star in `wide`, and where in `narrow` the text that it matches ends.

@@ -37,7 +37,16 @@ import {
   policyPath,
 } from "./iam-state.ts";
 import type { RootCredentials } from "./principals.ts";
-import { type Author, isParty, restricts } from "./revocation.ts";
+import {
+  type Author,
+  isParty,
+  type Loss,
+  lossOfGroup,
+  lossOfIdentity,
+  lossOfMapping,
+  lossOfPolicy,
+  revocationIdAfter,
+} from "./revocation.ts";
 
 /** Limit for each kind of identity, which bounds the memory. */
 export const IDENTITIES_MAX = 100_000;
@@ -90,8 +99,7 @@ export class IamChange implements IamWriter {
     else this.written.revokes = true;
 
     const name = { type: "identity", kind, name: accessKey } as const;
-    const takesAway = before !== undefined && restricts(before, wanted);
-    const identity = this.withRevocationId(name, before, wanted, takesAway);
+    const identity = this.withRevocationId(name, before, wanted, lossOfIdentity);
     await this.replace(identityPath(kind, accessKey), encodeIdentity(identity));
     this.state.setIdentity(kind, identity);
   }
@@ -115,10 +123,11 @@ export class IamChange implements IamWriter {
     const before = this.state.groups.get(name);
     const members = new Set(wanted?.members);
     const keepsMembers = (before?.members ?? []).every((member) => members.has(member));
-    const takesAway = wanted?.isEnabled !== true || !keepsMembers || this.mayDeny(this.state.mapped("group", name));
-    this.written.revokes ||= takesAway;
+    const policies = this.state.mapped("group", name);
+    this.written.revokes ||= wanted?.isEnabled !== true || !keepsMembers || this.mayDeny(policies);
 
-    const group = wanted && this.withRevocationId({ type: "group", name }, before, wanted, takesAway);
+    const lossOf = (old: StoredGroup, next: StoredGroup): Loss => lossOfGroup(this.state, old, next, policies);
+    const group = wanted && this.withRevocationId({ type: "group", name }, before, wanted, lossOf);
     await this.replace(groupPath(name), group && encodeGroup(group));
     this.state.setGroup(name, group);
   }
@@ -126,10 +135,9 @@ export class IamChange implements IamWriter {
   /** Null removes the policy. */
   async putPolicy(name: string, wanted: StoredPolicy | null): Promise<void> {
     const before = this.state.policies.get(name);
-    const takesAway = before !== undefined || hasDeny(wanted);
-    this.written.revokes ||= takesAway;
+    this.written.revokes ||= before !== undefined || hasDeny(wanted);
 
-    const policy = wanted && this.withRevocationId({ type: "policy", name }, before, wanted, takesAway);
+    const policy = wanted && this.withRevocationId({ type: "policy", name }, before, wanted, lossOfPolicy);
     await this.replace(policyPath(name), policy && encodePolicy(policy));
     this.state.setPolicy(name, policy);
   }
@@ -142,10 +150,10 @@ export class IamChange implements IamWriter {
 
     const held = before?.policies ?? [];
     const added = wanted.policies.filter((policy) => !held.includes(policy));
-    const takesAway = held.some((policy) => !wanted.policies.includes(policy)) || this.mayDeny(added);
-    this.written.revokes ||= takesAway;
+    this.written.revokes ||= held.some((policy) => !wanted.policies.includes(policy)) || this.mayDeny(added);
 
-    const mapping = isGone ? null : this.withRevocationId({ type: "mapping", kind, name }, before, wanted, takesAway);
+    const lossOf = (): Loss => lossOfMapping(this.state, held, wanted.policies);
+    const mapping = isGone ? null : this.withRevocationId({ type: "mapping", kind, name }, before, wanted, lossOf);
     await this.replace(mappingPath(kind, name), mapping && encodeMapping(mapping));
     this.state.setMapping(kind, name, mapping);
   }
@@ -155,14 +163,15 @@ export class IamChange implements IamWriter {
     name: DocumentName,
     before: T | undefined,
     after: T,
-    takesAway: boolean,
+    lossOf: (before: T, after: T) => Loss,
   ): T {
     const { author, state, options } = this;
     if (author?.isOtherSite === true) return after;
+    if (before === undefined) return { ...after, revocationId: options.rng.uuid() };
 
     const isOwnChange = author !== undefined && isParty(state, name, author, options.root.accessKey);
-    const keepsId = before !== undefined && (isOwnChange || !takesAway);
-    return { ...after, revocationId: keepsId ? before.revocationId : options.rng.uuid() };
+    const loss = isOwnChange ? "none" : lossOf(before, after);
+    return { ...after, revocationId: revocationIdAfter(loss, before.revocationId, options.rng) };
   }
 
   private mayDeny(policies: readonly string[]): boolean {

@@ -32,6 +32,7 @@ import {
   type Subjects,
   type SubjectWrite,
   shardOf,
+  undoes,
 } from "./records.ts";
 
 /** Subjects in one request, and in one change of a shard. */
@@ -56,6 +57,11 @@ export interface SyncResult {
   readonly errors: Map<string, unknown>;
 }
 
+interface SyncOptions extends Pick<Observer, "backdates"> {
+  /** Called when a concurrent revocation of another site has replaced one that was made here. */
+  readonly onUndone?: (subject: string) => void;
+}
+
 interface Incoming {
   readonly subject: string;
   readonly theirs: SubjectState;
@@ -72,7 +78,7 @@ export class RecordSync {
     private readonly sources: readonly RecordSource[],
     private readonly site: string,
     private readonly clock: Clock,
-    private readonly options: Pick<Observer, "backdates"> = {},
+    private readonly options: SyncOptions = {},
   ) {}
 
   /** Records the local changes. Throws if the ledger cannot be read. */
@@ -207,6 +213,7 @@ export class RecordSync {
     using _ = await this.locks.acquire(`${shard}`);
     const writes = new Map<string, SubjectWrite>();
     const wanted = new Map<string, ReadonlyMap<string, RecordEntry>>();
+    const undone = new Set<string>();
     await this.reconcile(shard, subjects, result, (state, subject, content) => {
       const theirs = sent.get(subject) ?? NO_STATE;
       const entries = this.newer(subject, state, theirs);
@@ -219,6 +226,7 @@ export class RecordSync {
       const isRepeated = hasGoneBack(this.confirmable(subject, state), [...entries.values()]);
       if (write.values.size > 0) writes.set(subject, { ...write, overrides, isRepeated });
       wanted.set(subject, entries);
+      if ([...entries].some(([field, entry]) => undoes(entry, state.fields[field], this.site))) undone.add(subject);
 
       const observer = { site: this.site, nowMs: this.clock.nowMs() };
       return observed(expecting(state, entries, theirs.expiresMs), content, observer);
@@ -233,6 +241,7 @@ export class RecordSync {
     for (const [subject, error] of await this.sourceOf(first).write(due)) result.errors.set(subject, error);
 
     const written = due.map(({ subject }) => subject).filter((subject) => !result.errors.has(subject));
+    for (const subject of undone.intersection(new Set(written))) this.options.onUndone?.(subject);
     await this.reconcile(shard, written, result, (state) => state, wanted);
   }
 

@@ -7,6 +7,7 @@
  */
 import { createHash } from "node:crypto";
 import { z } from "zod";
+import { lockoutIdOf } from "#domain/iam/revocation.ts";
 
 /** Subjects are spread over this many documents, and sites compare one digest for each. */
 export const SHARDS = 64;
@@ -20,7 +21,13 @@ export const OLD_REMOVALS_KEPT = 250;
 const PENDING_MAX = 4;
 
 /** The last revocation that a value contains: `id` is the value's `revocationId`. */
-const Revocation = z.object({ id: z.string().max(64), timeMs: z.int() });
+const Revocation = z.object({
+  id: z.string().max(64),
+  /** Its rank. For a restriction that is not its time, but 1 above the revocation that it follows. */
+  timeMs: z.int(),
+  /** By site: the time of its last revocation that the value was made from. It decides nothing, and is for the log. */
+  follows: z.record(z.string(), z.int()).optional(),
+});
 type Revocation = z.infer<typeof Revocation>;
 
 /** `hash` is null for a removal. `site` made the change, and breaks ties. */
@@ -170,7 +177,7 @@ export function observed(state: SubjectState, content: Content, observer: Observ
     } else if (hash !== (known?.hash ?? null) || (refused !== undefined && outranks(refused, known))) {
       const seen = [known, refused, ...coming].filter((entry) => entry !== undefined);
       const timeMs = Math.max(nowMs, ...seen.map((entry) => entry.timeMs + 1));
-      const revocation = revocationOf(revocationIdOf(content, field), hash, seen, timeMs);
+      const revocation = revocationOf(revocationIdOf(content, field), { hash, timeMs, site }, seen);
       fields[field] = revocation === undefined ? { hash, timeMs, site } : { hash, timeMs, site, revocation };
     }
 
@@ -196,21 +203,37 @@ function backdated(content: Content, field: string, now: RecordEntry): RecordEnt
 }
 
 /**
- * The revocation in a local change of the time `timeMs`. A value that keeps the id of a seen entry was made from that
- * one, and ranks with it: below a revocation that is pending here, or that has not even arrived. A removal is always
- * new.
+ * The revocation in a local change. A value that keeps the id of a seen entry was made from that one, and ranks with
+ * it: below a revocation that is pending here, or that has not even arrived. A restriction ranks just above its
+ * origin, and so below every concurrent lockout, which ranks by its time. A removal is always a lockout.
  */
 function revocationOf(
   id: string | undefined,
-  hash: string | null,
+  change: RecordEntry,
   seen: readonly RecordEntry[],
-  timeMs: number,
 ): Revocation | undefined {
   if (id === undefined) return undefined;
 
-  const origins = seen.filter((entry) => entry.hash !== null && (entry.revocation?.id ?? "") === id);
-  const isNew = hash === null || origins.length === 0;
-  return { id, timeMs: isNew ? timeMs : Math.max(...origins.map(revokedMsOf)) };
+  const values = seen.filter((entry) => change.hash !== null && entry.hash !== null);
+  const idOf = (entry: RecordEntry): string => entry.revocation?.id ?? "";
+  const same = values.filter((entry) => idOf(entry) === id);
+  if (same.length > 0) return { id, timeMs: Math.max(...same.map(revokedMsOf)), follows: same[0]?.revocation?.follows };
+
+  const restricted = values.filter((entry) => lockoutIdOf(idOf(entry)) === lockoutIdOf(id));
+  const timeMs = restricted.length === 0 ? change.timeMs : Math.max(...restricted.map(revokedMsOf)) + 1;
+  // A site that joins with a document has not revoked anything.
+  if (seen.length === 0) return { id, timeMs, follows: {} };
+  return { id, timeMs, follows: { ...seen[0]?.revocation?.follows, [change.site]: change.timeMs } };
+}
+
+/**
+ * Whether `theirs` sets another value without knowing of a revocation that `site` has made in `own`. False if that
+ * cannot be told, as for the entries of an earlier release.
+ */
+export function undoes(theirs: RecordEntry, own: RecordEntry | undefined, site: string): boolean {
+  const follows = theirs.revocation?.follows;
+  if (follows === undefined || theirs.hash === null || theirs.hash === own?.hash) return false;
+  return (follows[site] ?? 0) < (own?.revocation?.follows?.[site] ?? 0);
 }
 
 /** Adds entries of another site as pending. The next `observed` adopts those whose value is stored. */

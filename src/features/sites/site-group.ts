@@ -16,6 +16,7 @@ import type { Replicator } from "#features/replication/replicator.ts";
 import { BUCKET_PREFIX, generationAfter, isRecorded } from "./bucket-fields.ts";
 import { BucketRecords } from "./bucket-records.ts";
 import { BucketRemovals } from "./bucket-removals.ts";
+import { subjectText } from "./drift.ts";
 import { SiteError } from "./errors.ts";
 import { IamRecords } from "./iam-records.ts";
 import { ALL_SHARDS, RecordLedger, TAKEOVER_TOKEN } from "./ledger.ts";
@@ -123,7 +124,9 @@ export class SiteGroup {
 
     const token = stored.keepsLedger === true ? TAKEOVER_TOKEN : own.token;
     const ledger = new RecordLedger({ documents, register, clock }, token);
-    this.sync = new RecordSync(ledger, [this.identities, buckets], own.id, clock);
+    const onUndone = (subject: string): void =>
+      deps.log.warn("revocation replaced by another site", { subject: subjectText(subject) });
+    this.sync = new RecordSync(ledger, [this.identities, buckets], own.id, clock, { onUndone });
   }
 
   start(): void {

@@ -56,8 +56,8 @@ export const SITE_PLANTS: readonly Plant[] = [
   revocationPlant(
     "a user's own change counts as a revocation",
     "src/domain/iam/iam-change.ts",
-    "(isOwnChange || !takesAway)",
-    "!takesAway",
+    'isOwnChange ? "none" : lossOf(before, after)',
+    "lossOf(before, after)",
   ),
   revocationPlant(
     "a concurrent change keeps a revocation out",

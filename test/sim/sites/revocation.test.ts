@@ -7,13 +7,19 @@ import { NO_PEERS } from "#base/core/peers.ts";
 import { Loops } from "#base/observe/loops.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import type { ConfigDocuments } from "#domain/iam/config-documents.ts";
+import type { JsonObject } from "#domain/iam/documents.ts";
 import type { IamWriter } from "#domain/iam/iam-change.ts";
 import { IamError } from "#domain/iam/iam-error.ts";
-import { type IamState, identityPath } from "#domain/iam/iam-state.ts";
+import { groupPath, type IamState, identityPath, mappingPath, policyPath } from "#domain/iam/iam-state.ts";
 import { IamStore } from "#domain/iam/iam-store.ts";
-import { changeAttached, putPolicy, setAttached } from "#domain/iam/policies.ts";
-import { addServiceAccount, removeServiceAccount, updateServiceAccount } from "#domain/iam/service-accounts.ts";
-import { addMembers, putUser, removeMembers, removeUser, setUserStatus } from "#domain/iam/users.ts";
+import { changeAttached, putPolicy, removePolicy, setAttached } from "#domain/iam/policies.ts";
+import {
+  addServiceAccount,
+  removeServiceAccount,
+  type ServiceAccountChange,
+  updateServiceAccount,
+} from "#domain/iam/service-accounts.ts";
+import { addMembers, putUser, removeMembers, removeUser, setGroupStatus, setUserStatus } from "#domain/iam/users.ts";
 import { IamRecords } from "#features/sites/iam-records.ts";
 import { ALL_SHARDS, RecordLedger } from "#features/sites/ledger.ts";
 import { RecordSync } from "#features/sites/record-sync.ts";
@@ -66,6 +72,8 @@ class Site {
   readonly root: IamWriter;
   /** Runs between the decision to apply another site's records and their write. */
   beforeWrite: () => Promise<void> = () => Promise.resolve();
+  /** The subjects whose revocation here has lost. */
+  readonly undone: string[] = [];
   private readonly files = new Map<string, Uint8Array>();
 
   constructor(world: World, id: string) {
@@ -87,16 +95,17 @@ class Site {
     const records = new IamRecords(this.iam);
     const write = records.write.bind(records);
     records.write = (writes) => this.beforeWrite().then(() => write(writes));
-    this.sync = new RecordSync(new RecordLedger(options, id), [records], id, clock);
+    const onUndone = (subject: string): void => void this.undone.push(subject);
+    this.sync = new RecordSync(new RecordLedger(options, id), [records], id, clock, { onUndone });
   }
 
   as(user: string, accessKey = user): IamWriter {
     return this.iam.writerFor({ user, accessKey, confirm: () => undefined });
   }
 
-  async pull(peer: Site): Promise<void> {
+  async pull(peer: Site, shards = ALL_SHARDS): Promise<void> {
     const { ledger } = peer.sync;
-    await this.sync.pull({ shard: (shard) => ledger.shard(shard), values: (all) => peer.sync.values(all) }, ALL_SHARDS);
+    await this.sync.pull({ shard: (shard) => ledger.shard(shard), values: (all) => peer.sync.values(all) }, shards);
   }
 
   private documents(): ConfigDocuments {
@@ -120,7 +129,12 @@ async function worldWithThief(seed: number): Promise<World> {
   const world = new World(seed);
   for (const { iam } of world.sites) await iam.reload();
 
-  const { root } = world.pick(world.sites);
+  await addThief(world.pick(world.sites).root);
+  await world.settle();
+  return world;
+}
+
+async function addThief(root: IamWriter): Promise<void> {
   await putPolicy(root, "wide", allowing("s3:*"));
   await putUser(root, "thief", { secretKey: "stolen-secret" });
   await putUser(root, "other", { secretKey: "other-secret" });
@@ -130,9 +144,6 @@ async function worldWithThief(seed: number): Promise<World> {
   const key = { groups: [], claims: {}, inlinePolicy: null, name: "", description: "", expiresNs: null };
   await addServiceAccount(root, { ...key, parent: "thief", accessKey: KEY, secretKey: "stolen-secret" });
   await addServiceAccount(root, { ...key, parent: "root", accessKey: "key-of-root", secretKey: "stolen-secret" });
-
-  await world.settle();
-  return world;
 }
 
 interface Race {
@@ -241,6 +252,184 @@ describe.each(seedsToRun("SITES", 2))("revocation wins, seed %d", (seed) => {
     await world.settle();
     expect(verdicts()).toEqual([true, true, true]);
   });
+});
+
+type Change = (root: IamWriter) => Promise<unknown>;
+
+/** Changes of one document by root, by what they take away. */
+interface Changes {
+  readonly subject: string;
+  readonly none: readonly Change[];
+  readonly restriction: readonly Change[];
+  readonly lockout: readonly Change[];
+}
+
+const READ = { Effect: "Allow", Action: ["s3:GetObject"], Resource: ["arn:aws:s3:::one/*"] };
+const WRITE = { Effect: "Allow", Action: ["s3:PutObject"], Resource: ["arn:aws:s3:::one/*"] };
+const DENY = { Effect: "Deny", Action: ["s3:Delete*"], Resource: ["arn:aws:s3:::one/*"] };
+const OVER_TLS = { Bool: { "aws:SecureTransport": "true" } };
+const policyOf = (...Statement: object[]) => ({ Version: "2012-10-17", Statement });
+const WIDER = [
+  policyOf(READ, WRITE, DENY),
+  policyOf(DENY, { ...WRITE, Sid: "renamed" }, READ),
+  policyOf(READ, WRITE, DENY, { ...READ, Resource: ["arn:aws:s3:::two/*"] }),
+  policyOf({ ...READ, Action: ["s3:PutObject", "s3:GetObject", "s3:GetObjectTagging"] }, DENY),
+  policyOf({ ...READ, Action: ["s3:*"], Resource: ["*"] }, DENY),
+  policyOf(READ, WRITE, { ...DENY, Action: ["s3:DeleteObject"] }),
+  policyOf(READ, WRITE),
+];
+const NARROWER = [
+  policyOf(READ, DENY),
+  policyOf(READ, { ...WRITE, Resource: ["arn:aws:s3:::one/a*"] }, DENY),
+  policyOf(READ, { ...WRITE, Condition: OVER_TLS }, DENY),
+  policyOf(READ, WRITE, { ...DENY, Action: ["s3:*"] }),
+];
+
+const inDays = (root: IamWriter, days: number): bigint =>
+  BigInt(root.options.clock.nowMs() + days * DAY_MS) * 1_000_000n;
+const ofKey =
+  (wanted: ServiceAccountChange): Change =>
+  (root) =>
+    updateServiceAccount(root, KEY, wanted);
+const ofPolicy =
+  (document: JsonObject): Change =>
+  (root) =>
+    putPolicy(root, "mixed", document);
+const attaching =
+  (...policies: string[]): Change =>
+  (root) =>
+    setAttached(root, THIEF, policies);
+
+const CHANGES: readonly Changes[] = [
+  {
+    subject: identityPath("user", "other"),
+    none: [(root) => putUser(root, "other", { secretKey: "other-secret", isEnabled: true })],
+    restriction: [(root) => putUser(root, "other", { secretKey: "replaced-secret", isEnabled: true })],
+    lockout: [
+      (root) => setUserStatus(root, "other", false),
+      (root) => setUserStatus(root, "other", false).then(() => putUser(root, "other", { secretKey: "unused-secret" })),
+      (root) => removeUser(root, "other"),
+    ],
+  },
+  {
+    subject: identityPath("service", KEY),
+    none: [
+      ...[...WIDER, null].map((inlinePolicy) => ofKey({ inlinePolicy })),
+      ofKey({ name: "renamed" }),
+      ofKey({ expiresNs: null }),
+      (root) => updateServiceAccount(root, KEY, { expiresNs: inDays(root, 300) }),
+    ],
+    restriction: [
+      ofKey({ inlinePolicy: policyOf(READ) }),
+      ofKey({ secretKey: "replaced-secret" }),
+      (root) => updateServiceAccount(root, KEY, { expiresNs: inDays(root, 100) }),
+    ],
+    lockout: [ofKey({ isEnabled: false }), (root) => removeServiceAccount(root, KEY)],
+  },
+  {
+    subject: policyPath("mixed"),
+    none: WIDER.map(ofPolicy),
+    restriction: NARROWER.map(ofPolicy),
+    lockout: [(root) => removePolicy(root, "mixed")],
+  },
+  {
+    subject: mappingPath("user", "thief"),
+    none: [attaching("wide", "readwrite", "deny", "writeonly"), attaching("wide", "readwrite")],
+    restriction: [attaching("wide", "deny"), attaching("wide", "readwrite", "deny", "mixed")],
+    lockout: [attaching()],
+  },
+  {
+    subject: groupPath("admins"),
+    none: [(root) => addMembers(root, "admins", ["other"]), (root) => setGroupStatus(root, "admins", true)],
+    restriction: [(root) => removeMembers(root, "admins", ["thief"])],
+    lockout: [(root) => setGroupStatus(root, "admins", false)],
+  },
+  {
+    subject: groupPath("denied"),
+    none: [(root) => removeMembers(root, "denied", ["thief"]), (root) => addMembers(root, "denied", ["thief"])],
+    restriction: [(root) => addMembers(root, "denied", ["other"])],
+    lockout: [(root) => setGroupStatus(root, "denied", false)],
+  },
+];
+
+/** Makes `first` at one site, and later `second` at another. Returns who has won, and who was told that it lost. */
+async function outcomeOf(subject: string, first: Change, second: Change): Promise<string> {
+  const world = new World(1);
+  const [a, b] = world.sites;
+  for (const { iam } of [a, b]) await iam.reload();
+
+  const { root } = a;
+  await addThief(root);
+  await putPolicy(root, "mixed", policyOf(READ, WRITE, DENY));
+  await putPolicy(root, "deny", policyOf(DENY));
+  await setAttached(root, THIEF, ["wide", "readwrite", "deny"]);
+  await addMembers(root, "denied", ["thief"]);
+  await setAttached(root, { kind: "group", name: "denied" }, ["deny"]);
+  await updateServiceAccount(root, KEY, { inlinePolicy: policyOf(READ, WRITE, DENY), expiresNs: inDays(root, 200) });
+  await a.sync.observe();
+  await b.pull(a);
+
+  const contentAt = async ({ iam }: Site) => [...(await new IamRecords(iam).read(subject)).values].join();
+  const make = async (site: Site, change: Change): Promise<string> => {
+    world.nowMs += DAY_MS / 8;
+    await change(site.root);
+    await site.sync.observeOne(subject);
+    return await contentAt(site);
+  };
+  const ofFirst = await make(a, first);
+  await make(b, second);
+
+  const shards = [shardOf(subject)];
+  await a.pull(b, shards);
+  await b.pull(a, shards);
+  expect(await contentAt(a)).toBe(await contentAt(b));
+
+  const winner = (await contentAt(a)) === ofFirst ? "first" : "second";
+  const told = [a, b].map(({ undone }) => undone.includes(subject));
+  return `${winner} wins, told: ${told}`;
+}
+
+describe.each(CHANGES.map((changes) => [changes.subject, changes] as const))(
+  "two administrators change %s",
+  (_, changes) => {
+    const { subject, none, restriction, lockout } = changes;
+
+    test("a revocation wins over a later change that takes nothing away", async () => {
+      const pairs = [
+        ...none.map((second) => [restriction[0], second]),
+        ...restriction.map((first) => [first, none[0]]),
+      ];
+      for (const [first, second] of pairs as [Change, Change][])
+        expect(await outcomeOf(subject, first, second)).toBe("first wins, told: false,false");
+    });
+
+    test("a lockout wins over a later restriction", async () => {
+      for (const first of lockout)
+        for (const second of restriction)
+          expect(await outcomeOf(subject, first, second)).toStartWith("first wins, told: false");
+    });
+  },
+);
+
+test("of two restrictions the later wins, and only the site of the other is told", async () => {
+  const [first, second] = NARROWER.map(ofPolicy) as [Change, Change];
+  expect(await outcomeOf(policyPath("mixed"), first, second)).toBe("second wins, told: true,false");
+
+  const world = await worldWithThief(1);
+  const [a, b, c] = world.sites;
+  let previous = a;
+  for (const [at, site] of [a, b, c, b].entries()) {
+    await site.pull(previous);
+    previous = site;
+    await putUser(site.root, "other", { secretKey: `secret-number-${at}` });
+    await site.sync.observe();
+  }
+  await world.settle();
+  expect(a.iam.find("other")?.secretKey).toBe("secret-number-3");
+  expect(
+    world.sites.flatMap(({ undone }) => undone),
+    "these knew of each other",
+  ).toEqual([]);
 });
 
 test("after a revocation, later changes of anyone at any site still count", async () => {
