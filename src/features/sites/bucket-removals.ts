@@ -25,7 +25,7 @@ import type { PeerClient, ResponseOf } from "./peer-protocol.ts";
 import { arnOf, isSiteArn } from "./site-rules.ts";
 
 /** A client waits for the responses of the other sites. */
-const ASK_TIMEOUT_MS = 5_000;
+export const ASK_TIMEOUT_MS = 5_000;
 const PAGE_KEYS = 250;
 const KEYS_AT_ONCE = 16;
 

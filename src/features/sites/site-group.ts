@@ -9,15 +9,16 @@ import { LogLimiter, ONCE_A_MINUTE } from "#base/observe/log-limiter.ts";
 import type { Loop } from "#base/observe/loops.ts";
 import { RemoteError } from "#base/remote/errors.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
+import { identityPath } from "#domain/iam/iam-state.ts";
 import type { IamStore } from "#domain/iam/iam-store.ts";
 import type { Node } from "#features/node.ts";
 import { retryFailed } from "#features/replication/backlog.ts";
 import type { Replicator } from "#features/replication/replicator.ts";
 import { BUCKET_PREFIX, generationAfter, isRecorded } from "./bucket-fields.ts";
 import { BucketRecords } from "./bucket-records.ts";
-import { BucketRemovals } from "./bucket-removals.ts";
+import { ASK_TIMEOUT_MS, BucketRemovals } from "./bucket-removals.ts";
 import { subjectText } from "./drift.ts";
-import { SiteError } from "./errors.ts";
+import { invalid, SiteError } from "./errors.ts";
 import { IamRecords } from "./iam-records.ts";
 import { ALL_SHARDS, RecordLedger, TAKEOVER_TOKEN } from "./ledger.ts";
 import { type Membership, type PeerSite, peersOf, type Site, type StoredMembership } from "./membership.ts";
@@ -161,7 +162,7 @@ export class SiteGroup {
 
   /** The generation of a bucket that is made now: above that of every bucket of this name that this site has known. */
   async nextGeneration(name: string): Promise<number> {
-    return generationAfter(await this.recordsOf(name));
+    return generationAfter(await this.recordsOf(BUCKET_PREFIX + name));
   }
 
   /** Throws BucketNotEmpty unless a client may remove the bucket. */
@@ -169,11 +170,28 @@ export class SiteGroup {
     await this.removals.check(bucket);
 
     // A bucket that has only just arrived may not be in the ledger. Its successor would get the same generation.
-    if (!isRecorded(bucket, await this.recordsOf(bucket.name))) await this.sync.observeOne(BUCKET_PREFIX + bucket.name);
+    const subject = BUCKET_PREFIX + bucket.name;
+    if (!isRecorded(bucket, await this.recordsOf(subject))) await this.sync.observeOne(subject);
   }
 
-  private async recordsOf(name: string): Promise<SubjectState> {
-    const subject = BUCKET_PREFIX + name;
+  /**
+   * Throws SiteError if the access key has existed before, and a site does not respond. That site may have revoked it,
+   * and a key that is removed and made again here would be the later record.
+   */
+  async checkNewKey(accessKey: string): Promise<void> {
+    const { fields } = await this.recordsOf(identityPath("service", accessKey));
+    if (Object.keys(fields).length === 0) return;
+
+    const answers = this.peers.map(({ client }) => client.call("compare", { hasNews: false }, ASK_TIMEOUT_MS));
+    await Promise.all(answers).catch((error: unknown) => {
+      if (!(error instanceof RemoteError)) throw error;
+      throw invalid(
+        "The access key has been in use, and a site that may have revoked it is offline. Choose another one.",
+      );
+    });
+  }
+
+  private async recordsOf(subject: string): Promise<SubjectState> {
     const subjects = await this.sync.ledger.readCurrent(shardOf(subject));
     return subjects.get(subject) ?? NO_STATE;
   }

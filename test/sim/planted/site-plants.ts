@@ -204,7 +204,7 @@ export const SITE_PLANTS: readonly Plant[] = [
   fieldPlant(
     "a bucket is only its name",
     "src/features/sites/site-group.ts",
-    "return generationAfter(await this.recordsOf(name));",
+    "return generationAfter(await this.recordsOf(BUCKET_PREFIX + name));",
     "return 0;",
   ),
   fieldPlant(

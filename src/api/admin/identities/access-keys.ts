@@ -57,6 +57,11 @@ export async function createServiceAccount(
   const granted = isOwn ? null : await bucketStatements(call);
   const provided = isOwn ? undefined : await findUser?.(target);
 
+  // The caller may be the one whom another site has locked out. Root's own password cannot be.
+  const chosenKey = textField(body, "accessKey");
+  const mayBeRevoked = isOwn && chosenKey !== "" && call.principal.kind !== "root";
+  if (mayBeRevoked) await call.context.sites.group?.checkNewKey(chosenKey);
+
   const made = await call.change(async (change) => {
     const { state } = change;
     call.requireNow("CreateServiceAccount", isOwn, withDuration(call, expiresNs));
@@ -72,7 +77,7 @@ export async function createServiceAccount(
       parent: isOwn ? call.ownUser : (provided?.user ?? target),
       groups: (provided ?? own)?.groups ?? [],
       claims: provided?.claims ?? providerClaims(call, own),
-      accessKey: textField(body, "accessKey"),
+      accessKey: chosenKey,
       secretKey: textField(body, "secretKey"),
       inlinePolicy: restrictionOf(call, own, inlinePolicy(body["policy"])),
       name: textField(body, "name"),
