@@ -86,6 +86,10 @@ test("six drives become five, the operator's files stay, and the freed drive is 
   makeDrives(cwd, "d1/lost+found", "d1/backup");
   writeFileSync(`${cwd}/d1/backup/notes.txt`, "mine");
 
+  // The new folder could be a bucket, so the next start warns that it rebuilds the index.
+  await using first = await start(cwd, "d{1...6}");
+  expect(await first.stop()).toBe(0);
+
   await resize(cwd, FIVE, "d{1...6}");
   expect(readdirSync(`${cwd}/d6`, { recursive: true })).toEqual(FREED);
   expect(readFileSync(`${cwd}/d1/backup/notes.txt`, "utf8")).toBe("mine");
