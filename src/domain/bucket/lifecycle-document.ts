@@ -144,6 +144,8 @@ function checked(element: XmlElement, id: string, tiers: ReadonlySet<string>): L
   }
 
   const rule = ruleOf(element, id);
+  refuseLoneUnset(element);
+
   const { markerDays, noncurrent, abortDays, filter } = rule;
   const hasExpiration = firstChild(element, "Expiration") !== undefined;
   const hasAction =
@@ -169,6 +171,24 @@ function hasStrayCondition(rule: XmlElement): boolean {
     return ["Filter", "And", "Tag"].includes(name) && (text.trim() !== "" || children.some(isMisshapen));
   };
   return rule.children.some((child) => (isCondition(child) && child.name !== "Prefix") || isMisshapen(child));
+}
+
+/**
+ * Throws if the only condition of a filter is one that `filterOf` takes for "not set". Its author meant to select
+ * something, and the rule would expire everything. An SDK that writes what is not set writes more than one element.
+ */
+function refuseLoneUnset(rule: XmlElement): void {
+  const given = firstChild(rule, "Filter")?.children ?? [];
+  const [only, ...others] = given
+    .flatMap((child) => (child.name === "And" && child.children.length > 0 ? child.children : [child]))
+    .filter(({ name, text }) => name !== "Prefix" || text !== "");
+  if (only === undefined || others.length > 0) return;
+
+  const { name, text, children } = only;
+  if (name === "Tag" && children.length === 0) throw malformed("The tag of a filter needs a key.");
+  if (name === "ObjectSizeLessThan" && Number(text) === 0) {
+    throw invalidElement(`'${name}' must be at least 1`, name, text);
+  }
 }
 
 function transitionsOf(rule: XmlElement): Transition[] {

@@ -165,6 +165,19 @@ test("an unknown rule in a stored document has no effect", async () => {
   expect(expiryOf(rules, subject)?.atMs).toBe(Math.floor(NOON / DAY) * DAY + 4 * DAY);
 });
 
+test.each([
+  ["<Tag/>", "Malformed"],
+  ["<Prefix/><Tag/>", "Malformed"],
+  ["<ObjectSizeLessThan>0</ObjectSizeLessThan>", "InvalidArgument"],
+  ["<ObjectSizeLessThan> +00 </ObjectSizeLessThan>", "InvalidArgument"],
+  ["<And><ObjectSizeLessThan>0</ObjectSizeLessThan></And>", "InvalidArgument"],
+  ["<And><Prefix/><ObjectSizeLessThan>0</ObjectSizeLessThan></And>", "InvalidArgument"],
+])("a filter of only %s is refused, and keeps its meaning if it is stored", (condition, code) => {
+  const rules = rule(`<Filter>${condition}</Filter>`, EXPIRE);
+  expect(() => checked(rules)).toThrow(expect.objectContaining({ code }));
+  expect(expiryOf(rulesOf(rules), subject)).not.toBeNull();
+});
+
 const LATER = "<KeepNewest>3</KeepNewest>";
 test.each([
   LATER + EXPIRE,
@@ -185,10 +198,11 @@ test.each([
   ["an old prefix and an empty filter", rule("<Prefix>a</Prefix><Filter/>", EXPIRE), { filter: { prefix: "a" } }],
   ["an empty And", rule("<Filter><And/><Prefix>a</Prefix></Filter>", EXPIRE), { filter: { prefix: "a" } }],
   [
-    "a size of 0",
-    rule("<Filter><ObjectSizeLessThan>0</ObjectSizeLessThan></Filter>", EXPIRE),
-    { filter: { smallerThan: null } },
+    "a size of 0 beside a prefix",
+    rule("<Filter><Prefix>a</Prefix><ObjectSizeLessThan>0</ObjectSizeLessThan></Filter>", EXPIRE),
+    { filter: { prefix: "a", smallerThan: null } },
   ],
+  ["nothing set", rule("<Filter><And></And><Tag></Tag></Filter>", EXPIRE), { filter: { tags: [] } }],
   ["markers switched off", rule(ALL, NO_MARKERS), { expiration: null }],
   [
     "0 newer versions",
