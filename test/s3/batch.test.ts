@@ -33,7 +33,9 @@ async function forward(request: Request): Promise<Response> {
   if (method !== "PUT" || (held === null && !url.includes("/never/"))) {
     const response = fetch(url.replace(`:${link.port}`, `:${s3.port}`), { method, headers, body });
     // A restart cuts the requests that are under way.
-    return await response.catch(() => new Response(null, { status: 502 }));
+    const answer = await response.catch(() => new Response(null, { status: 502 }));
+    if (url.includes("/at-minio")) answer.headers.set("server", "MinIO");
+    return answer;
   }
 
   const closed = new Promise((resolve) => signal.addEventListener("abort", resolve));
@@ -203,4 +205,27 @@ test("replicate pushes all versions, pulls the latest, resumes after a restart, 
   const flags = { filter: { metadata: [{ key: "X-Amz-Meta-Body", value: "2*" }] } };
   await run("replicate", { source: remote("from", { type: "s3" }), target: { bucket: "flat" }, flags });
   expect([await keysOf("flat"), (await s3.call("GET", "/flat/a")).text]).toEqual([["a"], "22"]);
+});
+
+test("replicate fails a key that the target would take for another", async () => {
+  const dropping = await startServer({ SHERD_LEADING_SLASHES: "drop" });
+  await dropping.call("PUT", "/drops");
+  for (const bucket of ["slashes", "at-minio", "keeps"]) await s3.call("PUT", `/${bucket}`);
+  for (const key of ["/k", "k"]) await s3.call("PUT", `/slashes/${key}`, { body: key });
+
+  const targets = [
+    [remote("at-minio"), 1],
+    [remote("drops", { endpoint: `http://127.0.0.1:${dropping.port}` }), 1],
+    [remote("keeps"), 2],
+  ] as const;
+  try {
+    for (const type of ["s3", "minio"]) {
+      for (const [target, objects] of targets) {
+        const metric = await run("replicate", { source: { bucket: "slashes" }, target: { ...target, type } });
+        expect(metric.replicate).toMatchObject({ objects, objectsFailed: 2 - objects });
+      }
+    }
+  } finally {
+    await dropping.stop();
+  }
 });

@@ -20,6 +20,7 @@ import { type AuthOptions, authenticate, forAnyRegion, type Identity } from "./a
 import type { Call, PostedForm } from "./call/call.ts";
 import { withoutLeadingSlashes } from "./call/headers.ts";
 import type { Operation, OperationTarget } from "./call/operation.ts";
+import { isReplicated } from "./call/replica.ts";
 import { type CallDeps, type CallFacts, RequestCall } from "./call/request-call.ts";
 import { corsHeaders, preflight } from "./operations/cors.ts";
 import { validatorHeaders } from "./operations/object-operations.ts";
@@ -110,7 +111,8 @@ class S3Surface implements Surface {
     const { options, served } = this;
     const { request } = served.exchange;
 
-    const place = placeOf(request.rawPath, request.headers.get("host") ?? "", options);
+    const named = placeOf(request.rawPath, request.headers.get("host") ?? "", options);
+    const place = options.dropsLeadingSlashes ? withSlashesDropped(named, request) : named;
     this.place = place;
     served.bucket = place.bucket;
     served.key = place.key;
@@ -355,14 +357,10 @@ function visitOf(
   };
 }
 
-type AddressOptions = Pick<S3Options, "domains" | "websiteDomains" | "dropsLeadingSlashes">;
+type AddressOptions = Pick<S3Options, "domains" | "websiteDomains">;
 
 /** Finds bucket and key of a path-style or virtual-host request. The key is as the client wrote it. */
-function placeOf(
-  rawPath: string,
-  host: string,
-  { domains, websiteDomains, dropsLeadingSlashes }: AddressOptions,
-): RequestAddress {
+function placeOf(rawPath: string, host: string, { domains, websiteDomains }: AddressOptions): RequestAddress {
   const decoded = decodePercent(rawPath);
   const path = decoded.startsWith("/") ? decoded.slice(1) : decoded;
 
@@ -373,15 +371,24 @@ function placeOf(
   for (const domain of domains) {
     if (name.length > domain.length + 1 && name.endsWith(`.${domain}`)) {
       const bucket = name.slice(0, -(domain.length + 1));
-      const key = dropsLeadingSlashes ? withoutLeadingSlashes(path) : path;
-      if (bucket !== "minio") return { bucket, key, hostBucket: bucket, isSite: false };
+      if (bucket !== "minio") return { bucket, key: path, hostBucket: bucket, isSite: false };
     }
   }
 
   const slash = path.indexOf("/");
   const bucket = slash < 0 ? path : path.slice(0, slash);
   const key = slash < 0 ? "" : path.slice(slash + 1);
-  return { bucket, key: dropsLeadingSlashes ? withoutLeadingSlashes(key) : key, hostBucket: "", isSite: false };
+  return { bucket, key, hostBucket: "", isSite: false };
+}
+
+/** Throws if the request is another server's. There `/a` and `a` are two keys, and one would replace the other here. */
+function withSlashesDropped(place: RequestAddress, { headers }: HttpRequest): RequestAddress {
+  if (!place.key.startsWith("/")) return place;
+
+  if (isReplicated(headers) || headers.has("x-minio-source-proxy-request")) {
+    throw invalidArgument("This server drops leading slashes, so it would take the key for another one.", "key");
+  }
+  return { ...place, key: withoutLeadingSlashes(place.key) };
 }
 
 function targetOf({ bucket, key }: RequestAddress): OperationTarget {

@@ -3,7 +3,7 @@ import { formatRfc3339 } from "#base/core/formats/go-time.ts";
 import { textOf } from "#base/core/formats/xml.ts";
 import type { RemoteClient, RemoteRequest } from "./client.ts";
 import { RemoteError } from "./errors.ts";
-import { AS_REPLICA, SOURCE_DELETE_MARKER, SOURCE_MTIME, type TargetKind } from "./replica.ts";
+import { AS_REPLICA, keepsAnyKey, SOURCE_DELETE_MARKER, SOURCE_MTIME, type TargetKind } from "./replica.ts";
 import { ReplicaTarget } from "./replica-target.ts";
 
 const TIMEOUT_MS = 10_000;
@@ -57,7 +57,7 @@ export async function probeTarget(
   const hasObjectLock = typeof lock === "string" && /<ObjectLockEnabled>\s*Enabled/.test(lock);
   const factsOf = (kind: TargetKind) => ({
     kind,
-    target: new ReplicaTarget(client, bucket, kind),
+    target: new ReplicaTarget(client, bucket, kind, keepsAnyKey(kind, server)),
     isVersioned,
     hasObjectLock,
     latencyMs,

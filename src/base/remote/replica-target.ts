@@ -16,6 +16,7 @@ import {
   bareEtag,
   HOLD_TIME,
   integrityHeaders,
+  isAmbiguousKey,
   NO_PROXY,
   REPLICATION_REQUEST,
   type Replica,
@@ -60,13 +61,22 @@ export class ReplicaTarget {
     readonly client: RemoteClient,
     readonly bucket: string,
     readonly kind: TargetKind,
+    private readonly keepsAnyKey = false,
   ) {}
+
+  /** Throws Unsendable if a request for the key could read, replace or remove the versions of another key. */
+  requireKey(key: string): void {
+    if (this.keepsAnyKey || !isAmbiguousKey(key)) return;
+
+    const message = `${this.client.host} may take a key that begins with / or ends with __XLDIR__ for another key`;
+    throw new RemoteError("Unsendable", message);
+  }
 
   /** Returns the same target for requests that name the generation of the sender's bucket. */
   forGeneration(generation: number): ReplicaTarget {
     if (this.scoped?.generation !== generation) {
       const client = this.client.withHeaders({ [BUCKET_GENERATION]: `${generation}` });
-      this.scoped = { generation, target: new ReplicaTarget(client, this.bucket, this.kind) };
+      this.scoped = { generation, target: new ReplicaTarget(client, this.bucket, this.kind, this.keepsAnyKey) };
     }
     return this.scoped.target;
   }
@@ -74,6 +84,8 @@ export class ReplicaTarget {
   /** Stores a version. An error of `content` is rethrown unchanged. */
   async put(replica: Replica, content: ReplicaContent, options: PutOptions = {}): Promise<PutResult> {
     const { key, versionId, checksum } = replica;
+    this.requireKey(key);
+
     const isPlain = this.kind === "s3";
     const headers = {
       ...replica.headers,
@@ -112,6 +124,8 @@ export class ReplicaTarget {
   /** Stores a delete marker. */
   async putMarker(marker: VersionRef, signal?: AbortSignal): Promise<PutResult> {
     const { key, versionId } = marker;
+    this.requireKey(key);
+
     const request = { method: "DELETE", bucket: this.bucket, key, signal } as const;
     if (this.kind === "s3") return this.stored(marker, await this.client.call(request));
 
@@ -127,6 +141,8 @@ export class ReplicaTarget {
 
   /** Removes a version or a delete marker. It succeeds if there is none. `modTimeNs` is that of the version. */
   async purge({ key, versionId, modTimeNs, holdTimeNs }: Purge, signal?: AbortSignal): Promise<void> {
+    this.requireKey(key);
+
     const headers = {
       ...AS_REPLICA,
       [SOURCE_MTIME]: formatRfc3339(BigInt(this.client.clock.nowMs()) * 1_000_000n),
@@ -144,6 +160,8 @@ export class ReplicaTarget {
 
   /** Sends tags, retention and hold of a version. Returns "missing" if the target does not have the version. */
   async copySettings(replica: Replica, signal?: AbortSignal): Promise<"copied" | "missing"> {
+    this.requireKey(replica.key);
+
     try {
       if (this.kind === "s3") await this.putSettings(replica, signal);
       else if (this.kind === "minio") await this.copyAtMinio(replica, signal);
@@ -169,6 +187,8 @@ export class ReplicaTarget {
 
   /** Returns what the target itself has under this id, or null. */
   async head(key: string, versionId: string, signal?: AbortSignal): Promise<RemoteVersion | null> {
+    this.requireKey(key);
+
     const headers = { ...NO_PROXY, "x-amz-tagging-directive": "ACCESS" };
     try {
       const request = { method: "HEAD", bucket: this.bucket, key, query: { versionId }, headers, signal } as const;

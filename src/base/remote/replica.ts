@@ -4,6 +4,19 @@ import { formatRfc3339 } from "#base/core/formats/go-time.ts";
 /** sherd and MinIO keep the id, time and ETag of a replica. Plain S3 assigns its own. */
 export type TargetKind = "sherd" | "minio" | "s3";
 
+/**
+ * Whether a server is known never to take a key for another one. `server` is its Server header. A sherd that drops
+ * leading slashes refuses such a key from other servers.
+ */
+export function keepsAnyKey(kind: TargetKind, server = ""): boolean {
+  return kind === "sherd" || server === "AmazonS3";
+}
+
+/** Whether MinIO takes the key for another one: `/a` for `a`, and `a__XLDIR__` for `a/`. It refuses other odd keys. */
+export function isAmbiguousKey(key: string): boolean {
+  return key.startsWith("/") || key.endsWith("__XLDIR__");
+}
+
 /** The generation of the sender's bucket. A site refuses the request of a peer if its own bucket has another one. */
 export const BUCKET_GENERATION = "x-sherd-bucket-generation";
 

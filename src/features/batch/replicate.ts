@@ -13,7 +13,7 @@ import { ConnectError, connect, hasBucket, type RemotePrefix, withRetries } from
 import { uploadSlots, VersionCopy } from "#base/remote/copy/version-copy.ts";
 import { contentHeaders, headVersion, needsCustomerKey, withTags } from "#base/remote/copy/version-details.ts";
 import { isRefusal } from "#base/remote/errors.ts";
-import { bareEtag } from "#base/remote/replica.ts";
+import { bareEtag, NO_PROXY } from "#base/remote/replica.ts";
 import type { Transport } from "#base/sys/net/transport.ts";
 import type { RequestOrigin } from "#domain/iam/principal.ts";
 import { rangesOf } from "#domain/object/context/prefix-ranges.ts";
@@ -101,7 +101,10 @@ async function placeOf(
     throw new BatchError(isRefused ? "Invalid" : "Offline", error.message);
   });
 
-  const place = { ...server, bucket, prefix: "", ...(type === "s3" && endpoint !== undefined ? { kind: type } : {}) };
+  // By this header a sherd that drops leading slashes knows a server's request, also if it is an ordinary upload.
+  const marked = server.kind === "sherd" ? server.client.withHeaders(NO_PROXY) : server.client;
+  const kind = type === "s3" && endpoint !== undefined ? type : server.kind;
+  const place = { ...server, client: marked, kind, bucket, prefix: "" };
   if (!(await hasBucket(place))) throw new BatchError(ifAbsent, `The bucket ${bucket} does not exist on ${name}.`);
   return place;
 }
@@ -155,6 +158,7 @@ class KeyCopier {
     const { to, copier } = this;
     if (!(await this.hasLabels(key, version))) return false;
 
+    copier.target.requireKey(this.folder + key);
     if (to.kind === "s3") {
       // A plain PUT that is repeated would add a version.
       const there = await withRetries(to, () => headVersion(to, this.folder + key, undefined));

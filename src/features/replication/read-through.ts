@@ -8,7 +8,7 @@ import { ConnectionShares } from "#base/core/connection-shares.ts";
 import { type ByteSource, sourceOf } from "#base/core/streams/byte-stream.ts";
 import { RemoteClient } from "#base/remote/client.ts";
 import { isRefusal, RemoteError } from "#base/remote/errors.ts";
-import { BUCKET_GENERATION } from "#base/remote/replica.ts";
+import { BUCKET_GENERATION, isAmbiguousKey } from "#base/remote/replica.ts";
 import { RESPONSE_BUFFER_BYTES, type Transport } from "#base/sys/net/transport.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import { UnreadableBucket } from "#domain/bucket/catalog.ts";
@@ -110,6 +110,7 @@ export class ReadThrough {
     for (const rule of this.ruleCache.match(bucket, wanted.key, null)) {
       const target = targets.find(({ arn }) => arn === rule.arn);
       if (target === undefined || !target.allowsReadThrough || target.kind === "s3") continue;
+      if (target.kind !== "sherd" && isAmbiguousKey(wanted.key)) continue;
 
       const { origin } = target.endpoint;
       if (hasKey && !origin.startsWith("https:")) continue;

@@ -5,7 +5,7 @@
 
 import { type ChecksumName, checksumAlgorithmOf, checksumToBase64, Digest } from "#base/codec/checksum.ts";
 import { RemoteError } from "#base/remote/errors.ts";
-import { bareEtag, type Replica } from "#base/remote/replica.ts";
+import { bareEtag, isAmbiguousKey, type Replica } from "#base/remote/replica.ts";
 import type { PutResult, ReplicaTarget } from "#base/remote/replica-target.ts";
 import type { PutOptions, ReplicaContent } from "#base/remote/replica-upload.ts";
 import { isReplaced } from "#domain/bucket/catalog.ts";
@@ -59,6 +59,9 @@ export async function sendVersion(transfer: VersionTransfer): Promise<Sent> {
 
 async function sendTo(transfer: VersionTransfer): Promise<Sent> {
   const { version, remote, targetState, key, signal } = transfer;
+  // MinIO cannot have the key. A purge that failed would stay queued for ever.
+  if (version.isPurged && remote.kind === "minio" && isAmbiguousKey(key)) return { outcome: "present" };
+
   const versionId = remote.kind === "minio" ? await idAtMinio(transfer) : version.versionId;
   const remoteId = remote.kind === "s3" ? noteOf(version, REMOTE_ID_KEY, targetState.target.arn) : versionId;
   if (version.isPurged) return await sendPurge(transfer, remoteId);

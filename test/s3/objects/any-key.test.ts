@@ -240,5 +240,14 @@ test("where leading slashes are dropped, as in MinIO, every operation drops them
   const document = "<Delete><Object><Key>//a</Key></Object></Delete>";
   await other.call("POST", "/bucket", { query: "delete", body: document, headers: md5Header(document) });
   expect(texts((await other.call("GET", "/bucket")).text, "Key")).toEqual(["copy"]);
+
+  // Another server means the key with its slash.
+  for (const kind of ["replication", "proxy"]) {
+    for (const method of ["GET", "PUT", "DELETE"]) {
+      const headers = { [`x-minio-source-${kind}-request`]: "true" };
+      const { text } = await other.call(method, "/bucket//copy", { query: "versionId=null", headers });
+      expect(text).toContain("drops leading slashes");
+    }
+  }
   await other.stop();
 });

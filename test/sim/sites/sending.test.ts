@@ -455,6 +455,44 @@ test("MinIO, whose copy rewrites a version in plaintext, gets the tags of an enc
   expect(sites.writes.at(-1)?.headers).toMatchObject({ [SSE]: "AES256", "x-amz-tagging-directive": "REPLACE" });
 });
 
+test("MinIO gets no request for a key that it takes for another, and a delete ends the failure", async () => {
+  const { sites, a, b, network } = await oneWay(null);
+  network.middlebox = asMinio;
+  await a.replicateTo(b, { target: { sherdKind: "minio" } });
+
+  for (const key of ["/k", "k__XLDIR__"]) {
+    const id = await a.put(key);
+    await a.tag(key, id, "changed");
+    const marker = await a.delete(key);
+    await sites.time.pass(5_000);
+    expect(await backlog(a)).toEqual([id, marker].map(() => expect.stringContaining("for another key")));
+
+    for (const versionId of [id, marker]) await a.delete(key, versionId);
+    await sites.settle();
+    expect([await backlog(a), await a.call("GET", key).catch(({ status }) => status)]).toEqual([[], 404]);
+  }
+
+  expect(network.sent.filter(({ target }) => /\/\/k|XLDIR/.test(target))).toEqual([]);
+});
+
+test.each([
+  ["sherd", "COMPLETED"],
+  ["AmazonS3", "COMPLETED"],
+  ["unknown", "FAILED"],
+])("a key that begins with a slash, for the server %s: %s", async (server, status) => {
+  const { sites, a, b, network } = await oneWay(null);
+  network.middlebox = async ({ target }, deliver) => {
+    if (server !== "sherd" && target.includes("deleteme")) return errorResponse(404, "NoSuchKey");
+    const response = await deliver();
+    return { ...response, headers: new Map([...response.headers, ["server", server]]) };
+  };
+  await a.replicateTo(b);
+
+  const id = await a.put("/k");
+  await sites.time.pass(5_000);
+  expect([await a.status("/k", id), (await b.versions("/k")).length]).toEqual([status, status === "FAILED" ? 0 : 1]);
+});
+
 test("plain S3 gets versions in order, and later changes by the ids that it assigned", async () => {
   const { sites, a, b, network } = await oneWay(null);
   let isRefusing = true;

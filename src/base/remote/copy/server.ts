@@ -3,7 +3,7 @@ import { OperatingError } from "#base/core/errors.ts";
 import { allChildren, firstChild, textOf, type XmlElement } from "#base/core/formats/xml.ts";
 import type { RemoteClient, RemoteRequest } from "../client.ts";
 import { isRefusal, RemoteError } from "../errors.ts";
-import type { TargetKind } from "../replica.ts";
+import { keepsAnyKey, type TargetKind } from "../replica.ts";
 
 /** With these waits a request outlasts a restart of its server. */
 const BACKOFF_MS = [250, 1_000, 2_000, 5_000, 10_000, 20_000];
@@ -17,6 +17,8 @@ export interface Server {
   readonly name: string;
   readonly client: RemoteClient;
   readonly kind: TargetKind;
+  /** It is known never to take a key for another one. Default: false. */
+  readonly keepsAnyKey?: boolean;
   /** Ends all requests and waits. */
   readonly signal: AbortSignal;
 }
@@ -69,7 +71,9 @@ export async function connect(
       client = client.inRegion(region);
       return greet(client);
     });
-    return { name, client, signal, kind: kindOf(headers) };
+
+    const kind = kindOf(headers);
+    return { name, client, signal, kind, keepsAnyKey: keepsAnyKey(kind, headers.get("server")) };
   } catch (cause) {
     if (!(cause instanceof RemoteError)) throw cause;
     const advice = cause.status === 403 ? `; check ${given.credentialsFrom}` : "";

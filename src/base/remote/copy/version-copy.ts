@@ -51,7 +51,7 @@ export class VersionCopy {
     private readonly folder = "",
   ) {
     const client = to.kind === "s3" ? to.client : to.client.withHeaders({ "x-sherd-import": "true" });
-    this.target = new ReplicaTarget(client, to.bucket, to.kind);
+    this.target = new ReplicaTarget(client, to.bucket, to.kind, to.keepsAnyKey);
   }
 
   /** The id by which the source knows a listed version. Of plain S3 only current objects are listed. */
