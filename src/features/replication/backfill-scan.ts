@@ -5,6 +5,8 @@ import { OperatingError } from "#base/core/errors.ts";
 import { FormatError } from "#base/core/format-error.ts";
 import { forEachLimit } from "#base/core/map-limit.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
+import { matchRules, type ReplicationRule } from "#domain/bucket/replication-rules.ts";
+import { isExcluded } from "#domain/bucket/versioning.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
 import { EXPIRED_KEY, isExpiryMarker, looksLikeExpiry } from "#domain/object/context/marker-origin.ts";
 import { REPLICA_KEY, REPLICA_TIME_KEY, timeEntry, timeOf } from "#domain/object/context/replication-meta.ts";
@@ -131,12 +133,32 @@ export function needsStatus(
   key: string,
   version: StoredVersion,
 ): boolean {
+  const rules = ruleCache.match(bucket, key, version.metaUsr.get(TAGGING_KEY) ?? "");
+  return rules.some((rule) => rule.arn === scan.arn && selects(rule, scan, version));
+}
+
+/** Whether the backfill that follows `scan` would queue this version, once a disabled rule is enabled again. */
+export function awaitsPausedRule(
+  { ruleCache, bucket }: Pick<ScanContext, "ruleCache" | "bucket">,
+  scan: Scan,
+  key: string,
+  version: StoredVersion,
+): boolean {
+  if (scan.kind !== "backfill" || isExcluded(bucket.versioning, key)) return false;
+
+  const resumed = ruleCache
+    .rules(bucket)
+    .filter((rule) => rule.arn === scan.arn && !rule.isEnabled && rule.existingObjects)
+    .map((rule) => ({ ...rule, isEnabled: true }));
+  return matchRules(resumed, key, version.metaUsr.get(TAGGING_KEY) ?? "").some((rule) => selects(rule, scan, version));
+}
+
+/** Whether the scan queues a version for which `rule` decides. */
+function selects(rule: ReplicationRule, scan: Scan, version: StoredVersion): boolean {
   if (isExpiryMarker(version)) return false;
+  if (version.isPurged || (version.isDeleteMarker && !rule.deleteMarkers)) return false;
 
   const { arn, olderThanMs } = scan;
-  const rule = ruleCache.match(bucket, key, version.metaUsr.get(TAGGING_KEY) ?? "").find((one) => one.arn === arn);
-  if (rule === undefined || version.isPurged || (version.isDeleteMarker && !rule.deleteMarkers)) return false;
-
   if (scan.kind === "resync") {
     const isOldEnough = olderThanMs === null || modTimeMs(version) < olderThanMs;
     return rule.existingObjects && isOldEnough && noteOf(version, RESYNC_KEY, arn) !== scan.id;

@@ -20,7 +20,7 @@ import type { JobTable } from "#store/jobs/job-table.ts";
 import type { TaskId, TaskJob, TaskKind, TaskPass, TaskShare } from "#store/jobs/task.ts";
 import type { TaskRunner } from "#store/jobs/task-runner.ts";
 import { queueName } from "#store/storage/xl-meta/outbox-queue.ts";
-import { needsStatus, scanPage } from "./backfill-scan.ts";
+import { awaitsPausedRule, needsStatus, scanPage } from "./backfill-scan.ts";
 import { changeScans, newScan, readScans, type Scan, scansPath } from "./backfill-state.ts";
 import type { RuleCache } from "./rule-cache.ts";
 import type { TargetStates } from "./target-states.ts";
@@ -108,9 +108,11 @@ export class Backfill implements TaskJob {
     const { ruleCache } = this.deps;
     if (ruleCache.rules(bucket).length === 0) return false;
 
-    return this.reconciled(bucket, this.knownScans(bucket.name)).some(
-      (scan) => (isScanning(scan) || scan.restartMs !== null) && needsStatus({ ruleCache, bucket }, scan, key, version),
-    );
+    const context = { ruleCache, bucket };
+    return this.reconciled(bucket, this.knownScans(bucket.name)).some((scan) => {
+      const isOpen = isScanning(scan) || scan.restartMs !== null;
+      return (isOpen && needsStatus(context, scan, key, version)) || awaitsPausedRule(context, scan, key, version);
+    });
   }
 
   /** Visits the watched buckets whose time has come, also on a node that has no lease. */

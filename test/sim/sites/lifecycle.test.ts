@@ -68,6 +68,23 @@ async function servedWithin(world: World, site: Deployment, ms: number): Promise
   return [...served];
 }
 
+test("a paused rule holds back what it will send when it is resumed, and nothing else", async () => {
+  const { world, source, archive } = await archived();
+  const filter = "<Prefix>k</Prefix>";
+  await source.replicateTo(archive, { filter, isDisabled: true });
+  await world.time.pass(SCANNED_MS);
+  for (const key of ["k-unsent", "other"]) await source.put(key, "new");
+
+  const served = async () => [await source.read("k"), await source.read("k-unsent"), await source.read("other")];
+  await source.setLifecycle(EXPIRE_ALL);
+  await world.time.pass(REPORTED_MS);
+  expect(await served()).toEqual([null, "new", null]);
+
+  await source.replicateTo(archive, { filter, isDisabled: true, enables: ["DeleteMarkerReplication"] });
+  await source.put("k-never-sent", "new");
+  expect(await source.read("k-never-sent")).toBeNull();
+});
+
 describe("lifecycle's marker stays on its site", () => {
   test("after an edit of the rule, its second scan, a resync, and a client's delete of it", async () => {
     const { world, source, archive } = await archived();
