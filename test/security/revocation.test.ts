@@ -158,6 +158,25 @@ test("root's keys stay root's under a new name, and a user of the old name neith
   expect((await startAs("third")).find(ofUser.accessKey)?.principal.parentUser).toBe("keeper");
 });
 
+test("root cannot take the name of a user, and its keys stay root's after the attempt", async () => {
+  const [at, one] = await withAnna();
+  const { accessKey } = await at.do(accessKeyOf(one, "app", ROOT.accessKey));
+  await at.do(followRootName(one));
+
+  const asAnna = iamOf(at.all, 1, "anna");
+  const refusal = await at.do(asAnna.start().then(() => followRootName(asAnna).catch((error: unknown) => error)));
+  expect(refusal).toMatchObject({ code: "NameInUse" });
+
+  // This start cannot read the users until it serves.
+  const late = iamOf(at.all, 1, "anna");
+  await at.do(followRootName(late).then(() => late.start()));
+  await at.all.time.pass(1_000);
+
+  const back = iamOf(at.all, 1);
+  await at.do(back.start().then(() => followRootName(back)));
+  expect(back.find(accessKey)?.principal.canonicalId).toBe(ROOT_ACCOUNT_ID);
+});
+
 test("T06: keys that another node makes while their user is removed count for nobody", async () => {
   const [at, one, two] = await withAnna();
   const made: string[] = [];

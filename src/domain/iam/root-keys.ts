@@ -7,6 +7,7 @@ import { messageOf } from "#base/core/message-of.ts";
 import { Pace } from "#base/core/pace.ts";
 import type { StoredIdentity } from "./documents.ts";
 import { BATCH, type IamChange, inBatches } from "./iam-change.ts";
+import { IamError } from "./iam-error.ts";
 import type { IamStore } from "./iam-store.ts";
 
 const NAME_PATH = "config/sherd-root-name";
@@ -14,9 +15,11 @@ const PARENTS_LOGGED_MAX = 20;
 
 /**
  * Moves the keys and records the name: now, or as soon as the identities are read and there is an access key. After a
- * failure, the next change of identities tries again. Does not throw.
+ * failure, the next change of identities tries again. Throws IamError with NameInUse if root has the name of a user.
  */
 export async function followRootName(iam: IamStore): Promise<void> {
+  if (iam.isLoaded) await refuseNameOfUser(iam);
+
   let isDue = true;
   const attempt = async (): Promise<void> => {
     if (!isDue || !iam.isLoaded || iam.state.identities.service.size === 0) return;
@@ -58,11 +61,29 @@ async function warnOfUnknownParents({ state, options: { root, log, clock } }: Ia
   }
 }
 
+async function recordedName(iam: IamStore): Promise<string | null> {
+  const stored = await iam.options.documents.read(NAME_PATH);
+  return stored === null ? null : Buffer.from(stored).toString();
+}
+
+/**
+ * Root's keys and the user's would have the same parent, and no later start could tell them apart. If the name is
+ * recorded already, that has happened, and another name would give them all to the user.
+ */
+async function refuseNameOfUser(iam: IamStore): Promise<void> {
+  const name = iam.options.root.accessKey;
+  if (!iam.state.identities.user.has(name) || (await recordedName(iam)) === name) return;
+
+  throw new IamError("NameInUse", `root cannot have the name of the user ${name}: set SHERD_ROOT_USER to another name`);
+}
+
 async function moveKeysToRoot(iam: IamStore): Promise<void> {
   const { documents, root, log } = iam.options;
-  const stored = await documents.read(NAME_PATH);
-  const oldName = stored === null ? null : Buffer.from(stored).toString();
+  const oldName = await recordedName(iam);
   if (oldName === root.accessKey) return;
+
+  // The start may have been unable to read the users.
+  await refuseNameOfUser(iam);
 
   if (oldName !== null) {
     let keys = 0;
