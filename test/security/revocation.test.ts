@@ -1,5 +1,5 @@
 /** Revocation under races, on one node and on four simulated ones, and the tokens of temporary keys. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { wholeBody } from "#api/s3/auth/signed-call.ts";
 import { isSignedBy, signToken } from "#base/core/formats/jwt.ts";
 import { sourceOf } from "#base/core/streams/byte-stream.ts";
@@ -175,6 +175,23 @@ test("root cannot take the name of a user, and its keys stay root's after the at
   const back = iamOf(at.all, 1);
   await at.do(back.start().then(() => followRootName(back)));
   expect(back.find(accessKey)?.principal.canonicalId).toBe(ROOT_ACCOUNT_ID);
+});
+
+test("root's keys follow its new name as soon as the drives can be written again", async () => {
+  const [at, one] = await withAnna();
+  const { accessKey } = await at.do(accessKeyOf(one, "app", ROOT.accessKey));
+  await at.do(followRootName(one));
+
+  const renamed = iamOf(at.all, 1, "keeper");
+  await at.do(renamed.start());
+  const outage = spyOn(renamed, "change").mockImplementation(() => Promise.reject(new Error("no write quorum")));
+  await at.do(followRootName(renamed));
+  await at.all.time.pass(5_000);
+  expect(renamed.find(accessKey)).toBeNull();
+
+  outage.mockRestore();
+  await at.all.time.pass(15_000);
+  expect(renamed.find(accessKey)?.principal.parentUser).toBe("keeper");
 });
 
 test("T06: keys that another node makes while their user is removed count for nobody", async () => {

@@ -66,7 +66,7 @@ export interface OpenedIdentities {
 
 export async function openIdentities(
   node: IamNode,
-  options: SessionLimits & { readonly rootUser: string; readonly rootPassword: string },
+  options: SessionLimits & { readonly rootUser: string; readonly rootPassword: string; readonly readOnly: boolean },
   readSettings: () => Promise<ProviderSettings>,
 ): Promise<OpenedIdentities> {
   const { documents, register, peers, clock, rng, log, loops, trust } = node;
@@ -80,7 +80,9 @@ export async function openIdentities(
   node.stops.add("services", () => iam.stop());
 
   await iam.start();
-  await followRootName(iam);
+  const renaming = await followRootName(iam);
+  if (options.readOnly) renaming.cancel(); // no retry could write
+  node.stops.add("services", () => renaming.stop());
 
   const wantsRestart = new Promise<"restart">((resolve, reject) => {
     const check = async (): Promise<void> => {

@@ -3,8 +3,10 @@
  * needs it, so root's name is recorded on the drives, and a start under another name moves the keys (ADR 0131).
  */
 import { crash } from "#base/core/assert.ts";
+import type { Backoff } from "#base/core/backoff.ts";
 import { messageOf } from "#base/core/message-of.ts";
 import { Pace } from "#base/core/pace.ts";
+import { type Loop, UNTIL_WOKEN } from "#base/observe/loops.ts";
 import type { StoredIdentity } from "./documents.ts";
 import { BATCH, type IamChange, inBatches } from "./iam-change.ts";
 import { IamError } from "./iam-error.ts";
@@ -12,31 +14,35 @@ import type { IamStore } from "./iam-store.ts";
 
 const NAME_PATH = "config/sherd-root-name";
 const PARENTS_LOGGED_MAX = 20;
+const RETRY: Backoff = { firstMs: 1_000, maxMs: 15_000 };
 
 /**
- * Moves the keys and records the name: now, or as soon as the identities are read and there is an access key. After a
- * failure, the next change of identities tries again. Throws IamError with NameInUse if root has the name of a user.
+ * Moves the keys and records the name: now, or as soon as the identities are read and there is an access key. Returns
+ * the loop that retries until then. Throws IamError with NameInUse if root has the name of a user.
  */
-export async function followRootName(iam: IamStore): Promise<void> {
+export async function followRootName(iam: IamStore): Promise<Loop> {
   if (iam.isLoaded) await refuseNameOfUser(iam);
 
-  let isDue = true;
-  const attempt = async (): Promise<void> => {
-    if (!isDue || !iam.isLoaded || iam.state.identities.service.size === 0) return;
-    isDue = false;
-    await moveKeysToRoot(iam);
-    warnOfUnknownParents(iam).catch(crash); // the start does not wait for it
-  };
-  const failed = (error: unknown): void => {
-    isDue = true;
-    iam.options.log.warn("cannot record the name of root", { message: messageOf(error) });
-  };
+  const { loops, log } = iam.options;
+  const loop = loops.add({
+    name: "root-name",
+    everyMs: () => (iam.isLoaded ? UNTIL_WOKEN : RETRY.maxMs),
+    retry: RETRY,
+    hasLongRounds: true,
+    async round() {
+      if (!iam.isLoaded || iam.state.identities.service.size === 0) return;
 
-  iam.changes.listen(() => {
-    attempt().catch(failed);
+      await moveKeysToRoot(iam);
+      loop.cancel();
+      warnOfUnknownParents(iam).catch(crash); // the start does not wait for it
+    },
+    onFailure: (error) => log.warn("cannot record the name of root", { message: messageOf(error) }),
   });
-  iam.firstRead?.then(attempt, attempt).catch(failed);
-  await attempt().catch(failed);
+
+  iam.changes.listen(() => loop.wake());
+  iam.firstRead?.then(() => loop.wake()).catch(crash);
+  await loop.runRound();
+  return loop;
 }
 
 /** MinIO records no name. If root had another one there, its keys are refused, and no client is told why. */
