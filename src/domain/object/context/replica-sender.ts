@@ -8,18 +8,22 @@ import {
   LOCK_HOLD_KEY,
   LOCK_MODE_KEY,
   LOCK_UNTIL_KEY,
+  legalHoldOf,
   mayChangeRetention,
   retentionOf,
 } from "#domain/bucket/object-lock.ts";
 import type { StoredVersion, VersionChange, VersionLookup } from "#store/erasure/store.ts";
 import { ObjectError } from "./errors.ts";
-import { isTombstone } from "./replication-meta.ts";
+import { isTombstone, SETTINGS, settingOf, timeOf } from "./replication-meta.ts";
 import type { Sender } from "./types.ts";
 import type { EqualRequest } from "./user-rights.ts";
 import { TAGGING_KEY } from "./version-info.ts";
 
 /** MetaSys entry, without a value, of a version or delete marker that `sherd import` has stored here. */
 const IMPORTED_KEY = "x-minio-internal-sherd-imported";
+/** MetaSys entries with the time that an import last gave to a lock. A lock with another time is not the import's. */
+const IMPORTED_LOCK_KEYS = { retention: `${IMPORTED_KEY}-retention`, legalHold: `${IMPORTED_KEY}-legalhold` };
+const LOCK_NAMES = ["retention", "legalHold"] as const;
 
 /** Lifecycle counts whole days, so a replica that is less late than this gains its sender little. */
 const LATE_MS = 86_400_000;
@@ -43,7 +47,8 @@ type OnVersion = Pick<EqualRequest, "action" | "orElse" | "headers">;
 
 /**
  * Returns the change to commit. Throws AccessDenied if the sender could not do the same to the stored version by
- * ordinary requests, and PreconditionFailed if an import would remove a version that no import has stored.
+ * ordinary requests, PreconditionFailed if an import would remove a version that no import has stored, and ObjectLocked
+ * if it would end a lock that no import has set.
  */
 export function changeBy(sender: Sender, change: VersionChange, at: LockedKey): VersionChange {
   if (change.kind === "delete-versions" || change.kind === "patch-versions") return change;
@@ -56,7 +61,12 @@ export function changeBy(sender: Sender, change: VersionChange, at: LockedKey): 
     requireNotDenied({ sender, bucket: at.bucket, key: at.key, held: aged }, { action: "s3:DeleteObject" });
   }
 
-  if (sender.kind !== "import" || change.kind === "patch") return change;
+  if (sender.kind !== "import") return change;
+  if (change.kind === "patch") {
+    if (held !== null) requireOwnLocksKept(held, patched(held.metaUsr, change.metaUsr ?? new Map()), at.nowMs);
+    return { ...change, metaSys: withImportedLocks(change.metaSys ?? new Map()) };
+  }
+
   if (change.kind !== "delete-version" && !isTombstone(change)) {
     return { ...change, metaSys: new Map(change.metaSys).set(IMPORTED_KEY, new Uint8Array(0)) };
   }
@@ -65,7 +75,41 @@ export function changeBy(sender: Sender, change: VersionChange, at: LockedKey): 
   if (held !== null && !held.metaSys.has(IMPORTED_KEY)) {
     throw new ObjectError("PreconditionFailed", "The version was not stored by an import.");
   }
+  if (held !== null) requireOwnLocksKept(held, new Map(), at.nowMs);
   return change;
+}
+
+/** An import's source knows nothing of a lock that a client has set here, so it cannot have lifted it. */
+function requireOwnLocksKept(held: StoredVersion, after: ReadonlyMap<string, string>, nowMs: number): void {
+  const isOwn = (name: (typeof LOCK_NAMES)[number]): boolean =>
+    settingOf(held, name).timeNs !== (timeOf(held.metaSys, IMPORTED_LOCK_KEYS[name]) ?? held.modTimeNs);
+  const endMs = (locks: ReadonlyMap<string, string>): number => Date.parse(retentionOf(locks)?.until ?? "") || 0;
+
+  const endsHold = legalHoldOf(held.metaUsr) === "ON" && legalHoldOf(after) !== "ON";
+  const shortens = endMs(held.metaUsr) > Math.max(nowMs, endMs(after));
+  if ((endsHold && isOwn("legalHold")) || (shortens && isOwn("retention"))) {
+    const message = "The version has a lock that was set on this server. An import does not lift it.";
+    throw new ObjectError("ObjectLocked", message, { versionId: held.versionId });
+  }
+}
+
+/** Returns the MetaSys of an import's patch, with the entries that mark the locks in it as imported. */
+function withImportedLocks(metaSys: ReadonlyMap<string, Uint8Array | null>): Map<string, Uint8Array | null> {
+  const marked = new Map(metaSys);
+  for (const name of LOCK_NAMES) {
+    const time = metaSys.get(SETTINGS[name].timeKey);
+    if (time !== undefined) marked.set(IMPORTED_LOCK_KEYS[name], time);
+  }
+  return marked;
+}
+
+function patched(before: ReadonlyMap<string, string>, patch: ReadonlyMap<string, string | null>): Map<string, string> {
+  const after = new Map(before);
+  for (const [name, value] of patch) {
+    if (value === null) after.delete(name);
+    else after.set(name, value);
+  }
+  return after;
 }
 
 /**
@@ -113,12 +157,7 @@ function requireRemoval(affected: Affected, nowMs: number): void {
 /** Only what differs counts: a sender repeats all settings with each change, and clears those that it leaves out. */
 function requireSettings(affected: Affected, patch: ReadonlyMap<string, string | null>, nowMs: number): void {
   const before = affected.held.metaUsr;
-  const after = new Map(before);
-  for (const [name, value] of patch) {
-    if (value === null) after.delete(name);
-    else after.set(name, value);
-  }
-
+  const after = patched(before, patch);
   const differs = (name: string): boolean => (before.get(name) ?? "") !== (after.get(name) ?? "");
 
   if (differs(TAGGING_KEY)) {
