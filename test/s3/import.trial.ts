@@ -36,6 +36,9 @@ const ODD_KEYS = [
   "dir/a",
   ...(IS_MINIO ? [] : ["..", "../plain/x", "a//b", "/a"]),
 ];
+const WITH_LOCK = { "x-amz-bucket-object-lock-enabled": "true" };
+const LONG_AGO = "2020-01-01T00:00:00Z";
+const FAR_AHEAD = "2090-01-01T00:00:00Z";
 const LIFECYCLE =
   "<LifecycleConfiguration><Rule><ID>r</ID><Status>Enabled</Status><Filter><Prefix>tmp/</Prefix></Filter>" +
   "<Expiration><Days>9</Days></Expiration></Rule></LifecycleConfiguration>";
@@ -46,6 +49,9 @@ const tagging = (value: string): string =>
   `<Tagging><TagSet><Tag><Key>k</Key><Value>${value}</Value></Tag></TagSet></Tagging>`;
 const versioning = (status: string): string =>
   `<VersioningConfiguration><Status>${status}</Status></VersioningConfiguration>`;
+const hold = (status: string): string => `<LegalHold><Status>${status}</Status></LegalHold>`;
+const retention = (mode: string, year: number): string =>
+  `<Retention><Mode>${mode}</Mode><RetainUntilDate>${year}-01-01T00:00:00Z</RetainUntilDate></Retention>`;
 const idOf = ({ headers }: Answer): string => headers.get("x-amz-version-id") ?? "";
 
 async function send(
@@ -93,6 +99,7 @@ function start(...args: string[]) {
   const env = {
     MC_HOST_old: host(from),
     MC_HOST_new: host(to),
+    MC_HOST_admin: `http://an-admin:admins-secret@127.0.0.1:${to.port}`,
     MC_HOST_wrong: host(to).replace(KEYS.secret, "wrong-secret"),
   };
   return Bun.spawn([...PROGRAM, ...args], { env, stdout: "pipe", stderr: "pipe" });
@@ -105,6 +112,25 @@ async function sherd(...args: string[]): Promise<{ code: number; text: string }>
 }
 
 const succeeded = (text: string) => ({ code: 0, text: expect.stringContaining(text) });
+const failed = (text: string) => ({ code: 1, text: expect.stringContaining(text) });
+
+/** Starts `--follow`, and waits for the end of its first pass. */
+async function follow(...operands: string[]): Promise<ReturnType<typeof start>> {
+  const follower = start("import", "--follow", ...operands);
+  let text = "";
+  for await (const block of follower.stdout.values({ preventCancel: true }))
+    if ((text += Buffer.from(block).toString()).includes("Up to date")) break;
+  return follower;
+}
+
+/** The locks of an object at the target, such as "GOVERNANCE 2099 ON". */
+async function locksOf(path: string): Promise<string> {
+  const { headers } = await send(to, "HEAD", path);
+  const [mode, until, held] = ["mode", "retain-until-date", "legal-hold"].map((name) =>
+    headers.get(`x-amz-object-lock-${name}`),
+  );
+  return [mode, until?.slice(0, 4), held === "ON" && held].filter(Boolean).join(" ");
+}
 
 beforeAll(async () => {
   [from, to] = await Promise.all([IS_MINIO ? startMinio(findMinio() ?? "minio") : startSherd(), startSherd()]);
@@ -171,7 +197,7 @@ test("verify names each later change, and --final applies them without touching 
   await send(from, "DELETE", "/plain/dir-");
   await send(from, "PUT", "/plain/sealed?tagging=", tagging("new"));
   const held = idOf(await send(from, "HEAD", "/locked/held"));
-  await send(from, "PUT", "/locked/held?legal-hold=", "<LegalHold><Status>OFF</Status></LegalHold>");
+  await send(from, "PUT", "/locked/held?legal-hold=", hold("OFF"));
   await send(from, "DELETE", `/locked/held?versionId=${held}`, "", BYPASS);
   const marker = /<DeleteMarker>.*?<VersionId>([^<]*)/.exec((await send(from, "GET", "/locked?versions=")).text)?.[1];
   await send(from, "DELETE", `/locked/many?versionId=${marker}`);
@@ -246,10 +272,7 @@ test("a later pass with --since does not bring back what an earlier one copied a
 test("--follow copies what is written while it runs, and --since does not bring back what clients deleted here", async () => {
   await send(from, "PUT", "/live");
   await send(from, "PUT", "/live/first", "1");
-  const follower = start("import", "--follow", "old/live", "new");
-  let text = "";
-  for await (const block of follower.stdout.values({ preventCancel: true }))
-    if ((text += Buffer.from(block).toString()).includes("Up to date")) break;
+  const follower = await follow("old/live", "new");
   if (IS_MINIO) {
     await send(from, "PUT", "/live/by%20event%2B", "2");
     await waitFor("the new key", async () => (await to.call("HEAD", "/live/by%20event%2B")).status === 200);
@@ -265,6 +288,172 @@ test("--follow copies what is written while it runs, and --since does not bring 
     404, 200,
   ]);
 });
+
+test("--follow stops when a client changes the target, but not for its own changes", async () => {
+  // Unlike root's replicas, those of this user have events.
+  const admin = new AdminClient(to);
+  const sealed = { secretKey: "admins-secret", status: "enabled" };
+  await admin.call("PUT", "add-user", { query: "accessKey=an-admin", sealed });
+  await admin.call("PUT", "set-user-or-group-policy", {
+    query: "isGroup=false&policyName=consoleAdmin&userOrGroup=an-admin",
+  });
+  await send(from, "PUT", "/switched");
+  await send(from, "PUT", "/switched/copied", "1");
+  await send(to, "PUT", "/unrelated");
+
+  const follower = await follow("old/switched", "admin");
+  await using _ = { [Symbol.asyncDispose]: async () => follower.kill() };
+  await send(to, "PUT", "/unrelated/k", "2");
+  await waitFor("the end of --follow", async () => {
+    await send(to, "DELETE", "/switched/by-client");
+    return follower.exitCode !== null;
+  });
+
+  const text = Buffer.concat(await Array.fromAsync(follower.stdout)).toString();
+  expect({ code: follower.exitCode, text }).toEqual(failed('a client has changed "switched/by-client"'));
+});
+
+test("an import neither lifts a lock that was set on the target nor removes its version", async () => {
+  await send(from, "PUT", "/own-locks", "", WITH_LOCK);
+  const ids = new Map<string, string>();
+  for (const key of ["held", "retained", "held-gone", "retained-gone", "imported-gone"]) {
+    ids.set(key, idOf(await send(from, "PUT", `/own-locks/${key}`, key)));
+  }
+  await sherd("import", "old/own-locks", "new");
+
+  await send(from, "PUT", "/own-locks/imported-gone?legal-hold=", hold("ON"));
+  await send(from, "PUT", "/own-locks/imported-gone?retention=", retention("GOVERNANCE", 2098));
+  await sherd("import", "old/own-locks", "new");
+  await send(from, "PUT", "/own-locks/imported-gone?legal-hold=", hold("OFF"));
+
+  for (const [key, id] of ids) {
+    if (key.startsWith("held")) await send(to, "PUT", `/own-locks/${key}?legal-hold=`, hold("ON"));
+    if (key.startsWith("retained"))
+      await send(to, "PUT", `/own-locks/${key}?retention=`, retention("GOVERNANCE", 2099));
+    if (key.endsWith("gone")) await send(from, "DELETE", `/own-locks/${key}?versionId=${id}`, "", BYPASS);
+  }
+  const ownLocks = () =>
+    Promise.all(["held", "retained", "held-gone", "retained-gone"].map((key) => locksOf(`/own-locks/${key}`)));
+  const expected = ["ON", "GOVERNANCE 2099", "ON", "GOVERNANCE 2099"];
+
+  const since = await sherd("import", "--final", "--since", LONG_AGO, "old/own-locks", "new");
+  expect(since).toEqual(succeeded("2 skipped, 3 only at new"));
+  expect(await ownLocks()).toEqual(expected);
+  expect(await locksOf("/own-locks/imported-gone")).toBe("GOVERNANCE 2098 ON");
+
+  expect(await sherd("import", "--final", "old/own-locks", "new")).toEqual(failed("1 removed, 4 not moved"));
+  expect(await ownLocks()).toEqual(expected);
+});
+
+test.each([
+  ["old", FAR_AHEAD],
+  ["recent", LONG_AGO],
+])("--since adds locks to %s versions, keeps their tags, and names what still differs", async (age, since) => {
+  const bucket = `/${age}-versions`;
+  await send(from, "PUT", bucket, "", WITH_LOCK);
+  for (const key of ["held", "longer", "weaker", "tags-here", "tags-there"]) {
+    await send(from, "PUT", `${bucket}/${key}`, key, { "x-amz-tagging": "k=first" });
+  }
+  const byTag = LIFECYCLE.replace("<Prefix>tmp/</Prefix>", "<Tag><Key>k</Key><Value>first</Value></Tag>");
+  await send(from, "PUT", `${bucket}?lifecycle=`, byTag);
+  await sherd("import", `old${bucket}`, "new");
+
+  await send(from, "PUT", `${bucket}/held?legal-hold=`, hold("ON"));
+  await send(to, "PUT", `${bucket}/held?retention=`, retention("GOVERNANCE", 2097));
+  await send(from, "PUT", `${bucket}/longer?retention=`, retention("COMPLIANCE", 2099));
+  await send(to, "PUT", `${bucket}/longer?retention=`, retention("GOVERNANCE", 2097));
+  await send(from, "PUT", `${bucket}/weaker?retention=`, retention("COMPLIANCE", 2097));
+  await send(to, "PUT", `${bucket}/weaker?retention=`, retention("GOVERNANCE", 2099));
+  await send(from, "PUT", `${bucket}/tags-here?legal-hold=`, hold("ON"));
+  await send(to, "PUT", `${bucket}/tags-here?tagging=`, tagging("client"));
+  await send(from, "PUT", `${bucket}/tags-there?tagging=`, tagging("last"));
+
+  const { code, text } = await sherd("import", "--final", "--since", since, `old${bucket}`, "new");
+  expect(code).toBe(1);
+  const named = [...text.matchAll(/^not moved: ".*?\/(.*?)"/gm)].map(([, key]) => key);
+  expect(named.sort()).toEqual(["tags-here", "tags-there", "weaker"]);
+  expect(text).toContain('not moved: "lifecycle of bucket');
+  expect((await to.call("GET", bucket, { query: "lifecycle=" })).status).toBe(404);
+  await send(from, "DELETE", `${bucket}?lifecycle=`);
+
+  const keys = ["held", "longer", "weaker", "tags-here"];
+  const locks = await Promise.all(keys.map((key) => locksOf(`${bucket}/${key}`)));
+  expect(locks).toEqual(["GOVERNANCE 2097 ON", "COMPLIANCE 2099", "GOVERNANCE 2099", "ON"]);
+  const tags = await Promise.all(keys.map((key) => send(to, "GET", `${bucket}/${key}?tagging=`)));
+  expect(tags.flatMap((answer) => texts(answer.text, "Value"))).toEqual(["first", "first", "first", "client"]);
+});
+
+test("--since names the versions that it skips or copies, and fails if the source protects a skipped one", async () => {
+  await send(from, "PUT", "/named", "", WITH_LOCK);
+  const free = idOf(await send(from, "PUT", "/named/free", "1"));
+  const held = idOf(await send(from, "PUT", "/named/held", "2"));
+  await sherd("import", "old/named", "new");
+  await send(from, "PUT", "/named/held?legal-hold=", hold("ON"));
+  await send(to, "DELETE", `/named/free?versionId=${free}`);
+  await send(to, "DELETE", `/named/held?versionId=${held}`);
+
+  const skipping = await sherd("import", "--final", "--since", FAR_AHEAD, "old/named", "new");
+  expect(skipping).toEqual(failed(`not moved: "named/held" version ${held}`));
+  expect(skipping.text).toContain(`note: "named/free" version ${free}: skipped`);
+
+  const copying = await sherd("import", "--final", "--since", LONG_AGO, "old/named", "new");
+  expect(copying).toEqual(succeeded(`note: "named/free" version ${free}: copied`));
+});
+
+test("--since brings back no user, key, attachment, bucket or setting, and names each", async () => {
+  const [old, here] = [new AdminClient(from), new AdminClient(to)];
+  const attach = (admin: AdminClient, user: string, policy: string) =>
+    admin.call("PUT", "set-user-or-group-policy", { query: `isGroup=false&policyName=${policy}&userOrGroup=${user}` });
+  for (const user of ["removed", "detached", "revoked", "same"]) {
+    await old.call("PUT", "add-user", {
+      query: `accessKey=${user}`,
+      sealed: { secretKey: "a-secret", status: "enabled" },
+    });
+    await attach(old, user, "readwrite");
+  }
+  await old.call("PUT", "add-service-account", {
+    sealed: { targetUser: "same", accessKey: "removed-key", secretKey: "a-secret" },
+  });
+  for (const bucket of ["/dropped", "/ruled", "/late-rules"]) await send(from, "PUT", bucket);
+  for (const bucket of ["/ruled", "/late-rules"]) await send(from, "PUT", `${bucket}?lifecycle=`, LIFECYCLE);
+  await send(from, "PUT", "/ruled?tagging=", tagging("bucket"));
+  await sherd("import", "old", "new");
+
+  await here.call("DELETE", "remove-user", { query: "accessKey=removed" });
+  await here.call("DELETE", "delete-service-account", { query: "accessKey=removed-key" });
+  await attach(here, "detached", "");
+  await attach(old, "revoked", "");
+  await send(to, "DELETE", "/dropped");
+  await send(to, "DELETE", "/ruled?tagging=");
+  await send(to, "PUT", "/ruled?lifecycle=", LIFECYCLE.replace("tmp/", "own/"));
+
+  const { code, text } = await sherd("import", "--final", "--since", FAR_AHEAD, "old", "new");
+  expect(code).toBe(1);
+  // Names with a slash are the versions of other tests.
+  expect([...text.matchAll(/^not moved: "([^"/]*)"/gm)].map(([, subject]) => subject).sort()).toEqual([
+    "access key removed-key",
+    "bucket dropped",
+    "lifecycle of bucket ruled",
+    "policies of user detached",
+    "policies of user removed",
+    "policies of user revoked",
+    "tagging of bucket ruled",
+    "user removed",
+  ]);
+
+  for (const user of ["removed", "removed-key", "detached"]) {
+    const keys = { user, secret: "a-secret", region: "us-east-1" };
+    expect((await to.call("GET", "/ruled", { keys })).status).toBe(403);
+  }
+  expect((await to.call("HEAD", "/dropped")).status).toBe(404);
+  expect((await send(to, "GET", "/ruled?lifecycle=")).text).toContain("own/");
+  expect((await send(to, "GET", "/late-rules?lifecycle=")).text).toContain("tmp/");
+});
+
+if (IS_MINIO)
+  test("swapped operands are refused", async () => {
+    expect(await sherd("import", "--final", "new", "old")).toEqual(failed("old is not a sherd server"));
+  });
 
 test("an import reaches the second site, and --final keeps what clients wrote there", async () => {
   const siteOf = ({ port }: Server) => ({

@@ -75,7 +75,7 @@ test("an export of identities whose members are too large together is refused", 
 
   const source = sourceWith(() => archive);
   const tally = new ImportTally({ found: () => undefined, progressed: () => undefined });
-  const copied = copyIdentities(source, source, { onlyNew: false, revokes: false }, tally);
+  const copied = copyIdentities(source, source, { isInUse: false, revokes: false }, tally);
   await expect(copied).rejects.toThrow("cannot be read");
 });
 
@@ -83,7 +83,7 @@ test("an export of identities cannot understate a member", async () => {
   const archive = Buffer.from(zipSync({ "iam-assets/users.json": Buffer.from("{}".padEnd(100_000)) }));
   const source = sourceWith(() => archive);
   const tally = new ImportTally({ found: () => undefined, progressed: () => undefined });
-  const copy = () => copyIdentities(source, source, { onlyNew: false, revokes: false }, tally);
+  const copy = () => copyIdentities(source, source, { isInUse: false, revokes: false }, tally);
   await copy();
 
   archive.writeUInt32LE("{}".length, archive.lastIndexOf("PK\x01\x02") + 24);

@@ -140,7 +140,7 @@ export const FLAGS = {
   final: { help: "copy and delete until both sides are equal, then apply lifecycle rules and quotas" },
   since: {
     value: "TIME",
-    help: "with --final, after clients have switched: copy only versions written from this time on",
+    help: "with --final, after clients have switched: copy the versions written from this time on, add locks, and name other differences",
   },
   workers: { value: "N", help: "keys that are processed at once (default 16)" },
   detach: { help: "start it, and do not wait for it to finish" },

@@ -53,19 +53,30 @@ export async function createBucket(from: RemotePrefix, to: RemotePrefix): Promis
   return true;
 }
 
-/** Copies the settings of one stage. A setting that the source does not have is left at the target, with a note. */
+/**
+ * Copies the settings of one stage. A setting that the source does not have is left at the target, with a note.
+ * `isInUse`: clients use the target, so a setting that differs may have been changed there, and is only reported.
+ */
 export async function copyBucketSettings(
   from: RemotePrefix,
   to: RemotePrefix,
-  stage: Stage,
+  { stage, isInUse }: { readonly stage: Stage; readonly isInUse: boolean },
   tally: ImportTally,
 ): Promise<void> {
   for (const setting of SETTINGS.filter((one) => one.stage === stage)) {
     const subject = `${setting.name} of bucket ${from.bucket}`;
     try {
       const [wanted, present] = await Promise.all([read(from, setting), read(to, setting)]);
-      if (wanted !== null && !isSame(wanted, present)) await write(to, setting, wanted);
-      if (wanted === null && present !== null) tally.note(subject, `only ${to.name} has this setting`);
+      if (wanted === null ? present === null : isSame(wanted, present)) continue;
+
+      // No earlier pass has copied a late setting, so it is not missing because somebody has removed it. But a rule
+      // that selects by tags could expire a version whose new tags were not moved.
+      const mayMisfire = tally.counts.problems > 0 && wanted?.includes("<Tag>") === true;
+      const mayWrite = !isInUse || (stage === "late" && present === null && !mayMisfire);
+      const mayBeRevoked = isInUse && setting === POLICY;
+      if (wanted === null && !mayBeRevoked) tally.note(subject, `only ${to.name} has this setting`);
+      else if (wanted !== null && mayWrite) await write(to, setting, wanted);
+      else tally.problem(subject, `it differs at ${from.name}; ${to.name} keeps its own`);
     } catch (error) {
       if (!isPermanent(error)) throw error;
       tally.problem(subject, error.message);

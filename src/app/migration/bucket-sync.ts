@@ -15,7 +15,7 @@ import {
 } from "#base/remote/copy/listing.ts";
 import { type RemotePrefix, withRetries } from "#base/remote/copy/server.ts";
 import { VersionCopy } from "#base/remote/copy/version-copy.ts";
-import { type Headers, headVersion, needsCustomerKey } from "#base/remote/copy/version-details.ts";
+import { type Headers, headVersion, isLocked, needsCustomerKey } from "#base/remote/copy/version-details.ts";
 import { isRefusal, RemoteError } from "#base/remote/errors.ts";
 import type { ListScope } from "#base/remote/list-page.ts";
 import { MigrationError } from "./errors.ts";
@@ -30,7 +30,10 @@ const NS_PER_MS = 1_000_000n;
 export interface SyncRules {
   /** Whether imported versions that the source no longer has are removed. */
   readonly removes: boolean;
-  /** Clients use the target already: versions older than this, and settings, are left as they are there. */
+  /**
+   * Clients use the target already, so a difference may be their change. Only versions from this time on are copied.
+   * Locks are added and never lifted, and other differences are reported.
+   */
   readonly sinceMs: number | null;
   readonly workers: number;
   readonly uploads: Semaphore;
@@ -159,12 +162,12 @@ export class BucketSync {
     const { sinceMs } = this.rules;
     if (copy !== undefined && isCopyOf(version, copy)) {
       if (hasSameSettings(version, copy)) return "equal";
-      if (sinceMs !== null && version.modTimeMs < sinceMs) return version.settings === null ? "equal" : "skipped";
+      if (sinceMs !== null) return await this.addLocks(key, version, tally);
       return (await this.copier.copySettings(key, version)) ? "updated" : "equal";
     }
 
-    if (sinceMs !== null && version.modTimeMs < sinceMs) return "skipped";
-    if (this.delivered.has(writeOf(key, version))) return "skipped";
+    const wasDelivered = version.modTimeMs < (sinceMs ?? 0) || this.delivered.has(writeOf(key, version));
+    if (wasDelivered) return await this.skipDeleted(key, version, tally);
     if (copy !== undefined && version.versionId !== "null") {
       throw new RemoteError("BadResponse", `${this.to.name} has other content under this version id`);
     }
@@ -186,7 +189,46 @@ export class BucketSync {
       etagIsNoDigest: () =>
         tally.note(this.nameOf(key), "copied, but its ETag is not the MD5 of its content", version.versionId),
     });
-    return outcome === "stored" ? "copied" : outcome;
+    if (outcome !== "stored") return outcome;
+
+    // The target cannot tell a version that has not arrived from one that --follow has copied and a client deleted.
+    if (sinceMs !== null) {
+      tally.note(
+        this.nameOf(key),
+        `copied; delete it again if a client had done so at ${this.to.name}`,
+        version.versionId,
+      );
+    }
+    return "copied";
+  }
+
+  private async addLocks(
+    key: string,
+    version: RemoteListedVersion,
+    tally: ImportTally,
+  ): Promise<"equal" | "updated" | "skipped"> {
+    const outcome = await this.copier.addLocks(key, version);
+    if (outcome === "equal") return "equal";
+
+    const isAdded = outcome === "added";
+    const reason = isAdded ? `locked as at ${this.from.name}` : `skipped: ${this.to.name} keeps its stronger lock`;
+    tally.note(this.nameOf(key), reason, version.versionId);
+    return isAdded ? "updated" : "skipped";
+  }
+
+  /** Reports a version that a client has deleted or replaced at the target. Throws if the source protects it. */
+  private async skipDeleted(key: string, version: RemoteListedVersion, tally: ImportTally): Promise<"skipped"> {
+    const { from, to } = this;
+    const reason = `it was deleted or replaced at ${to.name}`;
+
+    const head = () => headVersion(from, key, this.copier.idAtSource(version));
+    const headers = version.settings === "" ? null : await withRetries(from, head);
+    if (headers !== null && isLocked(headers, to.client.clock.nowMs())) {
+      throw new RemoteError("BadResponse", `${reason}, but is locked at ${from.name}`);
+    }
+
+    tally.note(this.nameOf(key), `skipped: ${reason}`, version.versionId);
+    return "skipped";
   }
 
   private noteDelivered(key: string, version: RemoteListedVersion): void {
@@ -210,9 +252,15 @@ export class BucketSync {
     // again.
     if ((await withRetries(from, () => headVersion(from, key, this.copier.idAtSource(copy)))) !== null) return;
 
+    // Clients rely on the locks that they see, whoever has set them.
+    if (this.rules.sinceMs !== null && isLocked(there, to.client.clock.nowMs())) {
+      tally.note(this.nameOf(key), `deleted at ${from.name}, but kept because it is locked`, versionId);
+      return tally.add("onlyAtTarget");
+    }
+
     // The end of the listed millisecond covers the version's exact time, and spares a null version that is newer.
     const modTimeNs = BigInt(modTimeMs + 1) * NS_PER_MS - 1n;
-    // The source has deleted the version, so a hold on it has ended there.
+    // The source has deleted the version, so a hold on it has ended there. The target keeps one that was set there.
     const wasHeld = there.get("x-amz-object-lock-legal-hold") === "ON";
     const holdTimeNs = wasHeld ? BigInt(Date.parse(there.get("date") ?? "") + 1_000) * NS_PER_MS : null;
 

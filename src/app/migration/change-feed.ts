@@ -17,11 +17,13 @@ const RECONNECT_MS = 5_000;
 const EVENTS = ["s3:ObjectCreated:*", "s3:ObjectRemoved:*"];
 
 const NAME = z.string().max(NAME_LENGTH_MAX);
-const LINE = z.object({
-  Records: z
-    .array(z.object({ s3: z.object({ bucket: z.object({ name: NAME }), object: z.object({ key: NAME }) }) }))
-    .nullable(),
+const RECORD = z.object({
+  s3: z.object({ bucket: z.object({ name: NAME }), object: z.object({ key: NAME }) }),
+  source: z.object({ userAgent: z.string().optional() }).optional(),
 });
+const LINE = z.object({ Records: z.array(RECORD).nullable() });
+
+type EventRecord = z.infer<typeof RECORD>;
 
 export class ChangeFeed {
   private openStreams = 0;
@@ -38,10 +40,10 @@ export class ChangeFeed {
 
   /**
    * Calls `sync` for changed keys, never twice at once for one key. Rejects when the source's signal aborts, and with
-   * the first error of `sync`.
+   * the first error of `sync`. Changes by a User-Agent that matches `ignored` are left out.
    */
-  async run(workers: number, sync: (bucket: string, key: string) => Promise<void>): Promise<void> {
-    const { client, signal } = this.source;
+  async run(workers: number, sync: (bucket: string, key: string) => Promise<void>, ignored?: RegExp): Promise<void> {
+    const { client, prefix, signal } = this.source;
     signal.throwIfAborted();
     const ended = Promise.withResolvers<never>();
     signal.addEventListener("abort", () => ended.reject(signal.reason));
@@ -58,15 +60,20 @@ export class ChangeFeed {
     });
     queue.start();
 
+    const enqueue = ({ s3, source }: EventRecord): void => {
+      if (ignored?.test(source?.userAgent ?? "") === true) return;
+      if (s3.object.key.startsWith(prefix)) queue.add(`${s3.bucket.name}/${s3.object.key}`);
+    };
+
     try {
-      await Promise.all([ended.promise, ...EVENTS.map((events) => this.listen(events, queue))]);
+      await Promise.all([ended.promise, ...EVENTS.map((events) => this.listen(events, enqueue))]);
     } finally {
       await queue.stop();
     }
   }
 
-  private async listen(events: string, queue: KeyQueue): Promise<void> {
-    const { client, bucket, prefix, signal } = this.source;
+  private async listen(events: string, onRecord: (record: EventRecord) => void): Promise<void> {
+    const { client, bucket, signal } = this.source;
     const query = { events, prefix: "", suffix: "", ping: "10" };
 
     for (;;) {
@@ -83,7 +90,7 @@ export class ChangeFeed {
 
         isOpen = true;
         this.openStreams++;
-        await enqueueAll(response.body, prefix, queue);
+        await readRecords(response.body, onRecord);
       } catch (error) {
         if (!(error instanceof RemoteError)) throw error;
         if (!error.isRetryable) return;
@@ -97,23 +104,17 @@ export class ChangeFeed {
 }
 
 /** Reads events until the stream ends, or has a line that is too long. */
-async function enqueueAll(stream: ByteSource, prefix: string, queue: KeyQueue): Promise<void> {
+async function readRecords(stream: ByteSource, onRecord: (record: EventRecord) => void): Promise<void> {
   let rest = Buffer.alloc(0);
   for (let block = await stream.next(); block !== null && rest.length < LINE_BYTES_MAX; block = await stream.next()) {
     rest = Buffer.concat([rest, block]);
     const end = rest.lastIndexOf("\n") + 1;
-    for (const line of rest.toString("utf8", 0, end).split("\n")) enqueue(line, prefix, queue);
+    for (const record of rest.toString("utf8", 0, end).split("\n").flatMap(recordsIn)) onRecord(record);
     rest = rest.subarray(end);
   }
 }
 
-function enqueue(line: string, prefix: string, queue: KeyQueue): void {
-  for (const { s3 } of recordsIn(line)) {
-    if (s3.object.key.startsWith(prefix)) queue.add(`${s3.bucket.name}/${s3.object.key}`);
-  }
-}
-
-function recordsIn(line: string): NonNullable<z.infer<typeof LINE>["Records"]> {
+function recordsIn(line: string): EventRecord[] {
   try {
     return LINE.parse(JSON.parse(line)).Records ?? [];
   } catch {

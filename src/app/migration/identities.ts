@@ -46,8 +46,8 @@ const HOLDERS: Readonly<Record<string, string>> = {
 };
 
 export interface IdentityRules {
-  /** Entries that the target has are left as they are, because they may have been changed there. */
-  readonly onlyNew: boolean;
+  /** Clients use the target, so an entry may have been changed or removed there. Differences are only reported. */
+  readonly isInUse: boolean;
   /** A user or group that has no policies at the source loses those at the target. */
   readonly revokes: boolean;
 }
@@ -58,8 +58,9 @@ export async function copyIdentities(
   rules: IdentityRules,
   tally: ImportTally,
 ): Promise<void> {
-  const { onlyNew, revokes } = rules;
+  const { isInUse, revokes } = rules;
   const [source, target] = await Promise.all([exportOf(from), exportOf(to)]);
+  const differs = `it differs at ${from.name}; ${to.name} keeps its own`;
 
   for (const { file, noun, fields } of FILES) {
     const wanted = new Map(source(file));
@@ -69,12 +70,15 @@ export async function copyIdentities(
     const normalized = (entry: Entry): string => canonical(fields.map((field) => ({ [field]: entry[field] })));
     const changed = [...wanted].filter(([name, entry]) => {
       const there = present.get(name);
-      return there === undefined || (!onlyNew && normalized(there) !== normalized(entry));
+      return there === undefined || normalized(there) !== normalized(entry);
     });
 
     let failed = 0;
     for (let at = 0; at < changed.length; at += ENTRIES_PER_REQUEST) {
-      const failures = await importEntries(to, file, changed.slice(at, at + ENTRIES_PER_REQUEST));
+      const batch = changed.slice(at, at + ENTRIES_PER_REQUEST);
+      const failures = isInUse
+        ? batch.map(([name]) => ({ name, error: present.has(name) ? differs : `only ${from.name} has it` }))
+        : await importEntries(to, file, batch);
       for (const { name, error } of failures) tally.problem(`${noun} ${name}`, error);
       failed += failures.length;
     }
@@ -82,11 +86,14 @@ export async function copyIdentities(
 
     for (const [name, entry] of present) {
       const subject = `${noun} ${name}`;
+      const isRevoked = revokes && source(HOLDERS[file] ?? "").has(name);
       if (wanted.has(name)) {
         const members = new Set(membersOf(wanted.get(name)));
         const extra = membersOf(entry).filter((one) => !members.has(one));
         for (const member of extra) tally.note(subject, `${member} is a member only at ${to.name}`);
-      } else if (revokes && source(HOLDERS[file] ?? "").has(name)) {
+      } else if (isRevoked && isInUse) {
+        tally.problem(subject, differs);
+      } else if (isRevoked) {
         await detachPolicies(to, name, file === "group_mappings.json");
         tally.note(subject, `detached, because it has none at ${from.name}`);
       } else {

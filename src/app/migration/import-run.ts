@@ -19,7 +19,12 @@ const USAGE = z.object({
   bucketsUsageInfo: z.record(z.string(), z.object({ objectsCount: z.number(), versionsCount: z.number().default(0) })),
 });
 
+const USER_AGENT = "sherd-import";
+/** The agents in the target's events that are no clients: an import, and the server's own lifecycle. */
+const NO_CLIENT = new RegExp(`^(?:${USER_AGENT}|Internal)`);
+
 export class Import {
+  private readonly to: RemotePrefix;
   private readonly rules: SyncRules;
   /** By the bucket's name at the source. A bucket is here once it exists at the target with its settings. */
   private readonly buckets = new Map<string, BucketSync>();
@@ -28,10 +33,17 @@ export class Import {
   /** The buckets of both sides are empty for an import of the whole server. */
   constructor(
     private readonly from: RemotePrefix,
-    private readonly to: RemotePrefix,
+    to: RemotePrefix,
     rules: Omit<SyncRules, "uploads">,
   ) {
-    if (to.kind === "s3") throw new MigrationError("WrongTarget", `${to.name} is not a sherd server`);
+    if (to.kind !== "sherd") {
+      throw new MigrationError(
+        "WrongTarget",
+        `${to.name} is not a sherd server: name the source first, and sherd second`,
+      );
+    }
+
+    this.to = { ...to, client: to.client.withHeaders({ "user-agent": USER_AGENT }) };
     this.rules = { ...rules, uploads: uploadSlots() };
     this.feed = new ChangeFeed(from);
   }
@@ -48,7 +60,7 @@ export class Import {
       throw new MigrationError("NoSuchBucket", `${from.name} has no bucket ${from.bucket}`);
     }
 
-    const how = { onlyNew: this.rules.sinceMs !== null, revokes: this.revokes };
+    const how = { isInUse: this.isInUse, revokes: this.rules.removes };
     if (from.bucket === "" && from.kind !== "s3") {
       await reported("identities", tally, () => copyIdentities(from, to, how, tally));
     }
@@ -60,6 +72,8 @@ export class Import {
     for (const name of names) {
       await reported(`bucket ${name}`, tally, async () => {
         const sync = await this.prepare(name, tally);
+        if (sync === null) return;
+
         await sync.pass(tally);
         tally.add("buckets");
       });
@@ -74,7 +88,9 @@ export class Import {
   /** Copies the settings that had to wait for the end of the move. Call it after `pass`. */
   async finish(tally: ImportTally): Promise<void> {
     if (!this.copiesSettings) return;
-    for (const { from, to } of this.buckets.values()) await copyBucketSettings(from, to, "late", tally);
+
+    const how = { stage: "late", isInUse: this.isInUse } as const;
+    for (const { from, to } of this.buckets.values()) await copyBucketSettings(from, to, how, tally);
   }
 
   /** Copies keys as the source reports their changes, until the signal aborts. */
@@ -88,6 +104,18 @@ export class Import {
         tally.problem(`${bucket}/${key}`, error.message);
       }
     });
+  }
+
+  /** Reports each key that a client changes in an imported bucket at the target, until the signal aborts. */
+  watchTarget(onChange: (name: string) => void): Promise<void> {
+    // The stream of the whole server, because the bucket may not exist yet.
+    const feed = new ChangeFeed({ ...this.to, bucket: "" });
+    const report = (bucket: string, key: string): Promise<void> => {
+      const isImported = this.to.bucket === "" ? this.buckets.has(bucket) : bucket === this.to.bucket;
+      if (isImported) onChange(`${bucket}/${key}`);
+      return Promise.resolve();
+    };
+    return feed.run(1, report, NO_CLIENT);
   }
 
   /**
@@ -121,21 +149,29 @@ export class Import {
     return this.from.kind !== "s3" && this.from.prefix === "";
   }
 
-  /** Rights that the source does not grant are withdrawn, unless clients use the target already. */
-  private get revokes(): boolean {
-    return this.rules.removes && this.rules.sinceMs === null;
+  /** Whether clients use the target already. */
+  private get isInUse(): boolean {
+    return this.rules.sinceMs !== null;
   }
 
-  private async prepare(name: string, tally: ImportTally): Promise<BucketSync> {
+  /** Returns null if the bucket is left out. */
+  private async prepare(name: string, tally: ImportTally): Promise<BucketSync | null> {
     const from = { ...this.from, bucket: name };
     const to = { ...this.to, bucket: this.to.bucket || name };
-    const isNew = await createBucket(from, to);
+    const { isInUse, copiesSettings } = this;
 
-    if (this.revokes && this.copiesSettings) await removeRevokedPolicy(from, to, tally);
-    if (from.kind === "s3") {
-      await copyObjectLock(from, to);
-    } else if (isNew || (this.copiesSettings && this.rules.sinceMs === null)) {
-      await copyBucketSettings(from, to, "early", tally);
+    if (isInUse && !(await hasBucket(to))) {
+      const command = `sherd import ${from.name}/${name} ${to.name}/${to.bucket}`;
+      tally.problem(`bucket ${name}`, `only ${from.name} has it. Unless it was removed at ${to.name}, run ${command}`);
+      this.buckets.delete(name);
+      return null;
+    }
+
+    const isNew = !isInUse && (await createBucket(from, to));
+    if (this.rules.removes && !isInUse && copiesSettings) await removeRevokedPolicy(from, to, tally);
+    if (from.kind === "s3" && !isInUse) await copyObjectLock(from, to);
+    if (copiesSettings || (isNew && from.kind !== "s3")) {
+      await copyBucketSettings(from, to, { stage: "early", isInUse }, tally);
     }
 
     const sync = this.buckets.get(name) ?? new BucketSync(from, to, this.rules);

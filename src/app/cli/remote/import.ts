@@ -38,10 +38,15 @@ export const importAll: RunRemote = (given, call, print) => {
   const { options } = command;
   const output = new Output(command, "not moved", call, print);
 
-  return withBoth(output, async (from, to) => {
+  return withBoth(output, async (source, target) => {
+    const stop = new AbortController();
+    const signal = AbortSignal.any([source.signal, stop.signal]);
+    const from = { ...source, signal };
+    const to = { ...target, signal };
+
     const run = new Import(from, to, { ...options, removes: options.follow || options.final });
     output.total = await run.estimateVersions();
-    return await (options.follow ? follow(run, from, output) : runPasses(run, from, command, output));
+    return await (options.follow ? follow(run, from, stop, output) : runPasses(run, from, command, output));
   });
 };
 
@@ -167,6 +172,13 @@ async function runPasses(
   }
   adviseOnUnlisted(from, "copied", output);
 
+  if (problems > 0 && options.sinceMs !== null) {
+    output.line(
+      "advice",
+      `--since cannot tell on which side users, settings and tags were changed. Repeat at ${to.server.name} by hand ` +
+        `what was changed at ${from.name}. Another import into the same buckets could undo what clients have done.`,
+    );
+  }
   if (problems > 0) {
     output.line(
       "verdict",
@@ -195,8 +207,8 @@ function adviseOnUnlisted({ kind, name }: RemotePrefix, verb: "copied" | "compar
   );
 }
 
-/** Runs passes and copies events until the source's signal aborts. */
-async function follow(run: Import, from: RemotePrefix, output: Output): Promise<number> {
+/** Runs passes and copies events until the source's signal aborts. A client's write to the target aborts `stop`. */
+async function follow(run: Import, from: RemotePrefix, stop: AbortController, output: Output): Promise<number> {
   const { clock } = from.client;
   let since: string | null = null;
 
@@ -228,12 +240,23 @@ async function follow(run: Import, from: RemotePrefix, output: Output): Promise<
   };
 
   const ofEvents = new ImportTally({ found: (finding) => output.found(finding), progressed: () => undefined });
-  const tasks = [run.followEvents(ofEvents), passes()];
+  const tasks = [run.watchTarget((name) => stop.abort(name)), run.followEvents(ofEvents), passes()];
   await Promise.all(tasks).catch((error: unknown) =>
     from.signal.aborted ? Promise.allSettled(tasks) : Promise.reject(error),
   );
 
-  const switched = since === null ? "" : ` If clients have switched already, add --since ${since}.`;
+  if (stop.signal.aborted) {
+    output.line(
+      "failure",
+      `Stopped: a client has changed ${JSON.stringify(stop.signal.reason)} at ${output.command.to.server.name}, and ` +
+        `--follow would undo such changes. If clients have switched, run --final --since ${since ?? "with the last time printed"}. ` +
+        "If it was a test, run --follow again.",
+      { since },
+    );
+    return 1;
+  }
+
+  const switched = since === null ? "" : ` If they cannot pause, switch them now and add --since ${since}.`;
   output.line("interrupted", `Stopped. To finish the move, stop the writers and run --final.${switched}`, { since });
   return 0;
 }

@@ -2,7 +2,7 @@
 import { Semaphore } from "#base/core/semaphore.ts";
 import type { ByteSink, ByteSource } from "#base/core/streams/byte-stream.ts";
 import { isMissing, isRefusal, RemoteError } from "../errors.ts";
-import { bareEtag, type Replica, type ReplicaPart } from "../replica.ts";
+import { bareEtag, type Replica, type ReplicaPart, type ReplicaSettings } from "../replica.ts";
 import { ReplicaTarget } from "../replica-target.ts";
 import type { RemoteListedVersion } from "./listing.ts";
 import { type RemotePrefix, withRetries } from "./server.ts";
@@ -15,6 +15,7 @@ import {
   readRequest,
   settingsOf,
   settingsText,
+  tagsText,
   withTags,
 } from "./version-details.ts";
 
@@ -81,39 +82,86 @@ export class VersionCopy {
   /** Gives the target the tags, retention and hold of the source. Returns whether they differed. */
   copySettings(key: string, version: RemoteListedVersion): Promise<boolean> {
     return withRetries(this.to, async () => {
-      const read = async (place: RemotePrefix, id: string | undefined): Promise<Headers | null> => {
-        const headers = await headVersion(place, key, id);
-        return headers === null ? null : await withTags(place, key, id, headers);
-      };
+      const found = await this.differingSettings(key, version);
+      if (found === null) return false;
 
-      // The later change wins at the target. The time is taken before the source is read, so that of two concurrent
-      // copies the one with the older settings loses.
-      const nowMs = this.to.client.clock.nowMs();
-      const [source, copy] = await Promise.all([
-        read(this.from, this.idAtSource(version)),
-        read(this.to, version.versionId),
-      ]);
-      if (source === null || copy === null || settingsText(source) === settingsText(copy)) return false;
-
-      // The target's clock counts if this machine's is off: the target refuses times in its future.
-      const targetMs = Date.parse(copy.get("date") ?? "") || nowMs;
-      const changedMs = Math.abs(nowMs - targetMs) < CLOCK_SKEW_MS_MAX ? nowMs : targetMs;
-      const timeNs = BigInt(Math.max(version.modTimeMs + 1, changedMs)) * 1_000_000n;
-
+      const { source, copy, timeNs } = found;
       const wanted = settingsOf(source, timeNs);
       const old = settingsOf(copy, timeNs);
-      const settings = {
+      await this.sendSettings(key, version, source, {
         tags: wanted.tags ?? { value: "", timeNs },
         retention: wanted.retention ?? (old.retention && { value: null, timeNs }),
         legalHold: wanted.legalHold ?? (old.legalHold && { value: "OFF" as const, timeNs }),
-      };
+      });
 
-      const replica = { ...this.replicaOf(key, version, BigInt(version.modTimeMs) * 1_000_000n, source), settings };
-      await this.target.copySettings(replica, this.to.signal);
-      const after = await read(this.to, version.versionId);
+      const after = await readSettings(this.to, key, version.versionId);
       if (after === null || settingsText(after) === settingsText(source)) return true;
       throw new RemoteError("BadResponse", `${this.to.name} keeps its own tags or locks: they are newer or stronger`);
     });
+  }
+
+  /**
+   * Gives the target a hold or a longer retention that only the source has, and changes nothing else. "stronger": the
+   * target has more locks than the source. Throws if the tags differ, or the source's retention cannot be added.
+   */
+  addLocks(key: string, version: RemoteListedVersion): Promise<"equal" | "added" | "stronger"> {
+    return withRetries(this.to, async () => {
+      const found = await this.differingSettings(key, version);
+      if (found === null) return "equal";
+
+      const { source, copy, timeNs } = found;
+      const nowMs = Number(timeNs / 1_000_000n);
+      const wanted = settingsOf(source, timeNs);
+      // With the version's own time these lose against whatever a client changes meanwhile.
+      const kept = settingsOf(copy, BigInt(version.modTimeMs) * 1_000_000n);
+
+      const addsHold = wanted.legalHold?.value === "ON" && kept.legalHold?.value !== "ON";
+      const lacksRetention = !retainsAsMuch(kept, wanted, nowMs);
+      const addsRetention = lacksRetention && retainsAsMuch(wanted, kept, nowMs);
+      if (addsHold || addsRetention) {
+        await this.sendSettings(key, version, source, {
+          tags: kept.tags,
+          retention: addsRetention ? wanted.retention : kept.retention,
+          legalHold: addsHold ? wanted.legalHold : kept.legalHold,
+        });
+      }
+
+      const differs = (what: string): RemoteError =>
+        new RemoteError("BadResponse", `${this.from.name} has ${what}; ${this.to.name} keeps its own`);
+      if (lacksRetention && !addsRetention) throw differs("another mode of retention");
+      if (tagsText(source) !== tagsText(copy)) throw differs("other tags");
+      return addsHold || addsRetention ? "added" : "stronger";
+    });
+  }
+
+  /** Returns the headers of both sides, and the time for a change. Null if the settings are equal or one is gone. */
+  private async differingSettings(
+    key: string,
+    version: RemoteListedVersion,
+  ): Promise<{ source: Headers; copy: Headers; timeNs: bigint } | null> {
+    // The later change wins at the target. The time is taken before the source is read, so that of two concurrent
+    // copies the one with the older settings loses.
+    const nowMs = this.to.client.clock.nowMs();
+    const [source, copy] = await Promise.all([
+      readSettings(this.from, key, this.idAtSource(version)),
+      readSettings(this.to, key, version.versionId),
+    ]);
+    if (source === null || copy === null || settingsText(source) === settingsText(copy)) return null;
+
+    // The target's clock counts if this machine's is off: the target refuses times in its future.
+    const targetMs = Date.parse(copy.get("date") ?? "") || nowMs;
+    const changedMs = Math.abs(nowMs - targetMs) < CLOCK_SKEW_MS_MAX ? nowMs : targetMs;
+    return { source, copy, timeNs: BigInt(Math.max(version.modTimeMs + 1, changedMs)) * 1_000_000n };
+  }
+
+  private async sendSettings(
+    key: string,
+    version: RemoteListedVersion,
+    source: Headers,
+    settings: ReplicaSettings,
+  ): Promise<void> {
+    const replica = { ...this.replicaOf(key, version, BigInt(version.modTimeMs) * 1_000_000n, source), settings };
+    await this.target.copySettings(replica, this.to.signal);
   }
 
   private async copyWhole(
@@ -239,6 +287,20 @@ export class VersionCopy {
 
 /** Carries the source's 412 through `ReplicaTarget.put`, which would take it for the target's. */
 class SourceChanged extends Error {}
+
+async function readSettings(place: RemotePrefix, key: string, id: string | undefined): Promise<Headers | null> {
+  const headers = await headVersion(place, key, id);
+  return headers === null ? null : await withTags(place, key, id, headers);
+}
+
+/** Whether the retention of `one` is at least as long and as strict as that of `other`. */
+function retainsAsMuch(one: ReplicaSettings, other: ReplicaSettings, nowMs: number): boolean {
+  const has = one.retention?.value;
+  const needs = other.retention?.value;
+  if (!needs || Date.parse(needs.until) <= nowMs) return true;
+  if (!has || Date.parse(has.until) < Date.parse(needs.until)) return false;
+  return has.mode === "COMPLIANCE" || needs.mode !== "COMPLIANCE";
+}
 
 /** The version "null" may have been overwritten since it was listed. */
 function isAsListed(version: RemoteListedVersion, headers: Headers): boolean {

@@ -70,13 +70,24 @@ export async function withTags(
 
 /** Returns tags, retention and hold as a text that is equal for equal settings, whichever server shows them. */
 export function settingsText(headers: Headers): string {
-  const { tags, retention, legalHold } = settingsOf(headers, 0n);
-  const pairs = new URLSearchParams(tags?.value);
-  pairs.sort();
-
+  const { retention, legalHold } = settingsOf(headers, 0n);
+  const tags = tagsText(headers);
   const until = retention?.value ? `${retention.value.mode} ${Date.parse(retention.value.until)}` : "";
   const hold = legalHold?.value === "ON" ? "ON" : "";
-  return pairs.size === 0 && until === "" && hold === "" ? "" : `${pairs}\n${until}\n${hold}`;
+  return tags === "" && until === "" && hold === "" ? "" : `${tags}\n${until}\n${hold}`;
+}
+
+/** Whether the version is under legal hold, or under a retention that has not ended. */
+export function isLocked(headers: Headers, nowMs: number): boolean {
+  const { retention, legalHold } = settingsOf(headers, 0n);
+  return legalHold?.value === "ON" || Date.parse(retention?.value?.until ?? "") > nowMs;
+}
+
+/** Returns the tags as a text that is equal for equal tags. */
+export function tagsText(headers: Headers): string {
+  const pairs = new URLSearchParams(headers.get("x-amz-tagging"));
+  pairs.sort();
+  return pairs.toString();
 }
 
 /** Returns the settings that are present, all changed at `timeNs`. */
