@@ -3,10 +3,12 @@
  * and a proof derived from the session's own secret, so any node can verify it, nothing else is stored, and revoking
  * the key ends the session.
  */
+
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { z } from "zod";
 import type { HttpExchange } from "#base/http/server.ts";
 import type { Identities } from "#domain/iam/principal.ts";
+import { isSuspended } from "#domain/iam/principals.ts";
 import type { Cookie } from "./cookies.ts";
 import { SESSION_PROOF_TEXT, type SessionKeys } from "./protocol.ts";
 import { ConsoleError, readJson, sendJson } from "./reply.ts";
@@ -40,6 +42,7 @@ export class Sessions {
     const found = this.identities.find(accessKeyId);
     // Only temporary keys: a permanent secret is never sent to a browser, and cannot be guessed here.
     if (found === null || found.sessionToken === null) return null;
+    if (isSuspended(found.principal)) return null;
 
     const expected = createHmac("sha256", found.secretKey).update(SESSION_PROOF_TEXT).digest();
     if (!timingSafeEqual(expected, Buffer.from(proof, "hex"))) return null;

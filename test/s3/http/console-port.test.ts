@@ -167,6 +167,22 @@ test("a permanent secret never becomes a session", async () => {
   expect((await sessionCall("POST", "", { ticket: ticketOf("anna", "permanent-secret") })).status).toBe(403);
 });
 
+test("the cookie of a disabled user yields no keys", async () => {
+  const admin = (name: string, options: Options) => gateway("PUT", `/minio/admin/v3/${name}`, options);
+  const keys = { ...ROOT, user: "berta", secret: "bertas-secret" };
+  const body = await sealedWith(SECRET, { secretKey: keys.secret, status: "enabled" });
+  await admin("add-user", { query: "accessKey=berta", body });
+  await admin("set-user-or-group-policy", { query: "isGroup=false&policyName=readonly&userOrGroup=berta" });
+
+  const { text } = await gateway("POST", "/", { headers: FORM, body: ASSUME_ROLE, keys });
+  const ticket = ticketOf(texts(text, "AccessKeyId")[0] ?? "", texts(text, "SecretAccessKey")[0] ?? "");
+  const [cookie = ""] = (await sessionCall("POST", "", { ticket })).headers.get("set-cookie")?.split(";") ?? [];
+  expect(await (await sessionCall("GET", cookie)).json()).not.toBeNull();
+
+  await admin("set-user-status", { query: "accessKey=berta&status=disabled" });
+  expect(await (await sessionCall("GET", cookie)).json()).toBeNull();
+});
+
 test("wrong secrets are throttled", async () => {
   const attempt = () => gateway("POST", "/", { headers: FORM, body: ASSUME_ROLE, keys: { ...ROOT, user: "mallory" } });
   const statuses = (await Promise.all(Array.from({ length: 20 }, attempt))).map(({ status }) => status);
