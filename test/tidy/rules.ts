@@ -221,6 +221,18 @@ const BANNED_CALLS: readonly Ban[] = [
     instead: "decoded (src/domain/object/coding/decoders.ts), which limits the window and counts it",
   },
   {
+    rule: "schema that describes every wrong element",
+    pattern: /(?<!URL|JSON)\.parse\((?:JSON\.parse\(|await )/g,
+    // Commands, and documents that are read from the drives.
+    allowed: [
+      "src/app/",
+      "src/domain/bucket/replication.ts",
+      "src/features/sites/bucket-fields.ts",
+      "src/features/sites/minio-state.ts",
+    ],
+    instead: "validated (src/base/core/formats/validated.ts)",
+  },
+  {
     rule: "own verdict",
     pattern: /\bprincipalNames\s*:/g,
     // The admin API and STS evaluate only their own actions. The console's verdicts merely grey out buttons.

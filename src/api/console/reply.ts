@@ -1,6 +1,8 @@
 /** Small JSON requests and responses of the console's own endpoints, and the headers that all its responses carry. */
+
 import type { z } from "zod";
 import { OperatingError } from "#base/core/errors.ts";
+import { validated } from "#base/core/formats/validated.ts";
 import { readText } from "#base/core/streams/read-whole.ts";
 import type { HeaderList } from "#base/http/response.ts";
 import type { HttpExchange, HttpRequest } from "#base/http/server.ts";
@@ -45,7 +47,7 @@ export async function readJson<T>(request: HttpRequest, schema: z.ZodType<T>): P
   if (body === null) throw new ConsoleError("InvalidRequest", "The request is too large.");
 
   try {
-    return schema.parse(JSON.parse(Buffer.from(body).toString()));
+    return validated(schema, JSON.parse(Buffer.from(body).toString()));
   } catch (cause) {
     throw new ConsoleError("InvalidRequest", "The request is malformed.", {}, { cause });
   }

@@ -2,8 +2,10 @@
  * The fields by which a bucket's expiry rules are replicated, if the group does that: one for each rule, without its
  * transitions. Those name tiers, which are local, so they stay as they are on each site. Pure.
  */
+
 import { z } from "zod";
 import { unlessMalformed } from "#base/core/format-error.ts";
+import { validated } from "#base/core/formats/validated.ts";
 import {
   allChildren,
   contentOf,
@@ -82,7 +84,7 @@ export function withExpiry(bucket: Bucket | null, changes: FieldValues): StoredL
       continue;
     }
 
-    const sent = ruleOf(id, z.array(Element).parse(JSON.parse(value)));
+    const sent = ruleOf(id, validated(z.array(Element), JSON.parse(value)));
     const sharesScope = local !== undefined && Bun.deepEquals(local.scope, sent.scope);
     rules.set(id, { ...sent, transitions: sharesScope ? local.transitions : [] });
 

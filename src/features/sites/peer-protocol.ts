@@ -2,7 +2,10 @@
  * The calls between sites. They are POST requests below PEER_PATH of the admin API. Both bodies are JSON, encrypted
  * with the request's secret key, because records contain secrets and sites may be connected without TLS.
  */
+
 import { z } from "zod";
+import { FormatError } from "#base/core/format-error.ts";
+import { validated } from "#base/core/formats/validated.ts";
 import { RemoteClient, type RemoteDeps, type RemoteEndpoint } from "#base/remote/client.ts";
 import { RemoteError } from "#base/remote/errors.ts";
 import { type PasswordEnvelope, SealError } from "#domain/iam/password-envelope.ts";
@@ -131,9 +134,9 @@ export class PeerClient implements RemoteRecords {
 
     try {
       const text = Buffer.from(await envelope.open(this.#secret, response.body)).toString();
-      return PEER_CALLS[call].response.parse(JSON.parse(text)) as ResponseOf<Call>;
+      return validated(PEER_CALLS[call].response, JSON.parse(text)) as ResponseOf<Call>;
     } catch (error) {
-      if (!(error instanceof SealError || error instanceof SyntaxError || error instanceof z.ZodError)) throw error;
+      if (!(error instanceof SealError || error instanceof SyntaxError || error instanceof FormatError)) throw error;
       throw new RemoteError("BadResponse", `${this.client.host} does not respond like a sherd site`);
     }
   }

@@ -1,4 +1,6 @@
 /** Serves the calls that sites make to each other (sites/peer-protocol.ts). */
+import { unlessMalformed } from "#base/core/format-error.ts";
+import { validated } from "#base/core/formats/validated.ts";
 import { isUnrestricted } from "#domain/iam/principal.ts";
 import { backlogFor } from "#features/sites/peer-backlog.ts";
 import { PEER_CALLS, type PeerCall, type RequestOf, type ResponseOf } from "#features/sites/peer-protocol.ts";
@@ -67,9 +69,10 @@ export async function servePeer(call: AdminCall): Promise<AdminReply> {
 }
 
 async function dispatch<Call extends PeerCall>(call: AdminCall, name: Call): Promise<ResponseOf<Call>> {
-  const request = PEER_CALLS[name].request.safeParse(await call.openedJson());
-  if (!request.success) throw new AdminError("XMinioAdminConfigBadJSON", "The request is not valid.");
-  return await HANDLERS[name](call, request.data as RequestOf<Call>);
+  const body = await call.openedJson();
+  const request = unlessMalformed(() => validated(PEER_CALLS[name].request, body));
+  if (request === null) throw new AdminError("XMinioAdminConfigBadJSON", "The request is not valid.");
+  return await HANDLERS[name](call, request as RequestOf<Call>);
 }
 
 function callerOf({ context, request: { signer } }: AdminCall): PeerState | undefined {

@@ -1,5 +1,7 @@
 /** The operations behind `mc admin replicate`, except `status`. Source: docs/admin.md §3.4. */
+
 import { z } from "zod";
+import { validated } from "#base/core/formats/validated.ts";
 import { isUnrestricted } from "#domain/iam/principal.ts";
 import type { Membership, Site } from "#features/sites/membership.ts";
 import { addSites, removeSites, setExpiryReplication, updateSite } from "#features/sites/site-changes.ts";
@@ -187,7 +189,7 @@ function refused(message: string): AdminError {
 /** The error does not quote the body, which may have secrets. */
 function parsed<T>(schema: z.ZodType<T>, body: Uint8Array): T {
   try {
-    return schema.parse(JSON.parse(Buffer.from(body).toString()));
+    return validated(schema, JSON.parse(Buffer.from(body).toString()));
   } catch {
     throw new AdminError("XMinioAdminConfigBadJSON", "The body does not describe sites.");
   }

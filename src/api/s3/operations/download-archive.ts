@@ -4,6 +4,7 @@
  */
 
 import { z } from "zod";
+import { validated } from "#base/core/formats/validated.ts";
 import { pressureAware } from "#domain/object/coding/pressure-aware-content.ts";
 import { bucketOf } from "#domain/object/context/context.ts";
 import { ObjectError } from "#domain/object/context/errors.ts";
@@ -26,7 +27,13 @@ const NOTE_NAME = "MISSING-FILES.txt";
 /** What an archive reserves at a time, for its directory and its other state. */
 const SHARE_BYTES = 1024 * 1024;
 const KEY_LENGTH_MAX = 1024;
-const NAMES = z.array(z.string().min(1).max(KEY_LENGTH_MAX)).min(1);
+/** What a name takes in memory besides its text. */
+const NAME_BYTES = 64;
+/** One check for all names, because zod goes on after an element of the wrong length. */
+const NAMES = z
+  .array(z.string())
+  .min(1)
+  .refine((names) => names.every(({ length }) => length > 0 && length <= KEY_LENGTH_MAX));
 
 export async function downloadArchive(call: Call): Promise<null> {
   requireSignedForm(call);
@@ -36,6 +43,7 @@ export async function downloadArchive(call: Call): Promise<null> {
   const prefix = form.get("prefix") ?? "";
   if (prefix.length > KEY_LENGTH_MAX) throw new WireError("InvalidArgument", "The prefix is longer than any key.");
   const names = namesOf(form.get("names") ?? "");
+  call.signal.holdsMore?.(names.size * NAME_BYTES);
 
   await bucketOf(call.objects, call.bucket);
   await call.objects.transforms.zipMemory.acquire(SHARE_BYTES, call.signal.client);
@@ -59,7 +67,7 @@ function requireSignedForm({ identity: { payload } }: Call): void {
 
 function namesOf(json: string): ReadonlySet<string> {
   try {
-    return new Set(NAMES.parse(JSON.parse(json)));
+    return new Set(validated(NAMES, JSON.parse(json)));
   } catch (cause) {
     throw new WireError("InvalidArgument", "The field names must be a JSON list of keys and folders.", {}, { cause });
   }

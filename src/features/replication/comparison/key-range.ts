@@ -2,8 +2,10 @@
  * The call by which a source compares a range of keys with a sherd target (ADR 0080). The source sends its hash of the
  * range, and gets the target's versions only if the target's hash differs. Both read nothing but their key indexes.
  */
+
 import { z } from "zod";
 import type { Cancellation } from "#base/core/cancellation.ts";
+import { validated } from "#base/core/formats/validated.ts";
 import { compareKeys } from "#base/core/key-order.ts";
 import type { RemoteClient } from "#base/remote/client.ts";
 import { RemoteError } from "#base/remote/errors.ts";
@@ -142,7 +144,7 @@ export async function requestRange(
 
 function responseIn(body: Buffer): RangeResponse | null {
   try {
-    return RESPONSE.parse(JSON.parse(body.toString()));
+    return validated(RESPONSE, JSON.parse(body.toString()));
   } catch {
     return null;
   }
