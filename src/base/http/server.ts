@@ -345,6 +345,8 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
   private knownClient: Client | null = null;
   private signer: Revocable | null = null;
   private isCutOff = false;
+  /** Why the server has ended the request within its body. */
+  private abortedBy: HttpError | null = null;
   waitedMs = 0;
   private quietMs = 0;
   /** Whether it has ever waited for its client at two looks in a row. */
@@ -425,8 +427,13 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
 
   /** The handler gets the error from the body and responds, unless it has begun to, or has the whole body. */
   private abort(error: HttpError): void {
-    if (this.response.headSent || this.content?.isComplete !== false) this.connection.close();
-    else this.content.fail(error);
+    if (this.response.headSent || this.content?.isComplete !== false) {
+      this.connection.close();
+      return;
+    }
+
+    this.abortedBy = error; // a handler that decodes may not ask for more of the body for hours
+    this.content.fail(error);
   }
 
   holds(bytes: number): void {
@@ -507,5 +514,6 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
    */
   throwIfAborted(): void {
     if (this.response.clientLeft) throw new HttpError("ClientGone", "the client disconnected");
+    if (this.abortedBy !== null) throw this.abortedBy;
   }
 }

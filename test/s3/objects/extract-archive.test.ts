@@ -147,3 +147,11 @@ test("the archive is extracted only if the header's value is true", async () => 
   expect(made.status).toBe(200);
   expect((await s3.call("GET", "/bucket/as-it-is.tar")).body.equals(body)).toBe(true);
 });
+
+test.each([
+  [1, 200],
+  [5, 400],
+])("an archive with %d MiB after its end gets %d", async (mebibytes, status) => {
+  const padded = Buffer.concat([tarOf([{ name: "padded" }]), Buffer.alloc(mebibytes * 1024 * 1024)]);
+  expect((await put(zstdCompressSync(padded))).status).toBe(status);
+});

@@ -35,6 +35,10 @@ import { putObject } from "./object-operations.ts";
 
 const OPTION = "x-amz-meta-minio-snowball-";
 const METADATA_RECORD = "minio.metadata.";
+/** Most bytes after the end of an archive. tar pads its last record, which has 10 KiB by default. */
+const PADDING_BYTES_MAX = 4 * 1024 * 1024;
+/** The caller's permission is checked again after this many decoded bytes. */
+const RENEWAL_BYTES = 16 * 1024 * 1024;
 
 export async function extractArchive(call: Call): Promise<S3Reply> {
   if (call.parameter("x-amz-meta-snowball-auto-extract")?.toLowerCase() !== "true") return await putObject(call);
@@ -87,14 +91,43 @@ export async function extractArchive(call: Call): Promise<S3Reply> {
 }
 
 async function extractFrom(call: Call, packed: ByteSource, options: Options): Promise<void> {
-  await using content = await unpackStream({ ...call.objects, client: call.signal.client }, packed, notUnpackable);
+  const deps = { ...call.objects, client: call.signal.client };
+  await using unpacked = await unpackStream(deps, whileWanted(call, packed), notUnpackable);
+  const content = whileWanted(call, unpacked);
+
   await extractAll(call, new TarReader(content, pausesOf(call)), options);
-  await skipRest(content); // zero blocks at the end
+  await skipRest(content, PADDING_BYTES_MAX); // the decoder verifies its checksum at the end
 }
 
-async function skipRest(source: ByteSource): Promise<void> {
-  let chunk = await source.next();
-  while (chunk !== null) chunk = await source.next();
+/**
+ * Returns a source that takes turns, and throws once the client has left, is cut off, or has lost its permission. A
+ * megabyte can decode to 30 GiB, and nothing else looks at the request while those are skipped.
+ */
+export function whileWanted(call: Call, source: ByteSource): ByteSource {
+  const pause = pausesOf(call);
+  let uncheckedBytes = 0;
+
+  return {
+    async next() {
+      await pause();
+      if (uncheckedBytes >= RENEWAL_BYTES) {
+        await call.permit?.renew();
+        uncheckedBytes = 0;
+      }
+
+      const chunk = await source.next();
+      uncheckedBytes += chunk?.length ?? 0;
+      return chunk;
+    },
+  };
+}
+
+async function skipRest(source: ByteSource, bytesMax = Number.POSITIVE_INFINITY): Promise<void> {
+  let bytes = 0;
+  for (let chunk = await source.next(); chunk !== null; chunk = await source.next()) {
+    bytes += chunk.length;
+    if (bytes > bytesMax) throw new WireError("BadRequest", "More than 4 MiB follow the end of the archive.");
+  }
 }
 
 function notUnpackable(cause: unknown): WireError {
