@@ -3,7 +3,9 @@
  * are serialized; otherwise a slow drive that gets both at once could keep the data of one and the record of the other.
  * An upload is removed only when no operation on it is in flight.
  */
+
 import { bad } from "#base/core/fan-out.ts";
+import type { Pace } from "#base/core/pace.ts";
 import { processLocks } from "#base/core/process-locks.ts";
 import { type Disk, Errno, Ignore, step } from "#base/sys/disk.ts";
 import type { DriveLog } from "../commit/drive-log.ts";
@@ -28,6 +30,8 @@ interface DriveUploadsParts {
   readonly log: DriveLog;
   readonly disk: Disk;
   readonly groupSync: GroupSync;
+  /** All reads of part records on the drive take turns. */
+  readonly pace: Pace;
 }
 
 export class DriveUploads {
@@ -44,7 +48,7 @@ export class DriveUploads {
     dataDir: string,
     only?: PartNumbers,
   ): Promise<DriveOutcome<ReadonlyMap<number, PartAttempts>>> {
-    return readParts(this.parts.files, `${this.directory(uploadPath)}/${dataDir}`, only);
+    return readParts(this.parts, `${this.directory(uploadPath)}/${dataDir}`, only);
   }
 
   putPart(request: Parameters<Drive["putPart"]>[0]): Promise<DriveOutcome<void>> {

@@ -8,6 +8,7 @@ import { bad, good } from "#base/core/fan-out.ts";
 import { counted } from "#base/core/formats/counted.ts";
 import { withVisibleControls } from "#base/core/formats/visible-name.ts";
 import { FIRST_LEVEL } from "#base/core/level.ts";
+import { Pace } from "#base/core/pace.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import { type Disk, Errno, Ignore, type Step, step } from "#base/sys/disk.ts";
 import { type DirectoryEntry, stat } from "#base/sys/disk-queries.ts";
@@ -157,7 +158,13 @@ export class LocalDrive implements Drive {
     });
     this.folders = new DriveFolders(files, log, options.clock, options.log?.nameBytes ?? WINDOWS_BYTES);
     this.staging = new DriveStaging(files, options.clock, log.reserve);
-    this.uploads = new DriveUploads({ files, log, disk: options.disk, groupSync: options.groupSync });
+    this.uploads = new DriveUploads({
+      files,
+      log,
+      disk: options.disk,
+      groupSync: options.groupSync,
+      pace: new Pace(options.clock),
+    });
   }
 
   /**

@@ -3,8 +3,10 @@
  * MinIO's name, `part.N`, with its record `part.N.meta`. Older ones are kept as `sent.N.<time>`, because an attempt
  * that reached few drives must not destroy one that was acknowledged. A shard without its record does not exist.
  */
+
 import { good } from "#base/core/fan-out.ts";
 import { unlessMalformed } from "#base/core/format-error.ts";
+import type { Pace } from "#base/core/pace.ts";
 import { type Disk, Errno, Ignore, type Step, step } from "#base/sys/disk.ts";
 import type { DriveOutcome, PartAttempts, PartNumbers } from "../drive/drive.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
@@ -46,7 +48,7 @@ async function attemptsIn(files: DriveFiles, directory: string): Promise<DriveOu
 
 /** Reads the part records in an upload's data directory, by part number. A missing directory has no parts. */
 export async function readParts(
-  files: DriveFiles,
+  { files, pace }: { readonly files: DriveFiles; readonly pace: Pace },
   directory: string,
   only?: PartNumbers,
 ): Promise<DriveOutcome<ReadonlyMap<number, PartAttempts>>> {
@@ -58,6 +60,8 @@ export async function readParts(
 
   const parts = new Map<number, { inPlace: Uint8Array | null; aside: Uint8Array[] }>();
   for (let at = 0; at < wanted.length; at += READS_AT_ONCE) {
+    if (at > 0) await pace.pause(); // records in the page cache are read on this thread
+
     const group = wanted.slice(at, at + READS_AT_ONCE);
     const read = await Promise.all(group.map((one) => files.readSmall(`${directory}/${one.name}.meta`)));
     for (const [i, outcome] of read.entries()) {
@@ -86,13 +90,20 @@ export function keepAside(directory: string, number: number, ns: bigint): Step[]
 
 /** Durably makes the wanted attempt of each part the current one. Returns the errno: ENOENT if the drive lacks one. */
 export async function placeAttempts(
-  { files, disk, groupSync }: { readonly files: DriveFiles; readonly disk: Disk; readonly groupSync: GroupSync },
+  {
+    files,
+    disk,
+    groupSync,
+    pace,
+  }: { readonly files: DriveFiles; readonly disk: Disk; readonly groupSync: GroupSync; readonly pace: Pace },
   directory: string,
   wanted: ReadonlyMap<number, bigint>,
 ): Promise<number> {
   const numbers = [...wanted.keys()];
   let hasMoved = false;
   for (let at = 0; at < numbers.length; at += READS_AT_ONCE) {
+    if (at > 0) await pace.pause();
+
     const group = numbers.slice(at, at + READS_AT_ONCE);
     const read = await Promise.all(group.map((number) => files.readSmall(`${directory}/part.${number}.meta`)));
     for (const [i, outcome] of read.entries()) {

@@ -1,9 +1,14 @@
 /** Parts of an upload that reach a slow drive at the same time, and the removal of the upload under them. */
+
 import { expect, test } from "bun:test";
+import { good } from "#base/core/fan-out.ts";
+import { Pace } from "#base/core/pace.ts";
 import { Op } from "#base/sys/disk.ts";
 import type { PutChange } from "#store/storage/drive/drive.ts";
+import type { DriveFiles } from "#store/storage/files/drive-files.ts";
 import type { DriveStaging } from "#store/storage/local/drive-staging.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
+import { readParts } from "#store/storage/local/upload-parts.ts";
 import { decodePartMeta, encodePartMeta } from "#store/storage/xl-meta/part-meta.ts";
 import { must, openDrive, put, ROOT, simulatedDisk, terms } from "../../../sim/one-drive.ts";
 import { SimulatedClock, timed } from "../../../sim/seeded.ts";
@@ -99,4 +104,18 @@ test("staged data that nobody commits or unstages are swept and forgotten after 
   expect([await sweep(), isKnown()]).toEqual([0, true]);
   elapsedMs = 8 * 86_400_000;
   expect([await sweep(), isKnown()]).toEqual([1, false]);
+});
+
+test("many records that are in the page cache are read in turns", async () => {
+  const entries = Array.from({ length: 300 }, (_, i) => [{ name: `part.${i + 1}` }, { name: `part.${i + 1}.meta` }]);
+  let reads = 0;
+  const files = {
+    readDirectory: () => Promise.resolve(good(entries.flat())),
+    readSmall: () => Promise.resolve(good(Uint8Array.of(++reads))),
+  } as unknown as DriveFiles;
+
+  const yieldsAt: number[] = [];
+  const pace = new Pace({ elapsedMs: () => reads, yieldNow: async () => void yieldsAt.push(reads) });
+  expect(must(await readParts({ files, pace }, "upload", { first: 1, last: 200 })).size).toBe(200);
+  expect(yieldsAt).toEqual([64, 128, 192]);
 });
