@@ -90,6 +90,17 @@ export function testShortLinks(serverOf: () => S3Server, audit: Collector): void
     for (const rest of escapes) expect((await visit(path + rest)).text).not.toMatch(/content of|>secret<|>ab\/</);
   });
 
+  test("long names or addresses make a folder's pages shorter, and each entry is on one of them", async () => {
+    const names = Array.from({ length: 24 }, (_, i) => `${10 + i}${'"'.repeat(1000)}${i % 2 === 0 ? "/a" : ""}`);
+    await Promise.all(names.map((name) => put(`long/${name}`, "")));
+
+    const first = await anchorsAt((await share("long/")).path);
+    const second = await anchorsAt(first.get("Next page") ?? "");
+    const numbers = [first, second].map((page) => [...page.keys()].flatMap((name) => /^\d\d/.exec(name) ?? []));
+    expect(numbers.map(({ length }) => length)).toEqual([17, 7]);
+    expect(new Set(numbers.flat()).size).toBe(names.length);
+  });
+
   if (IS_LONG)
     test("a long folder has pages", async () => {
       for (let i = 100; i <= 300; i++) await put(`many/${i}`, "");

@@ -1,5 +1,7 @@
 /** LinkVisit serves one request to a link that exists. It learns everything that it shows from the S3 API. */
+
 import { allChildren, parseXmlDocument, textOf, type XmlElement } from "#base/core/formats/xml.ts";
+import { compareKeys } from "#base/core/key-order.ts";
 import { derivedExchange, KeptResponse } from "#base/http/derived-exchange.ts";
 import type { HttpResponder } from "#base/http/response.ts";
 import type { HttpExchange, HttpHandler } from "#base/http/server.ts";
@@ -8,6 +10,8 @@ import { type Address, hrefOf } from "./address.ts";
 import { equalRequest, headersNamed, type Signer, type Wanted } from "./equal-request.ts";
 import { fileTypeOf, textIn } from "./file-types.ts";
 import {
+  type Anchor,
+  type FileFacts,
   type FilePreview,
   type FolderListing,
   filePage,
@@ -20,6 +24,8 @@ import { ENDED, FileResponder, headerIn, NOT_THERE, sendNotice, UNAVAILABLE, wan
 
 const PREVIEW_BYTES_MAX = 64 * 1024;
 const PAGE_ENTRIES = 200;
+/** A page ends early when its names and addresses have this many characters. Each is shown twice, and escaped. */
+const PAGE_LENGTH_MAX = 64 * 1024;
 /** Holds a page of the longest keys, percent-encoded. */
 const LISTING_BYTES_MAX = 1024 * 1024;
 /** No key is longer. It also bounds the row of parents, whose size is quadratic in the depth. */
@@ -118,29 +124,39 @@ export class LinkVisit {
   }
 
   private listingOf(result: XmlElement): FolderListing {
-    const nameIn = (entry: XmlElement, field: string): string =>
-      decodeURIComponent(textOf(entry, field) ?? "").slice(this.key.length);
+    const entries = [...allChildren(result, "CommonPrefixes"), ...allChildren(result, "Contents")]
+      .map((entry) => ({ entry, key: decodeURIComponent(textOf(entry, "Key") ?? textOf(entry, "Prefix") ?? "") }))
+      .sort((a, b) => compareKeys(a.key, b.key));
 
-    const folders = allChildren(result, "CommonPrefixes").map((entry) => {
-      const name = nameIn(entry, "Prefix");
-      return { name: name.slice(0, -1), href: this.href(this.path + name) };
-    });
+    const folders: Anchor[] = [];
+    const files: (Anchor & FileFacts)[] = [];
+    let token = textOf(result, "NextContinuationToken");
+    let length = 0;
 
-    const objects = allChildren(result, "Contents").map((entry) => {
-      const name = nameIn(entry, "Key");
-      return {
-        name,
-        href: this.href(this.path + name),
-        downloadHref: this.href(this.path + name, "download"),
-        sizeBytes: Number(textOf(entry, "Size")),
-        changedMs: Date.parse(textOf(entry, "LastModified") ?? ""),
-      };
-    });
-    // An object with the folder's own key only marks the folder.
-    const files = objects.filter(({ name }) => name !== "");
+    for (const [i, { entry, key }] of entries.entries()) {
+      const name = key.slice(this.key.length);
+      if (name === "") continue; // an object with the folder's own key only marks the folder
 
-    const token = textOf(result, "NextContinuationToken");
+      const href = this.href(this.path + name);
+      if (name.endsWith("/")) folders.push({ name: name.slice(0, -1), href });
+      else files.push({ name, href, ...this.factsOf(entry, name) });
+
+      length += name.length + href.length;
+      if (length > PAGE_LENGTH_MAX && i + 1 < entries.length) {
+        token = Buffer.from(key).toString("base64url"); // docs/s3.md §4.3
+        break;
+      }
+    }
+
     return { folders, files, nextHref: token === undefined ? null : this.href(this.path, `after=${token}`) };
+  }
+
+  private factsOf(entry: XmlElement, name: string): FileFacts {
+    return {
+      downloadHref: this.href(this.path + name, "download"),
+      sizeBytes: Number(textOf(entry, "Size")),
+      changedMs: Date.parse(textOf(entry, "LastModified") ?? ""),
+    };
   }
 
   private place(): PageHeading {
