@@ -22,6 +22,8 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   ],
   decoders: ["domain/object/context/transforms.ts unpackBlocks"],
   "footers and pages": ["domain/object/context/transforms.ts parquetMemory"],
+  "pages of listings": ["domain/object/context/transforms.ts listingMemory"],
+  "reads of an upload's parts": ["domain/object/context/transforms.ts partReads"],
   "held bodies": ["base/http/server.ts signed", "base/http/server.ts unsigned", "base/http/server.ts unread"],
   "reads from tiers": ["domain/object/context/transforms.ts tierReadBlocks"],
   "lookups of read-through": ["features/replication/read-through.ts lookups"],

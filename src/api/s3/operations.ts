@@ -39,7 +39,7 @@ import { downloadArchive } from "./operations/download-archive.ts";
 import { listenForEvents, putBucketNotification } from "./operations/event-operations.ts";
 import { extractArchive } from "./operations/extract-archive.ts";
 import { getBucketLifecycle, putBucketLifecycle } from "./operations/lifecycle-operations.ts";
-import { listObjectsV1, listObjectsV2, listObjectVersions } from "./operations/list-operations.ts";
+import { listing, listObjectsV1, listObjectsV2, listObjectVersions } from "./operations/list-operations.ts";
 import {
   getObjectLegalHold,
   getObjectRetention,
@@ -323,18 +323,18 @@ export const OPERATIONS: readonly Operation[] = [
       op(`Bucket:${key}`, method, "bucket", notImplemented, { query: [key] }),
     ),
   ),
-  op("ListMultipartUploads", "GET", "bucket", listMultipartUploads, {
+  op("ListMultipartUploads", "GET", "bucket", listing(listMultipartUploads, "max-uploads"), {
     query: ["uploads"],
     action: "s3:ListBucketMultipartUploads",
   }),
-  op("ListObjectVersions", "GET", "bucket", listObjectVersions, {
+  op("ListObjectVersions", "GET", "bucket", listing(listObjectVersions), {
     rescue: "read",
     query: ["versions"],
     action: "s3:ListBucketVersions",
     rights: orElse("s3:ListBucket"),
     counts: "lists",
   }),
-  op("ListObjectsV2", "GET", "bucket", listObjectsV2, {
+  op("ListObjectsV2", "GET", "bucket", listing(listObjectsV2), {
     rescue: "read",
     query: ["list-type=2"],
     action: "s3:ListBucket",
@@ -366,7 +366,7 @@ export const OPERATIONS: readonly Operation[] = [
     action: "s3:ListBucket",
     rights: orElse("s3:HeadBucket"),
   }),
-  op("ListObjects", "GET", "bucket", listObjectsV1, {
+  op("ListObjects", "GET", "bucket", listing(listObjectsV1), {
     rescue: "read",
     action: "s3:ListBucket",
     counts: "lists",

@@ -5,6 +5,7 @@
  */
 
 import { assert } from "./assert.ts";
+import type { Cancellation } from "./cancellation.ts";
 import { type Client, ClientQueue } from "./client-queue.ts";
 import { type Waiter, whoGivesBack, whoseTimeIsUp } from "./give-back.ts";
 
@@ -38,6 +39,18 @@ export class Semaphore {
     this.waiting.add({ units: Math.min(units, this.capacity), client, nextForMs: 0, resolve }, client);
     this.serve(); // the clients ahead may all be waiting for their own share
     await promise;
+  }
+
+  /** Runs `work` with `units`, unless it was cancelled while it waited for them. */
+  async during<T>(units: number, signal: Cancellation, work: () => Promise<T>): Promise<T> {
+    const { client } = signal;
+    await this.acquire(units, client);
+    try {
+      signal.throwIfAborted();
+      return await work();
+    } finally {
+      this.release(units, client);
+    }
   }
 
   /** Acquires `units` if they are free, and no waiter has a claim to them. */

@@ -148,7 +148,7 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
   const encryption = encryptionInfo(state.metaSys, undefined);
   request.onAccepted?.({ versionId, encryption });
 
-  const stored = await ctx.store.listParts(state.ref);
+  const stored = await ctx.transforms.partReads.during(1, request.by.signal, () => ctx.store.listParts(state.ref));
   const shown = await shownPartEtags(ctx, state, stored);
   const asShown = stored.map((part, i) => ({ ...part, etag: shown[i] as string }));
   const parts = pickParts(request, asShown, declared);

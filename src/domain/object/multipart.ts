@@ -348,7 +348,8 @@ async function copyPart(ctx: ObjectContext, request: UploadPartCopyRequest): Pro
 /** Returns up to `maxParts` parts after `partNumberMarker`, in order. Throws ObjectError with NoSuchUpload. */
 export async function listParts(ctx: ObjectContext, request: ListPartsRequest): Promise<ListPartsResult> {
   const state = await uploadOf(ctx, request);
-  const after = await partsAfter(ctx, state, request.partNumberMarker, request.maxParts + 1);
+  const read = () => partsAfter(ctx, state, request.partNumberMarker, request.maxParts + 1);
+  const after = await ctx.transforms.partReads.during(1, request.by.signal, read);
   const page = after.slice(0, request.maxParts);
 
   const declared = uploadChecksum(state);

@@ -4,7 +4,7 @@
 
 import { escapeXml } from "#base/core/formats/xml.ts";
 import type { Header } from "#base/http/response.ts";
-import { findMember, type ListedMember, listMembers, openMember } from "#domain/object/archive/zip-archive.ts";
+import { findMember, listMembers, openMember } from "#domain/object/archive/zip-archive.ts";
 import { pressureAware } from "#domain/object/coding/pressure-aware-content.ts";
 import { bucketOf } from "#domain/object/context/context.ts";
 import { ObjectError } from "#domain/object/context/errors.ts";
@@ -15,6 +15,7 @@ import { type Call, pausesOf } from "../call/call.ts";
 import { readingKeyFrom } from "../call/encryption-headers.ts";
 import { conditionsFrom, httpDate, isoDate, refuseUnsupported, versionIdFrom } from "../call/headers.ts";
 import { contentTypeOf } from "../wire/content-types.ts";
+import { pageXml } from "../wire/page-xml.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { publishAccess, recordRead } from "./event-operations.ts";
 
@@ -100,17 +101,17 @@ export async function memberPage(
   const { members, isTruncated } = await listMembers(stored, request, pausesOf(call));
 
   const modified = isoDate(opened.info.modTimeNs);
-  const nameXml = ({ name }: ListedMember): string => escapeXml(how.encode(below + name));
-  const objects = members.filter((member) => member.sizeBytes !== null);
-  const prefixes = members.filter((member) => member.sizeBytes === null);
-  const xml = objects.map(
-    (member) =>
-      `<Contents><Key>${nameXml(member)}</Key><LastModified>${modified}</LastModified><ETag></ETag><Size>${member.sizeBytes}</Size>${how.ownerXml}<StorageClass>STANDARD</StorageClass></Contents>`,
+  const named = members.map(({ name, sizeBytes }) => ({ key: below + name, sizeBytes }));
+  const entries = named.filter(({ sizeBytes }) => sizeBytes !== null);
+  const commonPrefixes = named.filter(({ sizeBytes }) => sizeBytes === null).map(({ key }) => key);
+  const { xml, count, cut } = await pageXml(
+    call.signal,
+    { entries, commonPrefixes, encode: how.encode },
+    ({ key, sizeBytes }) =>
+      `<Contents><Key>${escapeXml(how.encode(key))}</Key><LastModified>${modified}</LastModified><ETag></ETag><Size>${sizeBytes}</Size>${how.ownerXml}<StorageClass>STANDARD</StorageClass></Contents>`,
   );
-  xml.push(...prefixes.map((member) => `<CommonPrefixes><Prefix>${nameXml(member)}</Prefix></CommonPrefixes>`));
 
-  const last = members.at(-1)?.name ?? "";
-  return { xml: xml.join(""), count: members.length, isTruncated, nextAfter: below + last };
+  return { xml, count, isTruncated: isTruncated || cut !== null, nextAfter: cut?.name ?? named.at(-1)?.key ?? below };
 }
 
 /** Sorts after every name. */

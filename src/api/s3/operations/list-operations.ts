@@ -1,6 +1,7 @@
 /**
  * ListObjects, ListObjectsV2 and ListObjectVersions. Source: docs/s3.md §4.3.
  */
+
 import { trimEndOf } from "#base/core/formats/trim.ts";
 import { escapeXml } from "#base/core/formats/xml.ts";
 import type { ListedObject } from "#domain/object/context/types.ts";
@@ -9,13 +10,16 @@ import { requestedArchive } from "../call/archive-key.ts";
 import { type Call, type S3Reply, xmlReply } from "../call/call.ts";
 import { integerFrom, queryEscape } from "../call/headers.ts";
 import { onObject } from "../rights/authorize.ts";
-import { listedMetadata } from "../rights/listed-metadata.ts";
+import { listedMetadata, type MetadataXml } from "../rights/listed-metadata.ts";
 import { type OwnerXml, ownerXmlOf } from "../rights/owners.ts";
+import { pageXml } from "../wire/page-xml.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { type XmlNode, xmlListing } from "../wire/xml.ts";
 import { type MemberPage, memberPage } from "./archive-operations.ts";
 
 const KEYS_MAX = 1000;
+/** The most that an entry takes while its page is built: the longest key, as several drives have sent it. */
+const ENTRY_BYTES = 8 * 1024;
 
 export interface Common {
   readonly prefix: string;
@@ -27,7 +31,7 @@ export interface Common {
 }
 
 /** Parses the parameters that all listings share. `maxName` is the name of the one that limits the page. */
-export function commonParameters(call: Call, maxName = "max-keys"): Common {
+function commonParameters(call: Call, maxName = "max-keys"): Common {
   const encoding = call.query.get("encoding-type") ?? "";
   const isUrl = encoding !== "";
   if (isUrl && encoding.toLowerCase() !== "url") {
@@ -46,6 +50,18 @@ export function commonParameters(call: Call, maxName = "max-keys"): Common {
   };
 }
 
+/**
+ * Makes the handler of a listing, which waits for the memory of its page. A page can have megabytes, and nothing else
+ * counts it until it is sent.
+ */
+export function listing(build: (call: Call, common: Common) => Promise<S3Reply>, maxName?: string) {
+  return async (call: Call): Promise<S3Reply> => {
+    const common = commonParameters(call, maxName);
+    const bytes = (common.maxKeys + 1) * ENTRY_BYTES;
+    return await call.objects.transforms.listingMemory.during(bytes, call.signal, () => build(call, common));
+  };
+}
+
 /** Encodes a name by URL rules. A space becomes %20, because some clients do not decode "+". */
 function encodeKey(text: string): string {
   return queryEscape(text).replaceAll("+", "%20").replaceAll("%2F", "/").replaceAll("%2A", "*");
@@ -55,19 +71,16 @@ const nobody: OwnerXml = () => "";
 
 interface EntryExtras {
   readonly owner: OwnerXml;
-  /** XML for each entry of the page, in its order. */
-  readonly metadata: readonly string[];
+  readonly metadata: MetadataXml;
 }
 
-function contents(page: readonly ListedObject[], common: Common, xml: EntryExtras): string {
+function objectWriter(common: Common, xml: EntryExtras): (object: ListedObject, index: number) => string {
   const isoOf = isoDates();
-  let out = "";
-  for (const [i, { key, version }] of page.entries()) {
+  return ({ key, version }, index) => {
     const name = escapeXml(common.encode(key));
     const storageClass = escapeXml(version.storageClass);
-    out += `<Contents><Key>${name}</Key>${shown(version, isoOf)}${xml.owner(version.owner)}<StorageClass>${storageClass}</StorageClass>${xml.metadata[i] ?? ""}</Contents>`;
-  }
-  return out;
+    return `<Contents><Key>${name}</Key>${shown(version, isoOf)}${xml.owner(version.owner)}<StorageClass>${storageClass}</StorageClass>${xml.metadata(index)}</Contents>`;
+  };
 }
 
 /** Returns the elements that objects and versions have in common. */
@@ -97,29 +110,15 @@ function isoDates(): (ms: number) => string {
   };
 }
 
-function prefixes(common: Common, list: readonly string[]): string {
-  return list
-    .map((prefix) => `<CommonPrefixes><Prefix>${escapeXml(common.encode(prefix))}</Prefix></CommonPrefixes>`)
-    .join("");
-}
-
 function delimiterNode(common: Common): XmlNode | null {
   return common.delimiter === "" ? null : ["Delimiter", common.encode(common.delimiter)];
 }
 
-export async function listObjectsV1(call: Call): Promise<S3Reply> {
-  const common = commonParameters(call);
+export async function listObjectsV1(call: Call, common: Common): Promise<S3Reply> {
   const marker = call.query.get("marker") ?? "";
-  const page = await listObjects(call.objects, {
-    bucket: call.bucket,
-    prefix: common.prefix,
-    delimiter: common.delimiter,
-    after: behindMarker(marker, common),
-    maxKeys: common.maxKeys,
-    signal: call.request.signal,
-  });
+  const after = behindMarker(marker, common);
+  const page = await objectPage(call, common, after, { ownerXml: await ownerXmlOf(call), hasMetadata: false });
 
-  const owner = await ownerXmlOf(call);
   return xmlReply(
     200,
     xmlListing(
@@ -133,14 +132,13 @@ export async function listObjectsV1(call: Call): Promise<S3Reply> {
         delimiterNode(common),
         ["IsTruncated", page.isTruncated],
       ],
-      contents(page.objects, common, { owner, metadata: [] }) + prefixes(common, page.commonPrefixes),
+      page.xml,
       [common.encodingNode],
     ),
   );
 }
 
-export async function listObjectsV2(call: Call): Promise<S3Reply> {
-  const common = commonParameters(call);
+export async function listObjectsV2(call: Call, common: Common): Promise<S3Reply> {
   const token = call.query.get("continuation-token");
   const startAfter = call.query.get("start-after") ?? "";
   const hasToken = token !== undefined && token !== ""; // an empty token counts as none
@@ -154,7 +152,7 @@ export async function listObjectsV2(call: Call): Promise<S3Reply> {
 
   const page =
     archive === null
-      ? await objectPage(call, common, after, ownerXml)
+      ? await objectPage(call, common, after, { ownerXml, hasMetadata: true })
       : await memberPage(call, archive, { ...common, after, ownerXml: ownerXml("") });
 
   return xmlReply(
@@ -178,7 +176,12 @@ export async function listObjectsV2(call: Call): Promise<S3Reply> {
   );
 }
 
-async function objectPage(call: Call, common: Common, after: string, ownerXml: OwnerXml): Promise<MemberPage> {
+async function objectPage(
+  call: Call,
+  common: Common,
+  after: string,
+  { ownerXml, hasMetadata }: { readonly ownerXml: OwnerXml; readonly hasMetadata: boolean },
+): Promise<MemberPage> {
   const { objects, commonPrefixes, isTruncated, nextAfter } = await listObjects(call.objects, {
     bucket: call.bucket,
     prefix: common.prefix,
@@ -188,9 +191,10 @@ async function objectPage(call: Call, common: Common, after: string, ownerXml: O
     signal: call.request.signal,
   });
 
-  const metadata = await listedMetadata(call, objects);
-  const xml = contents(objects, common, { owner: ownerXml, metadata }) + prefixes(common, commonPrefixes);
-  return { xml, count: objects.length + commonPrefixes.length, isTruncated, nextAfter };
+  const metadata = hasMetadata ? await listedMetadata(call, objects) : () => "";
+  const content = { entries: objects, commonPrefixes, encode: common.encode };
+  const { xml, count, cut } = await pageXml(call.signal, content, objectWriter(common, { owner: ownerXml, metadata }));
+  return { xml, count, isTruncated: isTruncated || cut !== null, nextAfter: cut?.name ?? nextAfter };
 }
 
 /** Decodes a continuation token, which is the last name of the previous page in base64url. Throws InvalidArgument. */
@@ -204,8 +208,7 @@ export function decodeToken(token: string): string {
   return text;
 }
 
-export async function listObjectVersions(call: Call): Promise<S3Reply> {
-  const common = commonParameters(call);
+export async function listObjectVersions(call: Call, common: Common): Promise<S3Reply> {
   const keyMarker = call.query.get("key-marker") ?? "";
   const versionIdMarker = call.query.get("version-id-marker") ?? "";
   if (keyMarker === "" && versionIdMarker !== "") {
@@ -225,7 +228,12 @@ export async function listObjectVersions(call: Call): Promise<S3Reply> {
     signal: call.request.signal,
   });
 
-  const xml: EntryExtras = { owner: await ownerXmlOf(call), metadata: await listedMetadata(call, page.versions) };
+  const extras = { owner: await ownerXmlOf(call), metadata: await listedMetadata(call, page.versions) };
+  const content = { entries: page.versions, commonPrefixes: page.commonPrefixes, encode: common.encode };
+  const { xml, cut } = await pageXml(call.signal, content, versionWriter(common, extras));
+
+  const isTruncated = page.isTruncated || cut !== null;
+  const nextVersionId = cut === null ? page.nextVersionIdMarker : (cut.entry?.version.versionId ?? "");
   return xmlReply(
     200,
     xmlListing(
@@ -235,26 +243,24 @@ export async function listObjectVersions(call: Call): Promise<S3Reply> {
         ["Prefix", common.encode(common.prefix)],
         ["KeyMarker", common.encode(keyMarker)],
         ["VersionIdMarker", versionIdMarker],
-        page.isTruncated ? ["NextKeyMarker", common.encode(page.nextKeyMarker)] : null,
-        page.isTruncated && page.nextVersionIdMarker !== "" ? ["NextVersionIdMarker", page.nextVersionIdMarker] : null,
+        isTruncated ? ["NextKeyMarker", common.encode(cut?.name ?? page.nextKeyMarker)] : null,
+        isTruncated && nextVersionId !== "" ? ["NextVersionIdMarker", nextVersionId] : null,
         ["MaxKeys", common.maxKeys],
         delimiterNode(common),
-        ["IsTruncated", page.isTruncated],
+        ["IsTruncated", isTruncated],
       ],
-      versions(page.versions, common, xml) + prefixes(common, page.commonPrefixes),
+      xml,
       [common.encodingNode],
     ),
   );
 }
 
-function versions(page: readonly ListedObject[], common: Common, xml: EntryExtras): string {
+function versionWriter(common: Common, xml: EntryExtras): (object: ListedObject, index: number) => string {
   const isoOf = isoDates();
-  let out = "";
-  for (const [i, { key, isLatest, version }] of page.entries()) {
+  return ({ key, isLatest, version }, index) => {
     const head = `<Key>${escapeXml(common.encode(key))}</Key><VersionId>${version.versionId}</VersionId><IsLatest>${isLatest}</IsLatest>`;
-    out += version.isDeleteMarker
+    return version.isDeleteMarker
       ? `<DeleteMarker>${head}<LastModified>${isoOf(version.modTimeMs)}</LastModified>${xml.owner("")}</DeleteMarker>`
-      : `<Version>${head}${shown(version, isoOf)}${xml.owner(version.owner)}<StorageClass>${escapeXml(version.storageClass)}</StorageClass>${xml.metadata[i] ?? ""}</Version>`;
-  }
-  return out;
+      : `<Version>${head}${shown(version, isoOf)}${xml.owner(version.owner)}<StorageClass>${escapeXml(version.storageClass)}</StorageClass>${xml.metadata(index)}</Version>`;
+  };
 }

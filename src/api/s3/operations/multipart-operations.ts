@@ -3,6 +3,7 @@
  */
 
 import { CHECKSUM_ALGORITHMS, checksumAlgorithmOfHeader, isChecksum } from "#base/codec/checksum.ts";
+import { writeElement } from "#base/core/formats/xml.ts";
 import { encodeS3 } from "#base/core/sigv4.ts";
 import { completeUpload as complete } from "#domain/object/complete-upload.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
@@ -46,12 +47,13 @@ import { refuseLockHeaders } from "../call/lock-headers.ts";
 import { moreThanOne, rawChecksum, readDocument, requestBody, xmlOf } from "../call/request-body.ts";
 import { bucketOwner, ownerNode, ownerOf } from "../rights/owners.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
+import { pageXml } from "../wire/page-xml.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";
-import { childrenOf, type XmlElement, type XmlNode, xmlDocument } from "../wire/xml.ts";
+import { childrenOf, type XmlElement, type XmlNode, xmlDocument, xmlListing } from "../wire/xml.ts";
 import { aclOfNewVersion } from "./acl-operations.ts";
 import { publishAccess } from "./event-operations.ts";
 import { abortHeaders, expirationHeader } from "./lifecycle-operations.ts";
-import { commonParameters } from "./list-operations.ts";
+import type { Common } from "./list-operations.ts";
 import { sourceOf, writeHeaders } from "./object-operations.ts";
 
 /** Elements that are parsed between two pauses. A document can have 10,000 parts with 400 bytes each. */
@@ -362,8 +364,7 @@ export async function abortMultipartUpload(call: Call): Promise<S3Reply> {
   return reply(204);
 }
 
-export async function listMultipartUploads(call: Call): Promise<S3Reply> {
-  const common = commonParameters(call, "max-uploads");
+export async function listMultipartUploads(call: Call, common: Common): Promise<S3Reply> {
   const keyMarker = call.query.get("key-marker") ?? "";
   const uploadIdMarker = keyMarker === "" ? "" : (call.query.get("upload-id-marker") ?? "");
 
@@ -395,22 +396,28 @@ export async function listMultipartUploads(call: Call): Promise<S3Reply> {
     ],
   ];
 
+  const content = { entries: page.uploads, commonPrefixes: page.commonPrefixes, encode: common.encode };
+  const { xml, cut } = await pageXml(call.signal, content, (upload) => writeElement(uploadNode(upload)));
+
   return xmlReply(
     200,
-    xmlDocument("ListMultipartUploadsResult", [
-      ["Bucket", call.bucket],
-      ["KeyMarker", common.encode(keyMarker)],
-      ["UploadIdMarker", uploadIdMarker],
-      ["NextKeyMarker", common.encode(page.nextKeyMarker)],
-      ["NextUploadIdMarker", page.nextUploadIdMarker],
-      common.delimiter === "" ? null : ["Delimiter", common.encode(common.delimiter)],
-      ["Prefix", common.encode(common.prefix)],
-      common.encodingNode,
-      ["MaxUploads", common.maxKeys],
-      ["IsTruncated", page.isTruncated],
-      ...page.uploads.map(uploadNode),
-      ...page.commonPrefixes.map((p): XmlNode => ["CommonPrefixes", [["Prefix", common.encode(p)]]]),
-    ]),
+    xmlListing(
+      "ListMultipartUploadsResult",
+      [
+        ["Bucket", call.bucket],
+        ["KeyMarker", common.encode(keyMarker)],
+        ["UploadIdMarker", uploadIdMarker],
+        ["NextKeyMarker", common.encode(cut?.name ?? page.nextKeyMarker)],
+        ["NextUploadIdMarker", cut === null ? page.nextUploadIdMarker : (cut.entry?.uploadId ?? "")],
+        common.delimiter === "" ? null : ["Delimiter", common.encode(common.delimiter)],
+        ["Prefix", common.encode(common.prefix)],
+        common.encodingNode,
+        ["MaxUploads", common.maxKeys],
+        ["IsTruncated", page.isTruncated || cut !== null],
+      ],
+      xml,
+      [],
+    ),
   );
 }
 

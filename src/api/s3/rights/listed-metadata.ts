@@ -9,15 +9,21 @@ import type { Call } from "../call/call.ts";
 import { encryptionHeaders } from "../call/encryption-headers.ts";
 import { onObject } from "./authorize.ts";
 
-/** Returns XML elements for each object of a page. They are "" without the parameter or without permission. */
-export async function listedMetadata(call: Call, page: readonly ListedObject[]): Promise<readonly string[]> {
-  if (call.query.get("metadata") !== "true") return page.map(() => "");
+/** Returns the XML elements of the object at this index of a page. */
+export type MetadataXml = (index: number) => string;
+
+/** The elements are "" without the parameter or without permission. */
+export async function listedMetadata(call: Call, page: readonly ListedObject[]): Promise<MetadataXml> {
+  if (call.query.get("metadata") !== "true") return () => "";
 
   const found = await listedMetadataOf(call.objects, call.bucket, page, (action, key, version) => {
     const versionId = version.versionId === "null" ? undefined : version.versionId;
     return call.access.mayUse(onObject(action, call.bucket, key, versionId), version);
   });
-  return found.map((one) => (one === null ? "" : elements(one)));
+  return (index) => {
+    const one = found[index] ?? null;
+    return one === null ? "" : elements(one);
+  };
 }
 
 function elements(one: ListedMetadata): string {

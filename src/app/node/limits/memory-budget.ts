@@ -28,7 +28,11 @@ export interface MemoryBudget {
   /** Blocks for encryption, compression, archives, reads from tiers, and queries of Parquet files. */
   readonly transforms: Readonly<
     Record<"readBytes" | "writeBytes" | "unpackBytes" | "tierReadBytes" | "tierWorkBytes" | "parquetBytes", number>
-  >;
+  > & {
+    readonly listingBytes: number;
+    /** Uploads whose parts are read at once. The records of 10,000 parts take 4 MiB for each drive. */
+    readonly partReads: number;
+  };
   /**
    * Flows that run at once, and links in each direction. A thread takes up to 300 KiB, a served link 1 MiB more. What
    * a cold download reads ahead in each shard file is page cache, which counts towards the limit too.
@@ -86,6 +90,8 @@ export function memoryBudget(limitBytes = Number.POSITIVE_INFINITY): MemoryBudge
       tierReadBytes: share(16, 192),
       tierWorkBytes: share(32, 48),
       parquetBytes: share(8, 512),
+      listingBytes: share(8, 512),
+      partReads: share(64, 16) / MIB,
     },
     flows: { threads: share(8, 512) / MIB, links: share(32, 256) / MIB, readAheadBytes: share(1, 4096) / 1024 },
     gatheringBytes: share(32, 128),

@@ -16,7 +16,7 @@ import type { Kms } from "#domain/kms/kms.ts";
 import type { DigestLanes } from "#store/erasure/set/digest-lanes.ts";
 import { KnownMembers } from "./zip-members.ts";
 
-/** Pool sizes in bytes. One user leaves an eighth of `unpackBytes` free, which is enough for a stream of any format. */
+/** Pool sizes. One user leaves an eighth of `unpackBytes` free, which is enough for a stream of any format. */
 const POOL_SIZES = {
   readBytes: 64 * 1024 * 1024,
   writeBytes: 128 * 1024 * 1024,
@@ -24,6 +24,8 @@ const POOL_SIZES = {
   tierReadBytes: 192 * 1024 * 1024,
   tierWorkBytes: 48 * 1024 * 1024,
   parquetBytes: 512 * 1024 * 1024,
+  listingBytes: 512 * 1024 * 1024,
+  partReads: 16,
 };
 
 export interface CompressionRules {
@@ -63,6 +65,10 @@ export interface Transforms {
   readonly zipMemory: Semaphore;
   /** Bytes for the footers and pages of Parquet files that are being queried. */
   readonly parquetMemory: Semaphore;
+  /** Bytes for the pages of listings that are being built. */
+  readonly listingMemory: Semaphore;
+  /** Slots to read the records of an upload's parts. They have their own pool, so that no write waits for listings. */
+  readonly partReads: Semaphore;
   /** null if none is configured. */
   readonly kms: Kms | null;
   /** Whether new objects get SSE-S3 unless the request or the bucket asks for another encryption. */
@@ -101,6 +107,8 @@ export function newTransforms(
     members: new KnownMembers(),
     zipMemory: new Semaphore(sizes.readBytes),
     parquetMemory: new Semaphore(sizes.parquetBytes, HAS_LONG_WORK),
+    listingMemory: new Semaphore(sizes.listingBytes, HAS_LONG_WORK),
+    partReads: new Semaphore(sizes.partReads),
     readBlocks,
     tierReadBlocks,
     tierWorkBlocks: new BlockPool(sizes.tierWorkBytes),
