@@ -56,6 +56,16 @@ export class ClientQueue<T> {
     this.count++;
   }
 
+  /** Moves the client's user and key to the end of their lines, as if they had just been served. */
+  postpone({ user, key = "" }: Client): void {
+    const keys = this.users.get(user);
+    if (keys === undefined) return;
+
+    const addresses = keys.get(key);
+    if (addresses !== undefined) requeue(keys, key, addresses, addresses.size);
+    requeue(this.users, user, keys, keys.size);
+  }
+
   /** Whether `test` holds for the next item of any user. */
   isSome(test: (item: T) => boolean): boolean {
     for (const keys of this.users.values()) if (test(nextOf(firstOf(keys)[1]))) return true;

@@ -117,7 +117,11 @@ export class Semaphore {
     const { heldBy, awaitedMs } = this;
     for (const client of heldBy.keys()) awaitedMs.set(client, (awaitedMs.get(client) ?? 0) + everyMs);
 
-    whoseTimeIsUp(heldBy, awaitedMs, waiters)?.request?.cutOff("its turn was over, and others had nothing");
+    const holder = whoseTimeIsUp(heldBy, awaitedMs, waiters);
+    if (holder === undefined) return;
+
+    this.waiting.postpone(holder); // or its own next request would get the units
+    holder.request?.cutOff("its turn was over, and others had nothing");
   }
 
   private serve(): void {

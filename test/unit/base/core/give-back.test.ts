@@ -129,3 +129,12 @@ test("a key with many addresses has one turn among the keys of its user", () => 
 
   expect([0, 1, 2].map(() => queue.take(() => "now"))).toEqual(["link", "own", "link"]);
 });
+
+test.each(["other/", "hostile/other"])("when a turn is over, %s comes before the holder's next", async (caller) => {
+  const pool = new Pool(new Semaphore(1, true));
+  for (let i = 0; i < 3; i++) pool.ask("hostile/", "busy");
+  const isServed = pool.ask(caller, "busy");
+
+  await pool.look(210);
+  expect([pool.gave, isServed()]).toEqual([["hostile/"], true]);
+});
