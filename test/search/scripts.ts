@@ -383,6 +383,11 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     remove-plainly rest=...x. commit1=.xxx. commit2=..x.t
     tag-several
     replace drive=2`,
+  "a rebuild does not pass over a version whose holders have all missed a SETTLE": `2+2
+    put-version settle1=...x
+    put
+    replace drive=2
+    heal settle1=xx..`,
   "a rebuild does not pass over a key that is written meanwhile": `4+4
     put rest=...x.xx.
     replace

@@ -389,6 +389,13 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     test: "disregards an older change",
   },
   {
+    name: "rebuild-distrusts-holders",
+    file: "src/store/erasure/protocol/merge-versions.ts",
+    find: " && (isShort || !isOnlyReplacedMissing)",
+    replace: "",
+    test: "whose holders have all missed a SETTLE",
+  },
+  {
     name: "heal-hides-a-tag",
     file: DOUBTS,
     find: "return hasAll && ",

@@ -90,6 +90,8 @@ export function mergeVersions(
     ({ header }) => versionName(header),
   );
   const unresponsive = drives - views.length;
+  // No further response could then vouch for drives that are behind, and a rebuild would end without their version.
+  const isOnlyReplacedMissing = replaced > 0 && unresponsive === replaced;
 
   const accepted = new Map<string, MergedVersion>();
   const undecided: XlHeader[] = [];
@@ -99,9 +101,8 @@ export function mergeVersions(
     const { header, holders } = lastChanged(votes);
     const needed = versionQuorum(header, drives, defaultData);
     const isShort = had < Math.min(needed, readQuorum(drives));
-    const isUnproven =
-      votes.every((vote) => vote.isBehind) ||
-      (isShort && !isLeftByLoss(votes, views, { needed, replaced, drives, had }));
+    const isDistrusted = votes.every((vote) => vote.isBehind) && (isShort || !isOnlyReplacedMissing);
+    const isUnproven = isDistrusted || (isShort && !isLeftByLoss(votes, views, { needed, replaced, drives, had }));
 
     if (isUnproven) {
       dropped.push(header);
