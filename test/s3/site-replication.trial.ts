@@ -423,7 +423,8 @@ test("expiry rules are replicated and compared on request, and stay when that en
 
   await edit("enableILMExpiryReplication");
   await inSync(a);
-  for (const site of [a, b, c]) expect(await ids(site)).toEqual(["drafts", "logs"]);
+  // The status may come from the process that has stored a rule, before it has told the others.
+  for (const site of [a, b, c]) await waitFor("both rules", async () => (await ids(site)).join() === "drafts,logs");
   expect(await c.status()).toMatchObject({ MaxILMExpiryRules: 2, ILMExpiryStats: {} });
   for (const body of ["1", "2"]) await a.s3("PUT", "/again/new", { body });
   await inSync(a);
