@@ -184,6 +184,12 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     put-version rest=.x.
     remove drive=1 commit1=.x.
     put-dated`,
+  "a reader looks again if a drive with the newest stamp differs": `2+1
+    put
+    put-version-if commit1=.x.
+    get read1=.h.
+    remove drive=1 commit1=.x.
+    put-dated`,
   "a reader looks again if few drives show the newest stamp": `2+2
     put
     put rest=x... settle1=xxxx
@@ -388,6 +394,12 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     put
     replace drive=2
     heal settle1=xx..`,
+  "a replaced drive does not stand in for one that a newer doubt occupies": `2+2
+    put
+    put-version commit1=.hhx
+    replace
+    heal settle1=h...
+    put-version commit1=.xh.`,
   "a rebuild does not pass over a key that is written meanwhile": `4+4
     put rest=...x.xx.
     replace

@@ -216,7 +216,7 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     name: "few-stamps-need-one-look",
     file: "src/store/erasure/protocol/read-version.ts",
     find: "if (2 * shown < set.size) return true;",
-    replace: "",
+    replace: "if (2 * shown < set.size) return false;", // without the line, the next rule would look again
     test: "if few drives show the newest stamp",
   },
   {
@@ -382,18 +382,25 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     test: "that its reading has disregarded",
   },
   {
-    name: "older-change-at-first-look",
-    file: "src/store/erasure/protocol/read-version.ts",
-    find: "if (rolledBack.size > 0) return true;",
-    replace: "if ([...rolledBack].some((stamp) => states.every((one) => (one?.stamp ?? 0n) <= stamp))) return true;",
-    test: "disregards an older change",
-  },
-  {
     name: "rebuild-distrusts-holders",
     file: "src/store/erasure/protocol/merge-versions.ts",
     find: " && (isShort || !isOnlyReplacedMissing)",
     replace: "",
     test: "whose holders have all missed a SETTLE",
+  },
+  {
+    name: "differing-at-first-look",
+    file: "src/store/erasure/protocol/read-version.ts",
+    find: "if (isAnyOlder && ",
+    replace: "if (false && ",
+    test: "a drive with the newest stamp differs",
+  },
+  {
+    name: "replaced-before-newer-doubt",
+    file: RESOLVE,
+    find: "prev !== null && stamp > doubt.stamp;",
+    replace: "false;",
+    test: "that a newer doubt occupies",
   },
   {
     name: "heal-hides-a-tag",

@@ -224,6 +224,12 @@ function mayBeChanging(set: ErasureSet, { merged, states, rolledBack }: KeyReadi
   }
 
   if (2 * shown < set.size) return true;
+
+  // Drive 1 responds. A removal misses drive 2, and a put then reaches drives 2 and 3, which respond. Drives 1 and 2
+  // show the removed version, beside the result of the put.
+  const isAnyOlder = states.some((state) => state !== undefined && state.stamp < newest);
+  if (isAnyOlder && merged.differing.some((position) => states[position]?.stamp === newest)) return true;
+
   return merged.versions.some(({ holders }) => holders.length < majorityOf(set.size));
 }
 

@@ -195,6 +195,10 @@ async function act(set: ErasureSet, resolving: Resolving, votes: Votes): Promise
     return await rollBack(set, resolving);
   }
 
+  // A drive that has a newer operation in doubt may be able to take this one, once that is rolled back.
+  const isOccupied = ({ prev, stamp }: KeyState): boolean => prev !== null && stamp > doubt.stamp;
+  if (resolving.responses.some((one) => one.ok && isOccupied(one.value.state))) return "waiting";
+
   // The operation may have been acknowledged with a drive that has since been replaced, and no other drive will ever
   // be able to take it. It stays, and the heal brings it to the others.
   if (!(await precommit(set, resolving, acceptors.length))) return "waiting";
