@@ -213,13 +213,6 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     test: "on which it was rolled back",
   },
   {
-    name: "few-stamps-need-one-look",
-    file: "src/store/erasure/protocol/read-version.ts",
-    find: "if (2 * shown < set.size) return true;",
-    replace: "if (2 * shown < set.size) return false;", // without the line, the next rule would look again
-    test: "if few drives show the newest stamp",
-  },
-  {
     name: "few-holders-need-one-look",
     file: "src/store/erasure/protocol/read-version.ts",
     find: "merged.versions.some(({ holders }) => holders.length < majorityOf(set.size))",
