@@ -263,7 +263,7 @@ function depsOf(
     async identify(lane, path) {
       const identity = await identifyDrive(lane, path);
 
-      // It saves seeks, but the kernel needs three times the CPU time for such reads. So only hard disks turn it on.
+      // Read-ahead saves seeks, but triples the CPU time of the kernel for a cold read. So an SSD does not turn it on.
       if (!identity.isSolidState) codec.symbols.sherd_read_ahead(budget.flows.readAheadBytes);
       return identity;
     },
