@@ -6,6 +6,7 @@ import { describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { reservePort } from "../process/reserve-port.ts";
 import { KEYS, startServer } from "../s3/server.ts";
 import { waitFor } from "../wait-for.ts";
 
@@ -29,17 +30,11 @@ interface Outcome {
 
 type Start = (hook: Record<string, string>) => Promise<{ readonly port: number; stop(): Promise<void> }>;
 
-const startSherd: Start = async (hook) => {
-  const server = await startServer(hook);
-  await server.restart(); // with its port as an argument, which `admin service restart` then keeps
-  return server;
-};
+const startSherd: Start = (hook) => startServer(hook);
 
 const startMinio: Start = async (hook) => {
   const folder = mkdtempSync(join(tmpdir(), "sherd-minio-"));
-  const free = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response() });
-  const port = free.port as number;
-  await free.stop();
+  const port = reservePort();
 
   const keys = { MINIO_ROOT_USER: KEYS.user, MINIO_ROOT_PASSWORD: KEYS.secret };
   const env = { ...process.env, ...hook, ...keys, HOME: folder, MINIO_BROWSER: "off", MINIO_UPDATE: "off" };

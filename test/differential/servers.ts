@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { reservePort } from "../process/reserve-port.ts";
 import { callAt, KEYS, type S3Server, startServer } from "../s3/server.ts";
 import { waitFor } from "../wait-for.ts";
 
@@ -20,7 +21,7 @@ export function startSherd(): Promise<Server> {
 
 export async function startMinio(program: string, environment: Readonly<Record<string, string>> = {}): Promise<Server> {
   const root = mkdtempSync(join(tmpdir(), "sherd-differential-"));
-  const at = { host: "127.0.0.1", port: freePort() };
+  const at = { host: "127.0.0.1", port: reservePort() };
   const child = Bun.spawn([program, "server", "--quiet", "--address", `${at.host}:${at.port}`, `${root}/d{1...4}`], {
     env: {
       ...SETTINGS,
@@ -62,12 +63,4 @@ export async function startMinio(program: string, environment: Readonly<Record<s
     return await isReady();
   });
   return server;
-}
-
-/** MinIO does not print the port that it got for port 0 in every release. */
-export function freePort(): number {
-  const listener = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data: () => undefined } });
-  const { port } = listener;
-  listener.stop(true);
-  return port;
 }

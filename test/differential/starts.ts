@@ -7,9 +7,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Chance } from "../fuzz/fuzz.ts";
 import { PROGRAM } from "../process/program.ts";
+import { reservePort } from "../process/reserve-port.ts";
 import { callAt, KEYS } from "../s3/server.ts";
 import { waitFor } from "../wait-for.ts";
-import { freePort } from "./servers.ts";
 
 type Variables = Record<string, string>;
 
@@ -102,8 +102,8 @@ async function whyNotStarted(program: readonly string[], env: Variables): Promis
   mkdirSync(join(home, "data"));
   writeFileSync(join(home, "application.env"), APPLICATION_FILE);
 
-  const at = { host: "127.0.0.1", port: freePort() };
-  const addresses = ["--address", `${at.host}:${at.port}`, "--console-address", `${at.host}:${freePort()}`];
+  const at = { host: "127.0.0.1", port: reservePort() };
+  const addresses = ["--address", `${at.host}:${at.port}`, "--console-address", `${at.host}:${reservePort()}`];
   const child = Bun.spawn([...program, "server", ...addresses, join(home, "data")], {
     cwd: home,
     env: { ...env, HOME: home, PATH: process.env["PATH"] },

@@ -6,13 +6,12 @@ import { join } from "node:path";
 import { parseCommandLine } from "#app/cli/command-line.ts";
 import type { ServerOptions } from "#app/config/options.ts";
 import { type RunningSherd, startServer } from "#app/node/server.ts";
-import { loadCodec } from "#base/codec/native.ts";
-import { closeSocket, listeningSocket } from "#base/http/listener.ts";
 import { createLog } from "#base/observe/log.ts";
 import { type Clock, realClock } from "#base/sys/clock.ts";
 import { processName } from "#base/sys/machine.ts";
 import { realRng } from "#base/sys/rng.ts";
 import { waitFor } from "../wait-for.ts";
+import { reservePort } from "./reserve-port.ts";
 
 const HOST = "127.0.0.1";
 /** It is checked last, when the store and all features are open. */
@@ -20,12 +19,6 @@ const LATE_FAILURE = { initialBuckets: [{ name: "NOT A NAME", access: "private" 
 
 const root = mkdtempSync(join(tmpdir(), "sherd-failed-start-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
-
-function unusedPort(): number {
-  const socket = listeningSocket({ host: HOST, port: 0 }, loadCodec());
-  closeSocket(socket);
-  return socket.port;
-}
 
 /** Has a member for each timer that has neither fired nor been cancelled. */
 function clockWith(timers: Set<object>): Clock {
@@ -63,7 +56,7 @@ function start(args: readonly string[], clock: Clock, changed: Partial<ServerOpt
 }
 
 test.each(["single", "cluster"])("a %s node that fails to start leaves no timer, port or lock", async (kind) => {
-  const address = `${HOST}:${unusedPort()}`;
+  const address = `${HOST}:${reservePort(HOST)}`;
   const folders = join(root, kind, "d{1...4}");
   const args = ["--address", address, kind === "single" ? folders : `http://${address}${folders}`];
   const timers = new Set<object>();

@@ -1,7 +1,7 @@
 /** The nodes of one store: real processes, on loopback addresses that no other test uses. */
 import { existsSync, mkdirSync } from "node:fs";
-import { createServer } from "node:net";
 import { waitFor } from "../wait-for.ts";
+import { reservePort } from "./reserve-port.ts";
 import { type Answer, S3Client } from "./s3-client.ts";
 import { type LogLine, SECRET, ServerProcess, type StartOptions, USER } from "./server-process.ts";
 
@@ -35,10 +35,7 @@ export class NodeProcesses implements AsyncDisposable {
   /** `cwd`: a fresh folder, in which each node has `d<number>`. */
   static async create(cwd: string, shape: NodesShape = {}): Promise<NodeProcesses> {
     const network = `127.${1 + (process.pid % 250)}.${1 + (Math.floor(process.pid / 250) % 250)}`;
-    const server = createServer();
-    await new Promise<void>((resolve) => server.listen(0, `${network}.1`, resolve));
-    const { port } = server.address() as { port: number };
-    await new Promise((resolve) => server.close(resolve));
+    const port = reservePort(`${network}.1`);
     const usual = { count: 4, drivesEach: 1, pools: 1, scheme: "http", network, options: () => ({}) } as const;
     const nodes = new NodeProcesses(cwd, { ...usual, ...shape }, port);
     for (const folder of nodes.numbers.flatMap((one) => nodes.foldersOf(one))) mkdirSync(folder, { recursive: true });

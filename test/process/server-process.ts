@@ -14,7 +14,7 @@ const SILENT_MS = 300_000;
 /** Chosen here, so that a server does not start twice to choose it (sys/process-life.ts). */
 const ENGINE = { ...ENGINE_OPTIONS, BUN_JSC_heapGrowthMaxIncrease: "0.5" };
 
-/** A console could take the port that a stopped server of another test is about to use again. */
+/** A console could take a port that another test is about to use. */
 const NO_CONSOLE = { MINIO_BROWSER: "off" };
 
 export interface LogLine {

@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ENGINE_OPTIONS } from "#base/sys/process-life.ts";
 import { FROM_SOURCES, PROGRAM } from "../process/program.ts";
+import { reservePort } from "../process/reserve-port.ts";
 import { ServerProcess, type StartOptions } from "../process/server-process.ts";
 import { exchange, type RawAnswer } from "./raw-http.ts";
 import { amzDate, type ChunkedForm, chunkedBody, type Keys, sha256, sign } from "./signer.ts";
@@ -52,7 +53,7 @@ export interface S3Server {
   refusal(changes?: Readonly<Record<string, string>>, otherDrives?: string): Promise<string>;
   /** Stops the server cleanly, and keeps its drives for `restart`. */
   halt(): Promise<void>;
-  /** Sends a request that makes the server restart itself. Call it after `restart`, or the server gets another port. */
+  /** Sends a request that makes the server restart itself. */
   whenListeningAgain(ask: () => Promise<unknown>): Promise<void>;
   call(method: string, path: string, options?: Options): Promise<Answer>;
   /** The next line of the log that fits; it is waited for. */
@@ -71,18 +72,18 @@ export async function startServer(
   // A preloaded file changes the sources while they are loaded, which it cannot do to an executable.
   const program = environment["BUN_OPTIONS"] === undefined ? PROGRAM : FROM_SOURCES;
   const keys = { SHERD_ROOT_USER: KEYS.user, SHERD_ROOT_PASSWORD: KEYS.secret };
-  const optionsOf = (port: number, changes: StartOptions["env"] = {}, endpoints = drives): StartOptions => ({
+  const at = { host: "127.0.0.1", port: reservePort() };
+  const optionsOf = (changes: StartOptions["env"] = {}, endpoints = drives): StartOptions => ({
     cwd: root,
     program,
     endpoints: [endpoints],
-    flags: ["--address", `127.0.0.1:${port}`],
+    flags: ["--address", `${at.host}:${at.port}`],
     env: { ...ENGINE_OPTIONS, ...keys, ...environment, ...changes },
   });
 
-  let server = await ServerProcess.start(optionsOf(0));
+  let server = await ServerProcess.start(optionsOf());
   /** How many lines of its output `logged` has taken or skipped. */
   let taken = 0;
-  const at = { host: "127.0.0.1", port: Number(new URL(server.url).port) };
 
   return {
     ...at,
@@ -98,7 +99,7 @@ export async function startServer(
     async restart(whileDown, changes) {
       await server.kill();
       await whileDown?.();
-      server = await ServerProcess.start(optionsOf(at.port, changes));
+      server = await ServerProcess.start(optionsOf(changes));
       taken = 0;
     },
     async halt() {
@@ -106,7 +107,7 @@ export async function startServer(
     },
     async refusal(changes, otherDrives) {
       await server.kill();
-      server = ServerProcess.spawn(optionsOf(at.port, changes, otherDrives));
+      server = ServerProcess.spawn(optionsOf(changes, otherDrives));
       if ((await server.until(({ event }) => event === "listening")) !== null)
         throw new Error("the server has started");
       return server.errorText.value;

@@ -22,9 +22,7 @@ import { layoutPools } from "#app/config/endpoints.ts";
 import type { Runtime } from "#app/node/runtime/runtime.ts";
 import { startServer } from "#app/node/server.ts";
 import { advisePools } from "#app/node/takeover/pool-advice.ts";
-import { loadCodec } from "#base/codec/native.ts";
 import { messageOf } from "#base/core/message-of.ts";
-import { closeSocket, listeningSocket } from "#base/http/listener.ts";
 import { createLog } from "#base/observe/log.ts";
 import { realClock } from "#base/sys/clock.ts";
 import { inspectDrive } from "#base/sys/drive-facts.ts";
@@ -35,6 +33,7 @@ import { encodePoolMeta } from "#store/erasure/layout/pool-meta.ts";
 import { freshFormats, poolIdOf, serializeFormat } from "#store/storage/slot/format.ts";
 import type { ResizeNote } from "#store/storage/slot/resize-note.ts";
 import { fixturePath } from "../../../fixtures.ts";
+import { reservePort } from "../../../process/reserve-port.ts";
 
 const FOUR = "d{1...4}";
 const FIVE = "d{1...5}";
@@ -148,12 +147,6 @@ function machineWith(argument: string): Machine {
   return machine;
 }
 
-function unusedPort(): number {
-  const socket = listeningSocket({ host: "127.0.0.1", port: 0 }, loadCodec());
-  closeSocket(socket);
-  return socket.port;
-}
-
 describe("a changed argument alone", () => {
   test.each([
     ["d1", FOUR, "'d{1...4}' --resize-from d1"],
@@ -213,7 +206,7 @@ describe("a changed argument alone", () => {
     ["{1...5}", "{1...2}", "{2...5}", "{1...2}"],
   ])("from nodes %s with drives %s to %s with %s is refused by a node on its own", async (...ranges) => {
     const machine = new Machine();
-    const port = unusedPort();
+    const port = reservePort();
     const [old = "", wanted] = [0, 2].map((i) => `http://127.0.0.${ranges[i]}:${port}${machine.cwd}/d${ranges[i + 1]}`);
     machine.format(old, `http://127.0.0.3:${port}`);
 
@@ -224,7 +217,7 @@ describe("a changed argument alone", () => {
 
   test("from one node to four names the host unless it is the first", async () => {
     const machine = machineWith(FOUR);
-    const port = unusedPort();
+    const port = reservePort();
     const paths = `${machine.cwd}/${FOUR}`;
     const on = (host: string): Promise<string> =>
       machine.refusal(`--address=${host}:${port}`, `http://127.0.0.{1...4}:${port}${paths}`);
