@@ -5,7 +5,7 @@ const KINDS = ["put", "put-if", "patch", "remove-if", "remove"];
 const SLOW = ["none", "fence", "read"];
 const PROMPT = ["first", "second", "none"];
 const FENCES_MAX = 4;
-const NUMBERS = ["F", "fences", "idle", "late", "forgets", "crashes", "slot"];
+const NUMBERS = ["F", "fences", "idle", "late", "forgets", "crashes", "replaces", "slot"];
 const WORDS = ["first", "second", "prompt", "slow", "without", "form"];
 
 /** The rules that a run can take out, by name. */
@@ -60,6 +60,7 @@ function runsOf(text: string, given: ReadonlyMap<string, string>, k: number, m: 
     indexIn(SLOW, given.get("slow") ?? "none"),
     Number(given.get("forgets") ?? 0),
     Number(given.get("crashes") ?? 0),
+    Number(given.get("replaces") ?? 0),
     RULES.get(without ?? "") ?? 0,
   ];
 

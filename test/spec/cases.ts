@@ -21,6 +21,9 @@ export const SOUND: readonly string[] = [
   "2+2 fences=1 late=1 prompt=second forgets=1",
   "2+2 fences=2 late=0 first=remove-if second=remove-if",
 
+  // One of four drives is replaced, and rebuilt.
+  "2+2 replaces=1 fences=1 late=0 prompt=second",
+
   // Six drives, with one resolver and no late message.
   "3+3 fences=1 late=0 prompt=second",
   "4+2 F=5 fences=1 late=0 prompt=second",
@@ -56,5 +59,8 @@ export const FAULTY: readonly string[] = [
   "2+1 without=rival_first fences=1 first=remove-if second=put-if slot=1",
   "2+1 without=target_has_nothing_newer fences=1 prompt=first first=patch second=patch slot=1",
   "2+1 without=commit_needs_precommit F=3 fences=2 prompt=second first=put second=put slot=3",
+  "2+2 without=replaced_is_inconclusive replaces=1 fences=1 late=0 prompt=first first=put second=put slot=2",
+  "2+2 without=replaced_stands_in replaces=1 fences=1 late=0 prompt=second first=patch second=put slot=2",
+  "2+2 without=replaced_takes_it replaces=1 fences=1 late=0 prompt=second first=put second=put slot=2",
   "2+1 without=abort_voters_remember form=paxos fences=2 forgets=1 prompt=second first=patch second=put slot=3",
 ];

@@ -42,6 +42,7 @@ typedef Write {
   byte basis;      /* the xl.meta that it has read */
   bit hasBegun;    /* a drive has seen it */
   bit hasMissed;   /* its writer has left the fast path */
+  bit isOrphan;    /* its writer has given up */
   bit isSettling   /* SETTLE is on its way to all drives */
 }
 Write writes[2];
@@ -71,6 +72,7 @@ typedef KeyState {
   byte meta;
   unsigned doubt : 2;
   bit isRestored;  /* a resolver has rolled it back, and it has settled nothing since */
+  bit isIncomplete; /* the drive has replaced another, and its rebuild has not ended */
   byte prevStamp;
   byte prevMeta;
   byte promised
@@ -85,6 +87,7 @@ inline copyState(copy, original) {
   copy.meta = original.meta;
   copy.doubt = original.doubt;
   copy.isRestored = original.isRestored;
+  copy.isIncomplete = original.isIncomplete;
   copy.prevStamp = (original.doubt -> original.prevStamp : 0);
   copy.prevMeta = (original.doubt -> original.prevMeta : 0);
   copy.promised = original.promised
@@ -173,7 +176,8 @@ inline undo() {
   sync()
 }
 
-#define LACKS_VERSION (!IS_PUT && (S.meta == 0 || (!IS_REMOVAL && VERSION(S.meta) != VERSION(WRITE.basis))))
+#define LACKS(meta) (!IS_PUT && (meta == 0 || (!IS_REMOVAL && VERSION(meta) != VERSION(WRITE.basis))))
+#define LACKS_VERSION LACKS(S.meta)
 #define IS_AS_READ (WRITE.kind == PUT || (C.prior == S.stamp && C.promised == S.promised) || !RULE(condition))
 #define IS_FREE (!S.doubt || !RULE(one_doubt))
 
@@ -211,7 +215,8 @@ inline crash() {
 /* D3 fence, with the stamp f. The response also says what the drive remembers of the write. */
 #define MAY_FENCE (f > D.fenced && f > D.last)
 #define IS_HELD (S.stamp == WRITE.stamp || (S.doubt && S.prevStamp == WRITE.stamp) || D.past[w] == HELD)
-#define PAST (IS_HELD -> HELD : (WRITE.stamp <= D.forgotten && RULE(forgotten_is_unknown) -> UNKNOWN : D.past[w]))
+#define IS_FORGOTTEN (S.isIncomplete || (WRITE.stamp <= D.forgotten && RULE(forgotten_is_unknown)))
+#define PAST (IS_HELD -> HELD : (IS_FORGOTTEN -> UNKNOWN : D.past[w]))
 
 inline fence() {
   if

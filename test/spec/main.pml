@@ -1,7 +1,7 @@
 /* The commit protocol for one key, in every order of its steps. README.md says how to read and run this. */
 
 /* The bounds of a run, which README.md explains. `hidden` variables are no part of the state. */
-hidden byte fastQuorum, first, second, secondSlot, fences, idle, late, prompt, slow, forgets, crashes, without;
+hidden byte fastQuorum, first, second, secondSlot, fences, idle, late, prompt, slow, forgets, crashes, replaces, without;
 #define SLOW_FENCE 1
 #define SLOW_READ 2
 
@@ -16,6 +16,12 @@ hidden byte isCommitted, isShort, isGone, isUseful, isPruned;
 byte slowRound = NO_ROUND;
 byte nextSlot, idleLeft, slowLeft, forgetsLeft, crashesLeft;
 
+#define NO_REBUILD 0
+#define BEFORE_LOSS 1
+#define BEFORE_KEY 2
+#define PAST_KEY 3
+byte rebuild;
+
 #include "rules.pml"
 #include "key.pml"
 #include "read.pml"
@@ -24,6 +30,7 @@ byte nextSlot, idleLeft, slowLeft, forgetsLeft, crashesLeft;
 #include "resolve.pml"
 #include "write.pml"
 #include RARE_PATH
+#include "replace.pml"
 #include "normalize.pml"
 #include "steps.pml"
 
@@ -52,7 +59,9 @@ inline readEverySubset() {
 }
 
 inline printDrives() {
-  for (d : 0 .. N - 1) { printf("  [%d@%d ?%d/%d p%d]", S.meta, S.stamp, S.doubt, S.prevMeta, S.promised) }
+  for (d : 0 .. N - 1) {
+    printf("  [%d@%d ?%d/%d p%d]%c", S.meta, S.stamp, S.doubt, S.prevMeta, S.promised, (S.isIncomplete -> '*' : ' '))
+  }
   printf("\n")
 }
 
@@ -75,6 +84,7 @@ inline start() {
   slowLeft = slow != 0;
   forgetsLeft = forgets;
   crashesLeft = crashes;
+  rebuild = (replaces -> BEFORE_LOSS : NO_REBUILD);
   offered = 0;
   chosen = 0
 }
@@ -82,8 +92,8 @@ inline start() {
 init {
   atomic {
     c_code {
-      sscanf(getenv("BOUNDS"), "%hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu", &fastQuorum, &first,
-        &second, &secondSlot, &fences, &idle, &late, &prompt, &slow, &forgets, &crashes, &without);
+      sscanf(getenv("BOUNDS"), "%hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu", &fastQuorum, &first,
+        &second, &secondSlot, &fences, &idle, &late, &prompt, &slow, &forgets, &crashes, &replaces, &without);
     };
     if
     :: initial = OLD; select(chosen : 0 .. N - W)

@@ -117,6 +117,7 @@ inline findTwins() {
 /* Ends a run that is outside of the bounds. */
 inline prune() {
   orders = 0;
+  rebuild = NO_REBUILD;
   c_code {
     memset(now.drives, 0, sizeof now.drives);
     memset(now.rounds, 0, sizeof now.rounds);

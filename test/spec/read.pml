@@ -10,11 +10,13 @@ hidden Response seen[N];
 #define TAKEN 3
 #define ABSENT 4
 #define NOT 5
+#define INCONCLUSIVE 6
 
 /*
  * E1 settled: stamps are forgotten, so the version itself is evidence too, unless it is in doubt.
  * E2 replaced: a later put or patch makes the write moot. That does not say whether it was committed.
  * E3 absent: a drive without the version may have settled its removal.
+ * E4 inconclusive: a replaced drive may have had the write.
  */
 inline evidenceOf(shown) {
   own = (RULE(rival_is_no_evidence) -> SETTLED_META(shown) : shown.meta);
@@ -26,6 +28,7 @@ inline evidenceOf(shown) {
   :: found && (own == WRITE.stamp || VERSION(own) == WRITE.stamp) -> evidence = SETTLED
   :: found && (VERSION(own) == VERSION(WRITE.stamp) -> own : VERSION(own)) > WRITE.stamp ->
     evidence = (RULE(replaced_is_not_settled) -> REPLACED : SETTLED)
+  :: shown.isIncomplete && RULE(replaced_is_inconclusive) -> evidence = INCONCLUSIVE
   :: IS_REMOVAL && own == 0 && RULE(absence_counts) -> evidence = ABSENT
   :: else -> evidence = NOT
   fi
@@ -71,7 +74,7 @@ inline tally() {
 
 /* The drives' states without the writes that the reader disregards. */
 hidden KeyState view[N];
-hidden byte answer, disregarded, copies, holders, responded, version, isUndecided, hasRemnants;
+hidden byte answer, disregarded, copies, holders, responded, unheard, version, isUndecided, hasRemnants;
 #define V view[i]
 
 inline judgeDoubt() {
@@ -121,26 +124,34 @@ inline mergeVersions() {
     :: answer == 0 ->
       copies = 0;
       own = 0;
+      unheard = N - responded;
       for (i : 0 .. N - 1) {
         found = V.meta != 0 && VERSION(V.meta) == version;
+        unheard = unheard + (seen[i].isThere && R.isIncomplete && !found);
         copies = copies + found;
         own = (found -> MAX(own, V.meta) : own)
       }
 
       answer = (copies >= HALF -> own : 0);
       hasRemnants = hasRemnants || (copies > 0 && copies < K);
-      isUndecided = isUndecided || (copies > 0 && copies < HALF && copies + N - responded >= W)
+      isUndecided = isUndecided || (copies > 0 && copies < HALF && copies + unheard >= W)
     :: else
     fi
   }
 
+  /* A replaced drive has lost its copy of a newer version, whatever it has been given since. */
+  found = false;
+  for (i : 0 .. N - 1) { found = found || (seen[i].isThere && R.isIncomplete) }
+  isUndecided = isUndecided || (found && responded - 1 < HALF);
+
   answer = (isUndecided || (answer == 0 && N - responded >= HALF) -> NO_ANSWER : answer)
 }
 
-/* Sets `answer` to the key's xl.meta. */
+/* Sets `answer` to the key's xl.meta. A replaced drive that has nothing of the key is not heard. */
 inline reconcile() {
   responded = 0;
   for (i : 0 .. N - 1) {
+    seen[i].isThere = seen[i].isThere && !(R.isIncomplete && R.meta == 0 && !R.doubt);
     if
     :: seen[i].isThere -> responded++; copyState(V, R)
     :: else -> V.stamp = 0; V.meta = 0; V.doubt = 0

@@ -1,6 +1,6 @@
 /* The one resolver: resolve-doubt.ts in the code. It has fenced the drives in `seen`, and decides the write w. */
 
-hidden byte targets, isAble;
+hidden byte targets, isAble, lost, isOtherStuck;
 
 /* S2 rivals: a put in doubt on a drive without the version may depend on that version, so it is decided first. */
 #define HAS_RIVAL (IS_REMOVAL && R.doubt && R.prevMeta == 0 && R.meta != 0 && RULE(rival_first))
@@ -9,7 +9,7 @@ hidden byte targets, isAble;
 #define SOURCES_MIN (IS_PUT -> HALF : (N >= 4 -> 2 : 1))
 #define SOURCES (IS_PUT && !ROUND.isOfWriter -> K : SOURCES_MIN)
 
-/* S4 targets: the drive has nothing newer than a holder had before, nor lacks a version that few holders had. */
+/* S4 targets: the drive is free, has nothing newer than a holder had before, nor lacks a version that few had. */
 #define H seen[j].state
 inline mayRollForward() {
   isAble = false;
@@ -20,18 +20,21 @@ inline mayRollForward() {
     found = (found || !RULE(target_has_nothing_newer)) && (own || !RULE(target_missed_no_removal));
     isAble = isAble || (found && seen[j].isFenced && HAS_IN_DOUBT(H))
   }
+  isAble = isAble && !R.doubt && R.stamp < WRITE.stamp && !LACKS(R.meta)
 }
 
 /* S1 verdict: only drives that have promised count, but any drive can show that the write is settled or replaced. */
 inline evaluate() {
   clearTally();
   targets = 0;
+  lost = 0;
   for (i : 0 .. N - 1) {
     evidenceOf(R);
     if
     :: seen[i].isThere && (evidence <= REPLACED || (seen[i].isFenced && !HAS_RIVAL)) ->
       count(R);
-      targets = targets | ((evidence == NOT) << i)
+      targets = targets | ((evidence >= NOT) << i);
+      lost = lost | ((evidence == INCONCLUSIVE) << i)
     :: else
     fi
   }
@@ -45,7 +48,7 @@ inline evaluate() {
 }
 
 #define CAN_COMMIT (replaced == 0 && holders >= SOURCES && holders + SIZE(targets) >= QUORUM)
-#define ALL_HAVE_VOTED (holders + lacking == N && holders < QUORUM)
+#define ALL_HAVE_VOTED (holders + lacking + SIZE(lost) == N && holders < QUORUM)
 
 /*
  * S5 precommit: W drives record the write under this fence. Drives without the version count for its removal, but not
@@ -77,11 +80,44 @@ inline sendForward() {
   fi
 }
 
+/* A drive that has the other write in doubt becomes free, unless that write is open and lacks its quorum too. */
+inline judgeOther() {
+  w = 1 - w;
+  evaluate();
+  isOtherStuck = verdict == OPEN && holders < QUORUM;
+  w = 1 - w
+}
+
+/*
+ * S7 after a loss: the write is open only because of a replaced drive. That counts for it if it lacks the version.
+ * Otherwise it must take the write, and if it never can, the write is rolled back.
+ */
+inline decideAfterLoss() {
+  targets = 0;
+  own = QUORUM - holders;
+  isAble = holders >= SOURCES_MIN;
+  for (i : 0 .. N - 1) {
+    found = IS_REMOVAL && SETTLED_META(R) != 0 && VERSION(SETTLED_META(R)) < WRITE.stamp;
+    isAble = isAble && !(found && SETTLED_META(R) > WRITE.stamp);
+
+    found = (LACKS(R.meta) && LACKS(SETTLED_META(R)) && RULE(replaced_stands_in)) || !RULE(replaced_takes_it);
+    own = own - (HAS(lost, i) && found);
+    found = !found && !LACKS(R.meta) && SETTLED_STAMP(R) < WRITE.stamp && !(R.doubt && isOtherStuck);
+    targets = targets | ((HAS(lost, i) && found) << i)
+  }
+
+  if
+  :: isAble && own == 0 -> ROUND.precommits = taken; sendPrecommit()
+  :: isAble && own > 0 && own <= SIZE(targets) -> ROUND.precommits = NEEDS_FENCE; send(ROLL_FORWARD, targets, own)
+  :: else -> send(ROLL_BACK, ALL, 0)
+  fi
+}
+
 /* One drive that is away, or that has missed the version, does not keep a lone write in doubt. A put needs F > k. */
 inline assertProgress() {
   responded = 0;
   for (i : 0 .. N - 1) { responded = responded + (seen[i].isFenced && (IS_PUT || SETTLED_META(R) != 0)) }
 
   found = writes[1 - w].phase == IDLE && slot == 1 + (secondSlot == 1) && !WRITE.hasMissed && !WRITE.isSettling;
-  assert(isUseful || !found || taken == 0 || responded < N - 1 || (IS_PUT && fastQuorum == K))
+  assert(isUseful || replaces || !found || taken == 0 || responded < N - 1 || (IS_PUT && fastQuorum == K))
 }

@@ -42,4 +42,8 @@
 #define doubt_keeps_nothing 31        /* W7 */
 #define fence_after_forward 32        /* S5 */
 
-#define abort_voters_remember 33      /* paxos.pml only */
+#define replaced_is_inconclusive 33   /* E4 */
+#define replaced_stands_in 34         /* S7 */
+#define replaced_takes_it 35          /* S7 */
+
+#define abort_voters_remember 36      /* paxos.pml only */

@@ -22,11 +22,13 @@ inline proceed() {
 
 /* S6 the writer as resolver: it also knows which drives have refused. It may prefer to commit a short write. */
 inline resolve() {
+  judgeOther();
   evaluate();
   if
   :: verdict == COMMITTED -> conclude()
   :: CAN_COMMIT && (verdict == OPEN || !knowsVotes) -> sendForward()
-  :: verdict == SHORT || ALL_HAVE_VOTED || isShort -> send(ROLL_BACK, ALL, 0)
+  :: verdict == SHORT || isShort -> send(ROLL_BACK, ALL, 0)
+  :: ALL_HAVE_VOTED -> decideAfterLoss()
   :: else
   fi
 }

@@ -13,15 +13,18 @@
 #define LAST_RESPONSE 5
 #define FORGET 6
 #define CRASH 7
+#define REPLACE 8
+#define END_REBUILD 9
 /* Of a coordinator, with a subset of the drives. */
-#define SEND 8
-#define ACKNOWLEDGE 9
-#define TAKE_BACK 10
-#define BEGIN_SLOW_READ 11
-#define FENCE_AS_RESOLVER 12
-#define FENCE_AS_WRITER 13
-#define FENCE_WITHOUT_VOTES 14
-#define FENCE_AFTER_FAILURES 15
+#define SEND 10
+#define ACKNOWLEDGE 11
+#define TAKE_BACK 12
+#define HEAL 13
+#define BEGIN_SLOW_READ 14
+#define FENCE_AS_RESOLVER 15
+#define FENCE_AS_WRITER 16
+#define FENCE_WITHOUT_VOTES 17
+#define FENCE_AFTER_FAILURES 18
 
 /* ---- responses. A round hears its drives at one instant. Only the slow round hears its slow drives later. */
 
@@ -72,7 +75,7 @@ hidden short offers[OFFERS_MAX];
 c_track "&offers" "1000" "UnMatched";
 short offered, chosen;
 hidden byte step, inDoubt, slowDrives;
-/* Of a fence or a read: it is the slow round. Of a prompt write: it has read all drives. */
+/* Of a fence or a read: it is the slow round. Of a prompt write: it has read all drives. See also `heal`. */
 hidden byte isVariant;
 
 inline offer(kindOfStep, isPossible) {
@@ -80,7 +83,7 @@ inline offer(kindOfStep, isPossible) {
   :: (isPossible) ->
     assert(offered < OFFERS_MAX);
     own = (kindOfStep < SEND -> d | (slot % 8) << 3 : some % 64);
-    offers[offered] = kindOfStep | (w % 2) << 4 | own << 5 | isVariant << 11;
+    offers[offered] = kindOfStep | (w % 2) << 5 | own << 6 | isVariant << 12;
     offered++
   :: else
   fi
@@ -90,6 +93,8 @@ inline offerOnDrive() {
   offer(SETTLE, S.doubt && writes[WRITE_OF(S.stamp)].isSettling);
   offer(FORGET, forgetsLeft > 0);
   offer(CRASH, crashesLeft > 0 && D.unsynced);
+  offer(REPLACE, rebuild == BEFORE_LOSS && slowRound == NO_ROUND);
+  offer(END_REBUILD, rebuild == PAST_KEY && S.isIncomplete);
   offer(SLOW_RESPONSE, slowRound != NO_ROUND && D.isSlow && !D.slow.isThere && late > 1);
   offer(LAST_RESPONSE, slowRound != NO_ROUND && D.isSlow && !D.slow.isThere);
 
@@ -124,6 +129,12 @@ inline offerWithSubset() {
   offer(TAKE_BACK, TAKES_BACK && isWaiting && !WRITE.hasMissed && found);
   offerFences();
 
+  found = rebuild == BEFORE_KEY && w == 0 && SIZE(some) > HALF;
+  offer(HEAL, found);
+  isVariant = true;
+  offer(HEAL, found);
+  isVariant = false;
+
   if
   :: slowLeft && (slowDrives & ~some) != 0 ->
     isVariant = true;
@@ -145,7 +156,7 @@ inline offerForWrite() {
     unsent = unsent | ((C.fate == ON_ITS_WAY) << d)
   }
 
-  isWaiting = WRITE.phase == SENT && WRITE.hasBegun;
+  isWaiting = WRITE.phase == SENT && WRITE.hasBegun && !WRITE.isOrphan;
   found = accepted >= FAST_QUORUM;
   offer(ACKNOWLEDGE, isWaiting && found);
   for (some : 0 .. ALL) {
@@ -257,16 +268,16 @@ inline endSlowRead() {
 }
 
 inline takeStep() {
-  step = offers[chosen] % 16;
-  w = HAS(offers[chosen], 4);
-  some = (offers[chosen] >> 5) % 64;
-  isVariant = HAS(offers[chosen], 11);
+  step = offers[chosen] % 32;
+  w = HAS(offers[chosen], 5);
+  some = (offers[chosen] >> 6) % 64;
+  isVariant = HAS(offers[chosen], 12);
   d = some % 8;
 
   found = step == SLOW_RESPONSE || step == LAST_RESPONSE;
   slot = (found -> slowRound % READ : (step < SEND -> some / 8 : nextSlot));
   w = (found -> ROUND.write : w);
-  f = (step == SEND || step == BEGIN_SLOW_READ || (found && slowRound == READ) -> 0 : STAMP(slot));
+  f = (step == SEND || step == HEAL || step == BEGIN_SLOW_READ || (found && slowRound == READ) -> 0 : STAMP(slot));
   knowsVotes = step != FENCE_WITHOUT_VOTES;
   isPruned = false;
   printf("step %d: write %d, stamp %d, drive %d, drives %d\n", step, WRITE.stamp, f, d, some);
@@ -280,12 +291,14 @@ inline takeStep() {
   :: step == LAST_RESPONSE -> respond(D.slow); endSlowRound()
   :: step == FORGET -> forgetsLeft--; forget()
   :: step == CRASH -> crashesLeft--; crash()
+  :: step == REPLACE -> replace()
+  :: step == END_REBUILD -> endRebuild()
 
   :: step == SEND ->
     loseCalls();
     some = (isVariant -> ALL : some);
     hear();
-    some = (offers[chosen] >> 5) % 64;
+    some = (offers[chosen] >> 6) % 64;
     sendCommit()
   :: step == ACKNOWLEDGE -> tell(COMMITTED)
   :: step == TAKE_BACK ->
@@ -295,6 +308,7 @@ inline takeStep() {
     ROUND.write = w;
     ROUND.isOfWriter = true;
     takeBack()
+  :: step == HEAL -> hear(); heal()
   :: step == BEGIN_SLOW_READ -> loseCalls(); hear(); beginSlowRound(READ)
   :: step >= FENCE_AS_RESOLVER -> beginFence()
   fi
