@@ -18,6 +18,7 @@ import {
   type TurnKind,
 } from "./script.ts";
 import { SCRIPTS } from "./scripts.ts";
+import type { World } from "./world.ts";
 
 export interface Run extends Script {
   readonly problem: string | null;
@@ -201,7 +202,7 @@ class Author {
 
   private nextKind(drive: number): TurnKind {
     const { play } = this;
-    if (this.replaces && this.chance(0.25)) return play.world.hasLostDrive ? "heal" : "replace";
+    if (this.replaces && this.chance(0.25)) return nextStepOfExchange(play.world);
     if (play.hasHeldCalls && this.chance(this.hasVictim ? 0.05 : 0.15)) return "resume";
     if (play.isInDoubt && this.chance(this.hasVictim ? 0.4 : 0.25)) return "resolve";
 
@@ -316,6 +317,11 @@ class Author {
   private pick<const T>(of: readonly T[]): T {
     return of[this.below(of.length)] as T;
   }
+}
+
+function nextStepOfExchange({ hasLostDrive, isPassed }: World): TurnKind {
+  if (!hasLostDrive) return "replace";
+  return isPassed ? "rebuilt" : "heal";
 }
 
 function withPartition(pattern: string, partition: string): string {

@@ -89,7 +89,7 @@ export class Play {
 
     if (isUpset(kind)) this.world.upset(kind, drive, pick % 2 === 1);
     else if (kind === "resume") this.resume(pick, fates);
-    else if (isChore(kind)) this.begin(turn, fates, ({ node }) => performChore(node, kind, drive).catch(outcomeOf));
+    else if (isChore(kind)) this.begin(turn, fates, ({ node }) => performChore(node, kind, turn).catch(outcomeOf));
     else this.begin(turn, fates, (actor) => this.request(actor, kind, turn));
 
     this.states = this.world.drives.map(({ state }) => state);
@@ -102,12 +102,27 @@ export class Play {
     const plain = { ...TURN_DEFAULTS, fates: {} };
     for (let n = 0; n < RESUMES_MAX && this.hasHeldCalls; n++) this.take({ ...plain, kind: "resume" });
 
+    if (world.isPassed) this.endRebuild();
     for (let pool = 0; pool < world.shape.pools; pool++) this.heal(pool);
 
     this.trace?.end(this.history);
     if (world.problem !== null) return world.problem;
     if (!canBe(this.history)) return "not linearizable";
     return this.lemmas.broken ?? this.problemAtRest();
+  }
+
+  /** A rebuild may go on for hours after it has passed the key, so no doubt may wait for its end. */
+  private endRebuild(): void {
+    const { world } = this;
+    const drive = this.states.findIndex(({ isIncomplete }) => isIncomplete);
+    if (drive < 0) return;
+
+    const turn: Turn = { ...TURN_DEFAULTS, kind: "resolve", drive, fates: {} };
+    const isInDoubt = (): boolean => world.inPool(world.poolOf(drive), this.states).some(({ prev }) => prev !== null);
+    for (let n = 0; n < HEALS_MAX && isInDoubt(); n++) this.take(turn);
+    if (isInDoubt()) world.fail("a doubt waits for the end of a rebuild");
+
+    this.take({ ...turn, kind: "rebuilt" });
   }
 
   /** New nodes heal first. Then the others replay their hints, which may be the only proof of a removal. */

@@ -15,7 +15,7 @@ import { later } from "#store/storage/drive/key-memory.ts";
 import { type Action, type KeyOperation, NOTHING, type Seen } from "../sim/cluster/key-history.ts";
 import { KEY } from "./memory-drive.ts";
 import { codec, type Node } from "./node.ts";
-import type { Chore, RequestKind } from "./script.ts";
+import type { Chore, RequestKind, Turn } from "./script.ts";
 import { type Copy, seenIn, versionIdOf } from "./views.ts";
 import { START_MS } from "./world.ts";
 
@@ -222,12 +222,12 @@ function stage(set: ErasureSet): StagedShards {
 // ---- work that no client sees
 
 /** Works on the pool of `drive`. Throws QuorumError or DriveError. */
-export async function performChore(node: Node, chore: Chore, drive: number): Promise<void> {
+export async function performChore(node: Node, chore: Chore, { drive, pick }: Turn): Promise<void> {
   const { pools, world } = node;
   const pool = world.poolOf(drive);
   const set = pools.activeSets[pool] as ErasureSet;
 
-  if (chore === "heal") return await heal(node, set);
+  if (chore === "heal") return await heal(node, set, pick % 2 === 0);
   if (chore === "fence") return await fence(set);
   if (chore === "resolve") {
     using _ = await pools.locks.acquire(nameOf(KEY));
@@ -238,15 +238,19 @@ export async function performChore(node: Node, chore: Chore, drive: number): Pro
   }
 }
 
-/** It also ends the rebuild of a drive that was replaced before it began, as heal/drives/rebuild.ts would. */
-async function heal({ pools, world, failures }: Node, set: ErasureSet): Promise<void> {
+/**
+ * It also rebuilds a drive that was replaced before it began, as heal/drives/rebuild.ts would. `isLastKey`: the rebuild
+ * ends with this key.
+ */
+async function heal({ pools, world, failures }: Node, set: ErasureSet, isLastKey: boolean): Promise<void> {
   const replaced = world.drives.findIndex(({ isIncomplete }) => isIncomplete);
   const failuresBefore = failures.length;
   const { isUndecided, lacking } = await healKey(set, KEY, pools.locks, { deep: false });
   if (replaced < 0 || world.poolOf(replaced) !== set.poolIndex) return;
 
   const isBehind = lacking.includes(replaced % set.size) || failures.includes(replaced, failuresBefore);
-  if (!isUndecided && !isBehind) world.drive(replaced).isIncomplete = false;
+  if (!isUndecided && !isBehind) world.isPassed = true;
+  if (isLastKey) world.endRebuild();
 }
 
 /** Stands for any request that raises the promises of some drives, and gets no further. */

@@ -400,6 +400,30 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     replace
     heal settle1=h...
     put-version commit1=.xh.`,
+  "a replaced drive with an older doubt is rolled forward before a put is acknowledged": `2+2
+    put
+    replace
+    heal pick=1
+    put-version commit1=.xh.
+    put-version commit1=t...`,
+  "a replaced drive that was healed after a put does not count for it": `2+2
+    put rest=...x
+    put-version commit1=hhhh
+    replace
+    heal pick=1
+    resume commit1=t..t`,
+  "a tag and a removal do not wait for each other after the loss of a drive": `2+2
+    put-version
+    put commit1=x...
+    remove-plainly commit1=.hx.
+    replace drive=1
+    tag-several rest=...x`,
+  "a put and a removal do not wait for each other on a replaced drive": `2+2
+    put commit1=.x..
+    replace
+    heal pick=1 rest=.x..
+    remove-plainly read1=.... read2=.... commit1=.tt. rest=xxxx
+    put-version commit1=t..t rest=xxxx`,
   "a rebuild does not pass over a key that is written meanwhile": `4+4
     put rest=...x.xx.
     replace

@@ -21,6 +21,8 @@ export class World {
   skippedMs = 0;
   problem: string | null = null;
   hasLostDrive = false;
+  /** The rebuild of the replaced drive has passed the key, and will not look at it again. */
+  isPassed = false;
 
   /** For each stamp, the most drives that have held it at once. */
   readonly mostHolders = new Map<Stamp, number>();
@@ -77,7 +79,12 @@ export class World {
   /** `isBusy`: other keys of the drive have been written just now. */
   upset(how: Upset, index: number, isBusy: boolean): void {
     if (how === "replace") this.replace(index);
+    else if (how === "rebuilt") this.endRebuild();
     else this.drive(index)[how](isBusy ? BigInt(this.nowMs + 1) * 1_000_000n - 1n : 0n);
+  }
+
+  endRebuild(): void {
+    if (this.isPassed) for (const drive of this.drives) drive.isIncomplete = false;
   }
 
   /** An acknowledged write survives the loss of one drive, if the set has room for a spare shard (ADR 0057). */

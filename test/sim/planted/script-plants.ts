@@ -180,8 +180,8 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "resolver-undoes-unsure",
     file: RESOLVE,
-    find: 'if (holders + votes.not.length + lost < set.size) return "waiting";',
-    replace: "",
+    find: "return hasHeardAll ?",
+    replace: "return true ?",
     test: "a resolver does not roll back what silent drives may have completed",
   },
   {
@@ -279,8 +279,8 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "lost-drive-rolls-back",
     file: RESOLVE,
-    find: "holders + lost < quorum ||",
-    replace: "true ||",
+    find: "quorum - holders - lacking.length",
+    replace: "quorum - holders",
     test: "stays if no other drive",
   },
   {
@@ -340,13 +340,6 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     test: "healed after it",
   },
   {
-    name: "healed-is-lost",
-    file: DOUBTS,
-    find: "state.isIncomplete === true || changedAt",
-    replace: "changedAt",
-    test: "healed after it",
-  },
-  {
     name: "old-rollback-counts",
     file: "src/store/erasure/protocol/commit-version.ts",
     find: " && set.clock.elapsedMs() - proposal.sentMs < EVIDENCE_MS",
@@ -389,11 +382,32 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     test: "a drive with the newest stamp differs",
   },
   {
-    name: "replaced-before-newer-doubt",
+    name: "replaced-counts-without-the-change",
     file: RESOLVE,
-    find: "prev !== null && stamp > doubt.stamp;",
-    replace: "false;",
-    test: "that a newer doubt occupies",
+    find: "!canApply(state, doubt) && !canApply(state.prev ?? state, doubt)",
+    replace: "true",
+    test: "with an older doubt is rolled forward",
+  },
+  {
+    name: "replaced-is-awaited-after-its-heal",
+    file: RESOLVE,
+    find: "(state.prev ?? state).stamp > resolving.doubt.stamp",
+    replace: "false",
+    test: "healed after a put",
+  },
+  {
+    name: "occupied-is-target",
+    file: RESOLVE,
+    find: "if (state.prev !== null) return false;",
+    replace: "",
+    test: "a tag and a removal do not wait",
+  },
+  {
+    name: "open-doubt-is-awaited",
+    file: RESOLVE,
+    find: 'other.verdict !== "open" ||',
+    replace: "true ||",
+    test: "a put and a removal do not wait",
   },
   {
     name: "heal-hides-a-tag",

@@ -150,7 +150,7 @@ function isAgainstRemoval(held: readonly XlVersion[], removed: readonly string[]
 }
 
 /** False if the drive lacks a version that the operation patches or removes. */
-export function canApply({ meta }: KeyState, doubt: KeyState): boolean {
+export function canApply({ meta }: Pick<KeyState, "meta">, doubt: KeyState): boolean {
   const { put, added, removed } = changeOf(doubt);
   if (added.length > 0) return true;
 
@@ -202,16 +202,13 @@ export function keepsVersion(state: KeyState, versionIds: ReadonlySet<string>, s
   return held.some(({ header }) => versionIds.has(header.versionId) && header.writeStamp < stamp);
 }
 
-/**
- * True if a version that `doubt` removes was found alive later: its metadata were changed, or a heal gave it to a
- * replaced drive. Then the removal cannot have been acknowledged.
- */
+/** True if a version that `doubt` removes was patched later. Then the removal cannot have been acknowledged. */
 export function refutesRemoval(state: KeyState, doubt: KeyState): boolean {
   const ids = new Set(changeOf(doubt).removed);
   const kept = versionsOf(settledOf(state)).filter(
     ({ header }) => ids.has(header.versionId) && header.writeStamp < doubt.stamp,
   );
-  return kept.some((version) => state.isIncomplete === true || changedAt(version) > doubt.stamp);
+  return kept.some((version) => changedAt(version) > doubt.stamp);
 }
 
 /** The part of a drive's state that is not in doubt. */

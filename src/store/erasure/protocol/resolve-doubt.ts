@@ -1,5 +1,5 @@
 /**
- * The resolver: decides operations that a crash, a lost drive or a failed write left in doubt (steps S1 to S6 of
+ * The resolver: decides operations that a crash, a lost drive or a failed write left in doubt (steps S1 to S7 of
  * docs/internals/protocol.md). Readers, healers and writers all use it. Every drive is fenced first. An operation that
  * has its fast quorum, or that one drive has settled, is settled on all. One that cannot have been chosen, or that has
  * been replaced, is rolled back. Any other is rolled forward and precommitted, or the key waits for a drive to return.
@@ -28,7 +28,7 @@ import {
   writeStampsBefore,
 } from "./doubts.ts";
 import { type Fenced, type Resolving, rollForwardDrives } from "./roll-forward.ts";
-import { evaluateTally, tallyOf } from "./tally.ts";
+import { evaluateTally, type RoundVerdict, tallyOf } from "./tally.ts";
 
 /** "settled": the operation is committed. "restored": it has been rolled back. "waiting": it is still in doubt. */
 type Decision = "settled" | "restored" | "waiting";
@@ -128,6 +128,8 @@ interface Votes extends Readonly<Record<Evidence, readonly number[]>> {
   readonly acceptors: readonly KeyState[];
   /** The number of drives that count for the operation. */
   readonly holders: number;
+  /** T1. */
+  readonly verdict: RoundVerdict;
 }
 
 /** Decides one operation by the responses to a fence. If it is "settled", the caller must still send SETTLE. */
@@ -172,38 +174,61 @@ function votesOn(set: ErasureSet, { responses, doubt }: Resolving): Votes {
   }
 
   const quorum = doubtQuorum(doubt, set.size, set.dataShards);
-  return { ...by, quorum, acceptors, holders: by.taken.length + by.absent.length };
+  const tally = tallyOf({ drives: set.size, quorum, holders: acceptors, without: by.not.length });
+  const verdict = by.settled.length > 0 ? "committed" : evaluateTally(tally);
+  return { ...by, quorum, acceptors, holders: by.taken.length + by.absent.length, verdict };
 }
 
 /** S1: the verdict, and what follows from it. */
 async function act(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<Progress> {
-  const { doubt, writer } = resolving;
-  const { quorum, acceptors, holders } = votes;
-  const verdict = evaluateTally(tallyOf({ drives: set.size, quorum, holders: acceptors, without: votes.not.length }));
-  if (votes.settled.length > 0 || verdict === "committed") return "settled";
+  const { writer } = resolving;
+  const { verdict, holders } = votes;
+  if (verdict === "committed") return "settled";
   if (votes.replaced.length > 0) return await rollBack(set, resolving);
 
   const targets = verdict === "open" || writer?.prefersCommit === true ? targetsOf(set, resolving, votes) : null;
   if (targets !== null) return await rollForward(set, resolving, votes, targets);
   if (verdict === "short" || writer?.isShort === true) return await rollBack(set, resolving);
 
-  const lost = votes.inconclusive.length;
-  if (holders + votes.not.length + lost < set.size) return "waiting";
+  const hasHeardAll = holders + votes.not.length + votes.inconclusive.length === set.size;
+  return hasHeardAll ? await decideAfterLoss(set, resolving, votes) : "waiting";
+}
 
-  const isRefuted = resolving.responses.some((one) => one.ok && refutesRemoval(one.value.state, doubt));
-  if (isRefuted || holders + lost < quorum || holders < doubtCopies(doubt, set.size, set.dataShards)) {
-    return await rollBack(set, resolving);
-  }
+/**
+ * S7: the operation is open only because of replaced drives, whose predecessors may have completed its quorum. Those
+ * that can take it must, and only one that lacks its version counts without that. Otherwise a rebuild heals the key,
+ * the operation is settled without that drive, and after the rebuild the drive completes a quorum for the old state.
+ */
+async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<Progress> {
+  const { doubt, responses } = resolving;
+  const { quorum, acceptors, holders } = votes;
+  const isRefuted = responses.some((one) => one.ok && refutesRemoval(one.value.state, doubt));
+  if (isRefuted || holders < doubtCopies(doubt, set.size, set.dataShards)) return await rollBack(set, resolving);
 
-  // A drive that has a newer operation in doubt may be able to take this one, once that is rolled back.
-  const isOccupied = ({ prev, stamp }: KeyState): boolean => prev !== null && stamp > doubt.stamp;
-  if (resolving.responses.some((one) => one.ok && isOccupied(one.value.state))) return "waiting";
+  const replacedWhere = (holds: (state: KeyState) => boolean): readonly number[] =>
+    votes.inconclusive.filter((i) => responses[i]?.ok === true && holds(responses[i].value.state));
+  const lacking = replacedWhere((state) => !canApply(state, doubt) && !canApply(state.prev ?? state, doubt));
+  const targets = replacedWhere((state) => mayYetTake(set, resolving, state)).filter((i) => !lacking.includes(i));
 
-  // The operation may have been acknowledged with a drive that has since been replaced, and no other drive will ever
-  // be able to take it. It stays, and the heal brings it to the others.
+  const wanted = quorum - holders - lacking.length;
+  if (wanted > targets.length) return await rollBack(set, resolving);
+  if (wanted > 0) return (await rollForwardDrives(set, resolving, targets, wanted)) < wanted ? "waiting" : "forwarded";
+
   if (!(await precommit(set, resolving, acceptors.length))) return "waiting";
   set.hints?.addHint({ key: resolving.key, ...summaryOf(doubt) }, votes.not, true);
   return "settled";
+}
+
+/**
+ * True if a replaced drive can be rolled forward, at the latest when its own doubt is resolved. A later stamp is that
+ * of a heal, which has seen no doubt. Another open operation that lacks its quorum may be waiting for this one.
+ */
+function mayYetTake(set: ErasureSet, resolving: Resolving, state: KeyState): boolean {
+  if ((state.prev ?? state).stamp > resolving.doubt.stamp) return false;
+  if (state.prev === null) return true;
+
+  const other = votesOn(set, { ...resolving, doubt: state });
+  return other.verdict !== "open" || other.replaced.length > 0 || other.holders >= other.quorum;
 }
 
 /** An offline or hung drive keeps the operation in doubt, and a later resolver rolls it back there. */
@@ -232,8 +257,10 @@ function targetsOf(set: ErasureSet, { responses, doubt, writer }: Resolving, vot
     const response = responses[position];
     if (response?.ok !== true || writer?.changes[position] === null) return false;
 
-    // Only acceptors are sources: drives that lack a version count for its removal even after a rollback.
     const { state } = response.value;
+    if (state.prev !== null) return false;
+
+    // Only acceptors are sources: drives that lack a version count for its removal even after a rollback.
     const missedNothing = holders >= half || acceptors.some((holder) => isAsBefore(state, holder));
     return canApply(state, doubt) && acceptors.some((holder) => mayRollForward(state, holder)) && missedNothing;
   };
