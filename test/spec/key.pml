@@ -71,7 +71,7 @@ typedef KeyState {
   byte stamp;
   byte meta;
   unsigned doubt : 2;
-  bit isRestored;  /* a resolver has rolled it back, and it has settled nothing since */
+  bit isRestored;  /* a resolver has rolled it back */
   bit isIncomplete; /* the drive has replaced another, and its rebuild has not ended */
   byte prevStamp;
   byte prevMeta;
@@ -200,7 +200,6 @@ inline commit() {
 inline settle() {
   D.unsynced = S.doubt;
   S.doubt = 0;
-  S.isRestored = false;
   if
   :: crashesLeft == 0 -> sync()
   :: else

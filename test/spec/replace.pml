@@ -1,14 +1,15 @@
 /* A drive is exchanged for an empty one, and rebuilt: docs/internals/special-cases.md §4 and §10. */
 
-/* Calls that are on their way may reach the new drive. The exchange outlasts every writer's trust in its responses. */
+/* The exchange outlasts every call to the drive, and every writer's trust in its responses. */
 inline replace() {
   S.stamp = 0; S.meta = 0; S.doubt = 0; S.promised = 0; S.isRestored = false;
   S.isIncomplete = true;
   sync();
 
-  D.fenced = 0; D.last = 0; D.forgotten = 0;
+  D.fenced = 0; D.last = 0; D.forgotten = 0; D.calls = 0; D.forwards = 0;
   for (w : 0 .. 1) {
     D.past[w] = NEVER;
+    C.fate = REFUSED;
     WRITE.isOrphan = WRITE.phase == SENT
   }
 

@@ -90,7 +90,8 @@ inline judgeOther() {
 
 /*
  * S7 after a loss: the write is open only because of a replaced drive. That counts for it if it lacks the version.
- * Otherwise it must take the write, and if it never can, the write is rolled back.
+ * Otherwise it must take the write, and if it never can, the write is rolled back. A patch that the drive does not take
+ * is left to the rebuild, whose end would turn the drive against it.
  */
 inline decideAfterLoss() {
   targets = 0;
@@ -107,7 +108,9 @@ inline decideAfterLoss() {
   }
 
   if
-  :: isAble && own == 0 -> ROUND.precommits = taken; sendPrecommit()
+  :: isAble && own == 0 ->
+    ROUND.precommits = (IS_REMOVAL || rebuild == BEFORE_KEY || !RULE(patch_waits_for_rebuild) -> taken : NEEDS_FENCE);
+    sendPrecommit()
   :: isAble && own > 0 && own <= SIZE(targets) -> ROUND.precommits = NEEDS_FENCE; send(ROLL_FORWARD, targets, own)
   :: else -> send(ROLL_BACK, ALL, 0)
   fi

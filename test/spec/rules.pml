@@ -45,5 +45,6 @@
 #define replaced_is_inconclusive 33   /* E4 */
 #define replaced_stands_in 34         /* S7 */
 #define replaced_takes_it 35          /* S7 */
+#define patch_waits_for_rebuild 36    /* S7 */
 
-#define abort_voters_remember 36      /* paxos.pml only */
+#define abort_voters_remember 37      /* paxos.pml only */

@@ -90,10 +90,10 @@ inline judgeShort(countsAll) {
     found = found && (seen[i].past == UNDONE || (HAS_IN_DOUBT(R) && R.doubt != PRECOMMITTED));
     notPrecommitted = notPrecommitted + (own || found)
   }
-  isShort = notFast > N - FAST_QUORUM && notPrecommitted > N - QUORUM
+  isShort = notFast > N - FAST_QUORUM && notPrecommitted > N - QUORUM + !countsAll
 }
 
-/* W7 gone: it is short for good, because its witnesses are final or too few drives are left to roll it forward. */
+/* W7 gone: it is short for good, by final witnesses with one to spare, or too few drives could roll it forward. */
 inline judgeGone() {
   judgeShort(false);
   isGone = isShort;
