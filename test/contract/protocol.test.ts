@@ -239,13 +239,14 @@ for (const maker of DRIVE_MAKERS) {
       expect(await commit(drive, put(21n, "again"), 21n, { prior: 10n })).toBe("accepted");
     });
 
-    on("a resolver's rollback is shown, and ends quick reads, until the next write is settled", async (drive) => {
+    on("a resolver's rollback is shown, and ends quick reads, also after the next write", async (drive) => {
       const copyNow = (): number => drive.local?.copyNow(KEY, new Uint8Array(new ArrayBuffer(65_536))) ?? -1;
       const isRestored = async (): Promise<boolean> => must(await drive.read(KEY)).isRestored === true;
       await settled(drive, 10n, "old");
       await commit(drive, put(20n, "by its writer"), 20n);
       must(await drive.rollBack(KEY, 20n, 20n));
       expect(await isRestored()).toBe(false);
+      if (drive.local !== null) expect(copyNow()).toBeGreaterThan(0);
 
       await commit(drive, put(30n, "by a resolver"), 30n);
       must(await drive.fence(KEY, 40n));
@@ -254,8 +255,7 @@ for (const maker of DRIVE_MAKERS) {
       expect(copyNow()).toBeLessThanOrEqual(0);
 
       await settled(drive, 50n, "new");
-      expect(await isRestored()).toBe(false);
-      if (drive.local !== null) expect(copyNow()).toBeGreaterThan(0);
+      expect(await isRestored()).toBe(true);
     });
 
     on("what was settled is not gone, however many writes have followed", async (drive) => {

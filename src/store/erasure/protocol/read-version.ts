@@ -237,9 +237,13 @@ function isRestored(state: KeyState | undefined): boolean {
   return state?.isRestored === true;
 }
 
-/** A write that was settled between two responses may have reached drives that responded earlier. */
+/**
+ * A write that was settled between two responses may have reached drives that responded earlier. One that was taken and
+ * rolled back between them leaves only a promise.
+ */
 function isUnchanged(one: KeyState | undefined, other: KeyState | undefined): boolean {
-  return one?.stamp === other?.stamp && (one?.prev === null) === (other?.prev === null);
+  if (one === undefined || other === undefined) return one === other;
+  return one.stamp === other.stamp && one.promised === other.promised && (one.prev === null) === (other.prev === null);
 }
 
 /** The states before any drive has responded. */

@@ -144,9 +144,10 @@ function termsFor(set: ErasureSet, { plan, terms }: Proposal, position: number, 
   const promised = reading.isGuess === true ? null : state.promised;
 
   // R3. Drive 1 has missed a delete marker, and responds to a reader. The version below the marker is overwritten
-  // without drive 2. The marker is removed from drive 2, which responds then. Both show what no GET could see.
-  const { differing, undecided } = reading.merged;
-  const isBehind = isRemoval(plan) && (differing.includes(position) || undecided.length > 0);
+  // without drive 2. The marker is removed from drive 2, which responds then. Both show what no GET could see. The
+  // overwrite may even come after this reading, because drive 1 counts for the removal without taking it.
+  const mayDiffer = reading.merged.differing.length > 0 || reading.states.includes(undefined);
+  const isBehind = isRemoval(plan) && mayDiffer;
   return { ...terms, prior, promised, isBehind };
 }
 

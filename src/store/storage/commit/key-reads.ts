@@ -61,8 +61,8 @@ export class KeyReads {
   /** Per-key locks, held while a key is changed. */
   protected readonly locks = processLocks();
   private readonly recent = new RecentReads();
-  /** The stamps at which keys have gone back to an older state; null = a later change has been settled. */
-  protected readonly restored = new Generations<Stamp | null>(RESTORED_MAX);
+  /** Keys that have gone back to an older state. They stay after a later change, which may be a heal or a late one. */
+  protected readonly restored = new Generations<true>(RESTORED_MAX);
 
   private lastDenied: { readonly key: ObjectPath; readonly errno: number } | null = null;
 
@@ -201,7 +201,7 @@ export class KeyReads {
   }
 
   protected isRestored(name: string): boolean {
-    return this.restored.size > 0 && this.restored.peek(name) != null;
+    return this.restored.size > 0 && this.restored.peek(name) === true;
   }
 
   /** Waits until an entry's data is in place. Returns the error if it is not, else null. */

@@ -369,9 +369,6 @@ export class KeyWrites extends KeyReads implements LocalAccess {
   }
 
   private markSettled(entry: OverlayEntry, doubt: Doubt): void {
-    const isLater = this.isRestored(entry.name) && this.restored.peek(entry.name) !== entry.stamp;
-    if (isLater) this.restored.set(entry.name, null);
-
     this.parts.overlay.settle(entry);
     this.parts.log.settle(doubt.sequence);
     this.parts.onCommit();
@@ -448,7 +445,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
       const now = overlay.get(name) ?? entry; // the previous state may have been applied meanwhile
       overlay.set({ ...now, stamp: before, image, doubt: null, arriving: null }, false);
       memory.rollBack(name, expect, before, pastAfterRollBack({ stamp, expect }, doubt));
-      if (stamp !== expect) this.restored.set(name, before);
+      if (stamp !== expect) this.restored.set(name, true);
       changes?.changed(sequence, key, readMeta(meta), before);
     });
     if (failed !== null) return bad(failed);
@@ -599,7 +596,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const facts = { record, applied, wasAbsent: state.meta === null, arriving: moved?.promise ?? null };
     const pending = new PendingCommit(this.parts, facts);
     const absorb: Absorb = (placed, offsets) => {
-      if (terms.isBehind === true) this.restored.set(nameOf(key), terms.stamp);
+      if (terms.isBehind === true) this.restored.set(nameOf(key), true);
       pending.absorb(placed, offsets);
     };
 

@@ -87,8 +87,8 @@ export interface KeyState {
   /** True if the absence of a key or version proves nothing: the drive is being rebuilt, or its log has a gap. */
   readonly isIncomplete?: boolean;
   /**
-   * True if the drive may show an older state than it did before: a resolver has rolled the key back, or the drive was
-   * behind when it took a removal. One look is not enough then, until a later change is settled.
+   * True if the drive may show an older state than it did before: a resolver has rolled the key back, or the drive took
+   * a removal while the drives differed. One look is not enough then.
    */
   readonly isRestored?: boolean;
 }
