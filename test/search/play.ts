@@ -2,6 +2,7 @@
 import { drainMicrotasks } from "bun:jsc";
 import { bad } from "#base/core/fan-out.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
+import { changeOf } from "#store/erasure/protocol/doubts.ts";
 import { DriveError, type DriveOutcome, type KeyState } from "#store/storage/drive/drive.ts";
 import { canBe, type KeyOperation, NOTHING } from "../sim/cluster/key-history.ts";
 import { Ghosts, locateOnAll, type Sighting } from "./ghosts.ts";
@@ -111,7 +112,7 @@ export class Play {
     return this.lemmas.broken ?? this.problemAtRest();
   }
 
-  /** A rebuild may go on for hours after it has passed the key, so no doubt may wait for its end. */
+  /** A rebuild may go on for hours after it has passed the key, so only a patch may wait for its end (S7). */
   private endRebuild(): void {
     const { world } = this;
     const drive = this.states.findIndex(({ isIncomplete }) => isIncomplete);
@@ -120,7 +121,7 @@ export class Play {
     const turn: Turn = { ...TURN_DEFAULTS, kind: "resolve", drive, fates: {} };
     const isInDoubt = (): boolean => world.inPool(world.poolOf(drive), this.states).some(({ prev }) => prev !== null);
     for (let n = 0; n < HEALS_MAX && isInDoubt(); n++) this.take(turn);
-    if (isInDoubt()) world.fail("a doubt waits for the end of a rebuild");
+    if (isInDoubt() && !this.states.some(hasPatchInDoubt)) world.fail("a doubt waits for the end of a rebuild");
 
     this.take({ ...turn, kind: "rebuilt" });
   }
@@ -270,6 +271,11 @@ export class Play {
       this.history.push({ node: GHOST, action, start: at, end: at, outcome: "ok", seen: copy ?? NOTHING, words: "" });
     }
   }
+}
+
+function hasPatchInDoubt(state: KeyState): boolean {
+  const { put, added } = changeOf(state);
+  return state.prev !== null && put.length > added.length;
 }
 
 /** The fate of each call. The calls of one kind are one round, and `counts` has the rounds so far. */

@@ -244,12 +244,12 @@ export async function performChore(node: Node, chore: Chore, { drive, pick }: Tu
  */
 async function heal({ pools, world, failures }: Node, set: ErasureSet, isLastKey: boolean): Promise<void> {
   const replaced = world.drives.findIndex(({ isIncomplete }) => isIncomplete);
+  const isRebuild = replaced >= 0 && world.poolOf(replaced) === set.poolIndex && !world.isPassed;
   const failuresBefore = failures.length;
-  const { isUndecided, lacking } = await healKey(set, KEY, pools.locks, { deep: false });
-  if (replaced < 0 || world.poolOf(replaced) !== set.poolIndex) return;
+  const { isUndecided, lacking } = await healKey(set, KEY, pools.locks, { deep: false, isRebuild });
 
   const isBehind = lacking.includes(replaced % set.size) || failures.includes(replaced, failuresBefore);
-  if (!isUndecided && !isBehind) world.isPassed = true;
+  if (isRebuild && !isUndecided && !isBehind) world.isPassed = true;
   if (isLastKey) world.endRebuild();
 }
 

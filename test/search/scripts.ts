@@ -186,9 +186,9 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     put-dated`,
   "a reader looks again if a drive with the newest stamp differs": `2+1
     put
-    put-version-if commit1=.x.
+    put-version
     get read1=.h.
-    remove drive=1 commit1=.x.
+    remove drive=1 pick=1 commit1=.x.
     put-dated`,
   "a reader looks again if few drives show the newest stamp": `2+2
     put
@@ -221,6 +221,57 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     put rest=.x..
     remove-if drive=1 commit1=hhh.
     resolve rest=..x. settle1=.f..`,
+  "a heal does not make a reader trust a drive that has gone back": `2+1
+    put
+    tag rest=.x.
+    mark rest=..x
+    get read1=.h.
+    put-version rest=.x.
+    remove drive=1 rest=..x
+    heal rest=x..
+    resume`,
+  "a late commit does not make a reader trust a drive that has gone back": `2+1
+    put
+    put-version rest=..x
+    remove commit1=hh.
+    put-dated pick=1 commit1=.s.
+    get read1=.h.
+    put-version rest=.x.
+    get pick=4
+    resume
+    resume
+    resume`,
+  "a reader looks twice at a drive that fell behind after the remover read it": `2+1
+    put
+    put-version rest=..x
+    get read1=.h.
+    remove commit1=hh.
+    put-version rest=.x.
+    get pick=4
+    resume pick=1
+    resume`,
+  "a reader looks twice after a removal whose writer did not read every drive": `2+1
+    put
+    put-version rest=..x
+    get read1=.h.
+    remove read1=..x commit1=hh.
+    put-version rest=.x.
+    get pick=4
+    resume pick=1 commit1=t..
+    resume`,
+  "two readings differ if a write was taken and rolled back between them": `2+1
+    put
+    put rest=..x settle1=.x.
+    get read1=.h.
+    put rest=.x. settle1=..x
+    resolve rest=..x
+    resume read2=x.. read3=xhh
+    put rest=..x settle1=.x.
+    resolve rest=.x.
+    resume read1=xh.
+    put rest=.x.
+    resolve
+    resume rest=x..`,
   "a reader does not take W holders for a commit if F is greater": `3+2
     put
     put commit1=...xx rollBack1=hhh..
@@ -424,6 +475,80 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     heal pick=1 rest=.x..
     remove-plainly read1=.... read2=.... commit1=.tt. rest=xxxx
     put-version commit1=t..t rest=xxxx`,
+  "a replaced drive with one of two versions does not count for their removal": `2+2
+    put
+    replace
+    put-version
+    put-version commit1=hhh.
+    remove-several drive=1 read1=x... read2=x... commit1=...h
+    resolve`,
+  "a replaced drive with one of two versions does not count for their patch": `2+2
+    put
+    replace
+    heal pick=1
+    put-version commit1=x...
+    put-version commit1=hhh.
+    tag-several drive=1 read1=x... read2=x... commit1=...h
+    resolve
+    rebuilt`,
+  "a later put on a replaced drive does not undo a removal": `2+2
+    put commit1=..x.
+    remove commit1=...x settle1=xxxx
+    replace
+    put-version rest=.x..
+    resolve`,
+  "a later put on a replaced drive does not undo a tag": `3+2
+    put
+    tag commit1=...tt rest=...xx read1=..... read2=..... settle1=xxxxx
+    replace
+    put-version commit1=.tt.. rest=.xx..`,
+  "a frozen heal does not give a removed version to a replaced drive": `2+2
+    put commit1=x...
+    heal read3=...h
+    remove drive=1 commit1=...x
+    replace
+    resume`,
+  "a write is not gone if the loss of one witness opens it again": `2+2
+    put commit1=...x
+    put-version commit1=..x.
+    fence
+    put-version-if commit1=hhhh
+    heal
+    resume rollBack1=xxxx fence1=xx.. read2=hhhh
+    replace drive=2
+    resolve`,
+  "three doubts do not block a key and its rebuild": `2+2
+    replace
+    put commit1=..x.
+    fence
+    put-version commit1=hhhh
+    put-version commit1=hhhh
+    remove-plainly commit1=.ttt rest=xxxx read1=.... read2=....
+    resume pick=1 commit1=ttt. rest=xxxx
+    resume commit1=t..t rest=xxxx`,
+  "the end of a rebuild does not undo an acknowledged tag": `2+2
+    put
+    replace
+    heal pick=1
+    put-version commit1=x...
+    put-version commit1=hhh.
+    tag commit1=t..t settle1=xxxx
+    rebuilt
+    resolve`,
+  "the end of a rebuild does not hide a tag that was read": `2+2
+    replace
+    heal pick=1
+    put commit1=x...
+    put-version commit1=hhh.
+    tag commit1=...h
+    resolve settle1=x.xx
+    rebuilt`,
+  "a change of the other pool does not keep a tag in doubt after the loss of a drive": `3+2 pools=2
+    put
+    tag commit1=hh........
+    resolve rest=xx........ precommit1=xxx.......
+    put-version drive=5 rest=...xx.....
+    replace drive=2`,
   "a rebuild does not pass over a key that is written meanwhile": `4+4
     put rest=...x.xx.
     replace
@@ -439,7 +564,7 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     put rest=x...
     replace drive=2
     tag rollBack1=hhhh
-    resolve settle1=.x..
+    heal doubts1=.... read1=.... fence1=.... precommit1=.... settle1=.x.. rest=xxxx
     resume rest=...x`,
   "a heal does not return a version to a drive that a resolver has counted for its removal": `2+2
     put rest=...x
@@ -507,7 +632,7 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     tag pick=1 commit1=..hhh
     resume commit1=xx...
     replace drive=2
-    resolve`,
+    heal`,
   "a tag on two of five drives does not block its key after the loss of a third": `3+2 pools=2
     put
     tag commit1=..hhh.....

@@ -160,6 +160,16 @@ export function canApply({ meta }: Pick<KeyState, "meta">, doubt: KeyState): boo
   return put.every(hasVersion) && removed.every((id) => held?.find(id) !== undefined);
 }
 
+/** True if the operation is a patch or a removal, and the drive has none of its versions, settled or in doubt. */
+export function lacksAll(state: KeyState, doubt: KeyState): boolean {
+  const { put, added, removed } = changeOf(doubt);
+  const patched = new Set(put.map(({ header }) => versionName(header)));
+  const hasAny = (held: readonly XlVersion[]): boolean =>
+    isAgainstRemoval(held, removed, doubt.stamp) || held.some(({ header }) => patched.has(versionName(header)));
+
+  return added.length === 0 && !hasAny(versionsOf(state.meta)) && !hasAny(versionsOf(settledOf(state)));
+}
+
 /**
  * True if the drive has nothing newer than `holder` had before the operation that it has in doubt. A heal gives a drive
  * a newer stamp for the same versions, so equal versions suffice too, unless that stamp is above the operation's.

@@ -13,15 +13,17 @@ import type { CommittedWrite } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { readQuorum } from "../set/quorum.ts";
 import { callDrives } from "../set/write-to-drives.ts";
-import { isBasisIntact } from "./basis.ts";
+import { checkBasis } from "./basis.ts";
 import {
   canApply,
+  changeOf,
   doubtCopies,
   doubtQuorum,
   type Evidence,
   evidenceOf,
   hasRival,
   isAsBefore,
+  lacksAll,
   mayRollForward,
   refutesRemoval,
   removedBy,
@@ -36,6 +38,7 @@ type Decision = "settled" | "restored" | "waiting";
 type Progress = Decision | "forwarded";
 export type DoubtResolution = Decision | "clear";
 type Decided = Omit<CommittedWrite, "key"> & { readonly kind: DoubtResolution };
+type Caller = Pick<Resolving, "isRebuild">;
 
 /** True if a drive of the set has an operation on this key in doubt. */
 export async function isInDoubt(set: ErasureSet, key: ObjectPath): Promise<boolean> {
@@ -44,10 +47,10 @@ export async function isInDoubt(set: ErasureSet, key: ObjectPath): Promise<boole
 }
 
 /** Resolves every in-doubt operation on a key, newest first. */
-export async function resolveDoubt(set: ErasureSet, key: ObjectPath): Promise<DoubtResolution> {
+export async function resolveDoubt(set: ErasureSet, key: ObjectPath, caller: Caller = {}): Promise<DoubtResolution> {
   let last: DoubtResolution = "clear";
   for (let round = 0; round < set.size; round++) {
-    const { kind, ...decided } = await decideNewest(set, key);
+    const { kind, ...decided } = await decideNewest(set, key, caller);
     if (kind === "waiting") return kind;
     if (kind === "clear") break;
     if (kind === "settled" && !(await settleEverywhere(set, { key, ...decided }))) return "waiting";
@@ -57,7 +60,11 @@ export async function resolveDoubt(set: ErasureSet, key: ObjectPath): Promise<Do
 }
 
 /** Resolves the newest in-doubt operation. If it is "settled", the caller must still send SETTLE to the drives. */
-export async function decideNewest(set: ErasureSet, key: ObjectPath): Promise<Decided> {
+export async function decideNewest(
+  set: ErasureSet,
+  key: ObjectPath,
+  { isRebuild = false }: Caller = {},
+): Promise<Decided> {
   const states = await readStates(set, key);
   const doubts = states.filter(({ prev }) => prev !== null).sort((a, b) => Number(b.stamp - a.stamp));
   const [newest] = doubts;
@@ -65,11 +72,14 @@ export async function decideNewest(set: ErasureSet, key: ObjectPath): Promise<De
 
   // S2: puts that conflict with a removal come first, because they may depend on the version that it removes.
   const first = doubts.find((state) => hasRival(state, newest)) ?? newest;
-  const decided = await decide(set, key, first, states);
+  let decided = await decide(set, { key, doubt: first, isRebuild }, states);
 
-  // An older in-doubt operation may occupy the drive that the newer one needs for its quorum.
-  const older = decided.kind === "waiting" ? doubts.find(({ stamp }) => stamp < first.stamp) : undefined;
-  return older === undefined ? decided : await decide(set, key, older, states);
+  // Another in-doubt operation may occupy the drive that this one needs for its quorum.
+  for (const doubt of new Map(doubts.map((state) => [state.stamp, state])).values()) {
+    if (decided.kind !== "waiting") break;
+    if (doubt.stamp !== first.stamp) decided = await decide(set, { key, doubt, isRebuild }, states);
+  }
+  return decided;
 }
 
 /** The states of the drives that respond. */
@@ -95,17 +105,17 @@ export async function fenceDrives(
   return { key, fence, responses };
 }
 
-/** `doubt`: the state of a drive that has the operation in doubt. `states`: those of all drives. */
+/** `states`: those of all drives. */
 async function decide(
   set: ErasureSet,
-  key: ObjectPath,
-  doubt: KeyState,
+  task: Pick<Resolving, "key" | "doubt" | "isRebuild">,
   states: readonly KeyState[],
 ): Promise<Decided> {
+  const { key, doubt } = task;
   if (set.unsettled.get(nameOf(key))?.stamp === doubt.stamp) return { kind: "settled", ...summaryOf(doubt) };
 
   const fenceAndDecide = async (seen: readonly KeyState[]): Promise<Progress> =>
-    await decideFenced(set, { ...(await fenceDrives(set, key, seen)), doubt });
+    await decideFenced(set, { ...task, ...(await fenceDrives(set, key, seen)) });
   const first = await fenceAndDecide(states);
   const last = first === "forwarded" ? await fenceAndDecide(await readStates(set, key)) : first;
   return { kind: last === "forwarded" ? "waiting" : last, ...summaryOf(doubt) };
@@ -128,6 +138,8 @@ interface Votes extends Readonly<Record<Evidence, readonly number[]>> {
   readonly acceptors: readonly KeyState[];
   /** The number of drives that count for the operation. */
   readonly holders: number;
+  /** Every drive has promised, and its evidence counts. */
+  readonly hasHeardAll: boolean;
   /** T1. */
   readonly verdict: RoundVerdict;
 }
@@ -176,13 +188,15 @@ function votesOn(set: ErasureSet, { responses, doubt }: Resolving): Votes {
   const quorum = doubtQuorum(doubt, set.size, set.dataShards);
   const tally = tallyOf({ drives: set.size, quorum, holders: acceptors, without: by.not.length });
   const verdict = by.settled.length > 0 ? "committed" : evaluateTally(tally);
-  return { ...by, quorum, acceptors, holders: by.taken.length + by.absent.length, verdict };
+  const holders = by.taken.length + by.absent.length;
+  const hasHeardAll = holders + by.not.length + by.inconclusive.length === set.size;
+  return { ...by, quorum, acceptors, holders, hasHeardAll, verdict };
 }
 
 /** S1: the verdict, and what follows from it. */
 async function act(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<Progress> {
   const { writer } = resolving;
-  const { verdict, holders } = votes;
+  const { verdict, hasHeardAll } = votes;
   if (verdict === "committed") return "settled";
   if (votes.replaced.length > 0) return await rollBack(set, resolving);
 
@@ -190,13 +204,12 @@ async function act(set: ErasureSet, resolving: Resolving, votes: Votes): Promise
   if (targets !== null) return await rollForward(set, resolving, votes, targets);
   if (verdict === "short" || writer?.isShort === true) return await rollBack(set, resolving);
 
-  const hasHeardAll = holders + votes.not.length + votes.inconclusive.length === set.size;
   return hasHeardAll ? await decideAfterLoss(set, resolving, votes) : "waiting";
 }
 
 /**
  * S7: the operation is open only because of replaced drives, whose predecessors may have completed its quorum. Those
- * that can take it must, and only one that lacks its version counts without that. Otherwise a rebuild heals the key,
+ * that can take it must, and only one that lacks its versions counts without that. Otherwise a rebuild heals the key,
  * the operation is settled without that drive, and after the rebuild the drive completes a quorum for the old state.
  */
 async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<Progress> {
@@ -207,14 +220,20 @@ async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Vot
 
   const replacedWhere = (holds: (state: KeyState) => boolean): readonly number[] =>
     votes.inconclusive.filter((i) => responses[i]?.ok === true && holds(responses[i].value.state));
-  const lacking = replacedWhere((state) => !canApply(state, doubt) && !canApply(state.prev ?? state, doubt));
-  const targets = replacedWhere((state) => mayYetTake(set, resolving, state)).filter((i) => !lacking.includes(i));
+  const lacking = replacedWhere((state) => lacksAll(state, doubt));
+  const targets = replacedWhere((state) => mayYetTake(set, resolving, state));
 
   const wanted = quorum - holders - lacking.length;
   if (wanted > targets.length) return await rollBack(set, resolving);
+
+  const objection = await objectionOfPools(set, resolving, votes);
+  if (objection !== null) return objection;
   if (wanted > 0) return (await rollForwardDrives(set, resolving, targets, wanted)) < wanted ? "waiting" : "forwarded";
 
+  // A patch is precommitted without the drive, the rebuild ends, and the next resolver counts the drive against it.
+  if (changeOf(doubt).put.length > 0 && resolving.isRebuild !== true) return "waiting";
   if (!(await precommit(set, resolving, acceptors.length))) return "waiting";
+
   set.hints?.addHint({ key: resolving.key, ...summaryOf(doubt) }, votes.not, true);
   return "settled";
 }
@@ -224,11 +243,25 @@ async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Vot
  * of a heal, which has seen no doubt. Another open operation that lacks its quorum may be waiting for this one.
  */
 function mayYetTake(set: ErasureSet, resolving: Resolving, state: KeyState): boolean {
-  if ((state.prev ?? state).stamp > resolving.doubt.stamp) return false;
+  const { doubt } = resolving;
+  const settled = state.prev ?? state;
+  if (settled.stamp > doubt.stamp || !(canApply(state, doubt) || canApply(settled, doubt))) return false;
   if (state.prev === null) return true;
 
   const other = votesOn(set, { ...resolving, doubt: state });
   return other.verdict !== "open" || other.replaced.length > 0 || other.holders >= other.quorum;
+}
+
+/**
+ * Null: the other pools allow the operation to be committed. A change there may have overlooked one that fewer than
+ * half of the drives have. It was not chosen then, and is rolled back when no drive can show the opposite.
+ */
+async function objectionOfPools(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<Decision | null> {
+  if (votes.holders >= readQuorum(set.size)) return null;
+
+  const basis = await checkBasis(set, resolving.key, resolving.fence, votes.acceptors);
+  if (basis === "intact") return null;
+  return basis === "changed" && votes.hasHeardAll ? await rollBack(set, resolving) : "waiting";
 }
 
 /** An offline or hung drive keeps the operation in doubt, and a later resolver rolls it back there. */
@@ -275,10 +308,10 @@ async function rollForward(
   votes: Votes,
   targets: readonly number[],
 ): Promise<Progress> {
-  const { key, fence, doubt, responses, writer } = resolving;
-  const { holders, quorum, acceptors } = votes;
-  const areFew = holders < readQuorum(set.size);
-  if (areFew && !(await isBasisIntact(set, key, fence, acceptors))) return "waiting";
+  const { key, doubt, responses, writer } = resolving;
+  const { holders, quorum } = votes;
+  const objection = await objectionOfPools(set, resolving, votes);
+  if (objection !== null) return objection;
 
   const wanted = Math.max(0, quorum - holders);
   if ((await rollForwardDrives(set, resolving, targets, wanted)) < wanted) return "waiting";

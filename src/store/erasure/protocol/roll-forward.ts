@@ -41,6 +41,8 @@ export interface Fenced {
 export interface Resolving extends Fenced {
   /** The state of a drive that has the operation in doubt. */
   readonly doubt: KeyState;
+  /** The resolver is the rebuild of a replaced drive, which does not end while the key is in doubt. */
+  readonly isRebuild?: boolean;
   /** Present if the resolver is the operation's writer. */
   readonly writer?: {
     readonly changes: Changes;

@@ -32,6 +32,7 @@ import { InDoubt, type KeyReading, sameVersions, UnstableKey } from "../protocol
 import { isInDoubt, resolveDoubt } from "../protocol/resolve-doubt.ts";
 import { shardSources, storedParts, versionOn } from "../protocol/shard-sources.ts";
 import { whenDecided } from "../protocol/when-decided.ts";
+import { EVIDENCE_MS } from "../protocol/write-outcome.ts";
 import type { HealOutcome, LostVersion } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { ReadPin } from "../set/read-pin.ts";
@@ -47,6 +48,8 @@ export interface HealOptions {
   readonly pace?: (bytes: number) => Promise<void>;
   /** Positions of the drives whose data are checked even for versions whose metadata they have. Default: all. */
   readonly suspects?: readonly number[];
+  /** The caller is a rebuild, which does not end unless this heal succeeds. */
+  readonly isRebuild?: boolean;
 }
 
 /** Heals an object, a system document, or an open upload with its parts. */
@@ -56,7 +59,7 @@ export function healKey(set: ErasureSet, key: ObjectPath, locks: Locks, how: Hea
 }
 
 async function healVersions(set: ErasureSet, key: ObjectPath, locks: Locks, how: HealOptions): Promise<HealOutcome> {
-  if (await isInDoubt(set, key)) await resolveFirst(set, key, locks);
+  if (await isInDoubt(set, key)) await resolveFirst(set, key, locks, how);
 
   using _pin = new ReadPin([set], key);
   // Reporting now would make the heal queue do the same work concurrently.
@@ -71,9 +74,9 @@ async function healVersions(set: ErasureSet, key: ObjectPath, locks: Locks, how:
 }
 
 /** The fence of another node's writer or resolver may overtake the heal's. That is no failure, so it is retried. */
-async function resolveFirst(set: ErasureSet, key: ObjectPath, locks: Locks): Promise<void> {
+async function resolveFirst(set: ErasureSet, key: ObjectPath, locks: Locks, how: HealOptions): Promise<void> {
   using _ = await locks.acquire(nameOf(key));
-  if ((await resolveDoubt(set, key)) !== "waiting") return;
+  if ((await resolveDoubt(set, key, how)) !== "waiting") return;
   if (set.isShared && (await new Contention(set, key).clear(set.resources.background))) return;
 
   throw new QuorumError("ReadQuorum", `a write of ${nameOf(key)} is in doubt and cannot be resolved yet`);
@@ -541,6 +544,8 @@ async function commitHealed(set: ErasureSet, key: ObjectPath, staging: Staging, 
 /** Each target's state, if the key is unchanged. Null: the key has changed, or is about to. */
 async function unchanged(set: ErasureSet, before: KeyReading, targets: readonly Target[]): Promise<KeyState[] | null> {
   const { key } = before;
+  const sinceMs = set.clock.elapsedMs();
+
   for (let attempt = 0; attempt < 2; attempt++) {
     const now: KeyState[] = [];
     for (const response of await Promise.all(targets.map(({ drive }) => drive.read(key)))) {
@@ -558,7 +563,8 @@ async function unchanged(set: ErasureSet, before: KeyReading, targets: readonly 
     // Another node's removal leaves only a promise where it finds nothing. Other drives may be about to accept it.
     const promised = now.reduce((most, state) => later(most, state.promised), 0n);
     const isBalanced = after.states.every((state) => state === undefined || state.promised >= promised);
-    if (isBalanced) return now;
+    // A target is read as empty, a removal leaves its promise there, and the drive is exchanged: it is empty again.
+    if (isBalanced) return set.clock.elapsedMs() - sinceMs < EVIDENCE_MS ? now : null;
 
     const fence = set.resources.stamps.above(later(after.highest, promised));
     await callDrives(set, (one) => one.fence(key, fence));

@@ -57,10 +57,10 @@ export class DriveHeal implements PassJob {
     else await this.heal(key);
   }
 
-  protected async heal(key: ObjectPath): Promise<Repaired> {
+  protected async heal(key: ObjectPath, isRebuild = false): Promise<Repaired> {
     const { progress, deps } = this;
     try {
-      const repaired = await repairKey(this.set, key, deps, { deep: deps.deep });
+      const repaired = await repairKey(this.set, key, deps, { deep: deps.deep, isRebuild });
       if (repaired.healed.length > 0) progress.healed++;
       if (repaired.lost.length > 0) progress.lost++;
       progress.bytes += repaired.bytes;

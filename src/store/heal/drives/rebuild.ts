@@ -106,7 +106,7 @@ export class RebuildJob extends DriveHeal implements Job {
     if (key.bucket === SYSTEM_BUCKET) this.documents++;
 
     const errorCount = this.errorCount;
-    const { lacking, isUndecided } = await this.heal(key);
+    const { lacking, isUndecided } = await this.heal(key, true);
     // A heal skips an unresponsive drive without reporting an error.
     if (this.errorCount !== errorCount) throw new Error("a call to the drive under rebuild failed");
     if (isUndecided) {
