@@ -549,6 +549,12 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     resolve rest=xx........ precommit1=xxx.......
     put-version drive=5 rest=...xx.....
     replace drive=2`,
+  "a replaced drive is not the only overlap of two changes": `3+2
+    put
+    tag read1=..... commit1=...xt precommit1=.h... rest=...xx
+    replace
+    put-version commit1=..t.. rest=.x...
+    get`,
   "a rebuild does not pass over a key that is written meanwhile": `4+4
     put rest=...x.xx.
     replace

@@ -1,6 +1,6 @@
 /* The one resolver: resolve-doubt.ts in the code. It has fenced the drives in `seen`, and decides the write w. */
 
-hidden byte targets, isAble, lost, isOtherStuck;
+hidden byte targets, isAble, lost, overlap, isOtherStuck;
 
 /* S2 rivals: a put in doubt on a drive without the version may depend on that version, so it is decided first. */
 #define HAS_RIVAL (IS_REMOVAL && R.doubt && R.prevMeta == 0 && R.meta != 0 && RULE(rival_first))
@@ -45,10 +45,19 @@ inline evaluate() {
     mayRollForward();
     targets = targets & ~(!isAble << i)
   }
+
+  overlap = holders + SIZE(targets);
+  for (i : 0 .. N - 1) {
+    overlap = overlap - (seen[i].isFenced && R.isIncomplete && (HAS_IN_DOUBT(R) || HAS(targets, i)))
+  }
 }
 
-#define CAN_COMMIT (replaced == 0 && holders >= SOURCES && holders + SIZE(targets) >= QUORUM)
-#define ALL_HAVE_VOTED (holders + lacking + SIZE(lost) == N && holders < QUORUM)
+/* A replaced drive has forgotten what it took before, so it must not be the only overlap with another write. */
+#define HAS_HEARD_ALL (holders + lacking + SIZE(lost) == N)
+#define OVERLAPS (overlap >= HALF || (HAS_HEARD_ALL && verdict == OPEN) || !RULE(replaced_is_no_overlap))
+
+#define CAN_COMMIT (replaced == 0 && holders >= SOURCES && holders + SIZE(targets) >= QUORUM && OVERLAPS)
+#define ALL_HAVE_VOTED (HAS_HEARD_ALL && holders < QUORUM)
 
 /*
  * S5 precommit: W drives record the write under this fence. Drives without the version count for its removal, but not

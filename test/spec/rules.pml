@@ -46,5 +46,6 @@
 #define replaced_stands_in 34         /* S7 */
 #define replaced_takes_it 35          /* S7 */
 #define patch_waits_for_rebuild 36    /* S7 */
+#define replaced_is_no_overlap 37     /* S7 */
 
-#define abort_voters_remember 37      /* paxos.pml only */
+#define abort_voters_remember 38      /* paxos.pml only */

@@ -398,7 +398,7 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "occupied-is-target",
     file: RESOLVE,
-    find: "if (state.prev !== null) return false;",
+    find: " || state.prev !== null",
     replace: "",
     test: "a tag and a removal do not wait",
   },
@@ -457,6 +457,13 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     find: "    this.parts.overlay.settle(entry);",
     replace: "this.parts.overlay.settle(entry); if (doubt.replaces) this.restored.delete(entry.name);",
     test: "a heal does not make a reader trust",
+  },
+  {
+    name: "replaced-is-an-overlap",
+    file: RESOLVE,
+    find: " - replaced.length",
+    replace: "",
+    test: "the only overlap",
   },
   {
     name: "heal-hides-a-tag",

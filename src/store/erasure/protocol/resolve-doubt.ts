@@ -29,7 +29,7 @@ import {
   removedBy,
   writeStampsBefore,
 } from "./doubts.ts";
-import { type Fenced, type Resolving, rollForwardDrives } from "./roll-forward.ts";
+import { type Fenced, type Resolving, rollForwardDrives, stateAt } from "./roll-forward.ts";
 import { evaluateTally, type RoundVerdict, tallyOf } from "./tally.ts";
 
 /** "settled": the operation is committed. "restored": it has been rolled back. "waiting": it is still in doubt. */
@@ -280,25 +280,28 @@ async function rollBack(set: ErasureSet, { key, fence, doubt, responses }: Resol
  * S3, S4: the positions of the drives that can be rolled forward. Null: they and the holders are fewer than W, or too
  * few drives hold the operation. Its writer needs no shards from them.
  */
-function targetsOf(set: ErasureSet, { responses, doubt, writer }: Resolving, votes: Votes): readonly number[] | null {
+function targetsOf(set: ErasureSet, resolving: Resolving, votes: Votes): readonly number[] | null {
+  const { doubt, writer } = resolving;
   const { holders, quorum, acceptors } = votes;
   const half = readQuorum(set.size);
   const copies = doubtCopies(doubt, set.size, set.dataShards);
   if (holders < (writer === undefined ? copies : Math.min(half, copies))) return null;
 
   const isAble = (position: number): boolean => {
-    const response = responses[position];
-    if (response?.ok !== true || writer?.changes[position] === null) return false;
-
-    const { state } = response.value;
-    if (state.prev !== null) return false;
+    const state = stateAt(resolving, position);
+    if (state === undefined || state.prev !== null || writer?.changes[position] === null) return false;
 
     // Only acceptors are sources: drives that lack a version count for its removal even after a rollback.
     const missedNothing = holders >= half || acceptors.some((holder) => isAsBefore(state, holder));
     return canApply(state, doubt) && acceptors.some((holder) => mayRollForward(state, holder)) && missedNothing;
   };
   const targets = [...votes.not, ...votes.inconclusive].filter(isAble);
-  return holders + targets.length >= quorum ? targets : null;
+  if (holders + targets.length < quorum) return null;
+
+  // Drives 1 to 3 of five are precommitting a change. Drive 1 is replaced, and completes another with drives 4 and 5.
+  const replaced = [...votes.taken, ...targets].filter((i) => stateAt(resolving, i)?.isIncomplete === true);
+  const overlapsOthers = holders + targets.length - replaced.length >= half;
+  return overlapsOthers || (votes.hasHeardAll && votes.verdict === "open") ? targets : null;
 }
 
 /** Brings an operation that may have been acknowledged up to W drives, and has them choose it. */

@@ -120,9 +120,14 @@ function ownChangeFor(resolving: Resolving, position: number, planned: Change): 
   return derivedPatch(resolving.doubt, metaAt(resolving, position)) ?? planned;
 }
 
-function metaAt({ responses }: Fenced, position: number): Uint8Array | null {
+/** Undefined: the drive has not responded to the fence. */
+export function stateAt({ responses }: Fenced, position: number): KeyState | undefined {
   const response = responses[position];
-  return response?.ok === true ? response.value.state.meta : null;
+  return response?.ok === true ? response.value.state : undefined;
+}
+
+function metaAt(fenced: Fenced, position: number): Uint8Array | null {
+  return stateAt(fenced, position)?.meta ?? null;
 }
 
 /** The change that reproduces the operation on this drive. Null: it cannot be constructed. */
