@@ -555,6 +555,13 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     replace
     put-version commit1=..t.. rest=.x...
     get`,
+  "a rebuild does not wait for ever for a doubt in the other pool": `3+2 pools=2
+    put
+    tag commit1=xh........
+    resolve rest=.x........ precommit1=..x.......
+    put-version drive=5 rest=...xx.....
+    remove-several settle1=.....xxx..
+    replace`,
   "a rebuild does not pass over a key that is written meanwhile": `4+4
     put rest=...x.xx.
     replace

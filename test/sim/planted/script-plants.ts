@@ -466,6 +466,13 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     test: "the only overlap",
   },
   {
+    name: "heal-resolves-one-pool",
+    file: "src/store/erasure/repair/heal-version.ts",
+    find: "await resolveDoubt(other, key);",
+    replace: ";",
+    test: "for a doubt in the other pool",
+  },
+  {
     name: "heal-hides-a-tag",
     file: DOUBTS,
     find: "return hasAll && ",

@@ -22,8 +22,8 @@ export function basisOf(headers: readonly XlHeader[]): number {
 /**
  * Whether an operation that fewer than half of the drives have may be rolled forward. A change in another pool may have
  * fenced a majority of `set` without seeing it. "intact": the other pools are as its writer read them, and `fence`
- * stops the changes that are in flight there. "unknown": too few drives can tell. `acceptors`: the states of
- * the drives that have the operation in doubt.
+ * stops the changes that are in flight there. "unknown": too few drives can tell. `acceptors`: the states of the
+ * drives that have the operation in doubt.
  *
  * Comparing stamps is not enough. A resolver may since have rolled an older change forward in another pool, without
  * seeing this one, and drives forget the stamps of removals.
