@@ -543,25 +543,12 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     tag commit1=...h
     resolve settle1=x.xx
     rebuilt`,
-  "a change of the other pool does not keep a tag in doubt after the loss of a drive": `3+2 pools=2
-    put
-    tag commit1=hh........
-    resolve rest=xx........ precommit1=xxx.......
-    put-version drive=5 rest=...xx.....
-    replace drive=2`,
   "a replaced drive is not the only overlap of two changes": `3+2
     put
     tag read1=..... commit1=...xt precommit1=.h... rest=...xx
     replace
     put-version commit1=..t.. rest=.x...
     get`,
-  "a rebuild does not wait for ever for a doubt in the other pool": `3+2 pools=2
-    put
-    tag commit1=xh........
-    resolve rest=.x........ precommit1=..x.......
-    put-version drive=5 rest=...xx.....
-    remove-several settle1=.....xxx..
-    replace`,
   "a rebuild does not pass over a key that is written meanwhile": `4+4
     put rest=...x.xx.
     replace

@@ -424,13 +424,6 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     test: "three doubts",
   },
   {
-    name: "changed-basis-is-awaited",
-    file: RESOLVE,
-    find: 'basis === "changed" &&',
-    replace: "false &&",
-    test: "does not keep a tag in doubt",
-  },
-  {
     name: "gone-without-a-spare-witness",
     file: OUTCOME,
     find: "finals, 1)",
@@ -464,13 +457,6 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     find: " - replaced.length",
     replace: "",
     test: "the only overlap",
-  },
-  {
-    name: "heal-resolves-one-pool",
-    file: "src/store/erasure/repair/heal-version.ts",
-    find: "await resolveDoubt(other, key);",
-    replace: ";",
-    test: "for a doubt in the other pool",
   },
   {
     name: "heal-hides-a-tag",

@@ -21,36 +21,34 @@ export function basisOf(headers: readonly XlHeader[]): number {
 
 /**
  * Whether an operation that fewer than half of the drives have may be rolled forward. A change in another pool may have
- * fenced a majority of `set` without seeing it. "intact": the other pools are as its writer read them, and `fence`
- * stops the changes that are in flight there. "unknown": too few drives can tell. `acceptors`: the states of the
- * drives that have the operation in doubt.
+ * fenced a majority of `set` without seeing it. True: the other pools are as its writer read them, and `fence` stops
+ * the changes that are in flight there. `acceptors`: the states of the drives that have the operation in doubt.
  *
  * Comparing stamps is not enough. A resolver may since have rolled an older change forward in another pool, without
  * seeing this one, and drives forget the stamps of removals.
  */
-export async function checkBasis(
+export async function isBasisIntact(
   set: ErasureSet,
   key: ObjectPath,
   fence: Stamp,
   acceptors: readonly KeyState[],
-): Promise<"intact" | "changed" | "unknown"> {
+): Promise<boolean> {
   const others = set.otherPoolsOf(key);
-  if (others.length === 0) return "intact";
+  if (others.length === 0) return true;
 
   const written = acceptors.find(({ basis }) => basis !== UNKNOWN_BASIS);
-  if (written === undefined) return "unknown";
+  if (written === undefined) return false;
 
   const headers: XlHeader[] = [];
   for (const other of others) {
     const responses = await callDrives(other, (drive) => drive.fence(key, fence));
     const states = responses.flatMap((response) => (response.ok ? [response.value.state] : []));
     const held = fencedVersions(states, fence, majorityOf(other.size));
-    if (held === undefined) return "unknown";
-    if (states.some((state) => lastChange(state) > written.stamp)) return "changed";
+    if (held === undefined || states.some((state) => lastChange(state) > written.stamp)) return false;
     for (const header of held) headers.push(header);
   }
 
-  return basisOf(headers) === (written.basis ?? 0) ? "intact" : "changed";
+  return basisOf(headers) === (written.basis ?? 0);
 }
 
 /** The versions on which `majority` drives agree that have promised and have nothing in doubt. */

@@ -13,7 +13,7 @@ import type { CommittedWrite } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { readQuorum } from "../set/quorum.ts";
 import { callDrives } from "../set/write-to-drives.ts";
-import { checkBasis } from "./basis.ts";
+import { isBasisIntact } from "./basis.ts";
 import {
   canApply,
   changeOf,
@@ -226,8 +226,7 @@ async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Vot
   const wanted = quorum - holders - lacking.length;
   if (wanted > targets.length) return await rollBack(set, resolving);
 
-  const objection = await objectionOfPools(set, resolving, votes);
-  if (objection !== null) return objection;
+  if (!(await isAllowedByPools(set, resolving, votes))) return "waiting";
   if (wanted > 0) return (await rollForwardDrives(set, resolving, targets, wanted)) < wanted ? "waiting" : "forwarded";
 
   // A patch is precommitted without the drive, the rebuild ends, and the next resolver counts the drive against it.
@@ -252,16 +251,10 @@ function mayYetTake(set: ErasureSet, resolving: Resolving, state: KeyState): boo
   return other.verdict !== "open" || other.replaced.length > 0 || other.holders >= other.quorum;
 }
 
-/**
- * Null: the other pools allow the operation to be committed. A change there may have overlooked one that fewer than
- * half of the drives have. It was not chosen then, and is rolled back when no drive can show the opposite.
- */
-async function objectionOfPools(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<Decision | null> {
-  if (votes.holders >= readQuorum(set.size)) return null;
-
-  const basis = await checkBasis(set, resolving.key, resolving.fence, votes.acceptors);
-  if (basis === "intact") return null;
-  return basis === "changed" && votes.hasHeardAll ? await rollBack(set, resolving) : "waiting";
+/** A change in another pool may have overlooked an operation that fewer than half of the drives have. */
+async function isAllowedByPools(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<boolean> {
+  if (votes.holders >= readQuorum(set.size)) return true;
+  return await isBasisIntact(set, resolving.key, resolving.fence, votes.acceptors);
 }
 
 /** An offline or hung drive keeps the operation in doubt, and a later resolver rolls it back there. */
@@ -313,8 +306,7 @@ async function rollForward(
 ): Promise<Progress> {
   const { key, doubt, responses, writer } = resolving;
   const { holders, quorum } = votes;
-  const objection = await objectionOfPools(set, resolving, votes);
-  if (objection !== null) return objection;
+  if (!(await isAllowedByPools(set, resolving, votes))) return "waiting";
 
   const wanted = Math.max(0, quorum - holders);
   if ((await rollForwardDrives(set, resolving, targets, wanted)) < wanted) return "waiting";

@@ -77,9 +77,6 @@ async function healVersions(set: ErasureSet, key: ObjectPath, locks: Locks, how:
 async function resolveFirst(set: ErasureSet, key: ObjectPath, locks: Locks, how: HealOptions): Promise<void> {
   using _ = await locks.acquire(nameOf(key));
   if ((await resolveDoubt(set, key, how)) !== "waiting") return;
-
-  // The basis of the doubt cannot be checked while another pool has one.
-  for (const other of set.otherPoolsOf(key)) await resolveDoubt(other, key);
   if (set.isShared && (await new Contention(set, key).clear(set.resources.background))) return;
 
   throw new QuorumError("ReadQuorum", `a write of ${nameOf(key)} is in doubt and cannot be resolved yet`);
