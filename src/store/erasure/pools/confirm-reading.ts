@@ -2,6 +2,8 @@
 import { OperatingError } from "#base/core/errors.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
+import { versionName } from "../protocol/merge-versions.ts";
+import { headersIn } from "../protocol/other-pools.ts";
 import { whenDecided } from "../protocol/when-decided.ts";
 import { Superseded } from "../protocol/write-on-read.ts";
 import { isSameReading, type LocatedKey, readPools } from "../read/locate.ts";
@@ -20,7 +22,7 @@ export async function decideOn<T>(
     if (located === null || located.pools.length === 1) return;
     const sets = located.pools.map(({ set }) => set);
     const again = await whenDecided(host, nameOf(path), () => readPools(sets, path, true));
-    if (!isSameReading(located, again)) throw changed(path);
+    if (!isSameReading(located, again) || versionsOf(located) !== versionsOf(again)) throw changed(path);
   };
 
   let decision: T | null;
@@ -33,6 +35,16 @@ export async function decideOn<T>(
 
   if (decision === null) await confirm();
   return decision;
+}
+
+/**
+ * Equal stamps vouch only for the second reading. A drive that only the first one heard may have taken a removal since,
+ * which the others count for without a change.
+ */
+function versionsOf({ pools }: LocatedKey): string {
+  return headersIn(pools)
+    .map((header) => `${versionName(header)} ${header.signature}`)
+    .join();
 }
 
 /** Makes the writer read the key again. */
