@@ -248,7 +248,9 @@ async function heal({ pools, world, failures }: Node, set: ErasureSet, isLastKey
   const failuresBefore = failures.length;
   const { isUndecided, lacking } = await healKey(set, KEY, pools.locks, { deep: false, isRebuild });
 
-  const isBehind = lacking.includes(replaced % set.size) || failures.includes(replaced, failuresBefore);
+  const isMissed = (index: number): boolean =>
+    lacking.includes(index % set.size) || failures.includes(index, failuresBefore);
+  const isBehind = world.drives.some(({ isIncomplete }, index) => isIncomplete && isMissed(index));
   if (isRebuild && !isUndecided && !isBehind) world.isPassed = true;
   if (isLastKey) world.endRebuild();
 }

@@ -219,8 +219,9 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     mark rest=x...
     get read1=.h..
     put rest=.x..
-    remove-if drive=1 commit1=hhh.
-    resolve rest=..x. settle1=.f..`,
+    remove-if drive=1 commit1=.t.. settle1=hhhh
+    resolve rest=..x. fence2=xxxx
+    resume pick=1 settle1=.f..`,
   "a heal does not make a reader trust a drive that has gone back": `2+1
     put
     tag rest=.x.
@@ -259,6 +260,42 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     get pick=4
     resume pick=1 commit1=t..
     resume`,
+  "a reader looks twice at a drive whose removal was completed by another": `2+1
+    put
+    mark rest=..x
+    get read1=.h.
+    heal
+    remove commit1=h.h
+    put rest=.x.
+    remove pick=1 rest=.x.
+    resolve`,
+  "a reader looks twice at a drive that got a resolver's SETTLE without its fence": `3+3
+    put
+    mark rest=....xx
+    get read1=h.....
+    heal
+    remove commit1=..hhhh
+    put rest=xx....
+    remove drive=2 pick=1 rest=xx....
+    resolve fence1=x.....`,
+  "a reader looks twice at a drive on which a refused commit has settled a removal": `3+3
+    put
+    mark rest=....xx
+    get read1=h.....
+    heal
+    remove commit1=..hhhh
+    put rest=xx....
+    remove drive=2 pick=1 rest=xx....
+    resolve rest=x.....
+    put-if drive=2 commit1=.xxxxx`,
+  "a refusal is not confirmed by drives that a removal has left unchanged": `2+1 pools=2
+    put
+    mark rest=..x...
+    put-version drive=3
+    tag read1=..hhhh
+    remove pick=1 commit1=x.....
+    remove drive=3 rest=x.....
+    resume rest=.x....`,
   "two readings differ if a write was taken and rolled back between them": `2+1
     put
     put rest=..x settle1=.x.
@@ -543,6 +580,53 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     tag commit1=...h
     resolve settle1=x.xx
     rebuilt`,
+  "a put in the other pool does not keep an acknowledged tag in doubt after the loss of a drive": `3+2 pools=2
+    put
+    tag commit1=...tt fence2=...xx precommit1=...xx settle1=xx.xx
+    put-version drive=5
+    replace drive=2`,
+  "a put in the other pool does not overlook a tag that the loss of a drive leaves open": `3+2 pools=2
+    put
+    tag commit1=hh........
+    resolve rest=xx........ precommit1=xxx.......
+    put-version-if drive=5 rest=...xx.....
+    replace drive=2`,
+  "a removal is decided although the only drive that knew its basis is lost": `3+2 pools=2
+    put rest=....x
+    remove-if commit1=.hhhh
+    resolve rest=..xx. rollForward1=.u
+    replace`,
+  "a heal in the other pool does not keep a removal in doubt after the loss of a machine": `4+4 hosts=4 pools=2
+    put drive=15 rest=............x...
+    put-version
+    remove commit1=...xxxxh........
+    fence
+    replace pick=1 drive=3
+    heal drive=12`,
+  "a rebuild does not wait for ever for a doubt in the other pool": `4+4 hosts=4 pools=2
+    put drive=15 settle1=........xxxxxxx.
+    put-version
+    remove commit1=...xxxxh........
+    fence
+    replace pick=1 drive=3`,
+  "a tag is not gone because of a drive that has stood in for it, and is rebuilt by now": `2+2
+    put rest=x...
+    replace drive=2
+    tag rollBack1=.x.h
+    heal settle1=.f..
+    resume rest=...x`,
+  "a frozen resolver does not count a drive that has been replaced": `3+3
+    put-version
+    tag-several commit1=xl.x.. fence1=.h....
+    replace drive=2
+    heal rest=....xx`,
+  "a removal without a read does not empty a drive that has missed a version": `2+1
+    put commit1=..x
+    get read1=.h.
+    put-version rest=.x.
+    put
+    remove-plainly drive=1 settle1=.f.
+    resume read2=x..`,
   "a replaced drive is not the only overlap of two changes": `3+2
     put
     tag read1=..... commit1=...xt precommit1=.h... rest=...xx

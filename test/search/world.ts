@@ -1,5 +1,6 @@
 /** What the nodes of a run share: the drives, the time, and the first problem that was found. */
-import { EVIDENCE_MS } from "#store/erasure/protocol/write-outcome.ts";
+import { settledOf } from "#store/erasure/protocol/doubts.ts";
+import { EVIDENCE_MS } from "#store/erasure/protocol/evidence-age.ts";
 import { majorityOf, versionQuorum } from "#store/erasure/set/quorum.ts";
 import type { Stamp } from "#store/storage/drive/drive.ts";
 import { versionsIn } from "#store/storage/xl-meta/xl-meta.ts";
@@ -76,11 +77,11 @@ export class World {
     return `00000000-0000-4000-9000-${String(this.uuids).padStart(12, "0")}`;
   }
 
-  /** `isBusy`: other keys of the drive have been written just now. */
-  upset(how: Upset, index: number, isBusy: boolean): void {
-    if (how === "replace") this.replace(index);
+  /** `isSevere`: the drive's whole machine is replaced, or other keys of the drive have been written just now. */
+  upset(how: Upset, index: number, isSevere: boolean): void {
+    if (how === "replace") this.replace(isSevere && this.coversHost(index) ? this.onHostOf(index) : [index]);
     else if (how === "rebuilt") this.endRebuild();
-    else this.drive(index)[how](isBusy ? BigInt(this.nowMs + 1) * 1_000_000n - 1n : 0n);
+    else this.drive(index)[how](isSevere ? BigInt(this.nowMs + 1) * 1_000_000n - 1n : 0n);
   }
 
   endRebuild(): void {
@@ -88,17 +89,40 @@ export class World {
   }
 
   /** An acknowledged write survives the loss of one drive, if the set has room for a spare shard (ADR 0057). */
-  private replace(index: number): void {
-    if (this.hasLostDrive || this.size < 4 || this.hasIndispensableCopy(index)) return;
+  private replace(lost: readonly number[]): void {
+    if (this.hasLostDrive || this.size < 4 || lost.some((index) => this.hasIndispensableCopy(index))) return;
     this.hasLostDrive = true;
 
     // The protocol assumes that an exchange takes so long.
     this.nowMs += EVIDENCE_MS;
     this.skippedMs += EVIDENCE_MS;
 
-    const drive = this.newDrive();
-    drive.isIncomplete = true;
-    this.drives[index] = drive;
+    for (const index of lost) {
+      const drive = this.newDrive();
+      drive.isIncomplete = true;
+      this.drives[index] = drive;
+    }
+  }
+
+  /** The drives of the same set and machine. */
+  private onHostOf(index: number): number[] {
+    const { hosts } = this.shape;
+    return this.inPool(this.poolOf(index), [...this.drives.keys()]).filter((other) => other % hosts === index % hosts);
+  }
+
+  /** True if all that may be chosen in the drive's set has spare copies for the loss of a machine. */
+  private coversHost(index: number): boolean {
+    const states = this.inPool(this.poolOf(index), this.drives).map(({ state }) => state);
+    const needed = this.shape.data + this.size / this.shape.hosts;
+
+    const bySettled = Map.groupBy(states, (state) => decode(settledOf(state)).text);
+    const alike = Math.max(...bySettled.values().map(({ length }) => length));
+    const inDoubt = states.filter(({ prev }) => prev !== null);
+    const holders = [...Map.groupBy(inDoubt, ({ stamp }) => stamp).values()].map(({ length }) => length);
+
+    // Drives that differ may have settled the change, or lack what it removes.
+    const mayBeChosen = (count: number): boolean => count + this.size - alike >= majorityOf(this.size);
+    return alike >= needed && holders.every((count) => count >= needed || !mayBeChosen(count));
   }
 
   /** A write that was not acknowledged may have taken effect without a spare copy. No protocol can save it then. */

@@ -73,8 +73,8 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "promises-not-covered",
     file: "src/store/erasure/protocol/send-commit.ts",
-    find: "reading.isGuess === true ? null : state.promised",
-    replace: "null",
+    find: "promised: state.promised",
+    replace: "promised: null",
     test: "a condition does not hold on drives that have forgotten a change",
   },
   {
@@ -144,8 +144,8 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "writer-helps-from-few",
     file: "src/store/erasure/protocol/resolve-doubt.ts",
-    find: "votes.holders >= readQuorum(set.size)",
-    replace: "votes.holders >= readQuorum(set.size) || resolving.writer !== undefined",
+    find: "votes.holders + fenceQuorum(set.size) > set.size",
+    replace: "votes.holders + fenceQuorum(set.size) > set.size || resolving.writer !== undefined",
     test: "a writer does not roll forward what the other pool has not seen",
   },
   {
@@ -229,8 +229,8 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "removal-ignores-drives-behind",
     file: "src/store/erasure/protocol/send-commit.ts",
-    find: "reading.merged.differing.length > 0 || ",
-    replace: "",
+    find: "reading.merged.differing.length > 0",
+    replace: "false",
     test: "fell behind after the remover read it",
   },
   {
@@ -250,7 +250,7 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "old-responses-count",
     file: "src/store/erasure/protocol/send-commit.ts",
-    find: 'counted === "committed" && isOld',
+    find: "isOutdated(set, proposal.sentMs)",
     replace: "false",
     test: "a frozen writer",
   },
@@ -293,8 +293,8 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "lost-drive-is-witness",
     file: OUTCOME,
-    find: " || state.isIncomplete === true",
-    replace: "",
+    find: "isOld || state.isIncomplete === true",
+    replace: "isOld",
     test: "not gone for its writer",
   },
   {
@@ -342,7 +342,7 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "old-rollback-counts",
     file: "src/store/erasure/protocol/commit-version.ts",
-    find: " && set.clock.elapsedMs() - proposal.sentMs < EVIDENCE_MS",
+    find: " && !isOutdated(set, proposal.sentMs)",
     replace: "",
     test: "does not take its write back",
   },
@@ -433,8 +433,8 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "heal-trusts-old-responses",
     file: "src/store/erasure/repair/heal-version.ts",
-    find: "sinceMs < EVIDENCE_MS",
-    replace: "sinceMs < Infinity",
+    find: "isOutdated(set, sinceMs)",
+    replace: "false",
     test: "a frozen heal",
   },
   {
@@ -473,13 +473,6 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     test: "does not roll back a heal",
   },
   {
-    name: "unread-is-not-behind",
-    file: "src/store/erasure/protocol/send-commit.ts",
-    find: " || reading.states.includes(undefined)",
-    replace: "",
-    test: "did not read every drive",
-  },
-  {
     name: "healed-is-not-behind",
     file: HEAL,
     find: "isBehind: gone.length > 0",
@@ -492,6 +485,69 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     find: '    case "patch":\n    case "removal":\n    case "shardless":',
     replace: '    case "patch":\n      return 0;\n    case "removal":\n    case "shardless":',
     test: "a tag in a set of five survives",
+  },
+  {
+    name: "resolved-removal-is-trusted",
+    file: "src/store/storage/commit/key-writes.ts",
+    find: "isResolved && doubt.mayRemove",
+    replace: "false",
+    test: "whose removal was completed by another",
+  },
+  {
+    name: "carried-settle-is-trusted",
+    file: "src/store/storage/commit/key-writes.ts",
+    find: "terms.settles, true",
+    replace: "terms.settles, false",
+    test: "a refused commit has settled a removal",
+  },
+  {
+    name: "guess-compares-stamps",
+    file: "src/store/erasure/protocol/send-commit.ts",
+    find: "leavesNothing: true",
+    replace: "leavesNothing: false",
+    test: "does not empty a drive",
+  },
+  {
+    name: "refusal-confirmed-by-stamps",
+    file: "src/store/erasure/pools/confirm-reading.ts",
+    find: " || versionsOf(located) !== versionsOf(again)",
+    replace: "",
+    test: "a refusal is not confirmed",
+  },
+  {
+    name: "old-fence-counts",
+    file: RESOLVE,
+    find: "isOutdated(set, sentMs) ? 0 : ",
+    replace: "",
+    test: "a frozen resolver does not count",
+  },
+  {
+    name: "fence-without-spare",
+    file: "src/store/erasure/set/quorum.ts",
+    find: "drives >= 4 ? readQuorum(drives) + 1 : ",
+    replace: "",
+    test: "keep an acknowledged tag in doubt",
+  },
+  {
+    name: "broken-basis-is-awaited",
+    file: RESOLVE,
+    find: 'basis === "broken" &&',
+    replace: "false &&",
+    test: "after the loss of a machine",
+  },
+  {
+    name: "heal-resolves-one-pool",
+    file: HEAL,
+    find: "await resolveDoubt(other, key);",
+    replace: ";",
+    test: "for a doubt in the other pool",
+  },
+  {
+    name: "stand-in-is-a-witness",
+    file: OUTCOME,
+    find: "maybeSettled && mayHaveStoodIn",
+    replace: "false && mayHaveStoodIn",
+    test: "a drive that has stood in for it",
   },
 ];
 

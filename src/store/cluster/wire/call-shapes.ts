@@ -96,7 +96,7 @@ const quarantined = record<QuarantinedVersion>({
 export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } = {
   read: { number: 1, args: [objectPath], response: keyState },
   commit: { number: 2, args: [changedKey, change, terms], response: commitResponse },
-  settle: { number: 3, args: [objectPath, nanoseconds], response: nothing },
+  settle: { number: 3, args: [objectPath, nanoseconds, since(11, optional(flag), undefined)], response: nothing },
   fence: {
     number: 4,
     args: [objectPath, nanoseconds, since(11, optional(nanoseconds), undefined)],

@@ -193,6 +193,7 @@ export const terms: Shape<CommitTerms> = shape(
     to.uint(value.fastQuorum ?? 0);
     to.uint(value.basis ?? 0);
     flagSince11.write(to, value.isBehind === true);
+    flagSince11.write(to, value.leavesNothing === true);
     to.arrayHeader(value.settles.length);
     for (const stamp of value.settles) to.int64(stamp);
   },
@@ -204,10 +205,11 @@ export const terms: Shape<CommitTerms> = shape(
     const fastQuorum = readFastQuorum(from);
     const basis = readBasis(from);
     const isBehind = flagSince11.read(from);
+    const leavesNothing = flagSince11.read(from);
 
     const settled = from.arrayHeader();
     const settles = settled === 0 ? NO_STAMPS : Array.from({ length: settled }, () => from.int64());
-    return { stamp, prior, promised, settles, overDamage, fastQuorum, basis, isBehind };
+    return { stamp, prior, promised, settles, overDamage, fastQuorum, basis, isBehind, leavesNothing };
   },
 );
 

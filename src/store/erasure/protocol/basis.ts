@@ -7,7 +7,7 @@ import { type KeyState, type ObjectPath, type Stamp, UNKNOWN_BASIS } from "#stor
 import { readMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { majorityOf } from "../set/quorum.ts";
+import { fenceQuorum } from "../set/quorum.ts";
 import { callDrives } from "../set/write-to-drives.ts";
 import { lastChange } from "./doubts.ts";
 import { versionName } from "./merge-versions.ts";
@@ -20,43 +20,44 @@ export function basisOf(headers: readonly XlHeader[]): number {
 }
 
 /**
- * Whether an operation that fewer than half of the drives have may be rolled forward. A change in another pool may have
- * fenced a majority of `set` without seeing it. True: the other pools are as its writer read them, and `fence` stops
- * the changes that are in flight there. `acceptors`: the states of the drives that have the operation in doubt.
+ * Whether an operation may be rolled forward although a change in another pool may have fenced `set` without seeing it.
+ * "intact": the other pools are as its writer read them, and `fence` stops the changes that are in flight there.
+ * "unknown": too few of their drives can tell now. `acceptors`: the states of the drives that have it in doubt.
  *
  * Comparing stamps is not enough. A resolver may since have rolled an older change forward in another pool, without
  * seeing this one, and drives forget the stamps of removals.
  */
-export async function isBasisIntact(
+export async function checkBasis(
   set: ErasureSet,
   key: ObjectPath,
   fence: Stamp,
   acceptors: readonly KeyState[],
-): Promise<boolean> {
+): Promise<"intact" | "broken" | "unknown"> {
   const others = set.otherPoolsOf(key);
-  if (others.length === 0) return true;
+  if (others.length === 0) return "intact";
 
   const written = acceptors.find(({ basis }) => basis !== UNKNOWN_BASIS);
-  if (written === undefined) return false;
+  if (written === undefined) return "broken";
 
   const headers: XlHeader[] = [];
   for (const other of others) {
     const responses = await callDrives(other, (drive) => drive.fence(key, fence));
     const states = responses.flatMap((response) => (response.ok ? [response.value.state] : []));
-    const held = fencedVersions(states, fence, majorityOf(other.size));
-    if (held === undefined || states.some((state) => lastChange(state) > written.stamp)) return false;
+    const held = fencedVersions(states, fence, fenceQuorum(other.size));
+    if (states.some((state) => lastChange(state) > written.stamp)) return "broken";
+    if (held === undefined) return "unknown";
     for (const header of held) headers.push(header);
   }
 
-  return basisOf(headers) === (written.basis ?? 0);
+  return basisOf(headers) === (written.basis ?? 0) ? "intact" : "broken";
 }
 
-/** The versions on which `majority` drives agree that have promised and have nothing in doubt. */
-function fencedVersions(states: readonly KeyState[], fence: Stamp, majority: number): readonly XlHeader[] | undefined {
+/** The versions on which `needed` drives agree that have promised and have nothing in doubt. */
+function fencedVersions(states: readonly KeyState[], fence: Stamp, needed: number): readonly XlHeader[] | undefined {
   const views = states.flatMap(({ meta, prev, promised, isIncomplete }) => {
     const found = readMeta(meta);
     if (promised < fence || prev !== null || isIncomplete === true || found === "unreadable") return [];
     return [found === "absent" ? [] : found.versions.map(({ header }) => header)];
   });
-  return [...Map.groupBy(views, basisOf).values()].find((alike) => alike.length >= majority)?.[0];
+  return [...Map.groupBy(views, basisOf).values()].find((alike) => alike.length >= needed)?.[0];
 }

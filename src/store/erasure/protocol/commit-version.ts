@@ -20,6 +20,7 @@ import { callDrives } from "../set/write-to-drives.ts";
 import { type CommitPlan, isRemoval, removedIn } from "./commit-plan.ts";
 import { Contention } from "./contention.ts";
 import { changeOf } from "./doubts.ts";
+import { isOutdated } from "./evidence-age.ts";
 import type { MergedVersion } from "./merge-versions.ts";
 import { type NextStep, nextStep } from "./next-step.ts";
 import { keepUnchanged } from "./other-pools.ts";
@@ -30,7 +31,7 @@ import { type FailedRound, hasFailedWith, isDamaged, sendCommit } from "./send-c
 import { addHintsForMissed, settleInBackground } from "./settle-write.ts";
 import { type CommitVote, evaluateCommit, mayHold } from "./tally.ts";
 import { Superseded } from "./write-on-read.ts";
-import { EVIDENCE_MS, outcomeOf, prefersPrecommit, type WriteOutcome } from "./write-outcome.ts";
+import { outcomeOf, prefersPrecommit, type WriteOutcome } from "./write-outcome.ts";
 
 /**
  * Returns the stamp of the committed change. Throws QuorumError: "OutcomeUnknown" if the change may yet become visible;
@@ -158,7 +159,7 @@ async function finishOrRollBack(
     const isGone = await rollBack(set, key, stamp, votes);
     // A drive accepts, and this process is frozen. A resolver counts that drive and commits. The drive is replaced, and
     // its empty successor confirms the rollback. So a late confirmation proves nothing.
-    if (isGone && set.clock.elapsedMs() - proposal.sentMs < EVIDENCE_MS) return "gone";
+    if (isGone && !isOutdated(set, proposal.sentMs)) return "gone";
   }
 
   const writeOutcome = await outcomeOf(set, proposal, votes, contention);

@@ -16,7 +16,7 @@ import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { majorityOf } from "../set/quorum.ts";
+import { fenceQuorum } from "../set/quorum.ts";
 import { Contention } from "./contention.ts";
 import type { PoolReading } from "./read-version.ts";
 import type { KeyReading } from "./reconcile-key.ts";
@@ -119,7 +119,7 @@ function isUnchanged(
  * drive that lacks a version counts for its removal, so it does not block one.
  */
 function isGuarded({ set, reading }: PoolReading, unchanged: ReadonlySet<number>): boolean {
-  const needed = majorityOf(set.size);
+  const needed = fenceQuorum(set.size);
   if (unchanged.size < needed) return false;
   return reading.merged.versions.every(({ copies }) => copies.filter((at) => unchanged.has(at)).length >= needed);
 }

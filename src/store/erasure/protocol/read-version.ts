@@ -9,7 +9,7 @@ import { isReadable } from "#store/storage/xl-meta/xl-meta.ts";
 import type { PendingCall } from "../set/drive-timeouts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { takeNext, takeUntil } from "../set/overdue-calls.ts";
-import { majorityOf, readQuorum, writeQuorum } from "../set/quorum.ts";
+import { fenceQuorum, majorityOf, readQuorum, writeQuorum } from "../set/quorum.ts";
 import { agreeing, InDoubt, type KeyReading, reconcileKey, UnstableKey } from "./reconcile-key.ts";
 import { addVanished } from "./vanished-copies.ts";
 
@@ -28,7 +28,7 @@ const plainRead: ReadCall = (drive, key) => drive.local?.readNow(key) ?? drive.r
 
 /** Reads a key. `all`: queries every drive. Writers need that, because they pass each drive's stamp as `prior`. */
 export function readKey(set: ErasureSet, key: ObjectPath, all = false, how: ReadCall = plainRead): Promise<KeyReading> {
-  return all ? readAll(set, key, how, responsesToWrite(set)) : readMinimalQuorum(set, key, how);
+  return all ? readAll(set, key, how, responsesToWrite(set, key)) : readMinimalQuorum(set, key, how);
 }
 
 /** Reads a key from every drive that responds in time. */
@@ -36,9 +36,13 @@ export function readKeyInTime(set: ErasureSet, key: ObjectPath): Promise<KeyRead
   return readAll(set, key, plainRead, 0);
 }
 
-/** A change that depends on a read is sent only to the drives that responded to that read. */
-function responsesToWrite({ size, standardParity: m }: ErasureSet): number {
-  return Math.max(majorityOf(size), writeQuorum(size - m, m));
+/** A change that depends on a read, or its fence, is sent only to the drives that responded to that read. */
+function responsesToWrite(set: ErasureSet, key: ObjectPath): number {
+  const { size, standardParity: m } = set;
+  const needed = Math.max(majorityOf(size), writeQuorum(size - m, m));
+
+  const needsMoreToFence = fenceQuorum(size) > needed && set.otherPoolsOf(key).length > 0;
+  return needsMoreToFence ? fenceQuorum(size) : needed;
 }
 
 /** Reads a key from every drive, and waits for each however long it takes. */

@@ -11,9 +11,9 @@ import { type Drive, type KeyState, nameOf, type ObjectPath, type Stamp } from "
 import { later } from "#store/storage/drive/key-memory.ts";
 import type { CommittedWrite } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { readQuorum } from "../set/quorum.ts";
+import { fenceQuorum, readQuorum } from "../set/quorum.ts";
 import { callDrives } from "../set/write-to-drives.ts";
-import { isBasisIntact } from "./basis.ts";
+import { checkBasis } from "./basis.ts";
 import {
   canApply,
   changeOf,
@@ -29,6 +29,7 @@ import {
   removedBy,
   writeStampsBefore,
 } from "./doubts.ts";
+import { isOutdated } from "./evidence-age.ts";
 import { type Fenced, type Resolving, rollForwardDrives, stateAt } from "./roll-forward.ts";
 import { evaluateTally, type RoundVerdict, tallyOf } from "./tally.ts";
 
@@ -100,9 +101,10 @@ export async function fenceDrives(
   const highest = states.reduce((most, { promised, stamp }) => later(most, later(promised, stamp)), about ?? 0n);
   const fence = set.resources.stamps.above(highest);
 
+  const sentMs = set.clock.elapsedMs();
   const responses = await callDrives(set, (drive) => drive.fence(key, fence, about));
   for (const [position, response] of responses.entries()) if (response.ok) set.learn(position, response.value.state);
-  return { key, fence, responses };
+  return { key, fence, responses, sentMs };
 }
 
 /** `states`: those of all drives. */
@@ -163,7 +165,7 @@ const TRACED = {
 } as const;
 
 /** Any drive can show that the operation is settled or replaced. All other evidence holds only under the fence. */
-function votesOn(set: ErasureSet, { responses, doubt }: Resolving): Votes {
+function votesOn(set: ErasureSet, { responses, doubt, sentMs }: Resolving): Votes {
   const by: Record<Evidence, number[]> = {
     settled: [],
     replaced: [],
@@ -187,7 +189,12 @@ function votesOn(set: ErasureSet, { responses, doubt }: Resolving): Votes {
 
   const quorum = doubtQuorum(doubt, set.size, set.dataShards);
   const tally = tallyOf({ drives: set.size, quorum, holders: acceptors, without: by.not.length });
-  const verdict = by.settled.length > 0 ? "committed" : evaluateTally(tally);
+
+  // A holder responds, is replaced, and is rebuilt without the operation. Then a late COMMIT makes another holder, which
+  // responds too. F drives never had it at once, so old responses must be confirmed by a precommit.
+  const accepted = isOutdated(set, sentMs) ? 0 : tally.accepted;
+  const verdict = by.settled.length > 0 ? "committed" : evaluateTally({ ...tally, accepted });
+
   const holders = by.taken.length + by.absent.length;
   const hasHeardAll = holders + by.not.length + by.inconclusive.length === set.size;
   return { ...by, quorum, acceptors, holders, hasHeardAll, verdict };
@@ -226,7 +233,8 @@ async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Vot
   const wanted = quorum - holders - lacking.length;
   if (wanted > targets.length) return await rollBack(set, resolving);
 
-  if (!(await isAllowedByPools(set, resolving, votes))) return "waiting";
+  const objection = await objectionOfPools(set, resolving, votes);
+  if (objection !== null) return objection;
   if (wanted > 0) return (await rollForwardDrives(set, resolving, targets, wanted)) < wanted ? "waiting" : "forwarded";
 
   // A patch is precommitted without the drive, the rebuild ends, and the next resolver counts the drive against it.
@@ -251,10 +259,16 @@ function mayYetTake(set: ErasureSet, resolving: Resolving, state: KeyState): boo
   return other.verdict !== "open" || other.replaced.length > 0 || other.holders >= other.quorum;
 }
 
-/** A change in another pool may have overlooked an operation that fewer than half of the drives have. */
-async function isAllowedByPools(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<boolean> {
-  if (votes.holders >= readQuorum(set.size)) return true;
-  return await isBasisIntact(set, resolving.key, resolving.fence, votes.acceptors);
+/**
+ * Null: the other pools allow the operation to be committed. A change there may have overlooked it if its fence can have
+ * missed all holders. If all drives respond, so few are left of an acknowledged one only after the loss of several.
+ */
+async function objectionOfPools(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<Decision | null> {
+  if (votes.holders + fenceQuorum(set.size) > set.size) return null;
+
+  const basis = await checkBasis(set, resolving.key, resolving.fence, votes.acceptors);
+  if (basis === "intact") return null;
+  return basis === "broken" && votes.hasHeardAll ? await rollBack(set, resolving) : "waiting";
 }
 
 /** An offline or hung drive keeps the operation in doubt, and a later resolver rolls it back there. */
@@ -306,7 +320,8 @@ async function rollForward(
 ): Promise<Progress> {
   const { key, doubt, responses, writer } = resolving;
   const { holders, quorum } = votes;
-  if (!(await isAllowedByPools(set, resolving, votes))) return "waiting";
+  const objection = await objectionOfPools(set, resolving, votes);
+  if (objection !== null) return objection;
 
   const wanted = Math.max(0, quorum - holders);
   if ((await rollForwardDrives(set, resolving, targets, wanted)) < wanted) return "waiting";
@@ -337,7 +352,7 @@ async function precommit(set: ErasureSet, { key, fence, doubt }: Resolving, need
 /** Settles the operation on every drive. False if a drive failed. */
 async function settleEverywhere(set: ErasureSet, decided: CommittedWrite): Promise<boolean> {
   const { key, stamp } = decided;
-  const done = await callDrives(set, (drive) => drive.settle(key, stamp));
+  const done = await callDrives(set, (drive) => drive.settle(key, stamp, true));
   set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
 
   const unresponsive = [...done.keys()].filter((i) => done[i]?.ok === false);

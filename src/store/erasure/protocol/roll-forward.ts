@@ -35,6 +35,8 @@ export interface Fenced {
   readonly key: ObjectPath;
   readonly fence: Stamp;
   readonly responses: readonly DriveOutcome<FenceResponse>[];
+  /** When the fence was sent, by `Clock.elapsedMs`. */
+  readonly sentMs: number;
 }
 
 /** An operation that is being decided under a fence. */

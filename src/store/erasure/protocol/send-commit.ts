@@ -13,11 +13,12 @@ import type { ErasureSet, Unsettled } from "../set/erasure-set.ts";
 import { basisOf } from "./basis.ts";
 import { type CommitPlan, isRemoval } from "./commit-plan.ts";
 import { CommitRound, NOT_SENT } from "./commit-round.ts";
+import { isOutdated } from "./evidence-age.ts";
 import { headersIn } from "./other-pools.ts";
 import type { KeyReading } from "./reconcile-key.ts";
 import { addHintsForMissed, settle, settleWithLate } from "./settle-write.ts";
 import { type CommitVote, evaluateCommit, type RoundResponse, type RoundVerdict, voteOf } from "./tally.ts";
-import { EVIDENCE_MS, type Proposal } from "./write-outcome.ts";
+import type { Proposal } from "./write-outcome.ts";
 
 const NO_POSITIONS: ReadonlySet<number> = new Set();
 const NO_STAMPS: readonly Stamp[] = [];
@@ -56,8 +57,7 @@ export async function sendCommit(
   const counted = evaluateCommit(votes, plan.quorums.fastQuorum);
   // A drive accepts, and this process is frozen. The drive is replaced, and a resolver finds the write short without
   // it. Then the last responses arrive here. So old responses must be confirmed under a fence.
-  const isOld = set.clock.elapsedMs() - proposal.sentMs >= EVIDENCE_MS;
-  const verdict = counted === "committed" && isOld ? "open" : counted;
+  const verdict = counted === "committed" && isOutdated(set, proposal.sentMs) ? "open" : counted;
   if (verdict !== "committed") {
     const finalVotes = votes.map((vote) => (vote === "late" ? "unknown" : vote));
     return { kind: "failed", proposal, responses: [...responses], votes: finalVotes, verdict, replacedDamaged };
@@ -141,14 +141,12 @@ function termsFor(set: ErasureSet, { plan, terms }: Proposal, position: number, 
 
   // An operation that can never commit is replaced together with the state before it.
   const prior = state.prev !== null && reading.rolledBack.has(state.stamp) ? state.prev.stamp : state.stamp;
-  const promised = reading.isGuess === true ? null : state.promised;
+  if (reading.isGuess === true) return { ...terms, prior, promised: null, leavesNothing: true };
 
   // R3. Drive 1 has missed a delete marker, and responds to a reader. The version below the marker is overwritten
-  // without drive 2. The marker is removed from drive 2, which responds then. Both show what no GET could see. The
-  // overwrite may even come after this reading, because drive 1 counts for the removal without taking it.
-  const mayDiffer = reading.merged.differing.length > 0 || reading.states.includes(undefined);
-  const isBehind = isRemoval(plan) && mayDiffer;
-  return { ...terms, prior, promised, isBehind };
+  // without drive 2. The marker is removed from drive 2, which responds then. Both show what no GET could see.
+  const isBehind = isRemoval(plan) && reading.merged.differing.length > 0;
+  return { ...terms, prior, promised: state.promised, isBehind };
 }
 
 /** The error for a drive whose late writes have reached its memory limit. */

@@ -192,7 +192,7 @@ function sendSettle(set: ErasureSet, { plan, stamp, votes }: Acknowledged): read
 async function settleDecided(set: ErasureSet, decided: CommittedWrite): Promise<void> {
   const { key, stamp } = decided;
   set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
-  const settled = await set.each((drive) => drive.settle(key, stamp));
+  const settled = await set.each((drive) => drive.settle(key, stamp, true));
 
   const unresponsive = [...settled.keys()].filter((i) => settled[i]?.ok === false);
   if (unresponsive.length > 0) set.hints?.addHint(decided, unresponsive, true);

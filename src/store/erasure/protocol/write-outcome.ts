@@ -13,6 +13,7 @@ import { callDrives } from "../set/write-to-drives.ts";
 import { type Changes, type CommitPlan, isRemoval, removedIn } from "./commit-plan.ts";
 import type { Contention } from "./contention.ts";
 import { keepsVersion, settledOf, versionIdsOf } from "./doubts.ts";
+import { isOutdated } from "./evidence-age.ts";
 import { decideFenced, fenceDrives, readStates } from "./resolve-doubt.ts";
 import type { Fenced } from "./roll-forward.ts";
 import { type CommitVote, countNotPrecommitted, evaluateRound } from "./tally.ts";
@@ -21,8 +22,6 @@ import { type CommitVote, countNotPrecommitted, evaluateRound } from "./tally.ts
 const ROUNDS = 5;
 /** Rounds for a write that this node could complete while drives are offline. The additional rounds back off. */
 const FINISHING_ROUNDS = 14;
-/** What a drive has said is evidence for this many ms. After that it may have been replaced and rebuilt. */
-export const EVIDENCE_MS = 10_000;
 
 /** The request sent to the drives in one attempt. */
 export interface Proposal {
@@ -77,7 +76,7 @@ export async function outcomeOf(
 
     const isSettled = await resolveOwn(set, hearing, fenced);
     if (isSettled && !needsCredit(plan)) return "committed";
-    if (isSettled) await callDrives(set, (drive) => drive.settle(plan.key, terms.stamp));
+    if (isSettled) await callDrives(set, (drive) => drive.settle(plan.key, terms.stamp, true));
 
     if (rounds < ROUNDS) continue;
     if (!isContended(hearing, rounds) || !(await contention.mayTryAgain())) return "unknown";
@@ -135,9 +134,16 @@ function witnessesOf(set: ErasureSet, proposal: Proposal, fenced: Fenced): Witne
   // A resolver counts a replaced drive for the write, even if the writer knows that it never got it. Once the drive has
   // been rebuilt, it no longer says that it was replaced.
   const maybeSettled = heard.some((one) => one.past === "unknown" || hasSettled(one));
-  const isOld = maybeSettled && set.clock.elapsedMs() - proposal.sentMs >= EVIDENCE_MS;
-  const isLost = ({ state, past }: Witness): boolean => past !== "held" && (isOld || state.isIncomplete === true);
-  return heard.map((one) => (isLost(one) ? { ...one, past: "unknown" } : one));
+  const isOld = maybeSettled && isOutdated(set, proposal.sentMs);
+  const mayBeReplaced = ({ state, position }: Witness): boolean =>
+    isOld || state.isIncomplete === true || (maybeSettled && mayHaveStoodIn(proposal.plan, position));
+  return heard.map((one) => (one.past !== "held" && mayBeReplaced(one) ? { ...one, past: "unknown" } : one));
+}
+
+/** S7: a drive that was replaced before a patch began can count for it, and end its rebuild a moment later. */
+function mayHaveStoodIn({ quorums, reading }: CommitPlan, position: number): boolean {
+  const state = reading?.states[position];
+  return quorums.kind === "patch" && (state === undefined || state.isIncomplete === true);
 }
 
 function hasSettled({ past, isInDoubt }: Witness): boolean {

@@ -26,13 +26,13 @@ import { isSameHeader, type XlHeader } from "#store/storage/xl-meta/xl-meta-head
 import { hasFramedShards } from "#store/storage/xl-meta/xl-meta-legacy.ts";
 import { type AnyVersion, decodeVersion, encodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
 import { Contention } from "../protocol/contention.ts";
+import { isOutdated } from "../protocol/evidence-age.ts";
 import { type MergedVersion, versionName } from "../protocol/merge-versions.ts";
 import { readKeyUnreported } from "../protocol/read-version.ts";
 import { InDoubt, type KeyReading, sameVersions, UnstableKey } from "../protocol/reconcile-key.ts";
 import { isInDoubt, resolveDoubt } from "../protocol/resolve-doubt.ts";
 import { shardSources, storedParts, versionOn } from "../protocol/shard-sources.ts";
 import { whenDecided } from "../protocol/when-decided.ts";
-import { EVIDENCE_MS } from "../protocol/write-outcome.ts";
 import type { HealOutcome, LostVersion } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { ReadPin } from "../set/read-pin.ts";
@@ -77,6 +77,9 @@ async function healVersions(set: ErasureSet, key: ObjectPath, locks: Locks, how:
 async function resolveFirst(set: ErasureSet, key: ObjectPath, locks: Locks, how: HealOptions): Promise<void> {
   using _ = await locks.acquire(nameOf(key));
   if ((await resolveDoubt(set, key, how)) !== "waiting") return;
+
+  // The basis of the doubt cannot be checked while another pool has one.
+  for (const other of set.otherPoolsOf(key)) await resolveDoubt(other, key);
   if (set.isShared && (await new Contention(set, key).clear(set.resources.background))) return;
 
   throw new QuorumError("ReadQuorum", `a write of ${nameOf(key)} is in doubt and cannot be resolved yet`);
@@ -564,7 +567,7 @@ async function unchanged(set: ErasureSet, before: KeyReading, targets: readonly 
     const promised = now.reduce((most, state) => later(most, state.promised), 0n);
     const isBalanced = after.states.every((state) => state === undefined || state.promised >= promised);
     // A target is read as empty, a removal leaves its promise there, and the drive is exchanged: it is empty again.
-    if (isBalanced) return set.clock.elapsedMs() - sinceMs < EVIDENCE_MS ? now : null;
+    if (isBalanced) return isOutdated(set, sinceMs) ? null : now;
 
     const fence = set.resources.stamps.above(later(after.highest, promised));
     await callDrives(set, (one) => one.fence(key, fence));

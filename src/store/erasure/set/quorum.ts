@@ -24,6 +24,14 @@ export function spareMin(drives: number, parity: number): number {
   return drives >= 4 && parity > 0 ? 1 : 0;
 }
 
+/**
+ * Drives that a change in another pool must fence. They share two drives with every write quorum, so that one is left
+ * after a loss. That is a majority, and one more in odd sets of five drives or more.
+ */
+export function fenceQuorum(drives: number): number {
+  return drives >= 4 ? readQuorum(drives) + 1 : majorityOf(drives);
+}
+
 /** Drives that must hold a version so that it can be read: k for an object, the read quorum for a delete marker. */
 export function versionQuorum(header: Pick<XlHeader, "type" | "ecM">, drives: number, defaultData: number): number {
   if (header.type === 2) return readQuorum(drives);

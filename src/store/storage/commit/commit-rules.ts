@@ -22,6 +22,9 @@ export type CommitRefusal = Extract<CommitResponse, { accepted: false }>["reason
 
 /** D1, COMMIT: returns the new xl.meta if the drive accepts the change, else the reason for refusing. */
 export function decideCommit(state: KeyState, change: Change, terms: CommitTerms): Applied | CommitRefusal | "damaged" {
+  // Equal stamps do not prove equal versions. The guessed drive may have missed one, and would then show an empty key.
+  if (terms.leavesNothing === true && hasOtherVersions(state.meta, change)) return refusalOf(state, terms) ?? "prior";
+
   return refusalOf(state, terms) ?? decideChange(state.meta, change, terms.overDamage === true);
 }
 
@@ -37,6 +40,11 @@ function refusalOf(state: Omit<KeyState, "meta">, terms: CommitTerms): CommitRef
   if (prior !== null && prior !== state.stamp) return "prior";
   if (promised !== null && promised !== state.promised) return "prior";
   return null;
+}
+
+function hasOtherVersions(meta: Uint8Array | null, change: Change): boolean {
+  const named = change.kind === "delete-version" ? change.versionId : null;
+  return versionsIn(meta)?.versions.some(({ header }) => header.versionId !== named) === true;
 }
 
 /**

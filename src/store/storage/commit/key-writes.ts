@@ -170,7 +170,9 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     if (stored === null) return null;
 
     const record = commitRecord(key, change, { state, terms, stored, applied, newDirs: NO_DIRECTORIES });
-    return new QuickCommit(this.parts, { record, applied, wasAbsent: state.meta === null, arriving: null }, held);
+    const mayRemove = isDeleteOrHeal(change);
+    const facts = { record, applied, wasAbsent: state.meta === null, mayRemove, arriving: null };
+    return new QuickCommit(this.parts, facts, held);
   }
 
   /** Implements Drive.commit, for what `commitNow` declined. */
@@ -221,7 +223,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     if (response === "busy") return await this.refuse(key, terms.stamp, state, "stale");
 
     // No other drive has a heal's stamp. In doubt, it would be rolled back by the next resolver, after it has counted.
-    if (response.ok && change.kind === "replace") this.settleKnown(nameOf(key), [terms.stamp]);
+    if (response.ok && change.kind === "replace") this.settleKnown(nameOf(key), [terms.stamp], false);
     if (response.ok || change.kind !== "put") return response;
     return bad(await this.undoUnplaced(key, terms.stamp, response.error));
   }
@@ -264,12 +266,12 @@ export class KeyWrites extends KeyReads implements LocalAccess {
    */
   private isRepeated(name: string, terms: CommitTerms): boolean {
     if (this.parts.memory.hasCommitted(name, terms.stamp)) return true;
-    this.settleKnown(name, terms.settles);
+    this.settleKnown(name, terms.settles, true);
     return false;
   }
 
   /** Settles an in-doubt operation if it has one of these stamps, which are committed. */
-  private settleKnown(name: string, settles: readonly Stamp[]): void {
+  private settleKnown(name: string, settles: readonly Stamp[], mayBeResolved: boolean): void {
     const doubtful = this.parts.overlay.get(name);
     if (doubtful?.arriving !== null || doubtful.doubt === null || !settles.includes(doubtful.stamp)) return;
 
@@ -277,7 +279,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     if (doubt.newDirs.length + doubt.oldDirs.length > 0) {
       this.cleanups.set(name, [...(this.cleanups.get(name) ?? []), { ...doubt, stamp }]);
     }
-    this.markSettled(doubtful, doubt);
+    this.markSettled(doubtful, doubt, mayBeResolved);
   }
 
   /** Refuses a commit permanently: the drive promises never to accept this stamp. */
@@ -300,21 +302,21 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     return await log.appendUrgent({ type: "promise", key, stamp });
   }
 
-  settle(key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>> {
+  settle(key: ObjectPath, stamp: Stamp, isResolved = false): Promise<DriveOutcome<void>> {
     const name = nameOf(key);
     const entry = this.parts.overlay.get(name);
     const doubt = entry?.stamp === stamp ? entry.doubt : null;
-    if (entry === undefined || doubt === null) return this.settleSlowly(key, stamp);
+    if (entry === undefined || doubt === null) return this.settleSlowly(key, stamp, isResolved);
 
     const needsCleanup = doubt.newDirs.length > 0 || doubt.oldDirs.length > 0 || this.cleanups.has(name);
     const mustWait = needsCleanup || this.parts.log.failure !== null || this.locks.isHeld(name);
-    if (mustWait) return this.settleSlowly(key, stamp);
+    if (mustWait) return this.settleSlowly(key, stamp, isResolved);
 
-    this.markSettled(entry, doubt);
+    this.markSettled(entry, doubt, isResolved);
     return this.done;
   }
 
-  private async settleSlowly(key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>> {
+  private async settleSlowly(key: ObjectPath, stamp: Stamp, isResolved: boolean): Promise<DriveOutcome<void>> {
     const { log, overlay, files, health } = this.parts;
     const refusal = log.failure === null ? null : await health.refusal();
     if (refusal !== null) return bad(refusal);
@@ -328,7 +330,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
       const missing = entry.arriving === null ? null : await this.retryMove(entry);
       if (missing !== null) return bad(missing);
       own = entry.doubt;
-      this.markSettled(entry, own);
+      this.markSettled(entry, own, isResolved);
     }
 
     const earlier = this.takeCleanups(name, stamp);
@@ -368,7 +370,11 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     return this.held.hold(nameOf(key));
   }
 
-  private markSettled(entry: OverlayEntry, doubt: Doubt): void {
+  private markSettled(entry: OverlayEntry, doubt: Doubt, isResolved: boolean): void {
+    // R3. Only this drive takes a removal. The others take a put, and then lose that version to another removal, so a
+    // resolver counts them for the first. This drive then shows a state that the key never had.
+    if (isResolved && doubt.mayRemove) this.restored.set(entry.name, true);
+
     this.parts.overlay.settle(entry);
     this.parts.log.settle(doubt.sequence);
     this.parts.onCommit();
@@ -593,7 +599,8 @@ export class KeyWrites extends KeyReads implements LocalAccess {
 
     const record = commitRecord(key, change, { state, terms, stored, applied, newDirs });
     const moved = newDirs.length > 0 ? Promise.withResolvers<DriveError | null>() : null;
-    const facts = { record, applied, wasAbsent: state.meta === null, arriving: moved?.promise ?? null };
+    const mayRemove = isDeleteOrHeal(change);
+    const facts = { record, applied, wasAbsent: state.meta === null, mayRemove, arriving: moved?.promise ?? null };
     const pending = new PendingCommit(this.parts, facts);
     const absorb: Absorb = (placed, offsets) => {
       if (terms.isBehind === true) this.restored.set(nameOf(key), true);

@@ -113,6 +113,7 @@ export class LogRecovery {
       newDirs: record.newDirs,
       oldDirs: record.oldDirs,
       replaces: record.heals,
+      mayRemove: true,
       fastQuorum: record.fastQuorum,
       basis: record.basis,
     };

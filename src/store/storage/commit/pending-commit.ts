@@ -34,6 +34,7 @@ interface CommitFacts {
   readonly applied: Applied;
   /** The key had no xl.meta before. */
   readonly wasAbsent: boolean;
+  readonly mayRemove: boolean;
   /** Resolves when the data are in place; null = there is nothing to move. */
   readonly arriving: Promise<DriveError | null> | null;
 }
@@ -53,7 +54,7 @@ export class PendingCommit {
   }
 
   absorb(placed: Placed, offsets: ImageOffsets): void {
-    const { record, applied, wasAbsent, arriving } = this.facts;
+    const { record, applied, wasAbsent, mayRemove, arriving } = this.facts;
     const { overlay, memory, images, changes } = this.parts;
     const name = nameOf(record.key);
     const known = overlay.get(name);
@@ -71,6 +72,7 @@ export class PendingCommit {
         newDirs: record.newDirs,
         oldDirs: record.oldDirs,
         replaces: record.heals,
+        mayRemove,
         fastQuorum: record.fastQuorum,
         basis: record.basis,
       },

@@ -87,8 +87,8 @@ export interface KeyState {
   /** True if the absence of a key or version proves nothing: the drive is being rebuilt, or its log has a gap. */
   readonly isIncomplete?: boolean;
   /**
-   * True if the drive may show an older state than it did before: a resolver has rolled the key back, or the drive took
-   * a removal while the drives differed. One look is not enough then.
+   * True if the drive may show an older state than it did before: a resolver has rolled the key back or settled a
+   * removal, or the drive took a removal while the drives differed. One look is not enough then.
    */
   readonly isRestored?: boolean;
 }
@@ -201,6 +201,8 @@ export interface CommitTerms {
   readonly basis?: number;
   /** The change is a removal, and the drive may have missed a change of another version. See `KeyState.isRestored`. */
   readonly isBehind?: boolean;
+  /** The change is a removal whose writer has guessed that it leaves no version. If it would, the drive refuses it. */
+  readonly leavesNothing?: boolean;
 }
 
 export type CommitResponse =
@@ -314,8 +316,8 @@ export interface ShardCalls {
 export interface KeyCalls {
   read(key: ObjectPath): Promise<DriveOutcome<KeyState>>;
   commit(key: ObjectPath, change: Change, terms: CommitTerms): Promise<DriveOutcome<CommitResponse>>;
-  /** Marks an in-doubt operation as committed. No fsync. */
-  settle(key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>>;
+  /** Marks an in-doubt operation as committed. No fsync. `isResolved`: that was decided under a fence. */
+  settle(key: ObjectPath, stamp: Stamp, isResolved?: boolean): Promise<DriveOutcome<void>>;
   /** `about`: the stamp of an operation whose `past` the response is to tell. */
   fence(key: ObjectPath, stamp: Stamp, about?: Stamp): Promise<DriveOutcome<FenceResponse>>;
   /**

@@ -506,8 +506,8 @@ export class LocalDrive implements Drive {
     });
   }
 
-  settle(key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>> {
-    return this.log.commits.settle(key, stamp);
+  settle(key: ObjectPath, stamp: Stamp, isResolved?: boolean): Promise<DriveOutcome<void>> {
+    return this.log.commits.settle(key, stamp, isResolved);
   }
 
   fence(key: ObjectPath, stamp: Stamp, about?: Stamp): Promise<DriveOutcome<FenceResponse>> {

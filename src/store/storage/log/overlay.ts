@@ -34,6 +34,8 @@ export interface Doubt {
   readonly oldDirs: readonly string[];
   /** The new directories replace damaged ones. */
   readonly replaces: boolean;
+  /** It may be a removal. The log does not record that, so after a restart every operation may be. */
+  readonly mayRemove: boolean;
   /** As in KeyState; 0 = none. */
   readonly fastQuorum: number;
   readonly basis: number;

@@ -137,6 +137,7 @@ describe("READ", () => {
             newDirs: [],
             oldDirs: [],
             replaces: false,
+            mayRemove: false,
             fastQuorum: 0,
             basis: 0,
           },
