@@ -23,6 +23,7 @@ export const SOUND: readonly string[] = [
 
   // One of four drives is replaced, and rebuilt.
   "2+2 replaces=1 fences=1 late=0 prompt=second",
+  "2+2 replaces=1 fences=2 late=0 forgets=1 prompt=second first=patch second=put slot=3",
 
   // Six drives, with one resolver and no late message.
   "3+3 fences=1 late=0 prompt=second",
@@ -61,7 +62,8 @@ export const FAULTY: readonly string[] = [
   "2+1 without=commit_needs_precommit F=3 fences=2 prompt=second first=put second=put slot=3",
   "2+2 without=replaced_is_inconclusive replaces=1 fences=1 late=0 prompt=first first=put second=put slot=2",
   "2+2 without=replaced_stands_in replaces=1 fences=1 late=0 prompt=second first=patch second=put slot=2",
-  "2+2 without=replaced_takes_it replaces=1 fences=1 late=0 prompt=second first=put second=put slot=2",
+  "2+2 without=replaced_takes_it replaces=1 fences=1 late=0 prompt=second first=remove-if second=put slot=1",
   "2+2 without=patch_waits_for_rebuild replaces=1 fences=1 late=0 prompt=first first=put second=patch slot=1",
+  "2+2 without=stand_in_is_no_witness replaces=1 fences=2 late=0 forgets=1 prompt=second first=patch second=put slot=3",
   "2+1 without=abort_voters_remember form=paxos fences=2 forgets=1 prompt=second first=patch second=put slot=3",
 ];

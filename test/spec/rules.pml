@@ -47,5 +47,6 @@
 #define replaced_takes_it 35          /* S7 */
 #define patch_waits_for_rebuild 36    /* S7 */
 #define replaced_is_no_overlap 37     /* S7 */
+#define stand_in_is_no_witness 38     /* W6 */
 
-#define abort_voters_remember 38      /* paxos.pml only */
+#define abort_voters_remember 39      /* paxos.pml only */

@@ -44,6 +44,7 @@ inline sendCommit() {
       C.prior = view[d].stamp;
       C.promised = S.promised;
       C.hadVersion = IS_REMOVAL && VERSION(view[d].meta) == VERSION(answer);
+      C.mayStandIn = replaces && WRITE.kind == PATCH && (!seen[d].isThere || S.isIncomplete);
       writes[1 - w].isSettling = writes[1 - w].isSettling || view[d].doubt
     }
   :: else -> isPruned = true
@@ -93,8 +94,19 @@ inline judgeShort(countsAll) {
   isShort = notFast > N - FAST_QUORUM && notPrecommitted > N - QUORUM + !countsAll
 }
 
+/* A replaced drive may have stood in for a patch (S7), whose holders have forgotten it. Rebuilt, it says "never". */
+inline distrustStandIns() {
+  found = false;
+  for (i : 0 .. N - 1) { found = found || (seen[i].isThere && seen[i].past == UNKNOWN && !R.isIncomplete) }
+  for (i : 0 .. N - 1) {
+    own = found && drives[i].commits[w].mayStandIn && seen[i].past != HELD && RULE(stand_in_is_no_witness);
+    seen[i].past = (own -> UNKNOWN : seen[i].past)
+  }
+}
+
 /* W7 gone: it is short for good, by final witnesses with one to spare, or too few drives could roll it forward. */
 inline judgeGone() {
+  distrustStandIns();
   judgeShort(false);
   isGone = isShort;
   judgeShort(true);
