@@ -615,6 +615,73 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     tag rollBack1=.x.h
     heal settle1=.f..
     resume rest=...x`,
+  "a frozen resolver does not count a replaced drive for a removal": `2+2
+    put rest=..x.
+    remove commit1=.hxt
+    resolve fence1=.h.x
+    replace drive=2
+    heal rest=x...
+    resume read1=hhhh
+    resume pick=1`,
+  "a frozen resolver does not count a replaced drive against a put": `2+2
+    put
+    put commit1=tt.. read1=hhhh
+    resolve clock=1 fence1=.hhh
+    replace
+    resolve rest=.x.. settle1=.xxx
+    resume pick=1`,
+  "a frozen writer does not trust its fence of the other pool": `2+2 pools=2
+    put-if fence1=......hx
+    put-if drive=4 rest=...x..x.
+    replace
+    resume rollBack1=hhhhhhhh
+    resolve rest=..x.....`,
+  "a delete after the loss of a machine does not come back as a lost version": `3+3 hosts=3
+    put rest=.....x
+    remove-plainly commit1=hhhhhh
+    heal
+    resume commit1=t..ttt read1=hhhhhh
+    replace pick=1
+    resume
+    forget drive=1
+    forget drive=2`,
+  "a removal that has failed does not take effect after the loss of a machine": `3+3 hosts=3
+    put
+    remove commit1=hhhhhh
+    put-version rest=.xx...
+    remove rest=.xx...
+    resume rollBack1=xxxxxx read1=.xx... fence1=.xx... read2=hhhhhh
+    replace pick=1
+    resolve`,
+  "a tag is not repeated because two replaced drives have stood in for it": `3+3 hosts=3
+    put rest=.....x
+    tag commit1=t..tt. read2=hhhhhh
+    replace pick=1
+    heal
+    resume rest=.xx...`,
+  "a tag is not gone because of a drive that was replaced after its read": `2+2
+    put rest=x...
+    tag read1=...h
+    replace drive=2
+    resume rollBack1=.x.h
+    heal settle1=.f..
+    resume rest=...x`,
+  "a doubt does not wait for the drives of the other pool to agree": `4+4 hosts=4 pools=2
+    put drive=15 rest=........x...x...
+    put-version drive=15 rest=.........x...x..
+    put-version
+    remove commit1=...xxxxh........
+    fence
+    replace pick=1 drive=3`,
+  "a frozen reader does not count a holder that has been replaced": `2+2
+    put
+    put commit1=..ht
+    get read1=..hh read2=..hh
+    replace
+    heal rest=.x..
+    resume read1=hhhh
+    resume pick=1
+    resolve`,
   "a frozen resolver does not count a drive that has been replaced": `3+3
     put-version
     tag-several commit1=xl.x.. fence1=.h....
@@ -650,6 +717,11 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     tag rollBack1=hhhh
     heal doubts1=.... read1=.... fence1=.... precommit1=.... settle1=.x.. rest=xxxx
     resume rest=...x`,
+  "a writer does not count the successor of a holder against its put": `2+2
+    put
+    put commit1=..ut read1=hhhh
+    replace drive=2
+    resume rest=x...`,
   "a heal does not return a version to a drive that a resolver has counted for its removal": `2+2
     put rest=...x
     remove-if commit1=.hhh

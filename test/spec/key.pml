@@ -108,7 +108,6 @@ inline copyState(copy, original) {
 typedef Commit {
   unsigned fate : 2;
   bit hadVersion;        /* when it was read, the drive had the version that the write removes */
-  bit mayStandIn;        /* the write is a patch, and did not read the drive or found it incomplete */
   unsigned prior : 4;    /* the condition: the stamp and the promise that the writer has read */
   byte promised
 }

@@ -17,7 +17,6 @@ inline blur(number) {
 inline clearCommit() {
   found = WRITE.phase == SENT;
   C.hadVersion = C.hadVersion && found && MAY_FENCE_AGAIN;
-  C.mayStandIn = C.mayStandIn && found && MAY_FENCE_AGAIN;
   D.past[w] = (found && (MAY_FENCE_AGAIN || D.past[w] == HELD) || !TAKES_BACK -> D.past[w] : NEVER);
 
   own = C.fate == ON_ITS_WAY && WRITE.stamp > S.promised;

@@ -44,7 +44,6 @@ inline sendCommit() {
       C.prior = view[d].stamp;
       C.promised = S.promised;
       C.hadVersion = IS_REMOVAL && VERSION(view[d].meta) == VERSION(answer);
-      C.mayStandIn = replaces && WRITE.kind == PATCH && (!seen[d].isThere || S.isIncomplete);
       writes[1 - w].isSettling = writes[1 - w].isSettling || view[d].doubt
     }
   :: else -> isPruned = true
@@ -99,7 +98,7 @@ inline distrustStandIns() {
   found = false;
   for (i : 0 .. N - 1) { found = found || (seen[i].isThere && seen[i].past == UNKNOWN && !R.isIncomplete) }
   for (i : 0 .. N - 1) {
-    own = found && drives[i].commits[w].mayStandIn && seen[i].past != HELD && RULE(stand_in_is_no_witness);
+    own = found && replaces && WRITE.kind == PATCH && seen[i].past != HELD && RULE(stand_in_is_no_witness);
     seen[i].past = (own -> UNKNOWN : seen[i].past)
   }
 }

@@ -279,7 +279,7 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "lost-drive-rolls-back",
     file: RESOLVE,
-    find: "quorum - holders - lacking.length",
+    find: "quorum - holders - Math.min(1, lacking.length)",
     replace: "quorum - holders",
     test: "stays if no other drive",
   },
@@ -293,9 +293,9 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "lost-drive-is-witness",
     file: OUTCOME,
-    find: "isOld || state.isIncomplete === true",
-    replace: "isOld",
-    test: "not gone for its writer",
+    find: " || state.isIncomplete === true",
+    replace: "",
+    test: "the successor of a holder",
   },
   {
     name: "lost-drive-needs-no-precommit",
@@ -517,8 +517,8 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "old-fence-counts",
     file: RESOLVE,
-    find: "isOutdated(set, sentMs) ? 0 : ",
-    replace: "",
+    find: "isOutdated(set, resolving.sentMs)",
+    replace: "false",
     test: "a frozen resolver does not count",
   },
   {
@@ -545,9 +545,37 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "stand-in-is-a-witness",
     file: OUTCOME,
-    find: "maybeSettled && mayHaveStoodIn",
-    replace: "false && mayHaveStoodIn",
+    find: 'proposal.plan.quorums.kind === "patch" || ',
+    replace: "",
     test: "a drive that has stood in for it",
+  },
+  {
+    name: "old-fence-of-pools-counts",
+    file: "src/store/erasure/protocol/commit-version.ts",
+    find: " && !isOutdated(set, sentMs)",
+    replace: "",
+    test: "its fence of the other pool",
+  },
+  {
+    name: "machine-stands-in",
+    file: RESOLVE,
+    find: "Math.min(1, lacking.length)",
+    replace: "lacking.length",
+    test: "after the loss of a machine does not come back",
+  },
+  {
+    name: "differing-pool-is-awaited",
+    file: "src/store/erasure/protocol/basis.ts",
+    find: 'held === undefined) return "broken"',
+    replace: 'held === undefined) return "unknown"',
+    test: "the other pool to agree",
+  },
+  {
+    name: "old-reading-counts",
+    file: "src/store/erasure/protocol/read-version.ts",
+    find: "hasDoubt && isOutdated(set, sentMs)",
+    replace: "false",
+    test: "a frozen reader",
   },
 ];
 

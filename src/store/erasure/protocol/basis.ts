@@ -43,21 +43,25 @@ export async function checkBasis(
   for (const other of others) {
     const responses = await callDrives(other, (drive) => drive.fence(key, fence));
     const states = responses.flatMap((response) => (response.ok ? [response.value.state] : []));
-    const held = fencedVersions(states, fence, fenceQuorum(other.size));
+    const views = fencedViews(states, fence);
+    const needed = fenceQuorum(other.size);
     if (states.some((state) => lastChange(state) > written.stamp)) return "broken";
-    if (held === undefined) return "unknown";
+    if (views.length < needed) return "unknown";
+
+    // Only a heal can make drives agree, and its stamp would break the basis.
+    const held = [...Map.groupBy(views, basisOf).values()].find((alike) => alike.length >= needed)?.[0];
+    if (held === undefined) return "broken";
     for (const header of held) headers.push(header);
   }
 
   return basisOf(headers) === (written.basis ?? 0) ? "intact" : "broken";
 }
 
-/** The versions on which `needed` drives agree that have promised and have nothing in doubt. */
-function fencedVersions(states: readonly KeyState[], fence: Stamp, needed: number): readonly XlHeader[] | undefined {
-  const views = states.flatMap(({ meta, prev, promised, isIncomplete }) => {
+/** The versions of each drive that has promised and has nothing in doubt. */
+function fencedViews(states: readonly KeyState[], fence: Stamp): readonly (readonly XlHeader[])[] {
+  return states.flatMap(({ meta, prev, promised, isIncomplete }) => {
     const found = readMeta(meta);
     if (promised < fence || prev !== null || isIncomplete === true || found === "unreadable") return [];
     return [found === "absent" ? [] : found.versions.map(({ header }) => header)];
   });
-  return [...Map.groupBy(views, basisOf).values()].find((alike) => alike.length >= needed)?.[0];
 }

@@ -46,7 +46,7 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
   try {
     for (;;) {
       const stamp = set.resources.stamps.above(floor);
-      if (plan.elsewhere !== undefined) await requireUnchanged(plan.elsewhere, stamp, background);
+      if (plan.elsewhere !== undefined) await requireUnchanged(set, plan, stamp, background);
 
       const round = await sendCommit(set, plan, { stamp, isFirst: contention === null, background });
       if (round.kind === "committed") return stamp;
@@ -114,16 +114,19 @@ async function requirePromisesCover(set: ErasureSet, reading: KeyReading, floor:
 
 /** Fences the other pools at the stamp of the change. Throws Superseded if one of them is no longer as it was read. */
 async function requireUnchanged(
-  pools: readonly PoolReading[],
+  set: ErasureSet,
+  { key, elsewhere: pools = [] }: CommitPlan,
   stamp: Stamp,
   background: BackgroundWork,
 ): Promise<void> {
   for (const pool of pools) await requireUnmarked(pool, background);
 
+  const sentMs = set.clock.elapsedMs();
   const unchanged = await Promise.all(pools.map((pool) => keepUnchanged(pool, stamp, background)));
-  const changed = pools[unchanged.indexOf(false)];
-  if (changed === undefined) return;
-  throw new Superseded(changed.reading.key, new QuorumError("WriteQuorum", "the key was changed in another pool"));
+
+  // A later change in another pool fences this set. One of its drives is replaced, forgets that, and would accept.
+  if (!unchanged.includes(false) && !isOutdated(set, sentMs)) return;
+  throw new Superseded(key, new QuorumError("WriteQuorum", "the key was changed in another pool"));
 }
 
 /** While a pool has the key's mark, readers and writers ignore all others. Throws Superseded after removing it. */

@@ -10,6 +10,7 @@ import type { PendingCall } from "../set/drive-timeouts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { takeNext, takeUntil } from "../set/overdue-calls.ts";
 import { fenceQuorum, majorityOf, readQuorum, writeQuorum } from "../set/quorum.ts";
+import { isOutdated } from "./evidence-age.ts";
 import { agreeing, InDoubt, type KeyReading, reconcileKey, UnstableKey } from "./reconcile-key.ts";
 import { addVanished } from "./vanished-copies.ts";
 
@@ -94,6 +95,7 @@ async function readMinimalQuorum(set: ErasureSet, key: ObjectPath, how: ReadCall
   const order = readOrder(set, key);
   const quorumSize = minimalQuorum(set);
   const states = noStates(set);
+  const sentMs = set.clock.elapsedMs();
   const slow = await query(set, key, order.slice(0, quorumSize), { into: states, how });
 
   const mayAgree = slow.length === 0 && allCanVote(set, key, order, quorumSize);
@@ -102,16 +104,28 @@ async function readMinimalQuorum(set: ErasureSet, key: ObjectPath, how: ReadCall
   if (quick !== null && (quick.merged.versions.length > 0 || how !== plainRead)) return quick;
 
   const slower = await query(set, key, order.slice(quorumSize), { into: states, how });
-  return await verdict(set, { key, states, how, slow: slow.length === 0 ? slower : [...slow, ...slower], needed: 0 });
+  const pending = slow.length === 0 ? slower : [...slow, ...slower];
+  return timely(set, sentMs, await verdict(set, { key, states, how, slow: pending, needed: 0 }));
 }
 
 async function readAll(set: ErasureSet, key: ObjectPath, how: ReadCall, needed: number): Promise<KeyReading> {
   const states = noStates(set);
   const order = readOrder(set, key);
+  const sentMs = set.clock.elapsedMs();
   const slow = await query(set, key, order, { into: states, how });
 
   const same = slow.length === 0 ? agreed(set, key, order, states) : null;
-  return same ?? (await verdict(set, { key, states, how, slow, needed }));
+  return same ?? timely(set, sentMs, await verdict(set, { key, states, how, slow, needed }));
+}
+
+/**
+ * A holder responds, is replaced, and is rebuilt without the change in doubt. A late COMMIT then makes another holder,
+ * which responds too. F drives never had the change at once. So this throws UnstableKey if such a reading is old.
+ */
+function timely(set: ErasureSet, sentMs: number, reading: KeyReading): KeyReading {
+  const hasDoubt = reading.states.some((state) => state !== undefined && state.prev !== null);
+  if (hasDoubt && isOutdated(set, sentMs)) throw new UnstableKey(reading.key);
+  return reading;
 }
 
 /** The verdict if every drive of the set responds and all agree, else null. */

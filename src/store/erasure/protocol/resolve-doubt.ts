@@ -165,7 +165,7 @@ const TRACED = {
 } as const;
 
 /** Any drive can show that the operation is settled or replaced. All other evidence holds only under the fence. */
-function votesOn(set: ErasureSet, { responses, doubt, sentMs }: Resolving): Votes {
+function votesOn(set: ErasureSet, { responses, doubt }: Resolving): Votes {
   const by: Record<Evidence, number[]> = {
     settled: [],
     replaced: [],
@@ -189,11 +189,7 @@ function votesOn(set: ErasureSet, { responses, doubt, sentMs }: Resolving): Vote
 
   const quorum = doubtQuorum(doubt, set.size, set.dataShards);
   const tally = tallyOf({ drives: set.size, quorum, holders: acceptors, without: by.not.length });
-
-  // A holder responds, is replaced, and is rebuilt without the operation. Then a late COMMIT makes another holder, which
-  // responds too. F drives never had it at once, so old responses must be confirmed by a precommit.
-  const accepted = isOutdated(set, sentMs) ? 0 : tally.accepted;
-  const verdict = by.settled.length > 0 ? "committed" : evaluateTally({ ...tally, accepted });
+  const verdict = by.settled.length > 0 ? "committed" : evaluateTally(tally);
 
   const holders = by.taken.length + by.absent.length;
   const hasHeardAll = holders + by.not.length + by.inconclusive.length === set.size;
@@ -204,6 +200,10 @@ function votesOn(set: ErasureSet, { responses, doubt, sentMs }: Resolving): Vote
 async function act(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<Progress> {
   const { writer } = resolving;
   const { verdict, hasHeardAll } = votes;
+
+  // A drive responds, is replaced, and its successor votes the other way. Then the last responses arrive.
+  if (votes.settled.length === 0 && isOutdated(set, resolving.sentMs)) return "waiting";
+
   if (verdict === "committed") return "settled";
   if (votes.replaced.length > 0) return await rollBack(set, resolving);
 
@@ -216,8 +216,8 @@ async function act(set: ErasureSet, resolving: Resolving, votes: Votes): Promise
 
 /**
  * S7: the operation is open only because of replaced drives, whose predecessors may have completed its quorum. Those
- * that can take it must, and only one that lacks its versions counts without that. Otherwise a rebuild heals the key,
- * the operation is settled without that drive, and after the rebuild the drive completes a quorum for the old state.
+ * that can take it must. Otherwise a rebuild heals the key, the operation is settled without that drive, and after the
+ * rebuild the drive completes a quorum for the old state. One that lacks its versions may *stand in*: it counts as is.
  */
 async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<Progress> {
   const { doubt, responses } = resolving;
@@ -230,7 +230,8 @@ async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Vot
   const lacking = replacedWhere((state) => lacksAll(state, doubt));
   const targets = replacedWhere((state) => mayYetTake(set, resolving, state));
 
-  const wanted = quorum - holders - lacking.length;
+  // Only one drive stands in: W7 has one to spare, and the leftovers of a removal must not look like a lost version.
+  const wanted = quorum - holders - Math.min(1, lacking.length);
   if (wanted > targets.length) return await rollBack(set, resolving);
 
   const objection = await objectionOfPools(set, resolving, votes);
@@ -260,8 +261,8 @@ function mayYetTake(set: ErasureSet, resolving: Resolving, state: KeyState): boo
 }
 
 /**
- * Null: the other pools allow the operation to be committed. A change there may have overlooked it if its fence can have
- * missed all holders. If all drives respond, so few are left of an acknowledged one only after the loss of several.
+ * Null: the other pools allow the operation to be committed. A change there may have overlooked it, if a fence can miss
+ * all holders. If all drives respond, so few are left of an acknowledged operation only after the loss of several.
  */
 async function objectionOfPools(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<Decision | null> {
   if (votes.holders + fenceQuorum(set.size) > set.size) return null;

@@ -132,18 +132,13 @@ function witnessesOf(set: ErasureSet, proposal: Proposal, fenced: Fenced): Witne
   });
 
   // A resolver counts a replaced drive for the write, even if the writer knows that it never got it. Once the drive has
-  // been rebuilt, it no longer says that it was replaced.
+  // been rebuilt, it no longer says that it was replaced. If it was replaced before a patch was sent, it can stand in
+  // for that (S7), and end its rebuild a moment later.
   const maybeSettled = heard.some((one) => one.past === "unknown" || hasSettled(one));
-  const isOld = maybeSettled && isOutdated(set, proposal.sentMs);
-  const mayBeReplaced = ({ state, position }: Witness): boolean =>
-    isOld || state.isIncomplete === true || (maybeSettled && mayHaveStoodIn(proposal.plan, position));
-  return heard.map((one) => (one.past !== "held" && mayBeReplaced(one) ? { ...one, past: "unknown" } : one));
-}
-
-/** S7: a drive that was replaced before a patch began can count for it, and end its rebuild a moment later. */
-function mayHaveStoodIn({ quorums, reading }: CommitPlan, position: number): boolean {
-  const state = reading?.states[position];
-  return quorums.kind === "patch" && (state === undefined || state.isIncomplete === true);
+  const mayBeRebuilt = proposal.plan.quorums.kind === "patch" || isOutdated(set, proposal.sentMs);
+  const isLost = ({ state, past }: Witness): boolean =>
+    past !== "held" && ((maybeSettled && mayBeRebuilt) || state.isIncomplete === true);
+  return heard.map((one) => (isLost(one) ? { ...one, past: "unknown" } : one));
 }
 
 function hasSettled({ past, isInDoubt }: Witness): boolean {
