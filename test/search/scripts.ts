@@ -794,4 +794,17 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     tag commit1=..hhh.....
     put-version drive=5
     replace drive=2`,
+  "a frozen writer's condition is not met by the successor of a drive that counted for a removal": `2+2
+    put rest=...x
+    put-if read1=..h.
+    remove-if commit1=..x. settle1=ff..
+    replace drive=3
+    resume rest=t...`,
+  "a frozen writer's condition is not met by a rebuilt drive after a plain delete": `3+2
+    put rest=....x
+    put-if read1=..h..
+    remove-plainly commit1=..tt. fence1=..xx. read1=..xx.
+    replace drive=4
+    heal
+    resume rest=tt...`,
 };

@@ -577,6 +577,13 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     replace: "false",
     test: "a frozen reader",
   },
+  {
+    name: "old-condition-holds",
+    file: "src/store/erasure/protocol/commit-version.ts",
+    find: "if (reading !== null) requireRecent(set, reading);",
+    replace: "",
+    test: "condition is not met by",
+  },
 ];
 
 export const SCRIPT_PLANTS: readonly Plant[] = EDITS.map((edit) => ({

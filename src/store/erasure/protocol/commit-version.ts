@@ -47,6 +47,7 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
     for (;;) {
       const stamp = set.resources.stamps.above(floor);
       if (plan.elsewhere !== undefined) await requireUnchanged(set, plan, stamp, background);
+      if (reading !== null) requireRecent(set, reading);
 
       const round = await sendCommit(set, plan, { stamp, isFirst: contention === null, background });
       if (round.kind === "committed") return stamp;
@@ -110,6 +111,15 @@ async function requirePromisesCover(set: ErasureSet, reading: KeyReading, floor:
     (one) => isCovered(one) || one.copies.filter(hasPromised).length >= neededOf(one.copies),
   );
   throw isCoveredAfterFence ? new Superseded(key, error) : error;
+}
+
+/**
+ * W2. A drive is read without the version, counts for its removal, and is replaced. Its successor has lost the promise,
+ * and meets the old condition. So this throws Superseded if the drives differed, and the reading is old.
+ */
+function requireRecent(set: ErasureSet, { key, merged, sentMs }: KeyReading): void {
+  if (sentMs === undefined || merged.differing.length === 0 || !isOutdated(set, sentMs)) return;
+  throw new Superseded(key, new QuorumError("WriteQuorum", `the drives differ in ${nameOf(key)}, and respond slowly`));
 }
 
 /** Fences the other pools at the stamp of the change. Throws Superseded if one of them is no longer as it was read. */

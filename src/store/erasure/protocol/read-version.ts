@@ -115,7 +115,10 @@ async function readAll(set: ErasureSet, key: ObjectPath, how: ReadCall, needed: 
   const slow = await query(set, key, order, { into: states, how });
 
   const same = slow.length === 0 ? agreed(set, key, order, states) : null;
-  return same ?? timely(set, sentMs, await verdict(set, { key, states, how, slow, needed }));
+  if (same !== null) return same;
+
+  const reading = await verdict(set, { key, states, how, slow, needed });
+  return { ...timely(set, sentMs, reading), sentMs };
 }
 
 /**

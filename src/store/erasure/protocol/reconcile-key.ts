@@ -40,6 +40,8 @@ export interface KeyReading {
   readonly partial: boolean;
   /** True if one drive was read, and its state is assumed for all (pools/optimistic-removal.ts). */
   readonly isGuess?: boolean;
+  /** When the drives were asked, by `Clock.elapsedMs`. Only a writer's reading of drives that disagree has it. */
+  readonly sentMs?: number;
 }
 
 /** The parts of an ErasureSet that reconciliation needs. */
