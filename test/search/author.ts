@@ -49,6 +49,7 @@ const EXTRAS: readonly (readonly [TurnKind, number])[] = [
   ["get", 0.25],
   ["heal", 0.3],
   ["fence", 0.15],
+  ["tier", 0.1],
   ["forget", 0.08],
   ["evict", 0.03],
   ["crash", 0.05],

@@ -84,6 +84,11 @@ export class Play {
     return this.actors.some(({ held }) => held.length > 0);
   }
 
+  /** "unknown": also if the request has not ended. */
+  get lastOutcome(): KeyOperation["outcome"] | undefined {
+    return this.history.findLast(({ node }) => node !== GHOST)?.outcome;
+  }
+
   take(turn: Turn, fates: Fates = (round) => turn.fates[round] ?? turn.fates["rest"] ?? ""): void {
     const { kind, drive, pick } = turn;
     this.trace?.turn(turn);

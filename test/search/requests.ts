@@ -3,6 +3,7 @@ import { Digest } from "#base/codec/checksum.ts";
 import { encodeInline } from "#base/codec/inline-shards.ts";
 import { NEVER_ABORTED } from "#base/core/cancellation.ts";
 import { moveKey } from "#store/erasure/move/move-key.ts";
+import { type Rewrite, rewriteVersion } from "#store/erasure/move/rewrite-version.ts";
 import { resolveDoubt } from "#store/erasure/protocol/resolve-doubt.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
@@ -12,6 +13,7 @@ import type { CommitRequest, Committed, StoredVersion, VersionPatch } from "#sto
 import { StagedShards } from "#store/erasure/write/staged-shards.ts";
 import { type KeyState, nameOf } from "#store/storage/drive/drive.ts";
 import { later } from "#store/storage/drive/key-memory.ts";
+import { TRANSITION_STATUS_KEY } from "#store/storage/xl-meta/xl-meta-header.ts";
 import { type Action, type KeyOperation, NOTHING, type Seen } from "../sim/cluster/key-history.ts";
 import { KEY } from "./memory-drive.ts";
 import { codec, type Node } from "./node.ts";
@@ -229,6 +231,7 @@ export async function performChore(node: Node, chore: Chore, { drive, pick }: Tu
 
   if (chore === "heal") return await heal(node, set, pick % 2 === 0);
   if (chore === "fence") return await fence(set);
+  if (chore === "tier") return await sendToTier(node);
   if (chore === "resolve") {
     using _ = await pools.locks.acquire(nameOf(KEY));
     await resolveDoubt(set, KEY);
@@ -253,6 +256,15 @@ async function heal({ pools, world, failures }: Node, set: ErasureSet, isLastKey
   const isBehind = world.drives.some(({ isIncomplete }, index) => isIncomplete && isMissed(index));
   if (isRebuild && !isUndecided && !isBehind) world.isPassed = true;
   if (isLastKey) world.endRebuild();
+}
+
+/** Writes the version "null" again, without its data. */
+async function sendToTier({ pools }: Node): Promise<void> {
+  const edit: Rewrite["edit"] = (_version, _metaUsr, metaSys) => {
+    metaSys.set(TRANSITION_STATUS_KEY, Buffer.from("complete"));
+    return true;
+  };
+  await rewriteVersion(pools, { bucket: KEY.bucket, key: KEY.path, versionId: "null", data: null, edit });
 }
 
 /** Stands for any request that raises the promises of some drives, and gets no further. */

@@ -16,7 +16,7 @@ export interface Shape {
 
 export const PUTS = ["put", "put-if", "put-version", "put-version-if", "put-dated", "mark"] as const;
 export const CHANGES = ["remove", "remove-if", "remove-plainly", "remove-several", "tag", "tag-several"] as const;
-const CHORES = ["resolve", "heal", "fence", "move"] as const;
+const CHORES = ["resolve", "heal", "fence", "move", "tier"] as const;
 const UPSETS = ["forget", "evict", "crash", "replace", "rebuilt"] as const;
 const KINDS = ["get", ...PUTS, ...CHANGES, ...CHORES, ...UPSETS, "resume"] as const;
 

@@ -807,4 +807,17 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     replace drive=4
     heal
     resume rest=tt...`,
+  "a version in a tier is rolled forward without shards": `2+2
+    put
+    tier commit1=..x. settle1=xxxx
+    replace drive=3`,
+};
+
+/** A dead node or a slow drive must not fail the last request of these, nor make it wait. */
+export const SERVED: Readonly<Record<string, string>> = {
+  "a node that dies while it sends a version to a tier leaves it readable": `12+4 hosts=4
+    put
+    tier commit1=h.h.h.h.h.h.h.h.
+    get rest=x...x...x...x...
+    resume pick=1 rest=x...x...x...x...`,
 };

@@ -584,6 +584,20 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     replace: "",
     test: "condition is not met by",
   },
+  {
+    name: "tiered-version-is-rebuilt",
+    file: "src/store/erasure/protocol/roll-forward.ts",
+    find: "!hasLocalData(version.header, body)",
+    replace: "false",
+    test: "rolled forward without shards",
+  },
+  {
+    name: "tiered-version-needs-k",
+    file: "src/store/erasure/protocol/doubts.ts",
+    find: " && hasLocalData(version.header, body)",
+    replace: "",
+    test: "to a tier leaves it readable",
+  },
 ];
 
 export const SCRIPT_PLANTS: readonly Plant[] = EDITS.map((edit) => ({

@@ -8,10 +8,11 @@
 import type { KeyState, Stamp } from "#store/storage/drive/drive.ts";
 import { later } from "#store/storage/drive/key-memory.ts";
 import { changedAt } from "#store/storage/xl-meta/version-stamp.ts";
+import { hasLocalData } from "#store/storage/xl-meta/version-state.ts";
 import { versionsIn } from "#store/storage/xl-meta/xl-meta.ts";
-import type { XlVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
+import { decodedVersion, type XlVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
-import { ackQuorum, holdersMin, majorityOf, versionQuorum } from "../set/quorum.ts";
+import { ackQuorum, holdersMin, majorityOf, readQuorum, versionQuorum } from "../set/quorum.ts";
 import { versionName } from "./merge-versions.ts";
 import { evaluateTally, tallyOf } from "./tally.ts";
 
@@ -46,12 +47,20 @@ export function doubtQuorum(doubt: KeyState, drives: number, defaultData: number
 }
 
 /**
- * Drives that must hold the operation in doubt so that it can be rolled forward on others. A delete marker needs a read
- * quorum: fewer drives may have missed both its SETTLE and its removal, and would bring it back (ADR 0057).
+ * Drives that must hold the operation in doubt so that it can be rolled forward on others. A version without shards
+ * needs half: fewer drives may have missed both its SETTLE and its removal, and would bring it back (ADR 0057).
  */
 export function doubtCopies(doubt: KeyState, drives: number, defaultData: number): number {
-  const copies = changeOf(doubt).added.map((header) => versionQuorum(header, drives, defaultData));
+  const { put, added } = changeOf(doubt);
+  const copies = put
+    .filter(({ header }) => added.includes(header))
+    .map((version) => (needsShards(version) ? versionQuorum(version.header, drives, defaultData) : readQuorum(drives)));
   return Math.max(holdersMin(drives), ...copies);
+}
+
+function needsShards(version: XlVersion): boolean {
+  const body = decodedVersion(version);
+  return body.type !== 2 && body.sizeBytes > 0 && hasLocalData(version.header, body);
 }
 
 /** The ids of all versions that the operation dropped, also if it is a heal that put others. */

@@ -17,6 +17,7 @@ import {
   type Stamp,
 } from "#store/storage/drive/drive.ts";
 import { changedAt } from "#store/storage/xl-meta/version-stamp.ts";
+import { hasLocalData } from "#store/storage/xl-meta/version-state.ts";
 import { readMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import { decodeVersion, encodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
@@ -154,6 +155,7 @@ async function changeFor(set: ErasureSet, resolving: Resolving, position: number
   const shard = (body.distribution[position] ?? 1) - 1;
   const { dataDir } = body;
   const own = { kind: "put", body: encodeVersion({ ...body, erasureIndex: shard + 1 }), versionId, dataDir } as const;
+  if (!hasLocalData(version.header, body)) return { ...own, data: { kind: "none" } };
   if (body.sizeBytes === 0) return { ...own, data: { kind: "inline", bytes: new Uint8Array(0) } };
 
   const sources = shardSources(...holdersOf(set, key, responses, version));
