@@ -820,4 +820,12 @@ export const SERVED: Readonly<Record<string, string>> = {
     tier commit1=h.h.h.h.h.h.h.h.
     get rest=x...x...x...x...
     resume pick=1 rest=x...x...x...x...`,
+  "a write heals the other pool if a holder there is slow": `2+2 pools=2
+    put commit1=...s
+    put drive=5 read1=s...`,
+  "a write heals the other pool if a resolver has left a bare majority there": `3+2 pools=2
+    put
+    put commit1=...hh
+    get rest=....s
+    put drive=5`,
 };

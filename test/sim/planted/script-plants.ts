@@ -598,6 +598,13 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     replace: "",
     test: "to a tier leaves it readable",
   },
+  {
+    name: "other-pool-is-not-healed",
+    file: "src/store/erasure/protocol/other-pools.ts",
+    find: "{ ...detail, lacksVersion }",
+    replace: "detail",
+    test: "heals the other pool",
+  },
 ];
 
 export const SCRIPT_PLANTS: readonly Plant[] = EDITS.map((edit) => ({

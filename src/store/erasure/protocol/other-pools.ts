@@ -51,7 +51,9 @@ export async function keepUnchanged(pool: PoolReading, stamp: Stamp, background:
   if (!hasChanged && (errors.size > 0 || !hasUnread(pool))) {
     const { explanation, detail } = reasonsOf([...errors]);
     const where = `too few drives of pool ${set.poolIndex + 1} can confirm the state of ${nameOf(key)}`;
-    throw new QuorumError("WriteQuorum", `${where}${explanation}`, detail);
+    // If enough drives have promised, too few of them have some version, and a heal mends that.
+    const lacksVersion = unchanged.size >= fenceQuorum(set.size);
+    throw new QuorumError("WriteQuorum", `${where}${explanation}`, { ...detail, lacksVersion });
   }
 
   await new Contention(set, key).clear(background); // if that fails, the next read reports why
