@@ -811,6 +811,10 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     put
     tier commit1=..x. settle1=xxxx
     replace drive=3`,
+  "a forgotten delete during the rebuild of a machine is not taken for a loss": `3+3 hosts=3
+    replace pick=1
+    put
+    remove-if commit1=....xx settle1=ffff..`,
 };
 
 /** A dead node or a slow drive must not fail the last request of these, nor make it wait. */

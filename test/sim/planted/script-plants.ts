@@ -605,6 +605,13 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     replace: "detail",
     test: "heals the other pool",
   },
+  {
+    name: "forgotten-removal-is-a-loss",
+    file: "src/store/erasure/protocol/reconcile-key.ts",
+    find: "later(state.stamp, state.promised)",
+    replace: "state.stamp",
+    test: "not taken for a loss",
+  },
 ];
 
 export const SCRIPT_PLANTS: readonly Plant[] = EDITS.map((edit) => ({

@@ -9,8 +9,8 @@ import { ackQuorum, readQuorum, versionQuorum } from "../set/quorum.ts";
 /** One drive's state of a key. A drive that was not queried, failed or timed out has no view. */
 export interface View {
   readonly drive: number;
+  /** No removal above this stamp explains what the drive lacks. */
   readonly stamp: Stamp;
-  readonly inDoubt: boolean;
   /** The drive missed a write of the key. What it holds may be out of date, and counts only if another drive agrees. */
   readonly isBehind?: boolean;
   /** The drive is behind, but has lost nothing: a version that it lacks never reached it, or was removed. */
@@ -155,7 +155,7 @@ function votesByName(views: readonly View[]): ReadonlyMap<string, readonly Vote[
 /**
  * True if an object that few drives hold has survived the loss of the other drives, as opposed to being a leftover on
  * drives that missed its removal. Every drive must respond or be replaced, holders and replaced drives together must be
- * enough for an acknowledged write, and no drive may show a later change, which could follow a removal. A drive that is
+ * enough for an acknowledged write, and no drive may have taken a later change, such as a removal. A drive that is
  * known to have missed writes of the key is exempt: it may have missed this version and received a later one.
  */
 function isLeftByLoss(
@@ -167,7 +167,7 @@ function isLeftByLoss(
   if (views.length + replaced < drives || had + replaced <= needed || !hasShards(version)) return false;
 
   return views.every(
-    ({ drive, stamp, isBehind }) => holds(votes, drive) || isBehind === true || stamp < version.header.writeStamp,
+    ({ drive, stamp, isBehind }) => holds(votes, drive) || isBehind === true || stamp <= version.header.writeStamp,
   );
 }
 

@@ -4,6 +4,7 @@
  */
 import { QuorumError } from "#base/core/quorum-error.ts";
 import type { KeyState, ObjectPath } from "#store/storage/drive/drive.ts";
+import { later } from "#store/storage/drive/key-memory.ts";
 import { SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
 import { fingerprint } from "#store/storage/index/index-row.ts";
 import { readMeta, type XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
@@ -180,11 +181,12 @@ export function reconcileKey(
 
     const isBehind = behind?.has(i) === true;
     const isIntact = isBehind && set.hints?.hasOnlyMissed(i, key) === true;
+    // A drive forgets the stamp of a removal, but its promise stays above it.
+    const hasLostFiles = state.vanished !== undefined || set.rebuilding.has(i);
     if (found !== "unreadable") {
       views.push({
         drive: i,
-        stamp: state.stamp,
-        inDoubt: state.prev !== null,
+        stamp: hasLostFiles ? state.stamp : later(state.stamp, state.promised),
         isBehind,
         isIntact,
         isRebuilding: set.rebuilding.has(i),

@@ -30,9 +30,7 @@ function readingOf(answers: readonly Answer[]): KeyReading {
   const states = answers.map((answer): KeyState | undefined => ANSWERS[answer]);
   const parsed = states.map((state) => (state === undefined ? undefined : readMeta(state.meta)));
   const views = parsed.flatMap((meta, drive) =>
-    meta === undefined || meta === "unreadable"
-      ? []
-      : [{ drive, stamp: 0n, inDoubt: false, meta: meta === "absent" ? null : meta }],
+    meta === undefined || meta === "unreadable" ? [] : [{ drive, stamp: 0n, meta: meta === "absent" ? null : meta }],
   );
   return {
     key: { bucket: "bucket", path: "k" },

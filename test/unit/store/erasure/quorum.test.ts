@@ -151,7 +151,7 @@ describe("mergeVersions", () => {
   });
   const merge = (metas: (XlMeta | null | undefined)[]) =>
     mergeVersions(
-      metas.flatMap((meta, drive) => (meta === undefined ? [] : [{ drive, stamp: 0n, inDoubt: false, meta }])),
+      metas.flatMap((meta, drive) => (meta === undefined ? [] : [{ drive, stamp: 0n, meta }])),
       metas.length,
       2,
     );
