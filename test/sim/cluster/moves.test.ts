@@ -31,7 +31,7 @@ test.each<[string, number[], RunPlan]>([
   ],
   [
     "movers under faults",
-    IS_DEEP ? [2, 3] : [3],
+    IS_DEEP ? [1, 2, 3, 4] : [2, 3, 4],
     { ...FAULTY, layout: { pools: 3, sets: 1 }, givesTimes: true, moving: "movers" },
   ],
   [
