@@ -824,6 +824,16 @@ export const SERVED: Readonly<Record<string, string>> = {
     tier commit1=h.h.h.h.h.h.h.h.
     get rest=x...x...x...x...
     resume pick=1 rest=x...x...x...x...`,
+  "one of three nodes dies while it sends a version to a tier": `3+3 hosts=3
+    put
+    tier commit1=..h..h settle1=hhhhhh
+    get rest=x..x..`,
+  "a node dies while it moves a tiered version": `3+3 hosts=3 pools=2
+    put
+    tier
+    move commit1=......h.hh.h
+    get rest=......x..x..
+    resume pick=1 rest=......x..x..`,
   "a write heals the other pool if a holder there is slow": `2+2 pools=2
     put commit1=...s
     put drive=5 read1=s...`,

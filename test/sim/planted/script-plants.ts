@@ -482,8 +482,8 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "patch-without-spare",
     file: "src/store/erasure/protocol/quorums.ts",
-    find: '    case "patch":\n    case "removal":\n    case "shardless":',
-    replace: '    case "patch":\n      return 0;\n    case "removal":\n    case "shardless":',
+    find: '    case "removal":\n      return ackFloor',
+    replace: '      return 0;\n    case "removal":\n      return ackFloor',
     test: "a tag in a set of five survives",
   },
   {
@@ -611,6 +611,13 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     find: "later(state.stamp, state.promised)",
     replace: "state.stamp",
     test: "not taken for a loss",
+  },
+  {
+    name: "shardless-has-no-spare-node",
+    file: "src/store/erasure/protocol/quorums.ts",
+    find: 'case "shardless":\n    case "marker": {',
+    replace: 'case "shardless":\n      return 0;\n    case "marker": {',
+    test: "one of three nodes dies",
   },
 ];
 

@@ -16,6 +16,7 @@ import { spareMin } from "../set/quorum.ts";
 import { ReadPin } from "../set/read-pin.ts";
 import { countAvailable, parityFor } from "../set/redundancy.ts";
 import type { CommitRequest, StoredVersion } from "../store.ts";
+import { bodyOf, bytesToCopy, keptOf } from "../write/copy-version.ts";
 import { ensureRedundancy, StagedShards } from "../write/staged-shards.ts";
 
 /**
@@ -27,7 +28,7 @@ export async function addParity(host: UploadHost, set: ErasureSet, key: ObjectPa
     using _ = new ReadPin([set], key);
     const located = await host.locate(key);
     const found = located.versions.find((placed) => placed.set === set && placed.merged.header.writeStamp === stamp);
-    if (found === undefined) return;
+    if (found === undefined || bytesToCopy(found) === null) return;
 
     const version = storedVersion(found.reading, found.merged, { isLatest: false, versionCount: 1 });
     const { versionId, dataShards, parityShards, sizeBytes, metaUsr } = version;
@@ -57,10 +58,11 @@ function stagedFrom(
   const { layout, inline } = shardSources(reading, merged);
   const isInline = inline.some((shard) => shard !== undefined);
   const digests = new Digest(set.resources.codec, 0).final();
+  const kept = keptOf(bodyOf({ set, reading, merged }));
 
   return new StagedShards(
     set,
-    { classParity, dist: set.distribution(reading.key), parts, digests },
+    { classParity, dist: set.distribution(reading.key), parts, digests, kept },
     { op: "", dataDir, parity: layout.m, holders: set.positions, inline: isInline ? (inline as Uint8Array[]) : null },
     { layoutOf: (part) => ({ ...layout, parts: [part] }) },
   );

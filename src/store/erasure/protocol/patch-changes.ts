@@ -1,9 +1,10 @@
 /** The change that each drive applies to change the metadata of a version (docs/internals/special-cases.md §1). */
 import type { PatchChange, Stamp } from "#store/storage/drive/drive.ts";
+import { metaSysOf, metaUsrOf } from "#store/storage/xl-meta/version-metadata.ts";
 import { STAMP_KEY, stampEntry } from "#store/storage/xl-meta/version-stamp.ts";
 import type { XlVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import { INLINE_DATA_KEY } from "#store/storage/xl-meta/xl-meta-header.ts";
-import { type AnyVersion, decodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
+import { decodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
 import type { VersionPatch } from "../store.ts";
 import type { MergedVersion } from "./merge-versions.ts";
 import type { KeyReading } from "./reconcile-key.ts";
@@ -43,18 +44,16 @@ function joined(first: PatchChange, second: PatchChange): PatchChange {
   };
 }
 
-/** The patch that turns one copy's metadata into another's. Null: the version has the legacy format. */
-export function patchBetween(own: XlVersion, other: XlVersion): PatchChange | null {
+/** The patch that turns one copy's metadata into another's. */
+export function patchBetween(own: XlVersion, other: XlVersion): PatchChange {
   const from = decodeVersion(own.body);
   const to = decodeVersion(other.body);
-  if (from.type === 3 || to.type === 3) return null;
 
-  const usr = (one: AnyVersion): ReadonlyMap<string, string> => (one.type === 1 ? one.metaUsr : new Map());
-  const metaSys = differences(from.metaSys, to.metaSys);
+  const metaSys = differences(metaSysOf(from), metaSysOf(to));
   metaSys.delete(INLINE_DATA_KEY); // it holds this drive's shard number
 
   const { versionId, writeStamp } = other.header;
-  return { kind: "patch", versionId, writeStamp, metaUsr: differences(usr(from), usr(to)), metaSys };
+  return { kind: "patch", versionId, writeStamp, metaUsr: differences(metaUsrOf(from), metaUsrOf(to)), metaSys };
 }
 
 /** Name → value for what is new or different in `to`, null for what it lacks. */

@@ -13,10 +13,8 @@ export type ChangeShape =
   | { readonly kind: "object"; readonly k: number; readonly classParity: number; readonly available: number }
   /** A delete marker. */
   | { readonly kind: "marker"; readonly available: number }
-  /** A version that names k data shards and has none: the xl.meta of an upload, or a version that goes to a tier. */
+  /** A version that names k data shards and has none: the xl.meta of an upload, or a version in a tier. */
   | { readonly kind: "shardless"; readonly k: number; readonly available: number }
-  /** The mover's copy of such a version. Its source stays until the copy has spare ones, so it needs none at first. */
-  | { readonly kind: "moved"; readonly k: number }
   /** A change of the metadata of versions, or their removal. */
   | { readonly kind: "patch" | "removal" };
 
@@ -29,8 +27,6 @@ export interface Quorums {
   readonly fewest: number;
   /** F: so many commit the change in one round, with copies to spare. */
   readonly fastQuorum: number;
-  /** So many are waited for unless they hang, although F would do. */
-  readonly awaited: number;
 }
 
 export type QuorumSet = SetNodes & Pick<ErasureSet, "standardParity">;
@@ -44,9 +40,7 @@ export function quorumsOf(change: ChangeShape, set: QuorumSet): Quorums {
     assert(fastQuorum >= change.k + spareMin(size, change.classParity), "an acknowledged object has a spare shard");
   }
 
-  // A version without shards is acknowledged at the floor, but waits for spare copies on drives that do not hang.
-  const wanted = change.kind === "shardless" ? ackWanted(set, readQuorum(size), standardParity, change.available) : 0;
-  return { kind: change.kind, quorum, fewest, fastQuorum, awaited: Math.max(fastQuorum, wanted) };
+  return { kind: change.kind, quorum, fewest, fastQuorum };
 }
 
 function writeQuorumOf(change: ChangeShape, drives: number): number {
@@ -54,7 +48,6 @@ function writeQuorumOf(change: ChangeShape, drives: number): number {
   switch (change.kind) {
     case "object":
     case "shardless":
-    case "moved":
       return Math.max(majority, writeQuorum(change.k, drives - change.k));
     case "marker":
     case "patch":
@@ -72,9 +65,10 @@ function redundantFrom(change: ChangeShape, set: QuorumSet): number {
   switch (change.kind) {
     case "object":
       return ackWanted(set, change.k, change.classParity, change.available);
+    case "shardless":
     case "marker": {
-      // If this node dies, the others must hold enough copies to roll the marker forward, or few enough to roll it back
-      // (ADR 0057). A marker can spare any minority of the drives, whatever the parity of objects.
+      // If this node dies, the others must hold enough copies to roll the version forward, or few enough to roll it
+      // back (ADR 0057). It can spare any minority of the drives, whatever the parity of objects.
       const parity = nodes.length > 0 ? Math.max(standardParity, size - majorityOf(size)) : 0;
       return Math.max(ackFloor(set, standardParity), ackWanted(set, readQuorum(size), parity, change.available));
     }
@@ -82,9 +76,6 @@ function redundantFrom(change: ChangeShape, set: QuorumSet): number {
     // Nobody could tell then which of them was acknowledged.
     case "patch":
     case "removal":
-    case "shardless":
       return ackFloor(set, standardParity);
-    case "moved":
-      return 0;
   }
 }

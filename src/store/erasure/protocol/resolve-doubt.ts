@@ -116,10 +116,16 @@ async function decide(
   const { key, doubt } = task;
   if (set.unsettled.get(nameOf(key))?.stamp === doubt.stamp) return { kind: "settled", ...summaryOf(doubt) };
 
+  const refused: Resolving["refused"] = new Map();
   const fenceAndDecide = async (seen: readonly KeyState[]): Promise<Progress> =>
-    await decideFenced(set, { ...task, ...(await fenceDrives(set, key, seen)) });
+    await decideFenced(set, { ...task, refused, ...(await fenceDrives(set, key, seen)) });
   const first = await fenceAndDecide(states);
-  const last = first === "forwarded" ? await fenceAndDecide(await readStates(set, key)) : first;
+
+  // Another resolver fences while a large shard is rebuilt. If both began their shards again, neither would finish.
+  const needsFence = first === "forwarded" || (first === "waiting" && refused.size > 0);
+  const last = needsFence ? await fenceAndDecide(await readStates(set, key)) : first;
+
+  for (const [position, { op }] of refused) await set.drives[position]?.unstage(op);
   return { kind: last === "forwarded" ? "waiting" : last, ...summaryOf(doubt) };
 }
 

@@ -46,6 +46,8 @@ export interface Resolving extends Fenced {
   readonly doubt: KeyState;
   /** The resolver is the rebuild of a replaced drive, which does not end while the key is in doubt. */
   readonly isRebuild?: boolean;
+  /** By position: rebuilt shards that a drive has refused, kept for the next fence. The caller unstages them. */
+  readonly refused?: Map<number, { readonly op: string; readonly change: Change }>;
   /** Present if the resolver is the operation's writer. */
   readonly writer?: {
     readonly changes: Changes;
@@ -68,22 +70,29 @@ export async function rollForwardDrives(
 ): Promise<number> {
   if (resolving.writer !== undefined) return await rollForwardOwn(set, resolving, resolving.writer.changes, positions);
 
+  const { refused } = resolving;
   let accepted = 0;
   for (const position of positions) {
     const drive = set.drives[position];
     if (accepted === wanted || drive == null) continue;
 
-    const op = set.resources.rng.uuid();
+    const kept = refused?.get(position);
+    refused?.delete(position);
+
+    const op = kept?.op ?? set.resources.rng.uuid();
     try {
-      const change = await changeFor(set, resolving, position, op);
+      const change = kept?.change ?? (await changeFor(set, resolving, position, op));
       if (change === null) return accepted;
+
+      const isStaged = change.kind === "put" && change.data.kind === "staged";
       const response = await applyTo(drive, resolving, change);
       if (response.ok && response.value) accepted++;
+      else if (response.ok && isStaged) refused?.set(position, { op, change });
     } catch (error) {
       if (!(error instanceof QuorumError) && !(error instanceof DriveError)) throw error;
       return accepted; // the shards cannot be read now: the operation stays in doubt
     } finally {
-      await drive.unstage(op);
+      if (refused?.has(position) !== true) await drive.unstage(op);
     }
   }
 
@@ -119,7 +128,6 @@ async function rollForwardOwn(
 function ownChangeFor(resolving: Resolving, position: number, planned: Change): Change {
   if (planned.kind !== "patch" && planned.kind !== "patch-versions") return planned;
 
-  // A legacy version has no stamp, so its metadata outrank no others.
   return derivedPatch(resolving.doubt, metaAt(resolving, position)) ?? planned;
 }
 
@@ -172,7 +180,7 @@ async function changeFor(set: ErasureSet, resolving: Resolving, position: number
 
 /**
  * The change that gives a drive with `targetMeta` the metadata that the operation has left on its holder, including
- * earlier changes that the drive has missed. Null: the operation is no patch, or that of a legacy version.
+ * earlier changes that the drive has missed. Null: the operation is no patch.
  */
 function derivedPatch(doubt: KeyState, targetMeta: Uint8Array | null): Change | null {
   const { put } = changeOf(doubt);
@@ -186,7 +194,7 @@ function derivedPatch(doubt: KeyState, targetMeta: Uint8Array | null): Change | 
   return patches.length === put.length ? { kind: "patch-versions", patches } : null;
 }
 
-/** The patch that gives the drive the metadata of `version`. Null: the operation did not patch it, or it is legacy. */
+/** The patch that gives the drive the metadata of `version`. Null: the operation did not patch it. */
 function patchFor(doubt: KeyState, targetMeta: Uint8Array | null, version: XlVersion): PatchChange | null {
   const { versionId, writeStamp } = version.header;
   const before = versionIn(doubt.prev?.meta ?? null, versionId);

@@ -103,7 +103,7 @@ function committedStamps(reading: KeyReading | null, known: Stamp | undefined): 
 function broadcast(set: ErasureSet, proposal: Proposal, known: Unsettled | undefined): CommitRound {
   const { plan } = proposal;
   const round = new CommitRound(set, plan.key, {
-    enough: plan.quorums.awaited,
+    enough: plan.quorums.fastQuorum,
     fewest: plan.quorums.fewest,
     removes: isRemoval(plan),
     waitsForAll: plan.wantsAll === true,

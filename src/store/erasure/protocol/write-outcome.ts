@@ -100,10 +100,11 @@ async function resolveOwn(set: ErasureSet, hearing: Hearing, fenced: Fenced): Pr
 
 /**
  * Whether a write on so many drives is precommitted although it could be rolled back. An object is re-encoded for the
- * remaining drives instead, but another attempt at a marker would do no better (ADR 0057). After a conflict it would.
+ * remaining drives instead, but without shards another attempt would do no better (ADR 0057), except after a conflict.
  */
 export function prefersPrecommit({ quorums }: CommitPlan, votes: readonly CommitVote[], holders: number): boolean {
-  return quorums.kind === "marker" && holders >= quorums.fewest && !votes.includes("refused");
+  const hasNoShards = quorums.kind === "marker" || quorums.kind === "shardless";
+  return hasNoShards && holders >= quorums.fewest && !votes.includes("refused");
 }
 
 /** True if the round has failed because of other coordinators, not of the drives, so that another may succeed. */

@@ -10,6 +10,7 @@ import type { ObjectPath, Stamp } from "#store/storage/drive/drive.ts";
 import { later } from "#store/storage/drive/key-memory.ts";
 import { formerPath, pathOf } from "#store/storage/drive/key-path.ts";
 import { UUID_BYTES } from "#store/storage/xl-meta/uuid.ts";
+import { metaSysOf, metaUsrOf } from "#store/storage/xl-meta/version-metadata.ts";
 import { changedAt } from "#store/storage/xl-meta/version-stamp.ts";
 import { isHidden, isPurged } from "#store/storage/xl-meta/version-state.ts";
 import { summarize, type VersionSummary } from "#store/storage/xl-meta/version-summary.ts";
@@ -260,9 +261,6 @@ async function isOnlyAt(sets: SetsOfKeys, place: ObjectPath, former: ObjectPath)
 
 // ---- versions as the layers above see them
 
-const NO_BYTES: ReadonlyMap<string, Uint8Array> = new Map();
-const NO_TEXTS: ReadonlyMap<string, string> = new Map();
-
 export interface VersionRank {
   readonly isLatest: boolean;
   readonly versionCount: number;
@@ -324,17 +322,12 @@ export function asStored(header: XlHeader, body: AnyVersion, place: VersionRank)
     sizeBytes: hasData ? body.sizeBytes : 0,
     parts: storedParts(body),
     metaUsr: metaUsrOf(body),
-    metaSys: body.type === 3 ? NO_BYTES : body.metaSys,
+    metaSys: metaSysOf(body),
     dataDir: hasData ? body.dataDir : "",
     dataShards: hasData ? body.dataShards : 0,
     parityShards: hasData ? body.parityShards : 0,
     isInline: body.type === 1 && header.isInline,
   };
-}
-
-function metaUsrOf(body: AnyVersion): ReadonlyMap<string, string> {
-  if (body.type === 1) return body.metaUsr;
-  return body.type === 3 ? body.meta : NO_TEXTS;
 }
 
 /** False if all drives responded and too few of them have the version. */

@@ -198,10 +198,8 @@ export async function patchVersions(at: LockedKey, patches: readonly VersionPatc
   const first = present(named[0], "a patch");
   const { set, reading, merged } = first;
 
-  // A legacy version has no MetaSys for the stamp, by which resolvers recognize the commit.
-  const isLegacy = (one: PlacedVersion): boolean => one.merged.header.type === 3;
-  const end = named.findIndex((one) => isLegacy(one) || !hasSameDrives(one, first));
-  const batch = end < 0 ? named : named.slice(0, Math.max(1, end));
+  const end = named.findIndex((one) => !hasSameDrives(one, first));
+  const batch = end < 0 ? named : named.slice(0, end);
 
   const each = batch.map((one) => patchChanges(one.patch, one.merged, reading));
   const changesAt: ChangesAt = (stamp) => {

@@ -11,6 +11,7 @@ import { pipeContent } from "#base/core/streams/pipe-content.ts";
 import type { ObjectPath } from "#store/storage/drive/drive.ts";
 import { dataDirectoryName } from "#store/storage/drive/key-path.ts";
 import { isUuidText, NULL_VERSION_ID } from "#store/storage/xl-meta/uuid.ts";
+import { metaSysOf, metaUsrOf } from "#store/storage/xl-meta/version-metadata.ts";
 import { hasLocalData } from "#store/storage/xl-meta/version-state.ts";
 import { decodedVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import { INLINE_DATA_KEY, type XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
@@ -37,8 +38,6 @@ import {
 } from "./change-version.ts";
 import { hasLargeMeta, inlineFits } from "./inline-data.ts";
 import { ensureRedundancy, nextDataDir, StagedShards } from "./staged-shards.ts";
-
-const INTERNAL = /^x-minio-internal-/i;
 
 type Metadata = Pick<NewVersion, "metaSys" | "metaUsr">;
 
@@ -174,11 +173,7 @@ export async function commitMetadataCopy(
     parts: storedParts(body),
   };
 
-  // An edited version replaces its source at once, so it needs spare copies like a client's write.
-  const isMoved = edited === undefined;
-  const quorums = isMoved
-    ? quorumsOf({ kind: "moved", k }, target)
-    : quorumsOf({ kind: "shardless", k, available: countAvailable(target) }, target);
+  const quorums = quorumsOf({ kind: "shardless", k, available: countAvailable(target) }, target);
   const plan = {
     key,
     quorums,
@@ -186,30 +181,19 @@ export async function commitMetadataCopy(
     reading: readingOf(located, target),
     above,
     elsewhere: otherPools(located, target),
-    missedBy: isMoved ? undefined : requireSpareCopy(target, quorums),
+    missedBy: requireSpareCopy(target, quorums),
   };
   await commitChange(target, plan, background);
 }
 
-/** The format from before 2020 has one map for both kinds of metadata. */
 function metadataOf(body: AnyVersion, edited?: Metadata): Metadata {
-  if (body.type !== 3) {
-    const metaSys = new Map((edited ?? body).metaSys);
-    metaSys.delete(INLINE_DATA_KEY);
-    return { metaSys, metaUsr: body.type === 1 ? (edited ?? body).metaUsr : new Map() };
-  }
-
-  const entries = [...(edited?.metaUsr ?? body.meta)];
-  const internal = entries
-    .filter(([name]) => INTERNAL.test(name))
-    .map(([name, text]) => [name, Buffer.from(text)] as const);
-  return {
-    metaSys: new Map([...internal, ...(edited?.metaSys ?? [])]),
-    metaUsr: new Map(entries.filter(([name]) => !INTERNAL.test(name))),
-  };
+  const metaSys = new Map(edited?.metaSys ?? metaSysOf(body));
+  metaSys.delete(INLINE_DATA_KEY);
+  return { metaSys, metaUsr: edited?.metaUsr ?? metaUsrOf(body) };
 }
 
-function keptOf(body: AnyVersion): NewVersion["kept"] {
+/** The fields that only MinIO writes, which every new coding of the version keeps. */
+export function keptOf(body: AnyVersion): NewVersion["kept"] {
   if (body.type !== 1) return undefined;
   const { partEtags, partIndices, writerRelease = null, unknownKeys } = body;
   return { partEtags, partIndices, writerRelease, ...(unknownKeys === undefined ? {} : { unknownKeys }) };

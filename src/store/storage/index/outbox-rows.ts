@@ -9,6 +9,7 @@ import {
   parseTargetList,
   STATUS_KEY,
 } from "../xl-meta/replication-status.ts";
+import { metaSysOf } from "../xl-meta/version-metadata.ts";
 import { changedAt } from "../xl-meta/version-stamp.ts";
 import { isPurged } from "../xl-meta/version-state.ts";
 import type { XlVersion } from "../xl-meta/xl-meta-container.ts";
@@ -25,9 +26,9 @@ export function outboxRows(
   body: AnyVersion,
   amount: number,
 ): readonly SecondaryRow[] {
-  if (body.type === 3) return NO_ROWS;
+  const metaSys = metaSysOf(body);
   const isTombstone = isPurged(body);
-  if (!isTombstone && !body.metaSys.has(STATUS_KEY)) return NO_ROWS;
+  if (!isTombstone && !metaSys.has(STATUS_KEY)) return NO_ROWS;
 
   const rows: SecondaryRow[] = [];
   const add = (state: OutboxState, arn: string, dueNs: bigint): void => {
@@ -35,11 +36,11 @@ export function outboxRows(
     rows.push({ group: queueName({ bucket, state, arn }), key: position, amount });
   };
 
-  for (const [arn, status] of parseTargetList(body.metaSys.get(isTombstone ? PURGE_STATUS_KEY : STATUS_KEY))) {
+  for (const [arn, status] of parseTargetList(metaSys.get(isTombstone ? PURGE_STATUS_KEY : STATUS_KEY))) {
     if (!isOutstanding(status)) continue;
     // MinIO's FAILED has no record of a refusal. It usually stands for an outage, so it is sent like PENDING.
-    const failure = status === "FAILED" ? failureOf(body.metaSys, arn) : null;
-    if (failure === null) add("pending", arn, dueTimeOf(body.metaSys, arn) ?? body.modTime);
+    const failure = status === "FAILED" ? failureOf(metaSys, arn) : null;
+    if (failure === null) add("pending", arn, dueTimeOf(metaSys, arn) ?? body.modTime);
     else add("failed", arn, failure.timeNs);
   }
 

@@ -2,6 +2,8 @@
  * The stamp (logical timestamp) of a version's last change. A put gives its stamp as modTime. A change of metadata
  * keeps the modTime, so that its stamp is an entry in MetaSys, which MinIO keeps and ignores.
  */
+
+import { metaSysOf } from "./version-metadata.ts";
 import type { XlVersion } from "./xl-meta-container.ts";
 import { decodeVersion } from "./xl-meta-version.ts";
 
@@ -14,8 +16,7 @@ export function stampEntry(stamp: bigint): Uint8Array {
 
 /** The stamp of the last change of a version, in ns since 1970. */
 export function changedAt({ header, body }: XlVersion): bigint {
-  const version = decodeVersion(body);
-  const entry = version.type === 3 ? undefined : version.metaSys.get(STAMP_KEY);
+  const entry = metaSysOf(decodeVersion(body)).get(STAMP_KEY);
   const text = entry === undefined ? "" : new TextDecoder().decode(entry);
   const stamp = /^\d{1,19}$/.test(text) ? BigInt(text) : 0n;
   return stamp > header.writeStamp ? stamp : header.writeStamp;

@@ -3,6 +3,7 @@
  * is equal on every drive that holds the same version. Sizes are those that clients sent, times ms since 1970.
  */
 import { decodeChecksumRecords } from "#base/codec/checksum.ts";
+import { metaSysOf, metaUsrOf } from "./version-metadata.ts";
 import { isTransitioned } from "./xl-meta-header.ts";
 import type { AnyVersion } from "./xl-meta-version.ts";
 
@@ -38,7 +39,6 @@ const CHECKSUM_KEY = "x-minio-internal-crc";
 const OWN_CHECKSUM_KEY = "x-minio-internal-sherd-crc";
 const TIER_KEY = "x-minio-internal-transition-tier";
 const ENCRYPTION_PREFIX = "x-minio-internal-server-side-encryption-";
-const NO_ENTRIES: ReadonlyMap<string, Uint8Array> = new Map();
 
 /** The summary of a delete marker. `modTimeMs` is in ms since 1970. */
 export function deleteMarkerSummary(versionId: string, modTimeMs: number): VersionSummary {
@@ -60,7 +60,7 @@ export function summarize(version: AnyVersion): VersionSummary {
   const common = { versionId: version.versionId, modTimeMs: Number(version.modTime / 1_000_000n) };
   if (version.type === 2) return deleteMarkerSummary(common.versionId, common.modTimeMs);
 
-  const meta = version.type === 1 ? version.metaUsr : version.meta;
+  const meta = metaUsrOf(version);
   return {
     ...common,
     isDeleteMarker: false,
@@ -68,7 +68,7 @@ export function summarize(version: AnyVersion): VersionSummary {
     etag: meta.get("etag") ?? "",
     storageClass: tierOf(version) ?? meta.get("x-amz-storage-class") ?? "STANDARD",
     checksum: version.type === 1 ? checksumShape(version.metaSys) : null,
-    owner: version.type === 1 ? ownerOf(version.metaSys) : "",
+    owner: ownerOf(metaSysOf(version)),
     tagging: meta.get("X-Amz-Tagging") ?? "",
   };
 }
@@ -93,15 +93,17 @@ function ownerOf(metaSys: ReadonlyMap<string, Uint8Array>): string {
 
 /** The size that the client sent. The stored size may differ, after compression or encryption. */
 function clientBytes(version: Exclude<AnyVersion, { type: 2 }>): number {
-  const metaSys = version.type === 1 ? version.metaSys : NO_ENTRIES;
+  const metaSys = metaSysOf(version);
   const text = metaSys.get(ACTUAL_SIZE_KEY);
   if (text !== undefined) {
     const size = Number(Buffer.from(text).toString("latin1"));
     if (Number.isSafeInteger(size) && size >= 0) return size;
   }
 
-  if (version.type !== 1 || !(metaSys.has(COMPRESSION_KEY) || isEncrypted(metaSys))) return version.sizeBytes;
-  return version.partActualSizes.reduce((sum, size) => sum + Math.max(0, size), 0);
+  if (!metaSys.has(COMPRESSION_KEY) && !isEncrypted(metaSys)) return version.sizeBytes;
+
+  const sizes = version.type === 1 ? version.partActualSizes : version.parts.map(({ actualBytes }) => actualBytes);
+  return sizes.reduce((sum, size) => sum + Math.max(0, size), 0);
 }
 
 function isEncrypted(metaSys: ReadonlyMap<string, Uint8Array>): boolean {

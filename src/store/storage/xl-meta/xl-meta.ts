@@ -8,6 +8,7 @@
  */
 import { FormatError } from "#base/core/format-error.ts";
 import { isUuidText, uuidBytes } from "./uuid.ts";
+import { legacyPatchOf } from "./version-metadata.ts";
 import { type Container, InlineSection, readContainer, writeContainer, type XlVersion } from "./xl-meta-container.ts";
 import { compareHeaders, headerOf, sameId, type XlHeader } from "./xl-meta-header.ts";
 import { type AnyVersion, dataDirOf, decodeVersion, encodeVersion } from "./xl-meta-version.ts";
@@ -149,8 +150,7 @@ export class XlMeta {
 
   /**
    * Merges metadata into a version; null removes a key. Data, inline data and unknown keys stay. Returns the version
-   * before the change, or undefined if the id does not exist. Delete markers take only `metaSys`, legacy versions only
-   * `metaUsr`.
+   * before the change, or undefined if the id does not exist. Delete markers take only `metaSys`.
    */
   patchMeta(
     versionId: string,
@@ -169,7 +169,7 @@ export class XlMeta {
     } else if (old.type === 2) {
       next = { ...old, ...time, metaSys: merged(old.metaSys, metaSys) };
     } else {
-      next = { ...old, ...time, meta: merged(old.meta, metaUsr) };
+      next = { ...old, ...time, meta: merged(merged(old.meta, metaUsr), legacyPatchOf(metaSys)) };
     }
 
     this.#put({ header: headerOf(next), body: encodeVersion(next) });

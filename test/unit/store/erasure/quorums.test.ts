@@ -28,53 +28,49 @@ function quorumsIn({ drives, parity, nodes, offline, k }: Situation, kind: Kind)
 }
 
 const TRUTH = `
-  drives parity nodes offline   k  kind        W fewest   F  awaited
-       1      0     1       0   1  object      1      1   1        1
-       2      1     1       0   1  object      2      2   2        2
-       3      1     1       0   2  object      2      2   2        2
-       4      0     1       0   4  object      4      4   4        4
-       4      1     1       0   3  object      3      3   4        4
-       4      2     1       0   2  object      3      3   3        3
-       5      2     1       0   3  object      3      4   4        4
-       6      3     3       0   3  object      4      4   5        5
-      16      4     1       0  12  object     12     12  13       13
-      16      2     4       0  14  object     14     14  15       15
-      16      4     4       0  12  object     12     12  16       16
-      16      4     4       1  12  object     12     12  15       15
-      16      4     4       4  11  object     11     11  12       12
+  drives parity nodes offline   k  kind        W fewest   F
+       1      0     1       0   1  object      1      1   1
+       2      1     1       0   1  object      2      2   2
+       3      1     1       0   2  object      2      2   2
+       4      0     1       0   4  object      4      4   4
+       4      1     1       0   3  object      3      3   4
+       4      2     1       0   2  object      3      3   3
+       5      2     1       0   3  object      3      4   4
+       6      3     3       0   3  object      4      4   5
+      16      4     1       0  12  object     12     12  13
+      16      2     4       0  14  object     14     14  15
+      16      4     4       0  12  object     12     12  16
+      16      4     4       1  12  object     12     12  15
+      16      4     4       4  11  object     11     11  12
 
-       3      1     3       0   -  marker      2      2   3        3
-       4      2     1       0   -  marker      3      3   3        3
-       5      2     1       0   -  marker      3      4   4        4
-       6      3     3       0   -  marker      4      4   5        5
-      16      4     1       0   -  marker      9      9   9        9
-      16      2     4       0   -  marker      9      9  12       12
-      16      4     4       0   -  marker      9      9  12       12
-      16      4     4       4   -  marker      9      9   9        9
+       3      1     3       0   -  marker      2      2   3
+       4      2     1       0   -  marker      3      3   3
+       5      2     1       0   -  marker      3      4   4
+       6      3     3       0   -  marker      4      4   5
+      16      4     1       0   -  marker      9      9   9
+      16      2     4       0   -  marker      9      9  12
+      16      4     4       0   -  marker      9      9  12
+      16      4     4       4   -  marker      9      9   9
 
-       5      2     1       0   3  shardless   3      4   4        4
-       6      3     3       0   3  shardless   4      4   4        5
-      16      4     4       0  12  shardless  12     12  12       12
-      16      8     4       0   8  shardless   9      9   9       12
+       5      2     1       0   3  shardless   3      4   4
+       6      3     3       0   3  shardless   4      4   5
+      16      4     4       0  12  shardless  12     12  12
+      16      8     4       0   8  shardless   9      9  12
 
-       5      2     1       0   3  moved       3      3   3        3
-       6      3     3       0   3  moved       4      4   4        4
-      16      4     4       0  12  moved      12     12  12       12
+       5      2     1       0   -  patch       3      4   4
+      16      4     4       0   -  patch       9      9   9
 
-       5      2     1       0   -  patch       3      4   4        4
-      16      4     4       0   -  patch       9      9   9        9
-
-       1      0     1       0   -  removal     1      1   1        1
-       5      2     1       0   -  removal     3      4   4        4
-      16      4     4       4   -  removal     9      9   9        9
+       1      0     1       0   -  removal     1      1   1
+       5      2     1       0   -  removal     3      4   4
+      16      4     4       4   -  removal     9      9   9
 `;
 
 test.each(TRUTH.trim().split(/\n+/).slice(1))("%s", (row) => {
   const cells = row.trim().split(/ +/);
   const [drives = 0, parity = 0, nodes = 0, offline = 0, k = 0, , ...expected] = cells.map(Number);
 
-  const { quorum, fewest, fastQuorum, awaited } = quorumsIn({ drives, parity, nodes, offline, k }, cells[5] as Kind);
-  expect([quorum, fewest, fastQuorum, awaited]).toEqual(expected);
+  const { quorum, fewest, fastQuorum } = quorumsIn({ drives, parity, nodes, offline, k }, cells[5] as Kind);
+  expect([quorum, fewest, fastQuorum]).toEqual(expected);
 });
 
 test("the table in the protocol's page is the code's", () => {
@@ -92,7 +88,6 @@ test("the table in the protocol's page is the code's", () => {
     object: cellsOf("object"),
     marker: cellsOf("marker"),
     shardless: cellsOf("shardless"),
-    moved: cellsOf("moved"),
     patch: cellsOf("patch"),
     removal: cellsOf("removal"),
   };
