@@ -353,7 +353,7 @@ export class Uploads {
     return (await this.readParts(ref, only)).parts;
   }
 
-  /** `isPlain`: no drive reports more parts than the agreed ones. */
+  /** `isPlain`: no drive reports more parts than the agreed ones, or none of them. */
   private async readParts(
     ref: UploadRef,
     only?: PartNumbers,
@@ -376,7 +376,9 @@ export class Uploads {
     if (!isCertain) {
       throw new QuorumError("ReadQuorum", `too few drives can confirm the parts of ${ref.bucket}/${ref.key}`);
     }
-    return { parts, isPlain: responses.every(({ size }) => size <= parts.length) };
+
+    const isOdd = ({ size }: DriveParts): boolean => size > parts.length || (size === 0 && parts.length > 0);
+    return { parts, isPlain: !responses.some(isOdd) };
   }
 
   /**
