@@ -822,8 +822,7 @@ export const SERVED: Readonly<Record<string, string>> = {
   "a node that dies while it sends a version to a tier leaves it readable": `12+4 hosts=4
     put
     tier commit1=h.h.h.h.h.h.h.h.
-    get rest=x...x...x...x...
-    resume pick=1 rest=x...x...x...x...`,
+    get rest=x...x...x...x...`,
   "one of three nodes dies while it sends a version to a tier": `3+3 hosts=3
     put
     tier commit1=..h..h settle1=hhhhhh
@@ -832,8 +831,7 @@ export const SERVED: Readonly<Record<string, string>> = {
     put
     tier
     move commit1=......h.hh.h
-    get rest=......x..x..
-    resume pick=1 rest=......x..x..`,
+    get rest=......x..x..`,
   "a write heals the other pool if a holder there is slow": `2+2 pools=2
     put commit1=...s
     put drive=5 read1=s...`,

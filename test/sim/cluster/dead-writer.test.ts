@@ -176,6 +176,7 @@ test.each([1, 2, 3])("two patches of a legacy version hold, although each missed
   await at.run(at.clients.tag({ node: 3, key }, value, "note"));
   at.expect("ok ok ok");
 
+  at.disturb(4, "all", [5, 6], REFUSED);
   const found = (await head(at, 4))?.metaUsr;
   expect([found?.get("X-Amz-Tagging"), found?.get("X-Amz-Meta-Note")]).toEqual([`${value}`, `${value}`]);
 });
