@@ -9,18 +9,18 @@ import type { Pace } from "#base/core/pace.ts";
 import { processLocks } from "#base/core/process-locks.ts";
 import { type Disk, Errno, Ignore, step } from "#base/sys/disk.ts";
 import type { DriveLog } from "../commit/drive-log.ts";
-import type { CommitResponse, Drive, DriveOutcome, PartAttempts, PartNumbers } from "../drive/drive.ts";
+import type { Drive, DriveOutcome, PartAttempts, PartNumbers } from "../drive/drive.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 import type { GroupSync } from "../files/group-sync.ts";
 import { asideName, keepAside, placeAttempts, readParts, sentNs } from "./upload-parts.ts";
 
 /** A commit that takes the data directory of an upload. */
-interface Taking {
+interface Taking<T> {
   readonly dataDir: string;
   /** Part number -> upload time of the required attempt, in ns since 1970. Null: use the current attempts. */
   readonly attempts: ReadonlyMap<number, bigint> | null;
-  readonly commit: () => Promise<DriveOutcome<CommitResponse>>;
+  readonly commit: () => Promise<DriveOutcome<T>>;
   /** Whether the drive has already accepted this commit. */
   readonly isDone: () => Promise<boolean>;
 }
@@ -70,7 +70,7 @@ export class DriveUploads {
   }
 
   /** Runs a commit that takes the data of an upload: after the parts in flight, and before later ones. */
-  take(path: string, taking: Taking): Promise<DriveOutcome<CommitResponse>> {
+  take<T>(path: string, taking: Taking<T>): Promise<DriveOutcome<T>> {
     const before = [...(this.inFlight.get(path) ?? [])];
     const response = this.takeAfter(before, path, taking);
     this.taking.set(path, response);
@@ -79,11 +79,11 @@ export class DriveUploads {
     });
   }
 
-  private async takeAfter(
+  private async takeAfter<T>(
     before: readonly Promise<unknown>[],
     path: string,
-    { dataDir, attempts, commit, isDone }: Taking,
-  ): Promise<DriveOutcome<CommitResponse>> {
+    { dataDir, attempts, commit, isDone }: Taking<T>,
+  ): Promise<DriveOutcome<T>> {
     if (before.length > 0) await Promise.all(before);
     if (attempts !== null && !(await isDone())) {
       const error = await placeAttempts(this.parts, `${this.directory(path)}/${dataDir}`, attempts);

@@ -488,15 +488,27 @@ export class LocalDrive implements Drive {
   }
 
   commit(key: ObjectPath, change: Change, terms: CommitTerms): Promise<DriveOutcome<CommitResponse>> {
+    return this.withData(key, change, terms.stamp, () => this.log.commits.commit(key, change, terms));
+  }
+
+  /**
+   * Runs a commit or a roll-forward when its data are ready. A failed attempt of a part reaches only this drive, which
+   * then misses the Complete. Rolled forward with its newest attempt, it would have a valid shard of other content.
+   */
+  private withData<T>(
+    key: ObjectPath,
+    change: Change,
+    stamp: Stamp,
+    commit: () => Promise<DriveOutcome<T>>,
+  ): Promise<DriveOutcome<T>> {
     const op = operationOf(change);
-    const commit = (): Promise<DriveOutcome<CommitResponse>> => this.log.commits.commit(key, change, terms);
     if (op !== null && this.staging.has(op)) return this.staging.commit(op, commit);
     if (change.kind !== "put" || change.data.kind !== "upload") return commit();
 
     const { path, keepParts, attempts } = change.data;
     const isDone = async (): Promise<boolean> => {
       const state = await this.log.commits.read(key);
-      return state.ok && state.value.stamp === terms.stamp;
+      return state.ok && state.value.stamp === stamp;
     };
     return this.uploads.take(path, {
       dataDir: change.dataDir,
@@ -537,9 +549,7 @@ export class LocalDrive implements Drive {
   }
 
   rollForward(key: ObjectPath, fence: Stamp, stamp: Stamp, change: Change): Promise<DriveOutcome<boolean>> {
-    const rollForward = (): Promise<DriveOutcome<boolean>> => this.log.commits.rollForward(key, fence, stamp, change);
-    const op = operationOf(change);
-    return op !== null && this.staging.has(op) ? this.staging.commit(op, rollForward) : rollForward();
+    return this.withData(key, change, stamp, () => this.log.commits.rollForward(key, fence, stamp, change));
   }
 
   precommit(key: ObjectPath, fence: Stamp, stamp: Stamp): Promise<DriveOutcome<boolean>> {
