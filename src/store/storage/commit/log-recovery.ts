@@ -273,8 +273,12 @@ export class LogRecovery {
     const rolledBack = new Set(this.moves.flatMap((move) => (move.kind === "rollBack" ? move.doubt.newDirs : [])));
 
     for (const [at, move] of this.moves.entries()) {
+      // A commit is rolled back, and a retry, a roll-forward or a heal brings a directory of the same name. The drive
+      // was synced before that record, so the earlier moves are done. Repeating them would remove the new data.
+      const isDue = (name: string): boolean => (lastMoveIn.get(`${nameOf(move.key)}/${name}`) ?? -1) <= at;
+
       if (move.kind === "bring") {
-        for (const dir of move.dirs) {
+        for (const dir of move.dirs.filter(({ name }) => isDue(name))) {
           if (dir.keepParts === null && !there.has(stagedName(dir.from))) continue;
           const { error } = await files.disk.run([step.stat(`${files.root}/${dir.from}`)], true);
           if (error === Errno.ENOENT) continue; // it has been moved already
@@ -287,11 +291,10 @@ export class LogRecovery {
       }
 
       const { doubt } = move;
-      // Data of a rolled-back commit may have been committed again under another stamp. It stays where the later commit
-      // put it.
-      const newDirs = doubt.newDirs.filter((dir) => (lastMoveIn.get(dir.from) ?? -1) < at);
+      const newDirs = doubt.newDirs.filter(({ name }) => isDue(name));
+      const oldDirs = doubt.oldDirs.filter(isDue);
       const done = await (move.kind === "settle"
-        ? cleanUpAfterSettle(files, move.key, doubt)
+        ? cleanUpAfterSettle(files, move.key, { newDirs, oldDirs })
         : cleanUpAfterRollBack(files, move.key, { newDirs }));
       // Data that nothing refers to only take space, which is no reason to do without the drive.
       if (!done.ok && done.error.code !== "NotFound")
@@ -322,12 +325,12 @@ export class LogRecovery {
     return replaces ? null : failure;
   }
 
-  /** Staged directory -> index of the last move that renames it into place. */
+  /** Key and data directory -> index of the last move that renames it into place. */
   private lastMovesIn(): ReadonlyMap<string, number> {
     const last = new Map<string, number>();
     for (const [at, move] of this.moves.entries()) {
       if (move.kind !== "bring") continue;
-      for (const dir of move.dirs) last.set(dir.from, at);
+      for (const dir of move.dirs) last.set(`${nameOf(move.key)}/${dir.name}`, at);
     }
     return last;
   }
