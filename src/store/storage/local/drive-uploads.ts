@@ -142,9 +142,18 @@ export class DriveUploads {
     return files.outcome("sync", await groupSync.sync());
   }
 
-  async remove(uploadPath: string): Promise<DriveOutcome<void>> {
+  /**
+   * A later Complete waits for the removal. Otherwise it finds its parts and is recorded, they are removed, and the
+   * node dies. The replay takes them for moved, so a version without data replaces an acknowledged one.
+   */
+  remove(uploadPath: string): Promise<DriveOutcome<void>> {
+    const before = [...(this.inFlight.get(uploadPath) ?? [])];
+    return this.within(uploadPath, this.removeAfter(before, uploadPath));
+  }
+
+  private async removeAfter(before: readonly Promise<unknown>[], uploadPath: string): Promise<DriveOutcome<void>> {
     const { files, log, disk, groupSync } = this.parts;
-    await Promise.all(this.inFlight.get(uploadPath) ?? []);
+    await Promise.all(before);
 
     const refusal = await log.health.refusal();
     if (refusal !== null) return bad(refusal);
