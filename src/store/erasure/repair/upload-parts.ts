@@ -29,7 +29,7 @@ export interface UploadLocation {
 }
 
 /** The wanted attempts that a drive has, by part number. */
-export type Held = ReadonlyMap<number, { readonly meta: Uint8Array; readonly isInPlace: boolean }>;
+export type Held = ReadonlyMap<number, { readonly meta: Uint8Array; readonly isSource: boolean }>;
 
 /** The parts of an upload on one drive. */
 export type DriveParts = ReadonlyMap<number, PartAttempts>;
@@ -131,9 +131,9 @@ export function partParityFor({ set, k, parity }: UploadLocation): number {
   return available >= k + spareOf(set, parity) ? parity : parityFor(set, parity, available);
 }
 
-/** Positions of the drives on which this attempt of the part is the current one. */
+/** Positions of the drives on which this attempt of the part is the current one, and the newest. */
 export function sourcesOf(part: Pick<UploadPart, "number">, held: readonly (Held | null)[]): readonly number[] {
-  return [...held.keys()].filter((i) => held[i]?.get(part.number)?.isInPlace === true);
+  return [...held.keys()].filter((i) => held[i]?.get(part.number)?.isSource === true);
 }
 
 /** Decodes the record of a part. Null: it is damaged on this drive. */
@@ -148,7 +148,7 @@ export function heldOf(
 ): Held | null {
   if (!outcome.ok) return null;
 
-  const held = new Map<number, { meta: Uint8Array; isInPlace: boolean }>();
+  const held = new Map<number, { meta: Uint8Array; isSource: boolean }>();
   for (const [number, { inPlace, aside }] of outcome.value) {
     const part = wanted.get(number);
     // Time and size identify an attempt, which has the same time on all drives. The ETag does not: two attempts may
@@ -158,7 +158,12 @@ export function heldOf(
       return record !== null && record.modTime === part?.modTimeNs && record.sizeBytes === part.sizeBytes;
     };
     const meta = [...(inPlace === null ? [] : [inPlace]), ...aside].find(isWanted);
-    if (meta !== undefined) held.set(number, { meta, isInPlace: meta === inPlace });
+    if (part === undefined || meta === undefined) continue;
+
+    // A newer attempt takes the place, a rebuild reads it, and a Complete puts the wanted one back before the rebuild
+    // verifies its sources. The only trace of that is the newer attempt, which is kept aside.
+    const hasNewer = aside.some((other) => (readPartRecord(other)?.modTime ?? 0n) > part.modTimeNs);
+    held.set(number, { meta, isSource: meta === inPlace && !hasNewer });
   }
   return held;
 }
@@ -240,7 +245,7 @@ export async function verifyUnchanged(
   const isUnchanged = async ([position, those]: [number, readonly { part: UploadPart }[]]): Promise<boolean> => {
     const read = await place.set.drives[position]?.readParts(place.path, place.dataDir, only);
     const held = read === undefined ? null : heldOf(read, wanted);
-    return those.every(({ part }) => held?.get(part.number)?.isInPlace === true);
+    return those.every(({ part }) => held?.get(part.number)?.isSource === true);
   };
 
   const unchanged = await Promise.all([...partsOn].map(isUnchanged));
