@@ -592,6 +592,9 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const unprepared = isPrepared ? null : await this.prepare(key, newDirs);
     if (unprepared !== null) return bad(unprepared);
 
+    const occupied = mayReuseDirectory(change, terms) ? await this.refusalIfOccupied(key, newDirs) : null;
+    if (occupied !== null) return bad(occupied);
+
     const now = this.images.now(key, applied, state);
     const found = now === null ? await this.images.store(key, applied, state) : good(now);
     if (!found.ok) return found;
@@ -624,6 +627,19 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const entry = this.parts.overlay.get(nameOf(key));
     if (entry?.stamp === terms.stamp) this.parts.overlay.set({ ...entry, arriving: null }, false);
     return good({ accepted: true });
+  }
+
+  /**
+   * An upload is completed twice, and this drive still has the first directory. The move of the second fails after its
+   * record, and the source is removed. A retry or a replay would then take the old shards for the new ones.
+   */
+  private async refusalIfOccupied(key: ObjectPath, newDirs: readonly NewDirectory[]): Promise<DriveError | null> {
+    const { files } = this.parts;
+    for (const { name } of newDirs) {
+      const { error } = await files.disk.run([step.stat(`${files.objectDirectory(key)}/${name}`)], true);
+      if (error === 0) return new DriveError("Denied", `${files.endpoint}: ${nameOf(key)} already has data in ${name}`);
+    }
+    return null;
   }
 
   /** For a bucket with stuck keys. A missing folder is reported as such, because the writer then makes it again. */
@@ -660,6 +676,11 @@ export function dataDirsIn({ meta, prev }: KeyState): ReadonlySet<string> {
     for (const dir of found.dataDirs()) named.add(dir);
   }
   return named;
+}
+
+/** True for a Complete and a roll-forward. Any other put has a new name for its directory, and a heal replaces it. */
+function mayReuseDirectory(change: Change, { basis }: Decided["terms"]): boolean {
+  return change.kind === "put" && (change.data.kind === "upload" || basis === UNKNOWN_BASIS);
 }
 
 function isDeleteOrHeal({ kind }: Change): boolean {
