@@ -75,6 +75,7 @@ export function upkeepOf(
   const scan = { scanSpeed: "fastest", scanIntervalMs: 0, scanGraceMs: 0, staleUploadMs: 2 ** 52 } as const;
   const table = jobTableOf(store.pools, store.set.clock, deps);
   const jobs = new HealJobs(table, {
+    store: store.pools,
     sets: store.keptSets,
     locks: store.pools.locks,
     log: quietLog,

@@ -32,7 +32,7 @@ export const heal: RunCommand = async ({ options, endpoints, flags }, runtime) =
     loops: store.loops,
     log,
   });
-  const { replay, comparison } = new HealJobs(jobs, { sets, locks: pools.locks, log, settings: options });
+  const { replay, comparison } = new HealJobs(jobs, { store: pools, sets, locks: pools.locks, log, settings: options });
   // A set that fails here fails in the walk below too, which reports it.
   for (const runner of [replay, comparison]) await Promise.allSettled([runner.round(signal)]);
 

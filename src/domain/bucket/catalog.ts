@@ -21,6 +21,7 @@ import type { Clock } from "#base/sys/clock.ts";
 import type { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 import { isCorruptMetaError } from "#store/erasure/repair/clear-damage.ts";
 import type { ForeignFile, Store } from "#store/erasure/store.ts";
+import { bucketDocumentPath } from "#store/storage/drive/paths.ts";
 import { BucketCache, type CacheEntry } from "./bucket-cache.ts";
 import { type CorsRule, parseStoredCors } from "./cors.ts";
 import { DocumentError } from "./document-error.ts";
@@ -191,8 +192,8 @@ export class BucketCatalog {
 
   /** Notifies all nodes that the bucket has changed. With `revokes`, also waits out the caches of unreachable nodes. */
   private async announce(name: string, revokes = false): Promise<void> {
-    this.forget([documentPath(name)]);
-    await this.register.announce([documentPath(name)], revokes);
+    this.forget([bucketDocumentPath(name)]);
+    await this.register.announce([bucketDocumentPath(name)], revokes);
     if (revokes) await this.register.awaitRevocations();
   }
 
@@ -317,7 +318,7 @@ export class BucketCatalog {
     const metadata = firstMetadata(name, now, { ...inGroup, documents, own });
     const bytes = encodeBucketMetadata(metadata);
 
-    const made = await this.store.changeDocument(documentPath(name), async (current) =>
+    const made = await this.store.changeDocument(bucketDocumentPath(name), async (current) =>
       current === null && (await this.store.statBucket(name)) === null ? bytes : current,
     );
     if (made === null) {
@@ -359,7 +360,7 @@ export class BucketCatalog {
       if (emptied !== "gone") return emptied;
 
       // A concurrent write to the bucket, or a concurrent delete, has rewritten the file, and must win.
-      const removed = await this.store.changeDocument(documentPath(name), (current, modTimeNs) =>
+      const removed = await this.store.changeDocument(bucketDocumentPath(name), (current, modTimeNs) =>
         modTimeNs === renewed.modTimeNs ? null : current,
       );
       if (removed === null) continue;
@@ -379,7 +380,7 @@ export class BucketCatalog {
    */
   private async removeDamaged(name: string): Promise<"gone" | "not-empty"> {
     const discardOwn = await this.store.prepareDiscard(ownDocumentsPath(name));
-    const discardMetadata = await this.store.prepareDiscard(documentPath(name));
+    const discardMetadata = await this.store.prepareDiscard(bucketDocumentPath(name));
 
     // Another node may have removed the bucket and made it again, whose files must stay.
     if (!(await this.isDamaged(name))) return "not-empty";
@@ -419,7 +420,7 @@ export class BucketCatalog {
    */
   private async renew(name: string): Promise<{ readonly created: bigint; readonly modTimeNs: bigint } | null> {
     let created = GO_ZERO_TIME;
-    const renewed = await this.store.changeDocument(documentPath(name), async (current) => {
+    const renewed = await this.store.changeDocument(bucketDocumentPath(name), async (current) => {
       const bucket = await this.bucketIn(name, current);
       if (bucket === null) return null;
 
@@ -528,7 +529,7 @@ export class BucketCatalog {
     { name, confirm }: SettingsTarget,
     change: (current: Bucket) => Promise<BucketMetadataFile> | BucketMetadataFile,
   ): Promise<void> {
-    await this.store.changeDocument(documentPath(name), async (bytes) => {
+    await this.store.changeDocument(bucketDocumentPath(name), async (bytes) => {
       const current = await this.bucketIn(name, bytes);
       if (current === null) throw new DocumentError("NoSuchBucket", "The specified bucket does not exist");
 
@@ -542,7 +543,7 @@ export class BucketCatalog {
 
   private async load(name: string, before: Bucket | null = null): Promise<Bucket | null> {
     try {
-      return await this.bucketIn(name, await this.store.readDocument(documentPath(name)), before);
+      return await this.bucketIn(name, await this.store.readDocument(bucketDocumentPath(name)), before);
     } catch (error) {
       throw error instanceof QuorumError || error instanceof FormatError ? new UnreadableBucket(name, error) : error;
     }
@@ -565,8 +566,8 @@ export class BucketCatalog {
     // A deletion removes the directories before the file, and a creation writes the file first. So if the directories
     // exist, a stray copy of the file is not left over from a deletion, and using the defaults would drop the bucket's
     // policy and object lock.
-    if (stored === null && (await this.store.hasStrayCopy(documentPath(name)))) {
-      throw new QuorumError("ReadQuorum", `${documentPath(name)} is missing on most drives`, { isDamaged: true });
+    if (stored === null && (await this.store.hasStrayCopy(bucketDocumentPath(name)))) {
+      throw new QuorumError("ReadQuorum", `${bucketDocumentPath(name)} is missing on most drives`, { isDamaged: true });
     }
 
     const createdNs = hasTime ? stored.created : (directoryNs ?? 0n);
@@ -644,9 +645,4 @@ function setsAny(documents: OwnDocuments): boolean {
 
 function documentBytes({ metadata }: Bucket): number {
   return [...Object.values(metadata.documents), ...metadata.own.values()].reduce((sum, one) => sum + one.length, 0);
-}
-
-/** The path of a bucket's metadata file, relative to `.minio.sys`. */
-export function documentPath(bucket: string): string {
-  return `buckets/${bucket}/.metadata.bin`;
 }

@@ -15,7 +15,7 @@ import { DRIVE_SHARE } from "#store/jobs/throttle.ts";
 import { requireQuorum, waitForIndexes, walkBucket } from "#store/jobs/walk-keys.ts";
 import { type Drive, DriveError, type ObjectPath } from "#store/storage/drive/drive.ts";
 import { isBucketDirectory, SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
-import { makeBuckets } from "./hints/hint-replay.ts";
+import { type BucketDeps, makeBuckets } from "./hints/hint-replay.ts";
 import type { OrphanedHints } from "./hints/orphaned-hints.ts";
 import { RangeComparison } from "./range-compare.ts";
 import { type RepairDeps, repairKey } from "./repair-key.ts";
@@ -30,7 +30,7 @@ export const COMPARISON: JobKind = {
 const INDEX_CHECK_KEYS = 10_000;
 const READ_AHEAD = 8;
 
-export interface ComparisonDeps extends RepairDeps {
+export interface ComparisonDeps extends RepairDeps, BucketDeps {
   /** Absent: no other node writes to the drives. */
   readonly left?: OrphanedHints | undefined;
   /** True while missed writes are replayed on the set. The comparison would heal the same keys a second time. */
@@ -89,7 +89,7 @@ export class ComparisonJob implements Job {
 
     const buckets = await bucketsOfSet(this.set);
     const certain = buckets.filter(({ isCertain }) => isCertain).map(({ name }) => name);
-    for (const position of this.positions) await makeBuckets(this.set.drives[position] as Drive, certain);
+    for (const position of this.positions) await makeBuckets(this.set.drives[position] as Drive, certain, this.deps);
 
     yield* walkBucket(this.set, watched, { bucket: SYSTEM_BUCKET, path: "" });
 

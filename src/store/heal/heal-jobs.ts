@@ -16,7 +16,7 @@ import { estimatedEndMs } from "#store/jobs/status.ts";
 import { COMPARISON, ComparisonJob } from "./comparison.ts";
 import type { ManagedSet } from "./drives/managed-set.ts";
 import { REBUILD, RebuildJob } from "./drives/rebuild.ts";
-import { REPLAY, ReplayJob } from "./hints/hint-replay.ts";
+import { type BucketDeps, REPLAY, ReplayJob } from "./hints/hint-replay.ts";
 import type { OrphanedHints } from "./hints/orphaned-hints.ts";
 import { recordNames } from "./lost-records.ts";
 import { LOST_REVIEW, LostReviewJob } from "./lost-review.ts";
@@ -31,7 +31,7 @@ export type ScannerTotals = Omit<HealFacts["scan"], "sets">;
 
 export interface HealSettings extends ScanSettings, ScrubSettings {}
 
-export interface HealJobsOptions extends RepairDeps {
+export interface HealJobsOptions extends RepairDeps, BucketDeps {
   readonly sets: readonly ManagedSet[];
   readonly settings: HealSettings;
   /** Absent: no other node writes to the drives. */

@@ -92,7 +92,14 @@ export class Maintenance {
     const jobs = new JobTable({ pools, lease, clockOf, loops, log, load, eventLoopLag });
     this.jobs = jobs;
 
-    this.healJobs = new HealJobs(jobs, { sets, locks, log, settings, left: new OrphanedHints(peers, clock) });
+    this.healJobs = new HealJobs(jobs, {
+      store: pools,
+      sets,
+      locks,
+      log,
+      settings,
+      left: new OrphanedHints(peers, clock),
+    });
     const rebuild = (): void => this.healJobs.rebuild.wake();
     const isDrained = (set: ErasureSet): boolean => pools.stateOf(set) === "drained";
     this.drives = new DriveWatch({ sets, locks, background, log, loops, rebuild, isDrained });

@@ -1,11 +1,11 @@
 /** Connects the standby snapshot (erasure/membership/standby.ts) to the documents of identities and buckets. */
 
 import { rankOf } from "#base/core/peers.ts";
-import { documentPath } from "#domain/bucket/catalog.ts";
 import { ownDocumentsPath } from "#domain/bucket/own-documents.ts";
 import { documentName, FORMAT_PATH, IAM_FOLDER, isLeafPath } from "#domain/iam/iam-state.ts";
 import { Standby, type StandbyDeps, type StandbyScope } from "#store/erasure/membership/standby.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
+import { bucketDocumentPath } from "#store/storage/drive/paths.ts";
 import type { AssembledStore } from "./assemble-store.ts";
 
 /** Call it before the first read of an identity or a bucket. */
@@ -24,7 +24,7 @@ export function startStandby(
 }
 
 function scopeOf(pools: Pools): StandbyScope {
-  const ofBucket = (name: string): readonly string[] => [documentPath(name), ownDocumentsPath(name)];
+  const ofBucket = (name: string): readonly string[] => [bucketDocumentPath(name), ownDocumentsPath(name)];
   const bucketDocuments = (path: string): readonly string[] => ofBucket(path.split("/")[1] ?? "");
   const isOfIam = (path: string): boolean => path === FORMAT_PATH || documentName(path) !== null;
   return {

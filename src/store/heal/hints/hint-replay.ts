@@ -10,14 +10,16 @@
 
 import { type Backoff, delayAfter } from "#base/core/backoff.ts";
 import { Generations } from "#base/core/generations.ts";
+import { nullIfUnavailable } from "#base/core/quorum-error.ts";
 import type { HintStore } from "#store/erasure/repair/hint-store.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
+import type { Store } from "#store/erasure/store.ts";
 import type { Entry, Job } from "#store/jobs/job.ts";
 import type { JobKind } from "#store/jobs/runner.ts";
 import { bucketsOfSet } from "#store/jobs/set-buckets.ts";
 import type { JobStatus } from "#store/jobs/status.ts";
-import { type Drive, nameOf } from "#store/storage/drive/drive.ts";
-import { isBucketDirectory } from "#store/storage/drive/paths.ts";
+import { type Drive, nameOf, type Stamp } from "#store/storage/drive/drive.ts";
+import { bucketDocumentPath, isBucketDirectory, SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
 import { type HealWork, NO_WORK, WorkCounter } from "../heal-work.ts";
 import { type RepairDeps, repairKey } from "../repair-key.ts";
 import type { OrphanedHints } from "./orphaned-hints.ts";
@@ -41,7 +43,11 @@ const STRAY_BUCKET_MS = 60_000;
 /** The hint store is the durable list of its work. */
 export const REPLAY: JobKind = { name: "replay", scope: "memory", pollMs: POLL_MS, speed: null };
 
-export interface ReplayDeps extends RepairDeps {
+export interface BucketDeps {
+  readonly store: Pick<Store, "readVersion">;
+}
+
+export interface ReplayDeps extends RepairDeps, BucketDeps {
   /** Absent: no other node writes to the drives. */
   readonly left?: OrphanedHints | undefined;
   /** Called when everything that can be replayed has been. */
@@ -97,7 +103,7 @@ export class ReplayJob implements Job {
 
     const ready: Target[] = [];
     for (const target of this.targets) {
-      if (await makeBuckets(target.drive, buckets)) ready.push(target);
+      if (await makeBuckets(target.drive, buckets, this.deps)) ready.push(target);
       else this.leave(target);
     }
     this.targets = ready;
@@ -249,15 +255,27 @@ interface Target {
 }
 
 /** Creates the buckets that were created while the drive was offline. Returns false if the drive does not respond. */
-export async function makeBuckets(drive: Drive, buckets: readonly string[]): Promise<boolean> {
+export async function makeBuckets(drive: Drive, buckets: readonly string[], deps: BucketDeps): Promise<boolean> {
   const own = await drive.listBuckets();
   if (!own.ok) return false;
 
   const names = new Set(own.value.map(({ name }) => name));
   for (const name of buckets) {
     if (names.has(name)) continue;
-    const made = await drive.makeBucket(name);
+
+    const first = await drive.makeBucket(name);
+    const remembersRemoval = !first.ok && first.error.code === "NotFound";
+    const made = remembersRemoval ? await drive.makeBucket(name, await stampOfBucket(deps, name)) : first;
     if (!made.ok && made.error.code !== "Exists") return false;
   }
   return true;
+}
+
+/**
+ * A drive removes a bucket, and misses its new creation. It then refuses every repair that has no later stamp. This one
+ * is just below the time of the bucket's document, because a removal that is under way has that time, and must win.
+ */
+async function stampOfBucket({ store }: BucketDeps, name: string): Promise<Stamp | undefined> {
+  const document = await store.readVersion(SYSTEM_BUCKET, bucketDocumentPath(name)).catch(nullIfUnavailable);
+  return document === null ? undefined : document.modTimeNs - 1n;
 }

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { NO_PEERS } from "#base/core/peers.ts";
 import { Loops } from "#base/observe/loops.ts";
 import type { Clock } from "#base/sys/clock.ts";
-import { BucketCatalog, documentPath } from "#domain/bucket/catalog.ts";
+import { BucketCatalog } from "#domain/bucket/catalog.ts";
 import {
   type BucketDocument,
   decodeBucketMetadata,
@@ -14,6 +14,7 @@ import {
 import { encodeOwnDocuments, ownDocumentsPath } from "#domain/bucket/own-documents.ts";
 import { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 import type { DocumentChange, Store } from "#store/erasure/store.ts";
+import { bucketDocumentPath } from "#store/storage/drive/paths.ts";
 
 const SILENT = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
 
@@ -90,15 +91,15 @@ const NOTHING = new Uint8Array(0);
 
 /** A bucket whose settings both servers change. */
 function sharedBucket() {
-  const files = new Map([[documentPath("b"), encodeBucketMetadata(newBucketMetadata("b", 1n))]]);
+  const files = new Map([[bucketDocumentPath("b"), encodeBucketMetadata(newBucketMetadata("b", 1n))]]);
   const { catalog, clock } = catalogOf("b", files);
   clock.ns = 100n;
 
   // MinIO drops the keys that it does not know. Its clock is behind.
   const changeOnMinio = (which: BucketDocument, text: string): void => {
-    const before = decodeBucketMetadata(files.get(documentPath("b")) ?? NOTHING);
+    const before = decodeBucketMetadata(files.get(bucketDocumentPath("b")) ?? NOTHING);
     const after = withDocument({ ...before, unknownKeys: new Map() }, which, Buffer.from(text), 50n);
-    files.set(documentPath("b"), encodeBucketMetadata(after));
+    files.set(bucketDocumentPath("b"), encodeBucketMetadata(after));
   };
   const ownNames = async () => [...((await catalog.readCurrent("b"))?.metadata.own.keys() ?? [])];
   return { files, catalog, changeOnMinio, ownNames };
@@ -131,9 +132,9 @@ test.each([
 test("a policy counts if the server died between the writes of the two files", async () => {
   const { files, catalog, changeOnMinio, ownNames } = sharedBucket();
   await catalog.setDocument({ name: "b" }, "policy", NOTHING, new Map([["ownPolicy", Buffer.from("old")]]));
-  const metadata = files.get(documentPath("b")) ?? NOTHING;
+  const metadata = files.get(bucketDocumentPath("b")) ?? NOTHING;
   await catalog.setDocument({ name: "b" }, "policy", NOTHING, new Map([["ownPolicy", Buffer.from("new")]]));
-  files.set(documentPath("b"), metadata);
+  files.set(bucketDocumentPath("b"), metadata);
 
   changeOnMinio("quota", "{}");
   expect(await ownNames()).toEqual(["ownPolicy"]);
