@@ -9,7 +9,7 @@ import type { KeyState, Stamp } from "#store/storage/drive/drive.ts";
 import { later } from "#store/storage/drive/key-memory.ts";
 import { changedAt } from "#store/storage/xl-meta/version-stamp.ts";
 import { hasLocalData } from "#store/storage/xl-meta/version-state.ts";
-import { versionsIn } from "#store/storage/xl-meta/xl-meta.ts";
+import { isReadable, versionsIn } from "#store/storage/xl-meta/xl-meta.ts";
 import { decodedVersion, type XlVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
 import { ackQuorum, holdersMin, majorityOf, readQuorum, versionQuorum } from "../set/quorum.ts";
@@ -93,7 +93,7 @@ function versionsOf(meta: Uint8Array | null): readonly XlVersion[] {
  * - "taken": the drive has it in doubt.
  * - "absent": it is a removal, and the drive lacks the version. That counts only under a fence.
  * - "not": none of these.
- * - "inconclusive": the drive is incomplete, so what it lacks proves nothing.
+ * - "inconclusive": the drive is incomplete or cannot read its xl.meta, so what it lacks proves nothing.
  */
 export type Evidence = "settled" | "replaced" | "taken" | "absent" | "not" | "inconclusive";
 
@@ -115,6 +115,9 @@ export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
   if (put.length > 0 && put.every(isOutlived)) return "replaced";
 
   if (state.isIncomplete === true) return "inconclusive";
+  // A drive settles a put, forgets its stamp, and misreads the file. Or it misreads a version that is being removed.
+  if (!isReadable(settledOf(state))) return "inconclusive";
+
   if (isAgainstRemoval(own, removed, stamp)) return "not";
   // E3. A drive accepts a removal and is replaced. Its successor is rebuilt without the version, and has a low promise.
   // So a low promise does not show that the removal never got here.
@@ -158,10 +161,10 @@ function isAgainstRemoval(held: readonly XlVersion[], removed: readonly string[]
   return hasEveryId || named.some(({ writeStamp }) => writeStamp <= stamp);
 }
 
-/** False if the drive lacks a version that the operation patches or removes. */
+/** False if the drive cannot read its xl.meta, or lacks a version that the operation patches or removes. */
 export function canApply({ meta }: Pick<KeyState, "meta">, doubt: KeyState): boolean {
   const { put, added, removed } = changeOf(doubt);
-  if (added.length > 0) return true;
+  if (added.length > 0) return isReadable(meta);
 
   const held = versionsIn(meta);
   const hasVersion = ({ header }: XlVersion): boolean =>
@@ -176,7 +179,8 @@ export function lacksAll(state: KeyState, doubt: KeyState): boolean {
   const hasAny = (held: readonly XlVersion[]): boolean =>
     isAgainstRemoval(held, removed, doubt.stamp) || held.some(({ header }) => patched.has(versionName(header)));
 
-  return added.length === 0 && !hasAny(versionsOf(state.meta)) && !hasAny(versionsOf(settledOf(state)));
+  if (added.length > 0 || !isReadable(settledOf(state))) return false;
+  return !hasAny(versionsOf(state.meta)) && !hasAny(versionsOf(settledOf(state)));
 }
 
 /**
