@@ -61,7 +61,7 @@ export async function clearDamage(
     } else if (drives === 0) {
       isChanged = true;
     } else if (how.onDamage !== "keep") {
-      isChanged = (await removeRemnants(set, key, how)) || isChanged;
+      isChanged = (await removeRemnants(set, key, remnants, how)) || isChanged;
     }
   }
   return isChanged;
@@ -70,10 +70,17 @@ export async function clearDamage(
 async function removeRemnants(
   set: ErasureSet,
   key: ObjectPath,
+  seen: readonly Remnant[],
   { locks, onDamage }: { readonly locks: Locks; readonly onDamage: DamagedKeyPolicy },
 ): Promise<boolean> {
   using _ = await locks.acquire(nameOf(key));
   const { remnants } = await damageOf(set, key);
+
+  // Most drives respond with their damage, another node overwrites the key, and the others respond with that version.
+  const wasSeen = ({ drive, state }: Remnant): boolean =>
+    seen.some((one) => one.drive === drive && one.state.stamp === state.stamp);
+  if (!remnants.every(wasSeen)) return true;
+
   for (const remnant of remnants) await removeFrom(set, key, remnant, onDamage === "quarantine");
   return remnants.length > 0;
 }
