@@ -394,6 +394,11 @@ export class LocalDrive implements Drive {
     // A removal that is stuck hides a key of the directory tree, which would come back without its record.
     if (this.log.stuck.hasAnyIn(bucket)) return this.files.outcome(`remove bucket ${bucket}`, Errno.ENOTEMPTY);
 
+    // The bucket is listed as empty, a key is put and applied, and this call arrives. The index must keep that key.
+    let left = await this.removeEmpty(this.files.escapedDirectory(bucket));
+    if (left === 0 || left === Errno.ENOENT) left = await this.removeEmptyBelow(this.files.bucketDirectory(bucket));
+    if (left !== 0) return bad(await this.removalError(bucket, left));
+
     // Invalidates the log's records of the bucket's keys, so that a new bucket with the same name starts empty.
     const dropped = await log.appendUrgent({ type: "dropBucket", bucket }, ({ sequence }) => {
       for (const entry of overlay.inBucket(bucket)) overlay.drop(entry);
@@ -402,13 +407,15 @@ export class LocalDrive implements Drive {
     if (dropped !== null) return bad(dropped);
 
     gate.forget(bucket);
-    let error = await this.removeEmpty(this.files.escapedDirectory(bucket));
-    if (error === 0 || error === Errno.ENOENT) error = await this.removeEmpty(this.files.bucketDirectory(bucket));
+    const error = await this.removeEmpty(this.files.bucketDirectory(bucket));
     if (error === 0) return this.files.outcome("sync", await this.groupSync.sync());
+    return bad(await this.removalError(bucket, error));
+  }
 
+  private async removalError(bucket: string, error: number): Promise<DriveError> {
     const failure = this.files.error(`remove bucket ${bucket}`, error);
     const foreignFile = error === Errno.ENOTEMPTY ? await this.foreignFileIn(bucket) : null;
-    return bad(foreignFile === null ? failure : new DriveError("NotEmpty", failure.message, { foreignFile }));
+    return foreignFile === null ? failure : new DriveError("NotEmpty", failure.message, { foreignFile });
   }
 
   /** The first file below a folder of the drive, if another program has made it. `removeEmpty` stopped there. */
@@ -427,8 +434,15 @@ export class LocalDrive implements Drive {
     const { error } = await this.disk.run([step.rmdir(directory)], true);
     if (error !== Errno.ENOTEMPTY && error !== Errno.EEXIST) return error;
 
+    const left = await this.removeEmptyBelow(directory);
+    return left === 0 ? (await this.disk.run([step.rmdir(directory)], true)).error : left;
+  }
+
+  /** Like `removeEmpty`, but the directory itself stays. */
+  private async removeEmptyBelow(directory: string): Promise<number> {
     for (let hasMore = true; hasMore; ) {
       const some = await this.files.readSome(directory);
+      if (!some.ok && some.error.code === "NotFound") return 0;
       if (!some.ok || some.value.entries.some((e) => !e.isDirectory)) return Errno.ENOTEMPTY;
 
       let removed = 0;
@@ -439,7 +453,7 @@ export class LocalDrive implements Drive {
       }
       hasMore = some.value.hasMore && removed > 0;
     }
-    return (await this.disk.run([step.rmdir(directory)], true)).error;
+    return 0;
   }
 
   async listBuckets(): Promise<DriveOutcome<readonly { name: string }[]>> {

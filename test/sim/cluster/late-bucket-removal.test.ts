@@ -1,0 +1,34 @@
+/** The removal of a bucket reaches the drives when it is no longer empty. */
+import { expect, test } from "bun:test";
+import { loadCodec } from "#base/codec/native.ts";
+import { listRequest } from "../simulated-store.ts";
+import { DELAYED, key, Race } from "./race.ts";
+import { type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
+
+const FOUR = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasMaintenance: false, hasIndex: true };
+
+test("a removal that the drives refuse leaves the keys of the bucket in their indexes", async () => {
+  const at = new Race(await SimulatedCluster.start(loadCodec(), 1, FOUR));
+  const { time } = at.all;
+  const deliver = at.disturb(1, "removeBucket", [1, 2, 3, 4], DELAYED);
+  const removing = (at.all.node(1).process as NodeProcess).catalog.remove("bucket");
+  await at.run(removing);
+
+  await at.put(2);
+  for (const { number } of at.all.nodes) await time.finish(at.all.store(number).flush());
+  await deliver();
+  expect(await time.finish(removing)).toBe("not-empty");
+
+  await at.get(3);
+  at.expect("ok 1");
+  const { entries } = await time.finish(at.all.store(3).pools.list(listRequest()));
+  expect(entries).toMatchObject([{ key }]);
+});
+
+test("a removal that was interrupted after the directories can be repeated", async () => {
+  const all = await SimulatedCluster.start(loadCodec(), 1, FOUR);
+  const { pools } = all.store(1);
+  await all.time.finish(pools.removeBucket("bucket"));
+
+  expect(await all.time.finish(pools.removeBucket("bucket"))).toBe("gone");
+});
