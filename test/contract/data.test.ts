@@ -317,6 +317,14 @@ for (const maker of DRIVE_MAKERS) {
       expect(must(await drive.readParts("multipart/parent/none", D1)).size).toBe(0);
     });
 
+    on("a part whose shard is not staged leaves the stored one alone", async (drive) => {
+      await begin(drive);
+      await putPart(drive, 1, 1, "r1");
+
+      const late = await drive.putPart({ op: "unstaged", uploadPath: UPLOAD, dataDir: D1, part: 1, meta: bytes("r1") });
+      expect([late.ok, await records(drive)]).toEqual([false, [[1, "r1"]]]);
+    });
+
     /** An attempt of part 1 with this time, filled with that value. */
     const send = async (drive: Drive, ns: number): Promise<void> => {
       const sizes = { sizeBytes: 1, actualBytes: 1 };

@@ -130,11 +130,13 @@ export class DriveUploads {
     if (synced !== 0) return files.outcome("sync", synced);
 
     // The old record is removed first and the new one comes last: a part without its record does not exist
-    // (docs/internals/format.md §6.3).
+    // (docs/internals/format.md §6.3). A late call whose shard is unstaged already must not remove it.
+    const shard = `${files.stageDirectory(request.op, request.dataDir)}/part.1`;
     const steps = [
+      step.stat(shard),
       step.mkdirPath(directory, files.bucketDirectory(SYSTEM_BUCKET)),
       step.unlink(`${place}.meta`, Ignore.enoent),
-      step.rename(`${files.stageDirectory(request.op, request.dataDir)}/part.1`, place),
+      step.rename(shard, place),
       step.rename(tmp, `${place}.meta`),
     ];
     const { error } = await disk.run(steps, true);
