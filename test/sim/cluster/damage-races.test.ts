@@ -1,4 +1,4 @@
-/** An xl.meta that cannot be read is no evidence about a change in doubt (ADR 0018). */
+/** Races beside an xl.meta that cannot be read (ADR 0018). */
 import { test } from "bun:test";
 import { DELAYED, key, LOST, Race, REFUSED } from "./race.ts";
 
@@ -49,4 +49,30 @@ test("a put that only damaged drives could complete does not stay in doubt", asy
 
   await at.get(2);
   at.expect("ok unknown 1");
+});
+
+const SLOW = [6, 7, 8];
+
+test("a version that is written while the drives are read is not taken for remains", async () => {
+  const at = await Race.start({ nodes: 8, parity: 2, isEmpty: true });
+  const { time } = at.all;
+  await at.put(1, { isVersioned: true });
+  for (const { number } of at.all.nodes) await flipBit(at, number);
+
+  // Only the second look is delayed.
+  let reads = 0;
+  at.waitsForReads(1);
+  const resume = at.disturb(1, "read", SLOW, (deliver, ended) =>
+    ++reads > SLOW.length ? ended.then(deliver) : deliver(),
+  );
+  const clearing = at.all.store(1).pools.clearDamage("bucket", key, "quarantine");
+  await time.pass(20);
+
+  await time.finish(at.clients.put({ node: 2, key }, 900, { isVersioned: true }));
+  await time.pass(20);
+  await resume();
+  await time.finish(clearing);
+
+  await at.get(3);
+  at.expect("ok ok 2");
 });
