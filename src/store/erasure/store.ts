@@ -399,3 +399,8 @@ export interface ForeignFile {
   /** Its path below the drive. */
   readonly foreignFile: string;
 }
+
+/** The path of a bucket's metadata file, relative to `.minio.sys`. */
+export function bucketDocumentPath(bucket: string): string {
+  return `buckets/${bucket}/.metadata.bin`;
+}

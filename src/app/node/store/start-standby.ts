@@ -5,7 +5,7 @@ import { ownDocumentsPath } from "#domain/bucket/own-documents.ts";
 import { documentName, FORMAT_PATH, IAM_FOLDER, isLeafPath } from "#domain/iam/iam-state.ts";
 import { Standby, type StandbyDeps, type StandbyScope } from "#store/erasure/membership/standby.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
-import { bucketDocumentPath } from "#store/storage/drive/paths.ts";
+import { bucketDocumentPath } from "#store/erasure/store.ts";
 import type { AssembledStore } from "./assemble-store.ts";
 
 /** Call it before the first read of an identity or a bucket. */

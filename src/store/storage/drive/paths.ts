@@ -21,11 +21,6 @@ export const SYSTEM_PATHS = {
   sherd: "sherd",
 } as const;
 
-/** The path of a bucket's metadata file, relative to `.minio.sys`. */
-export function bucketDocumentPath(bucket: string): string {
-  return `${SYSTEM_PATHS.buckets}/${bucket}/.metadata.bin`;
-}
-
 /** The folders of SYSTEM_BUCKET whose keys a rebuild or a comparison must heal, besides the buckets. */
 export const HEALED_SYSTEM_FOLDERS = [SYSTEM_PATHS.config, SYSTEM_PATHS.buckets, SYSTEM_PATHS.multipart] as const;
 

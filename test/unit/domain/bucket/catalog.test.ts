@@ -14,7 +14,7 @@ import {
 import { encodeOwnDocuments, ownDocumentsPath } from "#domain/bucket/own-documents.ts";
 import { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 import type { DocumentChange, Store } from "#store/erasure/store.ts";
-import { bucketDocumentPath } from "#store/storage/drive/paths.ts";
+import { bucketDocumentPath } from "#store/erasure/store.ts";
 
 const SILENT = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
 
