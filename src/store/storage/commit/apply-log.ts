@@ -315,10 +315,21 @@ export class ApplyLog {
     using _ = await this.acquireUrgently();
 
     for (let at = 0; at < entries.length; at += KEYS_PER_TASK) {
-      const applied = await this.applySome(entries.slice(at, at + KEYS_PER_TASK));
+      const applied = await this.applySome(this.stillCurrent(entries.slice(at, at + KEYS_PER_TASK)));
       if (!applied.ok) return applied.error;
     }
     return null;
+  }
+
+  /**
+   * The overlay's present entries for these changes. A removal waits for a pass, and the pass writes the key's file. If
+   * that is a later put, the old entry would unlink it. If it is the first put, the old entry's `isNew` would leave it.
+   */
+  private stillCurrent(entries: readonly OverlayEntry[]): OverlayEntry[] {
+    return entries.flatMap(({ name, stamp }) => {
+      const now = this.parts.overlay.get(name);
+      return now?.stamp === stamp ? [now] : [];
+    });
   }
 
   /** Acquires the pass lock, and makes the current pass finish without pausing. */
