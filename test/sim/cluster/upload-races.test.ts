@@ -171,3 +171,39 @@ test("a drive records no Complete whose parts it is removing", async () => {
   await at.get(3);
   at.expect("ok 1");
 });
+
+test("a heal stores no shard that it has made with an older attempt", async () => {
+  const at = await Race.start({ isEmpty: true });
+  const { time } = at.all;
+  const { pools } = at.all.store(1);
+  const upload = { key, id: await time.finish(beginUpload(pools, key)) };
+  const { ref } = present(await time.finish(pools.openUpload("bucket", key, upload.id)), "the upload");
+  const path = { bucket: SYSTEM_BUCKET, path: (ref.handle as UploadLocation).path };
+  for (const number of [1, 2]) await time.finish(sendPart(pools, upload, number, FIRST));
+
+  // A Complete is on its way to drive 1 when the part is uploaded again, without drive 4.
+  at.disturb(4, "commit", [2, 3, 4], REFUSED);
+  const commit = at.disturb(4, "commit", [1], DELAYED);
+  await at.run(completeUpload(at.all.store(4).pools, upload).catch(String));
+  at.disturb(3, "putPart", [4], REFUSED);
+  await time.finish(sendPart(at.all.store(3).pools, upload, 1, SECOND));
+
+  // The heal of drive 4 has chosen its sources. The Complete is rolled back, and the heal reads its attempt.
+  at.waitsForReads(2);
+  const read = at.disturb(2, "readFrames", [1, 2, 3], DELAYED);
+  await at.run(healKey(at.set(2), path, at.all.store(2).pools.locks, { deep: false }).catch(String));
+  await commit();
+  const verify = at.disturb(2, "readParts", [1], DELAYED);
+  await read();
+
+  // Another Complete is rolled back, and leaves the newer attempt in place.
+  const accept = at.disturb(1, "commit", [2, 3], REFUSED);
+  await time.finish(completeUpload(pools, upload).catch(String));
+  await accept();
+  await verify();
+  expect(await time.finish(completeUpload(pools, upload))).toBe(true);
+
+  at.disturb(4, "readFrames", [1, 2], REFUSED);
+  const content = await time.finish(getBytes(at.all.store(4).pools, key));
+  expect(Bun.deepEquals(content, Buffer.concat([SECOND, FIRST]))).toBe(true);
+});

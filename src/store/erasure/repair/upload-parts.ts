@@ -131,7 +131,7 @@ export function partParityFor({ set, k, parity }: UploadLocation): number {
   return available >= k + spareOf(set, parity) ? parity : parityFor(set, parity, available);
 }
 
-/** Positions of the drives on which this attempt of the part is the current one, and the newest. */
+/** Positions of the drives on which this attempt of the part is the current one, and was never displaced. */
 export function sourcesOf(part: Pick<UploadPart, "number">, held: readonly (Held | null)[]): readonly number[] {
   return [...held.keys()].filter((i) => held[i]?.get(part.number)?.isSource === true);
 }
@@ -158,12 +158,12 @@ export function heldOf(
       return record !== null && record.modTime === part?.modTimeNs && record.sizeBytes === part.sizeBytes;
     };
     const meta = [...(inPlace === null ? [] : [inPlace]), ...aside].find(isWanted);
-    if (part === undefined || meta === undefined) continue;
+    if (meta === undefined) continue;
 
-    // A newer attempt takes the place, a rebuild reads it, and a Complete puts the wanted one back before the rebuild
-    // verifies its sources. The only trace of that is the newer attempt, which is kept aside.
-    const hasNewer = aside.some((other) => (readPartRecord(other)?.modTime ?? 0n) > part.modTimeNs);
-    held.set(number, { meta, isSource: meta === inPlace && !hasNewer });
+    // Another attempt takes the place, a rebuild reads it, and a Complete puts the wanted one back before the rebuild
+    // verifies its sources. The only trace of that is that both are kept aside.
+    const wasDisplaced = aside.length > 1 && aside.some(isWanted);
+    held.set(number, { meta, isSource: meta === inPlace && !wasDisplaced });
   }
   return held;
 }
