@@ -207,3 +207,28 @@ test("a heal stores no shard that it has made with an older attempt", async () =
   const content = await time.finish(getBytes(at.all.store(4).pools, key));
   expect(Bun.deepEquals(content, Buffer.concat([SECOND, FIRST]))).toBe(true);
 });
+
+test("a deferred cleanup keeps the directory that a heal has brought again", async () => {
+  const at = await Race.start({ isEmpty: true });
+  const { time } = at.all;
+  const first = at.all.store(1).pools;
+  const upload = { key, id: await time.finish(beginUpload(first, key)) };
+  for (const number of [1, 2]) await time.finish(sendPart(first, upload, number, FIRST));
+
+  at.disturb(1, "removeUpload", DRIVES, LOST);
+  await at.run(completeUpload(first, upload));
+
+  // Drive 3 learns only from the second Complete that the overwrite is committed. It refuses that Complete.
+  const { pools } = at.all.store(3);
+  at.disturb(3, "settle", [3], LOST);
+  await at.put(3);
+  for (const number of [1, 2]) await time.finish(sendPart(pools, upload, number, SECOND));
+  await at.run(completeUpload(pools, upload));
+
+  await time.finish(healKey(at.set(2), PATH, at.all.store(2).pools.locks, { deep: false }));
+  await time.pass(500);
+
+  at.disturb(4, "readFrames", [1, 2], REFUSED);
+  const content = await time.finish(getBytes(at.all.store(4).pools, key));
+  expect(Bun.deepEquals(content, Buffer.concat([SECOND, SECOND]))).toBe(true);
+});

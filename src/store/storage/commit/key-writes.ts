@@ -333,7 +333,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
       this.markSettled(entry, own, isResolved);
     }
 
-    const earlier = this.takeCleanups(name, stamp);
+    const earlier = await this.withoutNamedDirs(key, this.takeCleanups(name, stamp));
     for (const { newDirs, oldDirs } of own === null ? earlier : [...earlier, own]) {
       const isPostponed = oldDirs.length > 0 && this.held.postpone(name, () => this.discard(key, oldDirs));
       const dueDirs = isPostponed ? [] : oldDirs;
@@ -351,6 +351,20 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     if (left.length > 0) this.cleanups.set(name, left);
     else this.cleanups.delete(name);
     return all.filter((one) => one.stamp <= stamp);
+  }
+
+  /**
+   * An overwrite is settled by the next commit, so its cleanup waits. The replaced upload is completed again, and a
+   * heal brings a directory of the same name. Then the cleanup runs. The key must be locked.
+   */
+  private async withoutNamedDirs(key: ObjectPath, cleanups: readonly Cleanup[]): Promise<readonly Cleanup[]> {
+    if (cleanups.every(({ oldDirs }) => oldDirs.length === 0)) return cleanups;
+
+    const current = await this.wait(key, "read");
+    if (!current.ok) return []; // what stays only takes space
+
+    const named = dataDirsIn(current.value);
+    return cleanups.map((one) => ({ ...one, oldDirs: one.oldDirs.filter((dir) => !named.has(dir)) }));
   }
 
   /** Removes data directories that were replaced, unless the key refers to them again. */
