@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import { listRequest } from "../simulated-store.ts";
-import { DELAYED, key, PATH, Race, REFUSED } from "./race.ts";
+import { DELAYED, key, PATH, Race, REFUSED, UNANSWERED } from "./race.ts";
 import { type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
 
 const FOUR = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasMaintenance: false, hasIndex: true };
@@ -49,4 +49,33 @@ test("a drive that has removed a bucket and missed its new creation gets its key
 
   const state = await time.finish((at.set(4).drives[3] as Drive).read(PATH));
   expect(state.ok && state.value.meta !== null).toBe(true);
+});
+
+test("a drive keeps its bucket while the delete of a key may be rolled back", async () => {
+  const at = await Race.start({ nodes: 6, isEmpty: true });
+  const { time } = at.all;
+  const deliver = at.disturb(1, "removeBucket", [1, 2, 3, 4, 5, 6], DELAYED);
+  const removing = (at.all.node(1).process as NodeProcess).catalog.remove("bucket");
+  await at.run(removing);
+
+  await at.put(2);
+  at.disturb(2, "commit", [4, 5, 6], REFUSED);
+  const rollBack = at.disturb(2, "rollBack", [1, 2, 3], DELAYED);
+  await at.run(at.clients.remove({ node: 2, key }));
+
+  await deliver();
+  await rollBack();
+  await time.finish(removing);
+
+  await at.get(3);
+  at.expect("ok failed 1", "ok unknown 1");
+});
+
+test("a delete that nobody settles does not keep its bucket", async () => {
+  const at = await Race.start();
+  at.disturb(2, "commit", [1, 2, 3, 4], UNANSWERED);
+  await at.run(at.clients.remove({ node: 2, key }));
+
+  const { catalog } = at.all.node(1).process as NodeProcess;
+  expect(await at.all.time.finish(catalog.remove("bucket"))).toBe("gone");
 });

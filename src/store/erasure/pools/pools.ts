@@ -27,6 +27,7 @@ import { pageOverPools } from "../list/concurrent-removals.ts";
 import { listPage } from "../list/list-page.ts";
 import { clearAfterDelete, recheckAfterMiss, recheckUnlessLost, removeLeftoversBelow } from "../list/stale-rows.ts";
 import { MARK_KEY } from "../protocol/pool-mark.ts";
+import { resolveDoubtsIn } from "../protocol/resolve-doubt.ts";
 import { whenDecided } from "../protocol/when-decided.ts";
 import { KeyLocator, namingOfflinePool } from "../read/key-locator.ts";
 import {
@@ -250,6 +251,7 @@ export class Pools implements Store {
 
       if (outcomes.some((outcome) => !outcome.ok && outcome.error.code === "NotEmpty")) {
         await this.makeBucket(bucket, stamp === undefined ? undefined : stamp + 1n);
+        await resolveDoubtsIn(set, bucket, this.locks);
         await removeLeftoversBelow(set, bucket);
         this.leftovers.emit();
         const foreignFile = outcomes.map((one) => (one.ok ? null : one.error.detail["foreignFile"])).find(Boolean);

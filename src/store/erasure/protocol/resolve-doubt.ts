@@ -398,3 +398,14 @@ export async function resolveDoubtsOf(set: ErasureSet, drive: Pick<Drive, "doubt
     await resolveDoubt(set, key);
   }
 }
+
+/** Resolves what keeps the drives from removing a bucket, such as a delete whose writer has died before its SETTLE. */
+export async function resolveDoubtsIn(set: ErasureSet, bucket: string, locks: Locks): Promise<void> {
+  const found = await callDrives(set, (drive) => drive.doubts(null));
+  const keys = found.flatMap((one) => (one.ok ? one.value : [])).filter((key) => key.bucket === bucket);
+
+  for (const [name, key] of new Map(keys.map((one) => [nameOf(one), one]))) {
+    using _ = await locks.acquire(name);
+    await resolveDoubt(set, key);
+  }
+}

@@ -385,8 +385,9 @@ export class LocalDrive implements Drive {
     using closed = await gate.close(bucket);
     if (closed === null) return this.files.outcome(`remove bucket ${bucket}`, Errno.ENOENT);
 
-    const entries = overlay.inBucket(bucket); // a delete in doubt counts as done, and ends with the bucket
-    if (entries.some((entry) => entry.image !== null)) {
+    // The bucket is listed as empty, a key is put, and too few drives take its delete. The rollback needs the record.
+    const entries = overlay.inBucket(bucket);
+    if (entries.some((entry) => entry.image !== null || entry.doubt !== null)) {
       return this.files.outcome(`remove bucket ${bucket}`, Errno.ENOTEMPTY);
     }
     const applied = await apply.applyNow(entries);

@@ -704,7 +704,9 @@ test("a bucket is empty only if the log has no keys of it, and a new one of the 
   await write(drive, "key", 10n, "x");
   expect(await drive.removeBucket("bucket")).toMatchObject({ ok: false, error: { code: "NotEmpty" } });
   await drive.flush();
-  must(await drive.commit(keyOf("key"), DELETE, terms(20n))); // in doubt, and dropped with the bucket
+  must(await drive.commit(keyOf("key"), DELETE, terms(20n)));
+  expect(await drive.removeBucket("bucket")).toMatchObject({ ok: false, error: { code: "NotEmpty" } });
+  must(await drive.settle(keyOf("key"), 20n));
   must(await drive.removeBucket("bucket"));
   expect(await drive.commit(keyOf("late"), put(30n, "x"), terms(30n))).toMatchObject({
     ok: false,
