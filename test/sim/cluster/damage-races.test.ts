@@ -76,3 +76,13 @@ test("a version that is written while the drives are read is not taken for remai
   await at.get(3);
   at.expect("ok ok 2");
 });
+
+test("a put replaces the damage on two of five drives, which it needs for a spare shard", async () => {
+  const at = await Race.start({ nodes: 5 });
+  for (const node of [4, 5]) await flipBit(at, node);
+
+  await at.put(1);
+
+  await at.get(2);
+  at.expect("ok ok 2");
+});

@@ -163,13 +163,13 @@ function votesOf(plan: CommitPlan, responses: readonly (RoundResponse | null)[])
 /**
  * The drives that must overwrite their xl.meta for the write to succeed. A drive that cannot read its xl.meta of the
  * key refuses a put, because the read error may be transient and the put would make the loss permanent. It is overruled
- * only if the write would otherwise fail (ADR 0018).
+ * only if the write would otherwise fail (ADR 0018), because no encoding has a spare shard on the others.
  */
 function damagedNeeded(plan: CommitPlan, responses: readonly (RoundResponse | null)[]): ReadonlySet<number> {
   if (!responses.some(isDamaged)) return NO_POSITIONS;
 
   const damaged = new Set([...responses.keys()].filter((i) => isDamaged(responses[i])));
-  const isNeeded = evaluateCommit(votesOf(plan, responses), plan.quorums.quorum) !== "committed";
+  const isNeeded = evaluateCommit(votesOf(plan, responses), plan.quorums.fewest) !== "committed";
   return isNeeded ? damaged : NO_POSITIONS;
 }
 
