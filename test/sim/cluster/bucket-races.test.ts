@@ -79,3 +79,14 @@ test("a delete that nobody settles does not keep its bucket", async () => {
   const { catalog } = at.all.node(1).process as NodeProcess;
   expect(await at.all.time.finish(catalog.remove("bucket"))).toBe("gone");
 });
+
+test.each([0, 1])("a bucket is still listed after its removal has failed on set %d", async (failing) => {
+  const all = await SimulatedCluster.start(loadCodec(), 1, { ...FOUR, drivesEach: 2, sets: 2 });
+  const at = Object.assign(new Race(all), { set: () => all.store(1).pools.activeSets[failing] });
+  at.disturb(1, "removeBucket", [1, 2, 3, 4], REFUSED);
+  await all.time.finish((all.node(1).process as NodeProcess).catalog.remove("bucket").catch(String));
+
+  const { catalog } = all.node(2).process as NodeProcess;
+  expect(await all.time.finish(catalog.readCurrent("bucket"))).not.toBeNull();
+  expect(await all.time.finish(Array.fromAsync(catalog.list()))).toMatchObject([{ name: "bucket" }]);
+});
