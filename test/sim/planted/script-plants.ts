@@ -561,7 +561,7 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     file: RESOLVE,
     find: "Math.min(1, lacking.length)",
     replace: "lacking.length",
-    test: "after the loss of a machine does not come back",
+    test: "two replaced drives have stood in",
   },
   {
     name: "differing-pool-is-awaited",

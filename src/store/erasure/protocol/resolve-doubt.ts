@@ -236,7 +236,7 @@ async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Vot
   const lacking = replacedWhere((state) => lacksAll(state, doubt));
   const targets = replacedWhere((state) => mayYetTake(set, resolving, state));
 
-  // Only one drive stands in: W7 has one to spare, and the leftovers of a removal must not look like a lost version.
+  // Only one drive stands in, because W7 has only one to spare.
   const wanted = quorum - holders - Math.min(1, lacking.length);
   if (wanted > targets.length) return await rollBack(set, resolving);
 
