@@ -1,6 +1,12 @@
 /** Races beside an xl.meta that cannot be read (ADR 0018). */
-import { test } from "bun:test";
-import { DELAYED, key, LOST, Race, REFUSED } from "./race.ts";
+import { expect, test } from "bun:test";
+import { present } from "#base/core/assert.ts";
+import { readKey } from "#store/erasure/protocol/read-version.ts";
+import { danglingVersions } from "#store/erasure/repair/inspect-key.ts";
+import { quarantineVersions, replaceOn } from "#store/erasure/repair/quarantine-version.ts";
+import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
+import { decodedVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
+import { DELAYED, key, LOST, PATH, Race, REFUSED } from "./race.ts";
 
 /** A second call undoes the first. */
 async function flipBit(at: Race, node: number): Promise<void> {
@@ -85,4 +91,27 @@ test("a put replaces the damage on two of five drives, which it needs for a spar
 
   await at.get(2);
   at.expect("ok ok 2");
+});
+
+test("versions that share a data directory each keep it in quarantine", async () => {
+  const at = await Race.start({ isEmpty: true });
+  const { time } = at.all;
+  const set = at.set(1);
+  await at.run(at.clients.put({ node: 1, key }, 60_000));
+
+  // Only drive 1 keeps the version, and has a second one as MinIO makes it when it copies an object onto itself.
+  const { meta: bytes, stamp: prior } = present((await time.finish(readKey(set, PATH, true))).states[0], "a state");
+  const shared = XlMeta.decode(present(bytes, "its xl.meta"));
+  const original = decodedVersion(present(shared.find("null"), "the version"));
+  shared.setVersion({ ...original, versionId: set.resources.rng.uuid() });
+  for (const [position, drive] of set.drives.entries()) {
+    const meta = position === 0 ? shared : XlMeta.empty();
+    await time.finish(replaceOn(set, present(drive, "a drive"), PATH, { prior, meta, op: "", dataDirs: [] }));
+  }
+
+  const dangling = danglingVersions(set, await time.finish(readKey(set, PATH, true)));
+  expect(await time.finish(quarantineVersions(set, PATH, dangling, at.all.store(1).pools.locks))).toBe(2);
+
+  const files = at.all.node(1).disk.tree("/n1d1");
+  expect(files.filter((path) => path.endsWith("/data/part.1"))).toHaveLength(2);
 });

@@ -5,7 +5,6 @@
  */
 
 import type { ObjectPath } from "#store/storage/drive/drive.ts";
-import { decodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
 import type { MergedVersion } from "../protocol/merge-versions.ts";
 import { readKeyWaitingForAll } from "../protocol/read-version.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
@@ -79,12 +78,4 @@ export function danglingVersions(set: ErasureSet, reading: KeyReading): readonly
 /** True if the drive has an xl.meta that cannot be decoded. */
 function isUnreadable(reading: KeyReading, position: number): boolean {
   return reading.states[position]?.meta != null && reading.metas[position] == null;
-}
-
-/** The data directory that only this version uses; "" = none. */
-export function dataDirOfVersion(reading: KeyReading, position: number, versionId: string): string {
-  const meta = reading.metas[position];
-  const found = meta?.find(versionId);
-  if (found === undefined || meta == null || decodeVersion(found.body).type === 2) return "";
-  return meta.dataDirFreedBy(versionId);
 }

@@ -17,7 +17,7 @@ import type { KeyReading } from "../protocol/reconcile-key.ts";
 import { isInDoubt } from "../protocol/resolve-doubt.ts";
 import { type FolderPage, mergedPages } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { type Dangling, danglingVersions, dataDirOfVersion } from "./inspect-key.ts";
+import { type Dangling, danglingVersions } from "./inspect-key.ts";
 
 const ID = /^[\w-]+$/;
 const QUARANTINE: ObjectPath = { bucket: SYSTEM_BUCKET, path: `${SYSTEM_PATHS.sherd}/${QUARANTINE_FOLDER}` };
@@ -77,7 +77,7 @@ async function moveFrom(
       versionId: version.versionId,
       modTimeNs: version.modTimeNs,
       movedNs: set.resources.clock.nowNs(),
-      dataDir: dataDirOfVersion(reading, position, version.versionId),
+      dataDir: single.dataDirFreedBy(version.versionId),
       meta: single.encode(),
     });
     if (!quarantined.ok) throw quarantined.error;
