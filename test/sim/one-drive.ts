@@ -5,6 +5,7 @@ import type { CommitSink } from "#store/storage/commit/commit-sink.ts";
 import type { CommitLogSettings } from "#store/storage/commit/drive-log.ts";
 import type { Change, CommitTerms, Drive, DriveOutcome, ObjectPath, Stamp } from "#store/storage/drive/drive.ts";
 import { GroupSync } from "#store/storage/files/group-sync.ts";
+import type { IndexOptions } from "#store/storage/index/drive-index.ts";
 import { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { headerOf } from "#store/storage/xl-meta/xl-meta-header.ts";
@@ -27,6 +28,7 @@ export interface OpenOptions {
   readonly clock?: Clock;
   readonly log?: CommitLogSettings;
   readonly changes?: CommitSink;
+  readonly index?: IndexOptions;
   readonly warn?: (message: string) => void;
 }
 
@@ -41,6 +43,7 @@ export async function openDrive(disk: SimulatedDisk, options: OpenOptions = {}):
       clock: options.clock ?? new SimulatedClock(),
       groupSync: new GroupSync(disk, ROOT),
       log: options.log ?? SMALL_LOG,
+      index: options.index ?? null,
       ...(options.changes === undefined ? {} : { changes: options.changes }),
       warn: options.warn ?? ((message) => expectNoWarning(message)),
     }),

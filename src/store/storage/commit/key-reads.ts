@@ -120,7 +120,7 @@ export class KeyReads {
 
     // The segment may have been overwritten, or the key half applied.
     const isSame = overlay.get(name) === entry && (entry !== undefined || overlay.drops === drops);
-    return isSame || !copied.ok ? copied : good(-1);
+    return isSame ? copied : good(-1);
   }
 
   /** Like `readNow`, for a write. Reuses an xl.meta that was just read. */
@@ -163,12 +163,15 @@ export class KeyReads {
         if (missing !== null) return bad(missing);
 
         const meta = await images.read(entry.image);
-        if (!meta.ok) return meta;
-        const before = entry.doubt === null ? NOTHING : await images.read(entry.doubt.prev.image);
-        if (!before.ok) return before;
+        const before = entry.doubt === null || !meta.ok ? NOTHING : await images.read(entry.doubt.prev.image);
 
+        // The read waits for the disk, the key is applied or changed, and a checkpoint frees its record. The segment
+        // may be overwritten then and the image's file removed, so neither the bytes nor an error count.
         const now = overlay.get(name);
-        if (now !== entry && now?.placed !== entry.placed) continue; // its segment may have been overwritten
+        if (now !== entry && now?.placed !== entry.placed) continue;
+
+        if (!meta.ok) return meta;
+        if (!before.ok) return before;
         return good(this.shown(name, entry, meta.value, before.value));
       }
 
