@@ -61,6 +61,23 @@ test("a listing does not apply a removal to the put that has followed it", async
   expect(await tagAt(drive, "key")).toBe("new");
 });
 
+test("a deleted key stays deleted if the power fails while its bucket is removed", async () => {
+  const disk = simulatedDisk();
+  const drive = await openDrive(disk);
+  must(await drive.makeBucket("bucket"));
+  await write(drive, "key", 10n, "old");
+  await drive.flush();
+  await erase(drive, "key", 11n);
+
+  const cuts: SimulatedDisk[] = [];
+  disk.beforeMutation = () => {
+    for (let seed = 1; seed <= 8; seed++) cuts.push(disk.afterCrash(seed, "any"));
+  };
+  must(await drive.removeBucket("bucket"));
+
+  for (const cut of cuts) expect(await tagAt(await openDrive(cut), "key")).toBeNull();
+});
+
 const KEYS = ["a", "a/b", "a/b/c", "d/e"];
 /** The second size fills the log soon, and the third is too large for a record. */
 const SIZES = [0, 1_500, 3_000];

@@ -400,6 +400,10 @@ export class LocalDrive implements Drive {
     if (left === 0 || left === Errno.ENOENT) left = await this.removeEmptyBelow(this.files.bucketDirectory(bucket));
     if (left !== 0) return bad(await this.removalError(bucket, left));
 
+    // A key is unlinked, the record below voids its delete, and the power fails. Without a sync the key would be back.
+    const unsynced = await this.groupSync.sync();
+    if (unsynced !== 0) return this.files.outcome("sync", unsynced);
+
     // Invalidates the log's records of the bucket's keys, so that a new bucket with the same name starts empty.
     const dropped = await log.appendUrgent({ type: "dropBucket", bucket }, ({ sequence }) => {
       for (const entry of overlay.inBucket(bucket)) overlay.drop(entry);
