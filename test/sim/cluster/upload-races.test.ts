@@ -91,7 +91,7 @@ test("a drive does not take the directory of an earlier Complete for that of a r
   at.disturb(2, "commit", [4], UNANSWERED);
   await at.run(completeUpload(pools, upload).catch(String));
 
-  // A reader that cannot reach drive 4 rolls drive 3 forward, which fails.
+  // A reader that cannot reach drive 4 rolls drive 3 forward.
   const reach = at.disturb(3, "all", [4], REFUSED);
   await time.finish(getBytes(at.all.store(3).pools, key).catch(String));
   await reach();
@@ -230,5 +230,35 @@ test("a deferred cleanup keeps the directory that a heal has brought again", asy
 
   at.disturb(4, "readFrames", [1, 2], REFUSED);
   const content = await time.finish(getBytes(at.all.store(4).pools, key));
+  expect(Bun.deepEquals(content, Buffer.concat([SECOND, SECOND]))).toBe(true);
+});
+
+test("a Complete does not stay in doubt for a drive that has the directory of an earlier one", async () => {
+  const at = await Race.start({ isEmpty: true });
+  const { time } = at.all;
+  const first = at.all.store(1).pools;
+  const upload = { key, id: await time.finish(beginUpload(first, key)) };
+  for (const number of [1, 2]) await time.finish(sendPart(first, upload, number, FIRST));
+
+  at.disturb(1, "removeUpload", DRIVES, LOST);
+  await at.run(completeUpload(first, upload));
+
+  // Drive 3 misses an overwrite and the second Complete.
+  const { pools } = at.all.store(2);
+  at.disturb(2, "commit", [3], REFUSED);
+  await at.put(2);
+  for (const number of [1, 2]) await time.finish(sendPart(pools, upload, number, SECOND));
+
+  // Drive 4 cannot show that it has missed the Complete too.
+  at.disturb(2, "commit", [4], LOST);
+  await at.run(completeUpload(pools, upload).catch(String));
+  await time.finish(at.all.store(4).flush());
+  at.all.node(4).disk.damage(`/n4d1/bucket/${key}/xl.meta`, 40);
+
+  await time.finish(at.all.store(3).pools.readVersion("bucket", key));
+  await time.pass(500);
+
+  at.disturb(3, "readFrames", [1], REFUSED);
+  const content = await time.finish(getBytes(at.all.store(3).pools, key));
   expect(Bun.deepEquals(content, Buffer.concat([SECOND, SECOND]))).toBe(true);
 });

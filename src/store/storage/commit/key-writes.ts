@@ -606,7 +606,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const unprepared = isPrepared ? null : await this.prepare(key, newDirs);
     if (unprepared !== null) return bad(unprepared);
 
-    const occupied = mayReuseDirectory(change, terms) ? await this.refusalIfOccupied(key, newDirs) : null;
+    const occupied = mayReuseDirectory(change, terms) ? await this.vacate(key, newDirs, terms) : null;
     if (occupied !== null) return bad(occupied);
 
     const now = this.images.now(key, applied, state);
@@ -646,12 +646,28 @@ export class KeyWrites extends KeyReads implements LocalAccess {
   /**
    * An upload is completed twice, and this drive still has the first directory. The move of the second fails after its
    * record, and the source is removed. A retry or a replay would then take the old shards for the new ones.
+   *
+   * So a commit is refused. A roll-forward removes the directory, as the next heal would: half of the drives have taken
+   * the change, so they had none of that name, and no committed version uses it.
    */
-  private async refusalIfOccupied(key: ObjectPath, newDirs: readonly NewDirectory[]): Promise<DriveError | null> {
-    const { files } = this.parts;
+  private async vacate(
+    key: ObjectPath,
+    newDirs: readonly NewDirectory[],
+    { basis }: Decided["terms"],
+  ): Promise<DriveError | null> {
+    const { files, groupSync } = this.parts;
     for (const { name } of newDirs) {
       const { error } = await files.disk.run([step.stat(`${files.objectDirectory(key)}/${name}`)], true);
-      if (error === 0) return new DriveError("Denied", `${files.endpoint}: ${nameOf(key)} already has data in ${name}`);
+      if (error !== 0) continue;
+      if (basis !== UNKNOWN_BASIS) {
+        return new DriveError("Denied", `${files.endpoint}: ${nameOf(key)} already has data in ${name}`);
+      }
+
+      const gone = await files.discardDirectory(key, name);
+      if (!gone.ok) return gone.error;
+
+      const unsynced = await groupSync.sync();
+      if (unsynced !== 0) return files.error("sync", unsynced);
     }
     return null;
   }
