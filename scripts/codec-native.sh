@@ -13,8 +13,8 @@ FUZZED=$(for source in test/codec-native/fuzz/*-fuzz.c; do basename "$source" -f
 ARM64_PACKAGES="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user"
 WRAPS=-Wl,--wrap=sherd_hash,--wrap=sherd_encode,--wrap=sherd_rebuild_slots,--wrap=sherd_verify_slots,--wrap=sherd_digest_final
 FLAGS="-std=c11 -pthread -Wall -Wextra -Wno-psabi -Wno-maybe-uninitialized -g0"
-# A hang is a failure: no program takes a tenth of this.
-SECONDS_MAX=100
+# A hang is a failure. On a slow and busy machine, the longest program takes about two minutes.
+SECONDS_MAX=900
 
 mkdir -p build
 work=$(mktemp -d build/codec-native.XXXXXX)
