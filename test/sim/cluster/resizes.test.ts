@@ -27,6 +27,10 @@ test.each(IS_DEEP ? seedsToRun("CLUSTER", 24) : [ONE_TO_FOUR_NODES])(
   600_000,
 );
 
+test("seed 7300015: a removal in a large xl.meta outlasts a power cut", async () => {
+  expect(await failureOf(7_300_015)).toBe("");
+});
+
 function before(resize: Resize): Promise<ServerCluster> {
   return ServerCluster.before(codec, 1, resize, { inlineBytesMax: 4096 });
 }

@@ -23,7 +23,7 @@ const READS_AT_ONCE = 64;
 /** Errors of a move that leave nothing to redo: the bucket is gone, or the target exists. */
 const SUPERSEDED: readonly number[] = [Errno.ENOENT, Errno.EEXIST, Errno.ENOTEMPTY];
 const ABSENT = 0n;
-/** Placeholder for a state that was only in the directory tree, so the log has no fingerprint of it. */
+/** Placeholder for a state that is only in the directory tree or in a file of its own, and so has no fingerprint. */
 const UNLOGGED = 2n;
 
 interface Bring {
@@ -219,7 +219,7 @@ export class LogRecovery {
     for (const state of [image, prev]) {
       if (state === null) known.add(ABSENT);
       else if (state.kind === "bytes") known.add(fingerprint(state.bytes));
-      else if (state.kind === "before" && !isLogged) known.add(UNLOGGED);
+      else if (state.kind === "file" || !isLogged) known.add(UNLOGGED);
     }
   }
 

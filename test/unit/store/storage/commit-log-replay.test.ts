@@ -203,6 +203,19 @@ test("writes in doubt, promises and fences survive a crash, and rolled-back chan
   expect(must(await again.read(keyOf("doubt"))).prev).toBeNull();
 });
 
+test.each([0, 3_000])("an unchanged xl.meta of %d bytes is not taken for another program's", async (bytes) => {
+  const { disk, drive } = await opened();
+  await write(drive, "key", 10n, "old", bytes);
+  await drive.flush();
+  await write(drive, "key", 20n, "new", bytes);
+
+  const crashed = disk.fork(2);
+  await crashed.run([step.rename(`${ROOT}/.minio.sys/tmp`, `${ROOT}/.minio.sys/tmp-old`)]);
+
+  // The warning about a conflict would throw.
+  expect(await tagAt(await openDrive(crashed), "key")).toBe("new");
+});
+
 test("a key that another program changed keeps the newer version, and a warning is logged", async () => {
   const { disk, drive } = await opened();
   for (const path of ["same", "newer", "older", "applied"]) await write(drive, path, 10n, "first");
