@@ -242,7 +242,7 @@ export class Pools implements Store {
     // Data of deleted versions are removed when the delete is settled. Readers do not keep an empty bucket alive.
     await this.background.finished(bucket, SETTLED_MS, (this.activeSets[0] as ErasureSet).clock);
 
-    // The first set lists the buckets, so it comes last. A removal that ends halfway then hides no bucket.
+    // The first set lists the buckets, so it comes last. A failure on another set then leaves it listed.
     for (const set of this.activeSets.toReversed()) {
       const needed = majorityOf(set.size);
       const call = (drive: Drive): Promise<DriveOutcome<void>> => drive.removeBucket(bucket, stamp);
