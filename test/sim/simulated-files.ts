@@ -17,6 +17,7 @@ export type CrashOrder =
   | "any";
 
 export interface Node {
+  /** The inode number. It survives a crash, or the drive would take itself for a copy. */
   readonly id: number;
   readonly isDirectory: boolean;
   /** The entries of a directory. */
@@ -67,17 +68,17 @@ export class SimulatedFiles {
     this.root = this.node(true);
   }
 
-  private node(isDirectory: boolean): Node {
+  private node(isDirectory: boolean, id = this.nextId++): Node {
     const none = new Uint8Array(0);
     return {
-      id: this.nextId++,
+      id,
       isDirectory,
       entries: new Map(),
       durableEntries: new Map(),
       bytes: none,
       durableBytes: none,
       pending: [],
-      mtimeNs: BigInt(this.nextId),
+      mtimeNs: BigInt(id + 1),
       links: 0,
     };
   }
@@ -259,6 +260,7 @@ export class SimulatedFiles {
         ? this.journal.slice(0, Math.floor(rng.next() * (this.journal.length + 1)))
         : this.journal.filter(() => rng.next() < 0.5);
     const after = new SimulatedFiles(this.device);
+    after.nextId = this.nextId;
     const view = new Map<Node, Map<string, Node>>();
     const entriesOf = (dir: Node): Map<string, Node> => {
       let entries = view.get(dir);
@@ -283,7 +285,7 @@ export class SimulatedFiles {
       }
       for (const [name, child] of entriesOf(node)) {
         const known = copies.get(child);
-        const twin = known ?? after.node(child.isDirectory);
+        const twin = known ?? after.node(child.isDirectory, child.id);
         into.entries.set(name, twin);
         into.durableEntries.set(name, twin);
         if (known === undefined) copy(child, twin);
