@@ -4,6 +4,7 @@ import type { Rng } from "#base/sys/rng.ts";
 import { TreeWrites } from "#store/storage/commit/tree-writes.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
+import { CommitLog } from "#store/storage/log/commit-log.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { DELETE, erase, keyOf, must, openDrive, put, simulatedDisk, tagAt, terms, write } from "../one-drive.ts";
 import { HastyClock, seededRng, seedsToRun } from "../seeded.ts";
@@ -76,6 +77,35 @@ test("a deleted key stays deleted if the power fails while its bucket is removed
   must(await drive.removeBucket("bucket"));
 
   for (const cut of cuts) expect(await tagAt(await openDrive(cut), "key")).toBeNull();
+});
+
+const APPLIED_EARLY = [
+  { name: "put", wanted: put(12n, "new"), tag: "new" },
+  { name: "removal", wanted: DELETE, tag: null },
+];
+
+test.each(APPLIED_EARLY)("a $name that is applied before its settle is logged is not in doubt", async (change) => {
+  const disk = simulatedDisk();
+  const drive = await openDrive(disk);
+  must(await drive.makeBucket("bucket"));
+
+  // The other key stays in doubt, so the checkpoint comes to lie between the two changes.
+  await write(drive, "key", 10n, "old");
+  must(await drive.commit(keyOf("other"), put(11n, "other"), terms(11n)));
+  must(await drive.commit(keyOf("key"), change.wanted, terms(12n)));
+
+  // As when the settle arrives after the pass has flushed the log.
+  using _flush = spyOn(CommitLog.prototype, "flush").mockReturnValue();
+  must(await drive.settle(keyOf("key"), 12n));
+  await drive.flush();
+
+  const restarted = await openDrive(disk.afterCrash(1, "ordered"));
+  expect(must(await restarted.doubts(null))).toEqual([keyOf("other")]);
+  expect(await tagAt(restarted, "key")).toBe(change.tag);
+
+  // As after a later checkpoint, the floor stands for the forgotten stamp.
+  const { promised } = must(await restarted.read(keyOf("key")));
+  expect(promised).toBeGreaterThan(12n);
 });
 
 const KEYS = ["a", "a/b", "a/b/c", "d/e"];

@@ -226,6 +226,7 @@ export class LogRecovery {
   /** Called after the last record: redoes the moves if the drive may be written, and checks for conflicts. */
   async finish(isReadOnly: boolean): Promise<DriveError | null> {
     if (this.parts.isCopy) await this.dropWithoutData();
+    await this.dropApplied();
 
     const failed = isReadOnly ? null : await this.redoMoves();
     if (failed !== null || !this.parts.isForeign) return failed;
@@ -235,6 +236,26 @@ export class LogRecovery {
       await Promise.all(entries.slice(at, at + READS_AT_ONCE).map((entry) => this.compare(entry)));
     }
     return null;
+  }
+
+  /**
+   * A change is settled and applied. A checkpoint frees the record of the previous state, and a crash loses the settle.
+   * Left in doubt, the change would seem to change nothing, so no drive could confirm it, and a rollback would remove
+   * its data. It is forgotten as by a later checkpoint, since in a repaired log an equal file proves no settle.
+   */
+  private async dropApplied(): Promise<void> {
+    const { overlay, memory, images } = this.parts;
+    for (const entry of [...overlay.doubts()]) {
+      if (entry.doubt?.prev.image?.kind !== "tree") continue;
+
+      const inTree = await images.read(entry.doubt.prev.image);
+      const logged = await images.read(entry.image);
+      if (!inTree.ok || !logged.ok || fingerprint(inTree.value) !== fingerprint(logged.value)) continue;
+
+      this.markSettled(entry, entry.doubt);
+      overlay.drop(entry);
+      memory.forget(entry.name);
+    }
   }
 
   /**
@@ -341,7 +362,7 @@ export class LogRecovery {
     if (!tree.ok) return;
 
     const known = this.known.get(entry.name);
-    if (known === undefined || known.has(tree.value === null ? ABSENT : fingerprint(tree.value))) return;
+    if (known === undefined || known.has(fingerprint(tree.value))) return;
     if (known.has(UNLOGGED) && tree.value !== null && isReadable(tree.value) && stampOf(tree.value) <= entry.stamp) {
       return;
     }
@@ -382,6 +403,6 @@ function stagedName(from: string): string {
   return parts[2] as string;
 }
 
-function fingerprint(meta: Uint8Array): bigint {
-  return (Bun.hash.xxHash64(meta) as bigint) | 1n;
+function fingerprint(meta: Uint8Array | null): bigint {
+  return meta === null ? ABSENT : (Bun.hash.xxHash64(meta) as bigint) | 1n;
 }

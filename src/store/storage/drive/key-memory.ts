@@ -50,10 +50,18 @@ export class KeyMemory {
     keysMax = REMEMBERED_MAX,
   ) {
     const capacity = Math.min(Math.max(keysMax, REMEMBERED_MIN), REMEMBERED_MAX);
-    this.keys = new Generations<Memory>(capacity, (forgotten) => {
-      for (const { promised, last } of forgotten.values()) this.floor = later(this.floor, later(promised, last));
-      if (forgotten.size > 0) this.floor += 1n;
-    });
+    this.keys = new Generations<Memory>(capacity, (evicted) => this.raiseFloorAbove([...evicted.values()]));
+  }
+
+  /** Evicts one key. */
+  forget(name: string): void {
+    this.raiseFloorAbove([this.of(name)]);
+    this.keys.delete(name);
+  }
+
+  private raiseFloorAbove(forgotten: readonly Memory[]): void {
+    for (const { promised, last } of forgotten) this.floor = later(this.floor, later(promised, last));
+    if (forgotten.length > 0) this.floor += 1n;
   }
 
   /** The floor for a checkpoint, which lets a restart forget all keys. It stays 0 on a drive that was never written. */
