@@ -2,6 +2,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
 import { present } from "#base/core/assert.ts";
+import { Errno, Op } from "#base/sys/disk.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
 import type { UploadLocation } from "#store/erasure/repair/upload-parts.ts";
 import { KeyWrites } from "#store/storage/commit/key-writes.ts";
@@ -72,7 +73,9 @@ test("a heal stores no shard that it has made of two attempts", async () => {
   expect(Bun.deepEquals(content, Buffer.concat([FIRST, FIRST]))).toBe(true);
 });
 
-test("a drive does not take the directory of an earlier Complete for that of a roll-forward", async () => {
+const STAT_ERRNOS = [0, Errno.EIO, Errno.EACCES];
+
+test.each(STAT_ERRNOS)("a roll-forward does not use the directory of an earlier Complete, errno %d", async (errno) => {
   const at = await Race.start({ isEmpty: true });
   const { time } = at.all;
   const first = at.all.store(1).pools;
@@ -93,7 +96,10 @@ test("a drive does not take the directory of an earlier Complete for that of a r
 
   // A reader that cannot reach drive 4 rolls drive 3 forward.
   const reach = at.disturb(3, "all", [4], REFUSED);
+  const fault = { prefix: `/n3d1/bucket/${key}`, ops: [Op.stat], effect: errno };
+  const lift = errno === 0 ? null : at.all.node(3).disk.fail(fault);
   await time.finish(getBytes(at.all.store(3).pools, key).catch(String));
+  lift?.();
   await reach();
 
   at.all.node(3).kill();

@@ -658,7 +658,8 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const { files, groupSync } = this.parts;
     for (const { name } of newDirs) {
       const { error } = await files.disk.run([step.stat(`${files.objectDirectory(key)}/${name}`)], true);
-      if (error !== 0) continue;
+      if (error === Errno.ENOENT || error === Errno.ENOTDIR) continue;
+      if (error !== 0) return new DriveError("Denied", files.error(`stat ${nameOf(key)}/${name}`, error).message);
       if (basis !== UNKNOWN_BASIS) {
         return new DriveError("Denied", `${files.endpoint}: ${nameOf(key)} already has data in ${name}`);
       }
