@@ -1,11 +1,11 @@
-/** A large upload to other nodes has several appends in flight, as far as memory and the drives allow. */
+/** The round trips of requests. A large upload has several appends in flight, as far as memory and the drives allow. */
 import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { loadCodec } from "#base/codec/native.ts";
 import { present } from "#base/core/assert.ts";
 import { Op } from "#base/sys/disk.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
-import { getBytes, putBytes } from "../simulated-store.ts";
+import { deleteKey, getBytes, putBytes, tagKey } from "../simulated-store.ts";
 import { WiredCluster, type WiredNode } from "./wired-cluster.ts";
 
 const MIB = 1024 * 1024;
@@ -29,8 +29,31 @@ async function scene() {
   const isStored = async (body: Buffer): Promise<boolean> =>
     (await time.finish(getBytes(pools, "key")))?.equals(body) === true;
 
-  return { time, set, blocks: set.resources.blocks, peer: nodes[2] as WiredNode, put, isStored };
+  return { time, pools, set, blocks: set.resources.blocks, peer: nodes[2] as WiredNode, put, isStored };
 }
+
+test("small requests wait for no more round trips than the fast path has", async () => {
+  const { time, pools } = await scene();
+  const small = BODY.subarray(0, 4096);
+
+  const roundTripsOf = async (request: Promise<unknown>): Promise<number> => {
+    const beganMs = time.now;
+    await time.finish(request);
+    const tookMs = time.now - beganMs;
+
+    await time.pass(100); // for the settle and the release of the lock
+    return tookMs / ROUND_TRIP_MS;
+  };
+
+  expect({
+    put: await roundTripsOf(putBytes(pools, "key", small)),
+    overwrite: await roundTripsOf(putBytes(pools, "key", small)),
+    get: await roundTripsOf(getBytes(pools, "key")),
+    patch: await roundTripsOf(tagKey(pools, "key", "tag")),
+    remove: await roundTripsOf(deleteKey(pools, "key")),
+    miss: await roundTripsOf(getBytes(pools, "key")),
+  }).toEqual({ put: 1, overwrite: 1, get: 1, patch: 2, remove: 2, miss: 2 });
+});
 
 test("an upload moves 4 MiB or more in a round trip, beside those to open, close and commit", async () => {
   const { put, isStored } = await scene();
