@@ -55,10 +55,7 @@ export async function cutEverywhere(
   open: Opener = openRight,
 ): Promise<{ readonly steps: number; readonly wrong: readonly string[] }> {
   const wrong: string[] = [];
-  const start = SimulatedDisk.create(codec, 1, [ROOT]);
-  const first = await openRight(start, 1);
-  must(await first.makeBucket("bucket"));
-  await history.prepare(first);
+  const start = await preparedDisk(history);
   for (let step = 0; step < STEPS_MAX; step++) {
     const disk = start.fork(step + 1);
     const drive = await open(disk, step + 2);
@@ -75,6 +72,48 @@ export async function cutEverywhere(
     if (ended) return { steps: step, wrong };
   }
   throw new Error(`the history has more than ${STEPS_MAX} steps`);
+}
+
+/**
+ * Cuts the power after `history`, and fails each step of the next start in turn. That start may give up, but the one
+ * after it must find all that was acknowledged. Returns the violations.
+ */
+export async function failRecoveryEverywhere(history: History, errno: number, seed: number): Promise<string[]> {
+  const disk = (await preparedDisk(history)).fork(seed);
+  const responded = new Set<string>();
+  await history.run(await openRight(disk, 2), (what) => responded.add(what));
+
+  const wrong: string[] = [];
+  const steps = await stepsOfStart(disk.afterCrash(seed, "any"));
+  for (let skip = 0; skip < steps; skip++) {
+    const cut = disk.afterCrash(seed, "any");
+    cut.fail({ prefix: ROOT, effect: errno, skip, times: 1 });
+    await openRight(cut, 3).catch(() => null);
+
+    const found = await checked(history, responded, () => openRight(cut.afterCrash(skip, "any"), 4));
+    wrong.push(...found.map((what) => `step ${skip} fails: ${what}`));
+  }
+  return wrong;
+}
+
+async function stepsOfStart(disk: SimulatedDisk): Promise<number> {
+  let steps = 0;
+  const count = (): Promise<void> => {
+    steps++;
+    return Promise.resolve();
+  };
+
+  disk.fail({ prefix: ROOT, effect: count });
+  await openRight(disk, 3);
+  return steps;
+}
+
+async function preparedDisk(history: History): Promise<SimulatedDisk> {
+  const disk = SimulatedDisk.create(codec, 1, [ROOT]);
+  const drive = await openRight(disk, 1);
+  must(await drive.makeBucket("bucket"));
+  await history.prepare(drive);
+  return disk;
 }
 
 /** A drive that does not open, or bytes that do not decode, are wrong too. */

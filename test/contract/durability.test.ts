@@ -4,13 +4,14 @@
  * order of fsyncs.
  */
 import { describe, expect, test } from "bun:test";
+import { Errno } from "#base/sys/disk.ts";
 import type { Change, Drive } from "#store/storage/drive/drive.ts";
 import { GroupSync } from "#store/storage/files/group-sync.ts";
 import { decodePartMeta, encodePartMeta } from "#store/storage/xl-meta/part-meta.ts";
 import { IS_DEEP } from "../sim/depth.ts";
 import type { CrashOrder } from "../sim/simulated-files.ts";
 import { commit, frame, KEY, put, remove, settled, shardFile, shown, stage, tags } from "./changes.ts";
-import { cutEverywhere, type History, openerWith, ROOT } from "./crash-points.ts";
+import { cutEverywhere, failRecoveryEverywhere, type History, openerWith, ROOT } from "./crash-points.ts";
 import { must } from "./drive-makers.ts";
 
 const D1 = "d1111111-1111-4111-8111-111111111111";
@@ -228,6 +229,14 @@ describe("a power cut at any step", () => {
         expect(wrong.slice(0, 5)).toEqual([]);
         expect(steps).toBeGreaterThan(1); // an inline commit is one write and one sync
       });
+});
+
+const ERRNOS = IS_DEEP ? [Errno.EIO, Errno.EACCES, Errno.EMFILE, Errno.ENOSPC, Errno.EROFS] : [Errno.EIO];
+
+describe.each(ERRNOS)("errno %d at any step of the start after a power cut", (errno) => {
+  test.each(Object.entries(HISTORIES))("%s", async (_, history) => {
+    for (const seed of [1, 2, 3]) expect(await failRecoveryEverywhere(history, errno, seed)).toEqual([]);
+  });
 });
 
 /** An fsync that returns without effect if `skips` says so for its number in the process, counted from 0. */

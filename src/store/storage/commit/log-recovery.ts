@@ -289,7 +289,8 @@ export class LogRecovery {
   private async redoMoves(): Promise<DriveError | null> {
     const { files, warn } = this.parts;
     const staged = await files.readDirectory(`${files.root}/${SYSTEM_BUCKET}/tmp`);
-    const there = new Set(staged.ok ? staged.value.map((entry) => entry.name) : []);
+    // The listing only saves a stat for each record. One that has failed shows nothing to be absent.
+    const there = staged.ok ? new Set(staged.value.map((entry) => entry.name)) : null;
     const lastMoveIn = this.lastMovesIn();
     const rolledBack = new Set(this.moves.flatMap((move) => (move.kind === "rollBack" ? move.doubt.newDirs : [])));
 
@@ -300,7 +301,7 @@ export class LogRecovery {
 
       if (move.kind === "bring") {
         for (const dir of move.dirs.filter(({ name }) => isDue(name))) {
-          if (dir.keepParts === null && !there.has(stagedName(dir.from))) continue;
+          if (dir.keepParts === null && there?.has(stagedName(dir.from)) === false) continue;
           const { error } = await files.disk.run([step.stat(`${files.root}/${dir.from}`)], true);
           if (error === Errno.ENOENT) continue; // it has been moved already
 
