@@ -7,7 +7,7 @@
  */
 import { expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
-import { step } from "#base/sys/disk.ts";
+import { Errno, Op, step } from "#base/sys/disk.ts";
 import { type Machine, newMachine, startNode, untilDrained } from "./resizing-node.ts";
 import { seedsToRun } from "./seeded.ts";
 import type { SimulatedDisk } from "./simulated-disk.ts";
@@ -104,3 +104,40 @@ test.each(seedsToRun("CRASH", 1).flatMap((seed) => RESIZES.map((resize) => [resi
   },
   600_000,
 );
+
+test.each(["stat", "readdir"] as const)("a drive whose last renames meet a failed %s is not formatted", async (op) => {
+  const machine = newMachine(codec, 1, mounts(4));
+  const { disk, time } = machine;
+  const resize = RESIZES[1] as Resize;
+  const prefix = "/d2/.sherd-resize/rising";
+
+  const resume = disk.fail({ prefix, ops: [Op.readdir], effect: Errno.EIO });
+  await recorded(machine, resize, 1);
+  resume();
+
+  const lift = disk.fail({ prefix, ops: [Op[op]], effect: Errno.EIO });
+  const { close } = await time.finish(startNode(machine, resize.to));
+  await time.finish(close());
+  lift();
+
+  await time.finish(check(machine, resize, op));
+});
+
+test("no new store is made over the folder of a resize that cannot be read", async () => {
+  const machine = newMachine(codec, 1, mounts(4));
+  const { disk, time } = machine;
+  const resize = { from: "/d{1...2}", to: "/d1", drives: 1, isTurnedBack: false };
+  const fault = { prefix: "/d1/.sherd-resize/rising", ops: [Op.readdir], effect: Errno.EIO };
+
+  const resume = disk.fail(fault);
+  await recorded(machine, resize, 1);
+  resume();
+
+  const lift = disk.fail({ ...fault, ops: [Op.stat, Op.readFile] });
+  const starting = startNode(machine, resize.to).then(({ close }) => close());
+  const refusal = await time.finish(starting.catch(String));
+  lift();
+
+  await time.finish(check(machine, resize, "readable again"));
+  expect(refusal).toContain("a resize that has not been finished");
+});

@@ -3,14 +3,17 @@
  * existing drive above or below a new one suggests that the operator meant another directory. The inner slot of a
  * resize is the one exception.
  */
-import { step } from "#base/sys/disk.ts";
+import { Errno, step } from "#base/sys/disk.ts";
 import { driveOf, innerSlotOf, RESIZE_FOLDER, risingSlotOf, SYSTEM_BUCKET } from "../drive/paths.ts";
 import { namesIn, parentOf, type SlotFolder } from "./drive-root.ts";
 
 /** Why no new drive can be made at a path; null = it can. */
 export async function nestingOf({ disk, path }: Pick<SlotFolder, "disk" | "path">): Promise<string | null> {
-  const isDrive = async (folder: string): Promise<boolean> =>
-    (await disk.run([step.stat(`${folder}/${SYSTEM_BUCKET}/format.json`)])).error === 0;
+  const statFormat = async (folder: string): Promise<number> =>
+    (await disk.run([step.stat(`${folder}/${SYSTEM_BUCKET}/format.json`)])).error;
+  const isDrive = async (folder: string): Promise<boolean> => (await statFormat(folder)) === 0;
+  // A slot that cannot be read may hold the whole store.
+  const mayBeSlot = async (folder: string): Promise<boolean> => (await statFormat(folder)) !== Errno.ENOENT;
 
   for (let above = driveOf(path); above !== "/"; ) {
     above = parentOf(above);
@@ -18,7 +21,7 @@ export async function nestingOf({ disk, path }: Pick<SlotFolder, "disk" | "path"
   }
 
   for (const name of (await namesIn(disk, path)) ?? []) {
-    if (name === RESIZE_FOLDER && ((await isDrive(innerSlotOf(path))) || (await isDrive(risingSlotOf(path))))) {
+    if (name === RESIZE_FOLDER && ((await mayBeSlot(innerSlotOf(path))) || (await mayBeSlot(risingSlotOf(path))))) {
       return `it has objects in ${path}/${name}, from a resize that has not been finished`;
     }
     if (await isDrive(`${path}/${name}`)) {

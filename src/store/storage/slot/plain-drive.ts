@@ -64,7 +64,8 @@ export class PlainDrive {
   private async resumeRising(): Promise<void> {
     const rising = risingSlotOf(this.root);
     const { error } = await this.disk.run([step.stat(rising)]);
-    if (error !== 0) return;
+    if (error === Errno.ENOENT || error === Errno.ENOTDIR) return;
+    if (error !== 0) throw this.files.error(rising, error);
 
     // Either only the empty folder is left, or the root was taken for a replaced drive and is being rebuilt.
     const outer = await this.poolAt(this.root);

@@ -11,7 +11,7 @@ import type { Clock } from "#base/sys/clock.ts";
 import { type DriveDisk, Ignore, type Step, step } from "#base/sys/disk.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import { type CommitLogSettings, LOG_DEFAULTS } from "../commit/drive-log.ts";
-import { SYSTEM_BUCKET } from "../drive/paths.ts";
+import { risingSlotOf, SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { GroupSyncs } from "../files/group-syncs.ts";
 import type { IndexOptions } from "../index/drive-index.ts";
 import { driveLevelRefusal, type FoundLevel, readLevel } from "../local/drive-level.ts";
@@ -182,6 +182,10 @@ async function takeReplacement(deps: DriveDeps, found: Root, format: DriveFormat
 
   const refusal = outerRefusal(found, format) ?? (await emptyFault(deps, found, pool));
   if (refusal !== null) return unused(refusal);
+
+  // The last renames of a resize have failed. Once the root has a format, their retry would discard the drive's data.
+  const rising = await inspectRoot({ ...found, path: risingSlotOf(found.path) });
+  if (rising.reading.kind !== "unformatted") return unused("it still has the folders of a resize");
 
   // A drive that has lost only its format.json still has the commit log of its level.
   const ofLevel = levelFault(deps, await readLevel(found.disk, found.path));
