@@ -1,7 +1,7 @@
 /** Drives go offline and return under writes. Hint replay alone brings them up to date. */
 import { expect, test } from "bun:test";
 import { processLocks } from "#base/core/process-locks.ts";
-import { Errno, step } from "#base/sys/disk.ts";
+import { Errno, Op, step } from "#base/sys/disk.ts";
 import { readKey } from "#store/erasure/protocol/read-version.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
 import type { ComparisonJob } from "#store/heal/comparison.ts";
@@ -101,6 +101,22 @@ test("hints survive a clean stop, and the next process replays them", async () =
     keysWithHints: hinted,
     comparesAll: false,
   });
+  await again.replay.round(signal);
+  expect(await unlike(again, model.keys())).toEqual([]);
+});
+
+test("a drive whose hints cannot be listed is compared instead", async () => {
+  const disk = SimulatedDisk.create(codec, 5, DRIVES);
+  const store = await open(disk, 5);
+  await store.pools.makeBucket("bucket");
+  const model = await workWithout(disk, store, 5);
+  await store.hintStore.close();
+
+  const next = disk.fork(5);
+  const fault = { ops: [Op.readdir], effect: Errno.EMFILE, times: 1 };
+  for (const root of DRIVES) next.fail({ ...fault, prefix: `${root}/.minio.sys/sherd/debt/1` });
+
+  const again = await open(next, 6);
   await again.replay.round(signal);
   expect(await unlike(again, model.keys())).toEqual([]);
 });

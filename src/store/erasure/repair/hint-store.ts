@@ -471,10 +471,10 @@ export class HintStore implements HintSink {
     await Promise.all(removals);
   }
 
-  /** False: a note is corrupt, or says that the hints are incomplete. */
+  /** False: a note is unreadable or corrupt, or says that the hints are incomplete. */
   private async adoptNotes(drive: Drive, folder: string, position: number): Promise<boolean> {
     const names = await drive.maintenance.noteNames(`${folder}/${position}`);
-    let isAll = true;
+    let isAll = !isDiskError(names);
     for (const name of names.ok ? names.value : []) {
       const note = /^\d{1,12}$/.test(name) ? await drive.maintenance.readNote(`${folder}/${position}/${name}`) : null;
       if (note === null || this.queues[position]?.adopt(textOfNote(note)) !== true) isAll = false;
@@ -489,7 +489,9 @@ export class HintStore implements HintSink {
       if (listing?.ok === true && !listing.value.includes(String(position))) continue;
 
       const names = await drive?.maintenance.noteNames(`${this.folder}/${position}`);
+      if (names !== undefined && isDiskError(names)) this.comparesAll = true;
       if (drive === null || names?.ok !== true) continue;
+
       for (const name of names.value) {
         if (name === INCOMPLETE) {
           queue.isIncomplete = true;
@@ -643,4 +645,9 @@ function runsSeenIn(note: DriveOutcome<Uint8Array | null>): readonly number[] {
 function runOf(note: string): number {
   const run = Number.parseInt(note, 10);
   return Number.isNaN(run) ? 0 : run;
+}
+
+/** Hints have enough copies for offline drives. But an errno such as EMFILE may hit all of their holders at once. */
+function isDiskError(outcome: DriveOutcome<unknown>): boolean {
+  return !outcome.ok && outcome.error.detail["errno"] !== undefined;
 }
