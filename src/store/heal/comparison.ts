@@ -83,7 +83,13 @@ export class ComparisonJob implements Job {
       this.dropOffline();
       return pass.pace(operations);
     };
-    const watched = { signal: pass.signal, status: pass.status, pace, report: () => pass.report() };
+    const watched: Pass = {
+      signal: pass.signal,
+      status: pass.status,
+      pace,
+      report: () => pass.report(),
+      skip: (directory, error) => pass.skip(directory, error),
+    };
     const ranges = new RangeComparison(this.set, watched);
     this.ranges = ranges;
 

@@ -152,8 +152,8 @@ class PathHeal {
       const enters = (path: string): boolean =>
         directory === ESCAPED || (!isEscaped(fromStored({ bucket, path }).path) && isWanted(path));
       const walk = { bucket, directory, after: "", pace: this.pace, readsAtOnce: KEYS_AT_ONCE, enters };
-      for await (const { key, isObject } of walkSet(set, walk)) {
-        if (isObject && key.path !== own.path && isWanted(decodeKey(key.path))) yield { key };
+      for await (const { key, isObject, isUnread } of walkSet(set, walk)) {
+        if ((isObject || isUnread) && key.path !== own.path && isWanted(decodeKey(key.path))) yield { key };
       }
     }
   }

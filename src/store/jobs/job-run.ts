@@ -168,6 +168,11 @@ export class JobRun implements Pass {
     if (this.isDue(this.savedMs)) await this.save();
   }
 
+  skip(directory: ObjectPath, error: unknown): void {
+    this.status.dropped++;
+    this.deps.onFailure(directory, error);
+  }
+
   private isDue(lastMs: number): boolean {
     return this.clock.elapsedMs() - lastMs >= (this.job.checkpointMs ?? CHECKPOINT_MS);
   }

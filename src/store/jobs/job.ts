@@ -29,6 +29,8 @@ export interface Pass {
   pace(operations: number, bytes?: number): Promise<void>;
   /** Saves the status if a checkpoint is due. For visits that take long. */
   report(): Promise<void>;
+  /** Reports a directory whose keys this pass cannot visit. It counts in `status.dropped`. */
+  skip(directory: ObjectPath, error: unknown): void;
 }
 
 /** Rates on an idle node. The sets that run at the same time share them. */

@@ -42,7 +42,7 @@ const STATUS = z.object({
   lastEndedMs: time,
   /** Keys that wait for a retry. They outlast the pass. */
   failed: z.array(FAILED_KEY).default(() => []),
-  /** Failures of this pass that did not fit into `failed`. Only another pass finds them again. */
+  /** Failures of this pass that did not fit into `failed`, and unlisted directories. Only another pass finds them. */
   dropped: count,
   /** For jobs with a grace period: an id, and when the job first saw it. It outlasts the pass. */
   firstSeen: z.array(z.tuple([z.string(), z.number()])).default(() => []),

@@ -35,6 +35,10 @@ export class TimedPass implements Pass {
     return this.pass.report();
   }
 
+  skip(directory: Entry["key"], error: unknown): void {
+    this.pass.skip(directory, error);
+  }
+
   /** Yields the entries, and leaves out the time that their consumer takes. */
   async *timing(entries: Iterable<Entry> | AsyncIterable<Entry>): AsyncGenerator<Entry> {
     for await (const entry of entries) {

@@ -54,6 +54,12 @@ export async function* walkBucket(
   { bucket, path: after }: Entry["key"],
   { directories = false, readAhead = 1, withRows = false }: WalkKeysOptions = {},
 ): AsyncGenerator<Entry> {
+  // A directory that no drive can list must not keep the pass from the ones after it.
+  const onUnlisted = (directory: Entry["key"]): void => {
+    requireQuorum(set);
+    pass.skip(directory, new QuorumError("ReadQuorum", "no complete drive can read the directory"));
+  };
+
   const visits = walkSet(set, {
     bucket,
     directory: "",
@@ -62,15 +68,12 @@ export async function* walkBucket(
     readsAtOnce: readAhead,
     withRows,
     enters: (path) => bucket !== SYSTEM_BUCKET || SYSTEM_ROOTS.includes(path.split("/", 1)[0] as string),
-    // A directory that no drive can list must not keep the pass from the ones after it.
-    onUnlisted: () => {
-      requireQuorum(set);
-      pass.status.found++;
-    },
+    onUnlisted,
   });
 
   for await (const visit of visits) {
     requireQuorum(set);
+    if (visit.isUnread) onUnlisted(visit.key);
     if (visit.isObject || directories) yield visit;
   }
   requireQuorum(set);

@@ -3,9 +3,10 @@ import { expect, spyOn, test } from "bun:test";
 import { good } from "#base/core/fan-out.ts";
 import { sourceOf } from "#base/core/streams/byte-stream.ts";
 import { Loops } from "#base/observe/loops.ts";
-import { step } from "#base/sys/disk.ts";
+import { Errno, Op, step } from "#base/sys/disk.ts";
 import { inspectKey } from "#store/erasure/repair/inspect-key.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
+import { healDrives } from "#store/heal/drives/drive-healer.ts";
 import type { RebuildJob } from "#store/heal/drives/rebuild.ts";
 import type { HealJobs } from "#store/heal/heal-jobs.ts";
 import { type HealItem, healPath } from "#store/heal/heal-path.ts";
@@ -243,6 +244,41 @@ test("a rebuild does not end while the other drives are offline and the buckets 
   expect(await at.run(maintenance.rebuild.round(signal).catch(String))).toContain("no read quorum");
   expect(at.store.set.rebuilding.size).toBe(1);
 });
+
+test.each(["bucket", "bucket/a", "bucket/a/k"])("a rebuild walks again if it could not list %s", async (folder) => {
+  const at = await TimedStore.open(SHAPES["one set"]);
+  await at.run(putBytes(at.store.pools, "a/k", Buffer.alloc(900)));
+  await at.restart(["/d4"]);
+  const { set } = at.store;
+  const { rebuild } = upkeepOf(at.store);
+  const state = async () => {
+    const own = await at.run(set.drives[3]?.read({ bucket: "bucket", path: "a/k" }));
+    return { isRebuilt: set.rebuilding.size === 0, hasKey: own?.ok === true && own.value.meta !== null };
+  };
+
+  // A lack of descriptors hits all drives at once, and one failure takes none of them offline.
+  const fault = { ops: [Op.readdir], effect: Errno.EMFILE, times: 1 };
+  for (const root of ["/d1", "/d2", "/d3"]) at.disk.fail({ ...fault, prefix: `${root}/${folder}` });
+  await at.run(rebuild.round(signal));
+  expect(await state()).toEqual({ isRebuilt: false, hasKey: false });
+
+  await at.time.pass(60_000);
+  await at.run(rebuild.round(signal));
+  expect(await state()).toEqual({ isRebuilt: true, hasKey: true });
+});
+
+test.each(["bucket", "bucket/a", "bucket/a/k"])(
+  "a heal of all drives reports that it could not list %s",
+  async (folder) => {
+    const at = await TimedStore.open(SHAPES["one set"]);
+    await at.run(putBytes(at.store.pools, "a/k", Buffer.alloc(900)));
+    await at.restart([]);
+
+    const fault = { ops: [Op.readdir], effect: Errno.EMFILE, times: 1 };
+    for (const root of ["/d1", "/d2", "/d3", "/d4"]) at.disk.fail({ ...fault, prefix: `${root}/${folder}` });
+    expect(await at.run(healDrives(at.store.pools, { deep: false, signal }))).toMatchObject({ failed: 1 });
+  },
+);
 
 test("the cursor stays behind a slow visit, so that a restart skips nothing", async () => {
   const at = await TimedStore.open(SHAPES["one set"]);

@@ -27,6 +27,8 @@ export interface VisitedDirectory {
   readonly key: ObjectPath;
   /** Some drive has an xl.meta here. */
   readonly isObject: boolean;
+  /** No complete drive has responded, so there may be an object here, and more below. */
+  readonly isUnread: boolean;
   /** By position; null = the drive did not respond. */
   readonly views: readonly (DriveView | null)[];
 }
@@ -46,7 +48,7 @@ export interface SetWalkOptions {
   /** Whether to visit a path, and what is below it. Default: all. */
   readonly enters?: (path: string) => boolean;
   /** Called for a directory that no complete drive lists, which is then skipped. Default: the walk throws. */
-  readonly onUnlisted?: () => void;
+  readonly onUnlisted?: (directory: ObjectPath) => void;
 }
 
 /** Yields each directory once. Throws QuorumError when no complete drive lists a directory. */
@@ -78,7 +80,10 @@ async function* below(
 
     for (const [i, views] of results.entries()) {
       const key = keys[i] as ObjectPath;
-      const visit = { key, isObject: views.some((view) => view?.hasMeta === true), views };
+      const isObject = views.some((view) => view?.hasMeta === true);
+      const isUnread = views.every((view, position) => view === null || set.rebuilding.has(position));
+      const visit = { key, isObject, isUnread, views };
+
       const isDone = first !== undefined && key.path === base + first;
       if (!isDone) yield visit;
       if (hasMoreBelow(visit)) yield* below(set, options, { directory: key.path, done: isDone ? rest : [] });
@@ -110,7 +115,7 @@ async function* groupsOfNames(
     }
   } catch (error) {
     if (onUnlisted === undefined) throw error;
-    onUnlisted();
+    onUnlisted({ bucket, path: directory });
   }
 }
 
