@@ -815,6 +815,26 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     replace pick=1
     put
     remove-if commit1=....xx settle1=ffff..`,
+  "a removed marker does not return from fewer than half of the drives": `3+3 hosts=1
+    put
+    mark settle1=xx....
+    remove rest=xx.... settle1=xxffff
+    resolve rest=....xx`,
+  "a patch that is gone does not return from its last holder": `2+2
+    put
+    tag commit1=.ttt read1=.... rest=x...
+    replace drive=1
+    heal pick=1 rest=x...
+    forget drive=1
+    resolve rest=...x`,
+  "a drive that has undone a replaced put does not deny it": `2+2
+    put commit1=uuut read1=hhhh
+    resolve settle1=x...
+    put rest=x...
+    forget drive=1
+    forget drive=2
+    resolve
+    resume`,
 };
 
 /** A dead node or a slow drive must not fail the last request of these, nor make it wait. */
@@ -840,4 +860,12 @@ export const SERVED: Readonly<Record<string, string>> = {
     put commit1=...hh
     get rest=....s
     put drive=5`,
+  "a writer rolls back what it never sent to the offline drives": `3+3 hosts=1
+    put
+    mark commit1=..ttxx rest=....xx
+    get rest=....xx`,
+  "a writer rolls its put forward from fewer than k drives": `4+2
+    put
+    put commit1=...ttt rest=....xx
+    get rest=....xx`,
 };
