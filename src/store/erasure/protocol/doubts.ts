@@ -1,5 +1,5 @@
 /**
- * Classifies in-doubt operations (docs/internals/protocol.md, steps E1 to E3 and R1): committed, never able to commit,
+ * Classifies in-doubt operations (docs/internals/protocol.md, steps E1 to E4 and R1): committed, never able to commit,
  * or dependent on a drive that did not respond. Pure functions of the drives' responses.
  *
  * Stamps prove what a drive accepted, but a drive forgets those of settled operations. Its versions are then the
@@ -114,7 +114,7 @@ export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
   const isOutlived = (version: XlVersion): boolean => own.some((held) => isOrFollows(held, version, stamp));
   if (put.length > 0 && put.every(isOutlived)) return "replaced";
 
-  if (state.isIncomplete === true) return "inconclusive";
+  if (state.isIncomplete === true) return "inconclusive"; // E4
   // A drive settles a put, forgets its stamp, and misreads the file. Or it misreads a version that is being removed.
   if (!isReadable(settledOf(state))) return "inconclusive";
 

@@ -302,6 +302,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     return await log.appendUrgent({ type: "promise", key, stamp });
   }
 
+  /** D2, SETTLE: implements Drive.settle. */
   settle(key: ObjectPath, stamp: Stamp, isResolved = false): Promise<DriveOutcome<void>> {
     const name = nameOf(key);
     const entry = this.parts.overlay.get(name);
