@@ -835,6 +835,32 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     forget drive=2
     resolve
     resume`,
+  "a removal is not gone by drives that may look as before again": `3+3 hosts=3
+    put
+    remove commit1=...xxh
+    put-version rest=.xx...
+    remove
+    resume rollBack1=.xx... read2=.....h
+    forget drive=4
+    forget drive=5
+    resolve rest=x..x..`,
+  "a patch is not gone by drives that may look as before again": `3+3 hosts=3
+    put
+    tag commit1=...xxh
+    put-version rest=.xx...
+    remove
+    resume rollBack1=.xx... read2=.....h
+    forget drive=4
+    forget drive=5
+    resolve rest=x..x..`,
+  "a removal that is gone does not return when a machine is replaced": `3+3 hosts=3
+    put
+    remove commit1=...xxh
+    put-version rest=.xx...
+    remove settle1=.....x
+    resume rollBack1=.xx... read2=.....h
+    replace pick=1
+    put-version settle1=....ff`,
 };
 
 /** A dead node or a slow drive must not fail the last request of these, nor make it wait. */

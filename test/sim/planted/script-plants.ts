@@ -675,6 +675,13 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     replace: '? "unknown" : "never"',
     test: "a drive that has undone a replaced put does not deny it",
   },
+  {
+    name: "final-by-a-stamp-alone",
+    file: OUTCOME,
+    find: " && staysFinal(hearing.proposal, one)",
+    replace: "",
+    test: "drives that may look as before again",
+  },
 ];
 
 export const SCRIPT_PLANTS: readonly Plant[] = EDITS.map((edit) => ({

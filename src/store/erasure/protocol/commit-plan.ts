@@ -52,3 +52,10 @@ export function removedIn(changes: Changes): readonly string[] {
   if (change?.kind === "delete-versions") return change.versionIds;
   return change?.kind === "delete-version" ? [change.versionId] : [];
 }
+
+/** The ids of the versions that the change patches or removes. */
+export function namedIn(changes: Changes): readonly string[] {
+  const change = changes.find((found) => found !== null);
+  if (change?.kind === "patch-versions") return change.patches.map(({ versionId }) => versionId);
+  return change?.kind === "patch" ? [change.versionId] : removedIn(changes);
+}

@@ -7,10 +7,12 @@
  * last copies of a committed write whose version is gone.
  */
 import type { CommitTerms, KeyState, Past } from "#store/storage/drive/drive.ts";
+import { changedAt } from "#store/storage/xl-meta/version-stamp.ts";
+import { isReadable, versionsIn } from "#store/storage/xl-meta/xl-meta.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { holdersMin, majorityOf, readQuorum } from "../set/quorum.ts";
 import { callDrives } from "../set/write-to-drives.ts";
-import { type Changes, type CommitPlan, isRemoval, removedIn } from "./commit-plan.ts";
+import { type Changes, type CommitPlan, isRemoval, namedIn, removedIn } from "./commit-plan.ts";
 import type { Contention } from "./contention.ts";
 import { keepsVersion, settledOf, versionIdsOf } from "./doubts.ts";
 import { isOutdated } from "./evidence-age.ts";
@@ -43,7 +45,7 @@ interface Witness {
   readonly isInDoubt: boolean;
   /** It has promised the writer's fence, so only a later resolver can change its `past`. */
   readonly isFenced: boolean;
-  /** It has settled the write or something newer, so nobody can. */
+  /** It has settled the write or something newer, so nobody can while it remembers that. */
   readonly isFinal: boolean;
 }
 
@@ -213,11 +215,27 @@ function hadVersions({ reading }: CommitPlan, ids: ReadonlySet<string>, position
 /** W7: the write is short for good, because its witnesses are final, or too few drives are left to roll it forward. */
 function isGone(hearing: Hearing): boolean {
   // Two of four drives are final, and the writer retries. One of them is replaced, and S7 rolls the write forward.
-  const finals = hearing.witnesses.filter(({ isFinal }) => isFinal);
+  const finals = hearing.witnesses.filter((one) => one.isFinal && staysFinal(hearing.proposal, one));
   if (isShort(hearing, finals, 1)) return true;
 
   const bound = hearing.witnesses.filter(isBound);
   return isShort(hearing, bound) && isBeyondHelp(hearing, bound);
+}
+
+/**
+ * Four of six drives take another version, remove it, and forget their stamps. They look as before, so a resolver rolls
+ * them forward from the other two. Only the loss or change of a version that the write names leaves a lasting trace.
+ * An object or a marker needs none, because final drives that make it short leave it too few sources.
+ */
+function staysFinal({ plan, changes, terms }: Proposal, { position, state }: Witness): boolean {
+  if (plan.quorums.kind === "object" || plan.quorums.kind === "marker") return true;
+
+  const ids = namedIn(changes);
+  const settled = versionsIn(settledOf(state));
+  const held = ids.flatMap((id) => settled?.find(id) ?? []);
+  if (held.some((version) => changedAt(version) > terms.stamp)) return true;
+
+  return held.length < ids.length && isReadable(settledOf(state)) && hadVersions(plan, new Set(ids), position);
 }
 
 function isBeyondHelp({ proposal, votes }: Hearing, bound: readonly Witness[]): boolean {
