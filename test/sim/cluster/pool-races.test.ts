@@ -55,26 +55,30 @@ test("a GET that races with the DELETE of a key with a shadowed copy does not se
   at.expect("ok ok 0 ok");
 });
 
-test("a condition is not refused because of a shadowed copy that a DELETE uncovers", async () => {
-  const at = await TwoPools.open();
-  await at.shadow();
-  const slow = at.in(1).disturb(2, "read", ALL, DELAYED);
-  const seen: string[] = [];
-  const commit = at.all.store(2).pools.commit({
-    bucket: PATH.bucket,
-    key,
-    reads: "latest",
-    signal: new AbortController().signal,
-    decide: (current) => {
-      seen.push(current?.metaUsr.get("content") ?? "absent");
-      return null;
-    },
-  });
-  await at.run(commit);
-  await at.run(at.clients.remove({ node: 3, key }));
-  await slow();
-  expect(seen).toEqual(["1", "absent"]);
-});
+test.each(["null", "error"])(
+  "a condition is not refused for a shadowed copy that a DELETE uncovers: %s",
+  async (by) => {
+    const at = await TwoPools.open();
+    await at.shadow();
+    const slow = at.in(1).disturb(2, "read", ALL, DELAYED);
+    const seen: string[] = [];
+    const commit = at.all.store(2).pools.commit({
+      bucket: PATH.bucket,
+      key,
+      reads: "latest",
+      signal: new AbortController().signal,
+      decide: (current) => {
+        seen.push(current?.metaUsr.get("content") ?? "absent");
+        if (by === "error") throw new Error("refused");
+        return null;
+      },
+    });
+    await at.run(commit.catch(String));
+    await at.run(at.clients.remove({ node: 3, key }));
+    await slow();
+    expect(seen).toEqual(["1", "absent"]);
+  },
+);
 
 test("a create that half of the drives accepted is not finished after a create in another pool", async () => {
   const at = await TwoPools.open();

@@ -1,5 +1,5 @@
 /** A writer reads several pools once, at different instants. Its fences confirm the reading, or a second one does. */
-import { OperatingError } from "#base/core/errors.ts";
+import { AssertionError } from "#base/core/assert.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
 import { versionName } from "../protocol/merge-versions.ts";
@@ -29,7 +29,7 @@ export async function decideOn<T>(
   try {
     decision = decide();
   } catch (error) {
-    if (error instanceof OperatingError) await confirm();
+    if (!(error instanceof AssertionError)) await confirm();
     throw error;
   }
 
