@@ -18,6 +18,7 @@ import {
   type TurnKind,
 } from "./script.ts";
 import { SCRIPTS } from "./scripts.ts";
+import { stretch } from "./stretch.ts";
 import type { World } from "./world.ts";
 
 export interface Run extends Script {
@@ -41,7 +42,9 @@ const WEIGHTED_CODINGS = CODINGS.flatMap((coding) => new Array<typeof coding>(co
 const KNOWN = Object.values(SCRIPTS)
   .map(parseScript)
   .filter(({ shape }) => sizeOf(shape) <= 8);
-const VARIED_SHARE = 0.4;
+const VARIED_SHARE = 0.5;
+/** Of the varied scripts. */
+const STRETCHED_SHARE = 0.6;
 
 const COMMON_PUTS = ["put", "put-if", ...PUTS] as const;
 /** The further kinds of turn, each with the share of the runs that have it. */
@@ -101,7 +104,7 @@ class Author {
     private readonly rng: Rng,
     private readonly without: readonly string[],
   ) {
-    this.known = this.chance(VARIED_SHARE) ? this.pick(KNOWN) : null;
+    this.known = this.chance(VARIED_SHARE) ? this.knownScript() : null;
     this.shape = this.known?.shape ?? this.newShape();
     this.play = new Play(this.shape);
     this.kinds = this.newKinds();
@@ -114,6 +117,11 @@ class Author {
     this.skewShare = this.pick([0, 0, 0.3]);
     this.hasVictim = this.chance(0.65);
     this.hasSlowReader = this.known === null && this.chance(0.25);
+  }
+
+  private knownScript(): Script {
+    const script = this.pick(KNOWN);
+    return this.chance(STRETCHED_SHARE) ? stretch(script, this.newShape(), this.rng) : script;
   }
 
   private newShape(): Shape {
@@ -196,7 +204,14 @@ class Author {
     return this.play.states.length;
   }
 
+  /** As after a restart of the cluster. */
+  private forgetEverywhere(): void {
+    for (let drive = 0; drive < this.drives; drive++) this.take({ ...TURN_DEFAULTS, kind: "forget", drive }, {});
+  }
+
   private inventAny(): void {
+    if (this.forgets && this.play.isInDoubt && this.chance(0.2)) this.forgetEverywhere();
+
     const drive = this.below(this.drives);
     this.invent(this.nextKind(drive), drive, false);
   }
