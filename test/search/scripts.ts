@@ -861,6 +861,29 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     resume rollBack1=.xx... read2=.....h
     replace pick=1
     put-version settle1=....ff`,
+  "a replaced machine does not take a removal over a later put": `3+3 hosts=3
+    put
+    remove-if clock=1 commit1=h..hhh
+    replace pick=1
+    put rest=.xx...
+    resolve`,
+  "a replaced machine does not take a patch over its rival": `3+3 hosts=3
+    put
+    replace pick=1
+    heal pick=1
+    tag commit1=hhhhhh
+    tag pick=1 commit1=h..hhh
+    resume
+    resolve`,
+  "a replaced machine does not take a patch over one that it has forgotten": `3+3 hosts=3
+    put
+    put-version
+    replace pick=1
+    heal pick=1
+    tag-several commit1=hhhhhh
+    tag pick=1 commit1=.xx... settle1=ffffff
+    resume commit1=h..hhh
+    resolve`,
 };
 
 /** A dead node or a slow drive must not fail the last request of these, nor make it wait. */

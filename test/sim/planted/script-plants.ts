@@ -682,6 +682,13 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     replace: "",
     test: "drives that may look as before again",
   },
+  {
+    name: "machine-is-forwarded-from-two",
+    file: RESOLVE,
+    find: "Math.max(majorityOf(set.size) - 1, ",
+    replace: "Math.max(0, ",
+    test: "a replaced machine does not take",
+  },
 ];
 
 export const SCRIPT_PLANTS: readonly Plant[] = EDITS.map((edit) => ({

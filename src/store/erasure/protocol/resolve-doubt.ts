@@ -11,7 +11,7 @@ import { type Drive, type KeyState, nameOf, type ObjectPath, type Stamp } from "
 import { later } from "#store/storage/drive/key-memory.ts";
 import type { CommittedWrite } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { fenceQuorum, readQuorum } from "../set/quorum.ts";
+import { fenceQuorum, majorityOf, readQuorum } from "../set/quorum.ts";
 import { callDrives } from "../set/write-to-drives.ts";
 import { checkBasis } from "./basis.ts";
 import {
@@ -229,7 +229,11 @@ async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Vot
   const { doubt, responses } = resolving;
   const { quorum, acceptors, holders } = votes;
   const isRefuted = responses.some((one) => one.ok && refutesRemoval(one.value.state, doubt));
-  if (isRefuted || holders < doubtCopies(doubt, set.size, set.dataShards)) return await rollBack(set, resolving);
+
+  // Two of six drives take a removal. A put is chosen on the other four, of which two are replaced ones. Rolled forward
+  // there, the removal would take that put. So it needs the holders that the loss of one drive leaves.
+  const holdersNeeded = Math.max(majorityOf(set.size) - 1, doubtCopies(doubt, set.size, set.dataShards));
+  if (isRefuted || holders < holdersNeeded) return await rollBack(set, resolving);
 
   const replacedWhere = (holds: (state: KeyState) => boolean): readonly number[] =>
     votes.inconclusive.filter((i) => responses[i]?.ok === true && holds(responses[i].value.state));
