@@ -36,6 +36,7 @@ const CODINGS = [
   [3, 3, 5],
   [4, 2, 5],
   [4, 4, 2],
+  [6, 2, 2],
 ] as const;
 const WEIGHTED_CODINGS = CODINGS.flatMap((coding) => new Array<typeof coding>(coding[2]).fill(coding));
 
@@ -129,7 +130,8 @@ class Author {
     const size = data + parity;
     const hosts = this.pick([1, size, size > 4 && size % 2 === 0 ? size / 2 : 1]);
     const pools = this.chance(size > 4 ? 0.05 : 0.3) ? 2 : 1;
-    return { data, parity, hosts, pools, marks: pools > 1 && this.chance(0.4) ? 1 : 0 };
+    const marks = pools > 1 && this.chance(0.4) ? 1 : 0;
+    return { data, parity, hosts, pools, marks, empty: this.chance(0.2) ? 1 : 0 };
   }
 
   private newKinds(): TurnKind[] {

@@ -19,6 +19,7 @@ import { KEY } from "./memory-drive.ts";
 import { codec, type Node } from "./node.ts";
 import type { Chore, RequestKind, Turn } from "./script.ts";
 import { type Copy, seenIn, versionIdOf } from "./views.ts";
+import type { World } from "./world.ts";
 import { START_MS } from "./world.ts";
 
 type ActionOf<Kind> = Extract<Action, { kind: Kind }>;
@@ -31,7 +32,6 @@ export interface Result {
 }
 
 const BODY = new Uint8Array(24).fill(7);
-const PARTS = [{ number: 1, sizeBytes: BODY.length, actualBytes: BODY.length }];
 const DIGESTS = new Digest(codec, 0).final();
 const DAY_MS = 86_400_000;
 
@@ -124,7 +124,7 @@ export async function perform(node: Node, action: Action, drive: number): Promis
   if (several !== null) return await changeSeveral(node, action, several.map(versionIdOf));
 
   const isPlainRemoval = action.kind === "remove" && action.isPlain;
-  const begin = (): Promise<Committed | null> => commit(node, { ...planOf(action, set), isPlainRemoval });
+  const begin = (): Promise<Committed | null> => commit(node, { ...planOf(action, set, world), isPlainRemoval });
   const committed = await (isPlainRemoval && world.shape.pools === 1
     ? withLocalDrive(set, drive % set.size, world.drive(drive).state, begin)
     : begin());
@@ -161,7 +161,7 @@ function commit({ pools }: Node, plan: Plan & Pick<CommitRequest, "isPlainRemova
   return pools.commit({ bucket: KEY.bucket, key: KEY.path, signal: NEVER_ABORTED, ...plan });
 }
 
-function planOf(action: Exclude<Action, { kind: "get" }>, set: ErasureSet): Plan {
+function planOf(action: Exclude<Action, { kind: "get" }>, set: ErasureSet, world: World): Plan {
   if (action.kind === "tag") {
     return { reads: "latest", decide: (latest) => (isObject(latest) ? patchOf(action, latest.versionId) : null) };
   }
@@ -178,7 +178,8 @@ function planOf(action: Exclude<Action, { kind: "get" }>, set: ErasureSet): Plan
 
   const metaUsr = new Map([["content", String(action.content)]]);
   const time = action.age === undefined ? {} : { modTimeNs: BigInt(START_MS - action.age * DAY_MS) * 1_000_000n };
-  const put = { kind: "put", versionId, staged: stage(set), metaUsr, metaSys: new Map(), ...time } as const;
+  const staged = stage(set, world.shape.empty > 0);
+  const put = { kind: "put", versionId, staged, metaUsr, metaSys: new Map(), ...time } as const;
   return { reads: over === null ? "none" : "latest", decide: (latest) => (isMet(latest) ? put : null) };
 }
 
@@ -213,10 +214,13 @@ function contentOf(version: StoredVersion | null): number {
   return version === null ? 0 : seenIn(version.metaUsr).content;
 }
 
-function stage(set: ErasureSet): StagedShards {
+function stage(set: ErasureSet, isEmpty: boolean): StagedShards {
+  const body = isEmpty ? new Uint8Array(0) : BODY;
+  const parts = [{ number: 1, sizeBytes: body.length, actualBytes: body.length }];
+
   const parity = set.standardParity;
-  const inline = encodeInline(codec, BODY, { k: set.dataShards, m: parity, blockBytes: BLOCK_BYTES });
-  const content = { classParity: parity, dist: set.distribution(KEY), parts: PARTS, digests: DIGESTS };
+  const inline = encodeInline(codec, body, { k: set.dataShards, m: parity, blockBytes: BLOCK_BYTES });
+  const content = { classParity: parity, dist: set.distribution(KEY), parts, digests: DIGESTS };
   const shards = { op: "", dataDir: set.resources.rng.uuid(), parity, holders: set.positions, inline };
   return new StagedShards(set, content, shards);
 }

@@ -12,6 +12,8 @@ export interface Shape {
   readonly pools: number;
   /** 1: a key that is in one pool gets its mark. 0: all pools are always read. */
   readonly marks: number;
+  /** 1: objects are empty, so a roll-forward needs no shards. */
+  readonly empty: number;
 }
 
 export const PUTS = ["put", "put-if", "put-version", "put-version-if", "put-dated", "mark"] as const;
@@ -44,7 +46,7 @@ export interface Script {
   readonly turns: readonly Turn[];
 }
 
-export const SHAPE_DEFAULTS = { hosts: 1, pools: 1, marks: 0 } as const;
+export const SHAPE_DEFAULTS = { hosts: 1, pools: 1, marks: 0, empty: 0 } as const;
 export const TURN_DEFAULTS = { drive: 0, pick: 0, clock: 0, node: 0 } as const;
 
 export function sizeOf({ data, parity }: Shape): number {

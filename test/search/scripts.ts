@@ -884,6 +884,15 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     tag pick=1 commit1=.xx... settle1=ffffff
     resume commit1=h..hhh
     resolve`,
+  "an empty object is not gone by drives that a heal has made final": `12+4 empty=1
+    put
+    tag commit1=..........xxxxxx
+    put-if commit1=hhhhhhhhhhhhhhhh
+    heal
+    resume rollBack1=xxxxxxxxxxxxxxxx read2=hhhhhhhhhhhhhhhh
+    forget drive=10
+    forget drive=11
+    resolve rest=............xxxx`,
 };
 
 /** A dead node or a slow drive must not fail the last request of these, nor make it wait. */

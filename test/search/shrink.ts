@@ -21,7 +21,7 @@ function* simplerScripts({ shape, turns }: Script): Generator<Script> {
     }
   }
 
-  for (const name of ["hosts", "marks"] as const) {
+  for (const name of ["hosts", "marks", "empty"] as const) {
     if (shape[name] !== SHAPE_DEFAULTS[name]) yield { shape: { ...shape, [name]: SHAPE_DEFAULTS[name] }, turns };
   }
 }

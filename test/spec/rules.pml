@@ -48,5 +48,6 @@
 #define patch_waits_for_rebuild 36    /* S7 */
 #define replaced_is_no_overlap 37     /* S7 */
 #define stand_in_is_no_witness 38     /* W6 */
+#define final_has_moved_on 39         /* W7 */
 
-#define abort_voters_remember 39      /* paxos.pml only */
+#define abort_voters_remember 40      /* paxos.pml only */

@@ -75,6 +75,7 @@ inline judgeCommitted() {
 /* A drive that has settled the write, or something newer, cannot change its answer. */
 #define IS_FINAL (seen[i].isThere && SETTLED_STAMP(R) >= WRITE.stamp)
 #define IS_WITNESS (IS_FINAL || (RULE(witnesses_are_fenced) -> seen[i].isFenced : seen[i].isThere))
+#define HAS_MOVED_ON (!IS_PUT && (SETTLED_META(R) == 0 || SETTLED_META(R) > WRITE.stamp))
 #define KEEPS(meta) (meta != 0 && VERSION(meta) < WRITE.stamp)
 #define IS_KEEPER (!IS_REMOVAL || drives[i].commits[w].hadVersion || KEEPS(R.meta) || KEEPS(SETTLED_META(R)))
 
@@ -83,14 +84,14 @@ inline judgeShort(countsAll) {
   notFast = 0;
   notPrecommitted = 0;
   for (i : 0 .. N - 1) {
-    found = IS_FINAL || (countsAll && IS_WITNESS);
+    found = (countsAll -> IS_WITNESS : IS_FINAL && (HAS_MOVED_ON || !RULE(final_has_moved_on)));
     own = found && seen[i].past == NEVER && (IS_KEEPER || !RULE(only_keepers_are_against));
 
     notFast = notFast + (own || VOTE == REFUSED);
     found = found && (seen[i].past == UNDONE || (HAS_IN_DOUBT(R) && R.doubt != PRECOMMITTED));
     notPrecommitted = notPrecommitted + (own || found)
   }
-  isShort = notFast > N - FAST_QUORUM && notPrecommitted > N - QUORUM + !countsAll
+  isShort = notFast > N - FAST_QUORUM && notPrecommitted > N - QUORUM
 }
 
 /* A replaced drive may have stood in for a patch (S7), whose holders have forgotten it. Rebuilt, it says "never". */
@@ -103,7 +104,7 @@ inline distrustStandIns() {
   }
 }
 
-/* W7 gone: it is short for good, by final witnesses with one to spare, or too few drives could roll it forward. */
+/* W7 gone: it is short for good, by final witnesses that have moved on, or too few drives could roll it forward. */
 inline judgeGone() {
   distrustStandIns();
   judgeShort(false);

@@ -279,7 +279,7 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "lost-drive-rolls-back",
     file: RESOLVE,
-    find: "quorum - holders - Math.min(1, lacking.length)",
+    find: "quorum - holders - lacking.length",
     replace: "quorum - holders",
     test: "stays if no other drive",
   },
@@ -424,10 +424,10 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     test: "three doubts",
   },
   {
-    name: "gone-without-a-spare-witness",
+    name: "put-is-gone-by-final-drives",
     file: OUTCOME,
-    find: "finals, 1)",
-    replace: "finals)",
+    find: "const ids = namedIn(changes);",
+    replace: "const ids = namedIn(changes); if (ids.length === 0) return true;",
     test: "the loss of one witness",
   },
   {
@@ -555,13 +555,6 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     find: " && !isOutdated(set, sentMs)",
     replace: "",
     test: "its fence of the other pool",
-  },
-  {
-    name: "machine-stands-in",
-    file: RESOLVE,
-    find: "Math.min(1, lacking.length)",
-    replace: "lacking.length",
-    test: "two replaced drives have stood in",
   },
   {
     name: "differing-pool-is-awaited",

@@ -240,8 +240,7 @@ async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Vot
   const lacking = replacedWhere((state) => lacksAll(state, doubt));
   const targets = replacedWhere((state) => mayYetTake(set, resolving, state));
 
-  // Only one drive stands in, because W7 has only one to spare.
-  const wanted = quorum - holders - Math.min(1, lacking.length);
+  const wanted = quorum - holders - lacking.length;
   if (wanted > targets.length) return await rollBack(set, resolving);
 
   const objection = await objectionOfPools(set, resolving, votes);

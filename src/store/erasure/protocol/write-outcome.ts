@@ -178,8 +178,8 @@ function isCommitted({ proposal: { plan }, votes, witnesses }: Hearing): boolean
 
 // ---- failure
 
-/** W6: by these witnesses, the write has had neither F drives nor W precommits. `spare`: that holds without so many. */
-function isShort({ proposal, votes }: Hearing, witnesses: readonly Witness[], spare = 0): boolean {
+/** W6: by these witnesses, the write has had neither F drives nor W precommits. */
+function isShort({ proposal, votes }: Hearing, witnesses: readonly Witness[]): boolean {
   const { quorum, fastQuorum } = proposal.plan.quorums;
   const against = witnesses.filter((one) => isAgainst(proposal, one)).map(({ position }) => position);
   const notFast = votes.filter((vote, i) => vote === "refused" || vote === "untouched" || against.includes(i));
@@ -188,7 +188,7 @@ function isShort({ proposal, votes }: Hearing, witnesses: readonly Witness[], sp
   const notPrecommitted = against.length + undone.length + countNotPrecommitted(inDoubtOn(witnesses));
 
   const isFastShort = evaluateRound(votes.length, fastQuorum, 0, notFast.length) === "short";
-  return isFastShort && evaluateRound(votes.length, quorum, 0, notPrecommitted - spare) === "short";
+  return isFastShort && evaluateRound(votes.length, quorum, 0, notPrecommitted) === "short";
 }
 
 /** A drive that has lacked the version may have been counted for its removal, although it never had the removal. */
@@ -214,9 +214,8 @@ function hadVersions({ reading }: CommitPlan, ids: ReadonlySet<string>, position
 
 /** W7: the write is short for good, because its witnesses are final, or too few drives are left to roll it forward. */
 function isGone(hearing: Hearing): boolean {
-  // Two of four drives are final, and the writer retries. One of them is replaced, and S7 rolls the write forward.
   const finals = hearing.witnesses.filter((one) => one.isFinal && staysFinal(hearing.proposal, one));
-  if (isShort(hearing, finals, 1)) return true;
+  if (isShort(hearing, finals)) return true;
 
   const bound = hearing.witnesses.filter(isBound);
   return isShort(hearing, bound) && isBeyondHelp(hearing, bound);
@@ -224,12 +223,9 @@ function isGone(hearing: Hearing): boolean {
 
 /**
  * Four of six drives take another version, remove it, and forget their stamps. They look as before, so a resolver rolls
- * them forward from the other two. Only the loss or change of a version that the write names leaves a lasting trace.
- * An object or a marker needs none, because final drives that make it short leave it too few sources.
+ * them forward from the other two. Only the loss or change of a version that the write patches or removes will last.
  */
 function staysFinal({ plan, changes, terms }: Proposal, { position, state }: Witness): boolean {
-  if (plan.quorums.kind === "object" || plan.quorums.kind === "marker") return true;
-
   const ids = namedIn(changes);
   const settled = versionsIn(settledOf(state));
   const held = ids.flatMap((id) => settled?.find(id) ?? []);
