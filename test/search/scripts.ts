@@ -893,6 +893,19 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     forget drive=10
     forget drive=11
     resolve rest=............xxxx`,
+  "a removal is not acknowledged by a replaced machine that lacks the version": `3+3 hosts=3
+    put
+    replace pick=1
+    put-version
+    remove drive=1 pick=1 commit1=....xx settle1=xxxxxx
+    put-version rest=.xx...
+    resolve`,
+  "a removal is not acknowledged by a replaced machine, beside a drive that is behind": `3+3 hosts=3
+    put
+    replace pick=1
+    put-version commit1=.....x
+    remove drive=1 pick=1 commit1=....xx settle1=xxxxxx
+    resolve`,
 };
 
 /** A dead node or a slow drive must not fail the last request of these, nor make it wait. */

@@ -682,6 +682,13 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     replace: "Math.max(0, ",
     test: "a replaced machine does not take",
   },
+  {
+    name: "machine-counts-for-removal",
+    file: "src/store/erasure/protocol/send-commit.ts",
+    find: "standIns.slice(1)",
+    replace: "standIns.slice(9)",
+    test: "is not acknowledged by a replaced machine",
+  },
 ];
 
 export const SCRIPT_PLANTS: readonly Plant[] = EDITS.map((edit) => ({
