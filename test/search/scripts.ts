@@ -906,6 +906,14 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     put-version commit1=.....x
     remove drive=1 pick=1 commit1=....xx settle1=xxxxxx
     resolve`,
+  "two patches that split a replaced machine do not both take it": `4+3 hosts=3
+    put
+    replace pick=1
+    heal pick=1
+    tag commit1=hhhhhhh
+    tag pick=1 commit1=...hhhh
+    resume commit1=ttt....
+    resolve`,
 };
 
 /** A dead node or a slow drive must not fail the last request of these, nor make it wait. */

@@ -678,8 +678,8 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "machine-is-forwarded-from-two",
     file: RESOLVE,
-    find: "Math.max(majorityOf(set.size) - 1, ",
-    replace: "Math.max(0, ",
+    find: " || !excludesRivals(set, votes)",
+    replace: "",
     test: "a replaced machine does not take",
   },
   {
@@ -688,6 +688,13 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     find: "standIns.slice(1)",
     replace: "standIns.slice(9)",
     test: "is not acknowledged by a replaced machine",
+  },
+  {
+    name: "replaced-holders-exclude-rivals",
+    file: RESOLVE,
+    find: "holders - replaced >=",
+    replace: "holders >=",
+    test: "split a replaced machine",
   },
 ];
 

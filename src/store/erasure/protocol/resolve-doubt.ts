@@ -229,11 +229,8 @@ async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Vot
   const { doubt, responses } = resolving;
   const { quorum, acceptors, holders } = votes;
   const isRefuted = responses.some((one) => one.ok && refutesRemoval(one.value.state, doubt));
-
-  // Two of six drives take a removal. A put is chosen on the other four, of which two are replaced ones. Rolled forward
-  // there, the removal would take that put. So it needs the holders that the loss of one drive leaves.
-  const holdersNeeded = Math.max(majorityOf(set.size) - 1, doubtCopies(doubt, set.size, set.dataShards));
-  if (isRefuted || holders < holdersNeeded) return await rollBack(set, resolving);
+  const hasSources = holders >= doubtCopies(doubt, set.size, set.dataShards);
+  if (isRefuted || !hasSources || !excludesRivals(set, votes)) return await rollBack(set, resolving);
 
   const replacedWhere = (holds: (state: KeyState) => boolean): readonly number[] =>
     votes.inconclusive.filter((i) => responses[i]?.ok === true && holds(responses[i].value.state));
@@ -253,6 +250,16 @@ async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Vot
 
   set.hints?.addHint({ key: resolving.key, ...summaryOf(doubt) }, votes.not, true);
   return "settled";
+}
+
+/**
+ * Two of six drives take a removal. A put is chosen on the other four, of which two are replaced ones. Rolled forward
+ * there, the removal would take that put. Half of the drives exclude such a rival. In an odd set, so does one fewer if
+ * none of them was replaced: that is what the loss of one drive leaves of a majority.
+ */
+function excludesRivals({ size }: ErasureSet, { holders, acceptors }: Votes): boolean {
+  const replaced = acceptors.filter(({ isIncomplete }) => isIncomplete).length;
+  return holders >= readQuorum(size) || holders - replaced >= majorityOf(size) - 1;
 }
 
 /**
