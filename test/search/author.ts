@@ -35,6 +35,7 @@ const CODINGS = [
   [3, 2, 5],
   [3, 3, 5],
   [4, 2, 5],
+  [4, 3, 2],
   [4, 4, 2],
   [6, 2, 2],
 ] as const;
@@ -114,7 +115,7 @@ class Author {
     const rareLetters = ["t", "u", "l", "s"].filter(() => this.chance(0.15));
     this.letters = ["h", this.pick(["x", "x", "t"]), ...rareLetters];
     this.forgets = this.chance(0.4);
-    this.replaces = sizeOf(this.shape) >= 4 && this.chance(0.15);
+    this.replaces = sizeOf(this.shape) >= 4 && this.chance(0.25);
     this.skewShare = this.pick([0, 0, 0.3]);
     this.hasVictim = this.chance(0.65);
     this.hasSlowReader = this.known === null && this.chance(0.25);
@@ -128,7 +129,7 @@ class Author {
   private newShape(): Shape {
     const [data, parity] = this.pick(WEIGHTED_CODINGS);
     const size = data + parity;
-    const hosts = this.pick([1, size, size > 4 && size % 2 === 0 ? size / 2 : 1]);
+    const hosts = this.pick([1, size, size > 5 ? Math.floor(size / 2) : 1]);
     const pools = this.chance(size > 4 ? 0.05 : 0.3) ? 2 : 1;
     const marks = pools > 1 && this.chance(0.4) ? 1 : 0;
     return { data, parity, hosts, pools, marks, empty: this.chance(0.2) ? 1 : 0 };
@@ -152,6 +153,7 @@ class Author {
     const { play, shape, turns, known } = this;
     if (known === null) for (const kind of this.opening) this.invent(kind, this.below(this.drives), true);
     else for (const turn of known.turns) this.vary(turn);
+    if (known === null && this.replaces && this.chance(0.4)) this.beginRebuild();
     if (known === null && this.hasVictim && this.chance(this.hasSlowReader ? 0.3 : 1)) this.stallWriter();
     if (this.hasSlowReader) this.stallReader();
 
@@ -159,6 +161,13 @@ class Author {
     if (this.hasSlowReader) this.invent("resume", 0, false);
     if (play.hasHeldCalls && this.chance(0.5)) this.loseHeldCommits();
     return { shape, turns, problem: play.finish() };
+  }
+
+  /** The other turns then meet a machine that is being rebuilt, and has the key already or only its later versions. */
+  private beginRebuild(): void {
+    this.style = "plain";
+    this.take({ ...TURN_DEFAULTS, kind: "replace", drive: this.below(this.drives), pick: 1 }, {});
+    this.take({ ...TURN_DEFAULTS, kind: this.pick(["heal", "put-version"]), pick: 1 }, {});
   }
 
   /** A write reaches about half of the drives, and its writer is halted there or in one of its next rounds. */

@@ -113,7 +113,7 @@ export class World {
   /** True if all that may be chosen in the drive's set has spare copies for the loss of a machine. */
   private coversHost(index: number): boolean {
     const states = this.inPool(this.poolOf(index), this.drives).map(({ state }) => state);
-    const needed = this.shape.data + this.size / this.shape.hosts;
+    const needed = this.shape.data + this.onHostOf(index).length;
 
     const bySettled = Map.groupBy(states, (state) => decode(settledOf(state)).text);
     const alike = Math.max(...bySettled.values().map(({ length }) => length));
