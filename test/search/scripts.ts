@@ -914,6 +914,13 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     tag pick=1 commit1=...hhhh
     resume commit1=ttt....
     resolve`,
+  "a removal is not acknowledged by a replaced machine that then forgets it": `3+3 hosts=3
+    put
+    replace pick=1
+    heal pick=1
+    remove commit1=....xx settle1=.xx.xx
+    put-version rest=.xx...
+    resolve`,
 };
 
 /** A dead node or a slow drive must not fail the last request of these, nor make it wait. */

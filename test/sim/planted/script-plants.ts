@@ -684,9 +684,9 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   },
   {
     name: "machine-counts-for-removal",
-    file: "src/store/erasure/protocol/send-commit.ts",
-    find: "standIns.slice(1)",
-    replace: "standIns.slice(9)",
+    file: "src/store/erasure/protocol/quorums.ts",
+    find: "usual.quorum + asked.length - 1",
+    replace: "usual.quorum",
     test: "is not acknowledged by a replaced machine",
   },
   {

@@ -10,7 +10,7 @@ import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
 import { basisOf } from "../protocol/basis.ts";
 import { commitChange } from "../protocol/commit-version.ts";
 import { headersIn } from "../protocol/other-pools.ts";
-import { quorumsOf } from "../protocol/quorums.ts";
+import { quorumsOfRemoval } from "../protocol/quorums.ts";
 import type { PlacedVersion } from "../read/locate.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { LockedKey } from "../write/change-version.ts";
@@ -35,7 +35,7 @@ export async function dropSource(
   const states = reading.states.map((state) => state && { ...state, promised: fence });
   const plan = {
     key,
-    quorums: quorumsOf({ kind: "removal" }, set),
+    quorums: quorumsOfRemoval(set, reading),
     isPlainRemoval: true,
     changesAt: () => new Array<Change>(set.size).fill({ kind: "delete-version", versionId }),
     reading: { ...reading, states, highest: fence },

@@ -6,6 +6,7 @@ import { assert } from "#base/core/assert.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { majorityOf, readQuorum, spareMin, writeQuorum } from "../set/quorum.ts";
 import { ackFloor, ackWanted, type SetNodes } from "../set/redundancy.ts";
+import type { KeyReading } from "./reconcile-key.ts";
 
 /** A change, as far as its quorums depend on it. `available`: the number of drives that it can count on now. */
 export type ChangeShape =
@@ -41,6 +42,20 @@ export function quorumsOf(change: ChangeShape, set: QuorumSet): Quorums {
   }
 
   return { kind: change.kind, quorum, fewest, fastQuorum };
+}
+
+/**
+ * Two of six drives take a removal, and so do two that are being rebuilt. Only the latter settle it, and forget it. What
+ * they lack proves nothing, so a resolver rolls it back (S7). F therefore grows by all such drives but one.
+ */
+export function quorumsOfRemoval(set: ErasureSet, { states }: Pick<KeyReading, "states">): Quorums {
+  const usual = quorumsOf({ kind: "removal" }, set);
+  if (set.rebuilding.size === 0) return usual;
+
+  // W1: in a cluster, a drive that has shown no state gets no COMMIT.
+  const asked = [...set.rebuilding].filter((position) => !set.isShared || states[position] !== undefined);
+  const needed = Math.min(set.size, usual.quorum + asked.length - 1);
+  return needed > usual.fastQuorum ? { ...usual, fewest: needed, fastQuorum: needed } : usual;
 }
 
 function writeQuorumOf(change: ChangeShape, drives: number): number {

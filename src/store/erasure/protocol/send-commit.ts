@@ -50,10 +50,10 @@ export async function sendCommit(
 
   const round = broadcast(set, proposal, known);
   const first = await round.over;
-  const replacedDamaged = damagedNeeded(set, plan, first);
+  const replacedDamaged = damagedNeeded(plan, first);
   const responses = replacedDamaged.size === 0 ? first : await sendOverDamage(set, proposal, replacedDamaged, first);
 
-  const votes = votesOf(set, plan, responses);
+  const votes = votesOf(plan, responses);
   const counted = evaluateCommit(votes, plan.quorums.fastQuorum);
   // A drive accepts, and this process is frozen. The drive is replaced, and a resolver finds the write short without
   // it. Then the last responses arrive here. So old responses must be confirmed under a fence.
@@ -154,19 +154,9 @@ function tooLate({ endpoint }: Drive): DriveError {
   return new DriveError("Faulty", `${endpoint} has too large a backlog of unfinished writes`, { endpoint });
 }
 
-function votesOf(
-  set: ErasureSet,
-  plan: CommitPlan,
-  responses: readonly (RoundResponse | null)[],
-): readonly CommitVote[] {
+function votesOf(plan: CommitPlan, responses: readonly (RoundResponse | null)[]): readonly CommitVote[] {
   const votes: CommitVote[] = [];
   for (const response of responses) votes.push(response === null ? "late" : voteOf(response, isRemoval(plan)));
-  if (set.rebuilding.size < 2) return votes;
-
-  // Two of six drives take a removal, and two replaced ones lack the version. The writer dies after its response. A
-  // resolver lets only one replaced drive stand in (S7), and rolls the removal back. So only one counts here.
-  const standIns = [...set.rebuilding].filter((position) => votes[position] === "missing");
-  for (const position of standIns.slice(1)) votes[position] = "unknown";
   return votes;
 }
 
@@ -175,15 +165,11 @@ function votesOf(
  * key refuses a put, because the read error may be transient and the put would make the loss permanent. It is overruled
  * only if the write would otherwise fail (ADR 0018), because no encoding has a spare shard on the others.
  */
-function damagedNeeded(
-  set: ErasureSet,
-  plan: CommitPlan,
-  responses: readonly (RoundResponse | null)[],
-): ReadonlySet<number> {
+function damagedNeeded(plan: CommitPlan, responses: readonly (RoundResponse | null)[]): ReadonlySet<number> {
   if (!responses.some(isDamaged)) return NO_POSITIONS;
 
   const damaged = new Set([...responses.keys()].filter((i) => isDamaged(responses[i])));
-  const isNeeded = evaluateCommit(votesOf(set, plan, responses), plan.quorums.fewest) !== "committed";
+  const isNeeded = evaluateCommit(votesOf(plan, responses), plan.quorums.fewest) !== "committed";
   return isNeeded ? damaged : NO_POSITIONS;
 }
 

@@ -15,7 +15,7 @@ import type { CommitPlan } from "../protocol/commit-plan.ts";
 import { commitChange } from "../protocol/commit-version.ts";
 import { otherPools } from "../protocol/other-pools.ts";
 import { patchChanges } from "../protocol/patch-changes.ts";
-import { type Quorums, quorumsOf } from "../protocol/quorums.ts";
+import { type Quorums, quorumsOf, quorumsOfRemoval } from "../protocol/quorums.ts";
 import type { PoolReading } from "../protocol/read-version.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
 import { Superseded } from "../protocol/write-on-read.ts";
@@ -247,7 +247,7 @@ export function removeIn(
 
   const plan: CommitPlan = {
     key,
-    quorums: quorumsOf({ kind: "removal" }, set),
+    quorums: quorumsOfRemoval(set, reading),
     isPlainRemoval,
     changesAt: () => new Array<Change>(set.size).fill(removal),
     reading,
