@@ -921,6 +921,14 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     remove commit1=....xx settle1=.xx.xx
     put-version rest=.xx...
     resolve`,
+  "a resolver chooses no removal on two drives and a replaced machine": `3+3 hosts=3
+    put
+    replace pick=1
+    heal pick=1
+    remove commit1=....tt fence1=hhhhhh
+    resolve rest=.....x settle1=.hh.hx
+    put-version rest=.xx...
+    resolve`,
 };
 
 /** A dead node or a slow drive must not fail the last request of these, nor make it wait. */

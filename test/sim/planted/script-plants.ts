@@ -692,9 +692,16 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "replaced-holders-exclude-rivals",
     file: RESOLVE,
-    find: "holders - replaced >=",
-    replace: "holders >=",
+    find: "survivorsLacking(set, votes) <= 0",
+    replace: "votes.holders >= majorityOf(set.size) - 1",
     test: "split a replaced machine",
+  },
+  {
+    name: "machine-completes-precommit",
+    file: RESOLVE,
+    find: "quorum - holders, forEvidence)",
+    replace: "quorum - holders)",
+    test: "on two drives and a replaced machine",
   },
 ];
 

@@ -257,9 +257,14 @@ async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Vot
  * there, the removal would take that put. Half of the drives exclude such a rival. In an odd set, so does one fewer if
  * none of them was replaced: that is what the loss of one drive leaves of a majority.
  */
-function excludesRivals({ size }: ErasureSet, { holders, acceptors }: Votes): boolean {
-  const replaced = acceptors.filter(({ isIncomplete }) => isIncomplete).length;
-  return holders >= readQuorum(size) || holders - replaced >= majorityOf(size) - 1;
+function excludesRivals(set: ErasureSet, votes: Votes): boolean {
+  return votes.holders >= readQuorum(set.size) || survivorsLacking(set, votes) <= 0;
+}
+
+/** How many holders that were not replaced are missing from a majority less one. */
+function survivorsLacking({ size }: ErasureSet, { holders, acceptors }: Votes): number {
+  const survivors = holders - acceptors.filter(({ isIncomplete }) => isIncomplete).length;
+  return majorityOf(size) - 1 - survivors;
 }
 
 /**
@@ -340,7 +345,9 @@ async function rollForward(
   const objection = await objectionOfPools(set, resolving, votes);
   if (objection !== null) return objection;
 
-  const wanted = Math.max(0, quorum - holders);
+  // Replaced holders may settle a removal and forget it. S7 must then find enough others.
+  const forEvidence = Math.min(targets.length, survivorsLacking(set, votes));
+  const wanted = Math.max(0, quorum - holders, forEvidence);
   if ((await rollForwardDrives(set, resolving, targets, wanted)) < wanted) return "waiting";
 
   // S5. Drives 1 and 2 promise this fence, and 1 lacks the version. A heal finds their promises equal, so it trusts the
