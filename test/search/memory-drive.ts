@@ -1,7 +1,8 @@
 /** A drive with one key: the real KeyWrites, Overlay and KeyMemory, over a log and a tree that are only variables. */
-import { good } from "#base/core/fan-out.ts";
+import { bad, good } from "#base/core/fan-out.ts";
 import { KeyWrites, type KeyWritesParts } from "#store/storage/commit/key-writes.ts";
 import {
+  type CommitTerms,
   type DriveOutcome,
   type FenceResponse,
   type KeyState,
@@ -9,6 +10,7 @@ import {
   type SingleVersion,
   type Stamp,
 } from "#store/storage/drive/drive.ts";
+import { refusalDuringRebuild } from "#store/storage/drive/guarded-drive.ts";
 import { KeyMemory, later } from "#store/storage/drive/key-memory.ts";
 import { type Doubt, type Image, Overlay } from "#store/storage/log/overlay.ts";
 
@@ -120,6 +122,9 @@ export class MemoryDrive {
 
   async call(kind: CallKind, given: readonly unknown[]): Promise<DriveOutcome<unknown>> {
     if (kind === "doubts") return good(this.writes.doubts(KEY));
+
+    const refusal = kind === "commit" && this.isIncomplete ? refusalDuringRebuild("", given[2] as CommitTerms) : null;
+    if (refusal !== null) return bad(refusal);
     if (kind === "read") return good(this.state);
 
     const outcome: DriveOutcome<unknown> = await Reflect.apply(this.writes[kind], this.writes, given);

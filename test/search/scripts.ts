@@ -929,6 +929,15 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     resolve rest=.....x settle1=.hh.hx
     put-version rest=.xx...
     resolve`,
+  "a replaced machine takes no removal whose writer has not read it": `3+3 hosts=3
+    put
+    replace pick=1
+    heal pick=1
+    forget
+    forget drive=3
+    remove-plainly drive=1 commit1=....xx settle1=.xx.xx
+    put-version rest=.xx...
+    resolve`,
 };
 
 /** A dead node or a slow drive must not fail the last request of these, nor make it wait. */

@@ -703,6 +703,13 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     replace: "quorum - holders)",
     test: "on two drives and a replaced machine",
   },
+  {
+    name: "machine-takes-a-guess",
+    file: "src/store/storage/drive/guarded-drive.ts",
+    find: "terms.leavesNothing === true ?",
+    replace: "false ?",
+    test: "whose writer has not read it",
+  },
 ];
 
 export const SCRIPT_PLANTS: readonly Plant[] = EDITS.map((edit) => ({

@@ -53,6 +53,11 @@ const SHOWS_STATE: ReadonlySet<CallName> = new Set(["read", "fence", "readWithCh
 /** Calls that wait for the commit log. A frozen file system still serves the others from memory. */
 const LOGGED: ReadonlySet<string> = new Set<CallName>(["commit", "fence", "rollBack", "rollForward", "precommit"]);
 
+/** W3: the writer of a guessed removal has read one drive. It cannot know that its F must grow for this one. */
+export function refusalDuringRebuild(endpoint: string, terms: CommitTerms): DriveError | null {
+  return terms.leavesNothing === true ? new DriveError("Denied", `${endpoint} is being rebuilt`) : null;
+}
+
 function markIncomplete(outcome: DriveOutcome<unknown>): DriveOutcome<unknown> {
   if (!outcome.ok) return outcome;
   const value = outcome.value as KeyState | { readonly state: KeyState };
@@ -247,6 +252,11 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     }
   }
 
+  override commit(key: ObjectPath, change: Change, terms: CommitTerms): Promise<DriveOutcome<CommitResponse>> {
+    const refusal = this.isIncomplete ? refusalDuringRebuild(this.endpoint, terms) : null;
+    return refusal === null ? super.commit(key, change, terms) : Promise.resolve(bad(refusal));
+  }
+
   /** A hold granted after its deadline would leak, so it is released here. */
   override async hold(...args: Parameters<Drive["hold"]>): Promise<DriveOutcome<boolean>> {
     const refusal = this.refusal();
@@ -306,6 +316,8 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
 
   commitNow(key: ObjectPath, change: Change, terms: CommitTerms, waiter: CommitWaiter): boolean {
     if (this.refusal() !== null) return false;
+    if (this.isIncomplete && refusalDuringRebuild(this.endpoint, terms) !== null) return false;
+
     const call = new GuardedCommit(this, key, waiter, this.options.clock.elapsedMs());
     if (this.drive?.local?.commitNow(key, change, terms, call) !== true) return false;
 

@@ -17,6 +17,7 @@ const SPACE = { totalBytes: 1, freeBytes: 1, usedBytes: 0, freeInodes: 1, totalI
 function setup(
   answers: Partial<Drive>,
   inFlightMax = 100,
+  isIncomplete = () => false,
 ): { drive: GuardedDrive; fire: () => void; states: DriveState[] } {
   const timers = new Set<() => void>();
   const clock = {
@@ -28,7 +29,12 @@ function setup(
   } as unknown as Clock;
   const states: DriveState[] = [];
   const inner = { id: "id", endpoint: "/d", state: "ok", ...answers } as unknown as Drive;
-  const drive = new GuardedDrive(inner, { clock, inFlightMax, onState: (_endpoint, state) => states.push(state) });
+  const drive = new GuardedDrive(inner, {
+    clock,
+    inFlightMax,
+    isIncomplete,
+    onState: (_endpoint, state) => states.push(state),
+  });
   /** Time enough for a deadline, which is watched in quarters. */
   const fire = (): void => {
     for (let quarter = 0; quarter <= 4; quarter++)
@@ -191,4 +197,14 @@ test("a hold ends also if the drive is out of use at its release, or grants it a
   late.resolve(good(true));
   await late.promise;
   expect(released).toBe(2);
+});
+
+test.each([true, false])("a drive under rebuild refuses a removal only if it is guessed: %p", async (isGuess) => {
+  const local = { commitNow: () => true } as unknown as LocalAccess;
+  const { drive } = setup({ local, commit: () => Promise.resolve(good({ accepted: true })) }, 100, () => true);
+  const removal = { kind: "delete-version", versionId: "null" } as const;
+  const terms = { stamp: 2n, prior: 1n, settles: [], leavesNothing: isGuess };
+
+  expect(drive.commitNow(KEY, removal, terms, {} as CommitWaiter)).toBe(!isGuess);
+  expect(codeOf(await drive.commit(KEY, removal, terms))).toBe(isGuess ? "Denied" : "ok");
 });
