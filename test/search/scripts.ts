@@ -925,8 +925,9 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     put
     replace pick=1
     heal pick=1
-    remove commit1=....tt fence1=hhhhhh
+    remove-plainly commit1=....tt fence1=hhhhhh
     resolve rest=.....x settle1=.hh.hx
+    resume settle1=.xx...
     put-version rest=.xx...
     resolve`,
   "a replaced machine takes no removal whose writer has not read it": `3+3 hosts=3
@@ -971,4 +972,14 @@ export const SERVED: Readonly<Record<string, string>> = {
     put
     put commit1=...ttt rest=....xx
     get rest=....xx`,
+  "a removal does without a replaced machine that fails": `3+3 hosts=3
+    put
+    replace pick=1
+    heal pick=1
+    remove commit1=x..x..`,
+  "a removal does without a replaced machine that hangs": `3+3 hosts=3
+    put
+    replace pick=1
+    heal pick=1
+    remove commit1=s..s..`,
 };

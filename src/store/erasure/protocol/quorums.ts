@@ -45,8 +45,8 @@ export function quorumsOf(change: ChangeShape, set: QuorumSet): Quorums {
 }
 
 /**
- * Two of six drives take a removal, and so do two that are being rebuilt. Only the latter settle it, and forget it. What
- * they lack proves nothing, so a resolver rolls it back (S7). F therefore grows by all such drives but one.
+ * Two of six drives take a removal, and so do two that are being rebuilt. Only the latter settle it, and forget it.
+ * What they lack proves nothing, so a resolver rolls it back (S7). F therefore grows by all such drives but one.
  */
 export function quorumsOfRemoval(set: ErasureSet, { states }: Pick<KeyReading, "states">): Quorums {
   const usual = quorumsOf({ kind: "removal" }, set);
@@ -55,7 +55,7 @@ export function quorumsOfRemoval(set: ErasureSet, { states }: Pick<KeyReading, "
   // W1: in a cluster, a drive that has shown no state gets no COMMIT.
   const asked = [...set.rebuilding].filter((position) => !set.isShared || states[position] !== undefined);
   const needed = Math.min(set.size, usual.quorum + asked.length - 1);
-  return needed > usual.fastQuorum ? { ...usual, fewest: needed, fastQuorum: needed } : usual;
+  return { ...usual, fastQuorum: Math.max(usual.fastQuorum, needed) };
 }
 
 function writeQuorumOf(change: ChangeShape, drives: number): number {

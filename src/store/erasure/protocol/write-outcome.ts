@@ -105,7 +105,7 @@ async function resolveOwn(set: ErasureSet, hearing: Hearing, fenced: Fenced): Pr
  * remaining drives instead, but without shards another attempt would do no better (ADR 0057), except after a conflict.
  */
 export function prefersPrecommit({ quorums }: CommitPlan, votes: readonly CommitVote[], holders: number): boolean {
-  const hasNoShards = quorums.kind === "marker" || quorums.kind === "shardless";
+  const hasNoShards = quorums.kind !== "object" && quorums.kind !== "patch";
   return hasNoShards && holders >= quorums.fewest && !votes.includes("refused");
 }
 
