@@ -939,6 +939,14 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     remove-plainly drive=1 commit1=....xx settle1=.xx.xx
     put-version rest=.xx...
     resolve`,
+  "a tag is not gone by a drive that has stood in for it and moved on": `2+2
+    put commit1=x...
+    replace drive=1
+    tag drive=2 rollBack1=xxxx fence1=hhhh
+    heal pick=1 settle1=..h.
+    put commit1=..x.
+    heal rest=..x.
+    resume rest=...x`,
 };
 
 /** A dead node or a slow drive must not fail the last request of these, nor make it wait. */

@@ -65,5 +65,6 @@ export const FAULTY: readonly string[] = [
   "2+2 without=replaced_takes_it replaces=1 fences=1 late=0 prompt=second first=remove-if second=put slot=1",
   "2+2 without=patch_waits_for_rebuild replaces=1 fences=1 late=0 prompt=first first=put second=patch slot=1",
   "2+2 without=stand_in_is_no_witness replaces=1 fences=2 late=0 forgets=1 prompt=second first=patch second=put slot=3",
+  "2+2 without=spare_witness replaces=1 fences=2 late=0 forgets=1 prompt=second first=patch second=put slot=3",
   "2+1 without=abort_voters_remember form=paxos fences=2 forgets=1 prompt=second first=patch second=put slot=3",
 ];

@@ -91,7 +91,7 @@ inline judgeShort(countsAll) {
     found = found && (seen[i].past == UNDONE || (HAS_IN_DOUBT(R) && R.doubt != PRECOMMITTED));
     notPrecommitted = notPrecommitted + (own || found)
   }
-  isShort = notFast > N - FAST_QUORUM && notPrecommitted > N - QUORUM
+  isShort = notFast > N - FAST_QUORUM && notPrecommitted > N - QUORUM + (!countsAll && RULE(spare_witness))
 }
 
 /* A replaced drive may have stood in for a patch (S7), whose holders have forgotten it. Rebuilt, it says "never". */
@@ -104,7 +104,7 @@ inline distrustStandIns() {
   }
 }
 
-/* W7 gone: it is short for good, by final witnesses that have moved on, or too few drives could roll it forward. */
+/* W7 gone: it is short for good, by final witnesses that have moved on and one to spare, or it lacks sources. */
 inline judgeGone() {
   distrustStandIns();
   judgeShort(false);

@@ -428,7 +428,7 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     file: OUTCOME,
     find: "const ids = namedIn(changes);",
     replace: "const ids = namedIn(changes); if (ids.length === 0) return true;",
-    test: "the loss of one witness",
+    test: "an empty object is not gone",
   },
   {
     name: "heal-trusts-old-responses",
@@ -709,6 +709,13 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     find: "terms.leavesNothing === true ?",
     replace: "false ?",
     test: "whose writer has not read it",
+  },
+  {
+    name: "gone-without-a-spare-witness",
+    file: OUTCOME,
+    find: "finals, 1)",
+    replace: "finals)",
+    test: "by a drive that has stood in for it and moved on",
   },
 ];
 

@@ -178,8 +178,8 @@ function isCommitted({ proposal: { plan }, votes, witnesses }: Hearing): boolean
 
 // ---- failure
 
-/** W6: by these witnesses, the write has had neither F drives nor W precommits. */
-function isShort({ proposal, votes }: Hearing, witnesses: readonly Witness[]): boolean {
+/** W6: by these witnesses, the write has had neither F drives nor W precommits. `spare`: that holds without so many. */
+function isShort({ proposal, votes }: Hearing, witnesses: readonly Witness[], spare = 0): boolean {
   const { quorum, fastQuorum } = proposal.plan.quorums;
   const against = witnesses.filter((one) => isAgainst(proposal, one)).map(({ position }) => position);
   const notFast = votes.filter((vote, i) => vote === "refused" || vote === "untouched" || against.includes(i));
@@ -188,7 +188,7 @@ function isShort({ proposal, votes }: Hearing, witnesses: readonly Witness[]): b
   const notPrecommitted = against.length + undone.length + countNotPrecommitted(inDoubtOn(witnesses));
 
   const isFastShort = evaluateRound(votes.length, fastQuorum, 0, notFast.length) === "short";
-  return isFastShort && evaluateRound(votes.length, quorum, 0, notPrecommitted) === "short";
+  return isFastShort && evaluateRound(votes.length, quorum, 0, notPrecommitted - spare) === "short";
 }
 
 /** A drive that has lacked the version may have been counted for its removal, although it never had the removal. */
@@ -214,8 +214,9 @@ function hadVersions({ reading }: CommitPlan, ids: ReadonlySet<string>, position
 
 /** W7: the write is short for good, because its witnesses are final, or too few drives are left to roll it forward. */
 function isGone(hearing: Hearing): boolean {
+  // A replaced drive stands in for a patch (S7), takes a later put, and ends its rebuild. It never had the patch.
   const finals = hearing.witnesses.filter((one) => one.isFinal && staysFinal(hearing.proposal, one));
-  if (isShort(hearing, finals)) return true;
+  if (isShort(hearing, finals, 1)) return true;
 
   const bound = hearing.witnesses.filter(isBound);
   return isShort(hearing, bound) && isBeyondHelp(hearing, bound);
