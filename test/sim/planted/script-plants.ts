@@ -599,13 +599,6 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     test: "heals the other pool",
   },
   {
-    name: "forgotten-removal-is-a-loss",
-    file: "src/store/erasure/protocol/reconcile-key.ts",
-    find: "later(state.stamp, state.promised)",
-    replace: "state.stamp",
-    test: "not taken for a loss",
-  },
-  {
     name: "shardless-has-no-spare-node",
     file: "src/store/erasure/protocol/quorums.ts",
     find: 'case "shardless":\n    case "marker": {',

@@ -68,6 +68,17 @@ describe("reconcileKey", () => {
     expect(verdict(said)).toBe(answer);
   });
 
+  test("a forgotten removal is not taken for a loss when two of six drives are replaced", () => {
+    const set = { size: 6, dataShards: 3, rebuilding: new Set([0, 1]) };
+    const versionsWith = (promised: bigint): number => {
+      const without = { ...SAID.none, promised };
+      const states = [undefined, undefined, without, without, without, SAID.old];
+      return reconcileKey(set, KEY, states, null).reading.merged.versions.length;
+    };
+
+    expect({ missed: versionsWith(0n), removed: versionsWith(21n) }).toEqual({ missed: 1, removed: 0 });
+  });
+
   test("a drive that missed a write supports the response of others, and gives none alone", () => {
     expect(verdict(["new", "new", "old", "old"], [2, 3])).toBe("new");
     expect(verdict(["none", "none", "old", "old"], [])).toBe("old");
