@@ -252,9 +252,10 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     }
   }
 
-  override commit(key: ObjectPath, change: Change, terms: CommitTerms): Promise<DriveOutcome<CommitResponse>> {
+  override commit(...args: Parameters<Drive["commit"]>): Promise<DriveOutcome<CommitResponse>> {
+    const [, , terms] = args;
     const refusal = this.isIncomplete ? refusalDuringRebuild(this.endpoint, terms) : null;
-    return refusal === null ? super.commit(key, change, terms) : Promise.resolve(bad(refusal));
+    return refusal === null ? super.commit(...args) : Promise.resolve(bad(refusal));
   }
 
   /** A hold granted after its deadline would leak, so it is released here. */
