@@ -2,7 +2,9 @@
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import type { Bounds, Run } from "./bounds.ts";
 
-const COMPILE = ["gcc", "-O2", "-w", "-DSAFETY", "-DNOREDUCE", "-DNOFAIR", "-DNOBOUNDCHECK", "-DNOCLAIM"];
+/** The states have next to no padding, so Spin's compression would only cost time. */
+const OPTIONS = ["-DSAFETY", "-DNOREDUCE", "-DNOFAIR", "-DNOBOUNDCHECK", "-DNOCLAIM", "-DNOCOMP"];
+const COMPILE = ["gcc", "-O2", "-w", "-fwhole-program", "-march=native", ...OPTIONS];
 /** Runs end where nothing more can happen, which is no error here. */
 const SEARCH = ["-E", "-n", "-m100000", "-w22"];
 const TRAIL = /^(step \d+:|\s+(\[|write \d|the |drives \d))/;
