@@ -144,7 +144,7 @@ class Author {
   }
 
   private newOpening(): TurnKind[] {
-    const hasVersions = this.kinds.some((kind) => kind.endsWith("several")) || this.chance(0.3);
+    const hasVersions = this.kinds.some((kind) => kind.endsWith("several") || kind === "expire") || this.chance(0.3);
     if (!hasVersions) return this.chance(0.1) ? [] : ["put"];
     return this.chance(0.5) ? ["put", "put-version"] : ["put-version", "put"];
   }

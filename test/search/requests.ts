@@ -9,7 +9,7 @@ import { healKey } from "#store/erasure/repair/heal-version.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { callDrives } from "#store/erasure/set/write-to-drives.ts";
 import { BLOCK_BYTES } from "#store/erasure/shards/write-shards.ts";
-import type { CommitRequest, Committed, StoredVersion, VersionPatch } from "#store/erasure/store.ts";
+import type { CommitRequest, Committed, StoredVersion, VersionChange, VersionPatch } from "#store/erasure/store.ts";
 import { StagedShards } from "#store/erasure/write/staged-shards.ts";
 import { type KeyState, nameOf } from "#store/storage/drive/drive.ts";
 import { later } from "#store/storage/drive/key-memory.ts";
@@ -75,6 +75,8 @@ export class Actions {
         return { ...removal, id: "null", isPlain: true };
       case "remove-several":
         return { ...removal, id: several[0] ?? id, also: several.slice(1) };
+      case "expire":
+        return id === "null" && latest.id === "null" ? removal : { ...removal, whileLatest: latest.id };
     }
   }
 
@@ -173,6 +175,7 @@ function planOf(action: Exclude<Action, { kind: "get" }>, set: ErasureSet, world
   const isMet = (found: StoredVersion | null): boolean => over === null || contentOf(found) === over;
   if (action.kind === "remove") {
     const removal = { kind: "delete-version", versionId } as const;
+    if (action.whileLatest !== undefined) return expiryOf(removal, versionIdOf(action.whileLatest));
     return { reads: { versionId }, decide: (found) => (found !== null && isMet(found) ? removal : null) };
   }
 
@@ -181,6 +184,12 @@ function planOf(action: Exclude<Action, { kind: "get" }>, set: ErasureSet, world
   const staged = stage(set, world.shape.empty > 0);
   const put = { kind: "put", versionId, staged, metaUsr, metaSys: new Map(), ...time } as const;
   return { reads: over === null ? "none" : "latest", decide: (latest) => (isMet(latest) ? put : null) };
+}
+
+function expiryOf(removal: VersionChange & { kind: "delete-version" }, latestId: string): Plan {
+  const decide: Plan["decide"] = (latest, versionOf) =>
+    latest?.versionId === latestId && versionOf(removal.versionId) !== null ? removal : null;
+  return { reads: "latest", decide };
 }
 
 /** One commit takes only the versions that the same drives hold. The others count as failed. */

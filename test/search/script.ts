@@ -17,7 +17,15 @@ export interface Shape {
 }
 
 export const PUTS = ["put", "put-if", "put-version", "put-version-if", "put-dated", "mark"] as const;
-export const CHANGES = ["remove", "remove-if", "remove-plainly", "remove-several", "tag", "tag-several"] as const;
+export const CHANGES = [
+  "remove",
+  "remove-if",
+  "remove-plainly",
+  "remove-several",
+  "expire",
+  "tag",
+  "tag-several",
+] as const;
 const CHORES = ["resolve", "heal", "fence", "move", "tier"] as const;
 const UPSETS = ["forget", "evict", "crash", "replace", "rebuilt"] as const;
 const KINDS = ["get", ...PUTS, ...CHANGES, ...CHORES, ...UPSETS, "resume"] as const;

@@ -947,6 +947,33 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     put commit1=..x.
     heal rest=..x.
     resume rest=...x`,
+  "a late expiry does not remove a version that has become current": `3+3
+    put commit1=....xx
+    put-version
+    expire pick=1 commit1=hhhhhh
+    remove commit1=.xx...
+    get
+    resume commit1=h..hhh
+    resolve
+    get`,
+  "nor does it on three drives, of which it could not read one": `2+1
+    put commit1=..x
+    put-version
+    expire pick=1 rest=..x commit1=hhx
+    remove commit1=x..
+    get
+    resume commit1=.hx
+    resolve
+    get`,
+  "nor does it if all drives have the version": `3+3
+    put
+    put-version
+    expire pick=1 commit1=hhhhhh
+    remove commit1=.xx...
+    get
+    resume commit1=h..hhh
+    resolve
+    get`,
 };
 
 /** A dead node or a slow drive must not fail the last request of these, nor make it wait. */
@@ -990,4 +1017,12 @@ export const SERVED: Readonly<Record<string, string>> = {
     replace pick=1
     heal pick=1
     remove commit1=s..s..`,
+  "an expiry needs no dead node": `4+2 hosts=3
+    put
+    put-version
+    expire pick=1 rest=x..x..`,
+  "an expiry heals the drive that it needs": `2+2
+    put commit1=...x
+    put-version
+    expire pick=1 rest=x...`,
 };

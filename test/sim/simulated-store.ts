@@ -242,3 +242,20 @@ export async function doubtsOn(drives: readonly (Drive | null)[]): Promise<reado
   const found = await Promise.all(drives.map((drive) => drive?.doubts(null)));
   return found.flatMap((answer) => (answer?.ok === true ? answer.value : []));
 }
+
+/** One commit of a removal that depends on the whole key, as those of lifecycle do. Returns the ids that it removed. */
+export async function expireVersions(
+  pools: Pools,
+  key: string,
+  versionIds: readonly string[],
+): Promise<readonly string[]> {
+  const change = { kind: "delete-versions", versionIds } as const;
+  const committed = await pools.commit({
+    bucket: "bucket",
+    key,
+    reads: "latest",
+    decide: () => change,
+    signal: NO_SIGNAL,
+  });
+  return committed?.removed ?? [];
+}

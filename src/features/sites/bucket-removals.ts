@@ -214,9 +214,9 @@ export class BucketRemovals {
         for (const { versionId } of versions) {
           const write = new VersionWrite(this.objects, bucket, { bucket: bucket.name, key, by, origin: "server" });
           // A version may have arrived below the marker since the listing, and must stay hidden.
-          await write.commit({ versionId }, (marker, versionOf) => {
+          await write.commit("latest", (_, versionOf) => {
             const isLone = versionOf.all().every(({ isDeleteMarker, isPurged }) => isDeleteMarker || isPurged);
-            return marker !== null && isLone ? { kind: "delete-version", versionId } : null;
+            return versionOf(versionId) !== null && isLone ? { kind: "delete-version", versionId } : null;
           });
         }
       });

@@ -184,7 +184,7 @@ export interface CommitRequest {
   decide(current: StoredVersion | null, versionOf: VersionLookup): VersionChange | null;
   /**
    * The state passed to `decide`. "none": nothing is read, and `decide` gets null. "latest": the latest version.
-   * {versionId}: that version.
+   * {versionId}: that version. A removal that depends on other versions than those that it removes must read "latest".
    */
   readonly reads: "none" | "latest" | { readonly versionId: string };
   /**

@@ -9,7 +9,7 @@ import type { Drive } from "#store/storage/drive/drive.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { TRANSITION_STATUS_KEY } from "#store/storage/xl-meta/xl-meta-header.ts";
 import { type AnyVersion, decodeVersion, type ObjectVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
-import { getBytes } from "../simulated-store.ts";
+import { expireVersions, getBytes, putBytes } from "../simulated-store.ts";
 import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
 import { DELAYED, key, PATH, Race, REFUSED } from "./race.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
@@ -191,4 +191,20 @@ test("a legacy version shows its internal entries as MetaSys, and keeps them in 
     const found = await head(at, 2);
     expect([found?.metaUsr.has(name), Buffer.from(found?.metaSys.get(name) ?? []).toString()]).toEqual([false, "iv"]);
   }
+});
+
+test.each([
+  ["tiered", inTier],
+  ["legacy", toLegacy as Step],
+])("a %s version expires while a node is dead", async (_, prepare) => {
+  const at = await withFiles();
+  const pools = poolsOf(at, 1);
+  const newer = at.all.rng.uuid();
+  await prepare(at);
+  await at.run(putBytes(pools, key, Buffer.from("new"), newer));
+
+  at.all.node(4).kill();
+  await at.all.time.pass(5_000);
+  await at.run(expireVersions(pools, key, ["null"]));
+  expect(await at.all.time.finish(pools.readAllVersions("bucket", key))).toMatchObject([{ versionId: newer }]);
 });

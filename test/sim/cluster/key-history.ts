@@ -34,13 +34,15 @@ export type Action =
   /**
    * `over`: only if the version has that content. `isPlain`: a DELETE without conditions in a bucket without versions.
    * S3 responds the same whether the version was there or not. Every other removal reports that it removed the version.
-   * `also`: further versions that go in the same step, and only if all are there.
+   * `also`: further versions that go in the same step, and only if all are there. `whileLatest`: only if that id
+   * is the latest version's.
    */
   | {
       readonly kind: "remove";
       readonly id: string;
       readonly also?: readonly string[];
       readonly over: Content | null;
+      readonly whileLatest?: string;
       readonly isPlain: boolean;
     };
 
@@ -101,7 +103,8 @@ function after({ action, outcome, seen }: KeyOperation, state: State): State | n
       // requests left.
       if (outcome === "unknown" && also.length > 0) return becomes(versions.filter((version) => !isNamed(version)));
       const areAllThere = also.every((id) => versions.some((version) => version.id === id));
-      const isThere = areAllThere && found !== undefined && found.content === (action.over ?? found.content);
+      const isDue = action.whileLatest === undefined || action.whileLatest === versions[0]?.id;
+      const isThere = areAllThere && isDue && found !== undefined && found.content === (action.over ?? found.content);
       if (isThere !== isOk && !(isOk && action.isPlain)) return null;
       return isOk ? becomes(versions.filter((version) => !isNamed(version))) : state;
     }

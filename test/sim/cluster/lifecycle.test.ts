@@ -11,7 +11,7 @@ import { readStoredReplication } from "#domain/bucket/replication-rules.ts";
 import { putLifecycle, putVersioning } from "#domain/object/buckets.ts";
 import { CommitHooks } from "#domain/object/context/commit-hooks.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
-import { expireKey } from "#domain/object/expire-key.ts";
+import { expireKey, type StepSink } from "#domain/object/expire-key.ts";
 import { listObjects } from "#domain/object/list-objects.ts";
 import { patchVersion } from "#domain/object/patch-version.ts";
 import { Lifecycle } from "#features/lifecycle/lifecycle.ts";
@@ -164,6 +164,26 @@ test("passes follow the days, keep what is held, and move to another node", asyn
   await world.wait(25_000);
   // The simulation's own clock dates the new markers, so they are four days old at once.
   expect((await world.contents()).slice(0, 2)).toEqual(["locked mdd", "owed d"]);
+});
+
+test("versions that expire while a node is dead are reported, and leave no tombstones", async () => {
+  const world = await World.start(1, true);
+  const ids = ["null", ...[1, 2, 3].map(() => world.cluster.rng.uuid())];
+  for (const id of ids) await world.run(world.put(1, "key", id));
+  const rule = "<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration>";
+  await world.run(putLifecycle(world.on(1), "logs", () => documentOf(rule)));
+
+  world.cluster.node(2).kill();
+  await world.wait(5_000);
+  world.aheadMs = 3 * DAY_MS;
+
+  const expired: string[] = [];
+  const sink: StepSink = { ...NO_SINK, done: (_, { version }) => expired.push(version.versionId) };
+  await world.run(expireKey(world.on(1), { bucket: "logs", key: "key", signal }, sink));
+
+  const left = await world.run(world.on(3).store.readAllVersions("logs", "key"));
+  expect(left.map(({ versionId }) => versionId)).toEqual(ids.slice(3));
+  expect(expired.sort()).toEqual(ids.slice(0, 3).sort());
 });
 
 test("rules that were found on the drives take effect a day after their dry run", async () => {

@@ -12,6 +12,7 @@ import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   deleteKey,
+  expireVersions,
   getBytes,
   listRequest,
   mounts,
@@ -81,6 +82,16 @@ test.each(Object.entries(BODIES))("%s: a heal keeps a lost version from becoming
   store.set.rebuilding.clear();
   expect(await shown(store)).toEqual({ read: "ShardsLost", listed: ["k"] });
   expect(await heal()).toMatchObject({ healed: [], lacking: [], lost: [{ versionId: "null" }] });
+});
+
+test.each(Object.entries(BODIES))("%s: a lost version can expire", async (_, body) => {
+  const { open, removeFrom } = await setWith(body);
+  removeFrom(DRIVES.slice(0, 3));
+  const { pools } = await open();
+  await putBytes(pools, "k", BODIES.inline, NEWER);
+
+  expect(await expireVersions(pools, "k", ["null"])).toEqual(["null"]);
+  expect(await pools.readAllVersions("bucket", "k")).toMatchObject([{ versionId: NEWER }]);
 });
 
 test("a lost version does not keep the other versions of its key from being healed", async () => {

@@ -710,6 +710,13 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     replace: "finals)",
     test: "by a drive that has stood in for it and moved on",
   },
+  {
+    name: "expiry-without-tombstone",
+    file: "src/store/erasure/write/purge-versions.ts",
+    find: "copies.length === set.size",
+    replace: "copies.length <= set.size",
+    test: "a late expiry does not remove a version that has become current",
+  },
 ];
 
 export const SCRIPT_PLANTS: readonly Plant[] = EDITS.map((edit) => ({

@@ -6,6 +6,7 @@
 import { formatRfc3339, parseRfc3339 } from "#base/core/formats/go-time.ts";
 import { LOCK_HOLD_KEY, LOCK_MODE_KEY, LOCK_UNTIL_KEY } from "#domain/bucket/object-lock.ts";
 import type { StoredVersion, VersionChange } from "#store/erasure/store.ts";
+import { NO_TARGETS } from "#store/storage/xl-meta/replication-status.ts";
 import { TAGGING_KEY } from "./version-info.ts";
 
 type MetaSys = ReadonlyMap<string, Uint8Array>;
@@ -26,8 +27,6 @@ export const KEPT_UNTIL_KEY = "x-minio-internal-sherd-kept-until";
 export const RESENT_KEY = "x-minio-internal-sherd-resent";
 /** At a source: for each target, the multipart upload there that a later attempt resumes. */
 export const UPLOAD_KEY = "x-minio-internal-sherd-outbox-upload";
-/** The purge status of a tombstone that no target is waiting for. It names no ARN. */
-const NO_TARGETS = "=COMPLETE;";
 
 /** Returns an entry as text; "" if it is absent. */
 export function textOf(metaSys: MetaSys, name: string): string {

@@ -88,6 +88,7 @@ import {
 } from "../write/change-version.ts";
 import { stageCopy } from "../write/copy-version.ts";
 import { hasLargeMeta, inlineFits } from "../write/inline-data.ts";
+import { purgeIfMissed, removalOfTombstones } from "../write/purge-versions.ts";
 import { ensureRedundancy, StagedShards } from "../write/staged-shards.ts";
 import { withTrueDate } from "../write/true-date.ts";
 import { addParity } from "./add-parity.ts";
@@ -490,12 +491,27 @@ export class Pools implements Store {
     }
 
     if (change.kind === "patch-versions") return await patchVersions(at, change.patches);
+    if (change.kind === "patch") return await changeOld(at, change, false);
+    return await this.remove(at, request, change);
+  }
 
-    if (hasSeveralPools && change.kind !== "patch") {
-      const versionIds = change.kind === "delete-versions" ? change.versionIds : [change.versionId];
-      if (await dropShadowed(at, versionIds)) throw changed(path);
+  private async remove(
+    at: LockedKey,
+    request: CommitRequest,
+    change: Extract<VersionChange, { kind: "delete-version" | "delete-versions" }>,
+  ): Promise<Committed> {
+    const { hasSeveralPools } = this;
+    const versionIds = change.kind === "delete-versions" ? change.versionIds : [change.versionId];
+    if (hasSeveralPools && (await dropShadowed(at, versionIds))) throw changed(at.key);
+
+    const purged = request.reads === "latest" ? await purgeIfMissed(at, versionIds) : null;
+    if (purged !== null) {
+      // Tombstones that stay are in the outbox, whose cleanup removes them.
+      await this.commitLocked(removalOfTombstones(request, purged), at.key, null).catch(nullIfUnavailable);
+      return purged;
     }
-    if (change.kind === "delete-versions") return await removeVersions(at, change.versionIds);
+
+    if (change.kind === "delete-versions") return await removeVersions(at, versionIds);
 
     // A removal reaches one drive. A mover drops the version from the others, and a resolver settles the removal. The
     // version lives on in another pool, so it proves nothing to the client that it is gone from this one.

@@ -218,17 +218,22 @@ function hasSameDrives(one: PlacedVersion, other: PlacedVersion): boolean {
   return one.set === other.set && one.merged.copies.join() === other.merged.copies.join();
 }
 
+/** The first of `versions` that has one of these ids, and all others with such an id that the same drives hold. */
+export function batchOf(versions: readonly PlacedVersion[], versionIds: readonly string[]): readonly PlacedVersion[] {
+  const ids = new Set(versionIds);
+  const named = versions.filter(({ merged }) => ids.has(merged.header.versionId));
+  return named.filter((one) => hasSameDrives(one, named[0] as PlacedVersion));
+}
+
 /**
  * Removes the newest of these versions, and with it all others that the same drives hold. Each version must be shown,
  * and the caller has dropped all other copies.
  */
 export async function removeVersions(at: LockedKey, versionIds: readonly string[]): Promise<Committed> {
-  const named = new Set(versionIds);
-  const all = at.located === null ? [] : placedEntries(at.located);
-  const shown = all.filter(({ merged }) => named.has(merged.header.versionId));
+  const batch = batchOf(at.located === null ? [] : placedEntries(at.located), versionIds);
+  const first = present(batch[0], "a version to remove");
 
-  const first = present(shown[0], "a version to remove");
-  const removed = shown.filter((one) => hasSameDrives(one, first)).map(({ merged }) => merged.header.versionId);
+  const removed = batch.map(({ merged }) => merged.header.versionId);
   const stamp = await removeIn(at, first, removed, false);
   return { versionId: first.merged.header.versionId, modTimeNs: first.merged.header.modTime, stamp, removed };
 }

@@ -35,7 +35,7 @@ import type { LogHealth } from "../log/log-health.ts";
 import type { StoredImage } from "../log/log-record.ts";
 import type { Doubt, OverlayEntry } from "../log/overlay.ts";
 import type { SpaceReserve } from "../space/space-reserve.ts";
-import { needOf, type SpaceNeed } from "../space/space-rule.ts";
+import { needOf, precedesRemoval, type SpaceNeed } from "../space/space-rule.ts";
 import { readMeta } from "../xl-meta/xl-meta.ts";
 import { cleanUpAfterRollBack, cleanUpAfterSettle } from "./commit-cleanup.ts";
 import {
@@ -257,7 +257,8 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     if (noSpace === null || purpose === "data") return noSpace;
 
     const { usedBytes, totalBytes } = this.parts.log.size;
-    return isDeleteOrHeal(change) || usedBytes <= STUCK_SHARE_MAX * totalBytes ? null : noSpace;
+    const makesSpace = isDeleteOrHeal(change) || precedesRemoval(change);
+    return makesSpace || usedBytes <= STUCK_SHARE_MAX * totalBytes ? null : noSpace;
   }
 
   /**

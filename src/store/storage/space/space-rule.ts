@@ -3,6 +3,7 @@ import type { Change, ObjectPath } from "../drive/drive.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { LogSize } from "../log/log-segments.ts";
 import type { Overlay } from "../log/overlay.ts";
+import { PURGE_STATUS_KEY } from "../xl-meta/replication-status.ts";
 
 export const MIB = 1024 * 1024;
 /** What a directory takes, and the unit in which files grow. */
@@ -22,7 +23,7 @@ const BALLAST_MIB = { min: 4, max: 64 };
  * - data: shards, inline objects, uploads, and heals that add any of these.
  * - bookkeeping: hints and other notes of more than a block, and the build of the key index.
  * - metadata: what users may need before they can remove: delete markers, changes of locks, and documents.
- * - removal: every change that leaves its key no larger.
+ * - removal: every change that leaves its key no larger, and the tombstones with which an expiry may begin.
  */
 export type Purpose = "data" | "bookkeeping" | "metadata" | "removal";
 
@@ -77,7 +78,12 @@ function purposeOf(key: ObjectPath, change: Change, growthBytes: number): Purpos
 
   const isDocument = key.bucket === SYSTEM_BUCKET && !key.path.startsWith("multipart/");
   if (change.kind === "put" && change.data.kind !== "none" && !isDocument) return "data";
-  return growthBytes > 0 ? "metadata" : "removal";
+  return growthBytes > 0 && !precedesRemoval(change) ? "metadata" : "removal";
+}
+
+/** True for the patch that turns versions into tombstones, which the next commit removes (purge-versions.ts). */
+export function precedesRemoval(change: Change): boolean {
+  return change.kind === "patch-versions" && change.patches.every(({ metaSys }) => metaSys.has(PURGE_STATUS_KEY));
 }
 
 /** The most that applying the log can take. `fileBytes`: the size of the images that are files beside the log. */

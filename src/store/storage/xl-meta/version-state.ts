@@ -3,6 +3,7 @@
  * waits to be replicated. Source: docs/internals/format.md §5.10.
  */
 import { PURGE_STATUS_KEY } from "./replication-status.ts";
+import { metaSysOf } from "./version-metadata.ts";
 import { decodedVersion, type XlVersion } from "./xl-meta-container.ts";
 import type { XlHeader } from "./xl-meta-header.ts";
 import type { AnyVersion } from "./xl-meta-version.ts";
@@ -12,12 +13,12 @@ const BARE_PURGE_KEY = "purgestatus";
 const PURGE_KEY_BYTES = Buffer.from(BARE_PURGE_KEY);
 
 /**
- * True if a client has deleted this version, and MinIO keeps its entry until the replication targets have deleted
- * theirs. Its data are already gone.
+ * True for a tombstone: the version is deleted, and its entry stays, usually until the replication targets have deleted
+ * theirs. Its data may be gone.
  */
 export function isPurged(body: AnyVersion): boolean {
-  if (body.type === 3) return false;
-  const status = body.metaSys.get(PURGE_STATUS_KEY) ?? body.metaSys.get(BARE_PURGE_KEY);
+  const metaSys = metaSysOf(body);
+  const status = metaSys.get(PURGE_STATUS_KEY) ?? metaSys.get(BARE_PURGE_KEY);
   return status !== undefined && /PENDING|FAILED|COMPLETE/.test(Buffer.from(status).toString("latin1"));
 }
 
