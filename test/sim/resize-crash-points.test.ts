@@ -123,7 +123,7 @@ test.each(["stat", "readdir"] as const)("a drive whose last renames meet a faile
   await time.finish(check(machine, resize, op));
 });
 
-test("no new store is made over the folder of a resize that cannot be read", async () => {
+test.each(["/d2", "/d1"])("no new store is made over an unreadable resize, if %s lists nothing", async (unlisted) => {
   const machine = newMachine(codec, 1, mounts(4));
   const { disk, time } = machine;
   const resize = { from: "/d{1...2}", to: "/d1", drives: 1, isTurnedBack: false };
@@ -134,9 +134,11 @@ test("no new store is made over the folder of a resize that cannot be read", asy
   resume();
 
   const lift = disk.fail({ ...fault, ops: [Op.stat, Op.readFile] });
+  const liftListing = disk.fail({ ...fault, prefix: unlisted });
   const starting = startNode(machine, resize.to).then(({ close }) => close());
   const refusal = await time.finish(starting.catch(String));
   lift();
+  liftListing();
 
   await time.finish(check(machine, resize, "readable again"));
   expect(refusal).toContain("a resize that has not been finished");

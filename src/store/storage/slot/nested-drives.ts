@@ -20,10 +20,11 @@ export async function nestingOf({ disk, path }: Pick<SlotFolder, "disk" | "path"
     if (await isDrive(above)) return `it is inside the drive ${above}: name that drive, or a directory outside of it`;
   }
 
+  if ((await mayBeSlot(innerSlotOf(path))) || (await mayBeSlot(risingSlotOf(path)))) {
+    return `it has objects in ${path}/${RESIZE_FOLDER}, from a resize that has not been finished`;
+  }
+
   for (const name of (await namesIn(disk, path)) ?? []) {
-    if (name === RESIZE_FOLDER && ((await mayBeSlot(innerSlotOf(path))) || (await mayBeSlot(risingSlotOf(path))))) {
-      return `it has objects in ${path}/${name}, from a resize that has not been finished`;
-    }
     if (await isDrive(`${path}/${name}`)) {
       return `it is not a drive but contains drives, such as ${path}/${name}: name those, or another directory`;
     }
