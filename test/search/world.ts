@@ -22,6 +22,8 @@ export class World {
   skippedMs = 0;
   problem: string | null = null;
   hasLostDrive = false;
+  /** No drive is lost that has an indispensable copy. */
+  sparesLastCopies = true;
   /** The rebuild of the replaced drive has passed the key, and will not look at it again. */
   isPassed = false;
 
@@ -90,7 +92,8 @@ export class World {
 
   /** An acknowledged write survives the loss of one drive, if the set has room for a spare shard (ADR 0057). */
   private replace(lost: readonly number[]): void {
-    if (this.hasLostDrive || this.size < 4 || lost.some((index) => this.hasIndispensableCopy(index))) return;
+    if (this.hasLostDrive || this.size < 4) return;
+    if (this.sparesLastCopies && lost.some((index) => this.hasIndispensableCopy(index))) return;
     this.hasLostDrive = true;
 
     // The protocol assumes that an exchange takes so long.

@@ -32,8 +32,8 @@ export interface CommitPlan {
    * accept the next attempt. Returns true to plan the change again without them.
    */
   readonly giveUpOn?: (positions: readonly number[], mayPass: boolean) => boolean;
-  /** Called if the change was committed after its first round, with the positions of the drives that missed that. */
-  readonly missedBy?: ((positions: readonly number[]) => void) | undefined;
+  /** Called if the change was committed after its first round, with the drives that missed that, and its start. */
+  readonly missedBy?: ((positions: readonly number[], sentMs: number) => void) | undefined;
   /**
    * Called if every drive accepted the first attempt, so that nothing reads the changes' memory any more. After any
    * other outcome a hung drive, or a connection that has not sent it yet, still may.

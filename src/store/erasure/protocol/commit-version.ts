@@ -180,7 +180,7 @@ async function finishOrRollBack(
 
   addHintsForMissed(set, { plan, name: nameOf(key), stamp, votes, changes, isFirstTry: false }, replacedDamaged);
   settleInBackground(set, { key, stamp, removed: removedIn(changes) }, background);
-  plan.missedBy?.(missedIn(votes));
+  plan.missedBy?.(missedIn(votes), proposal.sentMs);
   return "committed";
 }
 

@@ -48,6 +48,8 @@ export class Underreplicated extends QuorumError {
   constructor(
     readonly put: Put,
     readonly committed: Committed,
+    /** When the commit was sent, by `Clock.elapsedMs`. */
+    readonly sentMs: number,
   ) {
     super("OutcomeUnknown", "the write has too few spare shards; the outcome is unknown");
   }
@@ -65,6 +67,7 @@ export async function putVersion({ key, located, above, background }: LockedKey,
   const quorums = staged.quorums() ?? (await staged.makeRedundant());
 
   let isRedundant = true;
+  let sentMs = 0;
   const plan: CommitPlan = {
     key,
     quorums,
@@ -75,8 +78,9 @@ export async function putVersion({ key, located, above, background }: LockedKey,
     elsewhere: otherPools(located, set),
     takenByAll: staged.shards.recycle,
     giveUpOn: (positions, mayPass) => staged.exclude(mayPass ? staged.noteRefusals(positions) : positions),
-    missedBy: (positions) => {
+    missedBy: (positions, atMs) => {
       isRedundant = isEnoughWithout(staged, quorums, positions);
+      sentMs = atMs;
     },
   };
 
@@ -86,7 +90,7 @@ export async function putVersion({ key, located, above, background }: LockedKey,
 
   const layout = staged.layoutIn(key);
   staged.movedTo({ layoutOf: (part) => ({ ...layout, parts: [part] }) });
-  throw new Underreplicated(change, committed);
+  throw new Underreplicated(change, committed, sentMs);
 }
 
 /** True if a version that these drives missed can be acknowledged, because no other coding would do better. */

@@ -7,6 +7,7 @@ import { NEVER_ABORTED } from "#base/core/cancellation.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { later } from "#store/storage/drive/key-memory.ts";
 import { STAMP_KEY } from "#store/storage/xl-meta/version-stamp.ts";
+import { isOutdated } from "../protocol/evidence-age.ts";
 import type { CommitRequest } from "../store.ts";
 import type { Underreplicated } from "./change-version.ts";
 import type { StagedShards } from "./staged-shards.ts";
@@ -17,12 +18,18 @@ export async function recommitOf(
   first: Underreplicated,
 ): Promise<CommitRequest> {
   const { committed, put } = first;
-  const failure = await (put.staged as StagedShards).makeRedundant().then(() => null, asQuorumError);
+  const staged = put.staged as StagedShards;
+  const failure = await staged.makeRedundant().then(() => null, asQuorumError);
 
   const decide: CommitRequest["decide"] = (latest, versionOf) => {
     const own = versionOf(committed.versionId);
-    // Replaced or removed: nothing is left to protect, and it is no failure that the shards could not be read.
-    if (own?.writeStamp !== later(committed.stamp, committed.modTimeNs)) return null;
+    if (own?.writeStamp !== later(committed.stamp, committed.modTimeNs)) {
+      // One of its k drives is exchanged meanwhile, and a resolver rolls back the rest. That looks like a removal.
+      if (isOutdated(staged.set, first.sentMs)) throw first;
+
+      // Replaced or removed: nothing is left to protect, and it is no failure that the shards could not be read.
+      return null;
+    }
 
     // A put without a given time takes a new one, and must not supersede a later version with it.
     const wouldSupersede = put.modTimeNs === undefined && latest?.versionId !== own.versionId;
