@@ -3,7 +3,15 @@ import { describe, expect, test } from "bun:test";
 import { outsideMicrotasks, Play } from "./play.ts";
 import { CHANGES, PUTS, parseScript, sizeOf } from "./script.ts";
 
-const STORES = ["2+1 hosts=3", "2+2 hosts=4", "3+2 hosts=5", "3+3 hosts=3", "4+2 hosts=3", "12+4 hosts=4"];
+const STORES = [
+  "2+1 hosts=3",
+  "2+2 hosts=4",
+  "3+2 hosts=5",
+  "3+3 hosts=3",
+  "4+2 hosts=3",
+  "5+4 hosts=3",
+  "12+4 hosts=4",
+];
 
 /** One script for each number of holders. The first machine dies. */
 function scriptsFor(store: string, kind: string): string[] {

@@ -974,6 +974,75 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     resume commit1=h..hhh
     resolve
     get`,
+  "replaced drives do not make up for a failed roll-forward of a removal": `3+3 hosts=3
+    put
+    replace pick=1
+    heal pick=1
+    remove-plainly commit1=t..ttt fence1=.....x rollForward1=....xx settle1=.xx.xx
+    put-version rest=.xx...
+    resolve`,
+  "nor do they for a resolver that is not its writer": `3+3 hosts=3
+    put
+    replace pick=1
+    heal pick=1
+    remove-plainly commit1=t..ttt fence1=hhhhhh
+    resolve rest=.....x rollForward1=xxxxxx settle1=.hh.hx
+    resume settle1=.xx...
+    put-version rest=.xx...
+    resolve`,
+  "a removal is not completed on replaced drives because the others are occupied": `3+3 hosts=3
+    put
+    replace pick=1
+    heal pick=1
+    put-version commit1=hhhh..
+    remove-plainly read1=...x.. read2=...x.. commit1=....tt settle1=fxxfxx
+    resolve`,
+  "a replaced holder of a removal does not let another replaced drive stand in": `3+3 hosts=3
+    put
+    replace pick=1
+    heal pick=1 rest=...x..
+    put-version commit1=hhhh..
+    remove-plainly commit1=....tt fence1=hhhhhh
+    resolve settle1=.hhhhh
+    resume pick=1 settle1=fxxxxx
+    resolve`,
+  "three of five drives choose no tag, since one of them may be lost": `3+2
+    put
+    tag commit1=...tt fence1=...xx precommit1=..hxx
+    resolve rest=xx...
+    tag pick=1 rest=xx... rollBack1=hhhhh
+    resolve rest=xx... settle1=xx.xx
+    resume pick=1 rest=xx... settle1=xxxxx
+    replace drive=2
+    heal precommit1=xxxxx
+    resume`,
+  "two of five drives do not complete a patch of several versions after its rival": `3+2
+    put
+    put-version
+    tag-several commit1=...tt fence1=...xx precommit1=..hxx
+    resolve rest=xx...
+    tag pick=1 read1=xx... commit1=xx... rollBack1=hhhhh
+    resolve rest=xx...
+    resume pick=1 rest=xx...
+    replace drive=2
+    heal
+    resume`,
+  "two of five drives do not complete an expiry after its rival": `3+2
+    put
+    put-version
+    expire pick=1 commit1=...tt fence1=...xx precommit1=..hxx
+    resolve rest=xx...
+    remove drive=2 rest=xx... rollBack1=hhhhh
+    resolve rest=xx...
+    resume pick=1 rest=xx...
+    get rest=xx...
+    replace drive=2
+    resolve
+    get`,
+  "three of five drives do not acknowledge a tag": `3+2
+    put
+    tag commit1=...xx settle1=xxxxx
+    resolve`,
 };
 
 /** A dead node or a slow drive must not fail the last request of these, nor make it wait. */

@@ -51,9 +51,10 @@ Write writes[2];
 #define WRITE_OF(s) ((s) == writes[1].stamp)
 #define IS_REMOVAL (WRITE.kind >= REMOVE_IF)
 #define IS_PUT (WRITE.kind <= PUT_IF)
-#define QUORUM (IS_PUT -> W : MAJORITY)
-/* Where puts need a spare copy, so do other writes. In an even set a majority has one. */
-#define FAST_QUORUM (IS_PUT -> fastQuorum : (fastQuorum > W -> HALF + 1 : MAJORITY))
+/* After the loss of a drive, half still have a chosen patch or removal. In an even set a majority does that. */
+#define SPARE_MAJORITY (N >= 4 && RULE(quorum_has_spare) -> HALF + 1 : MAJORITY)
+#define QUORUM (IS_PUT -> W : SPARE_MAJORITY)
+#define FAST_QUORUM (IS_PUT -> fastQuorum : (fastQuorum > W -> HALF + 1 : SPARE_MAJORITY))
 
 /* The stamp of the put that made the version. Two patches in a row lead back to OLD. */
 #define IS_PATCH(meta) ((meta) > OLD && writes[WRITE_OF(meta)].kind == PATCH)

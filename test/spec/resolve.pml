@@ -105,7 +105,7 @@ inline judgeOther() {
 inline decideAfterLoss() {
   targets = 0;
   own = QUORUM - holders;
-  isAble = holders >= MAX(SOURCES_MIN, N / 2);
+  isAble = holders >= MAX(SOURCES_MIN, SPARE_MAJORITY - 1);
   for (i : 0 .. N - 1) {
     found = IS_REMOVAL && SETTLED_META(R) != 0 && VERSION(SETTLED_META(R)) < WRITE.stamp;
     isAble = isAble && !(found && SETTLED_META(R) > WRITE.stamp);

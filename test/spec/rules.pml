@@ -50,5 +50,6 @@
 #define stand_in_is_no_witness 38     /* W6 */
 #define final_has_moved_on 39         /* W7 */
 #define spare_witness 40              /* W7 */
+#define quorum_has_spare 41           /* S7 */
 
-#define abort_voters_remember 41      /* paxos.pml only */
+#define abort_voters_remember 42      /* paxos.pml only */

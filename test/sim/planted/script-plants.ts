@@ -13,7 +13,7 @@ const HEAL = "src/store/erasure/repair/heal-version.ts";
 const OTHER_POOLS = "src/store/erasure/protocol/other-pools.ts";
 const OUTCOME = "src/store/erasure/protocol/write-outcome.ts";
 
-const EDITS: readonly Omit<Plant, "by">[] = [
+const EDITS: readonly (Omit<Plant, "by"> & Partial<Plant>)[] = [
   {
     name: "floor-at-promise",
     file: MEMORY,
@@ -144,8 +144,8 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "writer-helps-from-few",
     file: "src/store/erasure/protocol/resolve-doubt.ts",
-    find: "votes.holders + fenceQuorum(set.size) > set.size",
-    replace: "votes.holders + fenceQuorum(set.size) > set.size || resolving.writer !== undefined",
+    find: "votes.holders + spareMajorityOf(set.size) > set.size",
+    replace: "votes.holders + spareMajorityOf(set.size) > set.size || resolving.writer !== undefined",
     test: "a writer does not roll forward what the other pool has not seen",
   },
   {
@@ -300,15 +300,16 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "lost-drive-needs-no-precommit",
     file: RESOLVE,
-    find: "!(await precommit(set, resolving, acceptors.length))",
-    replace: "false",
+    find: "await precommit(set, resolving);\n  if (!votes",
+    replace: "votes.taken;\n  if (!votes",
     test: "not gone for its writer",
   },
   {
     name: "precommit-only-for-spares",
     file: RESOLVE,
-    find: "!(await precommit(set, resolving, quorum",
-    replace: "votes.acceptors.some((one) => one.fastQuorum !== undefined) && !(await precommit(set, resolving, quorum",
+    find: "await precommit(set, resolving);\n  if (precommitted.length",
+    replace:
+      "votes.acceptors.every((one) => one.fastQuorum === undefined) ? [...set.positions] : await precommit(set, resolving);\n  if (precommitted.length",
     test: "a roll-forward leaves a precommit also if F is W",
   },
   {
@@ -454,9 +455,10 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "replaced-is-an-overlap",
     file: RESOLVE,
-    find: " - replaced.length",
-    replace: "",
-    test: "the only overlap",
+    find: "if (mayMissRival)",
+    replace: "if (false)",
+    by: "test/search/last-copies.test.ts",
+    test: "a replaced drive completes no put",
   },
   {
     name: "heal-hides-a-tag",
@@ -482,9 +484,9 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "patch-without-spare",
     file: "src/store/erasure/protocol/quorums.ts",
-    find: '    case "removal":\n      return ackFloor',
-    replace: '      return 0;\n    case "removal":\n      return ackFloor',
-    test: "a tag in a set of five survives",
+    find: '    case "removal":\n      return spareMajorityOf',
+    replace: '      return majority;\n    case "removal":\n      return spareMajorityOf',
+    test: "three of five drives do not acknowledge",
   },
   {
     name: "resolved-removal-is-trusted",
@@ -671,7 +673,7 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "machine-is-forwarded-from-two",
     file: RESOLVE,
-    find: " || !excludesRivals(set, votes)",
+    find: " || !excludesRivals(set, resolving, votes)",
     replace: "",
     test: "a replaced machine does not take",
   },
@@ -685,16 +687,16 @@ const EDITS: readonly Omit<Plant, "by">[] = [
   {
     name: "replaced-holders-exclude-rivals",
     file: RESOLVE,
-    find: "survivorsLacking(set, votes) <= 0",
-    replace: "votes.holders >= majorityOf(set.size) - 1",
-    test: "split a replaced machine",
+    find: "isRemoval(resolving) ? survivorsOf",
+    replace: "false ? survivorsOf",
+    test: "a replaced holder of a removal does not let",
   },
   {
     name: "machine-completes-precommit",
     file: RESOLVE,
-    find: "quorum - holders, forEvidence)",
-    replace: "quorum - holders)",
-    test: "on two drives and a replaced machine",
+    find: "votes.quorum - 1 : 0",
+    replace: "0 : 0",
+    test: "because the others are occupied",
   },
   {
     name: "machine-takes-a-guess",
@@ -717,10 +719,24 @@ const EDITS: readonly Omit<Plant, "by">[] = [
     replace: "copies.length <= set.size",
     test: "a late expiry does not remove a version that has become current",
   },
+  {
+    name: "replaced-drives-precommit-alone",
+    file: RESOLVE,
+    find: "survivorsOf(resolving, votes, precommitted) < survivorsMin",
+    replace: "false",
+    test: "do not make up for a failed roll-forward",
+  },
+  {
+    name: "bare-majority-precommits",
+    file: DOUBTS,
+    find: "quorums.length === 0 ? spareMajorityOf(drives)",
+    replace: "quorums.length === 0 ? majorityOf(drives)",
+    test: "three of five drives choose no tag",
+  },
 ];
 
 export const SCRIPT_PLANTS: readonly Plant[] = EDITS.map((edit) => ({
+  by: "test/search/scripts.test.ts",
   ...edit,
   name: `scripts: ${edit.name}`,
-  by: "test/search/scripts.test.ts",
 }));

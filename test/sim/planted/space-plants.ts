@@ -24,7 +24,7 @@ export const SPACE_PLANTS: readonly Plant[] = [
   {
     name: "space: delete markers take the last blocks",
     file: RULE,
-    find: 'return growthBytes > 0 ? "metadata" : "removal";',
+    find: 'return growthBytes > 0 && !precedesRemoval(change) ? "metadata" : "removal";',
     replace: 'return "removal";',
     by,
     test: "hints leave the space",

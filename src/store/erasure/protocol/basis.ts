@@ -7,7 +7,7 @@ import { type KeyState, type ObjectPath, type Stamp, UNKNOWN_BASIS } from "#stor
 import { readMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { fenceQuorum } from "../set/quorum.ts";
+import { spareMajorityOf } from "../set/quorum.ts";
 import { callDrives } from "../set/write-to-drives.ts";
 import { lastChange } from "./doubts.ts";
 import { versionName } from "./merge-versions.ts";
@@ -44,7 +44,7 @@ export async function checkBasis(
     const responses = await callDrives(other, (drive) => drive.fence(key, fence));
     const states = responses.flatMap((response) => (response.ok ? [response.value.state] : []));
     const views = fencedViews(states, fence);
-    const needed = fenceQuorum(other.size);
+    const needed = spareMajorityOf(other.size);
     if (states.some((state) => lastChange(state) > written.stamp)) return "broken";
     if (views.length < needed) return "unknown";
 

@@ -12,7 +12,7 @@ import { hasLocalData } from "#store/storage/xl-meta/version-state.ts";
 import { isReadable, versionsIn } from "#store/storage/xl-meta/xl-meta.ts";
 import { decodedVersion, type XlVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
-import { ackQuorum, holdersMin, majorityOf, readQuorum, versionQuorum } from "../set/quorum.ts";
+import { ackQuorum, holdersMin, majorityOf, readQuorum, spareMajorityOf, versionQuorum } from "../set/quorum.ts";
 import { versionName } from "./merge-versions.ts";
 import { evaluateTally, tallyOf } from "./tally.ts";
 
@@ -43,7 +43,7 @@ export function changeOf(doubt: KeyState): Changed {
 /** W of the operation, as `quorumsOf` gave it to its writer. */
 export function doubtQuorum(doubt: KeyState, drives: number, defaultData: number): number {
   const quorums = changeOf(doubt).added.map((header) => ackQuorum(header, drives, defaultData));
-  return Math.max(majorityOf(drives), ...quorums);
+  return quorums.length === 0 ? spareMajorityOf(drives) : Math.max(majorityOf(drives), ...quorums);
 }
 
 /**

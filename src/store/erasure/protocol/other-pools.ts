@@ -16,7 +16,7 @@ import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { fenceQuorum } from "../set/quorum.ts";
+import { spareMajorityOf } from "../set/quorum.ts";
 import { Contention } from "./contention.ts";
 import type { PoolReading } from "./read-version.ts";
 import type { KeyReading } from "./reconcile-key.ts";
@@ -52,7 +52,7 @@ export async function keepUnchanged(pool: PoolReading, stamp: Stamp, background:
     const { explanation, detail } = reasonsOf([...errors]);
     const where = `too few drives of pool ${set.poolIndex + 1} can confirm the state of ${nameOf(key)}`;
     // If enough drives have promised, too few of them have some version, and a heal mends that.
-    const lacksVersion = unchanged.size >= fenceQuorum(set.size);
+    const lacksVersion = unchanged.size >= spareMajorityOf(set.size);
     throw new QuorumError("WriteQuorum", `${where}${explanation}`, { ...detail, lacksVersion });
   }
 
@@ -121,7 +121,7 @@ function isUnchanged(
  * drive that lacks a version counts for its removal, so it does not block one.
  */
 function isGuarded({ set, reading }: PoolReading, unchanged: ReadonlySet<number>): boolean {
-  const needed = fenceQuorum(set.size);
+  const needed = spareMajorityOf(set.size);
   if (unchanged.size < needed) return false;
   return reading.merged.versions.every(({ copies }) => copies.filter((at) => unchanged.has(at)).length >= needed);
 }

@@ -4,7 +4,7 @@
  */
 import { assert } from "#base/core/assert.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { majorityOf, readQuorum, spareMin, writeQuorum } from "../set/quorum.ts";
+import { majorityOf, readQuorum, spareMajorityOf, spareMin, writeQuorum } from "../set/quorum.ts";
 import { ackFloor, ackWanted, type SetNodes } from "../set/redundancy.ts";
 import type { KeyReading } from "./reconcile-key.ts";
 
@@ -65,14 +65,17 @@ function writeQuorumOf(change: ChangeShape, drives: number): number {
     case "shardless":
       return Math.max(majority, writeQuorum(change.k, drives - change.k));
     case "marker":
+      return majority;
+    // With a bare majority of five drives, two rival patches can each be on two drives, and the fifth is replaced.
+    // Nobody could tell then which of them was chosen.
     case "patch":
     case "removal":
-      return majority;
+      return spareMajorityOf(drives);
   }
 }
 
 /**
- * The number of drives on which the change has its spare copies (ADR 0057); 0 = it needs none. A version without shards
+ * The number of drives on which the change has its spare copies (ADR 0057); 0 = W suffices. A version without shards
  * exists while a read quorum has it, so its spare copies count from there.
  */
 function redundantFrom(change: ChangeShape, set: QuorumSet): number {
@@ -87,10 +90,8 @@ function redundantFrom(change: ChangeShape, set: QuorumSet): number {
       const parity = nodes.length > 0 ? Math.max(standardParity, size - majorityOf(size)) : 0;
       return Math.max(ackFloor(set, standardParity), ackWanted(set, readQuorum(size), parity, change.available));
     }
-    // With a bare majority of five drives, two rival patches can each be on two drives, and the fifth is replaced.
-    // Nobody could tell then which of them was acknowledged.
     case "patch":
     case "removal":
-      return ackFloor(set, standardParity);
+      return 0;
   }
 }

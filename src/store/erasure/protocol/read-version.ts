@@ -9,7 +9,7 @@ import { isReadable } from "#store/storage/xl-meta/xl-meta.ts";
 import type { PendingCall } from "../set/drive-timeouts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { takeNext, takeUntil } from "../set/overdue-calls.ts";
-import { fenceQuorum, majorityOf, readQuorum, writeQuorum } from "../set/quorum.ts";
+import { majorityOf, readQuorum, spareMajorityOf, writeQuorum } from "../set/quorum.ts";
 import { isOutdated } from "./evidence-age.ts";
 import { agreeing, InDoubt, type KeyReading, reconcileKey, UnstableKey } from "./reconcile-key.ts";
 import { addVanished } from "./vanished-copies.ts";
@@ -42,8 +42,8 @@ function responsesToWrite(set: ErasureSet, key: ObjectPath): number {
   const { size, standardParity: m } = set;
   const needed = Math.max(majorityOf(size), writeQuorum(size - m, m));
 
-  const needsMoreToFence = fenceQuorum(size) > needed && set.otherPoolsOf(key).length > 0;
-  return needsMoreToFence ? fenceQuorum(size) : needed;
+  const needsMoreToFence = spareMajorityOf(size) > needed && set.otherPoolsOf(key).length > 0;
+  return needsMoreToFence ? spareMajorityOf(size) : needed;
 }
 
 /** Reads a key from every drive, and waits for each however long it takes. */

@@ -11,7 +11,7 @@ import { type Drive, type KeyState, nameOf, type ObjectPath, type Stamp } from "
 import { later } from "#store/storage/drive/key-memory.ts";
 import type { CommittedWrite } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { fenceQuorum, majorityOf, readQuorum } from "../set/quorum.ts";
+import { readQuorum, spareMajorityOf } from "../set/quorum.ts";
 import { callDrives } from "../set/write-to-drives.ts";
 import { checkBasis } from "./basis.ts";
 import {
@@ -227,10 +227,10 @@ async function act(set: ErasureSet, resolving: Resolving, votes: Votes): Promise
  */
 async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<Progress> {
   const { doubt, responses } = resolving;
-  const { quorum, acceptors, holders } = votes;
+  const { quorum, holders } = votes;
   const isRefuted = responses.some((one) => one.ok && refutesRemoval(one.value.state, doubt));
   const hasSources = holders >= doubtCopies(doubt, set.size, set.dataShards);
-  if (isRefuted || !hasSources || !excludesRivals(set, votes)) return await rollBack(set, resolving);
+  if (isRefuted || !hasSources || !excludesRivals(set, resolving, votes)) return await rollBack(set, resolving);
 
   const replacedWhere = (holds: (state: KeyState) => boolean): readonly number[] =>
     votes.inconclusive.filter((i) => responses[i]?.ok === true && holds(responses[i].value.state));
@@ -246,7 +246,9 @@ async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Vot
 
   // A patch is precommitted without the drive, the rebuild ends, and the next resolver counts the drive against it.
   if (changeOf(doubt).put.length > 0 && resolving.isRebuild !== true) return "waiting";
-  if (!(await precommit(set, resolving, acceptors.length))) return "waiting";
+
+  const precommitted = await precommit(set, resolving);
+  if (!votes.taken.every((position) => precommitted.includes(position))) return "waiting";
 
   set.hints?.addHint({ key: resolving.key, ...summaryOf(doubt) }, votes.not, true);
   return "settled";
@@ -254,17 +256,33 @@ async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Vot
 
 /**
  * Two of six drives take a removal. A put is chosen on the other four, of which two are replaced ones. Rolled forward
- * there, the removal would take that put. Half of the drives exclude such a rival. In an odd set, so does one fewer if
- * none of them was replaced: that is what the loss of one drive leaves of a majority.
+ * there, the removal would take that put. Half of the drives exclude such a rival, and the loss of one leaves so many
+ * of a chosen change. Replaced holders of a removal do not count: they may settle it, and keep no trace.
  */
-function excludesRivals(set: ErasureSet, votes: Votes): boolean {
-  return votes.holders >= readQuorum(set.size) || survivorsLacking(set, votes) <= 0;
+function excludesRivals(set: ErasureSet, resolving: Resolving, votes: Votes): boolean {
+  const holders = isRemoval(resolving) ? survivorsOf(resolving, votes, votes.taken) : votes.holders;
+  return holders >= spareMajorityOf(set.size) - 1;
 }
 
-/** How many holders that were not replaced are missing from a majority less one. */
-function survivorsLacking({ size }: ErasureSet, { holders, acceptors }: Votes): number {
-  const survivors = holders - acceptors.filter(({ isIncomplete }) => isIncomplete).length;
-  return majorityOf(size) - 1 - survivors;
+/** How many drives that were not replaced count for the operation, if those at `positions` have it. */
+function survivorsOf(resolving: Resolving, votes: Votes, positions: readonly number[]): number {
+  const states = positions.flatMap((position) => stateAt(resolving, position) ?? []);
+  const survivors = states.filter(({ isIncomplete }) => isIncomplete !== true);
+  return survivors.length + votes.absent.length;
+}
+
+/** S5: how many of the W drives that choose the operation must not be replaced ones. */
+function survivorsNeeded(set: ErasureSet, resolving: Resolving, votes: Votes): number {
+  // Drives 1 to 3 of five are precommitting a put. Drive 1 is replaced, and completes another with drives 4 and 5.
+  const mayMissRival = !votes.hasHeardAll || votes.verdict !== "open";
+  if (mayMissRival) return readQuorum(set.size);
+
+  // Only replaced drives settle a removal, and they forget it. S7 must then find enough others.
+  return isRemoval(resolving) ? votes.quorum - 1 : 0;
+}
+
+function isRemoval({ doubt }: Resolving): boolean {
+  return changeOf(doubt).removed.length > 0;
 }
 
 /**
@@ -286,7 +304,7 @@ function mayYetTake(set: ErasureSet, resolving: Resolving, state: KeyState): boo
  * all holders. If all drives respond, so few are left of an acknowledged operation only after the loss of several.
  */
 async function objectionOfPools(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<Decision | null> {
-  if (votes.holders + fenceQuorum(set.size) > set.size) return null;
+  if (votes.holders + spareMajorityOf(set.size) > set.size) return null;
 
   const basis = await checkBasis(set, resolving.key, resolving.fence, votes.acceptors);
   if (basis === "intact") return null;
@@ -327,10 +345,8 @@ function targetsOf(set: ErasureSet, resolving: Resolving, votes: Votes): readonl
   const targets = [...votes.not, ...votes.inconclusive].filter(isAble);
   if (holders + targets.length < quorum) return null;
 
-  // Drives 1 to 3 of five are precommitting a change. Drive 1 is replaced, and completes another with drives 4 and 5.
-  const replaced = [...votes.taken, ...targets].filter((i) => stateAt(resolving, i)?.isIncomplete === true);
-  const overlapsOthers = holders + targets.length - replaced.length >= half;
-  return overlapsOthers || (votes.hasHeardAll && votes.verdict === "open") ? targets : null;
+  const survivors = survivorsOf(resolving, votes, [...votes.taken, ...targets]);
+  return survivors >= survivorsNeeded(set, resolving, votes) ? targets : null;
 }
 
 /** Brings an operation that may have been acknowledged up to W drives, and has them choose it. */
@@ -345,15 +361,17 @@ async function rollForward(
   const objection = await objectionOfPools(set, resolving, votes);
   if (objection !== null) return objection;
 
-  // Replaced holders may settle a removal and forget it. S7 must then find enough others.
-  const forEvidence = Math.min(targets.length, survivorsLacking(set, votes));
-  const wanted = Math.max(0, quorum - holders, forEvidence);
+  const survivorsMin = survivorsNeeded(set, resolving, votes);
+  const wanted = Math.max(0, quorum - holders, survivorsMin - survivorsOf(resolving, votes, votes.taken));
   if ((await rollForwardDrives(set, resolving, targets, wanted)) < wanted) return "waiting";
 
   // S5. Drives 1 and 2 promise this fence, and 1 lacks the version. A heal finds their promises equal, so it trusts the
   // copy on 2 and sends it to 1. Then 2 is rolled forward, and 1 gets the copy. Only a new fence makes 1 refuse it.
   if (wanted > 0 && votes.absent.length > 0) return "forwarded";
-  if (!(await precommit(set, resolving, quorum - votes.absent.length))) return "waiting";
+
+  const precommitted = await precommit(set, resolving);
+  if (precommitted.length + votes.absent.length < quorum) return "waiting";
+  if (survivorsOf(resolving, votes, precommitted) < survivorsMin) return "waiting";
 
   // A writer adds the spare shards itself, before it responds.
   if (writer === undefined && responses.some(({ ok }) => !ok)) set.rolledForward.emit({ key, stamp: doubt.stamp });
@@ -361,14 +379,14 @@ async function rollForward(
 }
 
 /**
- * S5: true if `needed` drives have recorded the operation under this fence, so that it is committed. Without the
- * record, a later resolver that reaches other drives could roll back what a client has read.
+ * S5: returns the positions of the drives that have recorded the operation under this fence. Without the record, a
+ * later resolver that reaches other drives could roll back what a client has read.
  */
-async function precommit(set: ErasureSet, { key, fence, doubt }: Resolving, needed: number): Promise<boolean> {
+async function precommit(set: ErasureSet, { key, fence, doubt }: Resolving): Promise<readonly number[]> {
   const responses = await callDrives(set, (drive) => drive.precommit(key, fence, doubt.stamp));
-  const taken = responses.filter((response) => response.ok && response.value).length;
-  set.trace("precommit", key, doubt.stamp, { taken, needed });
-  return taken >= needed;
+  const taken = responses.flatMap((response, position) => (response.ok && response.value ? [position] : []));
+  set.trace("precommit", key, doubt.stamp, { taken: taken.length });
+  return taken;
 }
 
 // ---- whole keys, drives and sets

@@ -1,6 +1,6 @@
 /**
  * The named quorums of a set of N drives, from which protocol/quorums.ts makes its table (docs/internals/protocol.md).
- * An object write needs W = k drives, or k + 1 if k = m. Deletes and metadata changes need W = floor(N/2) + 1. Any two
+ * An object write needs W = k drives, or k + 1 if k = m. Every other change needs a majority at least. Any two
  * writes therefore share a drive, and any k responses contain a copy of every committed write.
  */
 import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
@@ -9,7 +9,7 @@ export function writeQuorum(k: number, m: number): number {
   return k === m ? k + 1 : k;
 }
 
-/** The write quorum of changes without shards, such as deletes: a majority of the set's drives. */
+/** The smallest write quorum. */
 export function majorityOf(drives: number): number {
   return Math.floor(drives / 2) + 1;
 }
@@ -25,10 +25,11 @@ export function spareMin(drives: number, parity: number): number {
 }
 
 /**
- * Drives that a change in another pool must fence. They share two drives with every write quorum, so that one is left
- * after a loss. That is a majority, and one more in odd sets of five drives or more.
+ * The write quorum of patches and removals, and the drives that a change in another pool must fence. They share two
+ * drives with every write quorum, so that one is left after a loss. That is a majority, and one more in odd sets of
+ * five drives or more.
  */
-export function fenceQuorum(drives: number): number {
+export function spareMajorityOf(drives: number): number {
   return drives >= 4 ? readQuorum(drives) + 1 : majorityOf(drives);
 }
 

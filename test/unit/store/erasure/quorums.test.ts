@@ -57,11 +57,11 @@ const TRUTH = `
       16      4     4       0  12  shardless  12     12  12
       16      8     4       0   8  shardless   9      9  12
 
-       5      2     1       0   -  patch       3      4   4
+       5      2     1       0   -  patch       4      4   4
       16      4     4       0   -  patch       9      9   9
 
        1      0     1       0   -  removal     1      1   1
-       5      2     1       0   -  removal     3      4   4
+       5      2     1       0   -  removal     4      4   4
       16      4     4       4   -  removal     9      9   9
 `;
 
