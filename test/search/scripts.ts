@@ -1094,4 +1094,12 @@ export const SERVED: Readonly<Record<string, string>> = {
     put commit1=...x
     put-version
     expire pick=1 rest=x...`,
+  "a writer heals the replaced drives that its quorum needs": `2+2 hosts=2
+    put
+    replace pick=1
+    tag`,
+  "so does a removal in a set of five": `3+2 hosts=3
+    put
+    replace pick=1
+    remove`,
 };

@@ -249,6 +249,11 @@ function hasSlowDrive(set: ErasureSet, reading: KeyReading | null): boolean {
   return reading !== null && set.drives.some(isSlow);
 }
 
+/** True if a replaced drive was left out because its rebuild has not reached the key. */
+function hasEmptyDrive(set: ErasureSet, reading: KeyReading | null): boolean {
+  return reading !== null && [...set.rebuilding].some((position) => reading.states[position] === undefined);
+}
+
 function refusalsIn({ responses }: FailedRound): readonly Extract<CommitResponse, { accepted: false }>[] {
   return responses.flatMap((response) => (response?.ok && response.value?.accepted === false ? [response.value] : []));
 }
@@ -259,14 +264,14 @@ function missedIn(votes: readonly CommitVote[]): readonly number[] {
 
 function errorFor(set: ErasureSet, step: NextStep, failed: FailedRound, writeOutcome: WriteOutcome): QuorumError {
   const { key } = failed.proposal.plan;
-  const error = failureOf(failed, writeOutcome);
+  const error = failureOf(set, failed, writeOutcome);
 
   if (step === "reread") return new Superseded(key, error);
   if (step === "unknown") set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
   return error;
 }
 
-function failureOf(failed: FailedRound, writeOutcome: WriteOutcome): QuorumError {
+function failureOf(set: ErasureSet, failed: FailedRound, writeOutcome: WriteOutcome): QuorumError {
   const { proposal, responses, votes } = failed;
   const { plan } = proposal;
   const reasons = reasonsOf(
@@ -285,7 +290,7 @@ function failureOf(failed: FailedRound, writeOutcome: WriteOutcome): QuorumError
     ...reasons.detail,
     refused: votes.filter((vote) => vote === "refused").length,
     isDamaged: responses.some(isDamaged),
-    lacksVersion: !isRemoval(plan) && refusals.includes("missing"),
+    lacksVersion: (!isRemoval(plan) && refusals.includes("missing")) || hasEmptyDrive(set, plan.reading),
     lacksBucket: responses.some((response) => hasFailedWith("NotFound", response)),
   };
 
