@@ -6,7 +6,7 @@
 import { formatRfc3339, parseRfc3339 } from "#base/core/formats/go-time.ts";
 import { LOCK_HOLD_KEY, LOCK_MODE_KEY, LOCK_UNTIL_KEY } from "#domain/bucket/object-lock.ts";
 import type { StoredVersion, VersionChange } from "#store/erasure/store.ts";
-import { NO_TARGETS } from "#store/storage/xl-meta/replication-status.ts";
+import { NO_TARGETS } from "#store/erasure/write/purge-versions.ts";
 import { TAGGING_KEY } from "./version-info.ts";
 
 type MetaSys = ReadonlyMap<string, Uint8Array>;

@@ -7,13 +7,15 @@
  */
 import { NEVER_ABORTED } from "#base/core/cancellation.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
-import { NO_TARGETS, PURGE_STATUS_KEY } from "#store/storage/xl-meta/replication-status.ts";
+import { PURGE_STATUS_KEY } from "#store/storage/xl-meta/replication-status.ts";
 import { NULL_VERSION_ID } from "#store/storage/xl-meta/uuid.ts";
 import { STAMP_KEY, stampEntry } from "#store/storage/xl-meta/version-stamp.ts";
 import { quorumsOf } from "../protocol/quorums.ts";
 import type { CommitRequest, Committed } from "../store.ts";
 import { batchOf, type LockedKey, patchVersions } from "./change-version.ts";
 
+/** The purge status of a tombstone that no target is waiting for. It names no ARN. */
+export const NO_TARGETS = "=COMPLETE;";
 const PURGED = new Map([[PURGE_STATUS_KEY, Buffer.from(NO_TARGETS)]]);
 
 /** Like `removeVersions`, but leaves tombstones. Null: nothing was done, because `removeVersions` is safe. */

@@ -7,8 +7,6 @@
 export const STATUS_KEY = "x-minio-internal-replication-status";
 /** PENDING, COMPLETE or FAILED for each target, on a tombstone. */
 export const PURGE_STATUS_KEY = "x-minio-internal-purgestatus";
-/** The purge status of a tombstone that no target is waiting for. It names no ARN. */
-export const NO_TARGETS = "=COMPLETE;";
 /** Time of the oldest unsent change for each target, in ns since 1970. Without it the version's own time applies. */
 export const DUE_KEY = "x-minio-internal-sherd-outbox-due";
 /** Time and reason of the last refusal by each target whose status is FAILED. MinIO does not record them. */
