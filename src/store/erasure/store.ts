@@ -366,7 +366,10 @@ export interface Store {
     readonly metaUsr: ReadonlyMap<string, string>;
     readonly metaSys: ReadonlyMap<string, Uint8Array>;
   }): Promise<UploadState>;
-  /** The version that an upload of sherd has become; null = there is none, or it was replaced or removed. */
+  /**
+   * The version that an upload of sherd has become; null = there is none, or it was replaced or removed. Throws
+   * QuorumError if it cannot be given spare shards.
+   */
   completedVersion(bucket: string, key: string, uploadId: string): Promise<StoredVersion | null>;
   /** Null: the bucket and key have no such upload. */
   openUpload(bucket: string, key: string, uploadId: string): Promise<UploadState | null>;

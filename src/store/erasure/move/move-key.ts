@@ -9,27 +9,20 @@ import { assert, present } from "#base/core/assert.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
 import { later } from "#store/storage/drive/key-memory.ts";
+import { isUuidText } from "#store/storage/xl-meta/uuid.ts";
 import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
 import type { Pools } from "../pools/pools.ts";
+import { countShards, requireSpareShards } from "../pools/spare-shards.ts";
 import type { PoolReading } from "../protocol/read-version.ts";
 import { whenDecided } from "../protocol/when-decided.ts";
 import { writeOnRead } from "../protocol/write-on-read.ts";
 import { highestOf, type LocatedKey, type PlacedVersion, placedEntries, readPools } from "../read/locate.ts";
 import { openData } from "../read/open-version.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { readQuorum } from "../set/quorum.ts";
 import { ReadPin } from "../set/read-pin.ts";
-import { ackWanted, countAvailable } from "../set/redundancy.ts";
 import { type LockedKey, removeIn } from "../write/change-version.ts";
-import {
-  bodyOf,
-  bytesToCopy,
-  classParityOf,
-  commitCopy,
-  commitMetadataCopy,
-  stageCopy,
-} from "../write/copy-version.ts";
-import type { StagedShards } from "../write/staged-shards.ts";
+import { bodyOf, bytesToCopy, commitCopy, commitMetadataCopy, stageCopy } from "../write/copy-version.ts";
+import { isCodingOf, type StagedShards } from "../write/staged-shards.ts";
 import { dropSource } from "./drop-source.ts";
 
 /**
@@ -127,7 +120,11 @@ class KeyMove implements AsyncDisposable {
     const above = held.reduce((most, { merged }) => later(most, merged.header.writeStamp), highestOf(located));
     const at: LockedKey = { key, located, above, background: pools.background };
 
-    const shadowed = held.filter(({ merged }) => shown.get(merged.header.versionId)?.set !== source);
+    const shadowed: PlacedVersion[] = [];
+    for (const version of held) {
+      const other = present(shown.get(version.merged.header.versionId), "the shown copy of a version");
+      if (other.set !== source && !(await isLostCopy(other, version))) shadowed.push(version);
+    }
     if (shadowed.length > 0) return await this.drop(at, own, shadowed, shown);
 
     const { copy } = this;
@@ -153,7 +150,7 @@ class KeyMove implements AsyncDisposable {
       assert(copy.set !== own.set, "a version is dropped only for a copy in another pool");
 
       const isChecked = this.acknowledged?.set === copy.set && this.acknowledged.versionId === versionId;
-      if (copy.merged.header.modTime === modTime && !isChecked) requireSpareShards(copy);
+      if (copy.merged.header.modTime === modTime && !isChecked) await requireSpareShards(copy);
     }
 
     const versionIds = sameCopies.map(({ versionId }) => versionId);
@@ -204,7 +201,9 @@ class KeyMove implements AsyncDisposable {
       return "step";
     }
 
-    const header = await this.pools.chooser.watch(set, commitCopy(at, version, staged));
+    // A lost copy that shadows the version may have got tags or a lock.
+    const shown = shownCopies(at.located, this.source).get(version.merged.header.versionId) ?? version;
+    const header = await this.pools.chooser.watch(set, commitCopy(at, shown, staged));
     this.acknowledged = { set, versionId: header.versionId };
     await this.discardCopy();
     this.copied(sizeBytes);
@@ -276,19 +275,13 @@ function shownCopies(located: LocatedKey, source: ErasureSet): ReadonlyMap<strin
   return shown;
 }
 
-/**
- * A copy can be committed with fewer shards than a client's write is acknowledged with, if drives fail during the
- * commit and the mover dies. Its source must stay until it is healed. Throws QuorumError.
- */
-function requireSpareShards(copy: PlacedVersion): void {
-  const { set, reading, merged } = copy;
-  const body = bodyOf(copy);
-  const k = body.type === 2 ? readQuorum(set.size) : body.dataShards;
-  const wanted = ackWanted(set, k, Math.min(classParityOf(set, reading.key, body), set.size - k), countAvailable(set));
-  if (merged.copies.length >= wanted) return;
+/** True if `copy` was made of the data of `source`, and has too few shards to be read. */
+async function isLostCopy(copy: PlacedVersion, source: PlacedVersion): Promise<boolean> {
+  const [body, original] = [bodyOf(copy), bodyOf(source)];
+  if (body.type !== 1 || original.type !== 1 || body.modTime !== original.modTime) return false;
+  if (bytesToCopy(copy) === null || bytesToCopy(source) === null) return false;
+  if (!isUuidText(original.dataDir) || !isCodingOf(body.dataDir, original.dataDir)) return false;
 
-  const { bucket, path } = reading.key;
-  set.resources.damage.report({ bucket, path, why: "shard" });
-  const has = `is on ${merged.copies.length} of ${wanted} needed drives`;
-  throw new QuorumError("WriteQuorum", `the copy of ${bucket}/${path} in pool ${set.poolIndex + 1} ${has}`);
+  const { found, needed } = await countShards(copy);
+  return found < needed;
 }

@@ -12,7 +12,7 @@ import { writeOnRead } from "../protocol/write-on-read.ts";
 import { highestOf, type LocatedKey, placedEntries } from "../read/locate.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { changed } from "./confirm-reading.ts";
-import { dropShadowed } from "./shadowed-copies.ts";
+import { dropShadowed, requireDurableCopies } from "./shadowed-copies.ts";
 
 const LEGACY_VERSION = 3;
 
@@ -71,8 +71,11 @@ export async function markKey(host: MarkHost, key: ObjectPath, dropsShadowed: bo
 
     const above = highestOf(located);
     if (other !== undefined) {
+      if (!dropsShadowed) return "spread";
+      await requireDurableCopies(located);
+
       const ids = placedEntries(located).map(({ merged }) => merged.header.versionId);
-      const isDropped = dropsShadowed && (await dropShadowed({ key, located, above, background }, ids));
+      const isDropped = await dropShadowed({ key, located, above, background }, ids);
       if (!isDropped) return "spread";
       throw changed(key);
     }

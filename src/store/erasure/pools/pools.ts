@@ -101,6 +101,7 @@ import { openKey, openVersion } from "./open-readers.ts";
 import { removeWithoutRead } from "./optimistic-removal.ts";
 import { PoolChooser } from "./pool-choice.ts";
 import { dropShadowed, mayHold } from "./shadowed-copies.ts";
+import { ensureSpareShards } from "./spare-shards.ts";
 
 /** How long the removal of a bucket waits for its deletes to be settled. Milliseconds. */
 const SETTLED_MS = 5000;
@@ -190,7 +191,7 @@ export class Pools implements Store {
   /** Re-encodes what resolvers commit without spare shards. A view of one pool must not call it: it cannot fence. */
   addParityAfterRollForward(): void {
     for (const set of this.configuredSets) {
-      set.rolledForward.listen(({ key, stamp }) => {
+      set.underreplicated.listen(({ key, stamp }) => {
         if (key.bucket !== SYSTEM_BUCKET) this.background.track(addParity(this, set, key, stamp), key.bucket);
       });
     }
@@ -563,8 +564,12 @@ export class Pools implements Store {
     return this.uploads.open(bucket, key, uploadId);
   }
 
-  completedVersion(bucket: string, key: string, uploadId: string): Promise<StoredVersion | null> {
-    return this.uploads.completed(bucket, key, uploadId);
+  async completedVersion(bucket: string, key: string, uploadId: string): Promise<StoredVersion | null> {
+    const version = await this.uploads.completed(bucket, key, uploadId);
+    if (version === null) return null;
+
+    const isThere = await ensureSpareShards(this, await placeOf(this, bucket, key), version.versionId);
+    return isThere ? version : null;
   }
 
   listUploads(

@@ -4,9 +4,11 @@
  */
 import { QuorumError } from "#base/core/quorum-error.ts";
 import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
+import { headersIn } from "../protocol/other-pools.ts";
 import type { PoolReading } from "../protocol/read-version.ts";
-import { type LocatedKey, placedEntries } from "../read/locate.ts";
+import { type LocatedKey, type PlacedVersion, placedEntries } from "../read/locate.ts";
 import { type LockedKey, removeIn } from "../write/change-version.ts";
+import { requireSpareShards } from "./spare-shards.ts";
 
 interface Hidden {
   readonly pool: PoolReading;
@@ -38,8 +40,23 @@ export async function dropShadowed(at: LockedKey, versionIds: readonly string[])
   return true;
 }
 
+/** Throws QuorumError if a version has no spare shards, and shadows the source from which it was copied. */
+export async function requireDurableCopies(located: LocatedKey): Promise<void> {
+  const shown = shownById(located);
+  for (const { set, reading } of located.pools) {
+    for (const { versionId, modTime } of [...headersIn([{ set, reading }]), ...reading.merged.undecided]) {
+      const copy = shown.get(versionId);
+      if (copy?.merged.header.modTime === modTime && copy.set !== set) await requireSpareShards(copy);
+    }
+  }
+}
+
+function shownById(located: LocatedKey): ReadonlyMap<string, PlacedVersion> {
+  return new Map(placedEntries(located).map((version) => [version.merged.header.versionId, version]));
+}
+
 function firstHidden(located: LocatedKey, ids: ReadonlySet<string>): Hidden | null {
-  const shown = new Map(placedEntries(located).map((version) => [version.merged.header.versionId, version]));
+  const shown = shownById(located);
   for (const pool of located.pools) {
     // An undecided copy that is newer than the shown one may be an acknowledged write.
     const isHidden = ({ versionId, writeStamp }: XlHeader): boolean => {

@@ -374,7 +374,7 @@ async function rollForward(
   if (survivorsOf(resolving, votes, precommitted) < survivorsMin) return "waiting";
 
   // A writer adds the spare shards itself, before it responds.
-  if (writer === undefined && responses.some(({ ok }) => !ok)) set.rolledForward.emit({ key, stamp: doubt.stamp });
+  if (writer === undefined && responses.some(({ ok }) => !ok)) set.underreplicated.emit({ key, stamp: doubt.stamp });
   return "settled";
 }
 

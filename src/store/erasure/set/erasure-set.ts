@@ -129,8 +129,8 @@ export class ErasureSet {
   readonly hints: HintSink | null;
   /** Keys whose writes queue with those of other nodes; null = there are no other nodes. */
   readonly contended: ContendedKeys | null;
-  /** Emits the writes that a resolver has rolled forward while drives were offline. They may lack spare shards. */
-  readonly rolledForward = new Emitter<{ readonly key: ObjectPath; readonly stamp: Stamp }>();
+  /** Emits the writes that may have been committed without spare shards, and whose writer will not add them. */
+  readonly underreplicated = new Emitter<{ readonly key: ObjectPath; readonly stamp: Stamp }>();
   /** The last unsettled write of each key. The key's next commit carries its SETTLE. */
   readonly unsettled = new Map<string, Unsettled>();
   /** Counts acknowledged commits to which drives have not yet responded. */

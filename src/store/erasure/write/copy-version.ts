@@ -35,6 +35,7 @@ import {
   putVersion,
   readingOf,
   requireSpareCopy,
+  Underreplicated,
 } from "./change-version.ts";
 import { hasLargeMeta, inlineFits } from "./inline-data.ts";
 import { ensureRedundancy, nextDataDir, StagedShards } from "./staged-shards.ts";
@@ -137,7 +138,14 @@ export async function commitCopy(
   const body = bodyOf(source);
   const { versionId, modTime } = source.merged.header;
   const put = { kind: "put", versionId, staged, modTimeNs: modTime, ...metadataOf(body, edited) } as const;
-  return committedHeader(put, (await putVersion(at, put)).stamp);
+
+  try {
+    return committedHeader(put, (await putVersion(at, put)).stamp);
+  } catch (error) {
+    if (error instanceof Underreplicated)
+      staged.set.underreplicated.emit({ key: at.key, stamp: error.committed.stamp });
+    throw error;
+  }
 }
 
 /** Commits the copy of a version that has no data on the drives. */

@@ -1,0 +1,76 @@
+/**
+ * A version can be visible with fewer shards than a write is acknowledged with, if drives failed during its commit
+ * (ADR 0057). So nobody may acknowledge it, or drop its source, just because it is there.
+ */
+import { QuorumError } from "#base/core/quorum-error.ts";
+import { nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
+import type { UploadHost } from "../layout/pool-layout.ts";
+import { findVersion, type LocatedKey, type PlacedVersion } from "../read/locate.ts";
+import { dataState, healKey } from "../repair/heal-version.ts";
+import { readQuorum } from "../set/quorum.ts";
+import { ackWanted, countAvailable } from "../set/redundancy.ts";
+import { bodyOf, classParityOf } from "../write/copy-version.ts";
+import { addParity } from "./add-parity.ts";
+
+/** Numbers of drives. */
+export interface ShardCount {
+  /** They have the version, and its data if it has any. */
+  readonly found: number;
+  /** So many can serve it. */
+  readonly needed: number;
+  /** So many would acknowledge it. */
+  readonly wanted: number;
+}
+
+/** Looks at the files too, because a heal gives the metadata of a lost version to all drives. */
+export async function countShards(version: PlacedVersion): Promise<ShardCount> {
+  const { set, reading, merged } = version;
+  const positions = merged.copies.filter((position) => set.drives[position] != null);
+  const how = { deep: false };
+  const states = await Promise.all(positions.map((position) => dataState(set, reading, merged, { position, how })));
+  const found = states.filter((state) => state === "ok").length;
+
+  const body = bodyOf(version);
+  const needed = body.type === 2 || body.sizeBytes === 0 ? readQuorum(set.size) : body.dataShards;
+  const parity = Math.min(classParityOf(set, reading.key, body), set.size - needed);
+  return { found, needed, wanted: ackWanted(set, needed, parity, countAvailable(set)) };
+}
+
+/** Throws QuorumError, and has the key healed, unless the version could be acknowledged. */
+export async function requireSpareShards(version: PlacedVersion): Promise<void> {
+  const { found, wanted } = await countShards(version);
+  if (found >= wanted) return;
+
+  const { set, reading } = version;
+  const { bucket, path } = reading.key;
+  set.resources.damage.report({ bucket, path, why: "shard" });
+
+  const has = `is on ${found} of ${wanted} needed drives`;
+  throw new QuorumError("WriteQuorum", `the copy of ${bucket}/${path} in pool ${set.poolIndex + 1} ${has}`);
+}
+
+interface SpareHost extends UploadHost {
+  /** Reads the key on all drives, for a caller that holds its lock. */
+  locateLocked(key: ObjectPath): Promise<LocatedKey>;
+}
+
+/** Re-encodes or heals the version if it lacks spare shards. False: it is gone. Throws as `requireSpareShards`. */
+export async function ensureSpareShards(host: SpareHost, key: ObjectPath, versionId: string): Promise<boolean> {
+  const find = async (): Promise<PlacedVersion | undefined> => {
+    using _ = await host.locks.acquire(nameOf(key));
+    return findVersion(await host.locateLocked(key), versionId);
+  };
+
+  const before = await find();
+  if (before === undefined) return false;
+
+  const { found, wanted } = await countShards(before);
+  if (found >= wanted) return true;
+
+  await addParity(host, before.set, key, before.merged.header.writeStamp);
+  await healKey(before.set, key, host.locks, { deep: false });
+
+  const after = await find();
+  if (after !== undefined) await requireSpareShards(after);
+  return after !== undefined;
+}
