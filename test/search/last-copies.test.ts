@@ -35,3 +35,9 @@ test("a replaced drive completes no put while unheard drives may be precommittin
   const play = await played("3+2; put; replace; put-version commit1=.hh..; resolve rest=.xx..");
   expect(play.isInDoubt).toBe(true);
 });
+
+test("the loss of a machine does not bring back a mark, which would hide a put in another pool", async () => {
+  const put = "put-version drive=6 commit1=..x..x settle1=xxxxxx";
+  const play = await played(`3+3 hosts=3 pools=2 marks=1; put; ${put}; replace pick=1; heal; get`);
+  expect(await outsideMicrotasks(() => play.finish())).toBeNull();
+});

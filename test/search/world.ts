@@ -22,7 +22,7 @@ export class World {
   skippedMs = 0;
   problem: string | null = null;
   hasLostDrive = false;
-  /** No drive is lost that has an indispensable copy. */
+  /** No drive or machine is lost that has an indispensable copy. */
   sparesLastCopies = true;
   /** The rebuild of the replaced drive has passed the key, and will not look at it again. */
   isPassed = false;
@@ -115,6 +115,8 @@ export class World {
 
   /** True if all that may be chosen in the drive's set has spare copies for the loss of a machine. */
   private coversHost(index: number): boolean {
+    if (!this.sparesLastCopies) return true;
+
     const states = this.inPool(this.poolOf(index), this.drives).map(({ state }) => state);
     const needed = this.shape.data + this.onHostOf(index).length;
 

@@ -18,6 +18,7 @@ import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { spareMajorityOf } from "../set/quorum.ts";
 import { Contention } from "./contention.ts";
+import { mayHaveMark } from "./pool-mark.ts";
 import type { PoolReading } from "./read-version.ts";
 import type { KeyReading } from "./reconcile-key.ts";
 
@@ -109,6 +110,10 @@ function isUnchanged(
   const before = states[position];
   if (before === undefined || !promised || state.promised !== stamp) return false;
   if (state.stamp !== before.stamp || rolledBack.has(state.stamp)) return false;
+
+  // The removal of a mark is chosen, and a put goes to another pool. A machine is lost, and a resolver rolls the
+  // removal back, because that put has broken its basis. The mark would then hide the put.
+  if (state.prev?.meta != null && mayHaveMark(state.prev.meta)) return false;
 
   // Drives forget the stamps of patches and removals, so an equal stamp does not prove an equal file.
   return state.meta === null || before.meta === null
