@@ -1,15 +1,17 @@
 /** A node dies during a commit, which leaves a version on just k drives. Nothing may take that for a durable one. */
 import { describe, expect, spyOn, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
+import { bad } from "#base/core/fan-out.ts";
 import { Errno } from "#base/sys/disk.ts";
 import { moveKey } from "#store/erasure/move/move-key.ts";
 import { rewriteVersion } from "#store/erasure/move/rewrite-version.ts";
 import { markKey } from "#store/erasure/pools/mark-key.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
+import { ensureSpareShards } from "#store/erasure/pools/spare-shards.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
-import type { VersionReader } from "#store/erasure/store.ts";
-import type { Drive } from "#store/storage/drive/drive.ts";
+import type { StoredVersion, VersionReader } from "#store/erasure/store.ts";
+import { type Drive, DriveError } from "#store/storage/drive/drive.ts";
 import { deleteKey, getBytes, putBytes, tagKey, tagOf } from "../simulated-store.ts";
 import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
@@ -149,7 +151,17 @@ test("an upload counts as completed only when its version has spare shards", asy
   expect(await at.run(completeUpload(at.pools, upload))).toContain("too few spare shards");
   expect(await completed()).toContain("3 of 4 needed drives");
 
-  await at.run(at.all.node(4).start());
+  for (const node of [4, 5]) await at.run(at.all.node(node).start());
+  spyOn(at.target.drives[4] as Drive, "commit").mockResolvedValue(bad(new DriveError("NoSpace", "full")));
   expect(await completed()).toMatchObject({ sizeBytes: 2 * BODIES.files.length });
   expect(await at.readWithoutDrive()).toEqual(Buffer.concat([BODIES.files, BODIES.files]));
+});
+
+test("the shards of another write of the same id do not count", async () => {
+  const at = await Scene.start(BODIES.files);
+  const version = (await at.run(at.pools.readVersion("bucket", "k"))) as StoredVersion;
+  expect(await at.run(ensureSpareShards(at.pools, KEY, version))).toBe(true);
+
+  await at.run(putBytes(at.pools, "k", BODIES.inline));
+  expect(await at.run(ensureSpareShards(at.pools, KEY, version))).toBe(false);
 });

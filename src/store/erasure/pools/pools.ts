@@ -568,7 +568,7 @@ export class Pools implements Store {
     const version = await this.uploads.completed(bucket, key, uploadId);
     if (version === null) return null;
 
-    const isThere = await ensureSpareShards(this, await placeOf(this, bucket, key), version.versionId);
+    const isThere = await ensureSpareShards(this, await placeOf(this, bucket, key), version);
     return isThere ? version : null;
   }
 

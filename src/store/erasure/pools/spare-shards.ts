@@ -3,13 +3,15 @@
  * (ADR 0057). So nobody may acknowledge it, or drop its source, just because it is there.
  */
 import { QuorumError } from "#base/core/quorum-error.ts";
-import { nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
+import { DriveError, nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
 import type { UploadHost } from "../layout/pool-layout.ts";
-import { findVersion, type LocatedKey, type PlacedVersion } from "../read/locate.ts";
+import { findVersion, type LocatedKey, type PlacedVersion, storedIn } from "../read/locate.ts";
 import { dataState, healKey } from "../repair/heal-version.ts";
 import { readQuorum } from "../set/quorum.ts";
 import { ackWanted, countAvailable } from "../set/redundancy.ts";
+import type { StoredVersion } from "../store.ts";
 import { bodyOf, classParityOf } from "../write/copy-version.ts";
+import { isCodingOf } from "../write/staged-shards.ts";
 import { addParity } from "./add-parity.ts";
 
 /** Numbers of drives. */
@@ -55,10 +57,12 @@ interface SpareHost extends UploadHost {
 }
 
 /** Re-encodes or heals the version if it lacks spare shards. False: it is gone. Throws as `requireSpareShards`. */
-export async function ensureSpareShards(host: SpareHost, key: ObjectPath, versionId: string): Promise<boolean> {
+export async function ensureSpareShards(host: SpareHost, key: ObjectPath, version: StoredVersion): Promise<boolean> {
   const find = async (): Promise<PlacedVersion | undefined> => {
     using _ = await host.locks.acquire(nameOf(key));
-    return findVersion(await host.locateLocked(key), versionId);
+    const located = await host.locateLocked(key);
+    const found = findVersion(located, version.versionId);
+    return found !== undefined && isCodingOf(storedIn(located, found).dataDir, version.dataDir) ? found : undefined;
   };
 
   const before = await find();
@@ -68,7 +72,9 @@ export async function ensureSpareShards(host: SpareHost, key: ObjectPath, versio
   if (found >= wanted) return true;
 
   await addParity(host, before.set, key, before.merged.header.writeStamp);
-  await healKey(before.set, key, host.locks, { deep: false });
+  await healKey(before.set, key, host.locks, { deep: false }).catch((error: unknown) => {
+    if (!(error instanceof DriveError)) throw error; // the other drives may suffice
+  });
 
   const after = await find();
   if (after !== undefined) await requireSpareShards(after);
