@@ -277,7 +277,8 @@ function shownCopies(located: LocatedKey, source: ErasureSet): ReadonlyMap<strin
 
 /** True if `copy` was made of the data of `source`, and has too few shards to be read. */
 async function isLostCopy(copy: PlacedVersion, source: PlacedVersion): Promise<boolean> {
-  const [body, original] = [bodyOf(copy), bodyOf(source)];
+  const body = bodyOf(copy);
+  const original = bodyOf(source);
   if (body.type !== 1 || original.type !== 1 || body.modTime !== original.modTime) return false;
   if (bytesToCopy(copy) === null || bytesToCopy(source) === null) return false;
   if (!isUuidText(original.dataDir) || !isCodingOf(body.dataDir, original.dataDir)) return false;
