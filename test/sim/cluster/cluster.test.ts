@@ -114,6 +114,15 @@ if (env("SIM") === "all") {
     expect(await firstFailure([seed], { ...plan, moving: "operator" })).toBe("");
   });
 
+  test.each([
+    ["a drive becomes slow while its node is down", 7_600_019, "movers", 1],
+    ["a mover copies a put before it is acknowledged", 7_600_027, "movers", 2],
+    ["a drain meets leftovers in quarantine", 7_600_060, "operator", 1],
+  ] as const)("%s", async (_, seed, moving, sets) => {
+    const plan = { faults: FAULT_NAMES, clients: 5, operationsEach: 14, layout: { pools: 2, sets }, moving };
+    expect(await firstFailure([seed], plan)).toBe("");
+  });
+
   test("versions that are given their times, and tombstones, are linearizable too", async () => {
     expect(await firstFailure(upTo(IS_DEEP ? 3 : 1), { ...RIVALS, givesTimes: true })).toBe("");
     const plan = { faults: FAULT_NAMES, clients: 5, operationsEach: 10, givesTimes: true };

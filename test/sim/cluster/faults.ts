@@ -43,9 +43,9 @@ const FAULTS = {
   full: (cluster, one) => one.disk.fail({ prefix: driveOf(cluster, one), effect: Errno.ENOSPC }),
   /** Every step on the drive takes a while. */
   slow: (cluster, one) => {
-    const { clock } = one;
     const ms = cluster.rng.next() * 300;
-    return one.disk.fail({ prefix: driveOf(cluster, one), effect: () => clock.sleep(ms) });
+    // The node may be down now, and the clock of a dead process never wakes anybody.
+    return one.disk.fail({ prefix: driveOf(cluster, one), effect: () => one.clock.sleep(ms) });
   },
 } as const satisfies Readonly<
   Record<string, (cluster: SimulatedCluster, one: SimulatedNode) => () => void | Promise<void>>

@@ -92,8 +92,7 @@ export class Movers {
       if (states().every((state) => state === "open"))
         await cluster.time.finish(Promise.allSettled([drain(store, this.pick(options.pools), cluster.rng.uuid())]));
       await cluster.time.pass(3_000);
-      // A drain waits for open uploads, and the clients have ended. An operator would abort what they abandoned.
-      await cluster.time.finish(Promise.allSettled([store.pools.abortUploads("bucket", () => true)]));
+      await cluster.time.finish(Promise.allSettled([clearObstacles({ store, maintenance })]));
     }
     if (!isOver()) {
       const status = await cluster.time.finish(maintenance?.moves.status() ?? Promise.resolve([]));
@@ -110,6 +109,22 @@ export class Movers {
         const { versions } = (await readKey(set, { bucket: "bucket", path }, true)).merged;
         if (versions.length > 0) this.problems.push(`drained pool ${set.poolIndex} has ${path}`);
       }
+  }
+}
+
+/** Does what a stuck drain asks of its operator. `onLeave`: called before versions are left in quarantine. */
+export async function clearObstacles(
+  { store, maintenance }: Pick<NodeProcess, "store" | "maintenance">,
+  onLeave?: () => void,
+): Promise<void> {
+  // A drain waits for open uploads, and the clients have ended.
+  await store.pools.abortUploads("bucket", () => true);
+
+  // A drive that has missed a removal, and whose hint a crash has lost, puts its shard into quarantine.
+  for (const { index, drain } of (await maintenance?.moves.status()) ?? []) {
+    if (drain?.obstacle.includes("in quarantine") !== true) continue;
+    onLeave?.();
+    await maintenance?.moves.drain([store.pools.options.pools[index] as Pool], ALLOWED, true);
   }
 }
 

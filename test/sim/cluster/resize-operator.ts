@@ -1,8 +1,7 @@
 /** The operator of a simulated resize. The seed decides the order and the times of all restarts, and their commands. */
 
 import type { AssembledStore } from "#app/node/store/assemble-store.ts";
-import type { Pool } from "#store/erasure/layout/pool-layout.ts";
-import { ALLOWED } from "./movers.ts";
+import { clearObstacles } from "./movers.ts";
 import type { Command, Resize, ServerCluster, ServerNode } from "./server-cluster.ts";
 import type { NodeProcess } from "./simulated-cluster.ts";
 import { hostName } from "./simulated-hosts.ts";
@@ -144,16 +143,10 @@ export class ResizeOperator {
     for (const node of this.switchedOn.filter(isTurnedBackTooLate)) await this.restart(node, this.wanted);
   }
 
-  private async clearObstacles({ store, maintenance }: NodeProcess): Promise<void> {
-    // A drain waits for open uploads, and the clients have ended.
-    await store.pools.abortUploads("bucket", () => true);
-
-    // A drive that has missed a removal, and whose hint a crash has lost, puts its shard into quarantine.
-    for (const { index, drain } of (await maintenance?.moves.status()) ?? []) {
-      if (drain?.obstacle.includes("in quarantine") !== true) continue;
+  private async clearObstacles(process: NodeProcess): Promise<void> {
+    await clearObstacles(process, () => {
       this.hasLeftQuarantine = true;
-      await maintenance?.moves.drain([store.pools.options.pools[index] as Pool], ALLOWED, true);
-    }
+    });
   }
 
   /** True once a node knows that objects move, or have moved. */

@@ -14,6 +14,7 @@ interface Coding {
   readonly content: Content;
   readonly dataShards: number;
   readonly drives: number;
+  readonly pool: number;
   /** The ids of the drives. */
   readonly holders: Set<string>;
 }
@@ -27,6 +28,8 @@ export class ShardLedger {
   private readonly codings = new Map<string, Map<bigint, Coding>>();
   /** By key: the highest stamp of a client's change that any drive has accepted. */
   private readonly newest = new Map<string, bigint>();
+
+  constructor(private readonly poolOf: (endpoint: string) => number) {}
 
   /** Records from now on what the guard of a drive accepts. */
   watch(guard: Drive): void {
@@ -72,6 +75,7 @@ export class ShardLedger {
         content: Number(metaUsr.get("content")),
         dataShards,
         drives: dataShards + parityShards,
+        pool: this.poolOf(drive.endpoint),
         holders: new Set(),
       };
       coding.holders.add(drive.id);
@@ -95,7 +99,9 @@ export class ShardLedger {
 
   /** Called when a put is acknowledged. Returns what is wrong with its redundancy; null = nothing. */
   shortage(key: string, content: Content): string | null {
-    const own = [...(this.codings.get(key) ?? [])].filter(([, coding]) => coding.content === content);
+    const all = [...(this.codings.get(key) ?? [])].filter(([, coding]) => coding.content === content);
+    // A mover may have begun its copy before the writer has heard of its quorum.
+    const own = all.filter(([, { pool }]) => pool === all[0]?.[1].pool);
     const [writeStamp, last] = own.reduce((a, b) => (a[0] > b[0] ? a : b));
     const isReplaced = (this.newest.get(key) ?? 0n) > writeStamp;
     if (isReplaced || last.drives < 4 || last.holders.size > last.dataShards) return null;
