@@ -106,13 +106,16 @@ function stagedOn(disk: SimulatedDisk, drive: string): string[] {
 
 describe("a drive that is slow to sync", () => {
   test("delays no write, and has all of them in the end", async () => {
+    // A commit may wait for two syncs. After `WAIT_MS.commit` the drive counts as hung, and large writes skip it.
+    const syncMs = 0.4 * WAIT_MS.commit;
+
     for (let seed = 1; seed <= 16; seed++) {
       const store = await fresh(seed, 20 * SLOW_MS); // writes of one key wait for each other there
       const { pools, clock, disk } = store;
       const rng = seededRng(seed + 100);
       const lift = disk.fail({
         prefix: logOf(DRIVES[seed % 4] as string),
-        effect: () => clock.sleep(SLOW_MS),
+        effect: () => clock.sleep(syncMs),
         ...IN_LOG,
       });
       const known = new Map<string, Buffer | null>([["old", bytesOf(1)]]);
@@ -125,7 +128,7 @@ describe("a drive that is slow to sync", () => {
         known.set(key, isDelete ? null : bytes);
         expect({ seed, value, atOnce: ms <= AT_ONCE_MS || ms }).toEqual({ seed, value, atOnce: true });
         expect({ seed, value, got: await getBytes(pools, key) }).toEqual({ seed, value, got: known.get(key) ?? null });
-        if (rng.next() < 0.2) await clock.advance(SLOW_MS);
+        if (rng.next() < 0.2) await clock.advance(syncMs);
       }
       await timed(clock, tagKey(pools, "old", `k=${seed}`));
       expect(await tagOf(pools, "old")).toBe(`k=${seed}`);
