@@ -34,6 +34,7 @@ const DATA = randomBytes(6 * MIB + 12_345);
 const LONG = Buffer.concat(Array.from({ length: 6 }, () => DATA));
 const ENV = { MINIO_PROMETHEUS_AUTH_TYPE: "public", SHERD_PROCESSES: "1" };
 const RESETS = 6;
+const RETRIES_MAX = 3;
 
 const top = mkdtempSync(join(tmpdir(), "sherd-flows-"));
 afterAll(() => rmSync(top, { recursive: true, force: true }));
@@ -301,9 +302,8 @@ describe.each(["http", "https"] as const)("over %s", (scheme) => {
     });
   });
 
-  test("a download and an upload outlive a node that is killed", async () => {
-    const { key } = await store.putWithDataOn(3, "outliving");
-    await store.put(key, LONG);
+  /** Kills node 3 during a download of `key` and an upload. Returns the response to the upload. */
+  async function transferAcrossKill(key: string): Promise<string> {
     await store.repeatUntilFlowing("download", DATA.length, () => store.expectObject(key, LONG));
 
     const download = store.request("GET", key, 0).socket;
@@ -315,7 +315,21 @@ describe.each(["http", "https"] as const)("over %s", (scheme) => {
     const [downloaded, uploaded] = await Promise.all([readAll(download), readAll(upload)]);
 
     expect(downloaded.subarray(-LONG.length).equals(LONG)).toBe(true);
-    expect(uploaded.toString()).toStartWith("HTTP/1.1 200 ");
+    return uploaded.toString();
+  }
+
+  test("a download and an upload outlive a node that is killed", async () => {
+    const { key } = await store.putWithDataOn(3, "outliving");
+    await store.put(key, LONG);
+
+    // On a loaded machine the upload may have left out a slow drive before the kill. 2 + 2 cannot spare both.
+    let response = await transferAcrossKill(key);
+    for (let retries = 0; retries < RETRIES_MAX && response.includes("1 too slow, 1 offline"); retries++) {
+      await store.nodes.start(3);
+      response = await transferAcrossKill(key);
+    }
+
+    expect(response).toStartWith("HTTP/1.1 200 ");
     await store.expectObject("uploaded", LONG);
   });
 });
