@@ -190,8 +190,10 @@ export class StagedShards implements Staged {
     if (sizeBytes === 0) return { ...current, parity, dataDir };
 
     const { data } = decodeInline(codec, old, { sizeBytes, k: this.k, m: current.parity, blockBytes: BLOCK_BYTES });
+    if (data === null) throw new QuorumError("WriteQuorum", "the data cannot be re-encoded: too few shards are intact");
+
     const coding = { k: this.set.size - parity, m: parity, blockBytes: BLOCK_BYTES };
-    const inline = encodeInline(codec, present(data, "the data of shards in memory"), coding);
+    const inline = encodeInline(codec, data, coding);
     return { ...current, parity, dataDir, inline, recycle: undefined };
   }
 
