@@ -1,6 +1,6 @@
 /**
- * addParity: re-encodes a version that a resolver has rolled forward after its writer died, or a copy during whose
- * commit a node died (ADR 0057). It has replaced an acknowledged version, and has only k shards until the node returns.
+ * addParity: re-encodes a version that a resolver has rolled forward after its writer died, or whose writer could
+ * not do so itself (ADR 0057). It has replaced an acknowledged version, and has only k shards until the node returns.
  */
 
 import { Digest } from "#base/codec/checksum.ts";

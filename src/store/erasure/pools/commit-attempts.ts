@@ -59,7 +59,11 @@ export class CommitAttempts implements Disposable {
         next = await this.after(error);
       }
 
-      if (next.kind === "fail") throw next.error;
+      if (next.kind === "fail") {
+        const written = next.error instanceof Underreplicated ? next.error : this.written;
+        written?.reencodeLater(this.path);
+        throw next.error;
+      }
       if (next.kind === "heal") await this.heal();
       if (next.kind === "re-encode") request = await this.reencode(request, next.written);
     }

@@ -7,6 +7,7 @@
 import { present } from "#base/core/assert.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import type { Change, DataSource, ObjectPath, Stamp } from "#store/storage/drive/drive.ts";
+import { later } from "#store/storage/drive/key-memory.ts";
 import { PutTemplate } from "#store/storage/drive/put-template.ts";
 import { stampEntry } from "#store/storage/xl-meta/version-stamp.ts";
 import { headerOf, INLINE_DATA_KEY, WRITE_STAMP_KEY, type XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
@@ -52,6 +53,12 @@ export class Underreplicated extends QuorumError {
     readonly sentMs: number,
   ) {
     super("OutcomeUnknown", "the write has too few spare shards; the outcome is unknown");
+  }
+
+  /** For a writer that gives up: has the version re-encoded in the background. */
+  reencodeLater(key: ObjectPath): void {
+    const { set } = this.put.staged as StagedShards;
+    set.underreplicated.emit({ key, stamp: later(this.committed.stamp, this.committed.modTimeNs) });
   }
 }
 

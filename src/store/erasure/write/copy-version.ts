@@ -142,8 +142,7 @@ export async function commitCopy(
   try {
     return committedHeader(put, (await putVersion(at, put)).stamp);
   } catch (error) {
-    if (error instanceof Underreplicated)
-      staged.set.underreplicated.emit({ key: at.key, stamp: error.committed.stamp });
+    if (error instanceof Underreplicated) error.reencodeLater(at.key);
     throw error;
   }
 }
