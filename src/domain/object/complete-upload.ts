@@ -29,7 +29,7 @@ import { isNew, replicaExistsError } from "./context/replica-rules.ts";
 import type { ChecksumType, CompleteUploadRequest, PutObjectResult, VersionInfo } from "./context/types.ts";
 import { BUCKET_CREATED_KEY } from "./context/upload-owner.ts";
 import { ACTUAL_SIZE_KEY, actualSize, shownChecksum, TAGGING_KEY, versionInfo } from "./context/version-info.ts";
-import { displacingNull, requireVacant } from "./displace-null.ts";
+import { displacingNull, type RequireVacant } from "./displace-null.ts";
 import { openObject } from "./get-object.ts";
 import { liftingExpiry, requireUnhidden } from "./lift-expiry.ts";
 import {
@@ -73,8 +73,19 @@ export async function completeUpload(ctx: ObjectContext, request: CompleteUpload
     }
 
     if (!isMadeOf(version, request)) throw noSuchUpload(request);
+
+    request.onAccepted?.(acceptedAs(version));
+    await ctx.store.ensureDurable(bucket.name, key, version);
     return await repeatedResponse(ctx, bucket, request, version);
   }
+}
+
+/** What the headers of the response say of an upload, or of the version that it has become. */
+function acceptedAs({
+  versionId,
+  metaSys,
+}: Pick<StoredVersion, "versionId" | "metaSys">): Pick<PutObjectResult, "versionId" | "encryption"> {
+  return { versionId: versionId === NULL_VERSION ? null : versionId, encryption: encryptionInfo(metaSys, undefined) };
 }
 
 /** Whether the request lists exactly the parts of the version. If not, it is not a retry, and its upload is gone. */
@@ -125,10 +136,9 @@ async function repeatedResponse(
 
   return {
     etag: version.metaUsr.get("etag") ?? "",
-    versionId: versionId === NULL_VERSION ? null : versionId,
+    ...acceptedAs(version),
     modTimeNs,
     checksum: opened?.info.checksum ?? null,
-    encryption: encryptionInfo(metaSys, undefined),
     expiry: expiryOfVersion(ctx, bucket, key, version),
   };
 }
@@ -144,8 +154,7 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
   const declared = uploadChecksum(state);
   requireType(request, declared);
 
-  const versionId = state.versionId === NULL_VERSION ? null : state.versionId;
-  const encryption = encryptionInfo(state.metaSys, undefined);
+  const { versionId, encryption } = acceptedAs(state);
   request.onAccepted?.({ versionId, encryption });
 
   const stored = await ctx.transforms.partReads.during(1, request.by.signal, () => ctx.store.listParts(state.ref));
@@ -181,7 +190,7 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
 
   const etagOf = await etagForConditions(ctx, request, request.conditions);
   write.shown = { etag, sizeBytes };
-  const commit = () =>
+  const commit = (requireVacant: RequireVacant) =>
     write.complete({
       ref: state.ref,
       versionId: state.versionId,
@@ -195,7 +204,7 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
         if (id === undefined) {
           requireReplaceable(ctx, state.versionId, versionOf);
         } else {
-          requireVacant(ctx, bucket, request, id.versionId, versionOf);
+          requireVacant(id.versionId, versionOf);
           requireUnhidden(bucket, id.modTimeNs, versionOf);
         }
         return { kind: "put", versionId: state.versionId, ...id, staged, metaUsr, metaSys };

@@ -18,47 +18,61 @@ import { requireReplaceable } from "./object-lock.ts";
 import { NULL_VERSION } from "./put-object.ts";
 import { VersionWrite } from "./write-version.ts";
 
-/** The copy is repeated if the null version changes meanwhile. */
-const ATTEMPTS = 4;
+/** A copy and its check take one attempt each. They are repeated if the null version changes meanwhile. */
+const ATTEMPTS = 7;
 
-/** The null version has to be copied before it is replaced. */
-class NotDisplaced extends Error {}
+/** The null version needs a durable copy before it is replaced. */
+class NotDisplaced extends Error {
+  /** `copy`: null = it is missing or outdated. */
+  constructor(readonly copy: StoredVersion | null) {
+    super();
+  }
+}
 
 /**
- * Call it under the key's lock, within `displacingNull`, before a replica is stored under `versionId`. Throws
- * ObjectLocked and AccessDenied if the version that has this id must keep it.
+ * Call it under the key's lock, before a replica is stored under `versionId`. Throws ObjectLocked and AccessDenied if
+ * the version that has this id must keep it.
  */
-export function requireVacant(
-  ctx: ObjectContext,
-  bucket: Bucket,
-  { key, by }: ObjectTarget,
-  versionId: string,
-  versionOf: VersionLookup,
-): void {
-  requireReplaceable(ctx, versionId, versionOf);
-
-  const held = versionId === NULL_VERSION && keepsNullVersions(bucket, key) ? versionOf(versionId, true) : null;
-  if (held === null) return;
-
-  // Now, or a sender that is refused later would leave a copy behind.
-  if (!held.isPurged && by.sender !== undefined) requireDisplaceable({ sender: by.sender, bucket, key, held });
-  if (missingChange(ctx, held, versionOf) !== null) throw new NotDisplaced();
-}
+export type RequireVacant = (versionId: string, versionOf: VersionLookup) => void;
 
 /** Runs `commit`. If its `requireVacant` finds a null version in the way, copies that and runs `commit` again. */
 export async function displacingNull<T>(
   ctx: ObjectContext,
   bucket: Bucket,
   target: ObjectTarget,
-  commit: () => Promise<T>,
+  commit: (requireVacant: RequireVacant) => Promise<T>,
 ): Promise<T> {
+  const { key, by } = target;
+  let durableId: string | null = null;
+
+  const requireVacant: RequireVacant = (versionId, versionOf) => {
+    requireReplaceable(ctx, versionId, versionOf);
+
+    const held = versionId === NULL_VERSION && keepsNullVersions(bucket, key) ? versionOf(versionId, true) : null;
+    if (held === null) return;
+
+    // Now, or a sender that is refused later would leave a copy behind.
+    if (!held.isPurged && by.sender !== undefined) requireDisplaceable({ sender: by.sender, bucket, key, held });
+    if (missingChange(ctx, held, versionOf) !== null) throw new NotDisplaced(null);
+
+    // A node dies while an earlier request commits the copy, which stays without spare shards. The sender retries.
+    const copy = versionOf(displacedId(held.modTimeNs));
+    if (copy !== null && !copy.isDeleteMarker && copy.versionId !== durableId) throw new NotDisplaced(copy);
+  };
+
   for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
     try {
-      return await commit();
+      return await commit(requireVacant);
     } catch (error) {
       if (!(error instanceof NotDisplaced)) throw error;
+
+      if (error.copy === null) {
+        await copyNull(ctx, bucket, target);
+      } else {
+        await ctx.store.ensureDurable(bucket.name, key, error.copy);
+        durableId = error.copy.versionId;
+      }
     }
-    await copyNull(ctx, bucket, target);
   }
   throw new QuorumError("WriteQuorum", "the null version keeps changing");
 }

@@ -342,6 +342,12 @@ export interface Store {
    */
   stageCopy(bucket: string, key: string, source: VersionReader): Promise<Staged | null>;
   /**
+   * Heals or re-encodes a version unless it has spare shards. A failed write can leave one without, so call this before
+   * you acknowledge a version that you have only found, or drop its source. The caller must not hold the key's lock.
+   * Throws QuorumError if too few drives are left, or if the version has been replaced or removed.
+   */
+  ensureDurable(bucket: string, key: string, version: StoredVersion): Promise<void>;
+  /**
    * Called after a delete that drives refused: repairs or removes the damage that blocks it. Returns true if the delete
    * may be retried.
    */
@@ -366,10 +372,7 @@ export interface Store {
     readonly metaUsr: ReadonlyMap<string, string>;
     readonly metaSys: ReadonlyMap<string, Uint8Array>;
   }): Promise<UploadState>;
-  /**
-   * The version that an upload of sherd has become; null = there is none, or it was replaced or removed. Throws
-   * QuorumError if it cannot be given spare shards.
-   */
+  /** The version that an upload of sherd has become; null = there is none, or it was replaced or removed. */
   completedVersion(bucket: string, key: string, uploadId: string): Promise<StoredVersion | null>;
   /** Null: the bucket and key have no such upload. */
   openUpload(bucket: string, key: string, uploadId: string): Promise<UploadState | null>;

@@ -2,16 +2,17 @@
 import { describe, expect, spyOn, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
 import { bad } from "#base/core/fan-out.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
 import { Errno } from "#base/sys/disk.ts";
 import { moveKey } from "#store/erasure/move/move-key.ts";
 import { rewriteVersion } from "#store/erasure/move/rewrite-version.ts";
 import { markKey } from "#store/erasure/pools/mark-key.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
-import { ensureSpareShards } from "#store/erasure/pools/spare-shards.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import type { StoredVersion, VersionReader } from "#store/erasure/store.ts";
 import { type Drive, DriveError } from "#store/storage/drive/drive.ts";
+import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { deleteKey, getBytes, putBytes, tagKey, tagOf } from "../simulated-store.ts";
 import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
@@ -64,6 +65,10 @@ class Scene {
     return this.run(moveKey(this.pools, KEY, this.source, { pace: () => Promise.resolve() }));
   }
 
+  ensureDurable(version: StoredVersion): Promise<unknown> {
+    return this.run(this.pools.ensureDurable("bucket", "k", version));
+  }
+
   /** Nobody adds parity to the copy, as if the mover had died too. */
   async leaveThinCopy(): Promise<void> {
     spyOn(this.target.underreplicated, "emit").mockImplementationOnce(() => undefined);
@@ -93,6 +98,19 @@ describe.each(Object.entries(BODIES))("%s", (_, body) => {
     const at = await Scene.start(body, TWO_POOLS);
     at.killDuringCommit([4]);
     expect(await at.move()).toContain("too few spare shards");
+
+    await at.run(at.all.node(4).start());
+    expect(await at.readWithoutDrive()).toEqual(body);
+  });
+
+  test("a PUT whose own re-encoding fails gets more parity", async () => {
+    const at = await Scene.start(Buffer.from("old"));
+    const commitLocked = at.pools.commitLocked.bind(at.pools);
+    spyOn(at.pools, "commitLocked")
+      .mockImplementationOnce(commitLocked)
+      .mockImplementationOnce(() => Promise.reject(new QuorumError("ReadQuorum", "a short outage")));
+    at.killDuringCommit([4]);
+    expect(await at.run(putBytes(at.pools, "k", body))).toContain("too few spare shards");
 
     await at.run(at.all.node(4).start());
     expect(await at.readWithoutDrive()).toEqual(body);
@@ -141,27 +159,36 @@ describe.each(Object.entries(BODIES))("%s", (_, body) => {
   });
 });
 
-test("an upload counts as completed only when its version has spare shards", async () => {
+test("a completed upload is durable only once it has spare shards", async () => {
   const at = await Scene.start(BODIES.inline, { nodes: 5, drivesEach: 1 });
   const upload = { key: "k", id: await at.run(beginUpload(at.pools, "k")) };
-  const completed = () => at.run(at.pools.completedVersion("bucket", "k", upload.id));
   for (const number of [1, 2]) await at.run(sendPart(at.pools, upload, number, BODIES.files));
 
   at.killDuringCommit([4, 5]);
   expect(await at.run(completeUpload(at.pools, upload))).toContain("too few spare shards");
-  expect(await completed()).toContain("3 of 4 needed drives");
+  const version = (await at.run(at.pools.completedVersion("bucket", "k", upload.id))) as StoredVersion;
+  expect(await at.ensureDurable(version)).toContain("3 of 4 needed drives");
 
   for (const node of [4, 5]) await at.run(at.all.node(node).start());
   spyOn(at.target.drives[4] as Drive, "commit").mockResolvedValue(bad(new DriveError("NoSpace", "full")));
-  expect(await completed()).toMatchObject({ sizeBytes: 2 * BODIES.files.length });
+  expect(await at.ensureDurable(version)).toBeUndefined();
   expect(await at.readWithoutDrive()).toEqual(Buffer.concat([BODIES.files, BODIES.files]));
+});
+
+test("an inline version that cannot be decoded is refused, and fails no assertion", async () => {
+  const at = await Scene.start(BODIES.inline);
+  at.all.node(4).kill();
+  const version = (await at.run(at.pools.readVersion("bucket", "k"))) as StoredVersion;
+
+  using _ = spyOn(XlMeta.prototype, "inlineData").mockReturnValue(Buffer.from("rotten"));
+  expect(await at.ensureDurable(version)).toContain("0 of 7 needed drives");
 });
 
 test("the shards of another write of the same id do not count", async () => {
   const at = await Scene.start(BODIES.files);
   const version = (await at.run(at.pools.readVersion("bucket", "k"))) as StoredVersion;
-  expect(await at.run(ensureSpareShards(at.pools, KEY, version))).toBe(true);
+  expect(await at.ensureDurable(version)).toBeUndefined();
 
   await at.run(putBytes(at.pools, "k", BODIES.inline));
-  expect(await at.run(ensureSpareShards(at.pools, KEY, version))).toBe(false);
+  expect(await at.ensureDurable(version)).toContain("replaced or removed");
 });

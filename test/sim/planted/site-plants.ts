@@ -180,7 +180,7 @@ export const SITE_PLANTS: readonly Plant[] = [
   nullPlant(
     "a newer null version destroys the older one",
     DISPLACE,
-    "throw new NotDisplaced();",
+    "throw new NotDisplaced(null);",
     "return;",
     "three sites",
   ),

@@ -1,5 +1,6 @@
 /** Sites that each have an object from before versioning under the same key. None of them may be lost (ADR 0078). */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { QuorumError } from "#base/core/quorum-error.ts";
 import { displacedId } from "#domain/object/context/null-versions.ts";
 import type { Site } from "./site.ts";
 import { asMinio } from "./site-network.ts";
@@ -78,6 +79,19 @@ test.each(["tag", "delete"] as const)("a %s between the copy and the replacement
   await (change === "tag" ? a.tag("k.txt", "null", "2") : a.delete("k.txt", "null"));
   sites.network.mendAll();
   expect((await sites.converged("k.txt")).slice(1)).toEqual(change === "tag" ? [expect.stringContaining("t=2")] : []);
+});
+
+test("a null version stays until its copy is durable", async () => {
+  const { sites, a, b } = await unconnected();
+  const refusal = new QuorumError("WriteQuorum", "no spare shard");
+  const check = spyOn(a.server.objects.store, "ensureDurable").mockImplementation(() => Promise.reject(refusal));
+  await b.replicateTo(a);
+  await sites.time.pass(60_000);
+  expect(await authors(sites, a)).toEqual(["site-a", "site-a"]);
+
+  check.mockRestore();
+  await sites.settle();
+  expect(await authors(sites, a)).toEqual(["site-b", "site-a"]);
 });
 
 test("MinIO, which would overwrite or purge its own null version, gets ours under another id", async () => {

@@ -33,7 +33,7 @@ import {
 import { KEPT_UNTIL_KEY, replicaEntries, SETTING_NAMES, SETTINGS, timeEntry } from "../context/replication-meta.ts";
 import type { Conditions, CreateUploadResult, Encryption, EncryptionInfo, ObjectBody } from "../context/types.ts";
 import { userMetadata } from "../context/version-info.ts";
-import { displacingNull, requireVacant } from "../displace-null.ts";
+import { displacingNull, type RequireVacant } from "../displace-null.ts";
 import { liftingExpiry, requireUnhidden } from "../lift-expiry.ts";
 import { beginUpload } from "../multipart.ts";
 import { retentionStartMs } from "../object-lock.ts";
@@ -115,7 +115,7 @@ export async function putReplica(
   const etagOf = await etagForConditions(ctx, request, conditions);
   write.shown = { etag: etag.shown, sizeBytes };
 
-  const commit = () =>
+  const commit = (requireVacant: RequireVacant) =>
     write.commit(hasWriteConditions(conditions) ? "latest" : { versionId }, (latest, versionOf) => {
       if (hasWriteConditions(conditions)) requireConditions(conditions, latest, etagOf);
 
@@ -123,7 +123,7 @@ export async function putReplica(
       const held = versionOf(id.versionId, true);
       if (held !== null && !isNew(id, held)) return mergeInto(ctx, held, id, request.settings);
 
-      requireVacant(ctx, bucket, request, id.versionId, versionOf);
+      requireVacant(id.versionId, versionOf);
       requireUnhidden(bucket, id.modTimeNs, versionOf);
       return { kind: "put", ...id, staged: content.staged, metaUsr, metaSys };
     });

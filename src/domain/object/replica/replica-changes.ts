@@ -3,7 +3,7 @@
  * version). All of them may be repeated. The rules are in context/replica-rules.ts. Times are ns since 1970.
  */
 import type { Bucket } from "#domain/bucket/catalog.ts";
-import type { CommitRequest, StoredVersion, VersionChange } from "#store/erasure/store.ts";
+import type { StoredVersion, VersionChange, VersionLookup } from "#store/erasure/store.ts";
 import { bucketOf, type ObjectContext } from "../context/context.ts";
 import { notFound, ObjectError } from "../context/errors.ts";
 import { checkKey } from "../context/names.ts";
@@ -31,7 +31,7 @@ import {
   tombstoneOf,
 } from "../context/replication-meta.ts";
 import type { ObjectTarget } from "../context/types.ts";
-import { displacingNull, requireVacant } from "../displace-null.ts";
+import { displacingNull, type RequireVacant } from "../displace-null.ts";
 import { hasObjectLock, locked } from "../object-lock.ts";
 import { NULL_VERSION } from "../put-object.ts";
 import { VersionWrite } from "../write-version.ts";
@@ -98,12 +98,12 @@ export async function receiveMarker(ctx: ObjectContext, request: ReplicaVersionT
     throw new ObjectError("InvalidBucketState", "A bucket without versioning cannot keep a delete marker.");
   }
 
-  const decide: CommitRequest["decide"] = (_, versionOf) => {
+  const decide = (versionOf: VersionLookup, requireVacant: RequireVacant): VersionChange | null => {
     const id = localId(bucket, request, versionOf);
     const { versionId, modTimeNs } = id;
     const held = versionOf(versionId, true);
     if (held === null || isNew(id, held)) {
-      requireVacant(ctx, bucket, request, versionId, versionOf);
+      requireVacant(versionId, versionOf);
       return { kind: "delete-marker", versionId, modTimeNs, metaSys: replicaEntries(ctx.clock.nowNs()) };
     }
 
@@ -115,7 +115,9 @@ export async function receiveMarker(ctx: ObjectContext, request: ReplicaVersionT
     return tombstoneFor(ctx, { ...held, holdEndNs: null }, held);
   };
 
-  await displacingNull(ctx, bucket, request, () => write.commit({ versionId: request.versionId }, decide));
+  await displacingNull(ctx, bucket, request, (requireVacant) =>
+    write.commit({ versionId: request.versionId }, (_, versionOf) => decide(versionOf, requireVacant)),
+  );
 }
 
 export interface PurgeRequest extends ReplicaVersionTarget, ReplicaId {
@@ -135,7 +137,7 @@ export async function receivePurge(ctx: ObjectContext, request: PurgeRequest): P
   const keepsNull = keepsNullVersions(bucket, request.key);
   let isMarker = false;
 
-  const decide: CommitRequest["decide"] = (_, versionOf) => {
+  const decide = (versionOf: VersionLookup, requireVacant: RequireVacant): VersionChange | null => {
     const meant = keepsNull ? meantBy(request, versionOf(request.versionId, true)) : request;
     if (meant === null) return null;
 
@@ -149,7 +151,7 @@ export async function receivePurge(ctx: ObjectContext, request: PurgeRequest): P
     if (held !== null && versionId === NULL_VERSION && held.modTimeNs > modTimeNs) return null;
     if (keepsNull && isNew(id, held)) {
       // The purged version never arrived. An older null version moves aside, as it does on the sites where it did.
-      requireVacant(ctx, bucket, request, versionId, versionOf);
+      requireVacant(versionId, versionOf);
       return tombstoneFor(ctx, { ...id, holdEndNs }, null);
     }
 
@@ -165,7 +167,9 @@ export async function receivePurge(ctx: ObjectContext, request: PurgeRequest): P
     return tombstoneFor(ctx, { ...id, holdEndNs }, held);
   };
 
-  await displacingNull(ctx, bucket, request, () => write.commit({ versionId: request.versionId }, decide));
+  await displacingNull(ctx, bucket, request, (requireVacant) =>
+    write.commit({ versionId: request.versionId }, (_, versionOf) => decide(versionOf, requireVacant)),
+  );
   return isMarker;
 }
 

@@ -188,7 +188,7 @@ export class Pools implements Store {
     return this.layout.stateOf(this.poolOf(set));
   }
 
-  /** Re-encodes what resolvers commit without spare shards. A view of one pool must not call it: it cannot fence. */
+  /** Re-encodes what was committed without spare shards. A view of one pool must not call it: it cannot fence. */
   addParityAfterRollForward(): void {
     for (const set of this.configuredSets) {
       set.underreplicated.listen(({ key, stamp }) => {
@@ -420,6 +420,10 @@ export class Pools implements Store {
     return await stageCopy(found, data, await this.setForWrite(path, version.sizeBytes), () => Promise.resolve());
   }
 
+  async ensureDurable(bucket: string, key: string, version: StoredVersion): Promise<void> {
+    await ensureSpareShards(this, await placeOf(this, bucket, key), version);
+  }
+
   async clearAbsent(bucket: string, key: string): Promise<void> {
     const place = await placeOf(this, bucket, key);
     for (const set of this.setsOf(place)) await clearAfterDelete(set, place, key);
@@ -564,12 +568,8 @@ export class Pools implements Store {
     return this.uploads.open(bucket, key, uploadId);
   }
 
-  async completedVersion(bucket: string, key: string, uploadId: string): Promise<StoredVersion | null> {
-    const version = await this.uploads.completed(bucket, key, uploadId);
-    if (version === null) return null;
-
-    const isThere = await ensureSpareShards(this, await placeOf(this, bucket, key), version);
-    return isThere ? version : null;
+  completedVersion(bucket: string, key: string, uploadId: string): Promise<StoredVersion | null> {
+    return this.uploads.completed(bucket, key, uploadId);
   }
 
   listUploads(

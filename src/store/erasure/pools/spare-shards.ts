@@ -56,27 +56,25 @@ interface SpareHost extends UploadHost {
   locateLocked(key: ObjectPath): Promise<LocatedKey>;
 }
 
-/** Re-encodes or heals the version if it lacks spare shards. False: it is gone. Throws as `requireSpareShards`. */
-export async function ensureSpareShards(host: SpareHost, key: ObjectPath, version: StoredVersion): Promise<boolean> {
-  const find = async (): Promise<PlacedVersion | undefined> => {
+/** Implements Store.ensureDurable. */
+export async function ensureSpareShards(host: SpareHost, key: ObjectPath, version: StoredVersion): Promise<void> {
+  const find = async (): Promise<PlacedVersion> => {
     using _ = await host.locks.acquire(nameOf(key));
     const located = await host.locateLocked(key);
     const found = findVersion(located, version.versionId);
-    return found !== undefined && isCodingOf(storedIn(located, found).dataDir, version.dataDir) ? found : undefined;
+    if (found !== undefined && isCodingOf(storedIn(located, found).dataDir, version.dataDir)) return found;
+
+    throw new QuorumError("WriteQuorum", "the version was replaced or removed during the request");
   };
 
   const before = await find();
-  if (before === undefined) return false;
-
   const { found, wanted } = await countShards(before);
-  if (found >= wanted) return true;
+  if (found >= wanted) return;
 
   await addParity(host, before.set, key, before.merged.header.writeStamp);
   await healKey(before.set, key, host.locks, { deep: false }).catch((error: unknown) => {
     if (!(error instanceof DriveError)) throw error; // the other drives may suffice
   });
 
-  const after = await find();
-  if (after !== undefined) await requireSpareShards(after);
-  return after !== undefined;
+  await requireSpareShards(await find());
 }
