@@ -13,8 +13,8 @@ export const JOURNAL_FOLDERS: readonly string[] = [..."0123456789abcdef"].map((d
 const REMOTE = z.object({ tier: z.string(), name: z.string(), versionId: z.string() });
 const COMMON = z.object({ bucket: z.string(), key: z.string(), createdMs: z.number() });
 const RECORD = z.discriminatedUnion("kind", [
-  /** The key may have dropped its references to these objects. */
-  COMMON.extend({ kind: z.literal("release"), remotes: z.array(REMOTE).readonly() }),
+  /** The key may have dropped its references to these objects. `recalledId`: the version that took their data back. */
+  COMMON.extend({ kind: z.literal("release"), remotes: z.array(REMOTE).readonly(), recalledId: z.string().optional() }),
   /** This object may have been uploaded without being committed. */
   COMMON.extend({ kind: z.literal("upload"), remote: REMOTE, isMultipart: z.boolean() }),
   /** This version may need a restored copy, or have one that will expire. `isRecall`: it may need a recall. */

@@ -168,7 +168,7 @@ export class TierWork {
 
     let isDone = isOld;
     if (record.kind === "release") {
-      const areAllDeleted = await this.deleteUnnamed(record, record.remotes);
+      const areAllDeleted = await this.deleteUnnamed(record, record.remotes, record.recalledId);
       isDone = isOld || areAllDeleted;
     } else if (record.kind === "restore" && record.isRecall === true) {
       const mayBeInTier = await this.settleRecall(record, record.versionId, gate);
@@ -198,11 +198,17 @@ export class TierWork {
     await client.abortUploads(remote.name);
   }
 
-  /** Deletes the objects that no version of the key names or claims. Returns whether those were all. */
-  async deleteUnnamed({ bucket, key }: KeyName, remotes: readonly RemoteData[]): Promise<boolean> {
+  /**
+   * Deletes the objects that no version of the key names or claims. Returns whether those were all. `recalledId`: a
+   * version that was copied from them, and must be durable first.
+   */
+  async deleteUnnamed({ bucket, key }: KeyName, remotes: readonly RemoteData[], recalledId?: string): Promise<boolean> {
     const versions = await this.objects.store.readAllVersions(bucket, key);
     const named = new Set(versions.flatMap((one) => [remoteDataOf(one)?.name, textOf(one.metaSys, CLAIM_KEY)]));
     const unnamed = remotes.filter(({ name }) => name !== "" && !named.has(name));
+
+    const recalled = versions.find((one) => one.versionId === recalledId && !one.isDeleteMarker && !one.isPurged);
+    if (recalled !== undefined && unnamed.length > 0) await this.objects.store.ensureDurable(bucket, key, recalled);
 
     for (const remote of unnamed) {
       await this.request(remote.tier, (client) => client.remove(remote));
@@ -314,7 +320,7 @@ export class TierWork {
   async recall(place: KeyName, version: StoredVersion, remote: RemoteData): Promise<boolean> {
     const { store, time } = this.objects;
     const record = { kind: "release", ...place, createdMs: time.nowMs(), remotes: [remote] } as const;
-    const path = await writeRecord(store, this.objects.rng.uuid(), record);
+    const path = await writeRecord(store, this.objects.rng.uuid(), { ...record, recalledId: version.versionId });
 
     // A restored copy saves the download, and is the way back from a tier that has damaged its own.
     const isRestored = (restoredUntilMs(version) ?? 0) > time.nowMs();

@@ -2,9 +2,10 @@
  * Transitions on four simulated nodes with two pools, partitioned or superseded during the upload. The tier is a map.
  */
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
 import { NO_PEERS } from "#base/core/peers.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
 import type { ByteSink } from "#base/core/streams/byte-stream.ts";
 import { RemoteError } from "#base/remote/errors.ts";
 import { putLifecycle } from "#domain/object/buckets.ts";
@@ -12,6 +13,7 @@ import { CommitHooks } from "#domain/object/context/commit-hooks.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
 import { type RemoteData, remoteDataOf } from "#domain/object/context/remote-data.ts";
 import { JOURNAL_FOLDERS } from "#features/tiers/journal.ts";
+import { TierReader } from "#features/tiers/tier-reader.ts";
 import type { TierRegistry } from "#features/tiers/tier-registry.ts";
 import { TierWork } from "#features/tiers/tier-work.ts";
 import { seededRng } from "../seeded.ts";
@@ -85,6 +87,20 @@ test.each(["nothing", "a crash", "a sweep", "an overwrite"])(
     const remote = version === null ? null : remoteDataOf(version);
     expect([version?.sizeBytes, remote !== null]).toEqual([5000, event === "nothing"]);
     expect([...tier]).toEqual(remote === null ? [] : [remote.name]);
+    if (version === null || remote === null) return;
+
+    // On the way back, the remote object stays until the version on the drives is durable.
+    const stream = (sink: ByteSink, _at: number, length: number) => sink.write(Buffer.alloc(length, 1));
+    using _ = spyOn(TierReader.prototype, "sourceOf").mockResolvedValue({ stream });
+    const refusal = new QuorumError("WriteQuorum", "no spare shard");
+    const check = spyOn(pools, "ensureDurable").mockImplementation(() => Promise.reject(refusal));
+    expect(await run(sweeper.work.recall(PLACE, version, remote).catch(String))).toContain(refusal.message);
+    expect(await run(sweep().catch(String))).toContain(refusal.message);
+    expect([...tier]).toEqual([remote.name]);
+
+    check.mockRestore();
+    await run(sweep());
+    expect([...tier]).toEqual([]);
   },
 );
 
