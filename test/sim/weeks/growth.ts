@@ -8,6 +8,7 @@ const LIMITED: readonly (readonly [name: RegExp, limit: string])[] = [
   [/bytes in .*\.sherd-changes$/, "500 paths"],
   [/of MetricHistory\.recent/, "360 samples"],
   [/of KeyMemory\.keys/, "32,768 keys"],
+  [/of KeyWrites\.restored/, "8,192 keys"],
   [/of BucketOrder\.last/, "10,000 names"],
   [/of Uploads\.(?:ended|names)/, "4,096 and 32,768 uploads"],
   [/of ContendedKeys\.keys/, "1,024 keys"],
