@@ -179,4 +179,9 @@ def serve(fuse, platter, content):
 
 if __name__ == "__main__":
     descriptor, counters_path, base_path, own_path = sys.argv[1:]
-    serve(int(descriptor), Platter(map_counters(counters_path)), Content(base_path, own_path))
+    try:
+        serve(int(descriptor), Platter(map_counters(counters_path)), Content(base_path, own_path))
+    finally:
+        # The parent is killed, and this process is the last in its mount namespace. Its exit unmounts XFS before it
+        # closes the descriptor, so the kernel would wait for ever for this process to take the dirty blocks.
+        os.close(int(descriptor))
