@@ -123,6 +123,11 @@ if (env("SIM") === "all") {
     expect(await firstFailure([seed], plan)).toBe("");
   });
 
+  test("a part is not taken for absent because a replaced drive lacks it", async () => {
+    const plan = { faults: FAULT_NAMES, clients: 5, operationsEach: 14, layout: { pools: 3, sets: 1 } };
+    expect(await firstFailure([7_700_034], plan)).toBe("");
+  });
+
   test("versions that are given their times, and tombstones, are linearizable too", async () => {
     expect(await firstFailure(upTo(IS_DEEP ? 3 : 1), { ...RIVALS, givesTimes: true })).toBe("");
     const plan = { faults: FAULT_NAMES, clients: 5, operationsEach: 10, givesTimes: true };

@@ -58,7 +58,8 @@ export interface AgreedParts {
 /** `responses`: what each responding drive has. */
 export function agreedParts(place: UploadLocation, responses: readonly DriveParts[]): AgreedParts {
   const unresponsive = place.set.size - responses.length;
-  if (unresponsive > place.set.size - place.k) return { parts: [], isCertain: false };
+  const hasTooFew = unresponsive > place.set.size - place.k || mayOutliveRebuild(place, place.parity, unresponsive);
+  if (hasTooFew) return { parts: [], isCertain: false };
 
   const parts: UploadPart[] = [];
   let isCertain = true;
@@ -106,10 +107,20 @@ function newestAttempt(place: UploadLocation, { votes, damaged }: Tally, unrespo
     const k = place.set.size - parity;
     if (holders.size >= k) return { kind: "agreed", part };
     if (holders.union(damaged).size + unresponsive >= writeQuorum(k, parity)) return { kind: "unknown" };
+    if (mayOutliveRebuild(place, parity, holders.size + unresponsive)) return { kind: "unknown" };
   }
 
   const mayBeAcknowledged = damaged.size + unresponsive >= writeQuorum(place.k, place.parity);
   return { kind: mayBeAcknowledged ? "unknown" : "absent" };
+}
+
+/**
+ * Whether a part on `possibleHolders` drives is readable, and may have been acknowledged with drives that are being
+ * rebuilt. Three of four drives take a part. One of them is replaced, and another does not respond.
+ */
+function mayOutliveRebuild({ set }: UploadLocation, parity: number, possibleHolders: number): boolean {
+  const k = set.size - parity;
+  return possibleHolders >= k && possibleHolders + set.rebuilding.size >= writeQuorum(k, parity);
 }
 
 function readRecord(bytes: Uint8Array): UploadPart | null {
