@@ -166,8 +166,10 @@ export class TargetState {
     this.history.lastError = error.message;
     if (error.code === "Unsendable") return false;
 
+    // sherd asks for a minute with every 503, also if only this key has no quorum. The streak judges those.
+    if (error.status === 429 && error.retryAfterMs !== null) this.pause(error.retryAfterMs);
+
     const isOverloaded = error.isRetryable && (error.status >= 500 || error.status === 429);
-    if (error.retryAfterMs !== null) this.pause(error.retryAfterMs);
     if (!isOverloaded) await this.refresh(error.isRetryable ? 0 : PROBE_FRESH_MS);
 
     // A version can arrive just before its bucket is created or gets versioning, which the probe then finds done.

@@ -200,7 +200,26 @@ test.each([
   await sites.converged("k");
 });
 
-test("Retry-After pauses the target", async () => {
+test.each([
+  [503, "SlowDown"],
+  [503, "SlowDownRead"],
+  [503, "SlowDownWrite"],
+  [500, "InternalError"],
+])("a key that always gets %d %s with Retry-After delays no other", async (status, code) => {
+  const { sites, a, b, network } = await oneWay();
+  const refusal = errorResponse(status, code, { "retry-after": "60" });
+  network.middlebox = ({ target }, deliver) => (target.includes("broken") ? Promise.resolve(refusal) : deliver());
+  await a.put("broken");
+
+  for (let i = 0; i < 10; i++) {
+    await sites.time.pass(10_000);
+    await a.put(`k${i}`);
+    await sites.time.pass(5_000);
+    expect(await b.versions(`k${i}`)).toHaveLength(1);
+  }
+});
+
+test("the Retry-After of a 429 pauses the target", async () => {
   const { sites, a, network } = await oneWay();
   network.middlebox = ({ isWrite }, deliver) =>
     isWrite ? Promise.resolve(errorResponse(429, "SlowDown", { "retry-after": "20" })) : deliver();
