@@ -44,10 +44,10 @@ test("suites get their shares, batches grow to the wanted time, and a task that 
   expect(batches("two")).toHaveLength(8);
 });
 
-test("every task has a turn before any has a second, whatever the shares", async () => {
-  const results = await simulate([suiteOf("small", 1, "a", "b", "c"), suiteOf("large", 100, "d")], 5);
+test("first turns come first, but no suite gets ahead of the one with the largest share", async () => {
+  const results = await simulate([suiteOf("small", 1, "a", "b", "c"), suiteOf("large", 100, "d")], 6);
 
-  expect(results.map(({ task }) => task.name)).toEqual(["a", "d", "b", "c", "d"]);
+  expect(results.map(({ task }) => task.name)).toEqual(["a", "d", "b", "d", "c", "d"]);
 });
 
 test("the report names what has failed, what was cut off, and what did not run", async () => {

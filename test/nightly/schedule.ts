@@ -1,6 +1,6 @@
 /**
  * Divides the time of `make nightly`. A free lane takes the suite that is furthest behind its share, and the tasks of a
- * suite take turns. First turns come before second ones, or a suite with many long tasks would never reach them all. A
+ * suite take turns. First turns are preferred, or a suite with many long tasks would never reach them all. A
  * suite runs one job at a time, because its jobs share their build folders.
  */
 import type { Outcome } from "./run-job.ts";
@@ -65,6 +65,11 @@ function queueOf(suite: Suite, random: number): Queue {
 
 function furthestBehind(queues: readonly Queue[]): Queue | undefined {
   const waiting = queues.filter(({ tasks, isRunning }) => tasks.length > 0 && !isRunning);
+
+  // First turns can fill the whole run. The suite with the largest share must still be its largest part.
+  const largest = waiting.find(({ suite }) => queues.every((other) => other.suite.share <= suite.share));
+  if (largest !== undefined && queues.some(({ spentMs }) => spentMs > largest.spentMs)) return largest;
+
   const withUntried = waiting.filter(({ untried }) => untried > 0);
   const candidates = withUntried.length > 0 ? withUntried : waiting;
   return candidates.sort((a, b) => a.spentMs / a.suite.share - b.spentMs / b.suite.share)[0];
