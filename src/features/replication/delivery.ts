@@ -234,9 +234,9 @@ function bytesOf(version: StoredVersion): number {
 }
 
 /** Returns why the version cannot be delivered, or null if the target may take it later. Rethrows local errors. */
-async function refusalIn({ targetState, isFirstAttempt }: DeliveryJob, error: unknown): Promise<string | null> {
+async function refusalIn({ targetState, key, isFirstAttempt }: DeliveryJob, error: unknown): Promise<string | null> {
   if (error instanceof RemoteError)
-    return (await targetState.isTransient(error, isFirstAttempt)) ? null : error.message;
+    return (await targetState.isTransient(error, key, isFirstAttempt)) ? null : error.message;
 
   const isUnreadable = error instanceof ObjectError && ["NotImplemented", "ObjectTampered"].includes(error.code);
   if (error instanceof UnsendableVersion || isUnreadable || isLost(error)) return error.message;

@@ -16,7 +16,7 @@ import { REDACTED, type RemoteTarget } from "./targets.ts";
 
 const BACKOFF_MS_MIN = 1_000;
 const BACKOFF_MS_MAX = 60_000;
-/** After this many versions in a row got a server error, the target as a whole is given a pause. */
+/** After this many different keys in a row got a server error, the target as a whole is given a pause. */
 const ERROR_STREAK_MAX = 32;
 /** That pause, if the errors may be about the versions. The next version may then succeed, however many have failed. */
 const STREAK_PAUSE_MS = 250;
@@ -79,7 +79,7 @@ export class TargetState {
   private probedMs = Number.NEGATIVE_INFINITY;
   private pausedUntilMs = 0;
   private offlineSinceMs: number | null = null;
-  private streak = { errors: 0, sinceMs: 0 };
+  private streak = { keys: new Set<string>(), sinceMs: 0 };
   private readonly tokens: TokenBucket;
   private readonly history = { lastError: "", lastOnlineMs: 0, downtimeMs: 0, outages: 0 };
   private readonly latency = { last: 0, sum: 0, max: 0, probes: 0 };
@@ -152,7 +152,7 @@ export class TargetState {
   }
 
   succeeded(): void {
-    this.streak.errors = 0;
+    this.streak.keys.clear();
     this.streak.sinceMs = 0;
     this.history.lastError = "";
     this.history.lastOnlineMs = this.deps.clock.nowMs();
@@ -162,22 +162,23 @@ export class TargetState {
    * Classifies a failed request. Returns true if the version should stay pending, and false if the target rejects this
    * particular version. A removed bucket or a revoked right must not turn the whole backlog into failures.
    */
-  async isTransient(error: RemoteError, isFirstAttempt: boolean): Promise<boolean> {
+  async isTransient(error: RemoteError, key: string, isFirstAttempt: boolean): Promise<boolean> {
     this.history.lastError = error.message;
     if (error.code === "Unsendable") return false;
 
-    // sherd asks for a minute with every 503, also if only this key has no quorum. The streak judges those.
+    // sherd asks for a minute with every 503, also if only this key has no quorum. Streak and probe judge those.
     if (error.status === 429 && error.retryAfterMs !== null) this.pause(error.retryAfterMs);
 
     const isOverloaded = error.isRetryable && (error.status >= 500 || error.status === 429);
     if (!isOverloaded) await this.refresh(error.isRetryable ? 0 : PROBE_FRESH_MS);
+    else if (error.status === 503 && !isFirstAttempt) await this.refresh(PROBE_FRESH_MS);
 
     // A version can arrive just before its bucket is created or gets versioning, which the probe then finds done.
     const isOfTarget = this.facts === null || ["NoSuchBucket", "InvalidBucketState"].includes(error.s3Code);
     const isTransient = error.isRetryable || isOfTarget || (error.status === 403 && !!this.facts?.putRefusal);
 
     // Retries do not count, or a few versions that always fail would slow down all others.
-    if (isTransient && isFirstAttempt) this.extendStreak(isOfTarget || [403, 429, 503].includes(error.status));
+    if (isTransient && isFirstAttempt) this.extendStreak(key, isOfTarget || [403, 429, 503].includes(error.status));
     return isTransient;
   }
 
@@ -195,12 +196,13 @@ export class TargetState {
     return { write, client: AS_CLIENT };
   }
 
-  private extendStreak(blamesTarget: boolean): void {
+  private extendStreak(key: string, blamesTarget: boolean): void {
     const nowMs = this.deps.clock.elapsedMs();
     this.streak.sinceMs ||= nowMs;
-    this.streak.errors++;
-    if (this.streak.errors % ERROR_STREAK_MAX !== 0) return;
+    this.streak.keys.add(key);
+    if (this.streak.keys.size < ERROR_STREAK_MAX) return;
 
+    this.streak.keys.clear();
     this.pause(blamesTarget ? backoffMs(nowMs - this.streak.sinceMs) : STREAK_PAUSE_MS);
   }
 

@@ -41,7 +41,7 @@ export const OUTBOX: Subject = {
       try {
         await world.take(key);
       } catch {
-        await targetState.isTransient(REFUSAL, isFirstAttempt);
+        await targetState.isTransient(REFUSAL, key, isFirstAttempt);
         return "retry";
       }
       targetState.succeeded();

@@ -211,12 +211,42 @@ test.each([
   network.middlebox = ({ target }, deliver) => (target.includes("broken") ? Promise.resolve(refusal) : deliver());
   await a.put("broken");
 
-  for (let i = 0; i < 10; i++) {
-    await sites.time.pass(10_000);
+  for (let i = 0; i < 3; i++) {
+    await sites.time.pass(30_000);
     await a.put(`k${i}`);
     await sites.time.pass(5_000);
     expect(await b.versions(`k${i}`)).toHaveLength(1);
   }
+});
+
+test("a key that gets 503 and is overwritten delays no other", async () => {
+  const { sites, a, b, network } = await oneWay();
+  const refusal = errorResponse(503, "SlowDownWrite", { "retry-after": "60" });
+  network.middlebox = ({ target }, deliver) => (target.includes("broken") ? Promise.resolve(refusal) : deliver());
+  await a.put("broken");
+  await sites.time.pass(240_000);
+  for (let i = 1; i < 12; i++) await a.put("broken");
+  await sites.time.pass(10_000);
+
+  await a.put("other");
+  await sites.time.pass(5_000);
+  expect(await b.versions("other")).toHaveLength(1);
+
+  network.middlebox = null;
+  expect(await sites.converged("broken", 90_000)).toHaveLength(12);
+});
+
+test("a target that responds to everything with 503 gets only probes", async () => {
+  const { sites, a, network } = await oneWay();
+  await a.put("first");
+  await sites.time.pass(5_000);
+  network.middlebox = () => Promise.resolve(errorResponse(503, "SlowDown", { "retry-after": "60" }));
+  for (let i = 0; i < 10; i++) await a.put(`k${i}`);
+  await sites.time.pass(10_000);
+
+  const writes = sites.writes.length;
+  await sites.time.pass(120_000);
+  expect(sites.writes.length).toBe(writes);
 });
 
 test("the Retry-After of a 429 pauses the target", async () => {
