@@ -106,6 +106,8 @@ export class CommitLog {
 
   private next: number;
   private durable: number;
+  /** Records up to this sequence may be overwritten. */
+  private released = 0;
   private readonly batches: Batch[] = [];
   /** Batches that are written first, and that may use the last free segment: they free space. */
   private readonly urgent: Batch[] = [];
@@ -236,6 +238,7 @@ export class CommitLog {
 
   /** Allows segments without a record after `sequence` to be overwritten. */
   release(sequence: number): void {
+    this.released = sequence;
     const isQuiescent = this.running === null || this.wake !== null;
     if (!this.options.segments.release(sequence, isQuiescent)) return;
 
@@ -413,7 +416,15 @@ export class CommitLog {
   }
 
   private async waitForRoom(mayGiveUp: boolean): Promise<"wait" | DriveError> {
-    const { clock, endpoint } = this.options;
+    const { clock, endpoint, segments } = this.options;
+
+    // The last checkpoint ends while a batch gathers, so it cannot rewind the active segment. The batch does not fit.
+    // Without a new record, no further checkpoint would come.
+    if (segments.release(this.released, true)) {
+      this.fullSinceMs = null;
+      return "wait";
+    }
+
     this.options.expedite();
 
     this.fullSinceMs ??= clock.elapsedMs();
