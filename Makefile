@@ -119,8 +119,8 @@ test-busy: setup ## `make test` while four busy loops load the CPU
 cluster: build ## four real nodes are killed, frozen, partitioned and replaced: SHORT=1 runs a short form, TRIALS="kill outage" picks some
 	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/cluster.sh $(TRIALS)
 
-resize: build ## real servers and nodes get more drives or fewer, under load, kills and turning back; with `minio` on the PATH, MinIO before and after
-	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/test-summary.sh $(wildcard test/resize/*.trial.ts)
+resize: build ## real servers and nodes get more drives or fewer, under load, kills and turning back; with `minio` on the PATH, MinIO before and after; TESTS=file picks tests
+	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/test-summary.sh $(or $(TESTS),$(wildcard test/resize/*.trial.ts))
 
 surroundings: build ## a real server on exFAT, with a folder of root, on read-only, missing and full disks, and with a fast clock; needs root, exfat-fuse, exfatprogs and faketime
 	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/test-summary.sh test/surroundings/surroundings.trial.ts

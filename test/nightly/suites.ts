@@ -16,7 +16,7 @@ export function allSuites(): Suite[] {
     { name: "fuzz", share: 1, tasks: filesWith("test/fuzz", /\bfuzz\(/).map(fuzzTask) },
     { name: "crash-points", share: 1, tasks: [wholeTarget("crash-points", 1)] },
     { name: "linearizability", share: 3, tasks: CLUSTERS.map(linearizabilityTask) },
-    { name: "resize", share: 1, tasks: [onceTask("resize")] },
+    { name: "resize", share: 1, tasks: resizeTasks() },
     { name: "upgrade", share: 1, tasks: [onceTask("upgrade")] },
     { name: "surroundings", share: 1, tasks: [onceTask("surroundings")] },
     { name: "disks", share: 3, tasks: disksTasks() },
@@ -95,12 +95,19 @@ const NATIVE_FUZZ_TASK: Task = {
 };
 
 /** A target without seeds. */
-function onceTask(target: string): Task {
+function onceTask(target: string, file?: string): Task {
+  const variables = file === undefined ? {} : { TESTS: file };
   return {
-    name: "all",
+    name: file === undefined ? "all" : basename(file, ".trial.ts"),
     runsOnce: true,
-    job: () => ({ call: { target, variables: {} }, seeds: 0, replays: () => [] }),
+    job: () => ({ call: { target, variables }, seeds: 0, replays: () => [] }),
   };
+}
+
+/** On a slow machine, all files together take as long as a job that hangs. */
+function resizeTasks(): Task[] {
+  const files = [...new Bun.Glob("test/resize/*.trial.ts").scanSync({ cwd: ROOT })].sort();
+  return files.map((file) => onceTask("resize", file));
 }
 
 /** The cases of a job share a prepared store. */
