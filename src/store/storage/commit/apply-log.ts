@@ -151,9 +151,15 @@ export class ApplyLog {
     if (this.isClosed || this.running !== null) return;
 
     const { log } = this.parts;
-    const isNeeded = (): boolean => log.usedFraction > URGENT_FROM;
+    const isNeeded = (): boolean => this.needsRoom;
     const oldest = (): number => (log.firstClosedSequence > 0 ? log.firstClosedSequence : Infinity);
     this.running = this.pass(isNeeded, oldest, true).then(() => this.reschedule());
+  }
+
+  /** A log of two segments is full when half of it is used, because it keeps one for urgent records. */
+  private get needsRoom(): boolean {
+    const { log } = this.parts;
+    return log.usedFraction > URGENT_FROM || log.isFull;
   }
 
   private get isTight(): boolean {
@@ -194,7 +200,7 @@ export class ApplyLog {
       if (this.isClosed) return;
 
       const idleMs = this.parts.clock.elapsedMs() - this.lastCommitMs;
-      if (idleMs < IDLE_MS && this.full === null && !this.isTight) this.wait(IDLE_MS - idleMs);
+      if (idleMs < IDLE_MS && this.full === null && !this.isTight) this.wait(Math.ceil(IDLE_MS - idleMs));
       else this.running ??= this.idle();
     });
   }
@@ -581,7 +587,7 @@ export class ApplyLog {
 
   /** True if old records that cannot be applied hold space that is needed. */
   private get needsRelocation(): boolean {
-    return this.parts.log.usedFraction > URGENT_FROM || this.parts.reserve?.isWaitingForImages === true;
+    return this.needsRoom || this.parts.reserve?.isWaitingForImages === true;
   }
 
   /** Relocates the old records of stuck keys, so that they do not pin segments. */

@@ -21,6 +21,8 @@ const SPARE_BATCHES_MAX = 2;
 const SETTLES_PER_RECORD_MAX = 4096;
 /** A segment with less free space than this is full. A settle record always fits. */
 const ROOM_BYTES_MIN = 64;
+/** A log of one segment keeps this share of it for urgent records. Others keep a whole segment. */
+const URGENT_SHARE = 1 / 8;
 /** The used fraction of the log from which appends are delayed, by up to DELAY_MAX_MS each. */
 const SLOW_FROM = 0.65;
 const DELAY_MAX_MS = 40;
@@ -163,6 +165,11 @@ export class CommitLog {
     return { usedBytes, totalBytes };
   }
 
+  /** True if a record has found no room, and none has been freed since. */
+  get isFull(): boolean {
+    return this.fullSinceMs !== null;
+  }
+
   /** True if the log takes records without delay. */
   get isOpen(): boolean {
     return this.failure === null && this.usedFraction <= SLOW_FROM;
@@ -295,9 +302,10 @@ export class CommitLog {
       const [batch] = queue;
       if (batch === undefined) break;
 
-      const room = this.failure ?? (await this.makeRoom(batch, queue === this.urgent));
+      const isUrgent = queue === this.urgent;
+      const room = this.failure ?? (await this.makeRoom(batch, isUrgent));
       if (room === "wait") continue; // an urgent record may have come
-      if (room === "there" && !this.fits(batch)) continue; // a record has joined the batch during the await
+      if (room === "there" && !this.fits(batch, isUrgent)) continue; // a record has joined the batch during the await
 
       queue.shift();
       const error = room === "there" ? await this.write(batch) : room;
@@ -383,9 +391,15 @@ export class CommitLog {
     return taken;
   }
 
-  private fits(batch: Batch): boolean {
-    const { active } = this.options.segments;
-    return active !== null && active.fill + Math.max(batch.fill, ROOM_BYTES_MIN) <= active.sizeBytes;
+  private fits(batch: Batch, isUrgent: boolean): boolean {
+    const { segments } = this.options;
+    const { active } = segments;
+    if (active === null) return false;
+
+    // An empty segment takes any batch, or a large one would wait forever.
+    const leavesRoom = !isUrgent && segments.isCapped && segments.all.length === 1 && active.fill > 0;
+    const keptBytes = leavesRoom ? URGENT_SHARE * active.sizeBytes : 0;
+    return active.fill + Math.max(batch.fill, ROOM_BYTES_MIN) + keptBytes <= active.sizeBytes;
   }
 
   /** Ensures that the active segment has room for the batch. "wait": something has changed, so retry. */
@@ -394,7 +408,7 @@ export class CommitLog {
     const { active } = segments;
 
     this.isOnLastSegment &&= segments.freeCount === 0;
-    const isThere = this.fits(batch) && (isUrgent || !this.isOnLastSegment);
+    const isThere = this.fits(batch, isUrgent) && (isUrgent || !this.isOnLastSegment);
     if (isThere) {
       if (!isUrgent) this.fullSinceMs = null;
       return "there";
