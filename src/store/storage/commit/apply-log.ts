@@ -592,10 +592,14 @@ export class ApplyLog {
 
   /** Relocates the old records of stuck keys, so that they do not pin segments. */
   private async relocateStuck(limit: number): Promise<DriveError | null> {
-    const { overlay, stuck, relocate } = this.parts;
+    const { overlay, stuck, log, relocate } = this.parts;
     if (stuck.size === 0 || !this.needsRelocation || this.full !== null) return null;
 
-    const old = overlay.all().filter((one) => one.doubt === null && one.placed.sequence <= limit && stuck.has(one));
+    const old = overlay
+      .all()
+      .filter((one) => one.doubt === null && one.placed.sequence <= limit && stuck.has(one))
+      .filter(({ placed }) => !log.isInLastSegment(placed));
+
     for (let at = 0; at < old.length; at += RELOCATED_AT_ONCE) {
       const failures = await Promise.all(old.slice(at, at + RELOCATED_AT_ONCE).map(({ name }) => relocate(name)));
       const failed = failures.find((failure) => failure !== null);

@@ -127,6 +127,7 @@ export class DriveLog {
       applyMs: () => this.apply.keyMs,
       isHeldByDoubt: () => overlay.oldest()?.doubt != null,
       onFull: reserve === null ? undefined : () => reserve.spend(),
+      addSecondSegment: () => reserve?.addSecondSegment(),
     });
     this.log = log;
 

@@ -74,6 +74,7 @@ interface Batch {
   readonly writer: RecordWriter;
   fill: number;
   waiting: Waiting[];
+  hasClosedSegment: boolean;
 }
 
 export interface CommitLogOptions {
@@ -97,6 +98,8 @@ export interface CommitLogOptions {
   readonly isHeldByDoubt?: () => boolean;
   /** Called when the drive has no space for another segment. Resolves when `segments` may have been capped. */
   readonly onFull?: (() => Promise<unknown>) | undefined;
+  /** Called when a log of one segment stays full. Resolves when it has a second, or there is no space for one. */
+  readonly addSecondSegment?: () => Promise<void> | undefined;
 }
 
 const NOTHING = (): void => undefined;
@@ -126,13 +129,16 @@ export class CommitLog {
   private readonly batchBytes: number;
   /** True if the last batch had records of several clients. */
   private isConcurrent = false;
-  /** An urgent record has taken the last free segment. Others must not fill it, or no doubt could be resolved. */
-  private isOnLastSegment = false;
+  /** The active segment was the last free one. Only urgent records may fill it, or no doubt could be resolved. */
+  private isOnLastSegment: boolean;
 
   constructor(private readonly options: CommitLogOptions) {
     this.next = options.nextSequence;
     this.durable = options.nextSequence - 1;
     this.batchBytes = Math.min(BATCH_BYTES, options.segments.segmentBytes);
+
+    // It may have been so before the restart. The first append finds out.
+    this.isOnLastSegment = options.isHeldByDoubt?.() === true;
   }
 
   /** Why nothing can be written; null = the log can be written. */
@@ -226,6 +232,12 @@ export class CommitLog {
     return active !== null && active.fill + queuedBytes + recordBytesMax(record) <= active.sizeBytes;
   }
 
+  /** True if relocating this record would free nothing, and use up the room for urgent records. */
+  isInLastSegment({ segment }: Placed): boolean {
+    const { active, areAllInUse } = this.options.segments;
+    return segment === active && areAllInUse;
+  }
+
   /** Records that the commit at `sequence` is settled. This is piggybacked on the next batch. */
   settle(sequence: number): void {
     if (this.failure === null) this.settles.push(sequence);
@@ -288,7 +300,7 @@ export class CommitLog {
     if (spare !== undefined) return spare;
 
     const bytes = new Uint8Array(new ArrayBuffer(this.batchBytes));
-    return { bytes, writer: new RecordWriter(bytes, this.options.salt), fill: 0, waiting: [] };
+    return { bytes, writer: new RecordWriter(bytes, this.options.salt), fill: 0, waiting: [], hasClosedSegment: false };
   }
 
   private start(): void {
@@ -314,6 +326,7 @@ export class CommitLog {
 
       batch.fill = 0;
       batch.waiting = [];
+      batch.hasClosedSegment = false;
       if (this.spare.length < SPARE_BATCHES_MAX) this.spare.push(batch);
     }
     this.running = null;
@@ -407,21 +420,23 @@ export class CommitLog {
     const { segments } = this.options;
     const { active } = segments;
 
-    this.isOnLastSegment &&= segments.freeCount === 0;
+    this.isOnLastSegment &&= segments.areAllInUse;
     const isThere = this.fits(batch, isUrgent) && (isUrgent || !this.isOnLastSegment);
     if (isThere) {
       if (!isUrgent) this.fullSinceMs = null;
       return "there";
     }
 
-    // The last free segment is kept for urgent records, unless a capped log has no other.
-    const mayTakeLast = isUrgent || (active === null && segments.isCapped);
+    // The last free segment is kept for urgent records. But records are relocated only out of a closed segment, so a
+    // log of two closes its active one, and waits on the other. Once for a batch: it may not fit behind them either.
+    const mayTakeLast = isUrgent || (segments.firstClosedSequence === 0 && !batch.hasClosedSegment);
     if (segments.freeCount < (mayTakeLast ? 1 : 2)) {
       return await this.waitForRoom(!isUrgent && batch.waiting.every(({ listener }) => listener.retries === true));
     }
 
     const error = await segments.advance();
-    this.isOnLastSegment = error === 0 && isUrgent && active !== null;
+    batch.hasClosedSegment = error === 0 && active !== null;
+    this.isOnLastSegment = batch.hasClosedSegment;
     if (error === Errno.ENOSPC || error === Errno.EDQUOT) {
       await this.options.onFull?.();
       if (segments.isCapped && active !== null) return "wait"; // applying frees a segment that is there
@@ -431,19 +446,23 @@ export class CommitLog {
 
   private async waitForRoom(mayGiveUp: boolean): Promise<"wait" | DriveError> {
     const { clock, endpoint, segments } = this.options;
+    this.fullSinceMs ??= clock.elapsedMs();
+    const fullMs = clock.elapsedMs() - this.fullSinceMs;
+    const isOver = fullMs >= FULL_WAIT_MS;
+
+    const mustGrow = isOver && segments.all.length === 1;
+    if (mustGrow) await this.options.addSecondSegment?.();
+    const hasGrown = mustGrow && segments.freeCount > 0;
 
     // The last checkpoint ends while a batch gathers, so it cannot rewind the active segment. The batch does not fit.
     // Without a new record, no further checkpoint would come.
-    if (segments.release(this.released, true)) {
+    if (segments.release(this.released, true) || hasGrown) {
       this.fullSinceMs = null;
       return "wait";
     }
 
     this.options.expedite();
 
-    this.fullSinceMs ??= clock.elapsedMs();
-    const fullMs = clock.elapsedMs() - this.fullSinceMs;
-    const isOver = fullMs >= FULL_WAIT_MS;
     const isBusy = !isOver && mayGiveUp && fullMs >= BUSY_AFTER_MS && this.options.isHeldByDoubt?.() === true;
     if (isOver || isBusy) {
       const explanation =

@@ -126,6 +126,11 @@ export class LogSegments {
     return made + Math.max(0, this.limit - this.segments.length);
   }
 
+  /** True if there are segments besides the active one, and none of them is free. */
+  get areAllInUse(): boolean {
+    return this.freeCount === 0 && this.firstClosedSequence > 0;
+  }
+
   private get limit(): number {
     if (this.isCapped) return Math.max(1, this.segments.length);
     return Math.floor(this.size.totalBytes / this.size.segmentBytes);

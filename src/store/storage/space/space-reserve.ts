@@ -358,6 +358,21 @@ export class SpaceReserve implements LedgerDrive {
     return isReleased;
   }
 
+  /** A record that cannot be applied stops a log of one segment, and all deletes. So a second may take the reserve. */
+  async addSecondSegment(): Promise<void> {
+    const { segments } = this.deps;
+    await this.measure();
+
+    const bytes = segments.missingBytes(2);
+    if (this.ledger.freeBytes + this.ballast.heldBytes < bytes) return;
+
+    using _ = this.ledger.claim(bytes);
+    while (this.ledger.freeBytes < 0) {
+      if (!(await this.spend())) return;
+    }
+    await segments.allocate(2);
+  }
+
   /** Called for every write. Measures in the background, at most once a second. */
   poll(nowMs: number): void {
     if (nowMs - this.measuredMs < MEASURE_MS) return;

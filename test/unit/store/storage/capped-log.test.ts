@@ -1,11 +1,26 @@
 /** A commit log that has no room for more segments must go on with the one or two that it has. */
 import { expect, test } from "bun:test";
 import { Errno } from "#base/sys/disk.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
 import { CommitLog } from "#store/storage/log/commit-log.ts";
 import { LogHealth } from "#store/storage/log/log-health.ts";
 import { LogSegments } from "#store/storage/log/log-segments.ts";
-import { keyOf, must, openDrive, put, ROOT, simulatedDisk, tagAt, terms, write } from "../../../sim/one-drive.ts";
+import { MIB } from "#store/storage/space/space-rule.ts";
+import {
+  DELETE,
+  keyOf,
+  must,
+  openDrive,
+  put,
+  ROOT,
+  SMALL_LOG,
+  simulatedDisk,
+  tagAt,
+  terms,
+  write,
+} from "../../../sim/one-drive.ts";
 import { SimulatedClock, timed } from "../../../sim/seeded.ts";
+import type { SimulatedDisk } from "../../../sim/simulated-disk.ts";
 
 const SIZE = { segmentBytes: 4096, totalBytes: 4 * 4096 };
 /** Sixteen fill more than half of a segment, but too little to delay appends. */
@@ -41,28 +56,40 @@ test.each([1, 2])("a log of %d segments goes on, at whichever step of an append 
   }
 });
 
-async function cappedDrive(segmentCount: number) {
+async function cappedDrive(segmentCount: number, disk = simulatedDisk()) {
   const clock = new SimulatedClock();
-  const disk = simulatedDisk();
   const drive = await openDrive(disk, { clock, warn: NOTHING });
-  must(await drive.makeBucket("bucket"));
+  await drive.makeBucket("bucket");
 
   const { segments } = drive["log"]["at"];
   await segments.allocate(segmentCount);
   segments.isCapped = true;
-  return { clock, disk, drive };
+  const run = async <T>(work: Promise<T>): Promise<T> => (await timed(clock, work, 50)).value;
+  return { disk, drive, run };
 }
 
-test.each([1, 2, 3])("a log of %d segments that is full of doubts has room to resolve them", async (count) => {
-  const { clock, drive } = await cappedDrive(count);
-  const run = async <T>(work: Promise<T>): Promise<T> => (await timed(clock, work, 50)).value;
+// These drives have no reserve, from which one segment with a stuck key gets its second. The last test has that.
+test.each([
+  [1, "power cut"],
+  [2, "power cut"],
+  [3, "power cut"],
+  [2, "stuck key"],
+  [3, "stuck key"],
+])("a log of %d segments that is full of doubts resolves them after a %s", async (count, event) => {
+  const before = await cappedDrive(count);
+  before.disk.refusePath(`${ROOT}/bucket/bad`, Errno.EACCES);
+  if (event === "stuck key") await write(before.drive, "bad/key", 10n, "kept");
 
   let doubts = 0;
   for (; ; doubts++) {
-    const answer = await run(drive.commit(keyOf(`${doubts}`), put(10n, "doubt", 1_300), terms(10n)));
+    const answer = await before.run(before.drive.commit(keyOf(`${doubts}`), put(10n, "doubt", 1_300), terms(10n)));
     if (!answer.ok || !answer.value.accepted) break;
   }
-  // Smaller records take what is left.
+
+  const { drive, run } = event === "power cut" ? await cappedDrive(count, before.disk.afterCrash(1, "any")) : before;
+
+  // Relocations and smaller records take what they can.
+  for (let i = 0; i < 80; i++) await run(drive["log"].apply.drain());
   while ((await run(drive["log"].log.append({ type: "settle", sequences: [] }))) === null);
 
   for (let i = 0; i < doubts; i++) {
@@ -72,13 +99,61 @@ test.each([1, 2, 3])("a log of %d segments that is full of doubts has room to re
   await run(write(drive, "next", 30n, "written"));
 });
 
-test.each([2, 3])("a stuck key does not stop a log of %d segments", async (count) => {
-  const { clock, disk, drive } = await cappedDrive(count);
-  disk.refusePath(`${ROOT}/bucket/bad`, Errno.EACCES);
-  await write(drive, "bad/key", 10n, "kept");
+test("a batch that fits beside the doubts in neither of two segments is refused", async () => {
+  const { drive, run } = await cappedDrive(2);
+  for (const path of ["a", "b", "c"]) must(await drive.commit(keyOf(path), put(10n, "doubt", 1_300), terms(10n)));
 
-  for (let i = 0; i < 60; i++) await timed(clock, write(drive, `good/${i}`, 20n, "other", 1_300), 7);
-
-  const again = await openDrive(disk.afterCrash(1, "any"), { warn: NOTHING });
-  expect([await tagAt(again, "bad/key"), await tagAt(again, "good/59")]).toEqual(["kept", "other"]);
+  const failure = await run(drive["log"].log.append({ type: "settle", sequences: Array(1_700).fill(0) }));
+  expect(failure?.code).toBe("NoSpace");
+  await run(write(drive, "next", 30n, "written"));
 });
+
+const KEYS = 40;
+const OBSTACLES = {
+  "a stuck key": (drive, disk) => {
+    disk.refusePath(`${ROOT}/bucket/bad`, Errno.EACCES);
+    return write(drive, "bad/key", 20n, "kept");
+  },
+  "a write in doubt": (drive) => drive.commit(keyOf("bad/key"), put(20n, "kept"), terms(20n)),
+  nothing: (drive) => write(drive, "bad/key", 20n, "kept"),
+} satisfies Record<string, (drive: Drive, disk: SimulatedDisk) => Promise<unknown>>;
+
+/** Retries while the drive is busy, as a writer does. */
+async function remove(drive: Drive, clock: SimulatedClock, path: string): Promise<void> {
+  for (let stamp = 30n; ; stamp++) {
+    const answer = await drive.commit(keyOf(path), DELETE, terms(stamp));
+    if (must(answer).accepted) return must(await drive.settle(keyOf(path), stamp));
+    await clock.sleep(500);
+  }
+}
+
+for (const [name, obstruct] of Object.entries(OBSTACLES)) {
+  test.each([1, 2, 3])(`a full drive with %d segments and ${name} in the way deletes durably`, async (count) => {
+    const clock = new SimulatedClock();
+    const disk = simulatedDisk();
+    const drive = await openDrive(disk, { clock, warn: NOTHING, log: { ...SMALL_LOG, reservesSpace: true } });
+    const { segments } = drive["log"]["at"];
+    must(await drive.makeBucket("bucket"));
+    await segments.allocate(count);
+
+    for (let i = 0; i < KEYS; i++) {
+      await write(drive, `good/${i}`, 10n, "other", 1_300);
+      await drive["log"].apply.drain();
+    }
+    await obstruct(drive, disk);
+
+    const files = disk.fileSystem(ROOT);
+    files.totalBytes = 64 * MIB;
+    files.occupy(files.freeBytes - MIB);
+    await drive["log"].reserve?.spend();
+    expect([segments.isCapped, segments.all.length]).toEqual([true, count]);
+
+    for (let i = 0; i < KEYS; i++) {
+      await timed(clock, remove(drive, clock, `good/${i}`), 50);
+
+      const again = await openDrive(disk.afterCrash(i, "any"), { warn: NOTHING });
+      expect([await tagAt(again, "bad/key"), await tagAt(again, `good/${i}`)]).toEqual(["kept", null]);
+    }
+    expect(segments.all.length).toBe(name === "nothing" ? count : Math.max(2, count));
+  });
+}
