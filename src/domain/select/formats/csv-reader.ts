@@ -49,7 +49,12 @@ export class CsvReader {
 
   push(text: string): void {
     this.text = this.at >= this.text.length ? text : this.text.slice(this.at) + text;
-    this.at = 0;
+    this.rewind(0);
+  }
+
+  /** What was found from a later offset may not be the next from this one. */
+  private rewind(at: number): void {
+    this.at = at;
     this.nextQuote = this.format.quote === "" ? Number.POSITIVE_INFINITY : -1;
     this.nextField = -1;
     this.nextRecord = -1;
@@ -84,7 +89,7 @@ export class CsvReader {
   /** Keeps the incomplete record that begins at `start`. */
   private more(start: number): false {
     if (this.text.length - start > RECORD_CHARACTERS_MAX) throw recordTooLong();
-    this.at = start;
+    this.rewind(start);
     return false;
   }
 

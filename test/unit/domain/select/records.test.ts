@@ -199,3 +199,13 @@ test("MIN and MAX keep no more than one record together, and no list", async () 
   const ofList = () => runSelect("select max(a) from s3object", '{"a":[1]}', { input: DOCUMENT });
   expect(await codeOf(ofList)).toBe("IncorrectSqlFunctionArgumentType");
 });
+
+test("the last record has the same fields without a line end", async () => {
+  const fields = ["a", "", '"b"', '"c,d"', '"e""f"', 'g"', '"h\ni"'];
+  const records = fields.flatMap((a) => fields.flatMap((b) => fields.map((c) => `${a},${b},${c}`)));
+  const how = asJson(csvWith({ allowQuotedRecordDelimiter: true }));
+
+  for (const record of records) {
+    expect(await runSelect(ALL, record, how), record).toBe(await runSelect(ALL, `${record}\n`, how));
+  }
+});
