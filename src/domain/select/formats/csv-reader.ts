@@ -9,6 +9,8 @@ import type { InputRow } from "../values/row.ts";
 import { RECORD_CHARACTERS_MAX, RECORD_VALUES_MAX } from "../values/value.ts";
 
 const CR = 13;
+/** An incomplete record is parsed again when the text has grown by this factor, or small pieces cost quadratic time. */
+const RETRY_GROWTH = 1.25;
 
 export interface CsvInput {
   readonly recordDelimiter: string;
@@ -28,6 +30,8 @@ export class CsvReader {
   private text = "";
   private at = 0;
   private ended = false;
+  /** The length of the record at `at` when it was found incomplete; 0 = it was not. */
+  private incompleteLength = 0;
   /**
    * Next quote, field delimiter and record delimiter from an offset on. Infinity if there is none in the text. Each is
    * searched again when it was passed.
@@ -66,6 +70,9 @@ export class CsvReader {
 
   /** Fills the row with the next record. Returns false if more text is needed or the input has ended. */
   next(row: InputRow): boolean {
+    if (!this.ended && this.text.length - this.at < RETRY_GROWTH * this.incompleteLength) return false;
+    this.incompleteLength = 0;
+
     const { comment } = this.format;
     while (this.at < this.text.length) {
       const start = this.at;
@@ -88,7 +95,8 @@ export class CsvReader {
 
   /** Keeps the incomplete record that begins at `start`. */
   private more(start: number): false {
-    if (this.text.length - start > RECORD_CHARACTERS_MAX) throw recordTooLong();
+    this.incompleteLength = this.text.length - start;
+    if (this.incompleteLength > RECORD_CHARACTERS_MAX) throw recordTooLong();
     this.rewind(start);
     return false;
   }

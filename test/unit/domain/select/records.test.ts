@@ -1,6 +1,7 @@
 /** Reading records: CSV and JSON cut at any place give the same, limits hold, and a scan range has each record once. */
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { CsvReader } from "#domain/select/formats/csv-reader.ts";
 import { ScanRange } from "#domain/select/formats/scan-range.ts";
 import { jsonObject, RECORD_VALUES_MAX } from "#domain/select/values/value.ts";
 import { CSV_OUT, codeOf, csvWith, DOCUMENT, type How, JSON_OUT, runSelect } from "./run-select.ts";
@@ -208,4 +209,15 @@ test("the last record has the same fields without a line end", async () => {
   for (const record of records) {
     expect(await runSelect(ALL, record, how), record).toBe(await runSelect(ALL, `${record}\n`, how));
   }
+});
+
+test.each([
+  ["many fields", `"a",${"b,".repeat(10_000)}`],
+  ["many lines", `"${"b\n".repeat(10_000)}"`],
+])("a quoted record of %s is not parsed again for each small piece", async (_, record) => {
+  using parses = spyOn(CsvReader.prototype as unknown as { quoted(): boolean }, "quoted");
+  const how = { input: csvWith({ allowQuotedRecordDelimiter: true }), pieceBytes: 20 };
+
+  expect(await runSelect("select count(*) from s3object", `${record}\nlast\n`, how)).toBe("2\n");
+  expect(parses.mock.calls.length).toBeWithin(1, 40);
 });
