@@ -118,6 +118,7 @@ if (env("SIM") === "all") {
     ["a drive becomes slow while its node is down", 7_600_019, "movers", 1],
     ["a mover copies a put before it is acknowledged", 7_600_027, "movers", 2],
     ["a drain meets leftovers in quarantine", 7_600_060, "operator", 1],
+    ["a put is replaced while its writer encodes it again", 72_834_880, "operator", 1],
   ] as const)("%s", async (_, seed, moving, sets) => {
     const plan = { faults: FAULT_NAMES, clients: 5, operationsEach: 14, layout: { pools: 2, sets }, moving };
     expect(await firstFailure([seed], plan)).toBe("");

@@ -2,6 +2,7 @@
  * ShardLedger: which drives have accepted which version. It watches the drives themselves, so it checks the invariant
  * "spare shards at the acknowledgement" without trusting the coordinator's count.
  */
+import { present } from "#base/core/assert.ts";
 import type { Change, Drive, LocalAccess, ObjectPath } from "#store/storage/drive/drive.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { headerOf } from "#store/storage/xl-meta/xl-meta-header.ts";
@@ -26,8 +27,8 @@ export class ShardLedger {
   readonly problems: string[] = [];
   /** By key, and by the stamp of the put. */
   private readonly codings = new Map<string, Map<bigint, Coding>>();
-  /** By key: the highest stamp of a client's change that any drive has accepted. */
-  private readonly newest = new Map<string, bigint>();
+  /** By key: the stamps of all changes but heals that any drive has accepted. */
+  private readonly stamps = new Map<string, Set<bigint>>();
 
   constructor(private readonly poolOf: (endpoint: string) => number) {}
 
@@ -62,7 +63,7 @@ export class ShardLedger {
     if (bucket !== "bucket") return;
     if (change.kind === "delete-version") this.checkDrop(drive, path, [change.versionId]);
     if (change.kind === "delete-versions") this.checkDrop(drive, path, change.versionIds);
-    if (change.kind !== "replace" && stamp > (this.newest.get(path) ?? 0n)) this.newest.set(path, stamp);
+    if (change.kind !== "replace") this.stamps.set(path, new Set(this.stamps.get(path)).add(stamp));
     const healed = change.kind === "replace" ? XlMeta.decode(change.meta).versions : [];
     for (const { body } of change.kind === "put" ? [change] : healed) {
       const version = decodeVersion(body);
@@ -101,10 +102,14 @@ export class ShardLedger {
   shortage(key: string, content: Content): string | null {
     const all = [...(this.codings.get(key) ?? [])].filter(([, coding]) => coding.content === content);
     // A mover may have begun its copy before the writer has heard of its quorum.
-    const own = all.filter(([, { pool }]) => pool === all[0]?.[1].pool);
-    const [writeStamp, last] = own.reduce((a, b) => (a[0] > b[0] ? a : b));
-    const isReplaced = (this.newest.get(key) ?? 0n) > writeStamp;
+    const own = all.filter(([, { pool }]) => pool === all[0]?.[1].pool).sort(([a], [b]) => Number(a - b));
+    const [lastStamp, last] = present(own.at(-1), "a coding");
+
+    // The put takes effect, another replaces it, and only the drives that missed that one accept a re-encoding.
+    const [writeStamp] = own.findLast(([, { holders, dataShards }]) => holders.size >= dataShards) ?? [lastStamp];
+    const others = [...(this.stamps.get(key) ?? [])].filter((stamp) => own.every(([ownStamp]) => ownStamp !== stamp));
+    const isReplaced = others.some((stamp) => stamp > writeStamp);
     if (isReplaced || last.drives < 4 || last.holders.size > last.dataShards) return null;
-    return `content ${content} of ${key} was acknowledged with ${last.holders.size} shards, and needs ${last.dataShards}`;
+    return `content ${content} of ${key} was acknowledged with ${last.holders.size} shards, and needs ${last.dataShards + 1}`;
   }
 }
