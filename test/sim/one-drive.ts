@@ -17,7 +17,8 @@ export const ROOT = "/drive";
 export const LOG_FOLDER = `${ROOT}/.minio.sys/sherd/log`;
 export const SMALL_LOG: CommitLogSettings = { segmentBytes: 16_384, totalBytes: 65_536 };
 const codec = loadCodec();
-let opened = 0;
+/** Far above the seeds that tests give: two starts of a drive with one seed would draw the same session id. */
+let opened = 2 ** 31;
 
 export function simulatedDisk(seed = 1): SimulatedDisk {
   return SimulatedDisk.create(codec, seed, [ROOT]);
