@@ -35,6 +35,8 @@ const LONG = Buffer.concat(Array.from({ length: 6 }, () => DATA));
 const ENV = { MINIO_PROMETHEUS_AUTH_TYPE: "public", SHERD_PROCESSES: "1" };
 const RESETS = 6;
 const RETRIES_MAX = 3;
+/** A node that dies during a call counts as too slow, because the call's outcome is unknown. */
+const SLOW_AND_KILLED = /1 too slow, 1 offline|1 offline, 1 too slow|2 too slow/;
 
 const top = mkdtempSync(join(tmpdir(), "sherd-flows-"));
 afterAll(() => rmSync(top, { recursive: true, force: true }));
@@ -324,7 +326,7 @@ describe.each(["http", "https"] as const)("over %s", (scheme) => {
 
     // On a loaded machine the upload may have left out a slow drive before the kill. 2 + 2 cannot spare both.
     let response = await transferAcrossKill(key);
-    for (let retries = 0; retries < RETRIES_MAX && response.includes("1 too slow, 1 offline"); retries++) {
+    for (let retries = 0; retries < RETRIES_MAX && SLOW_AND_KILLED.test(response); retries++) {
       await store.nodes.start(3);
       response = await transferAcrossKill(key);
     }
