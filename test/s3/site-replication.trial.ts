@@ -141,7 +141,7 @@ test("joining copies buckets with their default retention, old objects, users an
   await a.root.call("PUT", "add-canned-policy", { query: "name=all", plain: POLICY });
   await a.root.call("PUT", "set-user-or-group-policy", { query: "policyName=all&userOrGroup=alice&isGroup=false" });
   await a.root.call("PUT", "add-service-account", { sealed: { accessKey: "roots-key", secretKey: "roots-secret" } });
-  expect((await a.add(a, b, c)).json.success).toBe(true);
+  expect((await a.add(a, b, c)).json).toMatchObject({ success: true });
   await inSync(a);
   for (const site of [b, c]) {
     expect(await site.text("/old/k")).toBe("before");
