@@ -1,5 +1,5 @@
 #!/bin/sh
-# The trials of test/trials: real nodes under faults. `cluster.sh kill outage` runs these only. SHORT=1 runs short forms,
+# The trials of test/e2e/cluster: real nodes under faults. `cluster.sh kill outage` runs these only. SHORT=1 runs short forms,
 # of three trials unless others are named. The last line is the sum.
 set -u
 cd "$(dirname "$0")/.."
@@ -12,7 +12,7 @@ trap 'rm -rf "$logs"' EXIT
 # The full run begins with the long forms of `make test`. They mount loop devices, which the namespace below forbids.
 if [ $# = 0 ] && [ -z "${SHORT:-}${OWN_NETWORK:-}" ]; then
   # shellcheck disable=SC2046
-  LONG=1 scripts/test-summary.sh $(grep -rl --include='*.test.ts' --include='*.trial.ts' IS_LONG test/process test/s3 test/security) |
+  LONG=1 scripts/test-summary.sh $(grep -rl --include='*.test.ts' --include='*.trial.ts' IS_LONG test/e2e/server test/e2e/api test/e2e/security) |
     tee "$logs/long-forms"
 fi
 
@@ -26,12 +26,12 @@ fi
 programs=$(mktemp -d "$PWD/build/cluster-programs.XXXXXX")
 trap 'rm -rf "$logs" "$programs"' EXIT
 export FAULTY_BIN="$programs/sherd-faulty"
-bun scripts/compile.ts "$FAULTY_BIN" --entry test/trials/faulty-server.ts --bytecode || exit 1
+bun scripts/compile.ts "$FAULTY_BIN" --entry test/e2e/cluster/faulty-server.ts --bytecode || exit 1
 
 # lane NAME…: one trial after the other.
 lane() {
   for name in "$@"; do
-    TESTS_AT_ONCE=1 scripts/test-summary.sh "test/trials/$name.trial.ts" > "$logs/$name"
+    TESTS_AT_ONCE=1 scripts/test-summary.sh "test/e2e/cluster/$name.trial.ts" > "$logs/$name"
     cat "$logs/$name"
   done
 }

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The C tests of the codec (test/codec-native), each program in every build that this machine can make and run: with
+# The C tests of the codec (test/unit/native), each program in every build that this machine can make and run: with
 # AddressSanitizer and UndefinedBehaviorSanitizer, the pool and its flows with ThreadSanitizer, and for arm64 under
 # qemu-user, so that NEON runs.
 # The fuzz targets replay their corpus once; scripts/fuzz-native.sh fuzzes from it.
@@ -9,7 +9,7 @@ set -u
 cd "$(dirname "$0")/.."
 
 TESTS="coding digest crypto meta-compare pool flow"
-FUZZED=$(for source in test/codec-native/fuzz/*-fuzz.c; do basename "$source" -fuzz.c; done)
+FUZZED=$(for source in test/unit/native/fuzz/*-fuzz.c; do basename "$source" -fuzz.c; done)
 ARM64_PACKAGES="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user"
 WRAPS=-Wl,--wrap=sherd_hash,--wrap=sherd_encode,--wrap=sherd_rebuild_slots,--wrap=sherd_verify_slots,--wrap=sherd_digest_final
 FLAGS="-std=c11 -pthread -Wall -Wextra -Wno-psabi -Wno-maybe-uninitialized -g0"
@@ -27,7 +27,7 @@ build() { # NAME COMPILER FLAGS…: the library's objects and the tests, in $wor
   name=$1 cc=$2
   shift 2
   mkdir "$work/$name"
-  for source in src/base/codec/native/*.c src/base/codec/native/*/*.c test/codec-native/*.c test/codec-native/fuzz/*.c; do
+  for source in src/base/codec/native/*.c src/base/codec/native/*/*.c test/unit/native/*.c test/unit/native/fuzz/*.c; do
     echo "$source"
   done | xargs -P 4 -I{} sh -c 'cc=$1 out=$2 source=$3; shift 3; exec $cc "$@" -c "$source" -o "$out/$(basename "$source" .c).o"' \
     build "$cc" "$work/$name" {} $FLAGS "$@" || return 1
@@ -49,7 +49,7 @@ count() { # PASSED FAILED SKIPPED
 run() { # NAME PROGRAM [RUNNER]: one program of a build, its counts into the sum
   name=$1 test=$2 corpus=
   shift 2
-  case $test in *-fuzz) corpus=test/codec-native/corpus/${test%-fuzz} ;; esac
+  case $test in *-fuzz) corpus=test/unit/native/corpus/${test%-fuzz} ;; esac
   echo "codec-native: $test ($name)"
   timeout "$SECONDS_MAX" "$@" "$work/$name/$test" ${corpus:+"$corpus"} > "$work/output" 2>&1
   status=$?

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Fuzzes the codec's C code with AddressSanitizer and UndefinedBehaviorSanitizer: each target of test/codec-native/fuzz
+# Fuzzes the codec's C code with AddressSanitizer and UndefinedBehaviorSanitizer: each target of test/unit/native/fuzz
 # for SECONDS_EACH,
 # from its corpus and from what earlier runs found (build/fuzz-native). An input that fails stays as build/fuzz-native/TARGET-failed-….
 #   SECONDS_EACH=60    TARGETS="s2 dare"    SEED=1    0 seconds: only the inputs that are there
@@ -12,7 +12,7 @@
 set -u
 cd "$(dirname "$0")/.."
 
-sources=test/codec-native/fuzz
+sources=test/unit/native/fuzz
 work=build/fuzz-native
 flags="-std=c11 -pthread -Wall -Wextra -Wno-psabi -Wno-maybe-uninitialized -g1 -O1 -fsanitize=address,undefined -fno-sanitize-recover=all"
 case $(${CC:-gcc} -dumpmachine) in
@@ -33,7 +33,7 @@ for source in "$sources"/*-fuzz.c; do
   # shellcheck disable=SC2086
   ${CC:-gcc} $flags "$source" "$sources/fuzz-main.c" "$work"/objects/*.o -o "$work/$target-fuzz" || exit 2
   echo "fuzz-native: $target"
-  found=$work/$target corpus=test/codec-native/corpus/$target
+  found=$work/$target corpus=test/unit/native/corpus/$target
   mkdir -p "$found"
   set -- --seconds "${SECONDS_EACH:-60}" --seed "${SEED:-1}" --keep "$found" "$corpus" "$found"
   # shellcheck disable=SC2086

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Compiles the programs that tests start (test/process/program.ts) into the folder $1. SHERD_BIN names a server to use instead.
+# Compiles the programs that tests start (test/support/program.ts) into the folder $1. SHERD_BIN names a server to use instead.
 # They hold their bytecode, so that several hundred starts do not each parse all sources again.
 set -eu
 cd "$(dirname "$0")/.."
@@ -12,4 +12,4 @@ folder=$1
 scripts/console.sh
 if [ -z "${SHERD_BIN:-}" ]; then compile src/start.ts sherd; fi
 # The short form of the crash test starts too few servers to make up for compiling one.
-if [ -n "${LONG:-}${CRASH_STRIDE:-}" ]; then compile test/process/crashing-server.ts sherd-crashing; fi
+if [ -n "${LONG:-}${CRASH_STRIDE:-}" ]; then compile test/e2e/server/crashing-server.ts sherd-crashing; fi

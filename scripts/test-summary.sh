@@ -24,7 +24,7 @@ if [ -z "$files" ]; then
 fi
 
 # The tests in these folders start servers. Each run compiles its own, so that none is older than the sources.
-case $files in *test/process/* | *test/s3/* | *test/security/*)
+case $files in *test/e2e/server/* | *test/e2e/api/* | *test/e2e/security/*)
   if ! scripts/test-programs.sh "$run"; then
     echo "0 passed, 1 failed, 0 skipped"
     exit 1
@@ -35,4 +35,4 @@ esac
 
 # The names are made by `find` in this tree: kebab-case, no blanks.
 # shellcheck disable=SC2086
-bun test/runner/main.ts "$run" $files
+bun test/support/runner/main.ts "$run" $files

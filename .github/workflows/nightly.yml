@@ -16,7 +16,7 @@ jobs:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
       - uses: actions/setup-go@40f1582b2485089dde7abd97c1529aa768e1baff # v5.6.0
         with:
-          go-version-file: test/linearizability/go.mod
+          go-version-file: test/e2e/linearizability/go.mod
           cache: false
       - run: sudo apt-get update && sudo apt-get install -y nftables exfat-fuse exfatprogs faketime xfsprogs
       # Root, because the linearizability checker mounts file systems and creates network namespaces.
@@ -37,7 +37,7 @@ jobs:
     steps:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
       - run: sudo env "PATH=$PATH" make --keep-going test test-slow LONG=1 CRASH_STRIDE=9 PLANT_STRIDE=1 SLOW_CLIENTS=1000
-      - run: sudo env "PATH=$PATH" make test TESTS="$(echo test/s3/*.trial.ts)" SHERD_PROCESSES=2
+      - run: sudo env "PATH=$PATH" make test TESTS="$(echo test/e2e/api/*.trial.ts)" SHERD_PROCESSES=2
 
   verify:
     runs-on: ubuntu-latest

@@ -8,7 +8,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:
 import { basename, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { ENGINE_OPTIONS } from "#base/sys/process-life.ts";
-import { S3Client } from "../../test/process/s3-client.ts";
+import { S3Client } from "../../test/support/s3-client.ts";
 import { freePort } from "./server-process.ts";
 
 const { values, positionals: binaries } = parseArgs({

@@ -9,8 +9,8 @@ import { parseArgs } from "node:util";
 import type { Page } from "playwright-core";
 import { zipped } from "#api/admin/zip-archive.ts";
 import { mapLimit } from "#base/core/map-limit.ts";
-import { button, ConsoleHarness, link, sees, WITH_CONSOLE } from "../../test/console/harness.ts";
-import { SECRET, ServerProcess, USER } from "../../test/process/server-process.ts";
+import { button, ConsoleHarness, link, sees, WITH_CONSOLE } from "../../test/e2e/console/harness.ts";
+import { SECRET, ServerProcess, USER } from "../../test/support/server-process.ts";
 import { writeIndexes } from "./indexed-drives.ts";
 
 const { values } = parseArgs({

@@ -4,9 +4,9 @@
  */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { sealedWith } from "../../test/s3/admin-client.ts";
-import { md5Header } from "../../test/s3/server.ts";
-import { notificationRule } from "../../test/s3/webhook-receiver.ts";
+import { sealedWith } from "../../test/support/admin-client.ts";
+import { md5Header } from "../../test/support/server.ts";
+import { notificationRule } from "../../test/support/webhook-receiver.ts";
 import { type Call, Client, Payload } from "./load.ts";
 import { type StartedServer, serve } from "./server-process.ts";
 

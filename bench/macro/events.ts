@@ -7,7 +7,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { forEachLimit } from "#base/core/map-limit.ts";
-import { notificationRule } from "../../test/s3/webhook-receiver.ts";
+import { notificationRule } from "../../test/support/webhook-receiver.ts";
 import { Client, Payload } from "./load.ts";
 import { serve, usageOf } from "./server-process.ts";
 

@@ -8,7 +8,7 @@
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { NodeProcesses } from "../../test/process/node-processes.ts";
+import { NodeProcesses } from "../../test/support/node-processes.ts";
 import { PUBLIC_METRICS, TURN_MS_MAX, WatchedNode } from "./watched-node.ts";
 
 const { values } = parseArgs({

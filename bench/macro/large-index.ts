@@ -11,7 +11,7 @@ import { Database } from "bun:sqlite";
 import { existsSync, mkdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { ServerProcess } from "../../test/process/server-process.ts";
+import { ServerProcess } from "../../test/support/server-process.ts";
 import { PUBLIC_METRICS, TURN_MS_MAX, WatchedNode } from "./watched-node.ts";
 
 const { values } = parseArgs({

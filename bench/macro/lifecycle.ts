@@ -7,8 +7,8 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { forEachLimit } from "#base/core/map-limit.ts";
-import { S3Client } from "../../test/process/s3-client.ts";
-import { callAt } from "../../test/s3/server.ts";
+import { S3Client } from "../../test/support/s3-client.ts";
+import { callAt } from "../../test/support/server.ts";
 import { writeIndexes } from "./indexed-drives.ts";
 import { type StartedServer, serve, usageOf } from "./server-process.ts";
 

@@ -7,9 +7,9 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { ENGINE_OPTIONS } from "#base/sys/process-life.ts";
-import { NodeProcesses } from "../../test/process/node-processes.ts";
-import { type Answer, S3Client } from "../../test/process/s3-client.ts";
-import { ServerProcess } from "../../test/process/server-process.ts";
+import { NodeProcesses } from "../../test/support/node-processes.ts";
+import { type Answer, S3Client } from "../../test/support/s3-client.ts";
+import { ServerProcess } from "../../test/support/server-process.ts";
 import { inParallel } from "../minio/workloads.ts";
 import { usageOf } from "./server-process.ts";
 

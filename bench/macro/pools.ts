@@ -7,7 +7,7 @@
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { S3Client } from "../../test/process/s3-client.ts";
+import { S3Client } from "../../test/support/s3-client.ts";
 import { freePort, usageOf } from "./server-process.ts";
 
 const { values } = parseArgs({

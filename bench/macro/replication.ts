@@ -10,7 +10,7 @@ import { parseArgs } from "node:util";
 import { forEachLimit } from "#base/core/map-limit.ts";
 import { STATUS_KEY } from "#store/storage/xl-meta/replication-status.ts";
 import { makeVersionedBucket, replicateBucket, type Site } from "../../scripts/replicate-bucket.ts";
-import { S3Client } from "../../test/process/s3-client.ts";
+import { S3Client } from "../../test/support/s3-client.ts";
 import { writeIndexes } from "./indexed-drives.ts";
 import { Client, Payload } from "./load.ts";
 import { type StartedServer, serve, startServer, usageOf } from "./server-process.ts";

@@ -9,7 +9,7 @@
 import { mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { type LogLine, SECRET, ServerProcess, USER } from "../../test/process/server-process.ts";
+import { type LogLine, SECRET, ServerProcess, USER } from "../../test/support/server-process.ts";
 import { type Call, Client, Payload, runLoad } from "./load.ts";
 import { usageOf } from "./server-process.ts";
 

@@ -13,7 +13,7 @@ import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { decodedVersion, InlineSection, writeContainer } from "#store/storage/xl-meta/xl-meta-container.ts";
 import { headerOf } from "#store/storage/xl-meta/xl-meta-header.ts";
 import { encodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
-import { S3Client } from "../../test/process/s3-client.ts";
+import { S3Client } from "../../test/support/s3-client.ts";
 import { serve, usageOf } from "./server-process.ts";
 
 const { values } = parseArgs({

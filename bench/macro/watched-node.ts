@@ -1,5 +1,5 @@
 /** WatchedNode: follows a running server through its metrics and its log. */
-import type { LogLine, ServerProcess } from "../../test/process/server-process.ts";
+import type { LogLine, ServerProcess } from "../../test/support/server-process.ts";
 import { usageOf } from "./server-process.ts";
 
 export const PUBLIC_METRICS = { MINIO_PROMETHEUS_AUTH_TYPE: "public" };

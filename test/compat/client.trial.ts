@@ -6,9 +6,9 @@ import { describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { reservePort } from "../process/reserve-port.ts";
-import { KEYS, startServer } from "../s3/server.ts";
-import { waitFor } from "../wait-for.ts";
+import { reservePort } from "../support/reserve-port.ts";
+import { KEYS, startServer } from "../support/server.ts";
+import { waitFor } from "../support/wait-for.ts";
 
 const MC = process.env["SHERD_COMPAT_MC"] ?? Bun.which("mc");
 const SHERD = process.env["SHERD_BIN"];

@@ -6,8 +6,8 @@
 import { execFileSync } from "node:child_process";
 import { cpSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
-import { NodeProcesses } from "../process/node-processes.ts";
-import { waitFor } from "../wait-for.ts";
+import { NodeProcesses } from "../support/node-processes.ts";
+import { waitFor } from "../support/wait-for.ts";
 
 const REQUEST_LINE = /^[A-Z]+ \S+ HTTP\/1\.1\r\n/;
 /** With KILLS=1 the last node is up, and then down, while clients send this many pieces of data. */

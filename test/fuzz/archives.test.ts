@@ -3,7 +3,7 @@ import { expect } from "bun:test";
 import { TarReader } from "#api/s3/wire/tar.ts";
 import { WireError } from "#api/s3/wire/wire-error.ts";
 import type { ByteSource } from "#base/core/streams/byte-stream.ts";
-import { tarOf } from "../s3/tar-writer.ts";
+import { tarOf } from "../support/tar-writer.ts";
 import { type Chance, fuzz } from "./fuzz.ts";
 
 function pieces(input: Uint8Array, chance: Chance): ByteSource {

@@ -16,7 +16,7 @@ import { decodePartMeta, encodePartMeta } from "#store/storage/xl-meta/part-meta
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { signatureOf } from "#store/storage/xl-meta/xl-meta-header.ts";
 import { dataDirOf, decodeVersion, encodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
-import { takeoverSets } from "../fixtures.ts";
+import { takeoverSets } from "../support/fixtures.ts";
 import { takeoverDocuments, takeoverFiles } from "../unit/store/storage/takeover-drives.ts";
 import { fixture, hasSamples } from "../unit/store/storage/xl-meta-fixtures.ts";
 import { fuzz, samplesOf } from "./fuzz.ts";

@@ -18,7 +18,7 @@ import { checkOf, FRAME, HEAD_BYTES } from "#store/cluster/wire/frame.ts";
 import { FrameReader } from "#store/cluster/wire/frame-reader.ts";
 import type { Shape } from "#store/cluster/wire/shape.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
-import { must, openSimulated, simulatedDriveDisk, stillClock } from "../contract/drive-makers.ts";
+import { must, openSimulated, simulatedDriveDisk, stillClock } from "../unit/drive-contract/drive-makers.ts";
 import { EVERY_CALL } from "../unit/store/cluster/every-call.ts";
 import { fuzz } from "./fuzz.ts";
 

@@ -8,7 +8,7 @@ import { ByteReader } from "#base/core/streams/byte-reader.ts";
 import type { ByteSource } from "#base/core/streams/byte-stream.ts";
 import { BZIP2_MEMORY_BYTES, decodeBzip2 } from "#domain/object/archive/bzip2-blocks.ts";
 import { decodeLz4, LZ4_MEMORY_BYTES } from "#domain/object/archive/lz4-frames.ts";
-import { COMPRESSED } from "../s3/compressed-archives.ts";
+import { COMPRESSED } from "../support/compressed-archives.ts";
 import { type Chance, fuzz } from "./fuzz.ts";
 
 const OUTPUT_BYTES_MAX = 8 * 1024 * 1024;

@@ -9,7 +9,7 @@ import { type Archive, findMember, listMembers, openMember } from "#domain/objec
 import type { ObjectContext } from "#domain/object/context/context.ts";
 import { ObjectError } from "#domain/object/context/errors.ts";
 import type { VersionInfo } from "#domain/object/context/types.ts";
-import { zipOf } from "../s3/zip-writer.ts";
+import { zipOf } from "../support/zip-writer.ts";
 import { type Chance, fuzz } from "./fuzz.ts";
 
 const noPause = (): Promise<void> => Promise.resolve();

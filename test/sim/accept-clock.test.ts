@@ -4,8 +4,8 @@ import { createLog } from "#base/observe/log.ts";
 import { Loops } from "#base/observe/loops.ts";
 import { realClock } from "#base/sys/clock.ts";
 import { Errno } from "#base/sys/disk.ts";
+import { seededRng } from "../support/seeded.ts";
 import { codec } from "./managed-store.ts";
-import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { DRIVES, simulatedStore } from "./simulated-store.ts";
 

@@ -13,9 +13,9 @@ import type { Rng } from "#base/sys/rng.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
 import { DriveError } from "#store/storage/drive/drive.ts";
+import { HastyClock, type SimulatedClock, seededRng, seedsToRun } from "../support/seeded.ts";
 import { IS_DEEP } from "./depth.ts";
 import { describeHistory, isLinearizable, type Operation } from "./linearizable.ts";
-import { HastyClock, type SimulatedClock, seededRng, seedsToRun } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import {
   doubtsOn,

@@ -13,7 +13,7 @@ import { resolveDoubt } from "#store/erasure/protocol/resolve-doubt.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
 import { type Drive, DriveError, type LocalAccess } from "#store/storage/drive/drive.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
-import { seededRng, turns } from "./seeded.ts";
+import { seededRng, turns } from "../support/seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { DRIVES, getBytes, putBytes, type SimulatedStore, simulatedStore } from "./simulated-store.ts";
 

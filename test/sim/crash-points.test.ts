@@ -9,8 +9,8 @@
 import { expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
 import { Op } from "#base/sys/disk.ts";
-import { IS_LONG } from "../long-form.ts";
-import { SimulatedClock, seededRng, seedsToRun } from "./seeded.ts";
+import { IS_LONG } from "../support/long-form.ts";
+import { SimulatedClock, seededRng, seedsToRun } from "../support/seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import type { CrashOrder } from "./simulated-files.ts";
 import { DRIVES, deleteKey, getBytes, putBytes, type SimulatedStore, simulatedStore } from "./simulated-store.ts";

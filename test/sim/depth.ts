@@ -1,4 +1,4 @@
-import { IS_LONG } from "../long-form.ts";
+import { IS_LONG } from "../support/long-form.ts";
 
 /**
  * Whether simulations run all their seeds and crash points, and not just the sample of `make test`. `make sim` and the

@@ -5,7 +5,7 @@ import { bad } from "#base/core/fan-out.ts";
 import { sourceOf } from "#base/core/streams/byte-stream.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import { DriveError, type DriveOutcome } from "#store/storage/drive/drive.ts";
-import { HastyClock, seededRng } from "./seeded.ts";
+import { HastyClock, seededRng } from "../support/seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import {
   DRIVES,

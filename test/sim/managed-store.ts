@@ -10,7 +10,7 @@ import { HealJobs, type HealSettings } from "#store/heal/heal-jobs.ts";
 import { JobTable } from "#store/jobs/job-table.ts";
 import type { TaskRunnerDeps } from "#store/jobs/task-runner.ts";
 import type { IndexOptions } from "#store/storage/index/drive-index.ts";
-import { seededRng } from "./seeded.ts";
+import { seededRng } from "../support/seeded.ts";
 import type { SimulatedDisk } from "./simulated-disk.ts";
 import { type SimulatedStore, simulatedStore } from "./simulated-store.ts";
 

@@ -10,7 +10,7 @@ import { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { headerOf } from "#store/storage/xl-meta/xl-meta-header.ts";
 import { encodeObjectVersionTemplate } from "#store/storage/xl-meta/xl-meta-version.ts";
-import { SimulatedClock, seededRng } from "./seeded.ts";
+import { SimulatedClock, seededRng } from "../support/seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 
 export const ROOT = "/drive";

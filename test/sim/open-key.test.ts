@@ -5,7 +5,7 @@ import { QuorumError } from "#base/core/quorum-error.ts";
 import { realClock } from "#base/sys/clock.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import type { KeyHold } from "#store/storage/drive/drive.ts";
-import { seededRng } from "./seeded.ts";
+import { seededRng } from "../support/seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { DRIVES, putBytes, simulatedStore } from "./simulated-store.ts";
 

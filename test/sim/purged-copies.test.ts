@@ -4,7 +4,7 @@ import { loadCodec } from "#base/codec/native.ts";
 import { realClock } from "#base/sys/clock.ts";
 import { readKey } from "#store/erasure/protocol/read-version.ts";
 import { combine } from "#store/erasure/read/locate.ts";
-import { seededRng } from "./seeded.ts";
+import { seededRng } from "../support/seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { DRIVES, NO_SIGNAL, putBytes, type SimulatedStore, simulatedStore } from "./simulated-store.ts";
 

@@ -6,7 +6,7 @@ import { realClock } from "#base/sys/clock.ts";
 import { quickRead } from "#store/erasure/read/quick-read.ts";
 import { type Drive, DriveError } from "#store/storage/drive/drive.ts";
 import { GuardedDrive } from "#store/storage/drive/guarded-drive.ts";
-import { seededRng } from "./seeded.ts";
+import { seededRng } from "../support/seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { DRIVES, deleteKey, getBytes, putBytes, type SimulatedStore, simulatedStore } from "./simulated-store.ts";
 

@@ -13,7 +13,7 @@ import { Pools } from "#store/erasure/pools/pools.ts";
 import { resolveDoubt } from "#store/erasure/protocol/resolve-doubt.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
 import { stampOf } from "#store/storage/xl-meta/xl-meta.ts";
-import { seededRng } from "./seeded.ts";
+import { seededRng } from "../support/seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import {
   DRIVES,

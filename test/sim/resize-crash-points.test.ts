@@ -8,8 +8,8 @@
 import { expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
 import { Errno, Op, step } from "#base/sys/disk.ts";
+import { seedsToRun } from "../support/seeded.ts";
 import { type Machine, newMachine, startNode, untilDrained } from "./resizing-node.ts";
-import { seedsToRun } from "./seeded.ts";
 import type { SimulatedDisk } from "./simulated-disk.ts";
 import { getBytes, mounts, putBytes } from "./simulated-store.ts";
 

@@ -9,8 +9,8 @@ import type { Codec } from "#base/codec/native.ts";
 import { createLog } from "#base/observe/log.ts";
 import { Loops } from "#base/observe/loops.ts";
 import { driveOf } from "#store/storage/drive/paths.ts";
+import { seededRng } from "../support/seeded.ts";
 import { NodeClock, SimulatedTime } from "./cluster/simulated-time.ts";
-import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { SimulatedFlows } from "./simulated-flows.ts";
 

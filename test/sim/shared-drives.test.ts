@@ -6,13 +6,13 @@ import type { Pool } from "#store/erasure/layout/pool-layout.ts";
 import { StoreSpace, storeParity } from "#store/erasure/pools/set-space.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
 import type { DriveDeps } from "#store/storage/slot/use-drive.ts";
+import { seededRng } from "../support/seeded.ts";
 import { maintenanceOf } from "./cluster/simulated-cluster.ts";
 import { NodeClock, SimulatedTime } from "./cluster/simulated-time.ts";
 import { IS_DEEP } from "./depth.ts";
 import { codec, quietLog } from "./managed-store.ts";
 import { MemoryTables } from "./memory-tables.ts";
 import { rejectionOf } from "./rejection-of.ts";
-import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { getBytes, mounts, NO_SIGNAL, putBytes, type SimulatedStore, simulatedStore } from "./simulated-store.ts";
 

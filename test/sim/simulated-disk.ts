@@ -10,7 +10,7 @@ import type { Clock } from "#base/sys/clock.ts";
 import { type DiskResult, type DriveDisk, Errno, Ignore, Op, type SharedDisk, type Step } from "#base/sys/disk.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import { sealRecords } from "#store/storage/log/log-record.ts";
-import { seededRng } from "./seeded.ts";
+import { seededRng } from "../support/seeded.ts";
 import { type CrashOrder, FsError, type Node, SimulatedFiles } from "./simulated-files.ts";
 import { GATHERED_ENTRIES, SimulatedWindows } from "./simulated-windows.ts";
 import { soundRecords } from "./sound-records.ts";

@@ -26,7 +26,7 @@ import type { CommitLogSettings } from "#store/storage/commit/drive-log.ts";
 import { type Drive, DriveError, type DriveOutcome, type ObjectPath } from "#store/storage/drive/drive.ts";
 import type { IndexOptions } from "#store/storage/index/drive-index.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
-import { SimulatedClock, seededRng } from "./seeded.ts";
+import { SimulatedClock, seededRng } from "../support/seeded.ts";
 import type { SimulatedDisk } from "./simulated-disk.ts";
 import { SimulatedFlows } from "./simulated-flows.ts";
 

@@ -7,7 +7,7 @@ import type { Clock } from "#base/sys/clock.ts";
 import { ALL_SHARDS, RecordLedger } from "#features/sites/ledger.ts";
 import { RecordSync } from "#features/sites/record-sync.ts";
 import { areEqual, hashesOf, type RecordSource, shardOf } from "#features/sites/records.ts";
-import { seededRng } from "./seeded.ts";
+import { seededRng } from "../support/seeded.ts";
 
 const SUBJECTS = ["s/a", "s/b"];
 const SHARDS = [...new Set(SUBJECTS.map(shardOf))];

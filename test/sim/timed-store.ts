@@ -4,9 +4,9 @@ import { step } from "#base/sys/disk.ts";
 import { readViews } from "#store/erasure/repair/walk-set.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import type { IndexOptions } from "#store/storage/index/drive-index.ts";
+import { seededRng } from "../support/seeded.ts";
 import { NodeClock, SimulatedTime } from "./cluster/simulated-time.ts";
 import { codec } from "./managed-store.ts";
-import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { mounts, type SimulatedStore, simulatedStore } from "./simulated-store.ts";
 

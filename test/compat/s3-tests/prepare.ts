@@ -8,7 +8,7 @@ import { loadCodec } from "#base/codec/native.ts";
 import { realRng } from "#base/sys/rng.ts";
 import { PasswordEnvelope } from "#domain/iam/password-envelope.ts";
 import { canonicalIdOf } from "#domain/iam/principal.ts";
-import { S3Client } from "../../process/s3-client.ts";
+import { S3Client } from "../../support/s3-client.ts";
 
 const [address, file] = Bun.argv.slice(2) as [string, string];
 const { protocol, hostname, port } = new URL(address);

@@ -7,7 +7,7 @@ import { ConfigDocuments } from "#domain/iam/config-documents.ts";
 import { rootPrincipal } from "#domain/iam/principal.ts";
 import { CommitHooks } from "#domain/object/context/commit-hooks.ts";
 import { openBatch } from "#features/batch/open.ts";
-import { seededRng } from "../seeded.ts";
+import { seededRng } from "../../support/seeded.ts";
 import { putBytes } from "../simulated-store.ts";
 import { featureNodeOf } from "./feature-node.ts";
 import { type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";

@@ -9,8 +9,8 @@ import { QuorumError } from "#base/core/quorum-error.ts";
 import { Loops } from "#base/observe/loops.ts";
 import { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 import type { DocumentChange } from "#store/erasure/store.ts";
+import { seededRng, seedsToRun } from "../../support/seeded.ts";
 import { IS_DEEP } from "../depth.ts";
-import { seededRng, seedsToRun } from "../seeded.ts";
 import { NodeClock, SimulatedTime } from "./simulated-time.ts";
 
 const NODES = [0, 1, 2, 3];

@@ -7,8 +7,8 @@
  */
 import { expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
+import { seedsToRun } from "../../support/seeded.ts";
 import { IS_DEEP } from "../depth.ts";
-import { seedsToRun } from "../seeded.ts";
 import { type Layout, type RunPlan, runCluster } from "./cluster-run.ts";
 import { FAULT_NAMES, type FaultName } from "./faults.ts";
 import { KeyClients } from "./key-clients.ts";

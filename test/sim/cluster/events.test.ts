@@ -15,9 +15,9 @@ import { JOURNAL_FOLDER } from "#features/events/journal.ts";
 import type { Notifier } from "#features/events/notifier.ts";
 import { openEvents } from "#features/events/open.ts";
 import type { ConfigStore } from "#features/settings/config-store.ts";
-import { IS_LONG } from "../../long-form.ts";
-import { notificationRule } from "../../s3/webhook-receiver.ts";
-import { seededRng, seedsToRun } from "../seeded.ts";
+import { IS_LONG } from "../../support/long-form.ts";
+import { seededRng, seedsToRun } from "../../support/seeded.ts";
+import { notificationRule } from "../../support/webhook-receiver.ts";
 import { featureNodeOf } from "./feature-node.ts";
 import { type ClusterShape, type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
 

@@ -5,7 +5,7 @@ import { ConfigDocuments } from "#domain/iam/config-documents.ts";
 import { ConfigSeal } from "#domain/iam/config-seal.ts";
 import { IamStore } from "#domain/iam/iam-store.ts";
 import { PasswordEnvelope } from "#domain/iam/password-envelope.ts";
-import { seededRng } from "../seeded.ts";
+import { seededRng } from "../../support/seeded.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
 const codec = loadCodec();

@@ -3,8 +3,8 @@ import { expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
 import type { VersionRange } from "#base/core/versions.ts";
 import { levelLine } from "#base/observe/status/level-facts.ts";
+import { seedsToRun } from "../../support/seeded.ts";
 import { rejectionOf } from "../rejection-of.ts";
-import { seedsToRun } from "../seeded.ts";
 import { type ClusterShape, SimulatedCluster } from "./simulated-cluster.ts";
 
 const codec = loadCodec();

@@ -17,8 +17,8 @@ import { patchVersion } from "#domain/object/patch-version.ts";
 import { Lifecycle } from "#features/lifecycle/lifecycle.ts";
 import { statusOf } from "#features/lifecycle/status.ts";
 import { Replicator, type ReplicatorDeps } from "#features/replication/replicator.ts";
+import { seededRng } from "../../support/seeded.ts";
 import { jobTableOf } from "../managed-store.ts";
-import { seededRng } from "../seeded.ts";
 import { type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
 
 const codec = loadCodec({ isa: -1 });

@@ -12,7 +12,7 @@ import { healKey } from "#store/erasure/repair/heal-version.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import type { Drive, ObjectPath } from "#store/storage/drive/drive.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
-import { must } from "../../contract/drive-makers.ts";
+import { must } from "../../unit/drive-contract/drive-makers.ts";
 import { KeyClients } from "./key-clients.ts";
 import { canBe, type KeyOperation } from "./key-history.ts";
 import { type ClusterShape, SimulatedCluster } from "./simulated-cluster.ts";

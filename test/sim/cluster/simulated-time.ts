@@ -4,7 +4,7 @@
  * which may be wrong, stop or end.
  */
 import type { Clock } from "#base/sys/clock.ts";
-import { turns } from "../seeded.ts";
+import { turns } from "../../support/seeded.ts";
 
 export const START_MS = 1_700_000_000_000;
 /** More events at one instant are a loop that would keep a real server busy. */

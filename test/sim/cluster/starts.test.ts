@@ -12,7 +12,7 @@ import { ScrubJob } from "#store/heal/scrub.ts";
 import { TreeCheck } from "#store/heal/tree-check.ts";
 import type { Pass } from "#store/jobs/job.ts";
 import { SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
-import { must } from "../../contract/drive-makers.ts";
+import { must } from "../../unit/drive-contract/drive-makers.ts";
 import { iamOf } from "./identity-cluster.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 import { SimulatedNetwork } from "./simulated-network.ts";

@@ -16,7 +16,7 @@ import { JOURNAL_FOLDERS } from "#features/tiers/journal.ts";
 import { TierReader } from "#features/tiers/tier-reader.ts";
 import type { TierRegistry } from "#features/tiers/tier-registry.ts";
 import { TierWork } from "#features/tiers/tier-work.ts";
-import { seededRng } from "../seeded.ts";
+import { seededRng } from "../../support/seeded.ts";
 import { putBytes } from "../simulated-store.ts";
 import { type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
 

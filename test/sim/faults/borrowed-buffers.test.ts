@@ -5,7 +5,7 @@ import { expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
 import type { ByteSource } from "#base/core/streams/byte-stream.ts";
 import { realClock } from "#base/sys/clock.ts";
-import { seededRng } from "../seeded.ts";
+import { seededRng } from "../../support/seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, getBytes, NO_SIGNAL, simulatedStore } from "../simulated-store.ts";
 

@@ -8,8 +8,8 @@ import { loadCodec } from "#base/codec/native.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { Errno, Op } from "#base/sys/disk.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
+import { SimulatedClock, seededRng, timed } from "../../support/seeded.ts";
 import { IS_DEEP } from "../depth.ts";
-import { SimulatedClock, seededRng, timed } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   DRIVES,

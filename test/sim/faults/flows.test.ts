@@ -12,7 +12,7 @@ import type { ByteSink } from "#base/core/streams/byte-stream.ts";
 import { Errno, Op } from "#base/sys/disk.ts";
 import { type Download, NOTHING_SENT } from "#store/storage/drive/flows.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
-import { SimulatedClock, seededRng, timed } from "../seeded.ts";
+import { SimulatedClock, seededRng, timed } from "../../support/seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import type { SimulatedFlows } from "../simulated-flows.ts";
 import { DRIVES, getBytes, putBytes, simulatedStore } from "../simulated-store.ts";

@@ -2,8 +2,8 @@
 import { expect, spyOn, test } from "bun:test";
 import { good } from "#base/core/fan-out.ts";
 import { Errno } from "#base/sys/disk.ts";
-import { IS_LONG } from "../../long-form.ts";
-import { seededRng, seedsToRun } from "../seeded.ts";
+import { IS_LONG } from "../../support/long-form.ts";
+import { seededRng, seedsToRun } from "../../support/seeded.ts";
 import { doubtsOn, listRequest } from "../simulated-store.ts";
 import { FillingStore, isFull, MIB, type Workload, WRITERS } from "./filling-store.ts";
 

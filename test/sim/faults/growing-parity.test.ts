@@ -3,8 +3,8 @@
  * one written before.
  */
 import { expect, test } from "bun:test";
+import { seededRng } from "../../support/seeded.ts";
 import { clock, codec } from "../managed-store.ts";
-import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { getBytes, mounts, putBytes, type StoreShape, simulatedStore } from "../simulated-store.ts";
 

@@ -5,7 +5,7 @@
 import { expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
 import { Op } from "#base/sys/disk.ts";
-import type { SimulatedClock } from "../seeded.ts";
+import type { SimulatedClock } from "../../support/seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, getBytes, guardedStore, putBytes, type SimulatedStore } from "../simulated-store.ts";
 

@@ -7,7 +7,7 @@ import { loadCodec } from "#base/codec/native.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import { callDrives } from "#store/erasure/set/write-to-drives.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
-import { timed } from "../seeded.ts";
+import { timed } from "../../support/seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, deleteKey, getBytes, guardedStore, putBytes } from "../simulated-store.ts";
 import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
 import { Op } from "#base/sys/disk.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
-import { SimulatedClock, seededRng, timed } from "../seeded.ts";
+import { SimulatedClock, seededRng, timed } from "../../support/seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { getBytes, mounts, putBytes, simulatedStore } from "../simulated-store.ts";
 

@@ -11,7 +11,7 @@ import type { CommittedWrite, HintSink } from "#store/erasure/set/damage.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
-import { SimulatedClock, seededRng, timed } from "../seeded.ts";
+import { SimulatedClock, seededRng, timed } from "../../support/seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   DRIVES,

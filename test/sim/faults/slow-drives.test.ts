@@ -5,9 +5,9 @@ import { forEachLimit } from "#base/core/map-limit.ts";
 import { Op, step } from "#base/sys/disk.ts";
 import { walkSet } from "#store/erasure/repair/walk-set.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
+import { seededRng } from "../../support/seeded.ts";
 import { NodeClock, SimulatedTime } from "../cluster/simulated-time.ts";
 import { MemoryTables } from "../memory-tables.ts";
-import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   deleteKey,

@@ -13,9 +13,9 @@ import { healKey } from "#store/erasure/repair/heal-version.ts";
 import type { GuardedDrive } from "#store/storage/drive/guarded-drive.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
+import { SimulatedClock, seededRng, timed } from "../../support/seeded.ts";
 import { IS_DEEP } from "../depth.ts";
 import { MemoryTables } from "../memory-tables.ts";
-import { SimulatedClock, seededRng, timed } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   DRIVES,

@@ -1,6 +1,7 @@
 /** Simulated time in whole milliseconds, for hundreds of nodes: all events of a millisecond run in one turn. */
+
+import { turns } from "../../support/seeded.ts";
 import { SimulatedTime } from "../cluster/simulated-time.ts";
-import { turns } from "../seeded.ts";
 
 export class SteppedTime extends SimulatedTime {
   private readonly due = new Map<number, Set<() => void>>();

@@ -3,7 +3,7 @@
  * Several may share a packet.
  */
 import type { RemoteRequest } from "#base/remote/client.ts";
-import { seededRng } from "../seeded.ts";
+import { seededRng } from "../../support/seeded.ts";
 import { InstantEnvelope } from "../simulated-facilities.ts";
 import { CREDENTIALS } from "../sites/site.ts";
 import type { WiredCluster, WiredNode } from "./wired-cluster.ts";

@@ -15,8 +15,8 @@ import { type HealProgress, healDrives } from "#store/heal/drives/drive-healer.t
 import { LOG_DEFAULTS } from "#store/storage/commit/drive-log.ts";
 import { clearRebuildFlag, hasRebuildFlag, setRebuildFlag } from "#store/storage/repair/rebuild-flag.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
+import { seededRng } from "../../support/seeded.ts";
 import { IS_DEEP } from "../depth.ts";
-import { seededRng } from "../seeded.ts";
 import { type SimulatedStore, simulatedStore } from "../simulated-store.ts";
 import { putOfUpload } from "../upload-steps.ts";
 

@@ -4,7 +4,7 @@ import { loadCodec } from "#base/codec/native.ts";
 import { realClock } from "#base/sys/clock.ts";
 import { Errno } from "#base/sys/disk.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
-import { seededRng } from "../seeded.ts";
+import { seededRng } from "../../support/seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, putBytes, simulatedStore } from "../simulated-store.ts";
 

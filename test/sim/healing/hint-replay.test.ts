@@ -5,6 +5,7 @@ import { Errno, Op, step } from "#base/sys/disk.ts";
 import { readKey } from "#store/erasure/protocol/read-version.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
 import type { ComparisonJob } from "#store/heal/comparison.ts";
+import { seededRng } from "../../support/seeded.ts";
 import {
   codec,
   type ManagedStore as Kept,
@@ -13,7 +14,6 @@ import {
   signal,
   unlike,
 } from "../managed-store.ts";
-import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, deleteKey, getBytes, putBytes, tagKey } from "../simulated-store.ts";
 

@@ -10,9 +10,9 @@ import { type ByteSource, sourceOf } from "#base/core/streams/byte-stream.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import { Errno, Op, step } from "#base/sys/disk.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
+import { seededRng } from "../../support/seeded.ts";
 import { IS_DEEP } from "../depth.ts";
 import { forgetfulClock } from "../forgetful-clock.ts";
-import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import type { CrashOrder } from "../simulated-files.ts";
 import {

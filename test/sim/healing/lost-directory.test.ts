@@ -3,8 +3,8 @@ import { expect, test } from "bun:test";
 import { step } from "#base/sys/disk.ts";
 import type { DriveSlot } from "#store/storage/slot/drive-slot.ts";
 import type { DriveDeps } from "#store/storage/slot/use-drive.ts";
+import { SimulatedClock, seededRng } from "../../support/seeded.ts";
 import { codec } from "../managed-store.ts";
-import { SimulatedClock, seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, simulatedStore } from "../simulated-store.ts";
 

@@ -6,9 +6,9 @@ import { reconcileKey } from "#store/erasure/protocol/reconcile-key.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
 import type { IndexOptions } from "#store/storage/index/drive-index.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
+import { seededRng } from "../../support/seeded.ts";
 import { clock, codec } from "../managed-store.ts";
 import { MemoryTables } from "../memory-tables.ts";
-import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   deleteKey,

@@ -11,6 +11,7 @@ import { HealQueue } from "#store/heal/heal-queue.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { clearRebuildFlag } from "#store/storage/repair/rebuild-flag.ts";
+import { seededRng } from "../../support/seeded.ts";
 import {
   clock,
   codec,
@@ -21,7 +22,6 @@ import {
   signal,
   unlike,
 } from "../managed-store.ts";
-import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   DRIVES,

@@ -8,8 +8,8 @@ import { Loops } from "#base/observe/loops.ts";
 import { Errno } from "#base/sys/disk.ts";
 import { DriveWatch } from "#store/heal/drives/drive-watch.ts";
 import type { DriveSlot } from "#store/storage/slot/drive-slot.ts";
+import { SimulatedClock, seededRng } from "../../support/seeded.ts";
 import { codec, type ManagedStore, managedStore, quietLog, signal, unlike } from "../managed-store.ts";
-import { SimulatedClock, seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, deleteKey, getBytes, putBytes } from "../simulated-store.ts";
 

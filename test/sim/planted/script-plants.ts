@@ -1,6 +1,6 @@
 /**
- * Bugs in the rules for one key, each with a script of test/search/scripts.ts that fails with it. `make search
- * PLANT=name` looks for such a script.
+ * Bugs in the rules for one key, each with a script of test/protocol/schedules/scripts.ts that fails with it. `make
+ * search PLANT=name` looks for such a script.
  */
 import type { Plant } from "./plants.ts";
 
@@ -457,7 +457,7 @@ const EDITS: readonly (Omit<Plant, "by"> & Partial<Plant>)[] = [
     file: RESOLVE,
     find: "if (mayMissRival)",
     replace: "if (false)",
-    by: "test/search/last-copies.test.ts",
+    by: "test/protocol/schedules/last-copies.test.ts",
     test: "a replaced drive completes no put",
   },
   {
@@ -736,7 +736,7 @@ const EDITS: readonly (Omit<Plant, "by"> & Partial<Plant>)[] = [
 ];
 
 export const SCRIPT_PLANTS: readonly Plant[] = EDITS.map((edit) => ({
-  by: "test/search/scripts.test.ts",
+  by: "test/protocol/schedules/scripts.test.ts",
   ...edit,
   name: `scripts: ${edit.name}`,
 }));

@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, mock, test } from "bun:test";
 import { isStuck } from "#base/core/queue-state.ts";
 import type { TargetQueue } from "#features/events/target-queue.ts";
-import { IS_LONG } from "../../long-form.ts";
+import { IS_LONG } from "../../support/long-form.ts";
 import { NodeClock } from "../cluster/simulated-time.ts";
 import { DELIVERIES, EVENTS_IN_BATCHES, EVENTS_SINGLY, LOG_IN_MEMORY, LOG_WITH_SPOOL } from "./deliveries.ts";
 import { KEY_QUEUES } from "./key-queues.ts";

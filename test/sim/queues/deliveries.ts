@@ -9,7 +9,7 @@ import { newRecord } from "#features/batch/job-store.ts";
 import { RunningJob } from "#features/batch/running-job.ts";
 import type { JournalEntry, JournalStore } from "#features/events/journal.ts";
 import { TargetQueue } from "#features/events/target-queue.ts";
-import { seededRng } from "../seeded.ts";
+import { seededRng } from "../../support/seeded.ts";
 import { type Subject, silentLog } from "./subject.ts";
 
 function documentsInMemory(): JournalStore {

@@ -8,7 +8,7 @@ import { RecentKeys } from "#features/lifecycle/recent-keys.ts";
 import { Tiers } from "#features/tiers/tiers.ts";
 import { HealQueue } from "#store/heal/heal-queue.ts";
 import type { PeriodicWork } from "#store/jobs/periodic-task.ts";
-import { seededRng } from "../seeded.ts";
+import { seededRng } from "../../support/seeded.ts";
 import { type Queue, type Subject, silentLog, type World } from "./subject.ts";
 
 const HEAL: Subject = {

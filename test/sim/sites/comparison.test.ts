@@ -8,7 +8,7 @@ import { RANGE_QUERY } from "#features/replication/comparison/key-range.ts";
 import { type TargetReport, targetReports } from "#features/replication/comparison/target-reports.ts";
 import { startResync } from "#features/replication/resync.ts";
 import { editStatus } from "#features/replication/status-edits.ts";
-import { IS_LONG } from "../../long-form.ts";
+import { IS_LONG } from "../../support/long-form.ts";
 import { jobTableOf } from "../managed-store.ts";
 import { BUCKET, type RuleOptions, type Site } from "./site.ts";
 import { HOUR_MS, Sites, type SitesPlan } from "./sites.ts";

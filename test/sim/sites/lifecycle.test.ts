@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { ZERO_ID } from "#domain/object/context/null-versions.ts";
 import { startResync } from "#features/replication/resync.ts";
-import { md5Header } from "../../s3/server.ts";
+import { md5Header } from "../../support/server.ts";
 import type { Deployment } from "./deployment.ts";
 import { BUCKET } from "./site.ts";
 import { HOUR_MS } from "./sites.ts";

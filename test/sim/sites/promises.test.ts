@@ -3,8 +3,8 @@
  * `make sim-sites` runs more: SEEDS=n sets how many, SEED=n replays one.
  */
 import { test } from "bun:test";
+import { seedsToRun } from "../../support/seeded.ts";
 import { IS_DEEP } from "../depth.ts";
-import { seedsToRun } from "../seeded.ts";
 import { randomGroupRun } from "./random-group.ts";
 
 /** A user changes his key before his revocation has arrived. None of the first 40 seeds has that. */

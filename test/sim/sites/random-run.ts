@@ -7,7 +7,7 @@ import { RemoteError } from "#base/remote/errors.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import { settingOf } from "#domain/object/context/replication-meta.ts";
 import type { StoredVersion } from "#store/erasure/store.ts";
-import { seededRng } from "../seeded.ts";
+import { seededRng } from "../../support/seeded.ts";
 import type { Site } from "./site.ts";
 import { FOUR_NODES, HOUR_MS, Sites } from "./sites.ts";
 

@@ -1,6 +1,6 @@
 /** Sites converge under random faults. `make sim-sites` runs more: SEEDS=n sets how many, SEED=n replays one. */
 import { test } from "bun:test";
-import { seedsToRun } from "../seeded.ts";
+import { seedsToRun } from "../../support/seeded.ts";
 import { randomRun } from "./random-run.ts";
 
 test.each(seedsToRun("SITES", 4))("sites, seed %d", randomRun);

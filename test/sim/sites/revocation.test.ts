@@ -31,7 +31,7 @@ import {
   shardOf,
 } from "#features/sites/records.ts";
 import { ChangeRegister } from "#store/erasure/membership/change-register.ts";
-import { seededRng, seedsToRun } from "../seeded.ts";
+import { seededRng, seedsToRun } from "../../support/seeded.ts";
 
 const SILENT = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
 const ROOT = { accessKey: "root", secretKey: "root-secret" };

@@ -26,7 +26,7 @@ import { Replicator } from "#features/replication/replicator.ts";
 import { lagOf, type TargetLag } from "#features/replication/status.ts";
 import type { StoredVersion } from "#store/erasure/store.ts";
 import { SetLeases } from "#store/jobs/set-leases.ts";
-import { md5Header } from "../../s3/server.ts";
+import { md5Header } from "../../support/server.ts";
 import type { NodeProcess, SimulatedCluster, SimulatedNode } from "../cluster/simulated-cluster.ts";
 import { NodeClock } from "../cluster/simulated-time.ts";
 import { jobTableOf } from "../managed-store.ts";

@@ -5,7 +5,7 @@ import { identityPath } from "#domain/iam/iam-state.ts";
 import { addServiceAccount } from "#domain/iam/service-accounts.ts";
 import { NO_IDENTITY, putUser } from "#domain/iam/users.ts";
 import { MINIO_SITE_KEY, MINIO_STATE_PATH } from "#features/sites/minio-state.ts";
-import { IS_LONG } from "../../long-form.ts";
+import { IS_LONG } from "../../support/long-form.ts";
 import type { Deployment } from "./deployment.ts";
 import { BUCKET, CREDENTIALS } from "./site.ts";
 import { HOUR_MS } from "./sites.ts";

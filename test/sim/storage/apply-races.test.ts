@@ -5,9 +5,9 @@ import { TreeWrites } from "#store/storage/commit/tree-writes.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { CommitLog } from "#store/storage/log/commit-log.ts";
+import { HastyClock, seededRng, seedsToRun } from "../../support/seeded.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { DELETE, erase, keyOf, must, openDrive, put, simulatedDisk, tagAt, terms, write } from "../one-drive.ts";
-import { HastyClock, seededRng, seedsToRun } from "../seeded.ts";
 import type { SimulatedDisk } from "../simulated-disk.ts";
 
 async function driveWithKey(): Promise<LocalDrive> {

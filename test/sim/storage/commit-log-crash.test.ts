@@ -11,9 +11,9 @@ import { DriveError } from "#store/storage/drive/drive.ts";
 import { later } from "#store/storage/drive/key-memory.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { LogSegments } from "#store/storage/log/log-segments.ts";
+import { SimulatedClock, seededRng } from "../../support/seeded.ts";
 import { IS_DEEP } from "../depth.ts";
 import { DELETE, keyOf, must, openDrive, put, ROOT, simulatedDisk, tagOf, terms } from "../one-drive.ts";
-import { SimulatedClock, seededRng } from "../seeded.ts";
 import type { SimulatedDisk } from "../simulated-disk.ts";
 import type { CrashOrder } from "../simulated-files.ts";
 

@@ -8,9 +8,9 @@ import { Errno, step } from "#base/sys/disk.ts";
 import { healDrives } from "#store/heal/drives/drive-healer.ts";
 import { encodeKey } from "#store/storage/drive/key-path.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
+import { SimulatedClock } from "../../support/seeded.ts";
 import { clock, codec, type ManagedStore, managedStore, signal, unlike } from "../managed-store.ts";
 import { MemoryTables } from "../memory-tables.ts";
-import { SimulatedClock } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, deleteKey, getBytes, listRequest, putBytes, walked } from "../simulated-store.ts";
 

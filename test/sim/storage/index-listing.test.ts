@@ -10,9 +10,9 @@ import type { Pools } from "#store/erasure/pools/pools.ts";
 import type { ListRequest } from "#store/erasure/store.ts";
 import type { IndexOptions } from "#store/storage/index/drive-index.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
+import { seededRng } from "../../support/seeded.ts";
 import { randomKey } from "../../unit/store/storage/index-model.ts";
 import { MemoryTables } from "../memory-tables.ts";
-import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   DRIVES,

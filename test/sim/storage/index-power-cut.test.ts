@@ -11,9 +11,9 @@ import { Op } from "#base/sys/disk.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import { KeyIndex } from "#store/storage/index/key-index.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
+import { SimulatedClock, seededRng, turns } from "../../support/seeded.ts";
 import { IS_DEEP } from "../depth.ts";
 import { MemoryTables } from "../memory-tables.ts";
-import { SimulatedClock, seededRng, turns } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   DRIVES,

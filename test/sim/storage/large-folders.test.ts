@@ -11,8 +11,8 @@ import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import type { ListPage, ListRequest } from "#store/erasure/store.ts";
 import { type Drive, DriveError, type NameRequest } from "#store/storage/drive/drive.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
+import { seededRng, seedsToRun } from "../../support/seeded.ts";
 import { MemoryTables } from "../memory-tables.ts";
-import { seededRng, seedsToRun } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   listRequest,

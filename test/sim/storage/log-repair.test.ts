@@ -12,8 +12,8 @@ import { healDrives } from "#store/heal/drives/drive-healer.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import { clearRebuildFlag, hasRebuildFlag, setRebuildFlag } from "#store/storage/repair/rebuild-flag.ts";
 import { repairLog } from "#store/storage/repair/repair-log.ts";
+import { SimulatedClock, seededRng } from "../../support/seeded.ts";
 import { IS_DEEP } from "../depth.ts";
-import { SimulatedClock, seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   DRIVES,

@@ -6,8 +6,8 @@ import { realClock } from "#base/sys/clock.ts";
 import type { ListRequest } from "#store/erasure/store.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
+import { seededRng, turns } from "../../support/seeded.ts";
 import { MemoryTables } from "../memory-tables.ts";
-import { seededRng, turns } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { listRequest, mounts, NO_SIGNAL, putBytes, simulatedStore, walked } from "../simulated-store.ts";
 

@@ -5,9 +5,9 @@ import { Errno, step } from "#base/sys/disk.ts";
 import { STUCK_RETRY_MS } from "#store/storage/commit/stuck-keys.ts";
 import type { Change, Drive } from "#store/storage/drive/drive.ts";
 import { errnoText } from "#store/storage/drive/errno-text.ts";
-import { waitFor } from "../../wait-for.ts";
+import { SimulatedClock } from "../../support/seeded.ts";
+import { waitFor } from "../../support/wait-for.ts";
 import { DELETE, erase, keyOf, must, openDrive, put, ROOT, simulatedDisk, tagAt, terms, write } from "../one-drive.ts";
-import { SimulatedClock } from "../seeded.ts";
 import type { SimulatedDisk } from "../simulated-disk.ts";
 
 const FOLDER = `${ROOT}/bucket/bad`;

@@ -2,10 +2,10 @@
 import { expect, test } from "bun:test";
 import { inspectKey } from "#store/erasure/repair/inspect-key.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
+import { seededRng } from "../../support/seeded.ts";
 import { IS_DEEP } from "../depth.ts";
 import { forgetfulClock } from "../forgetful-clock.ts";
 import { codec } from "../managed-store.ts";
-import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, getBytes, type SimulatedStore, simulatedStore } from "../simulated-store.ts";
 import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";

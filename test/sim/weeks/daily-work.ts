@@ -4,8 +4,8 @@
  */
 import { expect } from "bun:test";
 import type { RemoteRequest, WholeResponse } from "#base/remote/client.ts";
-import { md5Header } from "../../s3/server.ts";
-import { notificationRule } from "../../s3/webhook-receiver.ts";
+import { md5Header } from "../../support/server.ts";
+import { notificationRule } from "../../support/webhook-receiver.ts";
 import { TIER, type User } from "../sites/deployment.ts";
 import { BUCKET, CREDENTIALS } from "../sites/site.ts";
 import type { WatchedSite } from "./watched-site.ts";

@@ -1,5 +1,5 @@
 /** Finds the events of the log in the sources: each call of `log.info`, `log.warn` and `log.error`. */
-import { maskSource, type SourceFile } from "../../tidy/source-text.ts";
+import { maskSource, type SourceFile } from "../tidy/source-text.ts";
 
 /** Returns each event with its level. Throws if the name of an event is not written out. */
 export function logEventsOf(files: readonly SourceFile[]): Map<string, "info" | "warn" | "error"> {

@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { parseCommandLine } from "#app/cli/command-line.ts";
 import { readArguments } from "#app/client/arguments.ts";
 import { RETRIED_EVENTS } from "#base/observe/retry-log.ts";
-import type { SourceFile } from "../../tidy/source-text.ts";
+import type { SourceFile } from "../tidy/source-text.ts";
 import { logEventsOf } from "./log-events.ts";
 import { ROOT, referencePages } from "./reference.ts";
 

@@ -10,7 +10,7 @@ import { OTHER_VARIABLES } from "#app/cli/help-text.ts";
 import type { OptionRow } from "#app/config/option-row.ts";
 import { namesOf, OPTION_ROWS } from "#app/config/options.ts";
 import { operationNamed } from "#base/observe/served-operation.ts";
-import { KNOWN_DIFFERENCES } from "../../differential/known-differences.ts";
+import { KNOWN_DIFFERENCES } from "../../compat/differential/known-differences.ts";
 import { setUp } from "../base/observe/metric-samples.ts";
 
 export const ROOT = join(import.meta.dir, "../../..");

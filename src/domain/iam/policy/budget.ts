@@ -3,7 +3,7 @@
  * patterns × values of the request × their lengths × the lengths of variables. A step takes a few nanoseconds.
  */
 
-/** For one evaluation. `test/security/costly-policies.test.ts` shows how far ordinary policies stay below it. */
+/** For one evaluation. `test/e2e/security/costly-policies.test.ts` shows how far ordinary policies stay below it. */
 export const EVALUATION_STEPS_MAX = 1_000_000;
 
 class BudgetSpent extends Error {}

@@ -1,6 +1,6 @@
 /**
- * Drive: the interface of one drive. Every implementation passes test/contract. A failed call returns an error value
- * and never throws. A change is durable when its call returns, unless the call's comment says otherwise.
+ * Drive: the interface of one drive. Every implementation passes test/unit/drive-contract. A failed call returns an
+ * error value and never throws. A change is durable when its call returns, unless the call's comment says otherwise.
  *
  * Arguments and results are plain data, so that a drive can be remote. Calls that cannot be serialized are in
  * LocalAccess. Stamps (the logical timestamps that order a key's operations) and times are ns since 1970, as bigint.

@@ -13,7 +13,7 @@ import { loadCodec } from "#base/codec/native.ts";
 import { driveFiles, inspectDrive } from "#base/sys/drive-facts.ts";
 import { TrustStore } from "#base/sys/net/trust-store.ts";
 import { realRng } from "#base/sys/rng.ts";
-import { fixturePath } from "../../../fixtures.ts";
+import { fixturePath } from "../../../support/fixtures.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-plan-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));

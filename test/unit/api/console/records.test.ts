@@ -7,7 +7,7 @@ import { toWire } from "#api/s3/call/headers.ts";
 import { decodeMetadata } from "#base/core/formats/rfc2047.ts";
 import { bucketSizeRecorder, readBucketSizes } from "#base/observe/history/bucket-sizes.ts";
 import { KeyUse } from "#domain/iam/key-use.ts";
-import { MemoryDocuments } from "../../../memory-documents.ts";
+import { MemoryDocuments } from "../../../support/memory-documents.ts";
 
 const DAY_MS = 86_400_000;
 const START_MS = 20_000 * DAY_MS;

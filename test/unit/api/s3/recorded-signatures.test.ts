@@ -8,7 +8,7 @@ import { parseIsoBasic, SigningKeys } from "#api/s3/auth/sigv4.ts";
 import { parseQuery } from "#api/s3/wire/query.ts";
 import type { HttpRequest } from "#base/http/server.ts";
 import type { Identities } from "#domain/iam/principal.ts";
-import { fixturePath } from "../../../fixtures.ts";
+import { fixturePath } from "../../../support/fixtures.ts";
 
 const FOLDER = fixturePath("admin");
 const SIGNER = "minioadmin"; // its secret is the same

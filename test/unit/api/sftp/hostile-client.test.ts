@@ -7,7 +7,7 @@ import * as ssh2 from "ssh2";
 import { STALL_MS, UNREAD_HIGH_WATER } from "#api/sftp/ssh/channel.ts";
 import { LOGIN_MS, listenSftp, STATUS, UNREAD_RESPONSES_MAX } from "#api/sftp/ssh/listener.ts";
 import { realClock } from "#base/sys/clock.ts";
-import { waitFor } from "../../../wait-for.ts";
+import { waitFor } from "../../../support/wait-for.ts";
 
 interface Sftp {
   end(): void;

@@ -32,8 +32,8 @@ import { LAYOUT_DOCUMENT, NO_LAYOUT, withEntry, withPools } from "#store/erasure
 import { encodePoolMeta } from "#store/erasure/layout/pool-meta.ts";
 import { freshFormats, poolIdOf, serializeFormat } from "#store/storage/slot/format.ts";
 import type { ResizeNote } from "#store/storage/slot/resize-note.ts";
-import { fixturePath } from "../../../fixtures.ts";
-import { reservePort } from "../../../process/reserve-port.ts";
+import { fixturePath } from "../../../support/fixtures.ts";
+import { reservePort } from "../../../support/reserve-port.ts";
 
 const FOUR = "d{1...4}";
 const FIVE = "d{1...5}";

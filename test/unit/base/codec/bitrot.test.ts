@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { framedFileBytes, shardFileBytes } from "#base/codec/bitrot.ts";
 import { decodeInline, encodeInline } from "#base/codec/inline-shards.ts";
 import { type Codec, loadCodec } from "#base/codec/native.ts";
-import { fixturePath } from "../../../fixtures.ts";
+import { fixturePath } from "../../../support/fixtures.ts";
 
 const vectors = JSON.parse(readFileSync(fixturePath("xlmeta/vectors.json"), "utf8"));
 const CODECS = [0, 1, 2, 3, 4].map((isa) => loadCodec({ isa })).filter((codec, isa) => codec.isa === isa);

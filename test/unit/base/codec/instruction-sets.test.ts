@@ -1,6 +1,6 @@
 /**
  * Every ISA of this CPU through FFI, compared with published vectors and with the portable ISA, and the checks of
- * sizes that C trusts. test/codec-native has the exhaustive tests, with sanitizers and on arm64.
+ * sizes that C trusts. test/unit/native has the exhaustive tests, with sanitizers and on arm64.
  */
 
 import { describe, expect, test } from "bun:test";
@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Codec, ISA_NAMES, loadCodec } from "#base/codec/native.ts";
 import { AssertionError } from "#base/core/assert.ts";
-import { fixturePath } from "../../../fixtures.ts";
+import { fixturePath } from "../../../support/fixtures.ts";
 
 const HASH_BYTES = 32;
 const LIBRARY = "build/libsherd-codec.so";

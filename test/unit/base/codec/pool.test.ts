@@ -1,5 +1,5 @@
 /**
- * NativePool: how tasks get from JavaScript to the threads and back. test/codec-native/pool-test.c tests the threads.
+ * NativePool: how tasks get from JavaScript to the threads and back. test/unit/native/pool-test.c tests the threads.
  */
 import { afterAll, expect, test } from "bun:test";
 import { createHash } from "node:crypto";

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { z } from "zod";
 import { FormatError } from "#base/core/format-error.ts";
 import { documentType, NewerDocumentError } from "#base/core/formats/document-type.ts";
-import { MemoryDocuments } from "../../../memory-documents.ts";
+import { MemoryDocuments } from "../../../support/memory-documents.ts";
 
 const schema = z.object({
   cursor: z.string().default(""),

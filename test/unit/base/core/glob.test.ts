@@ -1,7 +1,7 @@
 /** Wildcards: what they match, against the definition, and in how many steps. */
 import { expect, test } from "bun:test";
 import { Glob, GlobBuilder } from "#base/core/formats/glob.ts";
-import { stepsOf } from "../../../security/counted-text.ts";
+import { stepsOf } from "../../../e2e/security/counted-text.ts";
 
 /** The definition, in exponential time. */
 function matches(pattern: string, text: string): boolean {

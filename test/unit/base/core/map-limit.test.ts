@@ -1,7 +1,7 @@
 /** mapLimit and forEachLimit: the bound, the order, and what an error does. */
 import { expect, test } from "bun:test";
 import { forEachLimit, mapLimit } from "#base/core/map-limit.ts";
-import { turns } from "../../../sim/seeded.ts";
+import { turns } from "../../../support/seeded.ts";
 
 test("results keep the order of the items, and no more than the limit run at once", async () => {
   const calls = { now: 0, most: 0 };

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { compareKeys, endOfPrefix } from "#base/core/key-order.ts";
 import { SortedMap } from "#base/core/sorted-map.ts";
-import { seededRng } from "../../../sim/seeded.ts";
+import { seededRng } from "../../../support/seeded.ts";
 
 const PIECES = ["a", "b", "/", "~", "é", "\u{d7ff}", "\u{e000}", "\u{ffff}", "\u{10000}", "\u{10ffff}", "0"];
 

@@ -4,7 +4,7 @@ import { TurnWatch } from "#base/core/turn-watch.ts";
 import { createLog } from "#base/observe/log.ts";
 import { LongTurns, namedWaits } from "#base/observe/long-turns.ts";
 import { realClock } from "#base/sys/clock.ts";
-import { SimulatedClock } from "../../../sim/seeded.ts";
+import { SimulatedClock } from "../../../support/seeded.ts";
 
 /** A thread whose timers run when it is free. */
 function thread() {

@@ -6,7 +6,7 @@ import { connect } from "node:net";
 import { NativePool } from "#base/codec/pool.ts";
 import { type BulkSender, NO_BULK_SENDER, threadSender } from "#base/http/bulk-sender.ts";
 import type { HttpHandler } from "#base/http/server.ts";
-import { waitFor } from "../../../wait-for.ts";
+import { waitFor } from "../../../support/wait-for.ts";
 import { bareServer, codec, talk } from "./bare-server.ts";
 
 const BLOCK_BYTES = 1024 * 1024;

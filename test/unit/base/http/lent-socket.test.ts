@@ -13,7 +13,7 @@ import type { Drive } from "#store/storage/drive/drive.ts";
 import { type Download, type DownloadPlan, sliceBytesOf } from "#store/storage/drive/flows.ts";
 import { shardPathOf } from "#store/storage/files/frame-steps.ts";
 import { type FlowDeps, NativeFlows } from "#store/storage/files/native-flows.ts";
-import { waitFor } from "../../../wait-for.ts";
+import { waitFor } from "../../../support/wait-for.ts";
 import { bareServer, codec, talk } from "./bare-server.ts";
 import { flowDeps } from "./flow-deps.ts";
 

@@ -6,7 +6,7 @@ import { ChunkedReader } from "#api/s3/call/aws-chunked.ts";
 import type { ByteSource } from "#base/core/streams/byte-stream.ts";
 import { fill } from "#base/core/streams/fill.ts";
 import type { HttpHandler } from "#base/http/server.ts";
-import { waitFor } from "../../../wait-for.ts";
+import { waitFor } from "../../../support/wait-for.ts";
 import { bareServer, codec, talk } from "./bare-server.ts";
 import { flowDeps } from "./flow-deps.ts";
 

@@ -6,8 +6,8 @@ import type { HistorySample } from "#base/observe/history/series.ts";
 import { Observers } from "#base/observe/live/observers.ts";
 import { createLog } from "#base/observe/log.ts";
 import { Loops } from "#base/observe/loops.ts";
-import { MemoryDocuments } from "../../../memory-documents.ts";
-import { SimulatedClock } from "../../../sim/seeded.ts";
+import { MemoryDocuments } from "../../../support/memory-documents.ts";
+import { SimulatedClock } from "../../../support/seeded.ts";
 
 const [MINUTE_MS, HOUR_MS, DAY_MS] = [60_000, 3_600_000, 86_400_000];
 const START_MS = 20_000 * DAY_MS;

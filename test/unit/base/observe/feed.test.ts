@@ -4,7 +4,7 @@ import { z } from "zod";
 import { bad, good } from "#base/core/fan-out.ts";
 import type { Peer, Peers } from "#base/core/peers.ts";
 import { type Feed, FeedLimitError, Feeds, LEASE_MS, POLL_MS, SUBSCRIPTIONS_MAX } from "#base/observe/live/feed.ts";
-import { SimulatedClock } from "../../../sim/seeded.ts";
+import { SimulatedClock } from "../../../support/seeded.ts";
 
 class Node {
   state: "up" | "down" | "frozen" = "up";

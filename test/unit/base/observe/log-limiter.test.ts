@@ -1,7 +1,7 @@
 /** How many lines of one cause reach the log. */
 import { expect, test } from "bun:test";
 import { LogLimiter, ONCE, ONCE_A_MINUTE } from "#base/observe/log-limiter.ts";
-import { SimulatedClock } from "../../../sim/seeded.ts";
+import { SimulatedClock } from "../../../support/seeded.ts";
 
 function loggedOf(limiter: LogLimiter, cause: string): number {
   return Array.from({ length: 20 }).filter(() => limiter.shouldLog(cause)).length;

@@ -6,7 +6,7 @@ import { createLog } from "#base/observe/log.ts";
 import { LogTarget, type LogTargetOptions } from "#base/observe/targets/log-target.ts";
 import { MessageRejected } from "#base/sys/targets/connection.ts";
 import { Spool } from "#base/sys/targets/spool.ts";
-import { SimulatedClock } from "../../../sim/seeded.ts";
+import { SimulatedClock } from "../../../support/seeded.ts";
 
 function targetWith(options: Partial<LogTargetOptions> = {}) {
   const clock = new SimulatedClock();

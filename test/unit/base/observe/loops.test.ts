@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { createLog } from "#base/observe/log.ts";
 import { type LoopOptions, Loops, UNTIL_WOKEN } from "#base/observe/loops.ts";
-import { SimulatedClock } from "../../../sim/seeded.ts";
+import { SimulatedClock } from "../../../support/seeded.ts";
 
 const MINUTE_MS = 60_000;
 

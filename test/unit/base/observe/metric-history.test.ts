@@ -7,8 +7,8 @@ import { COARSE, FINE, HistoryArchive } from "#base/observe/history/archive.ts";
 import { MetricHistory } from "#base/observe/history/metric-history.ts";
 import { createLog } from "#base/observe/log.ts";
 import { Loops } from "#base/observe/loops.ts";
-import { MemoryDocuments } from "../../../memory-documents.ts";
-import { SimulatedClock } from "../../../sim/seeded.ts";
+import { MemoryDocuments } from "../../../support/memory-documents.ts";
+import { SimulatedClock } from "../../../support/seeded.ts";
 
 const [MINUTE_MS, HOUR_MS] = [60_000, 3_600_000];
 const START_MS = 20_000 * DAY_MS;

@@ -5,7 +5,7 @@ import { QuorumError } from "#base/core/quorum-error.ts";
 import { createLog } from "#base/observe/log.ts";
 import { Loops } from "#base/observe/loops.ts";
 import { ExistingBuckets } from "#domain/bucket/existing-buckets.ts";
-import { SimulatedClock } from "../../../sim/seeded.ts";
+import { SimulatedClock } from "../../../support/seeded.ts";
 
 /** A listing takes 10 ms, and shows the buckets as they were at its beginning. */
 function setUp() {

@@ -8,7 +8,7 @@ import {
   newBucketMetadata,
   withDocument,
 } from "#domain/bucket/metadata-format.ts";
-import { takeoverSets } from "../../../fixtures.ts";
+import { takeoverSets } from "../../../support/fixtures.ts";
 import { takeoverDocuments } from "../../store/storage/takeover-drives.ts";
 import { fixture, hex, onSamples } from "../../store/storage/xl-meta-fixtures.ts";
 

@@ -6,7 +6,7 @@ import { expect, test } from "bun:test";
 import { bzip2CrcTable } from "#base/codec/bzip2.ts";
 import { ByteReader } from "#base/core/streams/byte-reader.ts";
 import { BZIP2_MEMORY_BYTES, BZIP2_STEP_UNITS, decodeBzip2 } from "#domain/object/archive/bzip2-blocks.ts";
-import { seededRng } from "../../../sim/seeded.ts";
+import { seededRng } from "../../../support/seeded.ts";
 
 const BLOCK_BYTES = 900_000;
 const SYMBOL_BITS = 9;

@@ -6,7 +6,7 @@ import { type Archive, findMember, openMember } from "#domain/object/archive/zip
 import type { ObjectContext } from "#domain/object/context/context.ts";
 import type { VersionInfo } from "#domain/object/context/types.ts";
 import { KnownMembers } from "#domain/object/context/zip-members.ts";
-import { zipOf } from "../../../s3/zip-writer.ts";
+import { zipOf } from "../../../support/zip-writer.ts";
 
 const noPause = (): Promise<void> => Promise.resolve();
 

@@ -2,8 +2,8 @@
 import { beforeAll, describe, expect, test } from "bun:test";
 import { brotliCompressSync, gzipSync, zstdCompressSync } from "node:zlib";
 import { Semaphore } from "#base/core/semaphore.ts";
-import { IS_LONG } from "../../../long-form.ts";
-import { waitFor } from "../../../wait-for.ts";
+import { IS_LONG } from "../../../support/long-form.ts";
+import { waitFor } from "../../../support/wait-for.ts";
 import {
   CODEC,
   craft,

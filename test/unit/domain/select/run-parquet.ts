@@ -6,7 +6,7 @@ import { QueryMemory } from "#domain/select/parquet/query-memory.ts";
 import { type ParquetQuery, selectParquet } from "#domain/select/select-parquet.ts";
 import { SelectRun } from "#domain/select/select-run.ts";
 import { parseSelect } from "#domain/select/syntax/parser.ts";
-import { fixturePath } from "../../../fixtures.ts";
+import { fixturePath } from "../../../support/fixtures.ts";
 import { JSON_OUT, NOW_MS } from "./run-select.ts";
 
 export const MIB = 1024 * 1024;

@@ -10,8 +10,8 @@ import type { StoreState } from "#base/observe/status/status-summary.ts";
 import type { HealthVerdict } from "#features/alerts/alert.ts";
 import { Alerts } from "#features/alerts/alerts.ts";
 import { Damper, NOTHING_ANNOUNCED } from "#features/alerts/damper.ts";
-import { MemoryDocuments } from "../../../memory-documents.ts";
-import { SimulatedClock } from "../../../sim/seeded.ts";
+import { MemoryDocuments } from "../../../support/memory-documents.ts";
+import { SimulatedClock } from "../../../support/seeded.ts";
 
 const MINUTE_MS = 60_000;
 const NUMBERS = [0, 1, 2];

@@ -9,8 +9,8 @@ import { TrustStore } from "#base/sys/net/trust-store.ts";
 import type { Alert } from "#features/alerts/alert.ts";
 import { checkValues, networkSender, type Receiver, receiversIn } from "#features/alerts/receivers.ts";
 import { ConfigStore, type ConfigStoreOptions } from "#features/settings/config-store.ts";
-import { Collector } from "../../../s3/collector.ts";
-import { SmtpServer } from "../../../s3/smtp-server.ts";
+import { Collector } from "../../../support/collector.ts";
+import { SmtpServer } from "../../../support/smtp-server.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "sherd-alerts-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));

@@ -4,8 +4,8 @@ import type { Buckets } from "#domain/bucket/catalog.ts";
 import { newBucketMetadata, withDocument } from "#domain/bucket/metadata-format.ts";
 import { BucketsWithRules } from "#features/lifecycle/buckets-with-rules.ts";
 import { LifecycleJob, type LifecycleJobDeps } from "#features/lifecycle/lifecycle-job.ts";
-import { reachableSize } from "../../../reachable-size.ts";
-import { SimulatedClock } from "../../../sim/seeded.ts";
+import { reachableSize } from "../../../support/reachable-size.ts";
+import { SimulatedClock } from "../../../support/seeded.ts";
 
 test("a process without a lease keeps no names of changed buckets, and lists all when it gets one", async () => {
   const calls: string[] = [];

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { Semaphore } from "#base/core/semaphore.ts";
 import { DeliveryBatch } from "#features/replication/delivery-batch.ts";
 import type { KeyContext } from "#features/replication/status-edits.ts";
-import { SimulatedClock } from "../../../sim/seeded.ts";
+import { SimulatedClock } from "../../../support/seeded.ts";
 
 test("keys with many versions wait for each other, but not for one that hangs, and small keys never wait", async () => {
   const clock = new SimulatedClock();

@@ -59,7 +59,7 @@ function otherValue(subSystem: string, key: string): string {
   return VALUES.find(isOther) as string;
 }
 
-// Targets of NSQ are refused when they are connected, which test/s3/events.test.ts tries.
+// Targets of NSQ are refused when they are connected, which test/e2e/api/events.test.ts tries.
 const TABLE = [...SUB_SYSTEMS].filter(([name]) => name !== "notify_nsq");
 
 test.each(TABLE)("each key of %s is read, only tunes MinIO, or is refused", async (name, { keys, description }) => {

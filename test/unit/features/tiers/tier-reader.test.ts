@@ -6,8 +6,8 @@ import { HASHES_KEY } from "#domain/object/context/remote-data.ts";
 import { HashingSource, removeHashes } from "#features/tiers/block-hashes.ts";
 import { TierReader } from "#features/tiers/tier-reader.ts";
 import type { StoredVersion } from "#store/erasure/store.ts";
-import { IS_LONG } from "../../../long-form.ts";
-import { waitFor } from "../../../wait-for.ts";
+import { IS_LONG } from "../../../support/long-form.ts";
+import { waitFor } from "../../../support/wait-for.ts";
 
 const MIB = 1024 * 1024;
 const REMOTE = { tier: "COLD", name: "name", versionId: "" };

@@ -14,7 +14,7 @@ import type { PeerNode } from "#store/cluster/peer-node.ts";
 import { clusterKey, FIRST_BYTE } from "#store/cluster/proof.ts";
 import { PLAIN_CALLS } from "#store/cluster/wire/call-shapes.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
-import { waitFor } from "../../../wait-for.ts";
+import { waitFor } from "../../../support/wait-for.ts";
 import { peerOptions } from "./peer-options.ts";
 
 const KEY = await clusterKey("secret", true);

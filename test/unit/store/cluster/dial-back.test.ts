@@ -1,7 +1,7 @@
 /** How long a node waits to find a process that has dialled it at one of the hosts. */
 import { expect, test } from "bun:test";
 import { DialBack } from "#store/cluster/dial-back.ts";
-import { SimulatedClock } from "../../../sim/seeded.ts";
+import { SimulatedClock } from "../../../support/seeded.ts";
 
 test("a node that is starting waits longer for a slow host, and still refuses a stranger", async () => {
   const clock = new SimulatedClock();

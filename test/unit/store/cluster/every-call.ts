@@ -11,7 +11,7 @@ import type {
 } from "#store/storage/drive/drive.ts";
 import { usageOf } from "#store/storage/drive/usage.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
-import { put } from "../../../contract/changes.ts";
+import { put } from "../../drive-contract/changes.ts";
 
 type All = DriveCalls & DriveMaintenance;
 type ValueOf<F> = F extends (...args: never[]) => Promise<DriveOutcome<infer V>> ? V : never;

@@ -4,7 +4,7 @@ import { Semaphore } from "#base/core/semaphore.ts";
 import { ShardLinks } from "#store/cluster/flows/shard-links.ts";
 import type { LinkWrite, ShardLink } from "#store/storage/drive/shard-access.ts";
 import type { NativeLink, NativeLinks } from "#store/storage/files/native-link.ts";
-import { SimulatedClock, turns } from "../../../sim/seeded.ts";
+import { SimulatedClock, turns } from "../../../support/seeded.ts";
 
 export class FakeLink implements ShardLink {
   readonly memory = new Uint8Array(0);

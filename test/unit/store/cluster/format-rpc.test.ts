@@ -5,7 +5,7 @@ import { type DrivePosition, RemotePosition, serveFormatRpcs } from "#store/clus
 import { PeerHandlers } from "#store/cluster/peer-handlers.ts";
 import type { PeerNode } from "#store/cluster/peer-node.ts";
 import { type DriveFormat, type FormatReading, freshFormats } from "#store/storage/slot/format.ts";
-import { seededRng } from "../../../sim/seeded.ts";
+import { seededRng } from "../../../support/seeded.ts";
 
 const rng = seededRng(1);
 const [FORMAT] = freshFormats(rng.uuid(), 1, 4, () => rng.uuid()) as [DriveFormat];

@@ -7,7 +7,7 @@ import type { Connection, ConnectionEnd } from "#base/sys/connection.ts";
 import { FRAME, type Frame } from "#store/cluster/wire/frame.ts";
 import { FrameReader } from "#store/cluster/wire/frame-reader.ts";
 import { FrameWriter } from "#store/cluster/wire/frame-writer.ts";
-import { seededRng } from "../../../sim/seeded.ts";
+import { seededRng } from "../../../support/seeded.ts";
 
 const HEAD = { kind: FRAME.call, number: 7, drive: 3, place: 0 };
 

@@ -8,7 +8,7 @@ import { DriveError, type DriveOutcome, type DriveState } from "#store/storage/d
 import { stagePath } from "#store/storage/drive/paths.ts";
 import { LINK_MEMORY_BYTES } from "#store/storage/drive/shard-access.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
-import { turns } from "../../../sim/seeded.ts";
+import { turns } from "../../../support/seeded.ts";
 import { type FakeLink, FakePeer } from "./fake-links.ts";
 
 const MIB = 1024 * 1024;

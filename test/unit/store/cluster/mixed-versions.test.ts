@@ -18,8 +18,8 @@ import { FrameWriter } from "#store/cluster/wire/frame-writer.ts";
 import { count, record, since, text } from "#store/cluster/wire/shape.ts";
 import { voteOfError } from "#store/erasure/protocol/tally.ts";
 import { type Drive, DriveError, type DriveOutcome } from "#store/storage/drive/drive.ts";
-import { must, stillClock } from "../../../contract/drive-makers.ts";
-import { waitFor } from "../../../wait-for.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+import { must, stillClock } from "../../drive-contract/drive-makers.ts";
 import { MemoryConnection } from "./memory-connection.ts";
 import { peerOptions } from "./peer-options.ts";
 

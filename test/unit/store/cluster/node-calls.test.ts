@@ -10,9 +10,9 @@ import { GuardedDrive } from "#store/storage/drive/guarded-drive.ts";
 import { GroupSync } from "#store/storage/files/group-sync.ts";
 import { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
-import { put } from "../../../contract/changes.ts";
-import { must, simulatedDriveDisk, stillClock } from "../../../contract/drive-makers.ts";
-import { seededRng } from "../../../sim/seeded.ts";
+import { seededRng } from "../../../support/seeded.ts";
+import { put } from "../../drive-contract/changes.ts";
+import { must, simulatedDriveDisk, stillClock } from "../../drive-contract/drive-makers.ts";
 import { MemoryConnection } from "./memory-connection.ts";
 
 const KEY = { bucket: "bucket", path: "key" };

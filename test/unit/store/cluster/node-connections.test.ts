@@ -15,9 +15,9 @@ import { dialNode, NodeListener, type NodeListenerOptions } from "#store/cluster
 import { type ClusterKeys, clusterKey, FIRST_BYTE, proved } from "#store/cluster/proof.ts";
 import { RemoteNode } from "#store/cluster/remote-node.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
-import { must } from "../../../contract/drive-makers.ts";
-import { Relay } from "../../../security/relay.ts";
-import { waitFor } from "../../../wait-for.ts";
+import { Relay } from "../../../e2e/security/relay.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+import { must } from "../../drive-contract/drive-makers.ts";
 import { MemoryConnection } from "./memory-connection.ts";
 import { peerOptions } from "./peer-options.ts";
 

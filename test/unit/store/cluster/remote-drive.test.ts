@@ -16,8 +16,8 @@ import { FRAME } from "#store/cluster/wire/frame.ts";
 import { FrameWriter } from "#store/cluster/wire/frame-writer.ts";
 import { type Drive, DriveError, type DriveOutcome, whenBuffersFreed } from "#store/storage/drive/drive.ts";
 import { DRIVE_CALLS } from "#store/storage/drive/drive-calls.ts";
-import { must } from "../../../contract/drive-makers.ts";
-import { SimulatedClock } from "../../../sim/seeded.ts";
+import { SimulatedClock } from "../../../support/seeded.ts";
+import { must } from "../../drive-contract/drive-makers.ts";
 import { EVERY_CALL } from "./every-call.ts";
 import { MemoryConnection, type PairOptions } from "./memory-connection.ts";
 

@@ -15,7 +15,7 @@ import {
   type LocalAccess,
 } from "#store/storage/drive/drive.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
-import { SimulatedClock } from "../../../sim/seeded.ts";
+import { SimulatedClock } from "../../../support/seeded.ts";
 
 const KEY = { bucket: "b", path: "k" };
 const CHANGE: Change = { kind: "delete-version", versionId: "null" };

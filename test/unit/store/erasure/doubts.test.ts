@@ -10,7 +10,7 @@ import {
 import { applyChange } from "#store/storage/commit/commit-rules.ts";
 import type { Change, KeyState } from "#store/storage/drive/drive.ts";
 import { STAMP_KEY, stampEntry } from "#store/storage/xl-meta/version-stamp.ts";
-import { marker, put, remove } from "../../../contract/changes.ts";
+import { marker, put, remove } from "../../drive-contract/changes.ts";
 
 function state(stamp: bigint, prev: bigint | null): KeyState {
   return { meta: null, stamp, prev: prev === null ? null : { meta: null, stamp: prev }, promised: stamp };

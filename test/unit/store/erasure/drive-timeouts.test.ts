@@ -1,7 +1,7 @@
 /** How long reads wait for each drive: four drives, of which two may be missing, and a limit of 100 ms. */
 import { expect, test } from "bun:test";
 import { DriveTimeouts } from "#store/erasure/set/drive-timeouts.ts";
-import { SimulatedClock } from "../../../sim/seeded.ts";
+import { SimulatedClock } from "../../../support/seeded.ts";
 
 const LIMIT_MS = 100;
 /** A call times out after its limit, at most a quarter later. */

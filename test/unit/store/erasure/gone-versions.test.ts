@@ -6,7 +6,7 @@ import { goneVersions } from "#store/erasure/repair/gone-versions.ts";
 import { applyChange } from "#store/storage/commit/commit-rules.ts";
 import type { KeyState } from "#store/storage/drive/drive.ts";
 import { readMeta } from "#store/storage/xl-meta/xl-meta.ts";
-import { put } from "../../../contract/changes.ts";
+import { put } from "../../drive-contract/changes.ts";
 
 const OLD = "11111111-1111-4111-8111-111111111111";
 const NEW = "22222222-2222-4222-8222-222222222222";

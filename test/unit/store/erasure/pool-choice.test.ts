@@ -5,9 +5,9 @@ import { bad } from "#base/core/fan-out.ts";
 import { realClock } from "#base/sys/clock.ts";
 import { PoolChooser } from "#store/erasure/pools/pool-choice.ts";
 import { DriveError } from "#store/storage/drive/drive.ts";
-import { seededRng } from "../../../sim/seeded.ts";
 import { SimulatedDisk } from "../../../sim/simulated-disk.ts";
 import { mounts, simulatedStore } from "../../../sim/simulated-store.ts";
+import { seededRng } from "../../../support/seeded.ts";
 
 test("offline drives are a lost quorum, not a full store, and are used as soon as they are back", async () => {
   const codec = loadCodec();

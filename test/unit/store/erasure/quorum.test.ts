@@ -6,7 +6,7 @@ import { majorityOf, versionQuorum, writeQuorum } from "#store/erasure/set/quoru
 import { applyChange } from "#store/storage/commit/commit-rules.ts";
 import { DriveError, type DriveErrorCode, PRECOMMITTED, UNKNOWN_BASIS } from "#store/storage/drive/drive.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
-import { put } from "../../../contract/changes.ts";
+import { put } from "../../drive-contract/changes.ts";
 
 describe("quorums", () => {
   test.each([

@@ -9,7 +9,7 @@ import { pickVersion } from "#store/erasure/read/pick-version.ts";
 import { applyChange } from "#store/storage/commit/commit-rules.ts";
 import type { KeyState } from "#store/storage/drive/drive.ts";
 import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
-import { put, tagsOf } from "../../../contract/changes.ts";
+import { put, tagsOf } from "../../drive-contract/changes.ts";
 
 const KEY = { bucket: "bucket", path: "k" };
 const OLD = applyChange(null, put(10n, "old"))?.meta ?? null;

@@ -1,7 +1,7 @@
 /** Stamps of operations: above what was seen, and never twice, whatever the clock does. */
 import { expect, test } from "bun:test";
 import { Stamps } from "#store/erasure/set/stamps.ts";
-import { SimulatedClock, seededRng } from "../../../sim/seeded.ts";
+import { SimulatedClock, seededRng } from "../../../support/seeded.ts";
 
 const NOW_MS = 1_700_000_000_000;
 const NOW_NS = BigInt(NOW_MS) * 1_000_000n;

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { createLog } from "#base/observe/log.ts";
 import type { DamageReport } from "#store/erasure/set/damage.ts";
 import { HealQueue } from "#store/heal/heal-queue.ts";
-import { SimulatedClock } from "../../../sim/seeded.ts";
+import { SimulatedClock } from "../../../support/seeded.ts";
 
 const REST_MS = 30_000;
 

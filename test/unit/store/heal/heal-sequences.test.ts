@@ -5,7 +5,7 @@ import { processLocks } from "#base/core/process-locks.ts";
 import { createLog } from "#base/observe/log.ts";
 import { HealSequences, type SequenceStatus } from "#store/heal/heal-sequences.ts";
 import { NodeClock, SimulatedTime } from "../../../sim/cluster/simulated-time.ts";
-import { seededRng } from "../../../sim/seeded.ts";
+import { seededRng } from "../../../support/seeded.ts";
 
 test("a heal pauses until its items are fetched, and is dropped when nobody polls", async () => {
   const time = new SimulatedTime();

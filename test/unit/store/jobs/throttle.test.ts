@@ -1,7 +1,7 @@
 /** The budget of background work: paced, cut to a tenth under client load, and paused while the event loop lags. */
 import { expect, test } from "bun:test";
 import { Throttle } from "#store/jobs/throttle.ts";
-import { SimulatedClock } from "../../../sim/seeded.ts";
+import { SimulatedClock } from "../../../support/seeded.ts";
 
 function throttled() {
   const clock = new SimulatedClock();

@@ -19,8 +19,8 @@ import {
   terms,
   write,
 } from "../../../sim/one-drive.ts";
-import { SimulatedClock, timed } from "../../../sim/seeded.ts";
 import type { SimulatedDisk } from "../../../sim/simulated-disk.ts";
+import { SimulatedClock, timed } from "../../../support/seeded.ts";
 
 const SIZE = { segmentBytes: 4096, totalBytes: 4 * 4096 };
 /** Sixteen fill more than half of a segment, but too little to delay appends. */

@@ -23,8 +23,8 @@ import {
   terms,
   write,
 } from "../../../sim/one-drive.ts";
-import { SimulatedClock, timed, turns } from "../../../sim/seeded.ts";
 import type { SimulatedDisk } from "../../../sim/simulated-disk.ts";
+import { SimulatedClock, timed, turns } from "../../../support/seeded.ts";
 
 /** `seed`: the order in which tasks that run at once take their steps. */
 async function opened(options: Parameters<typeof openDrive>[1] = {}, seed = 1) {

@@ -10,7 +10,7 @@ import {
 import { stateShown } from "#store/storage/commit/key-reads.ts";
 import type { Change, KeyState } from "#store/storage/drive/drive.ts";
 import type { Memory } from "#store/storage/drive/key-memory.ts";
-import { put, remove, tagsOf, terms } from "../../../contract/changes.ts";
+import { put, remove, tagsOf, terms } from "../../drive-contract/changes.ts";
 
 const OLD = applyChange(null, put(10n, "old"))?.meta ?? null;
 const NEW = applyChange(null, put(20n, "new"))?.meta ?? null;

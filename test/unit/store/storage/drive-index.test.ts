@@ -14,8 +14,8 @@ import { step } from "#base/sys/disk.ts";
 import { SqliteTables } from "#base/sys/sqlite-tables.ts";
 import { DriveIndex } from "#store/storage/index/drive-index.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
-import { seededRng } from "../../../sim/seeded.ts";
 import { SimulatedDisk } from "../../../sim/simulated-disk.ts";
+import { seededRng } from "../../../support/seeded.ts";
 import { metaOf, pathOf } from "./index-model.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "sherd-drive-index-"));

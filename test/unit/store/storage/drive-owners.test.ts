@@ -15,7 +15,7 @@ import { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { detachLog } from "#store/storage/repair/detach-log.ts";
 import { DriveOwners, type OwnerIdentity } from "#store/storage/slot/drive-owners.ts";
 import { keyOf, must, put, ROOT, SMALL_LOG, simulatedDisk, tagAt, terms, write } from "../../../sim/one-drive.ts";
-import { SimulatedClock, seededRng, timed } from "../../../sim/seeded.ts";
+import { SimulatedClock, seededRng, timed } from "../../../support/seeded.ts";
 
 const codec = loadCodec();
 let seeds = 100;

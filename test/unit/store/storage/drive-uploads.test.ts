@@ -11,7 +11,7 @@ import type { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { readParts } from "#store/storage/local/upload-parts.ts";
 import { decodePartMeta, encodePartMeta } from "#store/storage/xl-meta/part-meta.ts";
 import { must, openDrive, put, ROOT, simulatedDisk, terms } from "../../../sim/one-drive.ts";
-import { SimulatedClock, timed } from "../../../sim/seeded.ts";
+import { SimulatedClock, timed } from "../../../support/seeded.ts";
 
 const UPLOAD = "multipart/parent/upload";
 const DATA_DIR = "00000000-0000-4000-8000-0000000000aa";

@@ -10,9 +10,9 @@ import { type Drive, DriveError } from "#store/storage/drive/drive.ts";
 import { DriveListing, pagesOnDrive } from "#store/storage/drive/name-pages.ts";
 import { DriveFiles } from "#store/storage/files/drive-files.ts";
 import { FolderPages } from "#store/storage/local/folder-pages.ts";
-import { must, native, stillClock } from "../../../contract/drive-makers.ts";
-import { seededRng } from "../../../sim/seeded.ts";
-import { waitFor } from "../../../wait-for.ts";
+import { seededRng } from "../../../support/seeded.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+import { must, native, stillClock } from "../../drive-contract/drive-makers.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-folder-pages-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));

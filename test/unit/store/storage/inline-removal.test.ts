@@ -4,8 +4,8 @@ import type { Change, CommitTerms, PutChange } from "#store/storage/drive/drive.
 import { PutTemplate } from "#store/storage/drive/put-template.ts";
 import { INLINE_DATA_KEY } from "#store/storage/xl-meta/xl-meta-header.ts";
 import { decodeVersion, type ObjectVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
-import { put } from "../../../contract/changes.ts";
-import { must, openSimulated, simulatedDriveDisk } from "../../../contract/drive-makers.ts";
+import { put } from "../../drive-contract/changes.ts";
+import { must, openSimulated, simulatedDriveDisk } from "../../drive-contract/drive-makers.ts";
 
 const KEY = { bucket: "bucket", path: "key" };
 const OTHER_ID = "0b6b0e6e-2f0c-4d5e-9a51-3c1f1b0f7a11";

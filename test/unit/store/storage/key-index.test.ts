@@ -14,9 +14,9 @@ import { KeyIndex } from "#store/storage/index/key-index.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
 import { STATUS_KEY } from "#store/storage/xl-meta/replication-status.ts";
 import { readMeta, XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
-import { put } from "../../../contract/changes.ts";
 import { MemoryTables } from "../../../sim/memory-tables.ts";
-import { seededRng } from "../../../sim/seeded.ts";
+import { seededRng } from "../../../support/seeded.ts";
+import { put } from "../../drive-contract/changes.ts";
 import { type ModelKey, metaOf, naiveListing, pathOf, randomKey } from "./index-model.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "sherd-index-"));

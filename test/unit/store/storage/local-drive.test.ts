@@ -1,11 +1,11 @@
-/** LocalDrive's own files. test/contract has the tests for every kind of drive. */
+/** LocalDrive's own files. test/unit/drive-contract has the tests for every kind of drive. */
 import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
-import { KEY, put, remove, settled, tags } from "../../../contract/changes.ts";
-import { must, native, openLocal } from "../../../contract/drive-makers.ts";
+import { KEY, put, remove, settled, tags } from "../../drive-contract/changes.ts";
+import { must, native, openLocal } from "../../drive-contract/drive-makers.ts";
 
 async function withDrive(body: (root: string) => Promise<void>): Promise<void> {
   const base = mkdtempSync(join(tmpdir(), "sherd-local-"));

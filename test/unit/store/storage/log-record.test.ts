@@ -14,8 +14,8 @@ import {
   recordBytesMax,
   sealRecords,
 } from "#store/storage/log/log-record.ts";
-import { seededRng } from "../../../sim/seeded.ts";
 import { soundRecords } from "../../../sim/sound-records.ts";
+import { seededRng } from "../../../support/seeded.ts";
 
 const native = new NativePool(loadCodec(), { threads: 1, threadsMax: 4 });
 const SALT = 0xc0ff_ee42;

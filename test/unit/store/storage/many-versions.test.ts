@@ -8,7 +8,7 @@ import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { InlineSection, writeContainer } from "#store/storage/xl-meta/xl-meta-container.ts";
 import { headerOf } from "#store/storage/xl-meta/xl-meta-header.ts";
 import { type AnyVersion, encodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
-import { seededRng } from "../../../sim/seeded.ts";
+import { seededRng } from "../../../support/seeded.ts";
 
 const rng = seededRng(1);
 const IDS = [...Array.from({ length: 400 }, () => rng.uuid()), "null", "00000000-0000-4000-8000-000000000001"];

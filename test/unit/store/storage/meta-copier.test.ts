@@ -8,9 +8,9 @@ import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import { GroupSync } from "#store/storage/files/group-sync.ts";
 import { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { MetaCopier } from "#store/storage/local/meta-copier.ts";
-import { put } from "../../../contract/changes.ts";
-import { must, simulatedDriveDisk, stillClock } from "../../../contract/drive-makers.ts";
-import { SimulatedClock, seededRng } from "../../../sim/seeded.ts";
+import { SimulatedClock, seededRng } from "../../../support/seeded.ts";
+import { put } from "../../drive-contract/changes.ts";
+import { must, simulatedDriveDisk, stillClock } from "../../drive-contract/drive-makers.ts";
 
 const KEY = { bucket: "bucket", path: "key" };
 const READS = [Op.pread, Op.readFile];

@@ -5,8 +5,8 @@ import type { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { type RepairReport, repairLog } from "#store/storage/repair/repair-log.ts";
 import { repairText } from "#store/storage/repair/repair-text.ts";
 import { erase, must, openDrive, ROOT, SMALL_LOG, simulatedDisk, tagAt, write } from "../../../sim/one-drive.ts";
-import { SimulatedClock, seededRng } from "../../../sim/seeded.ts";
 import type { SimulatedDisk } from "../../../sim/simulated-disk.ts";
+import { SimulatedClock, seededRng } from "../../../support/seeded.ts";
 
 const MS = 1_000_000n;
 const START_NS = 1_700_000_000_000n * MS;

@@ -7,8 +7,8 @@ import { crc32c, paddedLength } from "#store/storage/log/log-record.ts";
 import { repairLog } from "#store/storage/repair/repair-log.ts";
 import { type OpenedSlot, openPool } from "#store/storage/slot/open-pool.ts";
 import { LOG_FOLDER, must, ROOT, SMALL_LOG, simulatedDisk, tagAt, write } from "../../../sim/one-drive.ts";
-import { SimulatedClock, seededRng } from "../../../sim/seeded.ts";
 import type { SimulatedDisk } from "../../../sim/simulated-disk.ts";
+import { SimulatedClock, seededRng } from "../../../support/seeded.ts";
 
 const SEGMENT = `${LOG_FOLDER}/segment-0`;
 const CHECKPOINT = `${LOG_FOLDER}/checkpoint`;

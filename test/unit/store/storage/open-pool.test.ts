@@ -16,9 +16,9 @@ import { nestedPaths } from "#store/storage/slot/nested-drives.ts";
 import { type OpenedPool, openPool, StartError } from "#store/storage/slot/open-pool.ts";
 import { type OtherNodes, tmpFormat } from "#store/storage/slot/use-drive.ts";
 import { keyOf, must, put, terms } from "../../../sim/one-drive.ts";
-import { SimulatedClock, seededRng, timed } from "../../../sim/seeded.ts";
 import { SimulatedDisk } from "../../../sim/simulated-disk.ts";
 import { mounts } from "../../../sim/simulated-store.ts";
+import { SimulatedClock, seededRng, timed } from "../../../support/seeded.ts";
 
 const codec = loadCodec();
 const DRIVES = mounts(4);

@@ -8,7 +8,7 @@ import { RowCache } from "#store/storage/index/row-cache.ts";
 import { versionsIn, XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { INLINE_DATA_KEY } from "#store/storage/xl-meta/xl-meta-header.ts";
 import type { ObjectVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
-import { seededRng } from "../../../sim/seeded.ts";
+import { seededRng } from "../../../support/seeded.ts";
 
 const PUTS = 100;
 

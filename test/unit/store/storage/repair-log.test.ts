@@ -19,8 +19,8 @@ import {
   terms,
   write,
 } from "../../../sim/one-drive.ts";
-import { SimulatedClock, seededRng } from "../../../sim/seeded.ts";
 import type { SimulatedDisk } from "../../../sim/simulated-disk.ts";
+import { SimulatedClock, seededRng } from "../../../support/seeded.ts";
 
 const SEGMENT = `${LOG_FOLDER}/segment-0`;
 const KEYS = ["k1", "k2", "k3", "k4", "k5"];

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { StallDetector } from "#store/storage/drive/stall-detector.ts";
-import { SimulatedClock } from "../../../sim/seeded.ts";
+import { SimulatedClock } from "../../../support/seeded.ts";
 
 test("a drive is stalled while none of its pending writes completes, and stays slow for a moment after", async () => {
   const clock = new SimulatedClock();

@@ -30,9 +30,9 @@ import {
   sealRecords,
   TYPE,
 } from "#store/storage/log/log-record.ts";
-import { MemoryDocuments } from "../../../memory-documents.ts";
 import { ROOT, simulatedDisk } from "../../../sim/one-drive.ts";
-import { declaredTypes } from "../../../tidy/document-types.ts";
+import { MemoryDocuments } from "../../../support/memory-documents.ts";
+import { declaredTypes } from "../../tidy/document-types.ts";
 
 const REPOSITORY = resolve(import.meta.dir, "../../../..");
 const ADVICE =

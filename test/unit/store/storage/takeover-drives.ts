@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { decodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
-import { fixturePath } from "../../../fixtures.ts";
+import { fixturePath } from "../../../support/fixtures.ts";
 
 export interface DriveFile {
   /** From the drive's folder on: `d1/bucket/key/xl.meta`. */

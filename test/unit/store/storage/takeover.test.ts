@@ -5,7 +5,7 @@ import { decodePartMeta, encodePartMeta } from "#store/storage/xl-meta/part-meta
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { compareHeaders, headerOf, type XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
 import { decodeVersion, encodeVersion, isReadable } from "#store/storage/xl-meta/xl-meta-version.ts";
-import { takeoverSets } from "../../../fixtures.ts";
+import { takeoverSets } from "../../../support/fixtures.ts";
 import { type DriveFile, takeoverFiles } from "./takeover-drives.ts";
 
 /** Files that the makers of the set damaged on purpose. */

@@ -3,7 +3,7 @@
 import { test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { inflateRawSync } from "node:zlib";
-import { fixturePath, hasFixture } from "../../../fixtures.ts";
+import { fixturePath, hasFixture } from "../../../support/fixtures.ts";
 
 /** The samples come from other projects and are not in this repository (test/fixtures/README.md). */
 export const hasSamples = hasFixture("xlmeta/expected.json");

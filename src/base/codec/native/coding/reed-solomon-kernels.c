@@ -5,7 +5,7 @@
  *      looked up in a table and added;
  *    - affine (GFNI): multiplication by a constant is an 8x8 bit matrix, for which the CPU has an instruction.
  *
- * test/codec-native/coding-test.c compares every isa with the portable one. */
+ * test/unit/native/coding-test.c compares every isa with the portable one. */
 #include "reed-solomon-kernels.h"
 
 #include "../cpu.h"

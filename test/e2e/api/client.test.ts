@@ -1,0 +1,503 @@
+/** `sherd client` in the test's process: against a real server, and against one that misbehaves. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { COMMAND_TABLE } from "#app/client/command-table.ts";
+import { runMc } from "#app/client/run.ts";
+import { realClock } from "#base/sys/clock.ts";
+import { realRng } from "#base/sys/rng.ts";
+import { Interrupted, type Shell } from "#base/sys/shell.ts";
+import { startLdapServer } from "../../support/ldap-server.ts";
+import { PROGRAM } from "../../support/program.ts";
+import { KEYS, type S3Server, startServer } from "../../support/server.ts";
+
+const home = mkdtempSync(join(tmpdir(), "sherd-client-"));
+let server: S3Server;
+let respond: (request: Request, url: URL) => Response | Promise<Response>;
+const fake = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: (request) => respond(request, new URL(request.url)) });
+
+beforeAll(async () => {
+  server = await startServer({ MINIO_REGION: "eu-west-1" });
+});
+afterAll(async () => {
+  await fake.stop(true);
+  await server.stop();
+  rmSync(home, { recursive: true });
+});
+
+function environment(): Record<string, string> {
+  return {
+    MC_HOST_s: `http://${KEYS.user}:${KEYS.secret}@127.0.0.1:${server.port}`,
+    MC_HOST_anyone: `http://127.0.0.1:${server.port}`,
+    MC_HOST_fake: `http://key:fake-secret@127.0.0.1:${fake.port}`,
+  };
+}
+
+/** `~` stands for the test's folder. Retries do not wait. */
+async function mc(line: string, changes: Partial<Shell> & { readonly stdin?: string } = {}) {
+  let out = "";
+  let error = "";
+  const code = await runMc("mc", line.replaceAll("~", home).split(" "), {
+    env: environment(),
+    homeFolder: () => home,
+    clock: { ...realClock(), sleep: () => Promise.resolve() },
+    rng: realRng(),
+    columns: null,
+    ask: null,
+    input: () => new Blob([changes.stdin ?? ""]).stream(),
+    write: async (data) => {
+      out += Buffer.from(data).toString();
+    },
+    writeError: (text) => {
+      error += text;
+    },
+    signal: new AbortController().signal,
+    ...changes,
+  });
+  return { code, out, error };
+}
+
+async function ok(line: string, stdin = ""): Promise<string> {
+  const { code, out, error } = await mc(line, { stdin });
+  expect({ line, code, error }).toEqual({ line, code: 0, error: "" });
+  return out;
+}
+
+async function refused(line: string, reason: string, stdin = ""): Promise<void> {
+  expect(await mc(line, { stdin })).toMatchObject({ code: 1, error: expect.stringContaining(reason) });
+}
+
+async function keysIn(target: string): Promise<string[]> {
+  const lines = (await ok(`ls -r --json ${target}`)).match(/.+/g) ?? [];
+  return lines.map((line) => (JSON.parse(line) as { key: string }).key);
+}
+
+function write(files: Readonly<Record<string, string | Uint8Array>>): void {
+  for (const [path, content] of Object.entries(files)) {
+    mkdirSync(dirname(join(home, path)), { recursive: true });
+    writeFileSync(join(home, path), content);
+  }
+}
+
+const read = (path: string): string => readFileSync(join(home, path), "utf8");
+
+function page(keys: readonly string[], rest = ""): Response {
+  const contents = keys.map(
+    (key) => `<Contents><Key>${key}</Key><Size>1</Size><LastModified>2020-01-01</LastModified></Contents>`,
+  );
+  return new Response(`<ListBucketResult>${contents.join("")}${rest}</ListBucketResult>`);
+}
+
+test("what the table does not name is refused by name, and no secret is repeated", async () => {
+  await refused("admin heal s", '"admin heal"');
+  await refused("mirror --watch a s/b", "--watch");
+  await refused("mb", "usage: mb");
+  await refused("mb typo/bucket", 'no alias "typo"');
+  await refused("cp ~ typo/bucket", "alias");
+  await refused("rm -r --force --dangerous s//logs", "bucket is empty");
+  await refused("rm -r s/bucket", "--force");
+  await refused("rb --force s", "--dangerous");
+  await refused("cat s/bucket", "ALIAS/BUCKET/KEY");
+  await refused("pipe s/bucket", "ALIAS/BUCKET/KEY");
+
+  for (const line of ["alias set a http://h k -hidden", "alias set a http://k:hidden@h", "ls http://k:hidden@h/b"]) {
+    expect(await mc(line)).toMatchObject({ code: 1, error: expect.not.stringContaining("hidden") });
+  }
+  for (const name of COMMAND_TABLE.keys()) expect(await ok(`${name} --help`)).toContain(`Usage: mc ${name} `);
+});
+
+test("an alias for the console's port is refused with that reason", async () => {
+  respond = (_, { pathname }) =>
+    pathname === "/-/hello"
+      ? Response.json({ s3Scheme: "http", s3Port: 9000 })
+      : new Response("<!doctype html>", { headers: { "content-type": "text/html" } });
+  await refused(
+    `alias set a http://127.0.0.1:${fake.port} key fake-secret`,
+    "give the S3 address, http://127.0.0.1:9000",
+  );
+});
+
+test("a list of buckets is followed to its last page", async () => {
+  respond = (_, { searchParams }) => {
+    const isFirst = !searchParams.has("continuation-token");
+    const bucket = `<Bucket><Name>${isFirst ? "a" : "b"}</Name><CreationDate>2020-01-01</CreationDate></Bucket>`;
+    const token = isFirst ? "<ContinuationToken>next</ContinuationToken>" : "";
+    return new Response(`<ListAllMyBucketsResult><Buckets>${bucket}</Buckets>${token}</ListAllMyBucketsResult>`);
+  };
+  expect(await ok("ls fake")).toMatch(/ a\/\n.* b\/\n$/);
+});
+
+test("an alias is tried, and saved privately beside what mc has saved", async () => {
+  write({ ".mc/config.json": '{"version":"10","new":1,"aliases":{"a":{"url":"http://a","license":"x"}}}' });
+  const url = `http://127.0.0.1:${server.port}`;
+  await refused(`alias set a ${url} ${KEYS.user} wrong-secret`, "the secret key is wrong");
+  await ok(`config host add a ${url}`, `${KEYS.user}\n${KEYS.secret}\n`);
+
+  expect(JSON.parse(read(".mc/config.json"))).toMatchObject({ new: 1, aliases: { a: { url, license: "x" } } });
+  expect(statSync(join(home, ".mc/config.json")).mode & 0o777).toBe(0o600);
+  await ok("ls a");
+});
+
+test("a server that does not listen yet gets at least the five seconds of mc", async () => {
+  let waitedMs = 0;
+  const sleep = async (ms: number): Promise<void> => {
+    waitedMs += ms;
+  };
+
+  await mc("mb late/bucket", { env: { MC_HOST_late: "http://127.0.0.1:1" }, clock: { ...realClock(), sleep } });
+  expect(waitedMs).toBeGreaterThan(5000);
+});
+
+test("`ready local` needs no alias, and finds the port of the server", async () => {
+  const { code, out } = await mc("ready local", { env: { MINIO_ADDRESS: `:${server.port}` } });
+  expect({ code, out }).toEqual({ code: 0, out: "The cluster 'local' is ready\n" });
+});
+
+test("files with odd names and large ones go there and back", async () => {
+  const large = realRng().fill(new Uint8Array(9 * 1024 * 1024));
+  write({ "up/a b+%2F ü.html": "odd", "up/sub/large": large, "up/sub.txt": "", "upper/other": "" });
+  await ok("mb s/trip");
+  await ok("cp -r ~/up s/trip");
+  await ok("cp -r s/trip/up/ s/trip/again");
+  await ok("cp -r s/trip/again/ ~/down");
+
+  expect(await keysIn("s/trip/again")).toEqual(["a b+%2F ü.html", "sub.txt", "sub/large"]);
+  expect(read("down/a b+%2F ü.html")).toBe("odd");
+  expect(readFileSync(join(home, "down/sub/large")).equals(large)).toBe(true);
+  expect(await ok("stat s/trip/up/sub.txt")).toContain("Content-Type: text/plain");
+  await refused("cp -r s/trip s/trip/inner", "inside");
+
+  let nowMs = 0;
+  const clock = { ...realClock(), elapsedMs: () => (nowMs += 1000) };
+  expect((await mc("cp s/trip/up/sub/large ~/bar", { columns: 80, clock })).error).toContain("#] 9.0 MiB of 9.0 MiB");
+});
+
+test("a key never leaves the target folder", async () => {
+  await ok("mb s/escape");
+  for (const key of ["in/../out", "in/fine"]) await ok(`pipe s/escape/${key}`, "x");
+
+  await refused("cp -r s/escape/in/ ~/jail/cell", "cannot be the name of a file");
+  await refused("mirror s/escape/in ~/jail/cell", "cannot be the name of a file");
+  expect(readdirSync(join(home, "jail"), { recursive: true }).sort()).toEqual(["cell", "cell/fine"]);
+});
+
+test("rm takes a name for an object or a folder, never for the beginning of others", async () => {
+  await ok("mb --with-versioning s/removal");
+  for (const key of ["logs/a", "logs-old/a", "logs.txt"]) await ok(`pipe s/removal/${key}`);
+
+  await ok("rm -r --force --older-than 1d s/removal");
+  await ok("rm -r --force --dry-run s/removal");
+  await ok("rm -r --force s/removal/logs");
+  await refused("rm -r --force s/removal/logs", "only begin with it");
+  expect(await keysIn("s/removal")).toEqual(["logs-old/a", "logs.txt"]);
+  expect(await keysIn("--versions s/removal/logs/")).toEqual(["a", "a"]);
+
+  await refused("rb s/removal", "BucketNotEmpty");
+  await ok("rb --force s/removal");
+});
+
+test("mirror replaces and removes only when it is told to", async () => {
+  write({ "site/a": "1", "site/b": "1", "site/keep.tmp": "1" });
+  await ok("mb s/site");
+  await ok("mirror ~/site s/site");
+
+  write({ "site/a": "22" });
+  for (const name of ["b", "keep.tmp"]) rmSync(join(home, "site", name));
+  expect(await mc("mirror ~/site s/site")).toMatchObject({ out: "", error: expect.stringContaining("--overwrite") });
+  await ok("mirror --overwrite --remove --dry-run ~/site s/site");
+  expect(await ok("cat s/site/a s/site/b")).toBe("11");
+
+  await ok("mirror --overwrite --remove --exclude *.tmp ~/site s/site");
+  await refused("mirror --remove s/site/typo ~/site", "not a folder");
+  expect(await keysIn("s/site")).toEqual(["a", "keep.tmp"]);
+  expect(await ok("cat s/site/a")).toBe("22");
+});
+
+test("a file that cannot be read stops no other, and is not taken for absent", async () => {
+  write({ "holes/a": "1", "holes/z": "1" });
+  symlinkSync(join(home, "unmounted"), join(home, "holes/link"));
+  await ok("mb s/holes");
+  await ok("pipe s/holes/mirror/link/backup");
+
+  const warned = { code: 0, error: expect.stringContaining("leads nowhere") };
+  expect(await mc("cp -r ~/holes/ s/holes/cp")).toMatchObject(warned);
+  await refused("mirror --remove ~/holes s/holes/mirror", "nothing was removed");
+  await refused("mirror --remove --exclude link ~/holes s/holes/mirror", "nothing was removed");
+  await ok("mirror --remove --exclude link/* ~/holes s/holes/mirror");
+  expect(await keysIn("s/holes")).toEqual(["cp/a", "cp/z", "mirror/a", "mirror/link/backup", "mirror/z"]);
+
+  writeFileSync(Buffer.from(join(home, "holes/not-utf-8-\xff"), "latin1"), "1");
+  await refused("cp -r ~/holes/ s/holes/again", "not-utf-8");
+  expect(await keysIn("s/holes/again")).toEqual(["a", "z"]);
+});
+
+test("mirror removes no further file after a signal", async () => {
+  write({ "stopped/a": "1", "stopped/b": "1" });
+  respond = () => page([]);
+
+  const controller = new AbortController();
+  const interrupt = async (): Promise<void> => controller.abort(new Interrupted("SIGINT"));
+  const { code } = await mc("mirror --remove fake/bucket ~/stopped", { signal: controller.signal, write: interrupt });
+  expect({ code, left: readdirSync(join(home, "stopped")) }).toEqual({ code: 130, left: ["b"] });
+});
+
+test("anonymous changes one prefix, and keeps other statements", async () => {
+  const deny = { Effect: "Deny", Principal: "*", Action: "s3:GetObject", Resource: "arn:aws:s3:::open/pub/no" };
+  await ok("mb s/open");
+  for (const key of ["pub/yes", "pub/no", "other"]) await ok(`pipe s/open/${key}`, "x");
+  await ok("anonymous set-json - s/open", JSON.stringify({ Version: "2012-10-17", Statement: [deny] }));
+
+  await ok("policy download s/open/pub/");
+  expect(await ok("cat anyone/open/pub/yes")).toBe("x");
+  for (const key of ["pub/no", "other"]) await refused(`cat anyone/open/${key}`, "AccessDenied");
+
+  expect(await ok("anonymous set none s/open/pub/inner/")).toContain("is set to `download`");
+  await ok("anonymous set none s/open/pub/");
+  expect(JSON.parse(await ok("anonymous get-json s/open")).Statement).toMatchObject([{ Effect: "Deny" }]);
+});
+
+test("lifecycle rules survive export and import, and a mistyped filter is refused", async () => {
+  await ok("mb s/rules");
+  await ok("ilm add --id a --expiry-days 7 --prefix tmp/ --tags k=v+w s/rules");
+  await ok("ilm rule import s/rules", await ok("ilm rule export s/rules"));
+  await refused("ilm add --expiry-days 7 --tags = s/rules", "without a key");
+  await refused("ilm add --expiry-days 7 --size-lt 0 s/rules", "matches nothing");
+
+  const Tags = [{ Key: "k", Value: "v" }];
+  for (const filter of [{ Filtre: {} }, { Filter: "tmp/" }, { Tags }, { Filter: { Prefix: { Value: "tmp/" } } }]) {
+    const rule = { Status: "Enabled", Expiration: { Days: 1 }, ...filter };
+    await refused("ilm import s/rules", "of a lifecycle rule", JSON.stringify({ Rules: [rule] }));
+  }
+
+  const Filter = { And: { Prefix: "tmp/", Tags: [{ Key: "k", Value: "v+w" }] } };
+  const { Rules } = JSON.parse(await ok("ilm export s/rules"));
+  expect(Rules).toEqual([{ ID: "a", Status: "Enabled", Filter, Expiration: { Days: 7 } }]);
+});
+
+test("a user gets a policy and a key", async () => {
+  await ok("admin user add s anna anna-secret");
+  await ok("admin policy set s readonly user=anna");
+  await ok("admin policy attach s readonly --user anna");
+  await ok("admin user svcacct add s anna --access-key annas-key");
+
+  expect(await ok("admin user info s anna")).toContain("PolicyName: readonly");
+  expect(await ok("admin accesskey info s annas-key")).toContain("ParentUser: anna");
+});
+
+test("as mc, the program passes a proxy by on this machine, and ends quietly when its reader has gone", async () => {
+  await ok("mb s/long");
+  await ok("pipe s/long/key", "x".repeat(1024 * 1024));
+
+  const script = 'set -o pipefail; (exec -a mc "$@" cat s/long/key) | head -c 1';
+  const env = { ...environment(), HOME: home, PATH: "/usr/bin:/bin", HTTP_PROXY: "http://127.0.0.1:1" };
+  const shell = Bun.spawn(["bash", "-c", script, "-", ...PROGRAM], { env, stderr: "pipe" });
+  expect({ error: await shell.stderr.text(), code: await shell.exited }).toEqual({ error: "", code: 141 });
+});
+
+describe("with a server that misbehaves", () => {
+  const MORE = "<IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>";
+
+  test.each([
+    ["fails", () => new Response("", { status: 500 })],
+    ["breaks off", () => page(["y"], "<IsTruncated>true</IsTruncated>")],
+    ["is out of order", () => page(["a"])],
+  ])("mirror removes nothing if the listing %s", async (_, second) => {
+    write({ "kept/a": "1", "kept/m": "1", "kept/x": "1", "kept/y": "1" });
+    respond = (_request, url) => (url.searchParams.has("continuation-token") ? second() : page(["m", "x"], MORE));
+
+    expect((await mc("mirror --remove fake/bucket ~/kept")).code).toBe(1);
+    expect(readdirSync(join(home, "kept")).sort()).toEqual(["a", "m", "x", "y"]);
+  });
+
+  test("rm removes an object whose head needs the key of SSE-C, unless its age matters", async () => {
+    respond = ({ method }) => new Response(null, { status: method === "HEAD" ? 400 : 204 });
+
+    expect(await ok("rm fake/bucket/key")).toContain("Removed");
+    await refused("rm --older-than 1d fake/bucket/key", "400");
+  });
+
+  test("mirror neither removes nor replaces through a link in the target", async () => {
+    write({ "outside/file": "1", "outside/both": "1", "linked/extra": "1" });
+    symlinkSync(join(home, "outside"), join(home, "linked/link"));
+    respond = () => page(["link/both"]);
+
+    await ok("mirror --remove fake/bucket ~/linked");
+    expect([existsSync(join(home, "outside/file")), existsSync(join(home, "linked/extra"))]).toEqual([true, false]);
+    expect(read("outside/both")).toBe("1");
+  });
+
+  test.each([
+    [206, "abcdef"],
+    [412, "old"],
+  ])("a download that breaks and then gets %d leaves %s", async (status, content) => {
+    const listener = Bun.listen({
+      hostname: "127.0.0.1",
+      port: 0,
+      socket: {
+        data(socket, request) {
+          const head =
+            "HTTP/1.1 200 OK\r\nConnection: close\r\nLast-Modified: 2020-01-01\r\nETag: e\r\nContent-Length: 6\r\n\r\n";
+          const from = /range: bytes=(\d)-/i.exec(request.toString())?.[1];
+          const rest = "abcdef".slice(Number(from));
+          const resumed = `HTTP/1.1 ${status} X\r\nContent-Range: bytes ${from}-5/6\r\nContent-Length: ${rest.length}\r\n\r\n${rest}`;
+
+          if (request.toString().startsWith("HEAD")) socket.end(head);
+          else socket.end(from === undefined ? `${head}abc` : resumed);
+        },
+      },
+    });
+    write({ "broken/file": "old" });
+
+    await mc("cp raw/bucket/key ~/broken/file", { env: { MC_HOST_raw: `http://127.0.0.1:${listener.port}` } });
+    listener.stop(true);
+    expect([readdirSync(join(home, "broken")), read("broken/file")]).toEqual([["file"], content]);
+  });
+
+  test.each([
+    ["fails", 1],
+    ["is interrupted", 130],
+  ])("an upload that %s is removed", async (how, exitCode) => {
+    const controller = new AbortController();
+    const methods = new Set<string>();
+    respond = async (request, url) => {
+      await request.arrayBuffer();
+      methods.add(url.searchParams.has("uploads") ? "begin" : request.method);
+      if (request.method === "PUT" && how !== "fails") controller.abort(new Interrupted("SIGINT"));
+
+      const body = "<InitiateMultipartUploadResult><UploadId>u</UploadId></InitiateMultipartUploadResult>";
+      return new Response(body, { status: request.method === "PUT" ? 403 : 200 });
+    };
+    write({ parts: new Uint8Array(9 * 1024 * 1024) });
+
+    const { code } = await mc("cp ~/parts fake/bucket/", { signal: controller.signal });
+    expect({ code, methods: [...methods] }).toEqual({ code: exitCode, methods: ["begin", "PUT", "DELETE"] });
+  });
+});
+
+test("an object without a time is copied, and a filter by age fails for it", async () => {
+  respond = () => new Response("content");
+
+  expect((await mc("cp fake/bucket/ageless ~/ageless")).code).toBe(0);
+  expect(readFileSync(join(home, "ageless"), "utf8")).toBe("content");
+  expect((await mc("cp --older-than 1d fake/bucket/ageless ~/aged")).error).toContain("age");
+});
+
+test("no command prints a control character of a key", async () => {
+  const key = "a\u007f\u009b\u202eb";
+  await ok("mb s/controls");
+  await ok(`pipe s/controls/${key}`, "content");
+
+  const words = [...PROGRAM, "inspect", `s/controls/${key}`];
+  const env = { ...process.env, ...environment() };
+  const inspected = await new Response(Bun.spawn(words, { env, stderr: "inherit" }).stdout).text();
+  const listed = await ok("ls --json s/controls");
+
+  expect(JSON.parse(listed).key).toBe(key);
+  for (const output of [inspected, listed]) expect(output).toContain("a\\u007f\\u009b\\u202eb");
+});
+
+test("--rewind decides each key once, also across pages, and copies the version of that time", async () => {
+  const entry = (kind: string, key: string, id: string, year: number): string =>
+    `<${kind}><Key>${key}</Key><VersionId>${id}</VersionId><Size>1</Size><LastModified>${year}-01-01</LastModified></${kind}>`;
+  const first = [entry("Version", "a", "a3", 2023), entry("Version", "a", "a2", 2021)].join("");
+  const second = [
+    entry("Version", "a", "a1", 2020),
+    entry("DeleteMarker", "b", "b2", 2021),
+    entry("Version", "b", "b1", 2020),
+    entry("Version", "c", "c1", 2023),
+  ].join("");
+  const more = "<IsTruncated>true</IsTruncated><NextKeyMarker>a</NextKeyMarker>";
+
+  respond = (_, { searchParams }) => {
+    if (!searchParams.has("versions")) return new Response(searchParams.get("versionId"));
+    return new Response(
+      `<ListVersionsResult>${searchParams.has("key-marker") ? second : first + more}</ListVersionsResult>`,
+    );
+  };
+  await ok("cp -r --rewind 2022.06.01 fake/bucket ~/rewound");
+  expect([readdirSync(join(home, "rewound")), read("rewound/a")]).toEqual([["a"], "a2"]);
+
+  const tooEarly = await mc("cp -r --rewind 2001.01.01 fake/bucket ~/rewound");
+  expect(tooEarly).toMatchObject({ code: 1, error: expect.stringContaining("no objects at that time") });
+});
+
+test.each([
+  ["rm -r --force fake/bucket", { SHERD_DRY_RUN: "on" }, "SHERD_DRY_RUN is no setting"],
+  ["find fake/bucket --name [^a]*", {}, "--name knows only"],
+  ["find fake/bucket --regex ^[[:alpha:]]+$", {}, "--regex knows no classes"],
+  ["version info key:hidden@host/bucket", {}, "that is no alias"],
+])("%s with %j is refused, not misunderstood", async (line, variables, reason) => {
+  const { code, error } = await mc(line, { env: { ...environment(), ...variables } });
+  expect([code, error]).toEqual([1, expect.stringContaining(reason)]);
+});
+
+test("a job is not started again if the server may have started it", async () => {
+  let starts = 0;
+  respond = () => {
+    starts++;
+    return new Response("", { status: 504 });
+  };
+  await refused("batch start fake -", "may have been carried out", "expire: {}");
+  expect(starts).toBe(1);
+});
+
+test("a shared link is signed for the server's region, and an export keeps the earlier one", async () => {
+  await ok("mb s/shared");
+  await ok("pipe s/shared/a+b", "content");
+  const { share } = JSON.parse(await ok("share download --json s/shared/a+b")) as { share: string };
+  expect(await (await fetch(share)).text()).toBe("content");
+
+  write({ "exports/iam.zip": "earlier" });
+  await ok("admin cluster iam export s -o ~/exports/iam.zip");
+  const [latest = "", earlier = ""] = readdirSync(join(home, "exports")).sort();
+  expect([read(`exports/${latest}`).slice(0, 2), read(`exports/${earlier}`)]).toEqual(["PK", "earlier"]);
+  expect(statSync(join(home, "exports", latest)).mode & 0o777).toBe(0o600);
+});
+
+test("it sets what the console can and mc cannot", async () => {
+  await ok("mb s/blocked");
+  await ok("anonymous block s/blocked");
+  await refused("anonymous set download s/blocked", "403");
+  await ok("anonymous unblock s/blocked");
+  await ok("anonymous set download s/blocked");
+
+  await ok("ilm rule add --abort-upload-days 3 s/blocked");
+  expect(await ok("ilm rule ls s/blocked")).toContain('"DaysAfterInitiation":3');
+});
+
+test("a user of LDAP gets a policy and an access key", async () => {
+  const ldap = await startLdapServer([
+    { dn: "cn=lookup", password: "password", attributes: {} },
+    { dn: "uid=alice,ou=people", password: "password", attributes: { uid: ["alice"] } },
+  ]);
+  const other = await startServer({
+    MINIO_IDENTITY_LDAP_SERVER_ADDR: ldap.address,
+    MINIO_IDENTITY_LDAP_SERVER_INSECURE: "on",
+    MINIO_IDENTITY_LDAP_LOOKUP_BIND_DN: "cn=lookup",
+    MINIO_IDENTITY_LDAP_LOOKUP_BIND_PASSWORD: "password",
+    MINIO_IDENTITY_LDAP_USER_DN_SEARCH_BASE_DN: "ou=people",
+    MINIO_IDENTITY_LDAP_USER_DN_SEARCH_FILTER: "(uid=%s)",
+  });
+
+  try {
+    await ok(`alias set ldap http://127.0.0.1:${other.port} ${KEYS.user} ${KEYS.secret}`);
+    await ok("idp ldap policy attach ldap readwrite --user alice");
+    await ok("idp ldap accesskey create ldap alice --access-key alices-key");
+    await ok("idp ldap accesskey disable ldap alices-key");
+    for (const who of ["--all", "alice"])
+      expect(await ok(`idp ldap accesskey list ldap ${who}`)).toContain("alices-key");
+  } finally {
+    await Promise.all([other.stop(), ldap.stop()]);
+  }
+});

@@ -1,0 +1,231 @@
+/**
+ * A real server in surroundings that it must not trust: exFAT, a folder of root, read-only mounts, disks that are not
+ * mounted, a wrong clock, and drives that are full when another one is added. Needs root, exfat-fuse and libfaketime.
+ */
+
+import { afterAll, expect, test } from "bun:test";
+import { randomBytes } from "node:crypto";
+import { chmodSync, chownSync, cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { MountedDrive, mountRefusal } from "../../support/mounted-drive.ts";
+import { PROGRAM } from "../../support/program.ts";
+import { SECRET, ServerProcess, type StartOptions, USER } from "../../support/server-process.ts";
+import { waitFor } from "../../support/wait-for.ts";
+import { admin, logged, run } from "../resize/stores.ts";
+
+const MIB = 1024 * 1024;
+const DAY_MS = 86_400_000;
+const NOBODY = 65534;
+const FOUR = ["d1", "d2", "d3", "d4"];
+const LARGE = randomBytes(2 * MIB);
+const [FAKETIME] = new Bun.Glob("/usr/lib/*/faketime/libfaketimeMT.so.1").scanSync();
+
+const root = mkdtempSync(join(tmpdir(), "sherd-surroundings-"));
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+chmodSync(root, 0o755);
+
+const canMount = mountRefusal() === null;
+const hasExfat = canMount && existsSync("/dev/fuse") && ["mkfs.exfat", "mount.exfat-fuse"].every((p) => Bun.which(p));
+
+function newFolder(): string {
+  return mkdtempSync(join(root, "store-"));
+}
+
+function must(...words: string[]): string {
+  const { exitCode, stdout, stderr } = Bun.spawnSync(words);
+  if (exitCode !== 0) throw new Error(`${words.join(" ")}: ${stderr}`);
+  return stdout.toString().trim();
+}
+
+function mountDrives(cwd: string, names: readonly string[], sizeBytes = 64 * MIB): MountedDrive[] & Disposable {
+  const drives = names.map((name) => new MountedDrive(join(cwd, name), sizeBytes));
+  const unmount = (): void => {
+    for (const drive of drives) drive[Symbol.dispose]();
+  };
+  return Object.assign(drives, { [Symbol.dispose]: unmount });
+}
+
+/** What a server says that does not start. */
+async function refusalOf(options: StartOptions): Promise<string> {
+  await using server = ServerProcess.spawn(options);
+  expect(await server.until(({ event }) => event === "listening")).toBeNull();
+  expect(await server.exited()).toBe(1);
+  return server.lines.join("\n") + server.errorText.value;
+}
+
+async function summaryOf({ client }: ServerProcess): Promise<{ state: string; text: string }> {
+  const { text } = await admin(client, "GET", "sherd/summary");
+  return { state: JSON.parse(text).state, text };
+}
+
+async function fillAndEnd(options: StartOptions, end: "stop" | "kill"): Promise<void> {
+  await using server = await ServerProcess.start(options);
+  await server.client.put("/bucket", "");
+  expect((await server.client.put("/bucket/small", "small")).status).toBe(200);
+  expect((await server.client.put("/bucket/large", LARGE)).status).toBe(200);
+  await server[end]();
+}
+
+async function expectFilled({ client }: ServerProcess): Promise<void> {
+  expect((await client.get("/bucket/small")).text).toBe("small");
+  expect((await client.get("/bucket/large")).bytes.equals(LARGE)).toBe(true);
+  expect((await client.get("/bucket", "list-type=2")).text.match(/(?<=<Key>)[^<]*/g)).toEqual(["large", "small"]);
+}
+
+test.skipIf(!hasExfat)("exFAT is refused, but a copy on it can be read (needs mounts, exfat-fuse)", async () => {
+  const cwd = newFolder();
+  using cleanUp = new DisposableStack();
+  must("truncate", "-s", "256M", `${cwd}/image`);
+  must("mkfs.exfat", `${cwd}/image`);
+  const device = must("losetup", "--find", "--show", `${cwd}/image`);
+  cleanUp.defer(() => must("losetup", "--detach", device));
+  mkdirSync(`${cwd}/stick`);
+  must("mount.exfat-fuse", device, `${cwd}/stick`);
+  cleanUp.defer(() => must("umount", "-l", `${cwd}/stick`));
+
+  for (const _ of ["first", "again"]) {
+    expect(await refusalOf({ cwd, endpoints: ["stick/new"] })).toContain("ignores the case of names");
+  }
+
+  await fillAndEnd({ cwd, endpoints: ["data"] }, "stop");
+  must("cp", "-r", `${cwd}/data`, `${cwd}/stick/copy`);
+  expect(await refusalOf({ cwd, endpoints: ["stick/copy"] })).toContain("ignores the case of names");
+  await using server = await ServerProcess.start({ cwd, endpoints: ["stick/copy"], flags: ["--read-only"] });
+  await expectFilled(server);
+});
+
+test.skipIf(!canMount)("a folder of root keeps its key in the log, and stops no other (needs mounts)", async () => {
+  const cwd = newFolder();
+  chownSync(cwd, NOBODY, NOBODY);
+  // The user may read everything, because the sources may be in the home of root.
+  const rights = ["--clear-groups", "--inh-caps=+dac_read_search", "--ambient-caps=+dac_read_search"];
+  const through = ["setpriv", `--reuid=${NOBODY}`, `--regid=${NOBODY}`, ...rights];
+  const options = { cwd, endpoints: ["data"], through, env: { HOME: cwd } };
+  await fillAndEnd(options, "stop");
+  mkdirSync(`${cwd}/data/bucket/restored`);
+
+  await using first = await ServerProcess.start(options);
+  expect((await first.client.put("/bucket/restored/key", "stuck")).status).toBe(200);
+  await admin(first.client, "POST", "sherd/flush");
+  for (let i = 0; i < 300; i++)
+    expect((await first.client.put(`/bucket/${i}`, LARGE.subarray(0, 99_999))).status).toBe(200);
+  await first.kill();
+
+  await using second = await ServerProcess.start(options);
+  await admin(second.client, "POST", "sherd/flush");
+  expect((await second.client.get("/bucket/restored/key")).text).toBe("stuck");
+  expect(await summaryOf(second)).toEqual({ state: "degraded", text: expect.stringMatching(/restored\/key.*EACCES/) });
+
+  chownSync(`${cwd}/data/bucket/restored`, NOBODY, NOBODY);
+  await admin(second.client, "POST", "sherd/flush");
+  await waitFor("the key in its folder", () => existsSync(`${cwd}/data/bucket/restored/key/xl.meta`));
+  await waitFor("a safe store", async () => !(await summaryOf(second)).text.includes("EACCES"));
+});
+
+test.skipIf(!canMount)("read-only mounts are served with what their logs hold (needs mounts)", async () => {
+  const cwd = newFolder();
+  using drives = mountDrives(cwd, FOUR);
+  await fillAndEnd({ cwd, env: { HOME: cwd } }, "kill");
+  for (const drive of drives) drive.makeReadOnly();
+
+  expect(await refusalOf({ cwd, env: { HOME: cwd } })).toContain("--read-only");
+  await using server = await ServerProcess.start({ cwd, flags: ["--read-only"] });
+  await expectFilled(server);
+  expect((await server.client.delete("/bucket/small")).status).toBeGreaterThan(400);
+  expect((await summaryOf(server)).state).toBe("no-write");
+  expect((await server.stopForWarnings()).map(({ event }) => event)).toEqual(["request failed"]);
+});
+
+test.skipIf(!canMount)("old folders below disks that are not mounted are not served (needs mounts)", async () => {
+  const cwd = newFolder();
+  const options = { cwd, env: { HOME: cwd } };
+  await fillAndEnd({ ...options, flags: ["--allow-root-drive"] }, "stop");
+
+  {
+    // The operator copies the drives to disks, and mounts those over the folders.
+    using _disks = mountDrives(cwd, ["e1", "e2", "e3", "e4"]);
+    using mounts = new DisposableStack();
+    for (const number of [1, 2, 3, 4]) {
+      cpSync(`${cwd}/d${number}`, `${cwd}/e${number}`, { recursive: true });
+      must("mount", "--bind", `${cwd}/e${number}`, `${cwd}/d${number}`);
+      mounts.defer(() => must("umount", "-l", `${cwd}/d${number}`));
+    }
+    await using server = await ServerProcess.start(options);
+    await expectFilled(server);
+    await server.stop();
+  }
+
+  const isOnRoot = must("stat", "-c", "%m", cwd) === "/";
+  if (!isOnRoot) return;
+  expect(await refusalOf(options)).toContain("an older copy on the root file system");
+
+  await using reader = await ServerProcess.start({ ...options, flags: ["--read-only"] });
+  expect(JSON.stringify(await reader.stopForWarnings())).toContain("is served, but it is an older copy");
+});
+
+test.skipIf(!canMount)("a drive behind a link is not formatted without its disk (needs mounts)", async () => {
+  const cwd = newFolder();
+  const options = { cwd, endpoints: ["link/store"], env: { HOME: cwd } };
+  symlinkSync("disk", `${cwd}/link`);
+
+  {
+    using _disk = mountDrives(cwd, ["disk"]);
+    await fillAndEnd(options, "stop");
+  }
+
+  mkdirSync(`${cwd}/disk`, { recursive: true });
+  const isOnRoot = must("stat", "-c", "%m", cwd) === "/";
+  if (isOnRoot) expect(await refusalOf(options)).toContain(`nothing is mounted at ${cwd}/disk`);
+});
+
+test.skipIf(FAKETIME === undefined)(
+  "a fast clock expires nothing and misdates nothing (needs libfaketime)",
+  async () => {
+    const options = { cwd: newFolder(), endpoints: ["data"] };
+    const rule = "<Rule><Status>Enabled</Status><Filter/><Expiration><Days>30</Days></Expiration></Rule>";
+    await using first = await ServerProcess.start(options);
+    await first.client.put("/bucket", "");
+    const body = `<LifecycleConfiguration>${rule}</LifecycleConfiguration>`;
+    expect((await first.client.call("PUT", "/bucket", { query: "lifecycle", body })).status).toBe(200);
+    await first.client.put("/bucket/before", "x");
+    await first.stop();
+
+    const env = { LD_PRELOAD: FAKETIME, FAKETIME: "+360d", FAKETIME_DONT_FAKE_MONOTONIC: "1" };
+    await using fast = await ServerProcess.start({ ...options, env });
+    const ask = (command: string): string => {
+      const keys = { SHERD_ROOT_USER: USER, SHERD_ROOT_PASSWORD: SECRET };
+      return Bun.spawnSync([...PROGRAM, command, fast.url], { env: { ...env, ...keys } }).stdout.toString();
+    };
+    expect(ask("status")).toMatch(/The clock of .* has jumped/);
+    expect(ask("clock")).toContain('"before"');
+    await fast.stop();
+
+    await using third = await ServerProcess.start(options);
+    await third.client.put("/bucket/after", "x");
+    const dates = (await third.client.get("/bucket", "list-type=2")).text.match(/(?<=<LastModified>)[^<]*/g) ?? [];
+    expect(dates.map((date) => Math.abs(Date.parse(date) - Date.now()) < DAY_MS)).toEqual([true, true]);
+  },
+);
+
+test.skipIf(!canMount).each([
+  { processes: 1, body: LARGE },
+  { processes: 2, body: LARGE },
+  { processes: 1, body: LARGE.subarray(0, 99_999) },
+])("a full store takes a fifth drive, with $processes processes (needs mounts)", async ({ processes, body }) => {
+  const cwd = newFolder();
+  const env = { HOME: cwd, SHERD_PROCESSES: String(processes) };
+  using _drives = mountDrives(cwd, [...FOUR, "d5"], 32 * MIB);
+  await using full = await ServerProcess.start({ cwd, env });
+  await full.client.put("/bucket", "");
+  let count = 0;
+  while ((await full.client.put(`/bucket/${count}`, body)).status === 200) count++;
+  await full.stop();
+  expect((await run(cwd, "plan", "./d{1...5}")).text).not.toContain("once you have deleted");
+
+  const flags = ["--resize-from", "./d{1...4}"];
+  await using server = await ServerProcess.start({ cwd, endpoints: ["./d{1...5}"], flags, env });
+  await logged("resize finished", server);
+  for (let i = 0; i < count; i++) expect((await server.client.get(`/bucket/${i}`)).bytes.equals(body)).toBe(true);
+  expect((await server.client.put("/bucket/more", body)).status).toBe(200);
+});

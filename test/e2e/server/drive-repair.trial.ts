@@ -1,0 +1,130 @@
+/**
+ * `sherd drive repair` on a real drive, end to end: kill -9, a flipped bit in the log, the error message, the repair,
+ * the restart, the rebuild.
+ */
+
+import { afterAll, expect, test } from "bun:test";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { IS_LONG } from "../../support/long-form.ts";
+import { PROGRAM } from "../../support/program.ts";
+import { ServerProcess } from "../../support/server-process.ts";
+
+const cwd = mkdtempSync(join(tmpdir(), "sherd-repair-"));
+afterAll(() => rmSync(cwd, { recursive: true, force: true }));
+const SHERD = join(cwd, "d3/.minio.sys/sherd");
+/** A command prints these if the machine is slow. */
+const PROGRESS_LINE = /^[\d,]+ of [\d,]+ records .*\n/gm;
+
+async function sherd(...args: string[]): Promise<{ code: number; out: string; error: string }> {
+  const program = [...PROGRAM, ...args];
+  const child = Bun.spawn(program, { cwd, stdout: "pipe", stderr: "pipe" });
+  const [out, error] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text()]);
+  return { code: await child.exited, out, error: error.replace(PROGRESS_LINE, "") };
+}
+
+/** In the middle of the second record of a segment that was written. */
+function flipABit(sherd = SHERD): void {
+  const path = join(sherd, "log/segment-0");
+  const bytes = readFileSync(path);
+  const first = Math.ceil(bytes.readUInt32LE(0) / 8) * 8;
+  const at = first + 200;
+  bytes[at] = (bytes[at] as number) ^ 16;
+  writeFileSync(path, bytes);
+}
+
+test("the log names the command that repairs a damaged drive, which is then rebuilt from the others", async () => {
+  const bodies = new Map<string, Buffer>();
+  {
+    await using server = await ServerProcess.start({ cwd });
+    await server.client.put("/repair", "");
+    for (let i = 0; i < 40; i++) {
+      const body = Buffer.alloc(i % 10 === 0 ? 300_000 : 500 + i, `object ${i} `);
+      expect((await server.client.put(`/repair/k${i}`, body)).status).toBe(200);
+      bodies.set(`k${i}`, body);
+    }
+    await server.kill();
+  }
+  flipABit();
+  await using server = await ServerProcess.start({ cwd });
+  const logged = await server.until((line) => String(line["message"]).includes("sherd drive repair"));
+  expect(String(logged?.["message"])).toContain("./d3: the commit log is damaged");
+  expect((await server.client.put("/repair/meanwhile", "x")).status).toBe(200); // three of four drives accept it
+  const before = readFileSync(join(SHERD, "log/segment-0"));
+  const dry = await sherd("drive", "repair", "--dry-run", "./d3");
+  expect({ code: dry.code, error: dry.error }).toEqual({ code: 1, error: "" });
+  expect(dry.out).toContain("nothing was changed");
+  expect(readFileSync(join(SHERD, "log/segment-0")).equals(before)).toBe(true);
+
+  // The server keeps running, and brings the drive back online.
+  const done = await sherd("drive", "repair", "./d3");
+  expect({ code: done.code, error: done.error }).toEqual({ code: 0, error: "" });
+  const aside = readdirSync(SHERD).find((name) => name.startsWith("damaged-log-")) ?? "";
+  expect(done.out).toContain(aside);
+  expect(readFileSync(join(SHERD, aside, "segment-0")).equals(before)).toBe(true);
+  const finished = await server.until((line) => line.event === "rebuild finished");
+  expect(finished).toMatchObject({ failed: 0 });
+  const well = await sherd("drive", "repair", "./d3");
+  expect([well.code, well.out]).toEqual([0, `${join(cwd, "d3")}: the commit log is intact, nothing to repair\n`]);
+  expect(await server.stop()).toBe(0);
+  expect(existsSync(join(SHERD, "rebuild"))).toBe(false);
+  const again = await sherd("drive", "repair", "./d{1...4}");
+  expect([again.code, again.out.match(/the commit log is intact/g)?.length]).toEqual([0, 4]);
+  // The repaired drive and one other are enough for every object, also for what was written while it rejected writes.
+  for (const drive of ["d1", "d2"]) rmSync(join(cwd, drive), { recursive: true });
+  await using half = await ServerProcess.start({ cwd });
+  bodies.set("meanwhile", Buffer.from("x"));
+  for (const [key, body] of bodies)
+    expect([key, (await half.client.get(`/repair/${key}`)).bytes.equals(body)]).toEqual([key, true]);
+});
+
+if (IS_LONG)
+  test("a set whose drives were all repaired serves every key that survived", async () => {
+    const endpoints = ["./all{1...4}"];
+    {
+      await using server = await ServerProcess.start({ cwd, endpoints });
+      await server.client.put("/repair", "");
+      for (const key of ["a", "b"]) expect((await server.client.put(`/repair/${key}`, key)).status).toBe(200);
+      await server.kill();
+    }
+    for (const n of [1, 2, 3, 4]) flipABit(join(cwd, `all${n}/.minio.sys/sherd`));
+    {
+      await using server = await ServerProcess.start({ cwd, endpoints });
+      expect((await server.client.get("/repair/never")).status).toBe(503); // the state cannot be determined
+      await server.kill();
+    }
+    expect((await sherd("drive", "repair", ...endpoints)).code).toBe(0);
+    await using server = await ServerProcess.start({ cwd, endpoints });
+    const statuses = ["a", "b", "never"].map(async (key) => (await server.client.get(`/repair/${key}`)).status);
+    expect(await Promise.all(statuses)).toEqual([200, 200, 404]);
+    expect((await server.client.put("/repair/after", "x")).status).toBe(200);
+  });
+
+test("a repair waits for a server that is examining the drive", async () => {
+  mkdirSync(join(cwd, "busy"));
+  const holder = Bun.spawn(["flock", "./busy", "cat"], { cwd, stdin: "pipe", stdout: "pipe" });
+  await holder.stdin.write("held");
+  await holder.stdin.flush();
+  await holder.stdout.getReader().read();
+  const program = [...PROGRAM, "drive", "repair", "--drive-wait", "1h", "./busy"];
+  const child = Bun.spawn(program, { cwd, stdout: "pipe" });
+  let out = "";
+  for await (const bytes of child.stdout) {
+    out += Buffer.from(bytes).toString();
+    if (out.includes("waiting up to 3600 s")) await holder.stdin.end();
+  }
+  // The drive was read in the end.
+  expect({ exited: await child.exited, out }).toEqual({
+    exited: 1,
+    out: expect.stringContaining("not a formatted drive"),
+  });
+});
+
+test("a directory that is not a drive is refused, and so is a call without a drive", async () => {
+  const refused = await sherd("drive", "repair", "./nothing-here");
+  expect([refused.code, refused.out.includes("not a formatted drive")]).toEqual([1, true]);
+  expect(existsSync(join(cwd, "nothing-here"))).toBe(false);
+  const none = await sherd("drive", "repair");
+  expect([none.code, none.error.includes("needs the damaged drives")]).toEqual([2, true]);
+});
