@@ -66,18 +66,18 @@ clean: ## removes build outputs; never data
 # The variables of `seedsToRun` in test/support/seeded.ts, for one family of tests.
 seeds = SHERD_$(1)_SEED=$(SEED) SHERD_$(1)_SEEDS=$(or $(SEEDS),$(2)) SHERD_$(1)_FROM=$(FROM)
 
-nightly: build ## fresh seeds of the search, the model, simulators and fuzzers, planted bugs and linearizability: MINUTES=n (60), SUITES="search fuzz" picks some
+nightly: build ## fresh seeds of the search, the model, simulators and fuzzers, mutants and linearizability: MINUTES=n (60), SUITES="search fuzz" picks some
 	@MINUTES=$(MINUTES) SUITES='$(SUITES)' bun test/support/nightly/main.ts
 
 verify: setup ## Spin explores every state of the protocol's specification, and finds the fault of each rule that is taken out: SHORT=1, or BOUNDS='2+2 fences=2' (test/protocol/spec/README.md)
 	@SHORT=$(SHORT) BOUNDS='$(BOUNDS)' bun test/protocol/spec/main.ts
 
-search: setup ## random scripts of late and lost messages on the code of the protocol: MINUTES=n of CPU time (1) or SEEDS=n, FROM=n sets the first seed, SEED=n or SCRIPT=text traces one run, PLANT=name plants a bug
+search: setup ## random scripts of late and lost messages on the code of the protocol: MINUTES=n of CPU time (1) or SEEDS=n, FROM=n sets the first seed, SEED=n or SCRIPT=text traces one run, MUTANT=name plants a bug
 	@scripts/codec.sh && MINUTES=$(MINUTES) SEED=$(SEED) SEEDS=$(SEEDS) FROM=$(FROM) SCRIPT='$(SCRIPT)' WITHOUT='$(WITHOUT)' \
-		PLANT='$(PLANT)' bun $(if $(PLANT),--preload ./test/sim/planted/loader.ts) test/protocol/schedules/main.ts
+		MUTANT='$(MUTANT)' bun $(if $(MUTANT),--preload ./test/sim/mutants/loader.ts) test/protocol/schedules/main.ts
 
-model-pools: setup ## the model of several pools, with moves and marks: SEEDS=n (50000), FROM=n, SEED=n traces one run, PLANT=name or all
-	@SEED=$(SEED) SEEDS=$(SEEDS) FROM=$(FROM) PLANT='$(PLANT)' bun test/protocol/model/pools/main.ts
+model-pools: setup ## the model of several pools, with moves and marks: SEEDS=n (50000), FROM=n, SEED=n traces one run, MUTANT=name or all
+	@SEED=$(SEED) SEEDS=$(SEEDS) FROM=$(FROM) MUTANT='$(MUTANT)' bun test/protocol/model/pools/main.ts
 
 sim: setup ## the simulator's tests in their long form: SEED=n replays one run, SEEDS=n sets the number of runs, FROM=n the first seed, TESTS=file picks tests
 	@scripts/codec.sh && LONG=1 $(call seeds,SIM) scripts/test-summary.sh $(or $(TESTS),test/sim)
@@ -91,10 +91,10 @@ sim-sites: setup ## sites with replication, lifecycle, tiers and users, under pa
 	@scripts/codec.sh && LONG=1 $(call seeds,SITES,200) scripts/test-summary.sh $(or $(TESTS),test/sim/sites)
 
 sim-weeks: setup ## a cluster and its replica live for DAYS=n (90) simulated days with constant data, and nothing may grow: SEED=n
-	@scripts/codec.sh && SHERD_WEEKS_DAYS=$(DAYS) SHERD_WEEKS_SEED=$(SEED) scripts/test-summary.sh test/sim/weeks/weeks.trial.ts
+	@scripts/codec.sh && SHERD_WEEKS_DAYS=$(DAYS) SHERD_WEEKS_SEED=$(SEED) scripts/test-summary.sh test/sim/weeks/weeks.slow.ts
 
-sim-planted: setup ## bugs planted in the code, one by one: each must be caught within ten minutes; PLANT=name tries one, PLANT=nodes those of a cluster, PLANT=scripts those that test/protocol/schedules catches, PLANT=sites those of replication, PLANT=space those of full drives
-	@scripts/codec.sh && PLANT="$(PLANT)" bun test/sim/planted/main.ts
+sim-mutants: setup ## mutants of the code, one by one: each must be caught within ten minutes; MUTANT=name tries one, MUTANT=nodes those of a cluster, MUTANT=scripts those that test/protocol/schedules catches, MUTANT=sites those of replication, MUTANT=space those of full drives
+	@scripts/codec.sh && MUTANT="$(MUTANT)" bun test/sim/mutants/main.ts
 
 crash-points: setup ## a recorded run of the storage layer, and the last renames of a resize, with a power cut at every step, unsynced writes lost in sampled subsets: SEED=n, SEEDS=n (2), FROM=n
 	@scripts/codec.sh && LONG=1 CRASH_STRIDE=1 $(call seeds,CRASH) scripts/test-summary.sh test/sim/crash-points.test.ts test/sim/resize-crash-points.test.ts
@@ -111,7 +111,7 @@ native: ## the codec's C tests: every ISA, with sanitizers, and for arm64 under 
 ##@ Real servers under faults
 
 test-slow: setup ## the costly tests on real servers, which `make test` leaves out: clusters, sites, crashes, floods
-	@scripts/codec.sh && scripts/short-lived.sh scripts/test-summary.sh $(wildcard $(addsuffix /*.trial.ts,test/e2e/server test/e2e/api test/e2e/security))
+	@scripts/codec.sh && scripts/short-lived.sh scripts/test-summary.sh $(wildcard $(addsuffix /*.slow.ts,test/e2e/server test/e2e/api test/e2e/security))
 
 test-busy: setup ## `make test` while four busy loops load the CPU
 	@scripts/codec.sh && scripts/short-lived.sh scripts/test-busy.sh $(TESTS)
@@ -120,21 +120,21 @@ cluster: build ## four real nodes are killed, frozen, partitioned and replaced: 
 	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/cluster.sh $(TRIALS)
 
 resize: build ## real servers and nodes get more drives or fewer, under load, kills and turning back; with `minio` on the PATH, MinIO before and after; TESTS=file picks tests
-	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/test-summary.sh $(or $(TESTS),$(wildcard test/e2e/resize/*.trial.ts))
+	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/test-summary.sh $(or $(TESTS),$(wildcard test/e2e/resize/*.slow.ts))
 
 surroundings: build ## a real server on exFAT, with a folder of root, on read-only, missing and full disks, and with a fast clock; needs root, exfat-fuse, exfatprogs and faketime
-	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/test-summary.sh test/e2e/filesystems/surroundings.trial.ts
+	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/test-summary.sh test/e2e/filesystems/surroundings.slow.ts
 
 disks: build ## a real server on XFS over a model of a hard disk, cold and with 600,000 keys: CASES="latency streams" picks some, IMAGES=DIR keeps the stores; needs root, xfsprogs, loop devices and FUSE
 	@SHERD_BIN=$(CURDIR)/dist/sherd IMAGES='$(IMAGES)' python3 test/e2e/hard-disks/main.py $(CASES)
 upgrade: build ## real nodes roll to a build that is one version ahead, back, and finish, under load and kills: OLD=FILE rolls from that executable to dist/sherd
-	@SHERD_BIN=$(CURDIR)/dist/sherd OLD='$(OLD)' scripts/test-summary.sh test/e2e/upgrade/upgrade.trial.ts
+	@SHERD_BIN=$(CURDIR)/dist/sherd OLD='$(OLD)' scripts/test-summary.sh test/e2e/upgrade/upgrade.slow.ts
 
 linearizability: build ## clients and faults against real nodes, with a check of every key's history; needs root, Go and nft: ARGS="-help"
 	@test/e2e/linearizability/run.sh $(ARGS)
 
 crash: setup ## kill -9 before every step of every operation, then under load for KILL_SECONDS (default 60)
-	@scripts/codec.sh && CRASH_STRIDE=1 KILL_SECONDS=$${KILL_SECONDS:-60} scripts/test-summary.sh test/e2e/server/crash.trial.ts test/e2e/server/kill-loop.trial.ts
+	@scripts/codec.sh && CRASH_STRIDE=1 KILL_SECONDS=$${KILL_SECONDS:-60} scripts/test-summary.sh test/e2e/server/crash.slow.ts test/e2e/server/kill-loop.slow.ts
 
 memory: build ## slow clients, a PUT of 5 GiB, 10,000 parts, 1,000 clients in 256 MiB: 4 minutes, 12 GB below TMPDIR
 	@SHERD_BIN=$(CURDIR)/dist/sherd bun test/e2e/memory/main.ts
@@ -148,19 +148,19 @@ differential: build ## the same requests to sherd and to MinIO (`minio` on the P
 	@SHERD_BIN=$(CURDIR)/dist/sherd MINIO='$(MINIO)' SEED=$(SEED) SEEDS=$(SEEDS) ONLY='$(ONLY)' VERBOSE=$(VERBOSE) bun test/compat/differential/main.ts
 
 client-test: build ## the same command lines with `sherd client` and with MinIO's mc, against sherd and MinIO (both on the PATH)
-	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/test-summary.sh test/compat/client.trial.ts
+	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/test-summary.sh test/compat/client.slow.ts
 
 interop: build ## site replication with mc, and import from a real MinIO (`minio` on the PATH, or MINIO=FILE)
-	@SHERD_BIN=$(CURDIR)/dist/sherd MINIO='$(MINIO)' IMPORT_FROM=minio scripts/test-summary.sh test/e2e/api/import.trial.ts
-	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/test-summary.sh test/compat/brokers/minio-client.trial.ts
+	@SHERD_BIN=$(CURDIR)/dist/sherd MINIO='$(MINIO)' IMPORT_FROM=minio scripts/test-summary.sh test/e2e/api/import.slow.ts
+	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/test-summary.sh test/compat/brokers/minio-client.slow.ts
 	@SHERD_BIN=$(CURDIR)/dist/sherd MINIO='$(MINIO)' test/compat/sites.sh
 
 targets: build ## events to real servers, naming those that are not installed: TARGETS="redis nats" picks some, KAFKA_LIBS=DIR has Kafka's jars
-	@SHERD_BIN=$(CURDIR)/dist/sherd TARGETS='$(TARGETS)' scripts/test-summary.sh test/compat/brokers/targets.trial.ts
+	@SHERD_BIN=$(CURDIR)/dist/sherd TARGETS='$(TARGETS)' scripts/test-summary.sh test/compat/brokers/targets.slow.ts
 
 console-test: build ## the web console in Chromium (`chromium` on the PATH, or CHROMIUM=FILE): ONLY="objects sharing" picks files
 	@SHERD_BIN=$(CURDIR)/dist/sherd CHROMIUM='$(CHROMIUM)' TESTS_AT_ONCE=1 scripts/test-summary.sh \
-		$(if $(ONLY),$(ONLY:%=test/e2e/console/%.trial.ts),$(wildcard test/e2e/console/*.trial.ts))
+		$(if $(ONLY),$(ONLY:%=test/e2e/console/%.slow.ts),$(wildcard test/e2e/console/*.slow.ts))
 
 s3-tests: build ## ceph's s3-tests against dist/sherd: S3TESTS_DIR names a checkout, ARGS="-k acl" picks some
 	@test/compat/s3-tests/run.sh $(ARGS)

@@ -77,7 +77,7 @@ own_lane() {
 
 # From eight cores on, a node is several processes by default.
 processes_lane() {
-  step test TESTS="test/e2e/api test/e2e/security test/e2e/api/site-replication.trial.ts" SHERD_PROCESSES=2 TESTS_AT_ONCE=2
+  step test TESTS="test/e2e/api test/e2e/security test/e2e/api/site-replication.slow.ts" SHERD_PROCESSES=2 TESTS_AT_ONCE=2
   step native
   if has spin; then step verify SHORT=1 TESTS_AT_ONCE=1; fi
 }

@@ -12,7 +12,7 @@ trap 'rm -rf "$logs"' EXIT
 # The full run begins with the long forms of `make test`. They mount loop devices, which the namespace below forbids.
 if [ $# = 0 ] && [ -z "${SHORT:-}${OWN_NETWORK:-}" ]; then
   # shellcheck disable=SC2046
-  LONG=1 scripts/test-summary.sh $(grep -rl --include='*.test.ts' --include='*.trial.ts' IS_LONG test/e2e/server test/e2e/api test/e2e/security) |
+  LONG=1 scripts/test-summary.sh $(grep -rl --include='*.test.ts' --include='*.slow.ts' IS_LONG test/e2e/server test/e2e/api test/e2e/security) |
     tee "$logs/long-forms"
 fi
 
@@ -31,7 +31,7 @@ bun scripts/compile.ts "$FAULTY_BIN" --entry test/e2e/cluster/faulty-server.ts -
 # lane NAME…: one trial after the other.
 lane() {
   for name in "$@"; do
-    TESTS_AT_ONCE=1 scripts/test-summary.sh "test/e2e/cluster/$name.trial.ts" > "$logs/$name"
+    TESTS_AT_ONCE=1 scripts/test-summary.sh "test/e2e/cluster/$name.slow.ts" > "$logs/$name"
     cat "$logs/$name"
   done
 }

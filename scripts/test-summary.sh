@@ -12,7 +12,7 @@ trap 'exit 130' INT TERM
 files=$(
   for path in "$@"; do
     case $path in
-      *.trial.ts) echo "$path" ;; # trials run only where they are named
+      *.slow.ts) echo "$path" ;; # trials run only where they are named
       *) find "$path" \( -name '*.test.ts' -o -name '*.spec.ts' \) -not -path 'test/compat/*' 2>/dev/null ;;
     esac
   done | sort

@@ -36,8 +36,8 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
-      - run: sudo env "PATH=$PATH" make --keep-going test test-slow LONG=1 CRASH_STRIDE=9 PLANT_STRIDE=1 SLOW_CLIENTS=1000
-      - run: sudo env "PATH=$PATH" make test TESTS="$(echo test/e2e/api/*.trial.ts)" SHERD_PROCESSES=2
+      - run: sudo env "PATH=$PATH" make --keep-going test test-slow LONG=1 CRASH_STRIDE=9 MUTANT_STRIDE=1 SLOW_CLIENTS=1000
+      - run: sudo env "PATH=$PATH" make test TESTS="$(echo test/e2e/api/*.slow.ts)" SHERD_PROCESSES=2
 
   verify:
     runs-on: ubuntu-latest

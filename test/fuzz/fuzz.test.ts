@@ -1,4 +1,4 @@
-/** The fuzzer itself: it finds what is planted, repeats itself, and stays within its bounds. */
+/** The fuzzer itself: it finds injected bugs, repeats itself, and stays within its bounds. */
 import { expect, test } from "bun:test";
 import { FormatError } from "#base/core/format-error.ts";
 import { threadCpuMs } from "#base/sys/machine.ts";

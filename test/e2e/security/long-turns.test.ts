@@ -10,7 +10,7 @@ let s3: S3Server;
 beforeAll(async () => {
   s3 = await startServer({
     SHERD_PROMETHEUS_AUTH_TYPE: "public",
-    BUN_OPTIONS: `--preload ${join(import.meta.dir, "planted-turn.ts")}`,
+    BUN_OPTIONS: `--preload ${join(import.meta.dir, "injected-turn.ts")}`,
   });
   await s3.call("PUT", "/bucket");
 });
@@ -41,6 +41,6 @@ test.each([
   ],
 ])("a long turn of %s has its name in the metrics", async (operation, ask) => {
   await ask();
-  await waitFor("the planted turn in the metrics", async () => (await figure("seconds_total", operation)) >= 0.15);
+  await waitFor("the injected turn in the metrics", async () => (await figure("seconds_total", operation)) >= 0.15);
   expect(await figure("total", operation)).toBeGreaterThanOrEqual(1);
 });

@@ -16,7 +16,7 @@ const GET = "GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
 const utf8 = (text: string): string => Buffer.from(text).toString("latin1");
 
 describe("the HTTP server", () => {
-  const fail = (): Promise<void> => Promise.reject(new Error("planted"));
+  const fail = (): Promise<void> => Promise.reject(new Error("injected"));
   const HANDLERS: Record<string, HttpHandler> = {
     throws: fail,
     "returns without a response": () => Promise.resolve(),

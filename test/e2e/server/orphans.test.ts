@@ -1,4 +1,4 @@
-/** No child process outlives its parent. processes.trial.ts has the case of frozen workers that serve. */
+/** No child process outlives its parent. processes.slow.ts has the case of frozen workers that serve. */
 import { afterAll, expect, test } from "bun:test";
 import { generateKeyPairSync } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";

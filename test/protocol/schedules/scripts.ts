@@ -1,4 +1,4 @@
-/** Scripts that must pass. Each one once failed, or fails without a rule that test/sim/planted can remove. */
+/** Scripts that must pass. Each one once failed, or fails without a rule that test/sim/mutants can remove. */
 
 export const SCRIPTS: Readonly<Record<string, string>> = {
   // ---- a writer learns its outcome

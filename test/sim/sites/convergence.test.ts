@@ -1,4 +1,4 @@
-/** One schedule for each rule by which sites converge. planted/site-plants.ts breaks each rule in turn. */
+/** One schedule for each rule by which sites converge. mutants/site-mutants.ts breaks each rule in turn. */
 import { expect, test } from "bun:test";
 import type { Site } from "./site.ts";
 import { HOUR_MS, Sites } from "./sites.ts";

@@ -121,11 +121,11 @@ test("the status names a loop that keeps failing on some node, until it works ag
   const round = (): void => {
     if (isBroken) throw new Error("broken");
   };
-  loops.add({ name: "planted", everyMs: 1_000, round, onFailure: () => undefined }).start();
+  loops.add({ name: "injected", everyMs: 1_000, round, onFailure: () => undefined }).start();
 
   await world.time.pass(61_000);
   const summary = await summaryOf(site);
-  expect(summary.stuckLoops).toMatchObject([{ name: "planted", nodes: [expect.any(String)], failure: "broken" }]);
+  expect(summary.stuckLoops).toMatchObject([{ name: "injected", nodes: [expect.any(String)], failure: "broken" }]);
   expect(exitCodeOf(summary)).toBe(1);
 
   isBroken = false;

@@ -1,7 +1,7 @@
 /**
  * One drive runs a random history, is cut at a random step with any subset of unsynced writes lost, and is opened and
  * checked; then once more. Acknowledged changes are there, and others are in their old or new state. The same checker
- * has to catch bugs planted in the order of writes and syncs.
+ * has to catch mutants of the order of writes and syncs.
  */
 import { expect, test } from "bun:test";
 import { isFulfilled } from "#base/core/fan-out.ts";
@@ -121,7 +121,7 @@ function reason(error: unknown): string {
 async function run(
   seed: number,
   order: CrashOrder,
-  plant: (disk: SimulatedDisk) => Disk = (disk) => disk,
+  mutate: (disk: SimulatedDisk) => Disk = (disk) => disk,
 ): Promise<string[]> {
   const rng = seededRng(seed);
   const log = { segmentBytes: 12_288, totalBytes: 36_864 };
@@ -129,7 +129,7 @@ async function run(
   let clock = new SimulatedClock();
   const open = (): Promise<LocalDrive> => {
     disk.hasCache = seed % 3 !== 0;
-    plant(disk);
+    mutate(disk);
     clock = new SimulatedClock();
     return openDrive(disk, { clock, warn: () => undefined, log });
   };
@@ -226,23 +226,23 @@ function without(drops: (s: Step, steps: readonly Step[]) => boolean): (disk: Si
     return disk;
   };
 }
-async function caught(plant: (disk: SimulatedDisk) => Disk): Promise<boolean> {
+async function caught(mutate: (disk: SimulatedDisk) => Disk): Promise<boolean> {
   for (let seed = 1; seed <= 200; seed++)
-    for (const order of ["ordered", "any"] as const) if ((await run(seed, order, plant)).length > 0) return true;
+    for (const order of ["ordered", "any"] as const) if ((await run(seed, order, mutate)).length > 0) return true;
   return false;
 }
 
-test("planted: an acknowledgement before the sync is caught", async () => {
+test("mutant: an acknowledgement before the sync is caught", async () => {
   expect(
     await caught(without((s, steps) => s.op === Op.fdatasync && steps.some((other) => other.op === Op.seal))),
   ).toBe(true);
 });
 
-test("planted: a checkpoint before the sync of the tree is caught", async () => {
+test("mutant: a checkpoint before the sync of the tree is caught", async () => {
   expect(await caught(without((s) => s.op === Op.syncfs))).toBe(true);
 });
 
-test("planted: a segment that is overwritten too early is caught", async () => {
+test("mutant: a segment that is overwritten too early is caught", async () => {
   const { release } = LogSegments.prototype;
   LogSegments.prototype.release = function early(this: LogSegments, sequence: number, rewind: boolean): boolean {
     return release.call(this, sequence + 20, rewind);

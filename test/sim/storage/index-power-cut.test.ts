@@ -161,7 +161,7 @@ test("after a power cut with unsynced tables lost, a listing equals a walk", asy
   expect([believed > SEEDS, rebuilt > SEEDS / 4]).toEqual([true, true]);
 });
 
-test("planted: an index used without its lost changes is caught", async () => {
+test("mutant: an index used without its lost changes is caught", async () => {
   const { position } = KeyIndex.prototype;
   KeyIndex.prototype.position = () => 2n ** 50n; // trusted although it is incomplete
   try {

@@ -79,7 +79,7 @@ test("a hang is a failure, and so is one that a job has printed before the time 
 });
 
 test("the command for a failure in a batch of seeds replays that failure", async () => {
-  const call = { target: "search", variables: { PLANT: "nodes: doubt-as-settled" } };
+  const call = { target: "search", variables: { MUTANT: "nodes: doubt-as-settled" } };
   const job = seededTask("search", call, { firstCount: 20, firstSeed: () => 1 }).job(FIRST_TURN);
 
   const { verdict, commands, log } = await runJob(job, join(folder, "search.log"), new AbortController().signal);
@@ -110,7 +110,7 @@ test("when the time is up, a job ends with all its processes, also those of anot
 
 test.each([
   ["sim-cluster", 'error: "seed 100007:\n(fail) seed 3', "LAYOUT=1x1 SEED=100007"],
-  ["sim-planted", "a: one   caught by x\na: it's two   NOT CAUGHT by x", "PLANT='a: it'\\''s two'"],
+  ["sim-mutants", "a: one   caught by x\na: it's two   NOT CAUGHT by x", "MUTANT='a: it'\\''s two'"],
   ["fuzz-native", "its input is in /x/s2-failed-*", "TARGETS=s2 INPUTS='build/fuzz-native/s2-failed-*'"],
 ])("a failure of %s is narrowed down", (name, output, variables) => {
   const task = SUITES.find((suite) => suite.name === name)?.tasks[0] as Task;

@@ -1,7 +1,7 @@
 /** The table of what `make nightly` runs. */
 import { readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { PLANTS } from "../../sim/planted/plants.ts";
+import { MUTANTS } from "../../sim/mutants/mutants.ts";
 import { ROOT } from "./run-job.ts";
 import { captures, freshSeed, type Suite, seededTask, type Task, withVariables } from "./task.ts";
 
@@ -21,7 +21,7 @@ export function allSuites(): Suite[] {
     { name: "surroundings", share: 1, tasks: [onceTask("surroundings")] },
     { name: "disks", share: 3, tasks: disksTasks() },
     { name: "sim-weeks", share: 1, tasks: [WEEKS_TASK] },
-    { name: "sim-planted", share: 4, tasks: [...new Set(PLANTS.map(({ by }) => by))].map(plantedTask) },
+    { name: "sim-mutants", share: 4, tasks: [...new Set(MUTANTS.map(({ by }) => by))].map(plantedTask) },
     { name: "fuzz-native", share: 1, tasks: [NATIVE_FUZZ_TASK] },
   ];
 }
@@ -98,7 +98,7 @@ const NATIVE_FUZZ_TASK: Task = {
 function onceTask(target: string, file?: string): Task {
   const variables = file === undefined ? {} : { TESTS: file };
   return {
-    name: file === undefined ? "all" : basename(file, ".trial.ts"),
+    name: file === undefined ? "all" : basename(file, ".slow.ts"),
     runsOnce: true,
     job: () => ({ call: { target, variables }, seeds: 0, replays: () => [] }),
   };
@@ -106,7 +106,7 @@ function onceTask(target: string, file?: string): Task {
 
 /** On a slow machine, all files together take as long as a job that hangs. */
 function resizeTasks(): Task[] {
-  const files = [...new Bun.Glob("test/e2e/resize/*.trial.ts").scanSync({ cwd: ROOT })].sort();
+  const files = [...new Bun.Glob("test/e2e/resize/*.slow.ts").scanSync({ cwd: ROOT })].sort();
   return files.map((file) => onceTask("resize", file));
 }
 
@@ -141,17 +141,17 @@ const WEEKS_TASK: Task = {
 
 /** The bugs that one test file must catch. They share its run without a bug. */
 function plantedTask(file: string): Task {
-  const target = "sim-planted";
+  const target = "sim-mutants";
   return {
     name: nameOf(file),
     runsOnce: true,
     job: () => ({
-      call: { target, variables: { PLANT: file } },
+      call: { target, variables: { MUTANT: file } },
       seeds: 0,
       replays: (output) =>
         captures(output, /^(.+?) +(?:NOT CAUGHT|PROVES NOTHING|does not apply to|no test ran)/gm).map((name) => ({
           target,
-          variables: { PLANT: name },
+          variables: { MUTANT: name },
         })),
     }),
   };

@@ -1,7 +1,7 @@
 /**
  * Power cuts on one drive. A history runs once for each of its durable steps and is cut before that step. Unsynced
  * changes are lost in seeded ways, and the drive that opens afterwards is checked. A checker returns what is wrong, so
- * that a test can show that it finds a planted bug.
+ * that a test can show that it finds a mutant.
  */
 
 import { loadCodec } from "#base/codec/native.ts";
@@ -27,7 +27,7 @@ export interface History {
   evaluate(drive: Drive, onResponded: ReadonlySet<string>): Promise<readonly string[]>;
 }
 
-/** How a drive is opened: the real way, or with a bug planted. */
+/** How a drive is opened: the real way, or as a mutant. */
 export type Opener = (disk: SimulatedDisk, seed: number) => Promise<Drive>;
 
 export function openerWith(syncOf: (disk: SimulatedDisk) => GroupSync): Opener {

@@ -1,6 +1,6 @@
 /**
  * Durability of one drive (docs/internals/special-cases.md §11). An acknowledged change survives a power cut, an
- * unacknowledged one is atomic, and one in doubt can still be rolled back. The same checkers catch bugs planted in the
+ * unacknowledged one is atomic, and one in doubt can still be rolled back. The same checkers catch mutants of the
  * order of fsyncs.
  */
 import { describe, expect, test } from "bun:test";
@@ -253,7 +253,7 @@ class SkippingSync extends GroupSync {
   }
 }
 
-describe("a planted bug is caught:", () => {
+describe("a mutant is caught:", () => {
   test.each([
     ["no first sync of a commit with data", "an overwrite with data files", (n: number) => n % 2 === 0],
     ["no sync at all", "a first write", () => true],

@@ -278,20 +278,20 @@ static void self_test_passes(void) {
     }
 }
 
-/* Faults that the linker's --wrap plants (scripts/codec-native.sh): one bit of the named result is wrong while
-   `planted` says so. */
+/* Faults that the linker's --wrap injects (scripts/codec-native.sh): one bit of the named result is wrong while
+   `injected` says so. */
 enum fault { NO_FAULT, WRONG_HASH, WRONG_CODE, WRONG_REBUILD, BLIND_VERIFY, WRONG_DIGEST };
-static enum fault planted;
+static enum fault injected;
 
 void __real_sherd_hash(const uint8_t *data, uint64_t bytes, uint8_t *out32);
 void __wrap_sherd_hash(const uint8_t *data, uint64_t bytes, uint8_t *out32) {
     __real_sherd_hash(data, bytes, out32);
-    if (planted == WRONG_HASH) out32[31] ^= 0x80;
+    if (injected == WRONG_HASH) out32[31] ^= 0x80;
 }
 int32_t __real_sherd_encode(const void *memory, uint8_t *base, uint64_t stride, uint64_t shard_bytes);
 int32_t __wrap_sherd_encode(const void *memory, uint8_t *base, uint64_t stride, uint64_t shard_bytes) {
     const int32_t answer = __real_sherd_encode(memory, base, stride, shard_bytes);
-    if (planted == WRONG_CODE) base[4 * stride + SHERD_HASH_BYTES + shard_bytes - 1] ^= 1;
+    if (injected == WRONG_CODE) base[4 * stride + SHERD_HASH_BYTES + shard_bytes - 1] ^= 1;
     return answer;
 }
 int32_t __real_sherd_rebuild_slots(const void *memory, uint8_t *base, uint64_t stride, uint64_t shard_bytes,
@@ -299,24 +299,24 @@ int32_t __real_sherd_rebuild_slots(const void *memory, uint8_t *base, uint64_t s
 int32_t __wrap_sherd_rebuild_slots(const void *memory, uint8_t *base, uint64_t stride, uint64_t shard_bytes,
                                    uint32_t have_want, uint32_t hash) {
     const int32_t answer = __real_sherd_rebuild_slots(memory, base, stride, shard_bytes, have_want, hash);
-    if (planted == WRONG_REBUILD) base[SHERD_HASH_BYTES] ^= 1;
+    if (injected == WRONG_REBUILD) base[SHERD_HASH_BYTES] ^= 1;
     return answer;
 }
 uint32_t __real_sherd_verify_slots(const uint8_t *base, uint64_t stride, uint64_t shard_bytes, uint32_t mask);
 uint32_t __wrap_sherd_verify_slots(const uint8_t *base, uint64_t stride, uint64_t shard_bytes, uint32_t mask) {
-    return planted == BLIND_VERIFY ? 0 : __real_sherd_verify_slots(base, stride, shard_bytes, mask);
+    return injected == BLIND_VERIFY ? 0 : __real_sherd_verify_slots(base, stride, shard_bytes, mask);
 }
 void __real_sherd_digest_final(const void *state, uint8_t *out96);
 void __wrap_sherd_digest_final(const void *state, uint8_t *out96) {
     __real_sherd_digest_final(state, out96);
-    if (planted == WRONG_DIGEST) out96[83] ^= 1;
+    if (injected == WRONG_DIGEST) out96[83] ^= 1;
 }
 
 static void self_test_finds_wrong_results(void) {
     for (uint32_t t = 0; t < isa_count; t++) {
         sherd_init(isas[t]);
-        for (planted = WRONG_HASH; planted <= WRONG_DIGEST; planted++) CHECK(sherd_self_test() != 0);
-        planted = NO_FAULT;
+        for (injected = WRONG_HASH; injected <= WRONG_DIGEST; injected++) CHECK(sherd_self_test() != 0);
+        injected = NO_FAULT;
         CHECK(sherd_self_test() == 0);
     }
 }

@@ -65,7 +65,11 @@ const EXCEPTIONS: readonly Exception[] = [
   { path: "test/support/nightly/", rules: ["sleep", "elapsed time"], reason: "a run has a time budget" },
   { path: "test/support/runner/", rules: ["sleep", "elapsed time"], reason: "it prints the progress of a run" },
   { path: "test/fuzz/fuzz.ts", rules: ["elapsed time"], reason: "`make fuzz` has a time budget" },
-  { path: "test/sim/planted/run-plant.ts", rules: ["elapsed time"], reason: "it reports how long a bug stayed hidden" },
+  {
+    path: "test/sim/mutants/run-mutant.ts",
+    rules: ["elapsed time"],
+    reason: "it reports how long a bug stayed hidden",
+  },
   { path: "test/support/server-process.ts", rules: ["sleep"], reason: "a hung server is reported with its log" },
 ];
 

@@ -1,5 +1,5 @@
 /**
- * The source tree keeps the house rules of `tidy/rules.ts`, and each rule finds a planted violation. A failure reads
+ * The source tree keeps the house rules of `tidy/rules.ts`, and each rule finds a sample violation. A failure reads
  * "file:line: [rule] what is wrong and what to do instead".
  */
 import { describe, expect, test } from "bun:test";
@@ -22,9 +22,9 @@ function filesOf(pattern: string): SourceFile[] {
   return paths.map((path) => ({ path, text: readFileSync(resolve(ROOT, path), "utf8") }));
 }
 
-/** The findings in a planted file, as "rule" or "rule@line" texts. A header is put before `code`, on line 1. */
-function planted(path: string, code: string): string[] {
-  return evaluate({ path, text: `/** Planted. */\n${code}` }).map((v) => `${v.rule}@${v.line}`);
+/** The findings in a sample file, as "rule" or "rule@line" texts. A header is put before `code`, on line 1. */
+function findingsIn(path: string, code: string): string[] {
+  return evaluate({ path, text: `/** Sample. */\n${code}` }).map((v) => `${v.rule}@${v.line}`);
 }
 
 test("the source tree keeps every house rule", () => {
@@ -38,8 +38,8 @@ test("jobs and the admin API reach objects only with a verdict", () => {
     (name) => `import { any as other } from "#domain/object/${name}.ts";`,
   );
   for (const code of [...imports, "ctx.store.list(r);", "pools.commit(r);", "renamed.openKey(bucket, key);"]) {
-    expect(planted("src/features/batch/a.ts", code)).toEqual(["object without a verdict@2"]);
-    expect(planted("src/features/batch/owner.ts", code)).toEqual([]);
+    expect(findingsIn("src/features/batch/a.ts", code)).toEqual(["object without a verdict@2"]);
+    expect(findingsIn("src/features/batch/owner.ts", code)).toEqual([]);
   }
 });
 
@@ -55,21 +55,21 @@ describe("stored JSON", () => {
     "documents.write(path, Buffer.from(JSON.stringify(state)));",
     "drive.writeNote(name, encoder.encode(JSON.stringify(state)), false);",
   ])("is refused without a type: %s", (code) => {
-    expect(planted("src/store/heal/a.ts", code)).toEqual(["private document@2"]);
+    expect(findingsIn("src/store/heal/a.ts", code)).toEqual(["private document@2"]);
   });
 
   test("is not seen in a file that stores nothing", () => {
-    expect(planted("src/store/heal/a.ts", "JSON.parse(body);")).toEqual([]);
+    expect(findingsIn("src/store/heal/a.ts", "JSON.parse(body);")).toEqual([]);
   });
 });
 
 test("no imports form a cycle, not even imports of types", () => {
   expect(importCycles(filesOf("src/**/*.{ts,tsx}"))).toEqual([]);
-  const planted = [
+  const sample = [
     { path: "src/a.ts", text: 'import type { B } from "./b.ts";' },
     { path: "src/b.ts", text: 'import { a } from "./a.ts";' },
   ];
-  expect(importCycles(planted)).toEqual(["src/a.ts → src/b.ts → src/a.ts"]);
+  expect(importCycles(sample)).toEqual(["src/a.ts → src/b.ts → src/a.ts"]);
 });
 
 test("no includes of the C code form a cycle, between modules or between folders", () => {
@@ -100,7 +100,7 @@ describe("the console's forms", () => {
     ["<form />", ["use Form of ui/dialog.tsx"]],
     ['<Form name="a" />', []],
   ])("in %j have the findings %j", (text, findings) => {
-    const trial = { path: "a.trial.ts", text: 'accepts(page, "a"); refuses(page, "a"); accepts(page, "b");' };
+    const trial = { path: "a.slow.ts", text: 'accepts(page, "a"); refuses(page, "a"); accepts(page, "b");' };
     expect(checkForms([{ path: "a.tsx", text }], [trial]).map(({ message }) => message)).toEqual(findings);
   });
 });
@@ -181,7 +181,7 @@ describe("imports", () => {
     ["src/store/storage/a.ts", 'import { x } from "../../../test/x.ts";'],
     ["src/api/newborn/a.ts", 'import { x } from "#base/core/x.ts";'],
   ])("in %s is refused: %s", (path, code) => {
-    expect(planted(path, code).map((finding) => finding.split("@")[0] as string)).toEqual(["import table"]);
+    expect(findingsIn(path, code).map((finding) => finding.split("@")[0] as string)).toEqual(["import table"]);
   });
 
   test.each([
@@ -190,7 +190,7 @@ describe("imports", () => {
     ["src/domain/object/context/a.ts", 'import { x } from "../archive/x.ts";'],
     ["src/domain/select/values/a.ts", 'import { x } from "../x.ts";'],
   ])("of a later layer in %s is refused: %s", (path, code) => {
-    expect(planted(path, code)).toEqual(["layer@2"]);
+    expect(findingsIn(path, code)).toEqual(["layer@2"]);
   });
 
   test.each([
@@ -203,11 +203,11 @@ describe("imports", () => {
     ["src/api/s3/a.ts", '// import { x } from "#store/erasure/x.ts";'],
     ["src/api/s3/a.ts", "const text = 'import { x } from \"#store/erasure/x.ts\"';"],
   ])("in %s is accepted: %s", (path, code) => {
-    expect(planted(path, code)).toEqual([]);
+    expect(findingsIn(path, code)).toEqual([]);
   });
 
   test("that leave their folder begin with the group", () => {
-    expect(planted("src/base/sys/a.ts", 'import { x } from "../core/x.ts";')).toEqual(["import form@2"]);
+    expect(findingsIn("src/base/sys/a.ts", 'import { x } from "../core/x.ts";')).toEqual(["import form@2"]);
   });
 
   test("a failure names file, line and the allowed alternative", () => {
@@ -229,13 +229,16 @@ describe("imports", () => {
     ["src/store/heal/a.ts", 'import { setTimeout } from "node:timers/promises";'],
     ["src/base/core/a.ts", 'import { file } from "bun";'],
   ])("of a banned module in %s is refused: %s", (path, code) => {
-    expect(planted(path, code)).toEqual(["banned module@2"]);
+    expect(findingsIn(path, code)).toEqual(["banned module@2"]);
   });
 
   test("of native code are accepted in the one file that owns them", () => {
-    expect(planted("src/base/codec/native.ts", 'import { dlopen } from "bun:ffi";')).toEqual([]);
+    expect(findingsIn("src/base/codec/native.ts", 'import { dlopen } from "bun:ffi";')).toEqual([]);
     expect(
-      planted("src/base/codec/native.ts", 'import path from "../../../build/libsherd-codec.so" with { type: "file" };'),
+      findingsIn(
+        "src/base/codec/native.ts",
+        'import path from "../../../build/libsherd-codec.so" with { type: "file" };',
+      ),
     ).toEqual([]);
   });
 });
@@ -282,7 +285,7 @@ describe("calls", () => {
     ["void promise", "void f();"],
     ["void promise", "const g = (): void => void f();"],
   ])("%s: %s", (rule, code) => {
-    expect(planted("src/store/storage/a.ts", code)).toEqual([`${rule}@2`]);
+    expect(findingsIn("src/store/storage/a.ts", code)).toEqual([`${rule}@2`]);
   });
 
   test.each([
@@ -297,17 +300,17 @@ describe("calls", () => {
     "const f: () => void = work;",
     "try { f(); } catch (error) { throw wrap(error); }",
   ])("are accepted: %s", (code) => {
-    expect(planted("src/store/storage/a.ts", code)).toEqual([]);
+    expect(findingsIn("src/store/storage/a.ts", code)).toEqual([]);
   });
 
   test("inside the code of a template literal are seen", () => {
-    expect(planted("src/store/storage/a.ts", "const text = `${`${Date.now()}`} Date.now()`;")).toEqual(["time@2"]);
+    expect(findingsIn("src/store/storage/a.ts", "const text = `${`${Date.now()}`} Date.now()`;")).toEqual(["time@2"]);
   });
 
   test("of the outside world are accepted in src/base/sys, and the environment in main.ts", () => {
-    expect(planted("src/base/sys/clock.ts", "export const now = (): number => Date.now();")).toEqual([]);
-    expect(planted("src/main.ts", "const env = process.env;")).toEqual([]);
-    expect(planted("src/base/sys/clock.ts", "const env = process.env;")).toEqual(["environment@2"]);
+    expect(findingsIn("src/base/sys/clock.ts", "export const now = (): number => Date.now();")).toEqual([]);
+    expect(findingsIn("src/main.ts", "const env = process.env;")).toEqual([]);
+    expect(findingsIn("src/base/sys/clock.ts", "const env = process.env;")).toEqual(["environment@2"]);
   });
 });
 
@@ -322,11 +325,11 @@ describe("the console", () => {
     ["environment", "const a = <A<string> b={<i>//</i>} c={process.env.A} />;"],
     ["function size", `function A() { return <p>It's {\n${"a +\n".repeat(70)}b}</p>; }`],
   ])("keeps the rule %s in JSX", (rule, code) => {
-    expect(planted(PAGE, code)).toEqual([`${rule}@2`]);
+    expect(findingsIn(PAGE, code)).toEqual([`${rule}@2`]);
   });
 
   test("has no code in the text between its tags", () => {
-    expect(planted(PAGE, "const a = b < c && <p>Set process.env.A, <>or Bun.env</></p>;")).toEqual([]);
+    expect(findingsIn(PAGE, "const a = b < c && <p>Set process.env.A, <>or Bun.env</></p>;")).toEqual([]);
   });
 });
 
@@ -346,7 +349,7 @@ describe("mechanisms", () => {
     ["private log limit", "if (nowMs < this.nextLogMs) return;"],
     ["private log limit", "  private isLogged = false;"],
   ])("%s: %s", (rule, code) => {
-    expect(planted("src/store/heal/a.ts", code).map((found) => found.split("@")[0])).toEqual([rule]);
+    expect(findingsIn("src/store/heal/a.ts", code).map((found) => found.split("@")[0])).toEqual([rule]);
   });
 
   test.each([
@@ -355,7 +358,7 @@ describe("mechanisms", () => {
     "const mask = 2 ** bits - 1;",
     "await Promise.race([work, stopped]);",
   ])("allowed: %s", (code) => {
-    expect(planted("src/store/heal/a.ts", code)).toEqual([]);
+    expect(findingsIn("src/store/heal/a.ts", code)).toEqual([]);
   });
 });
 
@@ -368,7 +371,7 @@ describe("regular expressions", () => {
     ["/:\\d+$/.test(text)", 0],
     ["/(?<!0)0+$/.test(text)", 0],
   ])("%s: %i of quadratic time", (code, count) => {
-    expect(planted("src/api/s3/a.ts", code)).toEqual(new Array(count).fill("regular expression@2"));
+    expect(findingsIn("src/api/s3/a.ts", code)).toEqual(new Array(count).fill("regular expression@2"));
   });
 });
 
@@ -376,13 +379,13 @@ describe("shape", () => {
   const statements = (count: number): string => "  step();\n".repeat(count);
 
   test("a file over 600 lines is refused, one of 600 accepted", () => {
-    expect(planted("src/base/core/a.ts", statements(600))).toEqual([]);
-    expect(planted("src/base/core/a.ts", statements(601))).toEqual(["file size@601"]);
+    expect(findingsIn("src/base/core/a.ts", statements(600))).toEqual([]);
+    expect(findingsIn("src/base/core/a.ts", statements(601))).toEqual(["file size@601"]);
   });
 
   test("blank lines and comments count towards no limit", () => {
     const paragraphs = "  // Why.\n  step();\n\n".repeat(68);
-    expect(planted("src/base/core/a.ts", `function f(): void {\n${paragraphs}}\n`.repeat(8))).toEqual([]);
+    expect(findingsIn("src/base/core/a.ts", `function f(): void {\n${paragraphs}}\n`.repeat(8))).toEqual([]);
   });
 
   test.each([
@@ -393,16 +396,16 @@ describe("shape", () => {
     ],
     ["an arrow function", (body: string) => `const f = async (a: number) => {\n${body}};\n`],
   ])("%s over 70 lines is refused, one of 70 accepted", (_, wrap) => {
-    expect(planted("src/base/core/a.ts", wrap(statements(68)))).toEqual([]);
+    expect(findingsIn("src/base/core/a.ts", wrap(statements(68)))).toEqual([]);
     expect(
-      planted("src/base/core/a.ts", wrap(statements(69))).map((finding) => finding.split("@")[0] as string),
+      findingsIn("src/base/core/a.ts", wrap(statements(69))).map((finding) => finding.split("@")[0] as string),
     ).toEqual(["function size"]);
   });
 
   test("a long table, class or loop is not a function", () => {
-    expect(planted("src/base/core/a.ts", `const TABLE = {\n${"  a: 1,\n".repeat(100)}};\n`)).toEqual([]);
-    expect(planted("src/base/core/a.ts", `class A {\n${"  a = 1;\n".repeat(100)}}\n`)).toEqual([]);
-    expect(planted("src/base/core/a.ts", `for (const x of list) {\n${statements(100)}}\n`)).toEqual([]);
+    expect(findingsIn("src/base/core/a.ts", `const TABLE = {\n${"  a: 1,\n".repeat(100)}};\n`)).toEqual([]);
+    expect(findingsIn("src/base/core/a.ts", `class A {\n${"  a = 1;\n".repeat(100)}}\n`)).toEqual([]);
+    expect(findingsIn("src/base/core/a.ts", `for (const x of list) {\n${statements(100)}}\n`)).toEqual([]);
   });
 
   test("a file without a header is refused, TypeScript and C", () => {
@@ -414,9 +417,9 @@ describe("shape", () => {
   });
 
   test("names that say nothing, and names that are not kebab-case, are refused", () => {
-    expect(planted("src/base/core/utils.ts", "")).toEqual(["file name@1"]);
-    expect(planted("src/base/core/string-helpers.ts", "")).toEqual(["file name@1"]);
-    expect(planted("src/base/core/blockPool.ts", "")).toEqual(["file name@1"]);
+    expect(findingsIn("src/base/core/utils.ts", "")).toEqual(["file name@1"]);
+    expect(findingsIn("src/base/core/string-helpers.ts", "")).toEqual(["file name@1"]);
+    expect(findingsIn("src/base/core/blockPool.ts", "")).toEqual(["file name@1"]);
   });
 });
 
@@ -480,9 +483,7 @@ describe("real time", () => {
   });
 
   test("is allowed in trials, but a second waitFor is not", () => {
-    expect(broken("test/e2e/cluster/a.trial.ts", "async function until() { await Bun.sleep(1); }")).toEqual([
-      "polling",
-    ]);
+    expect(broken("test/e2e/cluster/a.slow.ts", "async function until() { await Bun.sleep(1); }")).toEqual(["polling"]);
   });
 });
 

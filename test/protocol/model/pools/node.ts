@@ -1,6 +1,6 @@
 /** What a node does: reads, writes, listings, marks, moves, and the proof of a drain. */
 import type { Action } from "./history.ts";
-import type { Plant } from "./plants.ts";
+import type { Mutant } from "./mutants.ts";
 import {
   type Change,
   type Copy,
@@ -27,7 +27,7 @@ interface Step {
   pool: number;
   changeAt(stamp: number): Change;
   isClients: boolean;
-  unfenced?: Plant;
+  unfenced?: Mutant;
   /** A shown copy that this step shadows, and that is dropped right after it without another reading or fence. */
   drops?: Copy;
 }

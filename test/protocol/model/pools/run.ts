@@ -1,7 +1,7 @@
 /** One run of the pools model: clients, movers and an operator on one key. Odd seeds use marks. */
 import { type Action, hasOrder, type Operation, textOf } from "./history.ts";
+import type { Mutant } from "./mutants.ts";
 import { Node, type PoolState, type Steps } from "./node.ts";
-import type { Plant } from "./plants.ts";
 import { type Copy, Pool } from "./pool.ts";
 import { Violation, World } from "./world.ts";
 
@@ -87,8 +87,8 @@ function* listed(node: Node): Steps<void> {
     throw new Violation("a listing shows what was gone before it began");
 }
 
-export function run(seed: number, plant?: Plant, trace?: (line: string) => void): void {
-  const world = new World(seed, plant, trace);
+export function run(seed: number, mutant?: Mutant, trace?: (line: string) => void): void {
+  const world = new World(seed, mutant, trace);
   const { pools, nodes } = world;
   const size = world.pick([2, 2, 3]) as number;
   const isVersioned = world.next() < 0.5;
@@ -185,10 +185,10 @@ export function run(seed: number, plant?: Plant, trace?: (line: string) => void)
 }
 
 /** The first seed that fails, with the reason; null = none. */
-export function search(from: number, seeds: number, plant?: Plant): string | null {
+export function search(from: number, seeds: number, mutant?: Mutant): string | null {
   for (let seed = from; seed < from + seeds; seed++)
     try {
-      run(seed, plant);
+      run(seed, mutant);
     } catch (error) {
       if (error instanceof Violation) return `seed ${seed}: ${error.message}`;
       throw error;

@@ -1,7 +1,7 @@
 /** Time, network and faults of the pools model, and the invariants that are checked after every change. */
 import type { Operation } from "./history.ts";
+import type { Mutant } from "./mutants.ts";
 import type { Call, Node, PoolState, Steps } from "./node.ts";
-import type { Plant } from "./plants.ts";
 import { type Copy, type Pool, shownIn } from "./pool.ts";
 
 export class Violation extends Error {}
@@ -24,7 +24,7 @@ export class World {
 
   constructor(
     seed: number,
-    private readonly plant: Plant | undefined,
+    private readonly mutant: Mutant | undefined,
     readonly trace?: (line: string) => void,
   ) {
     this.random = Math.imul(seed, 0x9e3779b1);
@@ -43,8 +43,8 @@ export class World {
   fails(chance: number): boolean {
     return !this.isCalm && this.next() < chance;
   }
-  has(plant: Plant | undefined): boolean {
-    return plant !== undefined && plant === this.plant;
+  has(mutant: Mutant | undefined): boolean {
+    return mutant !== undefined && mutant === this.mutant;
   }
   count(what: string): void {
     counts.set(what, (counts.get(what) ?? 0) + 1);

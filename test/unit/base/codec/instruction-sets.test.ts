@@ -193,8 +193,8 @@ test.each([
     const at = bytes.indexOf(`${vector}\0`);
     expect(at).toBeGreaterThan(0);
     bytes[at] = bytes[at] === 0x39 ? 0x38 : 0x39;
-    writeFileSync(join(folder, "planted.so"), bytes);
-    expect(() => loadCodec({ library: join(folder, "planted.so") })).toThrow(
+    writeFileSync(join(folder, "injected.so"), bytes);
+    expect(() => loadCodec({ library: join(folder, "injected.so") })).toThrow(
       new RegExp(`wrong result in self-test ${number} .*refusing to start`),
     );
   } finally {

@@ -1,21 +1,21 @@
 /**
- * Runs the test that must catch a planted bug, in a process of its own, and evaluates the result. A failure counts only
- * if the test passes without the bug, so `runSound` runs first.
+ * Runs the test that must catch a mutant, in a process of its own, and evaluates the result. A failure counts only
+ * if the test passes without the bug, so `runUnmodified` runs first.
  */
 import { join } from "node:path";
-import type { Plant } from "./plants.ts";
+import type { Mutant } from "./mutants.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
 
-export interface PlantOutcome {
+export interface MutantOutcome {
   /** "caught"; else why it is not. */
   readonly verdict: string;
   readonly seconds: number;
 }
 
-/** Runs the test of these plants on the unmodified code. Returns null if it passes, else its output. */
-export async function runSound(
-  guard: Pick<Plant, "by" | "test" | "seeds">,
+/** Runs the test of these mutants on the unmodified code. Returns null if it passes, else its output. */
+export async function runUnmodified(
+  guard: Pick<Mutant, "by" | "test" | "seeds">,
   seeds: number,
   timeoutMs: number,
 ): Promise<string | null> {
@@ -23,30 +23,30 @@ export async function runSound(
   return code === 0 ? null : firstComplaint(text);
 }
 
-export async function runPlant(plant: Plant, seeds: number, timeoutMs: number): Promise<PlantOutcome> {
+export async function runMutant(mutant: Mutant, seeds: number, timeoutMs: number): Promise<MutantOutcome> {
   const began = performance.now();
-  const { code, text, isKilled } = await runTest(plant, plant.name, seeds, timeoutMs);
+  const { code, text, isKilled } = await runTest(mutant, mutant.name, seeds, timeoutMs);
   const seconds = (performance.now() - began) / 1000;
-  if (text.includes("PLANT DOES NOT APPLY")) return { verdict: `does not apply to ${plant.file} any more`, seconds };
+  if (text.includes("MUTANT DOES NOT APPLY")) return { verdict: `does not apply to ${mutant.file} any more`, seconds };
   if (code === 0) return { verdict: "NOT CAUGHT", seconds };
   // A process that did not get to the test proves nothing; one that hangs in it does.
   const isCaught = text.includes("(fail)") || isKilled;
   return { verdict: isCaught ? "caught" : `no test ran: ${text.slice(-300)}`, seconds };
 }
 
-/** `plant`: the name of the bug to plant; null = none. */
+/** `mutant`: the name of the mutant to apply; null = none. */
 async function runTest(
-  guard: Pick<Plant, "by" | "test" | "seeds">,
-  plant: string | null,
+  guard: Pick<Mutant, "by" | "test" | "seeds">,
+  mutant: string | null,
   seeds: number,
   timeoutMs: number,
 ): Promise<{ readonly code: number; readonly text: string; readonly isKilled: boolean }> {
-  const { PLANT: _, SHERD_SIM_SEED: _seed, ...env } = process.env;
+  const { MUTANT: _, SHERD_SIM_SEED: _seed, ...env } = process.env;
   const child = Bun.spawn(
     [
       process.execPath,
       "test",
-      ...(plant === null ? [] : ["--bail", "--preload", join(import.meta.dir, "loader.ts")]),
+      ...(mutant === null ? [] : ["--bail", "--preload", join(import.meta.dir, "loader.ts")]),
       `./${guard.by}`,
       "--bail", // after the first failure, the other tests may spin on the broken store
       "--timeout",
@@ -55,7 +55,7 @@ async function runTest(
     ],
     {
       cwd: ROOT,
-      env: { ...env, ...(plant === null ? {} : { PLANT: plant }), SHERD_SIM_SEEDS: String(guard.seeds ?? seeds) },
+      env: { ...env, ...(mutant === null ? {} : { MUTANT: mutant }), SHERD_SIM_SEEDS: String(guard.seeds ?? seeds) },
       stdout: "pipe",
       stderr: "pipe",
       timeout: timeoutMs + 5_000,

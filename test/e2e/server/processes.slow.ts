@@ -1,4 +1,4 @@
-/** A node with several processes is one server. test/e2e/cluster/processes.trial.ts has clusters, TLS and load. */
+/** A node with several processes is one server. test/e2e/cluster/processes.slow.ts has clusters, TLS and load. */
 import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

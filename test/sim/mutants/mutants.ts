@@ -1,16 +1,16 @@
 /**
- * Bugs to plant in the real code, one at a time: each is an edit of a source text that the loader makes while a test
- * process reads it, so that production code needs no hooks for them. `by`: the test file that must fail, and within it
- * the test. The first ones are rules of the commit protocol (docs/internals/protocol.md), the others of its
- * properties (test/sim/README.md) and of the commit log.
+ * Mutants are bugs that are put into the real code, one at a time: each is an edit of a source text that the loader
+ * makes while a test process reads it, so that production code needs no hooks for them. `by`: the test file that must
+ * fail, and within it the test. The first ones are rules of the commit protocol (docs/internals/protocol.md), the
+ * others of its properties (test/sim/README.md) and of the commit log.
  */
 
-import { CLUSTER_PLANTS } from "./cluster-plants.ts";
-import { SCRIPT_PLANTS } from "./script-plants.ts";
-import { SITE_PLANTS } from "./site-plants.ts";
-import { SPACE_PLANTS } from "./space-plants.ts";
+import { CLUSTER_MUTANTS } from "./cluster-mutants.ts";
+import { SCRIPT_MUTANTS } from "./script-mutants.ts";
+import { SITE_MUTANTS } from "./site-mutants.ts";
+import { SPACE_MUTANTS } from "./space-mutants.ts";
 
-export interface Plant {
+export interface Mutant {
   readonly name: string;
   readonly file: string;
   /** Occurs once in the file. */
@@ -32,7 +32,7 @@ const READS = "src/store/storage/commit/key-reads.ts";
 const COMMIT = "src/store/erasure/protocol/commit-version.ts";
 const SEND = "src/store/erasure/protocol/send-commit.ts";
 
-export const PLANTS: readonly Plant[] = [
+export const MUTANTS: readonly Mutant[] = [
   {
     name: "no-fence",
     file: LOG,
@@ -553,8 +553,8 @@ export const PLANTS: readonly Plant[] = [
     by: "test/sim/healing/known-losses.test.ts",
     test: "half of a set cannot prove",
   },
-  ...CLUSTER_PLANTS,
-  ...SCRIPT_PLANTS,
-  ...SITE_PLANTS,
-  ...SPACE_PLANTS,
+  ...CLUSTER_MUTANTS,
+  ...SCRIPT_MUTANTS,
+  ...SITE_MUTANTS,
+  ...SPACE_MUTANTS,
 ];

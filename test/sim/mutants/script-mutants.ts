@@ -1,8 +1,8 @@
 /**
  * Bugs in the rules for one key, each with a script of test/protocol/schedules/scripts.ts that fails with it. `make
- * search PLANT=name` looks for such a script.
+ * search MUTANT=name` looks for such a script.
  */
-import type { Plant } from "./plants.ts";
+import type { Mutant } from "./mutants.ts";
 
 const RULES = "src/store/storage/commit/commit-rules.ts";
 const MEMORY = "src/store/storage/drive/key-memory.ts";
@@ -13,7 +13,7 @@ const HEAL = "src/store/erasure/repair/heal-version.ts";
 const OTHER_POOLS = "src/store/erasure/protocol/other-pools.ts";
 const OUTCOME = "src/store/erasure/protocol/write-outcome.ts";
 
-const EDITS: readonly (Omit<Plant, "by"> & Partial<Plant>)[] = [
+const EDITS: readonly (Omit<Mutant, "by"> & Partial<Mutant>)[] = [
   {
     name: "floor-at-promise",
     file: MEMORY,
@@ -735,7 +735,7 @@ const EDITS: readonly (Omit<Plant, "by"> & Partial<Plant>)[] = [
   },
 ];
 
-export const SCRIPT_PLANTS: readonly Plant[] = EDITS.map((edit) => ({
+export const SCRIPT_MUTANTS: readonly Mutant[] = EDITS.map((edit) => ({
   by: "test/protocol/schedules/scripts.test.ts",
   ...edit,
   name: `scripts: ${edit.name}`,

@@ -1,9 +1,9 @@
 /**
- * Planted bugs of the pools model. Each removes one rule of docs/internals/special-cases.md §6 or of the sections after
+ * Mutants of the pools model. Each removes one rule of docs/internals/special-cases.md §6 or of the sections after
  * it.
  */
 
-export const PLANTS = {
+export const MUTANTS = {
   "one-read": "a reading of several pools is believed without a second one",
   "put-unfenced": "a PUT does not fence the other pools",
   "removal-unfenced": "a removal does not fence the other pools",
@@ -26,10 +26,10 @@ export const PLANTS = {
   "mark-unfenced": "a key is marked without a fence in the other pools",
   "mark-stays": "a version goes to another pool while the mark stands",
 } as const;
-export type Plant = keyof typeof PLANTS;
+export type Mutant = keyof typeof MUTANTS;
 
-/** A seed that fails with the bug and passes without it. `make model-pools PLANT=all` finds them again. */
-export const CAUGHT_BY: Readonly<Record<Plant, number>> = {
+/** A seed that fails with the bug and passes without it. `make model-pools MUTANT=all` finds them again. */
+export const CAUGHT_BY: Readonly<Record<Mutant, number>> = {
   "one-read": 21,
   "put-unfenced": 6,
   "removal-unfenced": 411,

@@ -1,10 +1,10 @@
 /** Bugs in the rule of a full drive (ADR 0062). Each takes away one of its parts. */
-import type { Plant } from "./plants.ts";
+import type { Mutant } from "./mutants.ts";
 
 const by = "test/sim/faults/full-drives.test.ts";
 const RULE = "src/store/storage/space/space-rule.ts";
 
-export const SPACE_PLANTS: readonly Plant[] = [
+export const SPACE_MUTANTS: readonly Mutant[] = [
   {
     name: "space: shards are appended without a claim",
     file: "src/store/storage/files/direct-writer.ts",

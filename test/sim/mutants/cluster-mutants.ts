@@ -1,5 +1,5 @@
 /** Bugs in the rules between nodes, which the simulator of a cluster must catch. */
-import type { Plant } from "./plants.ts";
+import type { Mutant } from "./mutants.ts";
 
 const RULES = "src/store/storage/commit/commit-rules.ts";
 const COMMIT = "src/store/erasure/protocol/commit-version.ts";
@@ -24,7 +24,7 @@ const RESIZES = { by: "test/sim/cluster/resizes.test.ts", test: "no client notic
 const LOCKS = "test/sim/cluster/locks.test.ts";
 const HEALING = "test/sim/cluster/healing.test.ts";
 
-export const CLUSTER_PLANTS: readonly Plant[] = [
+export const CLUSTER_MUTANTS: readonly Mutant[] = [
   {
     name: "nodes: no-tombstone (one copy counts)",
     file: "src/store/erasure/protocol/merge-versions.ts",
