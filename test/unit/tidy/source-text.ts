@@ -36,7 +36,7 @@ function quoteEnd(text: string, at: number): number {
 }
 
 function blank(text: string): string {
-  return text.replace(/[^\n]/g, " ");
+  return text.replace(/[^\n]+/g, (line) => " ".repeat(line.length));
 }
 
 /** A quoted text with its quotes kept and its contents blanked. */
@@ -46,6 +46,9 @@ function hollow(text: string): string {
 
 /** This starts an element of JSX where a value is expected. Elsewhere it is a comparison or a type argument. */
 const ELEMENT_START = /^<[A-Za-z>]/;
+
+/** A run of characters, none of which can start or end a comment, a literal, an element or a block. */
+const PLAIN_CODE = /[^{}`"'/<>]+/y;
 
 interface MaskOptions {
   /** Whether the text may have JSX. The text between its tags is then blanked, too. */
@@ -83,12 +86,14 @@ class Masker {
     this.masked += mask(this.text.slice(this.at, end));
   }
 
-  /** Reads a comment, a literal, an element, a block, or one character. */
+  /** Reads a comment, a literal, an element, a block, or plain code. */
   token(): void {
     const { text, at } = this;
     const first = text[at];
+    PLAIN_CODE.lastIndex = at;
 
-    if (first === "{") this.block();
+    if (PLAIN_CODE.test(text)) this.keep(PLAIN_CODE.lastIndex - at);
+    else if (first === "{") this.block();
     else if (first === "`") this.template();
     else if (first === '"' || first === "'") this.maskUpTo(quoteEnd(text, at), hollow);
     else if (this.sees("//") || this.sees("/*")) this.comment();
