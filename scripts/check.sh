@@ -17,7 +17,7 @@ gate biome biome check --error-on-warnings --colors=off .
 gate oxlint oxlint --type-aware --deny-warnings src test bench packaging
 gate tsc tsc --noEmit -p .
 gate tsc-console tsc --noEmit -p src/api/console/web
-gate tidy bun test --timeout 600000 --only-failures test/unit/tidy/tidy.test.ts
+gate tidy bun test --timeout 600000 --only-failures test/unit/tidy
 wait
 
 status=0

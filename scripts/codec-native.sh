@@ -8,7 +8,7 @@
 set -u
 cd "$(dirname "$0")/.."
 
-TESTS="coding digest crypto meta-compare pool flow"
+TESTS=$(for source in test/unit/native/*-test.c; do basename "$source" -test.c; done)
 FUZZED=$(for source in test/unit/native/fuzz/*-fuzz.c; do basename "$source" -fuzz.c; done)
 ARM64_PACKAGES="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user"
 WRAPS=-Wl,--wrap=sherd_hash,--wrap=sherd_encode,--wrap=sherd_rebuild_slots,--wrap=sherd_verify_slots,--wrap=sherd_digest_final

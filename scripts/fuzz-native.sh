@@ -2,7 +2,7 @@
 # Fuzzes the codec's C code with AddressSanitizer and UndefinedBehaviorSanitizer: each target of test/unit/native/fuzz
 # for SECONDS_EACH,
 # from its corpus and from what earlier runs found (build/fuzz-native). An input that fails stays as build/fuzz-native/TARGET-failed-….
-#   SECONDS_EACH=60    TARGETS="s2 dare"    SEED=1    0 seconds: only the inputs that are there
+#   SECONDS_EACH=60    ONLY="s2 dare"    SEED=1    0 seconds: only the inputs that are there
 #   INPUTS="FILE…"     runs only these, once: it replays a failure
 #   CORPUS=keep        afterwards the corpus is the smallest inputs that reach what all of them reach, and those that have a name with
 #                      a hyphen: what once failed
@@ -29,7 +29,7 @@ for source in src/base/codec/native/*.c src/base/codec/native/*/*.c; do echo "$s
 passed=0 failed=0
 for source in "$sources"/*-fuzz.c; do
   target=$(basename "$source" -fuzz.c)
-  case " ${TARGETS:-$target} " in *" $target "*) ;; *) continue ;; esac
+  case " ${ONLY:-$target} " in *" $target "*) ;; *) continue ;; esac
   # shellcheck disable=SC2086
   ${CC:-gcc} $flags "$source" "$sources/fuzz-main.c" "$work"/objects/*.o -o "$work/$target-fuzz" || exit 2
   echo "fuzz-native: $target"
@@ -50,4 +50,4 @@ for source in "$sources"/*-fuzz.c; do
 done
 rm -rf "$work/tmp"
 echo "$passed passed, $failed failed, 0 skipped"
-exit $((failed > 0))
+exit $((failed > 0 || passed == 0))

@@ -9,62 +9,61 @@ permissions:
   contents: read
 
 jobs:
-  nightly:
+  # Reads the names of all suites from test/suites.ts.
+  table:
     runs-on: ubuntu-latest
-    timeout-minutes: 80
+    timeout-minutes: 10
+    outputs:
+      suites: ${{ steps.names.outputs.suites }}
     steps:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+      - run: scripts/setup.sh
+      - id: names
+        run: |
+          suites=$(.tools/bin/bun test/support/runner/main.ts names)
+          echo "suites=$suites" >> "$GITHUB_OUTPUT"
+
+  # One job for each suite. A suite that lacks a prerequisite fails its job.
+  suite:
+    name: ${{ matrix.suite }}
+    needs: table
+    runs-on: ubuntu-latest
+    # The runner stops a hung suite earlier, and keeps the suite's log.
+    timeout-minutes: 330
+    strategy:
+      fail-fast: false
+      matrix:
+        suite: ${{ fromJSON(needs.table.outputs.suites) }}
+    env:
+      SHERD_COMPAT_DIR: /tmp/sherd-compat
+      S3TESTS_DIR: ${{ github.workspace }}/build/s3-tests
+      CHROMIUM: /usr/bin/google-chrome
+    steps:
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+      - if: matrix.suite == 's3-tests'
+        uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          repository: ceph/s3-tests
+          ref: 8f0ae7b404a3a2fcf7038bf1e6bf29544fe9b6a3
+          path: build/s3-tests
       - uses: actions/setup-go@40f1582b2485089dde7abd97c1529aa768e1baff # v5.6.0
         with:
           go-version-file: test/e2e/linearizability/go.mod
           cache: false
-      - run: sudo apt-get update && sudo apt-get install -y nftables exfat-fuse exfatprogs faketime xfsprogs
-      # Root, because the linearizability checker mounts file systems and creates network namespaces.
-      - run: sudo env "PATH=$PATH" make nightly MINUTES=60
+      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
+      - run: sudo --preserve-env env "PATH=$PATH" .ci/install nightly
+      # Root, because some suites mount file systems and create network namespaces.
+      - run: sudo --preserve-env env "PATH=$PATH:$SHERD_COMPAT_DIR/conda/bin" make nightly SUITE=${{ matrix.suite }}
       - if: failure()
         run: sudo chown -R "$USER" build
       - if: failure()
         uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
-          name: failures
+          name: ${{ matrix.suite }}
           path: |
-            build/nightly
+            build/suites
+            build/linearizability/out-*
             build/fuzz-native/*-failed-*
-
-  long-forms:
-    runs-on: ubuntu-latest
-    timeout-minutes: 60
-    steps:
-      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
-      - run: sudo env "PATH=$PATH" make --keep-going test test-slow LONG=1 CRASH_STRIDE=9 MUTANT_STRIDE=1 SLOW_CLIENTS=1000
-      - run: sudo env "PATH=$PATH" make test TESTS="$(echo test/e2e/api/*.slow.ts)" SHERD_PROCESSES=2
-
-  verify:
-    runs-on: ubuntu-latest
-    timeout-minutes: 60
-    steps:
-      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
-      - run: sudo apt-get update && sudo apt-get install -y spin
-      - run: make verify
-
-  clients:
-    runs-on: ubuntu-latest
-    timeout-minutes: 60
-    env:
-      SHERD_COMPAT_DIR: /tmp/sherd-compat
-      SHERD_COMPAT_MC: /tmp/sherd-compat/conda/bin/mc
-    steps:
-      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
-      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
-      - run: .ci/install
-      - run: test -x "$SHERD_COMPAT_MC" && make compat
-
-  console:
-    runs-on: ubuntu-latest
-    timeout-minutes: 60
-    steps:
-      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
-      - run: make console-test CHROMIUM="$(command -v google-chrome)"
 
   advisories:
     runs-on: ubuntu-latest

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Each executable of a release serves with no other files than those that docs/internals/release.md names. That of this machine's
-# architecture runs in an otherwise empty root, the other one under qemu. Needs root. TARGETS="amd64-musl" picks some.
+# architecture runs in an otherwise empty root, the other one under qemu. Needs root.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 . test/compat/suite.sh
@@ -68,7 +68,7 @@ keeps_an_object() {
 ends_well() { kill "$server" && wait "$server"; }
 
 noise "$WORK/object" 3000000
-for target in ${TARGETS:-amd64 amd64-musl arm64 arm64-musl}; do
+for target in amd64 amd64-musl arm64 arm64-musl; do
   arch=${target%-musl} machine=x86_64 address=
   [ "$arch" = amd64 ] || machine=aarch64
   executable=dist/sherd-linux-$target root=$WORK/$target debian=$WORK/debian-$arch/files

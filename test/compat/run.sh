@@ -1,5 +1,5 @@
 #!/bin/sh
-# Real clients against a started dist/sherd, then MinIO's drives (takeover). `run.sh aws rclone` runs these suites only.
+# Runs the named scripts of this folder, for example `run.sh aws rclone`, and starts a server for the clients among them.
 # Each suite prints its checks and its counts; the last line is the sum. SHERD_COMPAT_ENDPOINT=http://… with AWS_ACCESS_KEY_ID
 # and AWS_SECRET_ACCESS_KEY tries the clients on a server that is already running.
 # NODES=4 spreads the requests over four nodes. With KILLS=1 the last of them gets none, and is killed again and again.
@@ -10,8 +10,14 @@ root=$(cd "$here/../.." && pwd)
 : "${SHERD_COMPAT_DIR:=${XDG_CACHE_HOME:-$HOME/.cache}/sherd-compat}"
 export SHERD_COMPAT_DIR
 
-SUITES=${*:-executable aws boto3 aws-sdk minio-js minio-go rclone s3cmd restic mc pages takeover s3-tests}
-[ $# != 0 ] || [ "${SHORT:-0}" = 1 ] || SUITES="$SUITES arrow"
+SUITES=${*:?name the scripts to run, as test/suites.ts does}
+
+# Midnight Commander has the same name as MinIO's client.
+if [ -z "${SHERD_COMPAT_MC:-}" ] && mc --version 2> /dev/null | grep -q MinIO; then
+  SHERD_COMPAT_MC=$(command -v mc)
+  export SHERD_COMPAT_MC
+fi
+
 scratch=$(mktemp -d "${TMPDIR:-/tmp}/sherd-compat.XXXXXX")
 sums=$scratch/sums
 trap 'stop_server; rm -rf "$scratch"' EXIT
@@ -26,11 +32,10 @@ command_of() {
     boto3) echo "$python $here/clients/boto3-suite.py" ;;
     aws-sdk) echo "$node $here/clients/aws-sdk.mjs" ;;
     minio-js) echo "$node $here/clients/minio-js.mjs" ;;
-    s3-tests) echo "sh $here/s3-tests/run.sh" ;;
     arrow | pages | takeover | executable | entrypoint | image | libc | chart | kubernetes) echo "sh $here/$1.sh" ;;
     deb | rpm) echo "sh $here/service.sh $1" ;;
     aws | minio-go | rclone | s3cmd | restic | mc) echo "sh $here/clients/$1.sh" ;;
-    *) echo "sh -c false" ;;
+    *) echo "compat: there is no script $1" >&2 && echo false ;;
   esac
 }
 
@@ -51,7 +56,7 @@ run_suite() {
 }
 
 needs_server() {
-  case $1 in arrow | pages | takeover | executable | s3-tests | entrypoint | image | libc | deb | rpm | chart | kubernetes) return 1 ;; esac
+  case $1 in arrow | pages | takeover | executable | entrypoint | image | libc | deb | rpm | chart | kubernetes) return 1 ;; esac
 }
 
 has_clients() {
@@ -60,7 +65,9 @@ has_clients() {
 }
 
 if has_clients; then
-  sh "$here/install.sh" || echo "compat: some clients are missing; their suites fail below"
+  mkdir -p "$SHERD_COMPAT_DIR"
+  # The lock keeps concurrent suites from installing into the same folders.
+  flock "$SHERD_COMPAT_DIR" sh "$here/install.sh" || echo "compat: some clients are missing; their suites fail below"
   export AWS_ACCESS_KEY_ID="${AWS_ACCESS_KEY_ID:-compat-root}"
   export AWS_SECRET_ACCESS_KEY="${AWS_SECRET_ACCESS_KEY:-compat-root-secret}"
   export AWS_REGION=us-east-1 AWS_DEFAULT_REGION=us-east-1 AWS_EC2_METADATA_DISABLED=true

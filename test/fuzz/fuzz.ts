@@ -1,17 +1,17 @@
 /**
  * The fuzzer. A target is a parser, samples of its input, and the errors that it may throw. The mutations of the
- * samples depend only on the target's name and SHERD_FUZZ_SEED. Each target runs for SHERD_FUZZ_SECONDS (1 if it is
+ * samples depend only on the target's name and SEED. Each target runs for SECONDS_EACH (1 if it is
  * empty), or for a few rounds if that is not defined. A target fails if it throws another error, takes more and more
  * memory, or needs more CPU time or memory than the size of its input allows. The failure prints seed, round and input.
  */
 import { test } from "bun:test";
 import { threadCpuMs } from "#base/sys/machine.ts";
 
-const IS_TIMED = process.env["SHERD_FUZZ_SECONDS"] !== undefined;
+const IS_TIMED = process.env["SECONDS_EACH"] !== undefined;
 /** `make test` tries the same inputs on every machine. */
 const SHORT_ROUNDS = 100;
-const SECONDS = Number(process.env["SHERD_FUZZ_SECONDS"] || "1");
-const SEED = Number(process.env["SHERD_FUZZ_SEED"] || "1");
+const SECONDS = Number(process.env["SECONDS_EACH"] || "1");
+const SEED = Number(process.env["SEED"] || "1");
 /** What any input may cost, and what each of its bytes adds. It includes the target's own checks. */
 const BUDGET = {
   base: { cpuMs: 100, bytes: 32 * 1024 * 1024 },

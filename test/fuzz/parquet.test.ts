@@ -5,7 +5,7 @@ import { SelectError } from "#domain/select/values/errors.ts";
 import { Disconnected, MIB, parquetFixture, runParquet } from "../unit/domain/select/run-parquet.ts";
 import { type Chance, fuzz } from "./fuzz.ts";
 
-const IS_TIMED = process.env["SHERD_FUZZ_SECONDS"] !== undefined;
+const IS_TIMED = process.env["SECONDS_EACH"] !== undefined;
 const COSTLY = ["types", "types-old", "nested", "rows-snappy", "rows-zstd", "rows-lz4"];
 const SAMPLES = ["nested-v2", "rows-v2", ...(IS_TIMED ? COSTLY : [])].map(parquetFixture);
 const ROWS = IS_TIMED ? 300 : 10;

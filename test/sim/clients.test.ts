@@ -1,8 +1,8 @@
 /**
  * Clients put, create, upload, delete and get the same few keys concurrently, alongside a healer, on drives that fail,
  * hang and lose power. The history of each key must be linearizable (P1 to P6 of test/sim/README.md). After
- * the faults every key is fully redundant, no buffer is leaked and nothing is in doubt (L1). SHERD_SIM_SEED replays one
- * seed, SHERD_SIM_SEEDS sets how many are run (`make sim SEED=… SEEDS=…`).
+ * the faults every key is fully redundant, no buffer is leaked and nothing is in doubt (L1). SEED replays one
+ * seed, SEEDS sets how many are run (`make sim SEED=… SEEDS=…`).
  */
 import { describe, expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
@@ -13,8 +13,8 @@ import type { Rng } from "#base/sys/rng.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
 import { DriveError } from "#store/storage/drive/drive.ts";
+import { IS_LONG } from "../support/long-form.ts";
 import { HastyClock, type SimulatedClock, seededRng, seedsToRun } from "../support/seeded.ts";
-import { IS_DEEP } from "./depth.ts";
 import { describeHistory, isLinearizable, type Operation } from "./linearizable.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import {
@@ -29,7 +29,7 @@ import {
 import { beginUpload, completeUpload, sendPart } from "./upload-steps.ts";
 
 const codec = loadCodec();
-const SEEDS_DEFAULT = IS_DEEP ? 120 : 3;
+const SEEDS_DEFAULT = IS_LONG ? 120 : 3;
 /** Seeds that once found a bug: docs/internals/protocol.md. */
 const SEEDS_FOUND = [743, 1151, 1485, 2603, 3638, 3856, 3996, 5439, 5686, 6516, 6897, 7102, 25_599_466, 41_836_487];
 const KEYS = ["a/k", "b"] as const;
@@ -318,7 +318,7 @@ test.each([
 ])(
   "the history of a key, read %s, is linearizable under drive faults and power loss",
   async (_, hasCache) => {
-    const seeds = seedsToRun("SIM", SEEDS_DEFAULT, SEEDS_FOUND);
+    const seeds = seedsToRun(SEEDS_DEFAULT, SEEDS_FOUND);
     const problems: string[] = [];
     for (const seed of seeds) {
       const found = await runSeed(seed, hasCache).catch((error: unknown) => [

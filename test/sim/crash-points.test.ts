@@ -124,7 +124,7 @@ async function evaluate({ step, allowed, images }: Point, seed: number): Promise
   }
 }
 
-test.each(seedsToRun("CRASH", IS_LONG ? 2 : 1))(
+test.each(seedsToRun(IS_LONG ? 2 : 1))(
   "what was acknowledged survives a cut before every step of a recorded run, seed %p",
   async (seed) => {
     let points = 0;

@@ -91,7 +91,7 @@ async function check(machine: Machine, { to, drives }: Resize, where: string): P
   expect([where, lost, log.includes("warn a drive keeps the folders of a resize")]).toEqual([where, [], false]);
 }
 
-test.each(seedsToRun("CRASH", 1).flatMap((seed) => RESIZES.map((resize) => [resize.from, seed, resize] as const)))(
+test.each(seedsToRun(1).flatMap((seed) => RESIZES.map((resize) => [resize.from, seed, resize] as const)))(
   "the last renames of a resize from %s survive a cut before every step, seed %p",
   async (_, seed, resize) => {
     const machine = newMachine(codec, seed, mounts(4));

@@ -6,10 +6,10 @@ import type { Pool } from "#store/erasure/layout/pool-layout.ts";
 import { StoreSpace, storeParity } from "#store/erasure/pools/set-space.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
 import type { DriveDeps } from "#store/storage/slot/use-drive.ts";
+import { IS_LONG } from "../support/long-form.ts";
 import { seededRng } from "../support/seeded.ts";
 import { maintenanceOf } from "./cluster/simulated-cluster.ts";
 import { NodeClock, SimulatedTime } from "./cluster/simulated-time.ts";
-import { IS_DEEP } from "./depth.ts";
 import { codec, quietLog } from "./managed-store.ts";
 import { MemoryTables } from "./memory-tables.ts";
 import { rejectionOf } from "./rejection-of.ts";
@@ -116,7 +116,7 @@ class Lab {
 
 /** Drives before, drives after, and parity after. */
 const SHAPES: [number, number, number][] = [[1, 4, 2]];
-if (IS_DEEP) SHAPES.push([4, 5, 2], [5, 8, 4], [6, 5, 2]);
+if (IS_LONG) SHAPES.push([4, 5, 2], [5, 8, 4], [6, 5, 2]);
 
 test.each(SHAPES)("%d drives that are 90 %% full become %d, with EC:%d", async (from, to, parity) => {
   const lab = await Lab.start(from, to, 0.9);

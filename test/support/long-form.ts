@@ -1,2 +1,5 @@
-/** Tests with a costly matrix run a short form in `make test`, and all of it where LONG is set (`make cluster`). */
+/**
+ * Whether tests run their long form, with all seeds, sizes and crash points. The nightly suites and the mutants' tests
+ * set LONG=1. Otherwise a test runs a sample.
+ */
 export const IS_LONG = Boolean(process.env["LONG"]);

@@ -1,5 +1,5 @@
 /**
- * The command lines that start sherd in tests. `scripts/test-summary.sh` compiles executables for each run, since they
+ * The command lines that start sherd in tests. The runner compiles executables for each run, since they
  * start in less than half the time of the sources. A plain `bun test` starts the sources.
  */
 import { join } from "node:path";
@@ -17,5 +17,5 @@ export const PROGRAM = programOf("SHERD_BIN", MAIN);
 export const FROM_SOURCES: readonly string[] = [process.execPath, MAIN];
 /** A server that kills itself before a given step. */
 export const CRASHING_PROGRAM = programOf("CRASHING_BIN", join(import.meta.dir, "../e2e/server/crashing-server.ts"));
-/** A node whose faults a trial sets. `scripts/cluster.sh` compiles it. */
+/** A node whose faults a cluster test sets. */
 export const FAULTY_PROGRAM = programOf("FAULTY_BIN", join(import.meta.dir, "../e2e/cluster/faulty-server.ts"));

@@ -3,21 +3,17 @@ import type { Clock } from "#base/sys/clock.ts";
 import type { Rng } from "#base/sys/rng.ts";
 
 /**
- * Returns the seeds of a test that must pass with any seed. By default they are 1 to `count`, and those that once
- * `found` a fault. The make target of the `family` chooses others: SEED=n is one, SEEDS=n sets the count, and FROM=n
- * the first. `make nightly` looks for the callers of this function, and for "seed N" in their failures.
+ * Returns the seeds of a test that must pass with any seed: 1 to `count`, and the seeds that once `found` a bug.
+ * FROM=n sets the first seed, SEEDS=n sets the count, and SEED=n selects a single seed. A test should name the seed in
+ * its failure, so that SEED can replay the failure.
  */
-export function seedsToRun(
-  family: "SIM" | "CLUSTER" | "SITES" | "CRASH",
-  count: number,
-  found: readonly number[] = [],
-): number[] {
-  const given = (name: string): number => Number(process.env[`SHERD_${family}_${name}`] ?? "");
+export function seedsToRun(count: number, found: readonly number[] = []): number[] {
+  const given = (name: string): number => Number(process.env[name] ?? "");
   if (given("SEED") > 0) return [given("SEED")];
 
   const first = given("FROM") || 1;
   const seeds = Array.from({ length: given("SEEDS") || count }, (_, i) => first + i);
-  return given("FROM") > 0 ? seeds : [...seeds, ...found];
+  return [...seeds, ...found];
 }
 
 /** Mulberry32: the same seed gives the same run. */

@@ -1,4 +1,4 @@
-/** Each type of event target against its real server. TARGETS="redis nats" picks some. Run by `make targets`. */
+/** Each type of event target against its real server. ONLY="redis nats" picks some. Run by `make targets`. */
 import { expect, test } from "bun:test";
 import { AdminClient } from "../../support/admin-client.ts";
 import { md5Header, startServer } from "../../support/server.ts";
@@ -7,7 +7,7 @@ import { notificationRule } from "../../support/webhook-receiver.ts";
 import { Link, LOGIN, Sandbox } from "./real-server.ts";
 import { SERVERS, type TargetServer } from "./servers.ts";
 
-const WANTED = process.env["TARGETS"]?.split(" ").filter(Boolean) ?? [];
+const WANTED = process.env["ONLY"]?.split(" ").filter(Boolean) ?? [];
 /** Quotes and placeholders of SQL and of `String.replace`, separators of protocols, and the longest keys. */
 const HOSTILE_KEYS = [
   "'); DROP TABLE t_access; --",

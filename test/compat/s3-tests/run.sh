@@ -1,5 +1,5 @@
 #!/bin/sh
-# Ceph's s3-tests against a started dist/sherd, as a suite of test/compat/run.sh or by itself: test_s3.py and test_s3select.py
+# Ceph's s3-tests against a started dist/sherd: test_s3.py and test_s3select.py
 # over HTTP, what gives keys of its own (SSE-C) over TLS with a certificate made here. The suite is not in this tree:
 # S3TESTS_DIR names a checkout of https://github.com/ceph/s3-tests (without it the suite counts as skipped). Its Python
 # requirements go into SHERD_COMPAT_DIR. Arguments go to pytest: `run.sh -k acl`. What fails is held against

@@ -1,6 +1,6 @@
 /**
- * Namespaces: a network namespace for each node, joined by a bridge in that of the test. scripts/cluster.sh gives the
- * test a namespace of its own, so the network of the machine is never touched. All end with the test's process.
+ * Namespaces: a network namespace for each node, joined by a bridge in that of the test. scripts/own-network.sh gives
+ * the test a namespace of its own, so the network of the machine is never touched. All end with the test's process.
  */
 import { execFileSync } from "node:child_process";
 import { networkInterfaces } from "node:os";

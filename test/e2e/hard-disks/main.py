@@ -247,8 +247,6 @@ def run_cases(names):
 
 
 def main(arguments):
-    if arguments == ["--missing"]:
-        return print(missing())
     if arguments[:1] == ["--inside"]:
         return run_cases(arguments[1:])
 

@@ -1,6 +1,5 @@
 #!/bin/sh
-# `make linearizability`: tests the checker's model, builds the checker, and runs it with these arguments (README.md).
-# `run.sh --missing` only prints what this machine lacks for that.
+# Tests the checker's model, builds the checker, and runs it with these arguments (README.md).
 set -eu
 cd "$(dirname "$0")/../../.."
 PATH=$PATH:/usr/sbin:/sbin:/usr/local/go/bin
@@ -20,12 +19,8 @@ missing() {
 }
 
 needs=$(missing "$@" | paste -s -d ';' | sed 's/;/; /g')
-if [ "${1:-}" = --missing ]; then
-  echo "$needs"
-  exit 0
-fi
 if [ -n "$needs" ]; then
-  echo "make linearizability needs: $needs" >&2
+  echo "the linearizability checker needs: $needs" >&2
   exit 2
 fi
 
@@ -34,5 +29,5 @@ go -C test/e2e/linearizability test .
 # Git refuses to describe another user's clone, as it is under sudo.
 go -C test/e2e/linearizability build -buildvcs=false -o "$checker" .
 
-export SERVER="${SERVER:-$PWD/dist/sherd}"
+export SERVER="${SERVER:-${SHERD_BIN:-$PWD/dist/sherd}}"
 exec "$checker" "$@"

@@ -9,8 +9,8 @@ import { QuorumError } from "#base/core/quorum-error.ts";
 import { Loops } from "#base/observe/loops.ts";
 import { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 import type { DocumentChange } from "#store/erasure/store.ts";
+import { IS_LONG } from "../../support/long-form.ts";
 import { seededRng, seedsToRun } from "../../support/seeded.ts";
-import { IS_DEEP } from "../depth.ts";
 import { NodeClock, SimulatedTime } from "./simulated-time.ts";
 
 const NODES = [0, 1, 2, 3];
@@ -185,7 +185,7 @@ class LeaseRun {
   }
 }
 
-test.each(seedsToRun("SIM", IS_DEEP ? 300 : 10))("no cache with a good lease is stale: seed %d", async (seed) => {
+test.each(seedsToRun(IS_LONG ? 300 : 10))("no cache with a good lease is stale: seed %d", async (seed) => {
   expect(await new LeaseRun(seed).findsStaleCache()).toBe(false);
 });
 

@@ -146,7 +146,7 @@ function wordsOf({ start, end, node, kind, key, outcome, seen }: Operation): str
 }
 
 test("a bucket that several nodes create, remove and fill concurrently is linearizable", async () => {
-  for (const seed of seedsToRun("CLUSTER", 8)) expect(await race(seed)).toBe("");
+  for (const seed of seedsToRun(8)) expect(await race(seed)).toBe("");
 });
 
 /** A bucket that exists. Node 1 begins `first`, and node 2 does `between` when node 1 has made its first `step`. */

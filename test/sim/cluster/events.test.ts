@@ -124,7 +124,7 @@ function refuse(): never {
   throw new Error("connection refused");
 }
 
-test.each(seedsToRun("SIM", 4))(
+test.each(seedsToRun(4))(
   "seed %i: every acknowledged write has its event, although nodes crash, one for good, and the target fails",
   async (seed) => {
     const world = await World.start(seed, seed % 2 === 0 ? { drivesEach: 2, pools: 2 } : {});

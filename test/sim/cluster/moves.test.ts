@@ -7,7 +7,7 @@ import { rewriteVersion } from "#store/erasure/move/rewrite-version.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import { NULL_VERSION_ID } from "#store/storage/xl-meta/uuid.ts";
 import { TRANSITION_STATUS_KEY } from "#store/storage/xl-meta/xl-meta-header.ts";
-import { IS_DEEP } from "../depth.ts";
+import { IS_LONG } from "../../support/long-form.ts";
 import { rejectionOf } from "../rejection-of.ts";
 import { NO_SIGNAL, putBytes } from "../simulated-store.ts";
 import { type RunPlan, runCluster } from "./cluster-run.ts";
@@ -26,12 +26,12 @@ test.each<[string, number[], RunPlan]>([
   // In seed 8 two movers kept undoing each other's work.
   [
     "movers under contention",
-    IS_DEEP ? [1, 8] : [8],
+    IS_LONG ? [1, 8] : [8],
     { ...RIVALS, clients: 5, operationsEach: 6, layout: TWO, moving: "movers" },
   ],
   [
     "movers under faults",
-    IS_DEEP ? [1, 2, 3, 4] : [2, 3, 4],
+    IS_LONG ? [1, 2, 3, 4] : [2, 3, 4],
     { ...FAULTY, layout: { pools: 3, sets: 1 }, givesTimes: true, moving: "movers" },
   ],
   [

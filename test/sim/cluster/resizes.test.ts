@@ -6,8 +6,8 @@ import { expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
 import { Op } from "#base/sys/disk.ts";
 import { innerSlotOf } from "#store/storage/drive/paths.ts";
+import { IS_LONG } from "../../support/long-form.ts";
 import { seedsToRun } from "../../support/seeded.ts";
-import { IS_DEEP } from "../depth.ts";
 import { ResizeOperator } from "./resize-operator.ts";
 import { runResize } from "./resize-run.ts";
 import { type Resize, ServerCluster, type ServerNode } from "./server-cluster.ts";
@@ -21,7 +21,7 @@ async function failureOf(seed: number): Promise<string> {
   return problems.length === 0 ? "" : `seed ${seed}:\n${problems.join("\n")}\n\nWhat happened:\n${story}`;
 }
 
-test.each(IS_DEEP ? seedsToRun("CLUSTER", 24) : [ONE_TO_FOUR_NODES])(
+test.each(IS_LONG ? seedsToRun(24) : [ONE_TO_FOUR_NODES])(
   "seed %d: no client notices a resize, and it ends on plain drives",
   async (seed) => expect(await failureOf(seed)).toBe(""),
   600_000,

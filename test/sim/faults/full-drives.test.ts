@@ -36,7 +36,7 @@ const EVENTS = {
  */
 const FOUND = [2, 8, 93_809_879];
 
-for (const seed of seedsToRun("SIM", IS_LONG ? 40 : 0, FOUND)) {
+for (const seed of seedsToRun(IS_LONG ? 40 : 0, FOUND)) {
   const rng = seededRng(seed);
   const draw = <T>(table: Record<string, T>): [string, T] => {
     const rows = Object.entries(table);

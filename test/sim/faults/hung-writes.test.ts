@@ -9,8 +9,8 @@ import { Errno, Op } from "#base/sys/disk.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
 import type { CommittedWrite, HintSink } from "#store/erasure/set/damage.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
+import { IS_LONG } from "../../support/long-form.ts";
 import { type SimulatedClock, timed } from "../../support/seeded.ts";
-import { IS_DEEP } from "../depth.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, getBytes, guardedStore, putBytes, type SimulatedStore } from "../simulated-store.ts";
 import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
@@ -22,7 +22,7 @@ const A_MOMENT_MS = WAIT_MS.transfer * 1.25;
 const AT_ONCE_MS = 2 * WAIT_MS.commit + 3 * WAIT_MS.read;
 const LARGE = Buffer.alloc(3_500_000, "some blocks ");
 const KEY = { bucket: "bucket", path: "key" };
-const SEEDS = IS_DEEP ? 8 : 2;
+const SEEDS = IS_LONG ? 8 : 2;
 
 interface Hung extends SimulatedStore {
   readonly disk: SimulatedDisk;

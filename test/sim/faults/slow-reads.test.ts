@@ -13,8 +13,8 @@ import { healKey } from "#store/erasure/repair/heal-version.ts";
 import type { GuardedDrive } from "#store/storage/drive/guarded-drive.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
+import { IS_LONG } from "../../support/long-form.ts";
 import { SimulatedClock, seededRng, timed } from "../../support/seeded.ts";
-import { IS_DEEP } from "../depth.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
@@ -34,7 +34,7 @@ import {
 const codec = loadCodec();
 const DEADLINE_MS = 30_000;
 const ONCE_MS = WAIT_MS.read * 1.25 + 15;
-const SEEDS = IS_DEEP ? 8 : 4;
+const SEEDS = IS_LONG ? 8 : 4;
 const SMALL = Buffer.from("a small one");
 const LARGE = Buffer.alloc(3_500_000, "some blocks ");
 
@@ -83,7 +83,7 @@ function contents(): [string, Buffer][] {
 }
 
 test("every kind of read waits once for a drive that hangs, and all work when it comes back", async () => {
-  for (let seed = 1; seed <= (IS_DEEP ? 12 : SEEDS); seed++) {
+  for (let seed = 1; seed <= (IS_LONG ? 12 : SEEDS); seed++) {
     const { pools, set, disk, clock } = await cold(seed);
     const hanging = seed % 4;
     const lift = disk.fail({ prefix: DRIVES[hanging] as string, effect: "hang" });
@@ -154,7 +154,7 @@ test("listings, of indexes and walked, usage and the buckets wait once for a dri
   };
   const answers = { index: keys, walk: keys, usage: keys.length, buckets: ["bucket"] };
   const names = Object.keys(questions) as (keyof typeof answers)[];
-  for (let seed = 1; seed <= (IS_DEEP ? 16 : SEEDS); seed++) {
+  for (let seed = 1; seed <= (IS_LONG ? 16 : SEEDS); seed++) {
     const slow = await cold(seed, true);
     const { pools, set, clock } = slow;
     const hanging = seed % 4;

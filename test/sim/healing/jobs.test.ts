@@ -15,7 +15,7 @@ import type { Entry, Job } from "#store/jobs/job.ts";
 import { JobRunner } from "#store/jobs/runner.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
-import { IS_DEEP } from "../depth.ts";
+import { IS_LONG } from "../../support/long-form.ts";
 import { quietLog, signal, upkeepOf } from "../managed-store.ts";
 import { getBytes, putBytes } from "../simulated-store.ts";
 import { BIG, SHAPES, TimedStore } from "../timed-store.ts";
@@ -51,7 +51,7 @@ function rebuildOf(maintenance: HealJobs, set = 0): RebuildJob {
   return maintenance.rebuild.jobs[set] as RebuildJob;
 }
 
-const DAYS = IS_DEEP ? 30 : 3;
+const DAYS = IS_LONG ? 30 : 3;
 
 test.each([0, 1])(`four sets of 1 PB meet a deadline of ${DAYS} days under load, %i s late`, async (eventLoopLag) => {
   const at = await TimedStore.open(SHAPES["two pools of two sets"]);

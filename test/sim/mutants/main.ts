@@ -1,39 +1,48 @@
 /**
- * `make sim-mutants`: each bug of mutants.ts must be caught within ten minutes, by a test that passes without the bug
- * on the same seeds. MUTANT=name tries one, MUTANT=nodes those of cluster-mutants.ts, MUTANT=file those of one test
- * file.
+ * The suite `mutants`: each mutant must be caught within ten minutes, by a test that passes without the mutant on the
+ * same seeds. ONLY selects a mutant by its name, a group such as `nodes`, or the mutants of one test file.
  */
-import { MUTANTS } from "./mutants.ts";
+import { availableParallelism } from "node:os";
+import { formatCounts } from "../../support/runner/counts.ts";
+import { MUTANTS, type Mutant } from "./mutants.ts";
 import { runMutant, runUnmodified } from "./run-mutant.ts";
 
-/** The number of seeds that the sound code is known to pass. */
-const SEEDS = 1_200;
 const TIMEOUT_MS = 590_000;
 
-const only = process.env["MUTANT"] ?? "";
+const only = process.env["ONLY"] ?? "";
 const chosen = MUTANTS.filter(({ name, by }) => ["", name, by].includes(only) || name.startsWith(`${only}: `));
 if (chosen.length === 0) throw new Error(`there is no mutant ${only}`);
-let wrong = 0;
-/** For each test, its result without a mutant. */
-const sound = new Map<string, string | null>();
-for (const mutant of chosen) {
-  const guard = `${mutant.by} ${mutant.test}`;
-  if (!sound.has(guard)) {
-    const complaint = await runUnmodified(mutant, SEEDS, TIMEOUT_MS);
-    sound.set(guard, complaint);
-    if (complaint !== null) process.stdout.write(`${mutant.by} fails without a mutant: ${complaint}\n`);
-  }
-  if (sound.get(guard) !== null) {
-    process.stdout.write(`${mutant.name.padEnd(60)} PROVES NOTHING: ${mutant.by} fails without it\n`);
-    wrong++;
-    continue;
-  }
-  const { verdict, seconds } = await runMutant(mutant, SEEDS, TIMEOUT_MS);
-  process.stdout.write(`${mutant.name.padEnd(60)} ${verdict} by ${mutant.by}, ${seconds.toFixed(1)} s\n`);
-  if (verdict !== "caught") wrong++;
+
+const counts = { passed: 0, failed: 0, skipped: 0 };
+
+function report(mutant: Mutant, isCaught: boolean, details: string): void {
+  counts[isCaught ? "passed" : "failed"]++;
+
+  const progress = `${counts.passed + counts.failed}/${chosen.length}`;
+  console.log(`${isCaught ? "ok  " : "FAIL"} ${progress} ${mutant.name}: ${details} (${mutant.by})`);
 }
-const summary = chosen.length > 1 ? "every mutant is caught" : "the mutant is caught";
-process.stdout.write(
-  wrong === 0 ? `${summary}\n` : `${wrong} of ${chosen.length} mutants are not shown to be caught\n`,
-);
-process.exit(wrong === 0 ? 0 : 1);
+
+/** Tries the mutants of one test. They share the run of the test on the unmodified code. */
+async function tryMutants(mutants: readonly Mutant[]): Promise<void> {
+  const complaint = await runUnmodified(mutants[0] as Mutant, TIMEOUT_MS);
+
+  for (const mutant of mutants) {
+    if (complaint !== null) {
+      report(mutant, false, `the test fails without the mutant: ${complaint}`);
+      continue;
+    }
+
+    const { verdict, seconds } = await runMutant(mutant, TIMEOUT_MS);
+    report(mutant, verdict === "caught", `${verdict} in ${seconds.toFixed(1)} s`);
+  }
+}
+
+const waiting = Map.groupBy(chosen, ({ by, test }) => `${by} ${test}`).values();
+const work = async (): Promise<void> => {
+  for (const mutants of waiting) await tryMutants(mutants);
+};
+const concurrency = Number(process.env["TESTS_AT_ONCE"]) || availableParallelism();
+await Promise.all(Array.from({ length: concurrency }, work));
+
+console.log(formatCounts(counts));
+process.exitCode = counts.failed === 0 ? 0 : 1;

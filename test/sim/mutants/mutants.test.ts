@@ -1,19 +1,12 @@
-/**
- * Mutants that a test catches within seconds. `make test` tries one, `make sim` every fourth (all of them with
- * MUTANT_STRIDE=1), and `make sim-mutants` also the slow ones. Another test checks that every mutant still applies to
- * the code.
- */
-
+/** Every mutant still applies to the code, and one mutant is caught. The suite `mutants` tries all mutants. */
 import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { IS_DEEP } from "../depth.ts";
-import { MUTANTS } from "./mutants.ts";
+import { MUTANTS, type Mutant } from "./mutants.ts";
 import { runMutant, runUnmodified } from "./run-mutant.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
-const QUICK_SEEDS = 300;
 /** Only a run that hangs takes so long, however slow the machine is. */
 const HANG_MS = 570_000;
 
@@ -40,17 +33,9 @@ test("no mutant names a variable that is gone, which any test would catch", asyn
   expect(linted.exitCode, linted.stderr.toString()).toBe(0);
 });
 
-const STRIDE = Number(process.env["MUTANT_STRIDE"] ?? "4");
-const QUICK =
-  IS_DEEP || process.env["MUTANT_STRIDE"] !== undefined
-    ? MUTANTS.filter(({ isQuick }) => isQuick === true).filter((_, i) => i % STRIDE === 0)
-    : MUTANTS.filter(({ name }) => name === "a stamp given twice");
-const GUARDS = [...new Map(QUICK.map((mutant) => [`${mutant.by} ${mutant.test}`, mutant])).values()];
+test("a mutant fails a test that passes without the mutant", async () => {
+  const mutant = MUTANTS.find(({ name }) => name === "a stamp given twice") as Mutant;
 
-test.each(GUARDS)("mutant: $by $test passes without a mutant", async (guard) => {
-  expect(await runUnmodified(guard, QUICK_SEEDS, HANG_MS)).toBeNull();
-});
-
-test.each(QUICK.map((mutant) => ({ name: mutant.name, mutant })))("mutant: $name is caught", async ({ mutant }) => {
-  expect((await runMutant(mutant, QUICK_SEEDS, HANG_MS)).verdict).toBe("caught");
+  expect(await runUnmodified(mutant, HANG_MS)).toBeNull();
+  expect((await runMutant(mutant, HANG_MS)).verdict).toBe("caught");
 });

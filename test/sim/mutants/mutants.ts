@@ -21,8 +21,6 @@ export interface Mutant {
   readonly test: string;
   /** How many seeds the test runs, with and without the bug. For tests whose seeds are costly. */
   readonly seeds?: number;
-  /** Caught within seconds: part of `make test`. */
-  readonly isQuick?: boolean;
 }
 
 const CLIENTS = { by: "test/sim/clients.test.ts", test: "the history of a key", seeds: 100 };
@@ -40,7 +38,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "",
     by: "test/unit/drive-contract/protocol.test.ts",
     test: "",
-    isQuick: true,
   },
   {
     name: "restore-unsure",
@@ -56,7 +53,6 @@ export const MUTANTS: readonly Mutant[] = [
     find: "      doubt: {\n        sequence: placed.sequence,\n        prev: { image: prev, stamp: record.prevStamp },\n        newDirs: record.newDirs,\n        oldDirs: record.oldDirs,\n        replaces: record.heals,\n        mayRemove,\n        fastQuorum: record.fastQuorum,\n        basis: record.basis,\n      },\n      isNew:",
     replace: "      doubt: prev === null ? null : null,\n      isNew:",
     ...CLIENTS,
-    isQuick: true,
   },
   {
     name: "read-no-quorum",
@@ -65,7 +61,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "corrupt + offline > set.size",
     by: "test/sim/storage/commit-crash.test.ts",
     test: "refused with a reason, not a 404",
-    isQuick: true,
   },
   {
     name: "stamp-equal",
@@ -97,7 +92,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "",
     by: "test/unit/drive-contract/protocol.test.ts",
     test: "",
-    isQuick: true,
   },
   {
     name: "no-prior (write without CAS)",
@@ -139,7 +133,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: 'if (writeOutcome === "unknown" && reasons.size === 0) return',
     by: "test/sim/commit-rules.test.ts",
     test: "is not tried again",
-    isQuick: true,
   },
   {
     name: "no-help-check",
@@ -235,7 +228,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "",
     by: "test/sim/commit-rules.test.ts",
     test: "overtaken by a write",
-    isQuick: true,
   },
   {
     name: "a drive with a gap votes against what it lost",
@@ -252,7 +244,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "",
     by: "test/sim/commit-rules.test.ts",
     test: "in doubt elsewhere",
-    isQuick: true,
   },
   {
     name: "a stamp given twice",
@@ -261,7 +252,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "",
     by: "test/unit/store/erasure/stamps.test.ts",
     test: "a floor above the clock",
-    isQuick: true,
   },
   {
     name: "a segment written before its name is synced",
@@ -270,7 +260,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "segment.sizeBytes = this.size.segmentBytes;",
     by: "test/unit/store/storage/commit-log.test.ts",
     test: "whose name could not be synced",
-    isQuick: true,
   },
   {
     name: "a holder without its data",
@@ -279,7 +268,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "if (entry.arriving !== null) await entry.arriving;\n        const missing = null;",
     by: "test/unit/store/storage/commit-log.test.ts",
     test: "without the data of a commit",
-    isQuick: true,
   },
   {
     name: "a delete that misses a stale copy",
@@ -288,7 +276,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "const unknown = undecided.find(() => false);",
     by: "test/sim/quorum-loss.test.ts",
     test: "a delete reaches a stale copy",
-    isQuick: true,
   },
   {
     name: "a stale drive counts as one that took a delete",
@@ -298,7 +285,6 @@ export const MUTANTS: readonly Mutant[] = [
       "versionsOf(doubt.prev?.meta ?? null).some((one) => versionsOf(state.meta).some((v) => isOrFollows(v, one, stamp)))",
     by: "test/unit/store/erasure/doubts.test.ts",
     test: "an older version of the id",
-    isQuick: true,
   },
   {
     name: "a removal stays for a lost drive although its version has been tagged since",
@@ -315,7 +301,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: 'if (state.prev?.stamp === stamp || (state.prev === null && state.stamp > stamp)) return "settled";',
     by: "test/unit/store/erasure/doubts.test.ts",
     test: "a later stamp",
-    isQuick: true,
   },
   {
     name: "the metadata of most drives count",
@@ -324,7 +309,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "",
     by: "test/sim/cluster/several-writers.test.ts",
     test: "changed metadata are seen",
-    isQuick: true,
   },
   {
     name: "an upload removed while its data may come back into it",
@@ -336,7 +320,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "    const system",
     by: "test/sim/storage/upload-power-cut.test.ts",
     test: "",
-    isQuick: true,
   },
   {
     name: "a commit in one turn that nothing is held against",
@@ -345,7 +328,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "unread === null ? decideCommit({ ...state, prev: null, promised: 0n }, change, terms) :",
     by: "test/unit/drive-contract/protocol.test.ts",
     test: "",
-    isQuick: true,
   },
   {
     name: "a refusal counts as a drive that took the write",
@@ -354,7 +336,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "if (true) this.done++;",
     by: "test/unit/store/erasure/commit-round.test.ts",
     test: "",
-    isQuick: true,
   },
   {
     name: "a drive that answers late and did not accept the write gets no hint",
@@ -363,7 +344,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "",
     by: "test/sim/faults/late-drives.test.ts",
     test: "gets a hint for each write",
-    isQuick: true,
   },
   {
     name: "a drive that has not answered counts as one that took the write",
@@ -372,7 +352,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: 'response === null ? "accepted" : voteOf(response,',
     by: "test/sim/faults/late-drives.test.ts",
     test: "",
-    isQuick: true,
   },
   {
     name: "a late drive is held to what it showed",
@@ -381,7 +360,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "",
     by: "test/sim/faults/late-drives.test.ts",
     test: "has all of them in the end",
-    isQuick: true,
   },
   {
     name: "what a late drive is to commit is removed",
@@ -390,7 +368,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "",
     by: "test/unit/drive-contract/data.test.ts",
     test: "unstaged during its commit",
-    isQuick: true,
   },
   {
     name: "an upload is removed before its data are out of it",
@@ -399,7 +376,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "",
     by: "test/unit/drive-contract/data.test.ts",
     test: "removed while it is completed",
-    isQuick: true,
   },
   {
     name: "two sendings of a part are mixed on a drive",
@@ -408,7 +384,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "",
     by: "test/unit/store/storage/drive-uploads.test.ts",
     test: "in the order in which they were sent",
-    isQuick: true,
   },
   {
     name: "a drive that hangs is waited for by those who have something for it",
@@ -433,7 +408,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "waitsForAll: false",
     by: "test/sim/faults/late-drives.test.ts",
     test: "an upload waits for all",
-    isQuick: true,
   },
   {
     name: "load is taken for drives that hang",
@@ -442,7 +416,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "return drives > this.parity + 99;",
     by: "test/sim/faults/slow-reads.test.ts",
     test: "the plain reader are not hedged",
-    isQuick: true,
   },
   {
     name: "reads of metadata wait for a drive that hangs",
@@ -451,7 +424,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "const found = responses.length > 0",
     by: "test/sim/faults/slow-reads.test.ts",
     test: "every kind of read",
-    isQuick: true,
   },
   {
     name: "a drive that hangs is waited for again and again",
@@ -460,7 +432,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "response !== null || position < 0",
     by: "test/sim/faults/slow-reads.test.ts",
     test: "listings, of indexes and walked",
-    isQuick: true,
   },
   {
     name: "reads of data wait for a drive that hangs",
@@ -469,7 +440,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "const outcomes = layout.m >= 0 ?",
     by: "test/sim/faults/slow-reads.test.ts",
     test: "data that hang",
-    isQuick: true,
   },
   {
     name: "a slow drive counts as silent where it is needed",
@@ -478,7 +448,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "    pending = [];\n",
     by: "test/sim/faults/slow-reads.test.ts",
     test: "slow but needed",
-    isQuick: true,
   },
   {
     name: "memory that a slow drive still fills is sent",
@@ -487,7 +456,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "",
     by: "test/sim/faults/slow-reads.test.ts",
     test: "data that hang",
-    isQuick: true,
   },
   {
     name: "the memory of an abandoned slice is lent again",
@@ -496,7 +464,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "",
     by: "test/sim/faults/flows.test.ts",
     test: "hangs in the middle",
-    isQuick: true,
   },
   {
     name: "a sink that throws leaks the memory of the read-ahead",
@@ -505,7 +472,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "",
     by: "test/sim/faults/flows.test.ts",
     test: "a sink that throws",
-    isQuick: true,
   },
   {
     name: "what was read before another commit",
@@ -517,7 +483,6 @@ export const MUTANTS: readonly Mutant[] = [
     return meta === null ? this.stateNow(key, name, entry) : this.shown(name, past, meta, null);`,
     by: "test/unit/drive-contract/protocol.test.ts",
     test: "",
-    isQuick: true,
   },
   {
     name: "every drive has the first one's shard number",
@@ -526,7 +491,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "",
     by: "test/unit/store/storage/put-template.test.ts",
     test: "",
-    isQuick: true,
   },
   {
     name: "a read in one turn of what is in doubt",
@@ -535,7 +499,6 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "if (entry.image === null) return -1;",
     by: "test/unit/drive-contract/protocol.test.ts",
     test: "copied at once",
-    isQuick: true,
   },
   {
     name: "pools: since-ignored (a stamp below that of another pool)",

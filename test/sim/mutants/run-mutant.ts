@@ -16,16 +16,15 @@ export interface MutantOutcome {
 /** Runs the test of these mutants on the unmodified code. Returns null if it passes, else its output. */
 export async function runUnmodified(
   guard: Pick<Mutant, "by" | "test" | "seeds">,
-  seeds: number,
   timeoutMs: number,
 ): Promise<string | null> {
-  const { code, text } = await runTest(guard, null, seeds, timeoutMs);
+  const { code, text } = await runTest(guard, null, timeoutMs);
   return code === 0 ? null : firstComplaint(text);
 }
 
-export async function runMutant(mutant: Mutant, seeds: number, timeoutMs: number): Promise<MutantOutcome> {
+export async function runMutant(mutant: Mutant, timeoutMs: number): Promise<MutantOutcome> {
   const began = performance.now();
-  const { code, text, isKilled } = await runTest(mutant, mutant.name, seeds, timeoutMs);
+  const { code, text, isKilled } = await runTest(mutant, mutant.name, timeoutMs);
   const seconds = (performance.now() - began) / 1000;
   if (text.includes("MUTANT DOES NOT APPLY")) return { verdict: `does not apply to ${mutant.file} any more`, seconds };
   if (code === 0) return { verdict: "NOT CAUGHT", seconds };
@@ -38,15 +37,14 @@ export async function runMutant(mutant: Mutant, seeds: number, timeoutMs: number
 async function runTest(
   guard: Pick<Mutant, "by" | "test" | "seeds">,
   mutant: string | null,
-  seeds: number,
   timeoutMs: number,
 ): Promise<{ readonly code: number; readonly text: string; readonly isKilled: boolean }> {
-  const { MUTANT: _, SHERD_SIM_SEED: _seed, ...env } = process.env;
+  const seeds = { SEED: "", FROM: "", SEEDS: String(guard.seeds ?? "") };
   const child = Bun.spawn(
     [
       process.execPath,
       "test",
-      ...(mutant === null ? [] : ["--bail", "--preload", join(import.meta.dir, "loader.ts")]),
+      ...(mutant === null ? [] : ["--preload", join(import.meta.dir, "loader.ts")]),
       `./${guard.by}`,
       "--bail", // after the first failure, the other tests may spin on the broken store
       "--timeout",
@@ -55,7 +53,7 @@ async function runTest(
     ],
     {
       cwd: ROOT,
-      env: { ...env, ...(mutant === null ? {} : { MUTANT: mutant }), SHERD_SIM_SEEDS: String(guard.seeds ?? seeds) },
+      env: { ...process.env, ...seeds, LONG: "1", MUTANT: mutant ?? "" },
       stdout: "pipe",
       stderr: "pipe",
       timeout: timeoutMs + 5_000,

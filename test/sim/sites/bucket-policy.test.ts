@@ -1,7 +1,7 @@
 /** A bucket's policy holds against the user whom it locks out, also if he replaces the bucket at another site. */
 import { expect, spyOn, test } from "bun:test";
 import { BucketRecords } from "#features/sites/bucket-records.ts";
-import { IS_DEEP } from "../depth.ts";
+import { IS_LONG } from "../../support/long-form.ts";
 import type { Deployment } from "./deployment.ts";
 import { unlessRefused } from "./group-run.ts";
 import { BUCKET } from "./site.ts";
@@ -156,7 +156,7 @@ test("a user whom a policy locks out does not get rid of it by making the bucket
   world.end();
 });
 
-if (IS_DEEP)
+if (IS_LONG)
   test("root's removal of a policy wins too, and a site that joins later can set a new one", async () => {
     const { world, a, b } = await twoSites();
     await a.setPolicy(denying("clerk"), THIEF);

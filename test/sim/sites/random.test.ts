@@ -3,4 +3,4 @@ import { test } from "bun:test";
 import { seedsToRun } from "../../support/seeded.ts";
 import { randomRun } from "./random-run.ts";
 
-test.each(seedsToRun("SITES", 4))("sites, seed %d", randomRun);
+test.each(seedsToRun(4))("sites, seed %d", randomRun);

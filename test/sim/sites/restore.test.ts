@@ -1,13 +1,13 @@
 /** Sites that come back from a backup, with empty drives, or after their removal. */
 import { expect, test } from "bun:test";
 import { messageOf } from "#base/core/message-of.ts";
-import { IS_DEEP } from "../depth.ts";
+import { IS_LONG } from "../../support/long-form.ts";
 import type { Deployment } from "./deployment.ts";
 import { World } from "./world.ts";
 
 /** By then the sites have compared their records twice. */
 const COMPARED_MS = 25_000;
-const FATES = IS_DEEP ? ["made again", "removed"] : ["made again"];
+const FATES = IS_LONG ? ["made again", "removed"] : ["made again"];
 
 test.each(FATES)("a bucket that was %s since the backup gets no deleted version back", async (fate) => {
   const listing = fate === "removed" ? null : [];

@@ -241,7 +241,7 @@ async function runRace(world: World, race: Race): Promise<void> {
   for (const site of world.sites) await site.pull(origin);
 }
 
-describe.each(seedsToRun("SITES", 2))("revocation wins, seed %d", (seed) => {
+describe.each(seedsToRun(2))("revocation wins, seed %d", (seed) => {
   test.each(Object.entries(RACES))("%s", async (_, race) => {
     const world = await worldWithThief(seed);
     const verdicts = (): boolean[] => world.sites.map(({ iam }) => race.holds(iam.state));

@@ -6,8 +6,8 @@ import { expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { Errno } from "#base/sys/disk.ts";
+import { IS_LONG } from "../../support/long-form.ts";
 import { seededRng } from "../../support/seeded.ts";
-import { IS_DEEP } from "../depth.ts";
 import { forgetfulClock } from "../forgetful-clock.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import type { CrashOrder } from "../simulated-files.ts";
@@ -18,8 +18,8 @@ const clock = forgetfulClock();
 const KEY = "dir/key";
 const SMALL_OLD = Buffer.alloc(3000, "old");
 const SMALL_NEW = Buffer.alloc(3500, "new");
-const LARGE_OLD = Buffer.alloc(IS_DEEP ? 700_000 : 300_000, "OLD!");
-const LARGE_NEW = Buffer.alloc(IS_DEEP ? 1_300_000 : 350_000, "NEW!");
+const LARGE_OLD = Buffer.alloc(IS_LONG ? 700_000 : 300_000, "OLD!");
+const LARGE_NEW = Buffer.alloc(IS_LONG ? 1_300_000 : 350_000, "NEW!");
 const STEPS_MAX = 400;
 
 /** A disk with the old object. The stores that were made before must not be used any more. */
@@ -70,7 +70,7 @@ function same(a: Buffer | null, b: Buffer | null): boolean {
   return a === null || b === null ? a === b : a.equals(b);
 }
 
-const ORDERS: readonly CrashOrder[] = IS_DEEP ? ["any", "ordered"] : ["any"];
+const ORDERS: readonly CrashOrder[] = IS_LONG ? ["any", "ordered"] : ["any"];
 const CASES = [
   ["an overwrite of a small object", SMALL_OLD, SMALL_NEW],
   ["a first write of a small object", null, SMALL_NEW],

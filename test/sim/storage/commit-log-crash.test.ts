@@ -11,8 +11,8 @@ import { DriveError } from "#store/storage/drive/drive.ts";
 import { later } from "#store/storage/drive/key-memory.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { LogSegments } from "#store/storage/log/log-segments.ts";
+import { IS_LONG } from "../../support/long-form.ts";
 import { SimulatedClock, seededRng } from "../../support/seeded.ts";
-import { IS_DEEP } from "../depth.ts";
 import { DELETE, keyOf, must, openDrive, put, ROOT, simulatedDisk, tagOf, terms } from "../one-drive.ts";
 import type { SimulatedDisk } from "../simulated-disk.ts";
 import type { CrashOrder } from "../simulated-files.ts";
@@ -164,7 +164,7 @@ async function run(
 test.each(["ordered", "any"] as const)(
   "acknowledged operations survive power cuts at any step, changes lost: %s",
   async (order) => {
-    for (let seed = 1; seed <= (IS_DEEP ? 120 : 20); seed++) expect(await run(seed, order)).toEqual([]);
+    for (let seed = 1; seed <= (IS_LONG ? 120 : 20); seed++) expect(await run(seed, order)).toEqual([]);
   },
 );
 
@@ -173,7 +173,7 @@ test.each(Object.entries(Errno))("they survive them too while one folder fails w
     disk.refusePath(`${ROOT}/bucket/dir`, errno);
     return disk;
   };
-  for (let seed = 1; seed <= (IS_DEEP ? 20 : 1); seed++)
+  for (let seed = 1; seed <= (IS_LONG ? 20 : 1); seed++)
     expect(await run(errno + seed, "any", withObstacle)).toEqual([]);
 });
 

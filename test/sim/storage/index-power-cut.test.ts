@@ -11,8 +11,8 @@ import { Op } from "#base/sys/disk.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import { KeyIndex } from "#store/storage/index/key-index.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
+import { IS_LONG } from "../../support/long-form.ts";
 import { SimulatedClock, seededRng, turns } from "../../support/seeded.ts";
-import { IS_DEEP } from "../depth.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
@@ -26,7 +26,7 @@ import {
 } from "../simulated-store.ts";
 
 const codec = loadCodec();
-const SEEDS = IS_DEEP ? 40 : 6;
+const SEEDS = IS_LONG ? 40 : 6;
 const ROUNDS = 4;
 const STEPS_MAX = 260;
 const KEYS = ["a", "a/b", "c/d/e", "c/d/f", "g", "h/i"];

@@ -78,7 +78,7 @@ async function objectsIn(set: ErasureSet, after = ""): Promise<string[]> {
   return (await Array.fromAsync(walk)).filter(({ isObject }) => isObject).map(({ key }) => key.path);
 }
 
-test.each(seedsToRun("SIM", 2))("a walk over pages lists what the indexes list, seed %i", async (seed) => {
+test.each(seedsToRun(2))("a walk over pages lists what the indexes list, seed %i", async (seed) => {
   const { next } = seededRng(seed);
   const { pools, disk, background, drives } = await storeWith(seed, { ...TWO_SETS, wrap: withShortPages });
   await enlarge(disk, LARGE);

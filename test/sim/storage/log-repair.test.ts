@@ -12,8 +12,8 @@ import { healDrives } from "#store/heal/drives/drive-healer.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import { clearRebuildFlag, hasRebuildFlag, setRebuildFlag } from "#store/storage/repair/rebuild-flag.ts";
 import { repairLog } from "#store/storage/repair/repair-log.ts";
+import { IS_LONG } from "../../support/long-form.ts";
 import { SimulatedClock, seededRng } from "../../support/seeded.ts";
-import { IS_DEEP } from "../depth.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   DRIVES,
@@ -29,7 +29,7 @@ import {
 
 const codec = loadCodec();
 const SIZE = { segmentBytes: 65_536, totalBytes: 262_144 };
-const SEEDS = IS_DEEP ? 80 : 10;
+const SEEDS = IS_LONG ? 80 : 10;
 const START_MS = 1_700_000_000_000;
 const KEYS = ["a", "b/c", "b/d", "e", "f/g/h", "i"];
 

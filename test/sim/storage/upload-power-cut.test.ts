@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import { inspectKey } from "#store/erasure/repair/inspect-key.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
+import { IS_LONG } from "../../support/long-form.ts";
 import { seededRng } from "../../support/seeded.ts";
-import { IS_DEEP } from "../depth.ts";
 import { forgetfulClock } from "../forgetful-clock.ts";
 import { codec } from "../managed-store.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
@@ -15,7 +15,7 @@ const PARTS = [Buffer.alloc(3000, "one"), Buffer.alloc(2000, "two")] as const;
 const KEY = { bucket: "bucket", path: "k" };
 /** More steps than there are. */
 const STEPS_MAX = 40;
-const SEEDS = IS_DEEP ? 12 : 1;
+const SEEDS = IS_LONG ? 12 : 1;
 
 function start(disk: SimulatedDisk, seed: number): Promise<SimulatedStore> {
   return simulatedStore(codec, disk, { clock, rng: seededRng(seed) });

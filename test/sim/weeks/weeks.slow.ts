@@ -3,8 +3,8 @@ import { expect, test } from "bun:test";
 import { growthIn } from "./growth.ts";
 import { WeeksRun } from "./weeks-run.ts";
 
-const DAYS = Number(process.env["SHERD_WEEKS_DAYS"] || 90);
-const SEED = Number(process.env["SHERD_WEEKS_SEED"] || 1);
+const DAYS = Number(process.env["DAYS"] || 90);
+const SEED = Number(process.env["SEED"] || 1);
 
 test.each([
   ["bucket replication", false],

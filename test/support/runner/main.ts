@@ -1,86 +1,141 @@
 /**
- * `bun test/support/runner/main.ts SCRATCH FILE…` runs test files in parallel. It prints a line of progress, the
- * failures, the slowest files, the skipped tests and the sum. scripts/test-summary.sh calls it.
+ * The commands behind `make test`, `make ci`, `make nightly` and `make suites`. They run in the repository's root, and
+ * read the table in test/suites.ts. test/README.md describes their variables.
  */
-import { copyFileSync, existsSync, readFileSync, renameSync } from "node:fs";
-import { availableParallelism, totalmem } from "node:os";
-import { join } from "node:path";
-import { OutputFilter, skipsAndFailures, slowestFiles } from "./report.ts";
+import { randomInt } from "node:crypto";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { resolve } from "node:path";
+import { Batch, type Job } from "./batch.ts";
+import { type Counts, formatCounts, sumOf } from "./counts.ts";
+import { missing } from "./prerequisites.ts";
+import { Results } from "./results.ts";
+import { runSuite } from "./run-suite.ts";
+import { narrowed, type Suite, suitesNamed, UsageError, wholeTestTier } from "./suite.ts";
 
-/** Only a test that hangs takes ten minutes: a slow machine slows tests down, but does not fail them. */
-const HANG_MS = 600_000;
-/** With the durations of the last run, Bun starts the slowest files first. */
-const KEPT_TIMINGS = "build/test-timings.json";
-/** What one test file and its servers may need. */
-const FILE_MEMORY_BYTES = 2 ** 30;
-const IS_TERMINAL = process.stdout.isTTY;
-const PROGRESS_MS = IS_TERMINAL ? 500 : 30_000;
-const ERASE_LINE = IS_TERMINAL ? "\r\x1b[K" : "";
+/** Most suites of the tier `ci` use one core or wait. */
+const CI_CONCURRENCY = 3;
+/** Above the fixed seeds of the tests, and small enough for the simulators, which derive more seeds from each seed. */
+const RANDOM_SEEDS = { min: 100_000, max: 100_000_000 } as const;
 
-/** More files than cores, because tests also wait for processes and drives. */
-function filesAtOnce(): number {
-  const cores = Number(process.env["SHERD_CORES"]) || availableParallelism();
-  const fitting = Math.max(2, Math.floor(totalmem() / FILE_MEMORY_BYTES));
-  return Number(process.env["TESTS_AT_ONCE"]) || Math.min(cores + 4, fitting);
+// The path is relative to the working directory, so that the runner's own tests can supply another table.
+const { SUITES } = (await import(resolve("test/suites.ts"))) as { SUITES: readonly Suite[] };
+
+const stopping = new AbortController();
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => stopping.abort());
+
+function wordsOf(variable: string): string[] {
+  return process.env[variable]?.match(/\S+/g) ?? [];
 }
 
-function print(lines: readonly string[]): void {
-  if (lines.length > 0) process.stdout.write(`${ERASE_LINE}${lines.join("\n")}\n`);
+/** Returns the suites that SUITE names, or else `defaults`. */
+function chosenSuites(defaults: readonly Suite[]): readonly Suite[] {
+  const names = wordsOf("SUITE");
+  return names.length === 0 ? defaults : suitesNamed(SUITES, names);
 }
 
-function progressOf(filter: OutputFilter): string {
-  return `${filter.ended} tests in ${Math.round(process.uptime())} s, ${filter.failed} failed`;
+/** Creates a folder for executables, which is removed when the runner exits. */
+function newProgramFolder(): string {
+  mkdirSync("build", { recursive: true });
+  const folder = mkdtempSync(resolve("build/test-programs."));
+  process.on("exit", () => rmSync(folder, { recursive: true, force: true }));
+  return folder;
 }
 
-/** Returns the exit code. */
-async function runBun(words: readonly string[], filter: OutputFilter): Promise<number> {
-  const child = Bun.spawn([process.execPath, "test", ...words], {
-    env: { ...process.env, FORCE_COLOR: undefined }, // the filter reads plain text
-    stdout: "inherit",
-    stderr: "pipe",
-  });
-  process.on("SIGTERM", () => child.kill());
-
-  const progress = setInterval(() => {
-    process.stdout.write(`${ERASE_LINE}${progressOf(filter)}${IS_TERMINAL ? "" : "\n"}`);
-  }, PROGRESS_MS);
-
-  for await (const text of child.stderr.pipeThrough(new TextDecoderStream())) print(filter.take(text));
-  print(filter.take("\n"));
-
-  clearInterval(progress);
-  return await child.exited;
+function jobOf(suite: Suite): Job {
+  const seed = randomInt(RANDOM_SEEDS.min, RANDOM_SEEDS.max);
+  const assignment = suite.seedVariable === undefined ? "" : ` ${suite.seedVariable}=${seed}`;
+  return { suite, command: `make test SUITE=${suite.name}${assignment}`, rows: [suite.name] };
 }
 
-const [scratch = "", ...files] = process.argv.slice(2);
-const junit = join(scratch, "junit.xml");
-const timings = join(scratch, "timings.json");
-if (existsSync(KEPT_TIMINGS)) copyFileSync(KEPT_TIMINGS, timings);
+async function test(): Promise<boolean> {
+  const suites = chosenSuites([wholeTestTier(SUITES)]).map((suite) => narrowed(SUITES, suite, wordsOf("ONLY")));
+  for (const { name, needs } of suites) {
+    const lacking = missing(needs).join(", ");
+    if (lacking !== "") throw new UsageError(`The suite "${name}" needs ${lacking}. See test/README.md.`);
+  }
 
-const filter = new OutputFilter();
-const exitCode = await runBun(
-  [
-    `--timeout=${HANG_MS}`,
-    `--parallel=${filesAtOnce()}`,
-    "--no-isolate", // loading and compiling the sources again for each file would take a quarter more time
-    "--dots",
-    "--reporter=junit",
-    `--reporter-outfile=${junit}`,
-    `--timings=${timings}`,
-    "--update-timings",
-    ...files.map((file) => `./${file}`), // paths, not filters
-  ],
-  filter,
-);
-print([progressOf(filter)]);
+  const programFolder = process.env["PROGRAM_FOLDER"] ?? newProgramFolder();
+  const counts: Counts[] = [];
+  for (const suite of suites) {
+    if (stopping.signal.aborted) break;
+    if (suites.length > 1) console.log(`== ${suite.name}`);
+    counts.push(await runSuite(suite, programFolder, stopping.signal));
+  }
 
-if (existsSync(timings)) {
-  const measured = JSON.parse(readFileSync(timings, "utf8")) as { files: Record<string, number> };
-  print(slowestFiles(files, measured.files));
-  renameSync(timings, KEPT_TIMINGS);
+  const sum = sumOf(counts);
+  if (suites.length > 1) console.log(`== in all\n${formatCounts(sum)}`);
+  return sum.failed === 0;
 }
-if (existsSync(junit)) print(skipsAndFailures(readFileSync(junit, "utf8")));
 
-const { passed, failed, skipped } = filter.sum(exitCode);
-print([`${passed} passed, ${failed} failed, ${skipped} skipped`]);
-process.exitCode = failed > 0 ? 1 : 0;
+async function ci(): Promise<boolean> {
+  const batch = new Batch(SUITES, newProgramFolder(), stopping.signal);
+
+  const rows = SUITES.filter(({ tier }) => tier === "test").map(({ name }) => name);
+  await batch.run([{ suite: wholeTestTier(SUITES), command: "make test", rows }], 1);
+
+  const longestFirst = SUITES.filter(({ tier }) => tier === "ci").sort((a, b) => b.minutes - a.minutes);
+  await batch.run(longestFirst.map(jobOf), CI_CONCURRENCY);
+
+  const sum = batch.summarize();
+  console.log(formatCounts(sum));
+  return sum.failed === 0;
+}
+
+async function nightly(): Promise<boolean> {
+  const suites = chosenSuites(SUITES);
+  const batch = new Batch(SUITES, newProgramFolder(), stopping.signal);
+  const revision = batch.results.revision ?? "these sources";
+
+  const due = suites.filter(({ name }) => batch.results.passOf(name) === null);
+  const minutes = Math.ceil(due.reduce((sum, suite) => sum + suite.minutes, 0));
+  console.log(`${due.length} of ${suites.length} suites have yet to pass on ${revision}: about ${minutes} minutes.`);
+
+  // Some suites measure latency or share build folders, so the suites run one at a time.
+  await batch.run(due.map(jobOf), 1);
+
+  const sum = batch.summarize();
+  const left = due.map(({ name }) => name).filter((name) => !batch.passed.has(name));
+  if (left.length > 0) console.log(`\nNot yet passed on ${revision}: ${left.join(" ")}`);
+  console.log(formatCounts(sum));
+  return left.length === 0;
+}
+
+function list(): boolean {
+  const results = new Results();
+  const suites = chosenSuites(SUITES);
+  const width = Math.max(...suites.map(({ name }) => name.length), "suite".length);
+  const printRow = (name: string, tier: string, minutes: string, passed: string, purpose: string): void =>
+    console.log(`${name.padEnd(width)}  ${tier.padEnd(7)}  ${minutes.padStart(7)}  ${passed.padEnd(6)}  ${purpose}`);
+
+  printRow("suite", "tier", "minutes", "passed", "purpose");
+  for (const { name, tier, minutes, purpose, needs = [] } of suites) {
+    const passed = results.passOf(name) === null ? "-" : "yes";
+    const prerequisites = needs.length === 0 ? "" : ` (needs ${needs.join(", ")})`;
+    printRow(name, tier, String(minutes), passed, purpose + prerequisites);
+  }
+
+  console.log(`\n"passed" means in \`make ci\` or \`make nightly\`, on ${results.revision ?? "these sources"}.`);
+  console.log("To run a suite, use `make test SUITE=name`.");
+  return true;
+}
+
+/** Prints the names of all suites as JSON. The nightly workflow starts a job for each name. */
+function names(): boolean {
+  console.log(JSON.stringify(SUITES.map(({ name }) => name)));
+  return true;
+}
+
+/** Each command returns whether it succeeded. */
+const COMMANDS: Record<string, () => boolean | Promise<boolean>> = { test, ci, nightly, list, names };
+
+try {
+  const command = COMMANDS[process.argv[2] ?? ""];
+  if (command === undefined) throw new UsageError(`The commands are ${Object.keys(COMMANDS).join(", ")}.`);
+
+  const hasSucceeded = await command();
+  process.exitCode = hasSucceeded && !stopping.signal.aborted ? 0 : 1;
+} catch (error) {
+  console.error(error instanceof UsageError ? error.message : error);
+  console.log(formatCounts({ passed: 0, failed: 1, skipped: 0 }));
+  process.exitCode = 2;
+}

@@ -1,27 +1,33 @@
-/** Turns what `bun test --dots` prints, and its JUnit file, into the short report of `make test`. No I/O. */
-import { XMLParser } from "fast-xml-parser";
+/** Turns what `bun test` prints into the short report of `make test`. No I/O. */
+import type { Counts } from "./counts.ts";
+
+/** A test with this text in its name, or in the name of its group, runs in the tier `ci` and not in `make test`. */
+export const SLOW_TAG = "[slow]";
 
 const SLOWEST_FILES = 10;
+const RESULT_LINE = /^\((pass|fail|skip|todo)\) (.*?)(?: \[[\d.]+m?s\])?$/s;
+/** After this line, Bun repeats results that it has already printed. */
+const RECAP_LINE = /^\d+ tests? (skipped|failed|todo):$/;
 const COUNT_LINE = /^ *(\d+) (pass|fail|errors?|skip|todo)$/;
-const NOISE_LINE = /^( *\d+ (expect\(\) calls|snapshots?.*)|Ran \d+ tests? across .*)$/;
+const NOISE_LINE = /^(| *\d+ (expect\(\) calls|filtered out|snapshots?.*)|Ran \d+ tests? across .*)$/;
 
-export interface Sum {
-  readonly passed: number;
-  readonly failed: number;
-  readonly skipped: number;
-}
-
-/** Counts the dots and Bun's summary, and lets everything else through: failures, and what tests print. */
+/** Counts the results and Bun's summary, and lets everything else through: failures, and what tests print. */
 export class OutputFilter {
-  failed = 0;
-  private dots = 0;
+  /** The number of tests that have ended. */
+  ended = 0;
+  /** A line for each skipped test. The name of a test that can be skipped says what the test needs. */
+  readonly skips: string[] = [];
+  /** A line for each failed test. */
+  readonly failures: string[] = [];
+  /** The files that have not reported a result yet. */
+  readonly waitingFiles: Set<string>;
+  private currentFile = "";
+  private isInRecap = false;
   private partialLine = "";
   private readonly counts = new Map<string, number>();
 
-  /** The number of tests that have ended. */
-  get ended(): number {
-    const unfinishedDots = isDots(this.partialLine) ? this.partialLine.length : 0;
-    return this.dots + unfinishedDots + this.failed;
+  constructor(readonly files: readonly string[]) {
+    this.waitingFiles = new Set(files);
   }
 
   /** Takes the next piece of output, and returns the lines to show. */
@@ -32,7 +38,7 @@ export class OutputFilter {
   }
 
   /** An error outside a test, and a run that died before its summary, count as failures. */
-  sum(exitCode: number): Sum {
+  sum(exitCode: number): Counts {
     const count = (name: string): number => this.counts.get(name) ?? 0;
     const isBroken = exitCode !== 0 || !this.counts.has("pass");
 
@@ -43,11 +49,21 @@ export class OutputFilter {
     };
   }
 
+  /** Returns true if the line is not to be shown. */
   private consume(line: string): boolean {
-    if (isDots(line)) {
-      this.dots += line.length;
+    if (line.endsWith(":") && this.files.includes(line.slice(0, -1))) {
+      this.currentFile = line.slice(0, -1);
+      this.waitingFiles.delete(this.currentFile);
       return true;
     }
+
+    if (RECAP_LINE.test(line)) {
+      this.isInRecap = true;
+      return true;
+    }
+
+    const [, result, title = ""] = RESULT_LINE.exec(line) ?? [];
+    if (result !== undefined) return this.isInRecap || this.consumeResult(result, title);
 
     const [, count, name] = COUNT_LINE.exec(line) ?? [];
     if (name !== undefined) {
@@ -55,49 +71,23 @@ export class OutputFilter {
       return true;
     }
 
-    if (line.startsWith("(fail) ")) this.failed++;
     return NOISE_LINE.test(line);
+  }
+
+  private consumeResult(result: string, title: string): boolean {
+    this.ended++;
+    if (result === "fail") this.failures.push(`FAIL ${this.currentFile}: ${title}`);
+    else if (result !== "pass") this.skips.push(`(skip) ${this.currentFile}: ${title}`);
+
+    return result !== "fail";
   }
 }
 
-function isDots(line: string): boolean {
-  return /^\.*$/.test(line);
-}
-
-interface Suite {
-  readonly testsuite?: readonly Suite[];
-  readonly testcase?: readonly TestCase[];
-}
-interface TestCase {
-  readonly name: string;
-  /** The names of the enclosing groups. */
-  readonly classname: string;
-  readonly file: string;
-  readonly skipped?: unknown;
-  readonly failure?: unknown;
-}
-
-function casesOf(suite: Suite): TestCase[] {
-  return [...(suite.testcase ?? []), ...(suite.testsuite ?? []).flatMap(casesOf)];
-}
-
-function titleOf({ file, classname, name }: TestCase): string {
-  return classname === "" ? `${file}: ${name}` : `${file}: ${classname} > ${name}`;
-}
-
-/** A line for each skipped and each failed test. The name of a test that can be skipped says what it needs. */
-export function skipsAndFailures(junit: string): string[] {
-  const parser = new XMLParser({
-    ignoreAttributes: false,
-    attributeNamePrefix: "",
-    isArray: (name) => name === "testsuite" || name === "testcase",
-  });
-  const { testsuites = {} } = parser.parse(junit) as { testsuites?: Suite };
-  const cases = casesOf(testsuites);
-
-  const skips = cases.filter((one) => one.skipped !== undefined).map((one) => `(skip) ${titleOf(one)}`);
-  const failures = cases.filter((one) => one.failure !== undefined).map((one) => `FAIL ${titleOf(one)}`);
-  return [...skips, ...failures];
+/** Returns a line such as "812 tests in 30 s, 0 failed; 377 of 450 files left". Running files do not count as left. */
+export function progressLine({ ended, failures, waitingFiles, files }: OutputFilter, seconds: number): string {
+  const left =
+    waitingFiles.size > 0 ? `${waitingFiles.size} of ${files.length} files left` : "the last files are running";
+  return `${ended} tests in ${Math.round(seconds)} s, ${failures.length} failed; ${left}`;
 }
 
 /** The table of the slowest files; nothing for a run of only a few. */

@@ -8,8 +8,8 @@ import { Errno } from "#base/sys/disk.ts";
 import type { Change, Drive } from "#store/storage/drive/drive.ts";
 import { GroupSync } from "#store/storage/files/group-sync.ts";
 import { decodePartMeta, encodePartMeta } from "#store/storage/xl-meta/part-meta.ts";
-import { IS_DEEP } from "../../sim/depth.ts";
 import type { CrashOrder } from "../../sim/simulated-files.ts";
+import { IS_LONG } from "../../support/long-form.ts";
 import { commit, frame, KEY, put, remove, settled, shardFile, shown, stage, tags } from "./changes.ts";
 import { cutEverywhere, failRecoveryEverywhere, type History, openerWith, ROOT } from "./crash-points.ts";
 import { must } from "./drive-makers.ts";
@@ -223,7 +223,7 @@ const HISTORIES: Readonly<Record<string, History>> = {
 
 describe("a power cut at any step", () => {
   for (const [name, history] of Object.entries(HISTORIES))
-    for (const order of IS_DEEP ? ORDERS : (["any"] as const))
+    for (const order of IS_LONG ? ORDERS : (["any"] as const))
       test(`${name}, changes lost ${order === "any" ? "in any subset" : "from the end"}`, async () => {
         const { steps, wrong } = await cutEverywhere(history, order);
         expect(wrong.slice(0, 5)).toEqual([]);
@@ -231,7 +231,7 @@ describe("a power cut at any step", () => {
       });
 });
 
-const ERRNOS = IS_DEEP ? [Errno.EIO, Errno.EACCES, Errno.EMFILE, Errno.ENOSPC, Errno.EROFS] : [Errno.EIO];
+const ERRNOS = IS_LONG ? [Errno.EIO, Errno.EACCES, Errno.EMFILE, Errno.ENOSPC, Errno.EROFS] : [Errno.EIO];
 
 describe.each(ERRNOS)("errno %d at any step of the start after a power cut", (errno) => {
   test.each(Object.entries(HISTORIES))("%s", async (_, history) => {

@@ -62,8 +62,7 @@ const EXCEPTIONS: readonly Exception[] = [
     rules: ["sleep", "elapsed time"],
     reason: "faults last a given time, and recovery is timed",
   },
-  { path: "test/support/nightly/", rules: ["sleep", "elapsed time"], reason: "a run has a time budget" },
-  { path: "test/support/runner/", rules: ["sleep", "elapsed time"], reason: "it prints the progress of a run" },
+  { path: "test/support/runner/", rules: ["sleep", "elapsed time"], reason: "it shows progress and stops hung suites" },
   { path: "test/fuzz/fuzz.ts", rules: ["elapsed time"], reason: "`make fuzz` has a time budget" },
   {
     path: "test/sim/mutants/run-mutant.ts",

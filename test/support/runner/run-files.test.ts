@@ -1,9 +1,9 @@
 /** The runner, on test files that pass, fail, skip and crash. A runner that lost a failure would hide every other. */
 import { afterAll, expect, test } from "bun:test";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { slowestFiles } from "./report.ts";
+import { OutputFilter, progressLine, slowestFiles } from "./report.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-runner-"));
 afterAll(() => rmSync(root, { recursive: true }));
@@ -12,11 +12,10 @@ const PASSING = 'test("a quiet one", () => {}); describe("group", () => test.ski
 
 function run(...sources: readonly string[]): { lines: string[]; exitCode: number } {
   const cwd = mkdtempSync(join(root, "run-"));
-  mkdirSync(join(cwd, "build"));
   for (const [index, source] of sources.entries()) writeFileSync(join(cwd, `${index}.test.ts`), source);
 
   const files = sources.map((_, index) => `${index}.test.ts`);
-  const ran = Bun.spawnSync([process.execPath, join(import.meta.dir, "main.ts"), cwd, ...files], { cwd });
+  const ran = Bun.spawnSync([process.execPath, join(import.meta.dir, "run-files.ts"), ...files], { cwd });
   return { lines: ran.stdout.toString().trimEnd().split("\n"), exitCode: ran.exitCode };
 }
 
@@ -44,6 +43,16 @@ test.each([
 
   expect(lines.at(-1)).toBe("0 passed, 1 failed, 0 skipped");
   expect(exitCode).toBe(1);
+});
+
+test("the progress line counts the files that are left, and each result once", () => {
+  const filter = new OutputFilter(["a.test.ts", "b.test.ts", "c.test.ts"]);
+
+  filter.take("a.test.ts:\n(pass) x [1.00ms]\nb.test.ts:\n(fail) y\na.test.ts:\n(pass) z\n");
+  expect(progressLine(filter, 4)).toBe("3 tests in 4 s, 1 failed; 1 of 3 files left");
+
+  filter.take("c.test.ts:\n(pass) x\n\n1 tests failed:\n(fail) y\n");
+  expect(progressLine(filter, 5)).toBe("4 tests in 5 s, 1 failed; the last files are running");
 });
 
 test("the ten slowest files are listed, the slowest first", () => {

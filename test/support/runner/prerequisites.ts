@@ -1,0 +1,28 @@
+/** What a suite can need of the machine, and how the runner detects each prerequisite. `.ci/install` installs most. */
+
+/** Each shell command succeeds if the machine has the prerequisite. */
+const PROBES = {
+  chromium: 'command -v "${CHROMIUM:-chromium}"',
+  exfat: "command -v mkfs.exfat && command -v mount.exfat-fuse",
+  faketime: "command -v faketime",
+  fuse: "test -w /dev/fuse",
+  go: "command -v go",
+  "loop devices": "test -w /dev/loop-control",
+  // Midnight Commander has the same name as MinIO's client.
+  mc: '"${SHERD_COMPAT_MC:-mc}" --version | grep -q MinIO',
+  minio: 'command -v "${MINIO:-minio}"',
+  nftables: "command -v nft && command -v ip",
+  python3: "command -v python3",
+  root: "unshare --mount --net true",
+  S3TESTS_DIR: 'test -d "$S3TESTS_DIR/s3tests"',
+  spin: "command -v spin",
+  xfsprogs: "command -v mkfs.xfs",
+} as const;
+
+export type Prerequisite = keyof typeof PROBES;
+
+/** Returns the prerequisites that this machine lacks. */
+export function missing(needs: readonly Prerequisite[] = []): Prerequisite[] {
+  const env = { ...process.env, PATH: `${process.env["PATH"]}:/usr/sbin:/sbin:/usr/local/go/bin` };
+  return needs.filter((need) => !Bun.spawnSync(["sh", "-c", PROBES[need]], { env }).success);
+}
