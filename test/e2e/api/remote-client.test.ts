@@ -8,7 +8,8 @@ import { RemoteError } from "#base/remote/errors.ts";
 import { realClock } from "#base/sys/clock.ts";
 import { fetchTransport } from "#base/sys/net/transport.ts";
 import { TrustStore } from "#base/sys/net/trust-store.ts";
-import { KEYS, type S3Server, startServer } from "../../support/server.ts";
+import { KEYS, type S3Server } from "../../support/server.ts";
+import { borrowServer } from "../../support/shared-server.ts";
 
 const bucket = "remote";
 const MIB = 1024 * 1024;
@@ -54,7 +55,7 @@ async function withRawServer(onData: (socket: Socket) => void, run: (client: Rem
 }
 
 beforeAll(async () => {
-  server = await startServer();
+  server = await borrowServer();
   client = clientAt(server.port);
   await client.call({ method: "PUT", bucket });
 });

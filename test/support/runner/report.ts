@@ -5,7 +5,8 @@ import type { Counts } from "./counts.ts";
 export const SLOW_TAG = "[slow]";
 
 const SLOWEST_FILES = 10;
-const RESULT_LINE = /^\((pass|fail|skip|todo)\) (.*?)(?: \[[\d.]+m?s\])?$/s;
+const RESULT_LINE = /^\((pass|fail|skip|todo)\) (.*)$/s;
+const DURATION = / \[[\d.]+m?s\]$/;
 /** After this line, Bun repeats results that it has already printed. */
 const RECAP_LINE = /^\d+ tests? (skipped|failed|todo):$/;
 const COUNT_LINE = /^ *(\d+) (pass|fail|errors?|skip|todo)$/;
@@ -24,6 +25,8 @@ export class OutputFilter {
   private currentFile = "";
   private isInRecap = false;
   private partialLine = "";
+  /** The lines since a passed test whose line has no duration, or null if the last result had a duration. */
+  private heldLines: string[] | null = null;
   private readonly counts = new Map<string, number>();
 
   constructor(readonly files: readonly string[]) {
@@ -34,7 +37,12 @@ export class OutputFilter {
   take(text: string): string[] {
     const lines = (this.partialLine + text).split("\n");
     this.partialLine = lines.pop() ?? "";
-    return lines.filter((line) => !this.consume(line));
+    return lines.flatMap((line) => this.takeLine(line));
+  }
+
+  /** Returns the lines that are still to be shown when the output has ended. */
+  finish(): string[] {
+    return [...this.take("\n"), ...this.releaseHeldLines()];
   }
 
   /** An error outside a test, and a run that died before its summary, count as failures. */
@@ -47,6 +55,31 @@ export class OutputFilter {
       failed: Math.max(count("fail"), count("error"), count("errors"), isBroken ? 1 : 0),
       skipped: count("skip") + count("todo"),
     };
+  }
+
+  /**
+   * A test's name may have several lines, and then the duration follows the last line. Very short tests have no
+   * duration, so lines are held back until it is clear whether they belong to the name.
+   */
+  private takeLine(line: string): string[] {
+    if (RESULT_LINE.test(line) || COUNT_LINE.test(line)) {
+      const released = this.releaseHeldLines();
+      if (line.startsWith("(pass) ") && !DURATION.test(line)) this.heldLines = [];
+      return this.consume(line) ? released : [...released, line];
+    }
+
+    if (this.consume(line)) return [];
+    if (this.heldLines === null) return [line];
+
+    if (DURATION.test(line)) this.heldLines = null;
+    else this.heldLines.push(line);
+    return [];
+  }
+
+  private releaseHeldLines(): string[] {
+    const lines = this.heldLines ?? [];
+    this.heldLines = null;
+    return lines;
   }
 
   /** Returns true if the line is not to be shown. */
@@ -63,7 +96,7 @@ export class OutputFilter {
     }
 
     const [, result, title = ""] = RESULT_LINE.exec(line) ?? [];
-    if (result !== undefined) return this.isInRecap || this.consumeResult(result, title);
+    if (result !== undefined) return this.isInRecap || this.consumeResult(result, title.replace(DURATION, ""));
 
     const [, count, name] = COUNT_LINE.exec(line) ?? [];
     if (name !== undefined) {

@@ -55,6 +55,14 @@ test("the progress line counts the files that are left, and each result once", (
   expect(progressLine(filter, 5)).toBe("4 tests in 5 s, 1 failed; the last files are running");
 });
 
+test("a passed test's name of several lines is hidden, but the output after a test without a duration is not", () => {
+  const filter = new OutputFilter([]);
+
+  expect(filter.take("(pass) {\n  a: 1,\n} is refused [1.00ms]\n")).toEqual([]);
+  expect(filter.take("(pass) x\nerror: why\n(fail) y [1.00ms]\n")).toEqual(["error: why", "(fail) y [1.00ms]"]);
+  expect([...filter.take("(pass) z\npanic"), ...filter.finish()]).toEqual(["panic"]);
+});
+
 test("the ten slowest files are listed, the slowest first", () => {
   const files = Array.from({ length: 12 }, (_, index) => `file-${index}`);
   const lines = slowestFiles(files, Object.fromEntries(files.map((file, index) => [file, index * 1000])));

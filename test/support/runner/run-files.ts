@@ -4,7 +4,7 @@
  * run at a time. QUICK=1 leaves out the tests that are tagged as slow.
  */
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
-import { availableParallelism, totalmem } from "node:os";
+import { availableParallelism, tmpdir, totalmem } from "node:os";
 import { join } from "node:path";
 import { formatCounts } from "./counts.ts";
 import { OutputFilter, progressLine, SLOW_TAG, slowestFiles } from "./report.ts";
@@ -22,6 +22,9 @@ const ERASE_LINE = IS_TERMINAL ? "\r\x1b[K" : "";
 
 /** Each of these variables changes the output of `bun test`, which the filter parses. */
 const PLAIN_OUTPUT = { FORCE_COLOR: undefined, GITHUB_ACTIONS: undefined, AGENT: "0" };
+
+/** The drives of the servers that test files share (../shared-server.ts). */
+const sharedServers = mkdtempSync(join(tmpdir(), "sherd-shared-"));
 
 /** More files than cores, because tests also wait for processes and drives. */
 function filesAtOnce(): number {
@@ -43,7 +46,7 @@ function readTimings(path: string): Record<string, number> {
 /** Returns the exit code. */
 async function runBun(words: readonly string[], filter: OutputFilter, progressOf: () => string): Promise<number> {
   const child = Bun.spawn([process.execPath, "test", ...words], {
-    env: { ...process.env, ...PLAIN_OUTPUT },
+    env: { ...process.env, ...PLAIN_OUTPUT, SHARED_SERVERS: IS_QUICK ? sharedServers : undefined },
     stdout: "inherit",
     stderr: "pipe",
   });
@@ -54,7 +57,7 @@ async function runBun(words: readonly string[], filter: OutputFilter, progressOf
   }, PROGRESS_MS);
 
   for await (const text of child.stderr.pipeThrough(new TextDecoderStream())) print(filter.take(text));
-  print(filter.take("\n"));
+  print(filter.finish());
 
   clearInterval(progress);
   return await child.exited;
@@ -92,6 +95,7 @@ print([...filter.skips, ...filter.failures]);
 
 if (existsSync(timings)) renameSync(timings, KEPT_TIMINGS);
 rmSync(scratch, { recursive: true });
+rmSync(sharedServers, { recursive: true, maxRetries: 5 });
 
 const counts = filter.sum(exitCode);
 print([formatCounts(counts)]);

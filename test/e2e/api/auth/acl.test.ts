@@ -1,6 +1,7 @@
 /** The four ACL operations over HTTP, where ACLs are off (the default) and where they are on. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { type Answer, type Options, type S3Server, startServer, texts } from "../../../support/server.ts";
+import { borrowServer } from "../../../support/shared-server.ts";
 
 const ALL_USERS = "http://acs.amazonaws.com/groups/global/AllUsers";
 const ROOT = "02d6176db174dc93cb1b899f7c6078f08654445fe8cf1b6ce98d8855f66bdbf4";
@@ -13,7 +14,7 @@ const grant = (grantee: string, permission: string): string =>
 describe("ACLs are off unless an option turns them on", () => {
   let s3: S3Server;
   beforeAll(async () => {
-    s3 = await startServer();
+    s3 = await borrowServer();
     await s3.call("PUT", "/bucket");
     await s3.call("PUT", "/bucket/k", { body: "content" });
   });

@@ -12,11 +12,12 @@ import {
   startServer,
   texts,
 } from "../../../support/server.ts";
+import { borrowServer } from "../../../support/shared-server.ts";
 import { amzDate } from "../../../support/signer.ts";
 
 let s3: S3Server;
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await borrowServer();
   await s3.call("PUT", "/bucket");
   await s3.call("PUT", "/bucket/k", { body: "secret" });
 });
@@ -42,7 +43,7 @@ test("any region is accepted where none is set", async () => {
   expect((await s3.call("GET", "/bucket/k", { keys: { ...KEYS, region: "eu-central-7" } })).status).toBe(200);
 });
 
-test("a server with a region demands it, except for bucket locations, administration and STS", async () => {
+test("a server with a region demands it, except for bucket locations, administration and STS [slow]", async () => {
   const placed = await startServer({ MINIO_SITE_REGION: "eu-west-1" });
   try {
     const answer = await placed.call("GET", "/bucket", { keys: { ...KEYS, region: "us-east-1" } });

@@ -3,11 +3,12 @@
  * Source: docs/s3.md §4.16, §4.18.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { type Answer, enableVersioning, type S3Server, startServer, texts } from "../../../support/server.ts";
+import { type Answer, enableVersioning, type S3Server, texts } from "../../../support/server.ts";
+import { borrowServer } from "../../../support/shared-server.ts";
 
 let s3: S3Server;
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await borrowServer();
   await s3.call("PUT", "/bucket");
   await s3.call("PUT", "/versioned");
   await enableVersioning(s3, "versioned");

@@ -1,10 +1,11 @@
 /** CreateBucket over HTTP. Source: docs/s3.md §1.3, §1.6. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { KEYS, type S3Server, startServer, texts } from "../../../support/server.ts";
+import { borrowServer } from "../../../support/shared-server.ts";
 
 let s3: S3Server;
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await borrowServer();
 });
 afterAll(() => s3.stop());
 
@@ -21,7 +22,7 @@ test("a bucket that exists is a conflict, unless the client insists", async () =
   expect((await s3.call("PUT", "/twice", { headers: { "x-minio-force-create": "true" } })).status).toBe(200);
 });
 
-test("in us-east-1 an owner may create a bucket again, as on AWS, and it stays as it is", async () => {
+test("in us-east-1 an owner may create a bucket again, as on AWS, and it stays as it is [slow]", async () => {
   const east = await startServer({ SHERD_REGION: "us-east-1" });
   try {
     await east.call("PUT", "/twice");
@@ -115,7 +116,7 @@ test("without a region any location constraint is taken, also us-east-1, as on M
   expect((await s3.call("HEAD", "/any-region")).headers.get("x-amz-bucket-region")).toBe("us-east-1");
 });
 
-test("a server with a region accepts only that location constraint", async () => {
+test("a server with a region accepts only that location constraint [slow]", async () => {
   const placed = await startServer({ MINIO_SITE_REGION: "eu-west-1" });
   try {
     const keys = { ...KEYS, region: "eu-west-1" };

@@ -6,13 +6,13 @@ import {
   completeDocument,
   enableVersioning,
   type S3Server,
-  startServer,
   texts,
 } from "../../../support/server.ts";
+import { borrowServer } from "../../../support/shared-server.ts";
 
 let s3: S3Server;
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await borrowServer();
   await s3.call("PUT", "/bucket");
 });
 afterAll(() => s3.stop());

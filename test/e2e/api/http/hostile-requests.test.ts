@@ -3,22 +3,15 @@
  * contradictory headers. They are sent as raw bytes, and each gets its 4xx. Source: docs/s3.md §1.5, §1.6, §2.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import {
-  beginUpload,
-  KEYS,
-  md5Header,
-  type Options,
-  requestOf,
-  type S3Server,
-  startServer,
-} from "../../../support/server.ts";
+import { beginUpload, KEYS, md5Header, type Options, requestOf, type S3Server } from "../../../support/server.ts";
+import { borrowServer } from "../../../support/shared-server.ts";
 import { amzDate, scopeOf } from "../../../support/signer.ts";
 
 let s3: S3Server;
 let host = "";
 let upload = "";
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await borrowServer();
   host = `Host: ${s3.host}:${s3.port}\r\n`;
   await s3.call("PUT", "/bucket", { headers: { "x-amz-bucket-object-lock-enabled": "true" } });
   await s3.call("PUT", "/bucket/k", { body: "content" });

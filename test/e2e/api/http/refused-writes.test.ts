@@ -1,11 +1,12 @@
 /** Writes that MinIO accepts although they are invalid: nothing of them is stored. Source: docs/s3.md §2.3, §2.7. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { type Answer, KEYS, md5Header, type S3Server, startServer } from "../../../support/server.ts";
+import { type Answer, KEYS, md5Header, type S3Server } from "../../../support/server.ts";
+import { borrowServer } from "../../../support/shared-server.ts";
 import { amzDate, scopeOf } from "../../../support/signer.ts";
 
 let s3: S3Server;
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await borrowServer();
   await s3.call("PUT", "/bucket");
 });
 afterAll(() => s3.stop());

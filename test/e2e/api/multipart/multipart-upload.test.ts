@@ -1,19 +1,12 @@
 /** Create, upload, list, complete and abort of multipart uploads over HTTP. Source: docs/s3.md §4.5. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { IS_LONG } from "../../../support/long-form.ts";
-import {
-  beginUpload,
-  completeDocument,
-  md5,
-  md5Header,
-  type S3Server,
-  startServer,
-  texts,
-} from "../../../support/server.ts";
+import { beginUpload, completeDocument, md5, md5Header, type S3Server, texts } from "../../../support/server.ts";
+import { borrowServer } from "../../../support/shared-server.ts";
 
 let s3: S3Server;
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await borrowServer();
   await s3.call("PUT", "/bucket");
 });
 afterAll(() => s3.stop());
@@ -132,7 +125,7 @@ test("a wrong list of parts is refused, and the upload can be completed afterwar
   expect(await code([{ number: 2, etag: two }])).toEqual([200, undefined]);
 });
 
-test("of concurrent completes and aborts the first decides, and no drive counts as faulty", async () => {
+test("of concurrent completes and aborts the first decides, and no drive counts as faulty [slow]", async () => {
   for (let round = 0; round < 3; round += 1) {
     const path = `/bucket/raced-${round}`;
     const id = await beginUpload(s3, path);
@@ -153,7 +146,7 @@ test("of concurrent completes and aborts the first decides, and no drive counts 
   }
 });
 
-test("an upload is gone for everybody as soon as its Complete answers", async () => {
+test("an upload is gone for everybody as soon as its Complete answers [slow]", async () => {
   const open = async (path: string): Promise<void> => {
     const id = await beginUpload(s3, path);
     const etag = (await upload(path, id, 1, "part")).headers.get("etag") ?? "";

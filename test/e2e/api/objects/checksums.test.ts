@@ -5,11 +5,12 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { beginUpload, completeDocument, type S3Server, startServer, texts } from "../../../support/server.ts";
+import { borrowServer } from "../../../support/shared-server.ts";
 import { sha256 } from "../../../support/signer.ts";
 
 let s3: S3Server;
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await borrowServer();
   await s3.call("PUT", "/bucket");
 });
 afterAll(() => s3.stop());
@@ -215,7 +216,7 @@ async function uploadBoth(
   return { id, parts };
 }
 test.each(NAMES.filter((name) => name !== "CRC64NVME"))(
-  "a composite of %s is the sum of its parts' sums",
+  "a composite of %s is the sum of its parts' sums [slow]",
   async (name) => {
     const { id, parts } = await uploadBoth(name, "COMPOSITE");
     const list = (await s3.call("GET", `/bucket/m-${name}`, { query: `uploadId=${id}` })).text;
@@ -348,7 +349,7 @@ test("an upload without an algorithm accepts parts with any, and its object has 
   expect([all.status, all.headers.get(header("CRC64NVME"))]).toEqual([206, whole]);
 });
 
-test("a copy keeps its source's algorithm, gets the one asked for, or CRC64NVME", async () => {
+test("a copy keeps its source's algorithm, gets the one asked for, or CRC64NVME [slow]", async () => {
   await s3.call("PUT", "/bucket/plain", { body: "plain" });
   const copy = async (from: string, headers: Record<string, string> = {}) => {
     await s3.call("PUT", "/bucket/copied", { headers: { "x-amz-copy-source": `/bucket/${from}`, ...headers } });
@@ -401,7 +402,7 @@ test("an upload without a checksum gets a CRC64NVME: a single one and one of par
   expect(shown.headers.get(header(name))).toBe(whole);
 });
 
-test("where the default is off, an upload without a checksum has none", async () => {
+test("where the default is off, an upload without a checksum has none [slow]", async () => {
   const plain = await startServer({ SHERD_DEFAULT_CHECKSUM: "off" });
   try {
     await plain.call("PUT", "/bucket");

@@ -2,12 +2,13 @@
  * aws-chunked bodies over HTTP: framing, signatures, trailers, and what clients make of them. Source: docs/s3.md §2.7.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { beginUpload, type S3Server, startServer } from "../../../support/server.ts";
+import { beginUpload, type S3Server } from "../../../support/server.ts";
+import { borrowServer } from "../../../support/shared-server.ts";
 import type { ChunkedForm } from "../../../support/signer.ts";
 
 let s3: S3Server;
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await borrowServer();
   await s3.call("PUT", "/bucket");
 });
 afterAll(() => s3.stop());

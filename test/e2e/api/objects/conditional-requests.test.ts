@@ -1,6 +1,7 @@
 /** Preconditions of reads and writes over HTTP, in RFC 9110's order. Source: docs/s3.md §4.1. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { beginUpload, type S3Server, startServer, texts } from "../../../support/server.ts";
+import { beginUpload, type S3Server, texts } from "../../../support/server.ts";
+import { borrowServer } from "../../../support/shared-server.ts";
 
 const PAST = "Sat, 29 Oct 1994 19:43:31 GMT";
 const FUTURE = "Tue, 29 Oct 2097 19:43:31 GMT";
@@ -9,7 +10,7 @@ let etag = "";
 /** When the object was made, to the second. */
 let made = "";
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await borrowServer();
   await s3.call("PUT", "/bucket");
   etag =
     (await s3.call("PUT", "/bucket/k", { body: "x", headers: { "cache-control": "max-age=1" } })).headers.get("etag") ??

@@ -1,10 +1,11 @@
 /** DeleteObject over HTTP: removal, markers, versions, conditions. Source: docs/s3.md §4.7, §4.1. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { enableVersioning, type S3Server, startServer, texts } from "../../../support/server.ts";
+import { enableVersioning, type S3Server, texts } from "../../../support/server.ts";
+import { borrowServer } from "../../../support/shared-server.ts";
 
 let s3: S3Server;
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await borrowServer();
   for (const name of ["bucket", "versioned"]) await s3.call("PUT", `/${name}`);
   await enableVersioning(s3, "versioned");
 });

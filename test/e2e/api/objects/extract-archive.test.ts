@@ -3,12 +3,13 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { gzipSync, zstdCompressSync } from "node:zlib";
 import { COMPRESSED, MEMBERS } from "../../../support/compressed-archives.ts";
-import { type Answer, type Options, type S3Server, startServer, texts } from "../../../support/server.ts";
+import { type Answer, type Options, type S3Server, texts } from "../../../support/server.ts";
+import { borrowServer } from "../../../support/shared-server.ts";
 import { type Member, tarOf } from "../../../support/tar-writer.ts";
 
 let s3: S3Server;
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await borrowServer();
   await s3.call("PUT", "/bucket");
 });
 afterAll(() => s3.stop());
@@ -46,7 +47,7 @@ test.each([
   expect((await s3.call("HEAD", "/bucket/archive.tar")).status).toBe(404);
 });
 
-test.each(COMPRESSED)("an archive of %s is extracted, and damage in it refused", async (name, body) => {
+test.each(COMPRESSED)("an archive of %s is extracted, and damage in it refused [slow]", async (name, body) => {
   const prefix = name.replaceAll(" ", "-");
   const made = await put(body, { "x-amz-meta-minio-snowball-prefix": prefix });
   expect([made.status, made.headers.get("etag")]).toEqual([200, `"${createHash("md5").update(body).digest("hex")}"`]);

@@ -1,11 +1,12 @@
 /** GetObjectAttributes over HTTP. Source: docs/s3.md §4.9. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
-import { beginUpload, completeDocument, type S3Server, startServer, texts } from "../../../support/server.ts";
+import { beginUpload, completeDocument, type S3Server, texts } from "../../../support/server.ts";
+import { borrowServer } from "../../../support/shared-server.ts";
 
 let s3: S3Server;
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await borrowServer();
   await s3.call("PUT", "/bucket");
 });
 afterAll(() => s3.stop());

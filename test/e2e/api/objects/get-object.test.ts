@@ -2,18 +2,12 @@
  * GetObject and HeadObject over HTTP: content, headers, ranges, parts, overrides, versions. Source: docs/s3.md §4.2.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import {
-  beginUpload,
-  completeDocument,
-  enableVersioning,
-  type S3Server,
-  startServer,
-  texts,
-} from "../../../support/server.ts";
+import { beginUpload, completeDocument, enableVersioning, type S3Server, texts } from "../../../support/server.ts";
+import { borrowServer } from "../../../support/shared-server.ts";
 
 let s3: S3Server;
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await borrowServer();
   await s3.call("PUT", "/bucket");
 });
 afterAll(() => s3.stop());

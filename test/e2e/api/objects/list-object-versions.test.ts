@@ -1,11 +1,12 @@
 /** ListObjectVersions over HTTP. Source: docs/s3.md §4.3.1. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { enableVersioning, type S3Server, startServer, texts } from "../../../support/server.ts";
+import { enableVersioning, type S3Server, texts } from "../../../support/server.ts";
+import { borrowServer } from "../../../support/shared-server.ts";
 
 let s3: S3Server;
 const ids: Record<string, string[]> = {};
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await borrowServer();
   await s3.call("PUT", "/bucket");
   await s3.call("PUT", "/bucket/a", { body: "null" });
   await enableVersioning(s3, "bucket");

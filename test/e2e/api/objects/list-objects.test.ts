@@ -1,11 +1,12 @@
 /** ListObjects V1 and V2 over HTTP: order, groups, pages, encoding, odd parameters. Source: docs/s3.md §4.3. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { type Answer, type Options, type S3Server, startServer, texts } from "../../../support/server.ts";
+import { type Answer, type Options, type S3Server, texts } from "../../../support/server.ts";
+import { borrowServer } from "../../../support/shared-server.ts";
 
 const KEYS = ["a", "a.b", "a/b", "a/c/d", "b+c", "c d", "e/", "e/f", "z", "z-1", "z/1", "é", "\u{1F600}"];
 let s3: S3Server;
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await borrowServer();
   for (const name of ["bucket", "other"]) await s3.call("PUT", `/${name}`);
   for (const key of KEYS)
     await s3.call("PUT", `/bucket/${encodeURIComponent(key).replaceAll("%2F", "/")}`, { body: key });

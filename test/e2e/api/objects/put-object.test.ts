@@ -1,10 +1,11 @@
 /** PutObject over HTTP: what is kept, what is answered, what is refused. Source: docs/s3.md §4.4, §1.5. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { beginUpload, completeDocument, md5, md5Header, type S3Server, startServer } from "../../../support/server.ts";
+import { beginUpload, completeDocument, md5, md5Header, type S3Server } from "../../../support/server.ts";
+import { borrowServer } from "../../../support/shared-server.ts";
 
 let s3: S3Server;
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await borrowServer();
   await s3.call("PUT", "/bucket");
 });
 afterAll(() => s3.stop());

@@ -5,12 +5,13 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { crc32, gzipSync, zstdCompressSync } from "node:zlib";
 import { ARCHIVE, COMPRESSED } from "../../../support/compressed-archives.ts";
-import { type Answer, type S3Server, startServer } from "../../../support/server.ts";
+import { type Answer, type S3Server } from "../../../support/server.ts";
+import { borrowServer } from "../../../support/shared-server.ts";
 import { craft, dataPage, parquetFixture, uint32 } from "../../../unit/domain/select/run-parquet.ts";
 
 let s3: S3Server;
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await borrowServer();
   await s3.call("PUT", "/bucket");
   await s3.call("PUT", "/bucket/people.csv", { body: "name,age\nAnn,31\nBob,7\nCéline,55\n" });
 });
@@ -135,7 +136,7 @@ test("gzip is read, and invalid or incomplete gzip is refused", async () => {
   expect((await select("cut.gz", "select count(*) from s3object", { input })).code).toBe("TruncatedInput");
 });
 
-test("every other compression of MinIO is read, and data in another format is refused", async () => {
+test("every other compression of MinIO is read, and data in another format is refused [slow]", async () => {
   const plain = ARCHIVE(); // of many bytes and few lines
   await s3.call("PUT", "/bucket/plain", { body: plain });
   const sql = "select count(*), max(char_length(_1)) from s3object";

@@ -1,14 +1,8 @@
 /** Reading inside zip archives, over HTTP. Source: docs/s3.md §4.21. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
-import {
-  type Answer,
-  enableVersioning,
-  type Options,
-  type S3Server,
-  startServer,
-  texts,
-} from "../../../support/server.ts";
+import { type Answer, enableVersioning, type Options, type S3Server, texts } from "../../../support/server.ts";
+import { borrowServer } from "../../../support/shared-server.ts";
 import { type Packed, type Wrapping, zipOf } from "../../../support/zip-writer.ts";
 
 let s3: S3Server;
@@ -26,7 +20,7 @@ const MEMBERS: readonly Packed[] = [
   { name: "secret", content: "x", flags: 1 },
 ];
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await borrowServer();
   await s3.call("PUT", "/bucket");
   expect((await s3.call("PUT", "/bucket/sub/a.zip", { body: zipOf(MEMBERS) })).status).toBe(200);
 });
@@ -117,7 +111,7 @@ test("a listing below the archive shows its files in order, with pages and commo
   expect(texts((await list("sub/none.zip/")).text, "Key")).toEqual([]);
 });
 
-test("zip64, comments and bytes before the archive are read", async () => {
+test("zip64, comments and bytes before the archive are read [slow]", async () => {
   const forms: readonly (readonly [readonly Packed[], Wrapping])[] = [
     [MEMBERS.map((m) => ({ ...m, zip64: true })), { zip64: true }],
     [MEMBERS, { comment: "PK\x05\x06 and more".repeat(500) }],
@@ -144,7 +138,7 @@ test("a replaced archive is read by its new directory", async () => {
   expect((await read("again.zip/b")).code).toBe("NoSuchKey");
 });
 
-test("a directory of many records takes pages, not memory, and its last member is found", async () => {
+test("a directory of many records takes pages, not memory, and its last member is found [slow]", async () => {
   const many = Array.from({ length: 70_000 }, (_, i) => ({ name: `m/${70_000 - i}`.padEnd(60, "x"), method: 0 }));
   const body = zipOf([...many, { name: "zz", content: "last" }]);
   expect((await s3.call("PUT", "/bucket/many.zip", { body })).status).toBe(200);
