@@ -22,7 +22,7 @@ export const SUITES: readonly Suite[] = [
     tier: "test",
     minutes: 1,
     purpose: "single modules, the drive contract and the test runner",
-    files: glob("{unit,support}/**/*.test.ts"),
+    files: glob("{unit,support}/**/*.test.ts", "!unit/tidy/*"),
     ...QUICK,
   },
   {

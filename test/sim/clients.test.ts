@@ -316,7 +316,7 @@ test.each([
   ["through tasks", false],
   ["at once where it is in memory", true],
 ])(
-  "the history of a key, read %s, is linearizable under drive faults and power loss",
+  "the history of a key, read %s, is linearizable under drive faults and power loss [slow]",
   async (_, hasCache) => {
     const seeds = seedsToRun(SEEDS_DEFAULT, SEEDS_FOUND);
     const problems: string[] = [];

@@ -317,7 +317,7 @@ test("an object that two drives lost unnoticed is read, and not a 404", async ()
 
 // ---- buckets
 
-test("a bucket that gets an object during its removal stays whole on every drive", async () => {
+test("a bucket that gets an object during its removal stays whole on every drive [slow]", async () => {
   for (let turns = 0; turns < 400; turns += 9) {
     const { pools, set } = await fresh(turns + 1);
     const writing = outcomeOf(putBytes(pools, "k", OLD));

@@ -89,7 +89,7 @@ test("targets are set and corrected without a restart, and keep their backlog", 
   ]);
 });
 
-test("entries in queue_dir survive kill -9", async () => {
+test("entries in queue_dir survive kill -9 [slow]", async () => {
   collector.isUp = false;
   await s3.call("GET", "/bucket/before-crash");
   const hasEntry = (path: string): boolean => path.endsWith(".jsonl") && fileHolds(path, "before-crash");

@@ -186,7 +186,7 @@ test("the log begins with earlier entries, and continues with new ones", async (
   expect(await later.next(isWarning)).toEqual(entry);
 });
 
-test("a shutdown does not wait for streams", async () => {
+test("a shutdown does not wait for streams [slow]", async () => {
   const server = await startServer({ SHERD_SHUTDOWN_TIMEOUT: "1h" });
   await using log = await AdminStream.open(server, "log");
   await using samples = await AdminStream.open(server, "metrics?types=1&interval=1h");

@@ -100,7 +100,7 @@ test("MinIO as a peer site is refused with the reason", async () => {
   expect([status, json.Message]).toEqual([501, expect.stringContaining("cannot be a site of a MinIO deployment")]);
 });
 
-test("with a KMS identities and configuration are encrypted on the drives", async () => {
+test("with a KMS identities and configuration are encrypted on the drives [slow]", async () => {
   const sealed = { secretKey: "a-secret-that-is-nowhere" };
   await root.call("PUT", "add-user", { query: "accessKey=sealed-user", sealed });
   const files = filesBelow(`${s3.root}/d1`);
@@ -137,7 +137,7 @@ test("a quota holds for every way of writing", async () => {
   expect((await root.call("GET", "get-bucket-quota", { query: "bucket=none" })).json.Code).toBe("NoSuchBucket");
 });
 
-test("concurrent writes fill a quota exactly", async () => {
+test("concurrent writes fill a quota exactly [slow]", async () => {
   await s3.restart(undefined, ONE_PROCESS); // a process knows only its own writes in flight
   await s3.call("PUT", "/full");
   const query = "bucket=full";

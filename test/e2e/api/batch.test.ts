@@ -120,7 +120,7 @@ test("a job has only the permissions of its owner", async () => {
   expect(await keysOf("any")).toEqual(["other"]);
 });
 
-test("a job ends when its owner's secret is replaced, also across a restart", async () => {
+test("a job ends when its owner's secret is replaced, also across a restart [slow]", async () => {
   const Statement = [
     { Effect: "Allow", Action: ["admin:StartBatchJob"] },
     { Effect: "Allow", Action: ["s3:*"], Resource: ["arn:aws:s3:::*"] },
@@ -207,7 +207,7 @@ test("replicate pushes all versions, pulls the latest, resumes after a restart, 
   expect([await keysOf("flat"), (await s3.call("GET", "/flat/a")).text]).toEqual([["a"], "22"]);
 });
 
-test("replicate fails a key that the target would take for another", async () => {
+test("replicate fails a key that the target would take for another [slow]", async () => {
   const dropping = await startServer({ SHERD_LEADING_SLASHES: "drop" });
   await dropping.call("PUT", "/drops");
   for (const bucket of ["slashes", "at-minio", "keeps"]) await s3.call("PUT", `/${bucket}`);

@@ -285,7 +285,7 @@ test("lifecycle rules survive export and import, and a mistyped filter is refuse
   expect(Rules).toEqual([{ ID: "a", Status: "Enabled", Filter, Expiration: { Days: 7 } }]);
 });
 
-test("a user gets a policy and a key", async () => {
+test("a user gets a policy and a key [slow]", async () => {
   await ok("admin user add s anna anna-secret");
   await ok("admin policy set s readonly user=anna");
   await ok("admin policy attach s readonly --user anna");
@@ -476,7 +476,7 @@ test("it sets what the console can and mc cannot", async () => {
   expect(await ok("ilm rule ls s/blocked")).toContain('"DaysAfterInitiation":3');
 });
 
-test("a user of LDAP gets a policy and an access key", async () => {
+test("a user of LDAP gets a policy and an access key [slow]", async () => {
   const ldap = await startLdapServer([
     { dn: "cn=lookup", password: "password", attributes: {} },
     { dn: "uid=alice,ou=people", password: "password", attributes: { uid: ["alice"] } },

@@ -119,7 +119,7 @@ test("a filter selects the keys, and a multi-delete has an event for each", asyn
   expect([...new Set(seen)].sort()).toEqual(["filtered/in/a.jpg", "filtered/in/never.jpg"]);
 });
 
-test("a target that cannot be reached is refused with the reason, and so is a rule for it", async () => {
+test("a target that cannot be reached is refused with the reason, and so is a rule for it [slow]", async () => {
   for (const [line, message] of [
     ["notify_webhook:down endpoint=http://127.0.0.1:1/", /^error \(down:webhook\): .*ECONNREFUSED/],
     ["notify_kafka:down brokers=127.0.0.1:1 topic=t sasl_password=sesame", /^error \(down:kafka\): .*ECONNREFUSED/],
@@ -155,7 +155,7 @@ test("a target that cannot be reached is refused with the reason, and so is a ru
   expect(json.sqsARN.sort()).toEqual(["arn:minio:sqs::ENV:webhook", "arn:minio:sqs::main:webhook"]);
 });
 
-test("events outlast a frozen target and kill -9, and those of a key keep their order", async () => {
+test("events outlast a frozen target and kill -9, and those of a key keep their order [slow]", async () => {
   await makeBucket("durable");
   const thawed = Promise.withResolvers<number>();
   hook.respond = () => thawed.promise;
@@ -240,7 +240,7 @@ test("a listener that loses its permission gets no further event", async () => {
   expect(await idle.next(({ Records }) => Records !== null)).toBeNull();
 });
 
-test("lifecycle, transition, restore and replication have events", async () => {
+test("lifecycle, transition, restore and replication have events [slow]", async () => {
   const rule = (action: string) =>
     `<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter></Filter>${action}</Rule></LifecycleConfiguration>`;
   await makeBucket("expiring");

@@ -225,7 +225,7 @@ describe.if(HAS_CLIENT)(`SFTP${HAS_CLIENT ? "" : " (skipped: OpenSSH's client is
     expect([admits("stranger", "-n anna"), admits("authority", "-n anna", "other")]).toEqual([false, false]);
   });
 
-  test("the server outlives its SFTP process, and starts another", async () => {
+  test("the server outlives its SFTP process, and starts another [slow]", async () => {
     const isOurs = (pid: string): boolean => {
       try {
         return (

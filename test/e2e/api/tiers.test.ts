@@ -189,7 +189,7 @@ async function movedObject(name: string, body: Uint8Array): Promise<string> {
   return `/${name}/${(await remoteKeys(name, ""))[0]}`;
 }
 
-test("bytes that the tier has changed are not served, restored or recalled", async () => {
+test("bytes that the tier has changed are not served, restored or recalled [slow]", async () => {
   const remote = await movedObject("changed", Buffer.from("the original"));
   await tier.call("PUT", remote, { body: "the ORIGINAL" });
   const survey = async (verb: string, query = "") => (await admin.call("POST", `tier/CHANGED/${verb}`, { query })).text;
@@ -227,7 +227,7 @@ if (IS_LONG)
     }
   });
 
-test("a locked version goes to a tier, and stays locked there, when it is restored, and when it is recalled", async () => {
+test("a locked version goes to a tier, and stays locked there, when it is restored, and when it is recalled [slow]", async () => {
   const put = async (path: string, query: string, body: string): Promise<number> =>
     (await s3.call("PUT", path, { query, body, headers: md5Header(body) })).status;
   const hold = (status: string) => put("/locked/k", "legal-hold", `<LegalHold><Status>${status}</Status></LegalHold>`);
@@ -271,7 +271,7 @@ test("a locked version goes to a tier, and stays locked there, when it is restor
   await expectLocked(0);
 });
 
-test("while transitions fail, the status of lifecycle names the failure and the oldest due version", async () => {
+test("while transitions fail, the status of lifecycle names the failure and the oldest due version [slow]", async () => {
   await tier.call("PUT", "/gone");
   expect(await addTier("GONE", "gone", "")).toBe(204);
   expect((await tier.call("DELETE", "/gone")).status).toBe(204);

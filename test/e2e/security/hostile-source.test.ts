@@ -57,7 +57,7 @@ test("lists that go round in a circle end", async () => {
   await expect(listBuckets(source)).rejects.toThrow("does not end");
 });
 
-test("a key with endless versions is refused", async () => {
+test("a key with endless versions is refused [slow]", async () => {
   // White space may precede a document, and costs nothing to parse.
   const padding = Buffer.alloc(16_000_000, " ");
   const source = sourceWith((n) => Buffer.concat([padding, Buffer.from(page("a", { next: `m${n}` }))]));

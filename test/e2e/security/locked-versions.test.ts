@@ -103,7 +103,7 @@ test.each(ATTACKS)("%s leaves a locked version as it was", async (_, attack) => 
   expect([text, lock[0], Date.parse(lock[1] ?? "")]).toEqual(["locked", "COMPLIANCE", Date.parse(UNTIL)]);
 });
 
-test("no version is in a tier and under COMPLIANCE, in whichever order the two come", async () => {
+test("no version is in a tier and under COMPLIANCE, in whichever order the two come [slow]", async () => {
   const put = (path: string, query: string, body: string) =>
     s3.call("PUT", path, { query, body, headers: md5Header(body) });
   const lock = (key: string) => put(`/tiered/${key}`, "retention", retention("COMPLIANCE", UNTIL));

@@ -36,7 +36,7 @@ function drive(name: string, top: number, system: number, bucket: number): strin
   return path;
 }
 
-test("startup restricts the directories that hold keys, warns once about readable buckets, and leaves the operator's files alone", async () => {
+test("startup restricts the directories that hold keys, warns once about readable buckets, and leaves the operator's files alone [slow]", async () => {
   const cwd = join(root, "server");
   mkdirSync(cwd);
   {

@@ -49,7 +49,7 @@ async function telling(caller: AdminClient, owner: string, sibling: string, told
   return [...found].sort();
 }
 
-test("a key with a policy of its own sees only itself, and nothing of its owner's policies", async () => {
+test("a key with a policy of its own sees only itself, and nothing of its owner's policies [slow]", async () => {
   await newUser("anna");
   for (const owner of ["anna", root.keys.user]) {
     const sibling = `hidden-${owner.slice(0, 4)}`;
@@ -63,7 +63,7 @@ test("a key with a policy of its own sees only itself, and nothing of its owner'
   }
 });
 
-test("a user sees its own keys, unless a policy denies that", async () => {
+test("a user sees its own keys, unless a policy denies that [slow]", async () => {
   const denial = { Effect: "Deny", Action: ["admin:ListServiceAccounts", "admin:RemoveServiceAccount"] };
   const told = async (user: AdminClient): Promise<string[]> => {
     const name = user.keys.user;
@@ -119,20 +119,25 @@ test.each([
   ["second", "tokenRevokeType=first", [403, 200]],
   ["first", "fullRevoke=true", [403, 403]],
   ["first", "tokenRevokeType=first", [200, 200]],
-] as const)("links end with a revoked session, but not with a sign-out: %s sends %s", async (by, query, statuses) => {
-  const user = await newUser(`${by}-${query.slice(0, 4)}`);
-  const callers = { root, first: await sessionOf(user, "first"), second: await sessionOf(user, "second") };
-  const plain = { bucket: "bucket", key: "file", expiration: new Date(Date.now() + 3_600_000).toISOString() };
-  const paths: string[] = [];
-  for (const maker of [callers.first, callers.second, user]) {
-    paths.push((await maker.call("POST", "sherd/links", { plain })).json.path);
-  }
+] as const)(
+  "links end with a revoked session, but not with a sign-out: %s sends %s [slow]",
+  async (by, query, statuses) => {
+    const user = await newUser(`${by}-${query.slice(0, 4)}`);
+    const callers = { root, first: await sessionOf(user, "first"), second: await sessionOf(user, "second") };
+    const plain = { bucket: "bucket", key: "file", expiration: new Date(Date.now() + 3_600_000).toISOString() };
+    const paths: string[] = [];
+    for (const maker of [callers.first, callers.second, user]) {
+      paths.push((await maker.call("POST", "sherd/links", { plain })).json.path);
+    }
 
-  const revoked = await callers[by].call("POST", "revoke-tokens/builtin", { query: `${query}&user=${user.keys.user}` });
-  expect(revoked.status).toBe(204);
-  const visits = await Promise.all(paths.map((path) => s3.call("GET", path, { anonymous: true })));
-  expect(visits.map(({ status }) => status)).toEqual([...statuses, 200]);
-});
+    const revoked = await callers[by].call("POST", "revoke-tokens/builtin", {
+      query: `${query}&user=${user.keys.user}`,
+    });
+    expect(revoked.status).toBe(204);
+    const visits = await Promise.all(paths.map((path) => s3.call("GET", path, { anonymous: true })));
+    expect(visits.map(({ status }) => status)).toEqual([...statuses, 200]);
+  },
+);
 
 test("a user does not learn the name of a bucket from its being public", async () => {
   const user = await newUser("dora");

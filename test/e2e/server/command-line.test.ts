@@ -61,7 +61,7 @@ test("a command does not create a deployment at a mistyped path", () => {
   expect(readdirSync(root).filter((name) => name.startsWith("mistyped"))).toEqual([]);
 });
 
-test("exit code 2 says that the arguments are wrong", () => {
+test("exit code 2 says that the arguments are wrong [slow]", () => {
   const badKey = run(["server", "./key{1...4}"], { MINIO_KMS_SECRET_KEY: "abc" });
   expect([badKey.code, badKey.error]).toEqual([2, expect.stringContaining("must be NAME:KEY")]);
   for (const [args, words] of [
@@ -75,7 +75,7 @@ test("exit code 2 says that the arguments are wrong", () => {
   }
 });
 
-test("a port in use gives one line of text and exit code 1, and nothing is formatted", async () => {
+test("a port in use gives one line of text and exit code 1, and nothing is formatted [slow]", async () => {
   await using server = await ServerProcess.start({ cwd: root });
   const { code, error } = run(["server", "--address", new URL(server.url).host, "./e{1...4}"]);
   expect([code, error.trim().split("\n").length]).toEqual([1, 1]);
@@ -84,7 +84,7 @@ test("a port in use gives one line of text and exit code 1, and nothing is forma
   expect(existsSync(join(root, "e1"))).toBe(false);
 });
 
-test("a plan counts buckets without settings, also those that were just made", async () => {
+test("a plan counts buckets without settings, also those that were just made [slow]", async () => {
   await using server = await ServerProcess.start({ cwd: root, endpoints: ["./counted{1...4}"] });
   expect(run(["plan", "./counted{1...4}"]).out).toContain("\n0 buckets\n");
   expect((await server.client.put("/young", "")).status).toBe(200);

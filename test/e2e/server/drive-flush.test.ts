@@ -34,7 +34,7 @@ async function expectLaterLogRefused(drive: string): Promise<void> {
   writeFileSync(path, known);
 }
 
-test("after kill -9, drive flush brings every acknowledged object into the tree, and no deleted one", async () => {
+test("after kill -9, drive flush brings every acknowledged object into the tree, and no deleted one [slow]", async () => {
   const bodies = new Map<string, Buffer>();
   {
     await using server = await ServerProcess.start({ cwd });

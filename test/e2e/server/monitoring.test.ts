@@ -88,14 +88,17 @@ test("each certificate has its own expiry", async () => {
   expect(Array.from(rows, ([, folder]) => folder)).toEqual(["certs", "certs/other"]);
 });
 
-test.skipIf(Bun.which("promtool") === null)("the lint objects only to MinIO's names (needs promtool)", async () => {
-  await server.client.get("/source");
-  await server.client.get("/minio/admin/v3/info");
+test.skipIf(Bun.which("promtool") === null)(
+  "the lint objects only to MinIO's names (needs promtool) [slow]",
+  async () => {
+    await server.client.get("/source");
+    await server.client.get("/minio/admin/v3/info");
 
-  const paths = ["v2/metrics/cluster", "v2/metrics/node", "v2/metrics/bucket", "v2/metrics/resource", "metrics/v3"];
-  for (const path of paths) {
-    const { stderr } = Bun.spawnSync(["promtool", "check", "metrics"], { stdin: Buffer.from(await scrape(path)) });
-    const remarks = stderr.toString().split("\n");
-    expect(remarks.filter((line) => line !== "" && !line.startsWith("minio_"))).toEqual([]);
-  }
-});
+    const paths = ["v2/metrics/cluster", "v2/metrics/node", "v2/metrics/bucket", "v2/metrics/resource", "metrics/v3"];
+    for (const path of paths) {
+      const { stderr } = Bun.spawnSync(["promtool", "check", "metrics"], { stdin: Buffer.from(await scrape(path)) });
+      const remarks = stderr.toString().split("\n");
+      expect(remarks.filter((line) => line !== "" && !line.startsWith("minio_"))).toEqual([]);
+    }
+  },
+);

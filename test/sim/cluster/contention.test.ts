@@ -127,7 +127,7 @@ test("a read succeeds although the key changes during each of its attempts", asy
   expect(at.clients.histories.get(key)?.[2]?.outcome).toBe("refused");
 });
 
-test.each([1, 5])("versions are put and removed through all nodes at once, %i ms apart", async (delayMs) => {
+test.each([1, 5])("versions are put and removed through all nodes at once, %i ms apart [slow]", async (delayMs) => {
   const shape = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasMaintenance: true };
   const all = await SimulatedCluster.start(loadCodec(), delayMs, shape);
   all.network.delayMs = delayMs;

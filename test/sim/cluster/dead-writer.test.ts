@@ -111,7 +111,7 @@ const CHANGES: [string, Step, Step][] = [
 ];
 
 describe.each([[[]], [[4]], [[3, 4]]])("a node dies in a commit that drives %j have missed", (missed) => {
-  test.each(CHANGES)("%s holds if it had its quorum", async (_, prepare, change) => {
+  test.each(CHANGES)("%s holds if it had its quorum [slow]", async (_, prepare, change) => {
     const at = await withFiles();
     await prepare(at);
     const before = await head(at, 2);

@@ -82,7 +82,7 @@ test("a node that is rolled back after its report keeps the level from rising", 
   expect(levelsOf(all)).toEqual({ store: [2], drives: [2] });
 });
 
-test.each(seedsToRun(4))("seed %d: after a power cut, no drive is below the store", async (seed) => {
+test.each(seedsToRun(4))("seed %d: after a power cut, no drive is below the store [slow]", async (seed) => {
   const all = await upgraded(seed);
   const victim = all.node(1 + (seed % 2));
   all.network.delayMs = 10;

@@ -105,7 +105,7 @@ test("of two nodes that create a bucket concurrently, one reports that it exists
   expect(canBe(history)).toBe(true);
 });
 
-test("a drive gets all missed writes from the nodes that wrote them, also after all were stopped", async () => {
+test("a drive gets all missed writes from the nodes that wrote them, also after all were stopped [slow]", async () => {
   const at = await scene({ hasMaintenance: true });
   const { all, clients } = at;
   const keys = [1, 2].map((node) => ({ node, key: `of-${node}` }));
@@ -315,7 +315,7 @@ test("a hung drive delays no download through another node", async () => {
   expect(all.time.now - beganMs).toBeLessThan(1_000);
 });
 
-test("a write does not wait for ever while other nodes write without a pause", async () => {
+test("a write does not wait for ever while other nodes write without a pause [slow]", async () => {
   const at = await scene();
   const { set } = at.all.store(1).sets[0] as { set: ErasureSet };
   let stamp = 3n;

@@ -13,16 +13,16 @@ const RACES = "test/sim/cluster/races.test.ts";
 const REMOVALS = "test/sim/cluster/removal-races.test.ts";
 const METADATA = "test/sim/cluster/metadata-races.test.ts";
 const WRITERS = "test/sim/cluster/several-writers.test.ts";
-const BUCKETS = "test/sim/cluster/buckets.test.ts";
-const POOLS = "test/sim/cluster/pool-races.test.ts";
-const MOVES = "test/sim/cluster/moves.test.ts";
+const BUCKETS = "test/sim/cluster/buckets.slow.ts";
+const POOLS = "test/sim/cluster/pool-races.slow.ts";
+const MOVES = "test/sim/cluster/moves.slow.ts";
 const MOVE_KEY = "src/store/erasure/move/move-key.ts";
 const PROOF = "src/store/erasure/move/prove-empty.ts";
-const MARKS = "test/sim/cluster/marks.test.ts";
-const JOINS = "test/sim/cluster/joins.test.ts";
-const RESIZES = { by: "test/sim/cluster/resizes.test.ts", test: "no client notices" };
-const LOCKS = "test/sim/cluster/locks.test.ts";
-const HEALING = "test/sim/cluster/healing.test.ts";
+const MARKS = "test/sim/cluster/marks.slow.ts";
+const JOINS = "test/sim/cluster/joins.slow.ts";
+const RESIZES = { by: "test/sim/cluster/resizes.slow.ts", test: "no client notices" };
+const LOCKS = "test/sim/cluster/locks.slow.ts";
+const HEALING = "test/sim/cluster/healing.slow.ts";
 
 export const CLUSTER_MUTANTS: readonly Mutant[] = [
   {
@@ -94,7 +94,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     file: "src/store/erasure/set/quorum.ts",
     find: "return drives >= 4 && parity > 0 ? 1 : 0;",
     replace: "return 0;",
-    by: "test/sim/cluster/spare-shards.test.ts",
+    by: "test/sim/cluster/spare-shards.slow.ts",
     test: "a small PUT during which a node dies",
   },
   {
@@ -102,7 +102,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     file: "src/store/erasure/set/redundancy.ts",
     find: " || drive.isUnresponsive === true",
     replace: "",
-    by: "test/sim/cluster/spare-shards.test.ts",
+    by: "test/sim/cluster/spare-shards.slow.ts",
     test: "a large PUT that begins while a node pauses",
   },
   {
@@ -110,7 +110,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     file: "src/store/erasure/repair/heal-version.ts",
     find: "set.clock.after(WAIT_MS.commit, release)",
     replace: "(): void => undefined",
-    by: "test/sim/cluster/spare-shards.test.ts",
+    by: "test/sim/cluster/spare-shards.slow.ts",
     test: "a heal that hangs",
   },
   {
@@ -118,7 +118,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     file: "src/store/erasure/protocol/resolve-doubt.ts",
     find: "await precommit(set, resolving);\n  if (precommitted.length",
     replace: "[...set.positions];\n  if (precommitted.length",
-    by: "test/sim/cluster/spare-shards.test.ts",
+    by: "test/sim/cluster/spare-shards.slow.ts",
     test: "is not rolled back",
   },
   {
@@ -198,7 +198,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     file: RESOLVE,
     find: "targets !== null",
     replace: "targets !== null && writer === undefined",
-    by: "test/sim/cluster/spare-shards.test.ts",
+    by: "test/sim/cluster/spare-shards.slow.ts",
     test: "a small PUT that hits a hung drive",
   },
   {
@@ -246,7 +246,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     file: "src/store/erasure/protocol/tally.ts",
     find: "accepted: direct.length,",
     replace: "accepted: holders.length >= quorum ? fastQuorum : 0,",
-    by: "test/sim/cluster/spare-shards.test.ts",
+    by: "test/sim/cluster/spare-shards.slow.ts",
     test: "is not rolled back",
   },
   {
@@ -518,7 +518,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     file: "src/store/erasure/protocol/doubts.ts",
     find: ": readQuorum(drives)",
     replace: ": 0",
-    by: "test/sim/cluster/missed-removals.test.ts",
+    by: "test/sim/cluster/missed-removals.slow.ts",
     test: "a node that has a removed delete marker",
   },
   {

@@ -18,7 +18,7 @@ test.each(MUTANTS.map(({ name, file, find, replace }) => ({ name, file, find, re
   },
 );
 
-test("no mutant names a variable that is gone, which any test would catch", async () => {
+test("no mutant names a variable that is gone, which any test would catch [slow]", async () => {
   const folder = mkdtempSync(join(tmpdir(), "sherd-mutants-"));
   using _ = { [Symbol.dispose]: () => rmSync(folder, { recursive: true }) };
 

@@ -59,7 +59,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: "src/store/erasure/protocol/reconcile-key.ts",
     find: "corrupt + offline >= fewestCopies",
     replace: "corrupt + offline > set.size",
-    by: "test/sim/storage/commit-crash.test.ts",
+    by: "test/sim/storage/commit-crash.slow.ts",
     test: "refused with a reason, not a 404",
   },
   {
@@ -169,7 +169,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: LOG,
     find: '    const synced = await groupSync.sync();\n    return synced === 0 ? null : files.error("sync", synced);\n',
     replace: '    return groupSync === null ? files.error("sync", 0) : null;\n',
-    by: "test/sim/storage/commit-crash.test.ts",
+    by: "test/sim/storage/commit-crash.slow.ts",
     test: "data files",
   },
   {
@@ -218,7 +218,7 @@ export const MUTANTS: readonly Mutant[] = [
     find: "  let before = first;\n",
     replace:
       '  let before = first;\n  const purge = { stamp: set.resources.clock.nowNs(), prior: null, settles: [] };\n  for (const drive of set.drives) await drive?.commit(first.key, { kind: "delete-version", versionId: "null" }, purge);\n',
-    by: "test/sim/healing/known-losses.test.ts",
+    by: "test/sim/healing/known-losses.slow.ts",
     test: "readers that poll a key",
   },
   {
@@ -234,7 +234,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: "src/store/erasure/protocol/doubts.ts",
     find: 'if (state.isIncomplete === true) return "inconclusive";',
     replace: 'if (state.isIncomplete === true && state.meta === null) return "inconclusive";',
-    by: "test/sim/storage/log-repair.test.ts",
+    by: "test/sim/storage/log-repair.slow.ts",
     test: "a gap in its log does not vote",
   },
   {
@@ -318,7 +318,7 @@ export const MUTANTS: readonly Mutant[] = [
 
     const system`,
     replace: "    const system",
-    by: "test/sim/storage/upload-power-cut.test.ts",
+    by: "test/sim/storage/upload-power-cut.slow.ts",
     test: "",
   },
   {
@@ -342,7 +342,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: "src/store/erasure/protocol/settle-write.ts",
     find: "      addHint(set, done, [position], true);\n",
     replace: "",
-    by: "test/sim/faults/late-drives.test.ts",
+    by: "test/sim/faults/late-drives.slow.ts",
     test: "gets a hint for each write",
   },
   {
@@ -350,7 +350,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: SEND,
     find: 'response === null ? "late" : voteOf(response,',
     replace: 'response === null ? "accepted" : voteOf(response,',
-    by: "test/sim/faults/late-drives.test.ts",
+    by: "test/sim/faults/late-drives.slow.ts",
     test: "",
   },
   {
@@ -358,7 +358,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: SEND,
     find: "  if (!set.isShared && known?.isLate(position) === true) return { ...terms, prior: known.stamp };\n",
     replace: "",
-    by: "test/sim/faults/late-drives.test.ts",
+    by: "test/sim/faults/late-drives.slow.ts",
     test: "has all of them in the end",
   },
   {
@@ -366,7 +366,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: "src/store/storage/local/drive-staging.ts",
     find: "    if (this.committing.has(op)) {\n      this.abandoned.add(op);\n      return good(undefined);\n    }\n",
     replace: "",
-    by: "test/unit/drive-contract/data.test.ts",
+    by: "test/unit/drive-contract/data.slow.ts",
     test: "unstaged during its commit",
   },
   {
@@ -374,7 +374,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: "src/store/storage/local/drive-uploads.ts",
     find: "    await Promise.all(before);\n",
     replace: "",
-    by: "test/unit/drive-contract/data.test.ts",
+    by: "test/unit/drive-contract/data.slow.ts",
     test: "removed while it is completed",
   },
   {
@@ -390,7 +390,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: "src/store/erasure/set/write-to-drives.ts",
     find: "succeeded >= needed && (succeeded >= wanted || !pending.some(isSilent))",
     replace: "false",
-    by: "test/sim/faults/hung-writes.test.ts",
+    by: "test/sim/faults/hung-writes.slow.ts",
     test: "in the middle of a body",
   },
   {
@@ -398,7 +398,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: "src/store/erasure/shards/write-shards.ts",
     find: "if (usesBuffers(response))",
     replace: "if (false)",
-    by: "test/sim/faults/hung-writes.test.ts",
+    by: "test/sim/faults/hung-writes.slow.ts",
     test: "large bodies in flight",
   },
   {
@@ -406,7 +406,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: SEND,
     find: "waitsForAll: plan.wantsAll === true",
     replace: "waitsForAll: false",
-    by: "test/sim/faults/late-drives.test.ts",
+    by: "test/sim/faults/late-drives.slow.ts",
     test: "an upload waits for all",
   },
   {
@@ -414,7 +414,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: "src/store/erasure/set/drive-timeouts.ts",
     find: "return drives > this.parity;",
     replace: "return drives > this.parity + 99;",
-    by: "test/sim/faults/slow-reads.test.ts",
+    by: "test/sim/faults/slow-reads.slow.ts",
     test: "the plain reader are not hedged",
   },
   {
@@ -422,7 +422,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: "src/store/erasure/set/drive-timeouts.ts",
     find: "const found = responses.every(isFulfilled)",
     replace: "const found = responses.length > 0",
-    by: "test/sim/faults/slow-reads.test.ts",
+    by: "test/sim/faults/slow-reads.slow.ts",
     test: "every kind of read",
   },
   {
@@ -430,7 +430,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: "src/store/erasure/set/drive-timeouts.ts",
     find: "isFulfilled(response) || !this.isHanging(position)",
     replace: "response !== null || position < 0",
-    by: "test/sim/faults/slow-reads.test.ts",
+    by: "test/sim/faults/slow-reads.slow.ts",
     test: "listings, of indexes and walked",
   },
   {
@@ -438,7 +438,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: "src/store/erasure/shards/read-block.ts",
     find: "const outcomes = layout.m === 0 ?",
     replace: "const outcomes = layout.m >= 0 ?",
-    by: "test/sim/faults/slow-reads.test.ts",
+    by: "test/sim/faults/slow-reads.slow.ts",
     test: "data that hang",
   },
   {
@@ -446,7 +446,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: "src/store/erasure/protocol/read-version.ts",
     find: "    pending = await takeNext(pending, takeLate);\n",
     replace: "    pending = [];\n",
-    by: "test/sim/faults/slow-reads.test.ts",
+    by: "test/sim/faults/slow-reads.slow.ts",
     test: "slow but needed",
   },
   {
@@ -454,7 +454,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: "src/store/erasure/shards/read-block.ts",
     find: "    this.share(reading.then(whenBuffersFreed));\n",
     replace: "",
-    by: "test/sim/faults/slow-reads.test.ts",
+    by: "test/sim/faults/slow-reads.slow.ts",
     test: "data that hang",
   },
   {
@@ -462,7 +462,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: "src/store/erasure/shards/flow-range.ts",
     find: "      block.holdUntil(running.then(() => undefined));\n",
     replace: "",
-    by: "test/sim/faults/flows.test.ts",
+    by: "test/sim/faults/flows.slow.ts",
     test: "hangs in the middle",
   },
   {
@@ -470,7 +470,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: "src/store/erasure/shards/flow-range.ts",
     find: "        (await ahead)?.block[Symbol.dispose]();\n",
     replace: "",
-    by: "test/sim/faults/flows.test.ts",
+    by: "test/sim/faults/flows.slow.ts",
     test: "a sink that throws",
   },
   {
@@ -505,7 +505,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: COMMIT,
     find: "plan.above ?? 0n",
     replace: "0n",
-    by: "test/sim/cluster/pool-races.test.ts",
+    by: "test/sim/cluster/pool-races.slow.ts",
     test: "does not wait for its clock",
   },
   {
@@ -513,7 +513,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: "src/store/erasure/protocol/reconcile-key.ts",
     find: "corrupt + offline >= fewestCopies",
     replace: "corrupt + offline > fewestCopies",
-    by: "test/sim/healing/known-losses.test.ts",
+    by: "test/sim/healing/known-losses.slow.ts",
     test: "half of a set cannot prove",
   },
   ...CLUSTER_MUTANTS,

@@ -14,7 +14,7 @@ function mutant(name: string, file: string, find: string, replace: string, test:
 }
 
 function nullMutant(...parts: Parameters<typeof mutant>): Mutant {
-  return { ...mutant(...parts), by: "test/sim/sites/null-versions.test.ts" };
+  return { ...mutant(...parts), by: "test/sim/sites/null-versions.slow.ts" };
 }
 
 function revocationMutant(name: string, file: string, find: string, replace: string): Mutant {
@@ -22,16 +22,16 @@ function revocationMutant(name: string, file: string, find: string, replace: str
 }
 
 function lifecycleMutant(...parts: Parameters<typeof mutant>): Mutant {
-  return { ...mutant(...parts), by: "test/sim/sites/lifecycle.test.ts" };
+  return { ...mutant(...parts), by: "test/sim/sites/lifecycle.slow.ts" };
 }
 
 /** A bug that users have met. The random runs over whole deployments must find it by themselves. */
 function fieldMutant(name: string, file: string, find: string, replace: string): Mutant {
-  return { ...mutant(name, file, find, replace, ""), by: "test/sim/sites/promises.test.ts" };
+  return { ...mutant(name, file, find, replace, ""), by: "test/sim/sites/promises.slow.ts" };
 }
 
 function policyMutant(name: string, file: string, find: string, replace: string): Mutant {
-  return { ...mutant(name, file, find, replace, "locks a user out"), by: "test/sim/sites/bucket-policy.test.ts" };
+  return { ...mutant(name, file, find, replace, "locks a user out"), by: "test/sim/sites/bucket-policy.slow.ts" };
 }
 
 export const SITE_MUTANTS: readonly Mutant[] = [

@@ -1,7 +1,7 @@
 /** Bugs in the rule of a full drive (ADR 0062). Each takes away one of its parts. */
 import type { Mutant } from "./mutants.ts";
 
-const by = "test/sim/faults/full-drives.test.ts";
+const by = "test/sim/faults/full-drives.slow.ts";
 const RULE = "src/store/storage/space/space-rule.ts";
 
 export const SPACE_MUTANTS: readonly Mutant[] = [

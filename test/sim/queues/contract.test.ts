@@ -66,25 +66,28 @@ afterEach(() => mock.restore());
 describe.each([...KEY_QUEUES, ...DELIVERIES, OUTBOX])("$name", (subject) => {
   const poisoned = IS_LONG || subject === EVENTS_SINGLY ? [24, 2_000] : [40];
 
-  test.each(poisoned)("%i poisoned items hold up no healthy one, and are retried at a bounded rate", async (count) => {
-    const run = new Run(subject);
-    const bad = named("bad", count);
-    await run.add(bad);
-    await run.time.pass(30_000);
+  test.each(poisoned)(
+    "%i poisoned items hold up no healthy one, and are retried at a bounded rate [slow]",
+    async (count) => {
+      const run = new Run(subject);
+      const bad = named("bad", count);
+      await run.add(bad);
+      await run.time.pass(30_000);
 
-    await run.add(["good"]);
-    expect(await run.missing(["good"], SOON_MS)).toBe(0);
+      await run.add(["good"]);
+      expect(await run.missing(["good"], SOON_MS)).toBe(0);
 
-    await run.time.pass(35_000);
-    const state = run.queue.state?.();
-    expect(run.world.attempts).toBeLessThan(25 * count);
-    if (state !== undefined) expect([isStuck(state), state.length]).toEqual([true, count]);
-    if (!subject.retries) return;
+      await run.time.pass(35_000);
+      const state = run.queue.state?.();
+      expect(run.world.attempts).toBeLessThan(25 * count);
+      if (state !== undefined) expect([isStuck(state), state.length]).toEqual([true, count]);
+      if (!subject.retries) return;
 
-    run.world.isCured = true;
-    expect(await run.missing(bad, 5 * MINUTE_MS)).toBe(0);
-    expect(run.queue.state?.().length ?? 0).toBe(0);
-  });
+      run.world.isCured = true;
+      expect(await run.missing(bad, 5 * MINUTE_MS)).toBe(0);
+      expect(run.queue.state?.().length ?? 0).toBe(0);
+    },
+  );
 
   // A broker gets one request at a time, which keeps the order of its events.
   const slowItem = subject === EVENTS_IN_BATCHES ? "delays others only until it ends" : "holds up no other";
@@ -127,7 +130,7 @@ describe.each([...KEY_QUEUES, ...DELIVERIES, OUTBOX])("$name", (subject) => {
     expect(bytesBehind(run.queue.root)).toBeLessThan(8_192);
   });
 
-  test(`${MANY} large items that fail stay within the memory limit`, async () => {
+  test(`${MANY} large items that fail stay within the memory limit [slow]`, async () => {
     const bytesMax = IS_LONG ? 8 * MIB : MIB / 8;
     const run = new Run(subject, bytesMax);
     await run.add(named("bad", MANY, 1_000));

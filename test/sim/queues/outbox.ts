@@ -1,6 +1,6 @@
 /**
  * The outbox of replication: the worker, its handler and the targetState that ship. The rows of the key index are a
- * list, and the sending of one key is the world's. test/sim/sites/stuck-queues.test.ts has the whole of it, with fewer
+ * list, and the sending of one key is the world's. test/sim/sites/stuck-queues.slow.ts has the whole of it, with fewer
  * items.
  */
 import { spyOn } from "bun:test";

@@ -39,7 +39,7 @@ test("a client's version is the latest, even after a replica from a faster clock
   expect((await sites.converged("k"))[0]).toStartWith(id);
 });
 
-test("a version from a clock that is far ahead waits, and misdates nothing", async () => {
+test("a version from a clock that is far ahead waits, and misdates nothing [slow]", async () => {
   const sites = await Sites.start({ aheadMs: [60_000, 0] });
   const [a, b] = sites.all;
   const id = await a.put("k");
@@ -56,7 +56,7 @@ test("a client's tags replace those from a faster clock", async () => {
   expect(await sites.converged("k")).toEqual([expect.stringContaining("t=second")]);
 });
 
-test("changes with the same time converge", async () => {
+test("changes with the same time converge [slow]", async () => {
   const { sites, a, b, c, id } = await withVersion([0, 0, 4_000]);
   await c.tag("k", id, "ahead");
   await sites.settle();
@@ -122,7 +122,7 @@ test("a late copy does not bring back a version that a retry had delivered befor
   expect(await sites.converged("k")).toEqual([]);
 });
 
-test("a purge is forwarded by a site that delivered the version after the purger's tombstone was gone", async () => {
+test("a purge is forwarded by a site that delivered the version after the purger's tombstone was gone [slow]", async () => {
   const sites = await Sites.start({ aheadMs: [0, 0, 0] });
   const [a, b, c] = sites.all as [Site, Site, Site];
   sites.network.cut(a, c);
@@ -160,7 +160,7 @@ test("lifting a hold and purging arrive as one change", async () => {
   expect(await sites.converged("k", 60_000)).toEqual([]);
 });
 
-test("a purge fails against the target's lock, and succeeds after the lock has ended", async () => {
+test("a purge fails against the target's lock, and succeeds after the lock has ended [slow]", async () => {
   const { sites, a, b, id } = await withVersion();
   await sites.partitioned(async () => {
     await b.retain("k", id, "COMPLIANCE", HOUR_MS / 2);

@@ -242,7 +242,7 @@ async function runRace(world: World, race: Race): Promise<void> {
 }
 
 describe.each(seedsToRun(2))("revocation wins, seed %d", (seed) => {
-  test.each(Object.entries(RACES))("%s", async (_, race) => {
+  test.each(Object.entries(RACES))("%s [slow]", async (_, race) => {
     const world = await worldWithThief(seed);
     const verdicts = (): boolean[] => world.sites.map(({ iam }) => race.holds(iam.state));
 
@@ -394,7 +394,7 @@ describe.each(CHANGES.map((changes) => [changes.subject, changes] as const))(
   (_, changes) => {
     const { subject, none, restriction, lockout } = changes;
 
-    test("a revocation wins over a later change that takes nothing away", async () => {
+    test("a revocation wins over a later change that takes nothing away [slow]", async () => {
       const pairs = [
         ...none.map((second) => [restriction[0], second]),
         ...restriction.map((first) => [first, none[0]]),

@@ -219,7 +219,7 @@ async function race(drive: LocalDrive, models: readonly KeyModel[], rng: Rng): P
   });
 }
 
-test.each(seedsToRun(5))("changes, reads, listings and passes match a model, seed %d", async (seed) => {
+test.each(seedsToRun(5))("changes, reads, listings and passes match a model, seed %d [slow]", async (seed) => {
   const rng = seededRng(seed);
   const models = KEYS.map((path): KeyModel => ({ path, tags: [null], acknowledged: 0, stamp: 0n }));
   let disk = simulatedDisk(seed);

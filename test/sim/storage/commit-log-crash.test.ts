@@ -162,13 +162,13 @@ async function run(
 }
 
 test.each(["ordered", "any"] as const)(
-  "acknowledged operations survive power cuts at any step, changes lost: %s",
+  "acknowledged operations survive power cuts at any step, changes lost: %s [slow]",
   async (order) => {
     for (let seed = 1; seed <= (IS_LONG ? 120 : 20); seed++) expect(await run(seed, order)).toEqual([]);
   },
 );
 
-test.each(Object.entries(Errno))("they survive them too while one folder fails with %s", async (_, errno) => {
+test.each(Object.entries(Errno))("they survive them too while one folder fails with %s [slow]", async (_, errno) => {
   const withObstacle = (disk: SimulatedDisk): Disk => {
     disk.refusePath(`${ROOT}/bucket/dir`, errno);
     return disk;

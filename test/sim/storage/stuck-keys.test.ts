@@ -36,39 +36,44 @@ async function eraseRefused(drive: Drive, path: string, stamp: bigint): Promise<
   await drive.settle(keyOf(path), stamp);
 }
 
-test.each(ERRNOS)("a key that fails with %s is kept, named and deleted, and the log goes on", async (_, errno) => {
-  const { disk, drive, options, run } = await scene();
-  disk.refusePath(FOLDER, errno);
-  for (const bytes of SIZES) await write(drive, `bad/${bytes}`, 10n, "kept", bytes);
+test.each(ERRNOS)(
+  "a key that fails with %s is kept, named and deleted, and the log goes on [slow]",
+  async (_, errno) => {
+    const { disk, drive, options, run } = await scene();
+    disk.refusePath(FOLDER, errno);
+    for (const bytes of SIZES) await write(drive, `bad/${bytes}`, 10n, "kept", bytes);
 
-  expect(await drive.flush()).toBe(false);
-  expect(drive.stuckText).toBe(`${ROOT} cannot write bucket/bad/0 and 1 other key to its folders: ${errnoText(errno)}`);
-  const refused = await drive.commit(keyOf("bad/more"), put(11n, "x"), terms(11n));
-  expect(refused.ok ? "accepted" : refused.error.code).toBe("Denied");
+    expect(await drive.flush()).toBe(false);
+    expect(drive.stuckText).toBe(
+      `${ROOT} cannot write bucket/bad/0 and 1 other key to its folders: ${errnoText(errno)}`,
+    );
+    const refused = await drive.commit(keyOf("bad/more"), put(11n, "x"), terms(11n));
+    expect(refused.ok ? "accepted" : refused.error.code).toBe("Denied");
 
-  // Three times the size of the log.
-  for (let i = 0; i < 120; i++) await run(write(drive, `good/${i}`, 20n, "other", 1_300));
-  expect([drive.state, await tagAt(drive, "bad/0")]).toEqual(["ok", "kept"]);
+    // Three times the size of the log.
+    for (let i = 0; i < 120; i++) await run(write(drive, `good/${i}`, 20n, "other", 1_300));
+    expect([drive.state, await tagAt(drive, "bad/0")]).toEqual(["ok", "kept"]);
 
-  const crashed = disk.afterCrash(errno, "any");
-  const lift = crashed.refusePath(FOLDER, errno);
-  const again = await openDrive(crashed, options);
-  expect(await Promise.all(["bad/0", "bad/3000", "good/7"].map((path) => tagAt(again, path)))).toEqual([
-    "kept",
-    "kept",
-    "other",
-  ]);
+    const crashed = disk.afterCrash(errno, "any");
+    const lift = crashed.refusePath(FOLDER, errno);
+    const again = await openDrive(crashed, options);
+    expect(await Promise.all(["bad/0", "bad/3000", "good/7"].map((path) => tagAt(again, path)))).toEqual([
+      "kept",
+      "kept",
+      "other",
+    ]);
 
-  await options.clock.advance(1_000);
-  expect(again.stuckText).toContain(errnoText(errno));
-  await run(eraseRefused(again, "bad/3000", 30n));
-  expect(await tagAt(again, "bad/3000")).toBeNull();
+    await options.clock.advance(1_000);
+    expect(again.stuckText).toContain(errnoText(errno));
+    await run(eraseRefused(again, "bad/3000", 30n));
+    expect(await tagAt(again, "bad/3000")).toBeNull();
 
-  lift();
-  await options.clock.advance(2 * STUCK_RETRY_MS);
-  expect(again.stuckText).toBeNull();
-  expect(crashed.tree(FOLDER)).toEqual(["0/", "0/xl.meta"]);
-});
+    lift();
+    await options.clock.advance(2 * STUCK_RETRY_MS);
+    expect(again.stuckText).toBeNull();
+    expect(crashed.tree(FOLDER)).toEqual(["0/", "0/xl.meta"]);
+  },
+);
 
 test.each(["EACCES", "ENOTDIR", "EIO"] as const)(
   "a crash at any step of a large put that fails with %s stops no other key, and loses no data",

@@ -40,7 +40,7 @@ function inputOf(store: string, lines: AlertCase) {
 }
 
 test.skipIf(Bun.which("promtool") === null)(
-  "each alert fires once when it should, and else never (needs promtool)",
+  "each alert fires once when it should, and else never (needs promtool) [slow]",
   () => {
     // Each case is a store of its own, so that one run evaluates them all.
     const cases = Object.entries(ALERT_CASES).flatMap(([alert, { fires, quiet }]) =>

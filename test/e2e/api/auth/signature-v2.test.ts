@@ -156,7 +156,7 @@ test("a header of a presigned URL cannot count for two", async () => {
   expect(await put("x-amz-meta-a=1%0Ax-amz-meta-b:2")).toBe(403);
 });
 
-test("V2 cannot sign chunks, and it can be switched off", async () => {
+test("V2 cannot sign chunks, and it can be switched off [slow]", async () => {
   const headers = { "x-amz-content-sha256": "STREAMING-AWS4-HMAC-SHA256-PAYLOAD", "x-amz-decoded-content-length": "3" };
   expect((await v2("PUT", "/bucket/c", { headers, body: "abc" })).code).toBe("XAmzContentSHA256Mismatch");
   const strict = await startServer({ SHERD_SIGNATURE_V2: "off" });

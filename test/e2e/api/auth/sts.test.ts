@@ -421,7 +421,7 @@ test("wrong and empty passwords, filters as names, and users without policies ar
   expect((await ldapIdentity("alice", "")).code).toBe("MissingParameter");
 });
 
-test("LDAP users get access keys, which follow the directory's groups and end with their user", async () => {
+test("LDAP users get access keys, which follow the directory's groups and end with their user [slow]", async () => {
   const [bert, team] = ["uid=bert,ou=people,dc=example", "cn=team,ou=groups,dc=example"];
   const carl = "uid=carl,ou=people,dc=example";
   const members = [bert, carl];
@@ -466,7 +466,7 @@ test("LDAP users get access keys, which follow the directory's groups and end wi
   expect(await status("bert-key")).toBe("on");
 });
 
-test("MinIO's settings limit the life of temporary keys, and of the console's", async () => {
+test("MinIO's settings limit the life of temporary keys, and of the console's [slow]", async () => {
   await s3.restart(undefined, { MINIO_STS_DURATION: "5h", MINIO_BROWSER_SESSION_DURATION: "2h" });
 
   async function hoursOf(fields: Record<string, string>): Promise<number> {

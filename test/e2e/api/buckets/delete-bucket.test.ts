@@ -43,7 +43,7 @@ test("a bucket with an object or a delete marker cannot be removed", async () =>
   expect((await s3.call("DELETE", "/kept")).status).toBe(204);
 });
 
-test("a bucket is removed when the last reader of a deleted object has left", async () => {
+test("a bucket is removed when the last reader of a deleted object has left [slow]", async () => {
   await s3.call("PUT", "/read");
   await s3.call("PUT", "/read/large", { body: Buffer.alloc(30_000_000, "large") });
   const { promise: begun, resolve } = Promise.withResolvers<void>();

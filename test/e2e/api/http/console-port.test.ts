@@ -282,7 +282,7 @@ function adminOf({ url }: ServerProcess): AdminClient {
   );
 }
 
-test("a console without administration lets even root manage only its own account", async () => {
+test("a console without administration lets even root manage only its own account [slow]", async () => {
   const env = { MINIO_BROWSER: "on", SHERD_CONSOLE_ADMIN: "off" };
   await using other = await ServerProcess.start({ cwd: folder, endpoints: ["./no-admin"], env });
   const call = async (method: string, path: string, options?: Options) => ({
@@ -310,7 +310,7 @@ test("a console without administration lets even root manage only its own accoun
   expect((await call("PUT", "/bucket")).status).toBe(200);
 });
 
-test("after a start, administrators are told which stored settings have no effect", async () => {
+test("after a start, administrators are told which stored settings have no effect [slow]", async () => {
   const options = { cwd: folder, endpoints: ["./restarted"] };
   await using first = await ServerProcess.start(options);
   expect((await adminOf(first).call("PUT", "set-config-kv", { sealed: "subnet license=of-minio" })).status).toBe(200);

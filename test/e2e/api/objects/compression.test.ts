@@ -74,7 +74,7 @@ describe.each([
     expect(list.text).toContain(`<Size>${bytes}</Size>`);
   });
 
-  test("a multipart upload, its ranges over part borders and its copy", async () => {
+  test("a multipart upload, its ranges over part borders and its copy [slow]", async () => {
     const key = path("multipart.log");
     const begun = await server.call("POST", key, { query: "uploads=", headers });
     const id = /<UploadId>([^<]*)/.exec(begun.text)?.[1] as string;

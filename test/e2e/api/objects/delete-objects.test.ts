@@ -30,7 +30,7 @@ test("deleted and absent keys are reported in the order of the request, and not 
   expect([texts(quiet.text, "Key"), texts(quiet.text, "Code")]).toEqual([["k".repeat(1025)], ["KeyTooLongError"]]);
 });
 
-test("a request has 1 to 1000 keys", async () => {
+test("a request has 1 to 1000 keys [slow]", async () => {
   const many = (n: number): string => Array.from({ length: n }, (_, i) => object(`k${i}`)).join("");
   expect(texts((await remove(many(1000))).text, "Key").length).toBe(1000);
   for (const inner of [many(1001), ""]) expect((await remove(inner)).code).toBe("MalformedXML");
@@ -97,7 +97,7 @@ async function putVersion(path: string, body: string | Uint8Array, headers = {})
   return made.headers.get("x-amz-version-id") ?? "";
 }
 
-test("versions of one key are checked one by one: locks, conditions, markers, repeated and unknown ids", async () => {
+test("versions of one key are checked one by one: locks, conditions, markers, repeated and unknown ids [slow]", async () => {
   await s3.call("PUT", "/batch", { headers: { "x-amz-bucket-object-lock-enabled": "true" } });
   const large = await putVersion("/batch/k", new Uint8Array(300_000));
   const held = await putVersion("/batch/k", "held", { "x-amz-object-lock-legal-hold": "ON" });
@@ -114,7 +114,7 @@ test("versions of one key are checked one by one: locks, conditions, markers, re
   expect([...new Bun.Glob("*/batch/k/*/part.1").scanSync(s3.root)]).toEqual([]);
 });
 
-test("each version needs its own right, and those that are allowed go in one commit", async () => {
+test("each version needs its own right, and those that are allowed go in one commit [slow]", async () => {
   await s3.call("PUT", "/rights");
   await enableVersioning(s3, "rights");
   const ids: string[] = [];
@@ -139,7 +139,7 @@ test("each version needs its own right, and those that are allowed go in one com
   expect(texts((await s3.call("GET", "/rights", { query: "versions" })).text, "VersionId")).toEqual([ids[7] as string]);
 });
 
-test("a key with many versions stops collecting inline data, and a forced delete frees all of them", async () => {
+test("a key with many versions stops collecting inline data, and a forced delete frees all of them [slow]", async () => {
   await s3.call("PUT", "/many");
   await enableVersioning(s3, "many");
   for (let n = 0; n < 30; n++) await putVersion("/many/k", new Uint8Array(30_000).fill(n));

@@ -138,7 +138,7 @@ describe.each(KINDS)("%s", (name, write, read) => {
     },
   );
 
-  test("multipart, its ranges over part borders, its parts and its copies", async () => {
+  test("multipart, its ranges over part borders, its parts and its copies [slow]", async () => {
     const key = path("multipart");
     const begun = await s3.call("POST", key, { query: "uploads", headers: write });
     expect(begun.status).toBe(200);
@@ -197,7 +197,7 @@ describe.each(KINDS)("%s", (name, write, read) => {
     expect(plain.headers.get("x-amz-server-side-encryption")).toBeNull();
   });
 
-  test("a part can be copied from a range of it", async () => {
+  test("a part can be copied from a range of it [slow]", async () => {
     const content = pattern(6 * MIB);
     await call("PUT", path("source"), write, content);
     const key = path("from-parts");
@@ -263,7 +263,7 @@ describe.each(KINDS)("%s", (name, write, read) => {
     expect(isNowhere(more.subarray(more.length - 64))).toBe(true);
   });
 
-  test("bytes changed on the drives are never sent", async () => {
+  test("bytes changed on the drives are never sent [slow]", async () => {
     const content = pattern(3 * MIB);
     await call("PUT", path("tampered"), write, content);
     // A flipped bit would be found by the shards' hashes. An attacker writes new hashes, so this swaps the shards for
@@ -411,7 +411,7 @@ test("an encryption rule reads back as it was set, or is refused", async () => {
   expect((await set(blocked("SSE-C"))).code).toBe("NotImplemented");
 });
 
-test("encryption that needs a KMS or TLS is refused without them", async () => {
+test("encryption that needs a KMS or TLS is refused without them [slow]", async () => {
   const bare = await started("bare", {});
   try {
     const plain = bare.client;
@@ -424,7 +424,7 @@ test("encryption that needs a KMS or TLS is refused without them", async () => {
   }
 });
 
-test("automatic encryption covers every new object, which is still read after a restart", async () => {
+test("automatic encryption covers every new object, which is still read after a restart [slow]", async () => {
   const auto = { ...KMS, MINIO_KMS_AUTO_ENCRYPTION: "on" };
   const first = await started("auto", auto);
   await first.client.put("/box", "");

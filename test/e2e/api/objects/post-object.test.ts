@@ -125,7 +125,7 @@ test("a condition on a missing field needs an empty value", async () => {
   expect((await optional("text/")).code).toBe("AccessDenied");
 });
 
-test("large files are streamed, and boundaries of other forms in them are content", async () => {
+test("large files are streamed, and boundaries of other forms in them are content [slow]", async () => {
   const noise = Buffer.alloc(5 * 1024 * 1024 + 17, `\r\n--${B.slice(0, -1)}\r\r\n--`);
   const md5 = createHash("md5").update(noise).digest("hex");
   const ends = [

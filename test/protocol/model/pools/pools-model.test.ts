@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { CAUGHT_BY, type Mutant } from "./mutants.ts";
 import { search } from "./run.ts";
 
-test("clients see a linearizable key while pools join and drain, and every drain ends", () => {
+test("clients see a linearizable key while pools join and drain, and every drain ends [slow]", () => {
   expect(search(1, 200)).toBeNull();
 });
 

@@ -67,7 +67,7 @@ describe("drives of MinIO", () => {
     expect(text).toMatch(/users and access keys cannot be read \(such as \S+\): .* is sealed by a KMS/);
   });
 
-  test("that need MinIO's root name it", async () => {
+  test("that need MinIO's root name it [slow]", async () => {
     const drives = drivesOf("set4");
     const env = { MINIO_ROOT_USER: "root-s4", MINIO_ROOT_PASSWORD: "root-secret-s4" };
     const own = await plan(drives, env);

@@ -39,7 +39,7 @@ function pairsOf(map: SortedMap<number>): [string, number][] {
   return [...map.range("", true, null)].map(([key, value]) => [key, value]);
 }
 
-test("a sorted map has the entries of a map, in order and by range, at any time", () => {
+test("a sorted map has the entries of a map, in order and by range, at any time [slow]", () => {
   const { next } = seededRng(3);
   const [map, model] = [new SortedMap<number>(), new Map<string, number>()];
   for (let i = 0; i < 12_000; i++) {

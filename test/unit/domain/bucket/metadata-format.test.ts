@@ -28,7 +28,7 @@ describe("bucket metadata that MinIO wrote", () => {
     takeoverSets()
       .filter((set) => /^(set4|pools|single|old-202[134]-0[358]-..)$/.test(set))
       .map((set) => [set, !set.startsWith("old")] as const),
-  )("of the buckets of %s is read; current files are written back the same: %p", (set, isCurrent) => {
+  )("of the buckets of %s is read; current files are written back the same: %p [slow]", (set, isCurrent) => {
     const documents = takeoverDocuments(set, /\.minio\.sys\/buckets\/[^/]+\/\.metadata\.bin\/xl\.meta$/);
     expect(documents.size).toBeGreaterThan(2);
     for (const [path, bytes] of documents) {

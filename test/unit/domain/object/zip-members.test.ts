@@ -67,7 +67,7 @@ test("archives that differ in bucket, key, version, time or ETag are distinguish
   expect(await textOf(old, "n", known)).toBe("1");
 });
 
-test("memory is bounded: the least recently used directory is dropped, and one too large is not cached", async () => {
+test("memory is bounded: the least recently used directory is dropped, and one too large is not cached [slow]", async () => {
   const known = new KnownMembers();
   const archives = Array.from({ length: 120 }, (_, i) => archiveOf(large, { key: `${i}.zip` }));
   const readsFor = async (archive: Archive & { reads: number }): Promise<number> => {

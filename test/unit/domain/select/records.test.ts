@@ -149,7 +149,7 @@ test.each([
   expect(await codeOf(() => runSelect(ALL, data, { input: DOCUMENT }))).toBe(code);
 });
 
-test("a document may be larger than a record if its path selects smaller ones", async () => {
+test("a document may be larger than a record if its path selects smaller ones [slow]", async () => {
   const data = `{"skipped":"${"x".repeat(3 * 1024 * 1024)}","rows":[${Array.from({ length: 200_000 }, (_, i) => `{"i":${i}}`).join(",")}]}`;
   const sql = "select sum(r.i), count(*) from s3object[*].rows[*] r";
   expect(await runSelect(sql, data, { input: DOCUMENT })).toBe(`${(200_000 * 199_999) / 2},200000\n`);

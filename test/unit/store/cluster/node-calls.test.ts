@@ -113,7 +113,7 @@ test("a stamp from the far future settles nothing", async () => {
   await expect(settle(2n ** 63n - 1n)).rejects.toMatchObject({ code: "Denied" });
 });
 
-test("calls that come in one piece do not fill the memory with copies", async () => {
+test("calls that come in one piece do not fill the memory with copies [slow]", async () => {
   const { commit, metas, settle, node, drives } = await scene();
   await commit(10n, [130_000, 130_000]);
   await settle(10n);

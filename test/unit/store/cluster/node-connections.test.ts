@@ -85,7 +85,7 @@ async function served(isTls: boolean, options: NodeListenerOptions): Promise<Ser
 }
 
 describe.each([false, true])("with TLS: %p", (isTls) => {
-  test("a node that knows the secret uses the drives; when the server stops, they are offline", async () => {
+  test("a node that knows the secret uses the drives; when the server stops, they are offline [slow]", async () => {
     const { server, listener, target } = await served(isTls, peerOptions(KEYS));
     const options = peerOptions(KEYS);
     const node = new RemoteNode(options);

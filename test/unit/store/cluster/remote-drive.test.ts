@@ -454,7 +454,7 @@ test.each<[string, (peer: Stranger) => void]>([
   expect(calls).toBeLessThan(2);
 });
 
-test("a peer that does not read its responses is subject to backpressure", async () => {
+test("a peer that does not read its responses is subject to backpressure [slow]", async () => {
   let reads = 0;
   const meta = new Uint8Array(1024 * 1024);
   const read: Drive["read"] = () => {

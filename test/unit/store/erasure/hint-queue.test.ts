@@ -60,7 +60,7 @@ test("so does a removal that is recorded then, although it names an older write"
   expect(account.all()).toMatchObject([{ removed: new Map([["v1", 3n]]) }]);
 });
 
-test("a key overwritten many times costs one entry, and its persisted hints are removed when it is settled", () => {
+test("a key overwritten many times costs one entry, and its persisted hints are removed when it is settled [slow]", () => {
   const account = new HintQueue(200_000);
   for (let i = 1; i <= 5_000; i++) {
     expect(account.add(missed("hot", BigInt(i)))).toBe(true);

@@ -498,7 +498,7 @@ async function fillHalf(drive: Awaited<ReturnType<typeof opened>>["drive"]): Pro
   }
 }
 
-test("what a full log needs in the tree is synced in pieces", async () => {
+test("what a full log needs in the tree is synced in pieces [slow]", async () => {
   // Time stands still, so that the speed of the machine decides neither the pauses nor where the pass is at the end.
   const { drive, disk } = await opened({ clock: new TurningClock(), log: WIDE_LOG });
   await write(drive, "first", 1n, "x");
@@ -510,7 +510,7 @@ test("what a full log needs in the tree is synced in pieces", async () => {
   expect(disk.syncs - before - others).toBeGreaterThanOrEqual(Math.floor(applied / (32 * 24)));
 });
 
-test("a commit that waits for a full log to be applied does not wait for the pauses that yield to clients", async () => {
+test("a commit that waits for a full log to be applied does not wait for the pauses that yield to clients [slow]", async () => {
   const clock = new SimulatedClock();
   const { drive, disk } = await opened({ clock, log: WIDE_LOG });
   disk.fail({ prefix: `${ROOT}/bucket`, effect: () => clock.sleep(PLACE_MS), ops: [Op.place] });
@@ -545,7 +545,7 @@ async function brokenPass(): Promise<Awaited<ReturnType<typeof opened>> & { read
   return { drive, disk, stamp };
 }
 
-test("a sync of the tree that failed is not trusted a second time, in the middle of a pass either", async () => {
+test("a sync of the tree that failed is not trusted a second time, in the middle of a pass either [slow]", async () => {
   const { drive, disk, stamp } = await brokenPass();
   expect(drive.writeFailure?.message).toContain("until sherd is restarted");
   const later = await drive.commit(keyOf("later"), put(stamp, "x"), terms(stamp));

@@ -85,7 +85,7 @@ function listAll(index: KeyIndex, request: IndexListRequest, doubts: readonly st
   }
 }
 
-test("listings of random keys with versions agree with a simple model, from table and tail, at every limit", async () => {
+test("listings of random keys with versions agree with a simple model, from table and tail, at every limit [slow]", async () => {
   const rng = seededRng(11);
   const clock = { ns: 1_700_000_000_000_000_000n };
   const index = await KeyIndex.create(sqlite, join(folder, "model.db"), failed);

@@ -276,7 +276,7 @@ test("an empty drive is left alone while too few others are intact to rebuild it
   expect((await open(disk, { acceptLoss: true })).pool?.replaced).toEqual([1, 2, 3]);
 });
 
-test("a replaced drive counts as such after a power cut at any step of taking it", async () => {
+test("a replaced drive counts as such after a power cut at any step of taking it [slow]", async () => {
   for (let step = 0; step < 12; step++) {
     const disk = (await formatted()).fork(step);
     disk.wipe("/d3");
@@ -290,7 +290,7 @@ test("a replaced drive counts as such after a power cut at any step of taking it
   }
 });
 
-test("a first start that was cut at any step is continued", async () => {
+test("a first start that was cut at any step is continued [slow]", async () => {
   for (let step = 0, isCut = true; isCut; step++) {
     const disk = SimulatedDisk.create(codec, 1, DRIVES);
     disk.crashAt(step);
@@ -355,7 +355,7 @@ test("a drive that answers slowly is waited for", async () => {
   expect(clock.elapsedMs()).toBeGreaterThan(2 * SILENT_MS);
 });
 
-test("a drive that does not answer does not delay a stop", async () => {
+test("a drive that does not answer does not delay a stop [slow]", async () => {
   for (const ops of [undefined, [Op.syncfs], [Op.place, Op.writeFile]]) {
     const disk = await formatted();
     const clock = new SimulatedClock();

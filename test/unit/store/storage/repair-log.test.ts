@@ -145,7 +145,7 @@ test("a drive refuses after the repair what it refused before the damage", async
   expect(must(await again.commit(keyOf("k2"), put(40n, "x"), terms(40n)))).toMatchObject({ reason: "stale" });
 });
 
-test("a repair killed before any step and run again has the same result", async () => {
+test("a repair killed before any step and run again has the same result [slow]", async () => {
   const hurt = await killed();
   hurt.damage(SEGMENT, (await startOf(hurt, "k3")) + 60);
   for (let n = 0; ; n++) {
