@@ -1,4 +1,4 @@
-/** Sets up bucket replication as `mc replicate add` does, for `make run SITES=2`, the trials and the benchmark. */
+/** Sets up bucket replication as `mc replicate add` does, for `make run SITES=2`, the tests and the benchmark. */
 import { createHash } from "node:crypto";
 import { loadCodec } from "#base/codec/native.ts";
 import { RemoteClient, type RemoteRequest } from "#base/remote/client.ts";

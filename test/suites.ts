@@ -356,7 +356,7 @@ export const SUITES: readonly Suite[] = [
     tier: "nightly",
     minutes: 8,
     purpose: "`make test` next to four busy loops",
-    files: glob("{unit,support,protocol,sim,fuzz,e2e}/**/*.test.ts"),
+    files: glob("{unit,support,protocol,sim,fuzz,e2e}/**/*.test.ts", "!unit/tidy/*"),
     programs: ["server"],
     variables: { QUICK: "1" },
     wrapper: `scripts/busy-machine.sh ${SHORT_LIVED}`,

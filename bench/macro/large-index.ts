@@ -5,7 +5,8 @@
  *
  * The store is one drive, since all drives of a set have the same keys. It is made once, with SQL, and stays below
  * `--where`: 30 million rows take 7 GB. The rows belong to a bucket that does not exist, because the jobs would report
- * rows without files as lost objects. So this finds work that grows with the file. `make disks` has writes all over it.
+ * rows without files as lost objects. So this finds work that grows with the file. `make test SUITE=hard-disks` has
+ * writes all over it.
  */
 import { Database } from "bun:sqlite";
 import { existsSync, mkdirSync, rmSync, statSync, writeFileSync } from "node:fs";

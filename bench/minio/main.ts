@@ -33,8 +33,8 @@ const SETUPS: readonly Setup[] = [
     rows: ["PUT 64 MiB", "GET 64 MiB", "range of 8 MiB"],
   },
 ];
-const RECORDED = /(<!-- make bench-minio -->\n)[\s\S]*?(<!-- end -->)/;
-const RECORDED_PROFILES = /(<!-- make bench-minio: profiles -->\n)[\s\S]*?(<!-- end -->)/;
+const RECORDED = /(<!-- make bench BENCH=minio -->\n)[\s\S]*?(<!-- end -->)/;
+const RECORDED_PROFILES = /(<!-- make bench BENCH=minio: profiles -->\n)[\s\S]*?(<!-- end -->)/;
 const IDLE_MS = { before: 5_000, measured: 10_000 };
 
 const { values } = parseArgs({

@@ -1,6 +1,7 @@
 /**
- * `make client-test`: the lines of client-steps.txt with sherd's client and with MinIO's `mc`, each section on empty
- * servers. Later steps list what earlier ones have left, so the states are compared too. `-t NAME` picks a section.
+ * `make test SUITE=mc-commands`: the lines of client-steps.txt with sherd's client and with MinIO's `mc`, each section
+ * on empty servers. Later steps list what earlier ones have left, so the states are compared too. `-t NAME` picks a
+ * section.
  */
 import { describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";

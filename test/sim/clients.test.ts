@@ -2,7 +2,7 @@
  * Clients put, create, upload, delete and get the same few keys concurrently, alongside a healer, on drives that fail,
  * hang and lose power. The history of each key must be linearizable (P1 to P6 of test/sim/README.md). After
  * the faults every key is fully redundant, no buffer is leaked and nothing is in doubt (L1). SEED replays one
- * seed, SEEDS sets how many are run (`make sim SEED=… SEEDS=…`).
+ * seed, SEEDS sets how many are run (`make test SUITE=sim-long SEED=… SEEDS=…`).
  */
 import { describe, expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";

@@ -4,7 +4,7 @@
  * starts on each of these images. Acknowledged changes are there, those in flight are in their old or new state, and a
  * second start finds the same.
  *
- * CRASH_STRIDE=1 tries every step (`make crash-points`), the default every 17th.
+ * CRASH_STRIDE=1 tries every step (`make test SUITE=crash-points`), the default every 17th.
  */
 import { expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";

@@ -3,7 +3,7 @@
  * Unsynced names are lost in sampled subsets. A node starts on each image, without the flag. Every drive is then whole
  * and at its root, and nothing of the operator's is gone.
  *
- * CRASH_STRIDE=1 tries every step (`make crash-points`), the default every 29th.
+ * CRASH_STRIDE=1 tries every step (`make test SUITE=crash-points`), the default every 29th.
  */
 import { expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";

@@ -1,4 +1,7 @@
-/** Each type of event target against its real server. ONLY="redis nats" picks some. Run by `make targets`. */
+/**
+ * Each type of event target against its real server. ONLY="redis nats" picks some. Run by `make test
+ * SUITE=brokers-long`.
+ */
 import { expect, test } from "bun:test";
 import { AdminClient } from "../../support/admin-client.ts";
 import { md5Header, startServer } from "../../support/server.ts";

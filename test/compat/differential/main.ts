@@ -1,7 +1,7 @@
 /**
- * The differential test (ADR 0055): `make differential`. Sends the same requests to sherd and to MinIO, and fails for
- * every difference that known-differences.ts does not explain. Each seed runs every case once, in an order, on buckets
- * and with keys of its own. SEED is the first seed, SEEDS their number; ONLY picks cases by a regular
+ * The differential test (ADR 0055): `make test SUITE=differential`. Sends the same requests to sherd and to MinIO, and
+ * fails for every difference that known-differences.ts does not explain. Each seed runs every case once, in an order,
+ * on buckets and with keys of its own. SEED is the first seed, SEEDS their number; ONLY picks cases by a regular
  * expression; VERBOSE=1 prints the known differences, too. `starts.ts` also starts both with generated settings.
  */
 

@@ -1,6 +1,6 @@
 /**
  * `sherd import` and `sherd replicate verify`, as commands against two real servers. The source is sherd, or with
- * IMPORT_FROM=minio a real MinIO (`make interop`).
+ * IMPORT_FROM=minio a real MinIO (`make test SUITE=minio-import`).
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createHash } from "node:crypto";

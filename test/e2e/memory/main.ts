@@ -2,7 +2,7 @@
  * Memory of a real server under the heaviest load that it guarantees: 64 uploads of (by their headers) 5 GiB each and
  * 64 downloads, all slow, at the same time; then a single PUT of 5 GiB; then 10,000 parts; then 1,000 slow
  * clients under a limit of 256 MiB. Prints the peaks and the usual last line.
- * `make memory`; needs 12 GB of disk below TMPDIR. Exit status 1 when a bound is broken.
+ * `make test SUITE=memory`; needs 12 GB of disk below TMPDIR. Exit status 1 when a bound is broken.
  */
 import { createHash } from "node:crypto";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";

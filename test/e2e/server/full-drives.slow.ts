@@ -23,7 +23,7 @@ const SMALL = randomBytes(24_000);
 const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
 
 const shortTest = test.skipIf(mountRefusal() !== null);
-/** `make test` has these cases in the simulator: test/sim/faults/full-drives.slow.ts. */
+/** CI has these cases in the simulator: test/sim/faults/full-drives.slow.ts. */
 const longTest = IS_LONG ? shortTest : () => undefined;
 
 class Drives implements Disposable {
@@ -252,7 +252,7 @@ shortTest("a key of a full pool is overwritten into another pool, and frees its 
   expect(new Bun.Glob("a*/plain/**/part.1").scanSync(drives.cwd).next().done).toBe(true);
 });
 
-// ---- drains into a pool on the same drives. `make test` has these cases in test/sim/shared-drives.slow.ts.
+// ---- drains into a pool on the same drives. CI has these cases in test/sim/shared-drives.slow.ts.
 
 /** The admin API requires the hash of the body, here an empty one. */
 const SIGNED = { "x-amz-content-sha256": new Bun.CryptoHasher("sha256").digest("hex") };

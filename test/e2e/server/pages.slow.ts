@@ -1,7 +1,7 @@
 /**
  * The commands of the pages for users work as printed. Each page is one bash session on a folder of its own. Blocks
  * marked `sh` are run. Those marked `bash` need the reader's own machine, with disks or systemd. Blocks with clients
- * are run by `make compat`, which installs them. `mc` is always sherd's own client.
+ * are run by the suite `clients`, which installs them. `mc` is always sherd's own client.
  */
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -14,7 +14,7 @@ const ROOT = join(import.meta.dir, "../../..");
 const folder = mkdtempSync(join(tmpdir(), "sherd-pages-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-/** Clients whose blocks are run, by `make compat`: they take too long for each run of the tests. */
+/** Clients whose blocks are run, by the suite `clients`: they take too long for each run of the tests. */
 const CLIENTS = (process.env["PAGES_CLIENTS"] ?? "").split(" ");
 const LEFT_OUT = ["aws", "mc", "rclone"].filter((name) => !CLIENTS.includes(name));
 /** They need no client, but `make test` has no time for them. */

@@ -1,4 +1,4 @@
-/** One resize of a real server. `make resize` has the others. */
+/** One resize of a real server. `make test SUITE=resize` has the others. */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

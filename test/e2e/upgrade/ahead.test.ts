@@ -1,4 +1,6 @@
-/** `make upgrade` runs only at night, so this notices at once that an edit has lost its place in the sources. */
+/**
+ * `make test SUITE=upgrade` runs only at night, so this notices at once that an edit has lost its place in the sources.
+ */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,6 +1,7 @@
 /**
- * `make upgrade`: real servers roll to the next release, back, and up again, and then finish the upgrade, while clients
- * write. The next release is the build of ahead.ts. With OLD=FILE it is this build, and the older one is that file.
+ * `make test SUITE=upgrade`: real servers roll to the next release, back, and up again, and then finish the upgrade,
+ * while clients write. The next release is the build of ahead.ts. With OLD=FILE it is this build, and the older one is
+ * that file.
  */
 import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** `make search`: plays random scripts, or traces one. README.md lists the variables. */
+/** `make test SUITE=search`: plays random scripts, or traces one. README.md lists the variables. */
 import { playSeed } from "./author.ts";
 import { outsideMicrotasks, playScript } from "./play.ts";
 import { formatScript, parseScript, type Script } from "./script.ts";
@@ -39,7 +39,7 @@ function trySeed(seed: number): void {
   totals[problem === null ? "passed" : "failed"]++;
   if (problem === null) return;
 
-  console.log(`seed ${seed}: ${problem}\n  make search SCRIPT='${formatScript(shrink(script, problem))}'`);
+  console.log(`seed ${seed}: ${problem}\n  make test SUITE=search SCRIPT='${formatScript(shrink(script, problem))}'`);
 }
 
 async function search(): Promise<void> {

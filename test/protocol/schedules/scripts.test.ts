@@ -7,7 +7,7 @@ import { SCRIPTS, SERVED } from "./scripts.ts";
 test.each(Object.entries(SCRIPTS))("%s", async (_, text) => {
   const script = parseScript(text);
   const problem = await outsideMicrotasks(() => playScript(script));
-  expect(problem, `make search SCRIPT='${formatScript(script)}'`).toBeNull();
+  expect(problem, `make test SUITE=search SCRIPT='${formatScript(script)}'`).toBeNull();
 });
 
 test.each(Object.entries(SERVED))("%s", async (_, text) => {

@@ -1,4 +1,6 @@
-/** What `make verify` checks. README.md explains the bounds. A line that names no writes has all 25 pairs. */
+/**
+ * What `make test SUITE=spec-long` checks. README.md explains the bounds. A line that names no writes has all 25 pairs.
+ */
 
 /** Within these bounds, no state may have a fault. */
 export const SOUND: readonly string[] = [

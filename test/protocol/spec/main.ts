@@ -1,7 +1,7 @@
 /**
- * `make verify`: has Spin explore every state of the specification within the bounds of cases.ts, and then takes the
- * rules out one by one. BOUNDS='2+2 fences=2' checks other bounds, and SHORT=1 only a few. The last line is
- * "N passed, N failed, N skipped".
+ * `make test SUITE=spec-long`: has Spin explore every state of the specification within the bounds of cases.ts, and
+ * then takes the rules out one by one. BOUNDS='2+2 fences=2' checks other bounds, and SHORT=1 only a few. The last line
+ * is "N passed, N failed, N skipped".
  */
 import { availableParallelism } from "node:os";
 import { parseBounds } from "./bounds.ts";

@@ -1,5 +1,5 @@
 /**
- * Resizes under every fault, with clients (resize-run.ts). `make sim-cluster TESTS=test/sim/cluster/resizes.slow.ts`
+ * Resizes under every fault, with clients (resize-run.ts). `make test SUITE=sim-cluster ONLY=resizes`
  * runs more of them: SEED=n replays one run, and SEEDS=n sets how many there are.
  */
 import { expect, test } from "bun:test";

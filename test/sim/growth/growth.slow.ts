@@ -1,4 +1,4 @@
-/** What an idle node sends. `make bench-growth` counts larger clusters, and requests too. */
+/** What an idle node sends. `make bench BENCH=macro/growth` counts larger clusters, and requests too. */
 import { expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
 import { Traffic } from "./traffic.ts";

@@ -1,4 +1,4 @@
-/** What every queue promises (ADR 0060), in simulated time. `make sim` runs it with 100,000 items. */
+/** What every queue promises (ADR 0060), in simulated time. `make test SUITE=sim-long` runs it with 100,000 items. */
 import { afterEach, describe, expect, mock, test } from "bun:test";
 import { isStuck } from "#base/core/queue-state.ts";
 import type { TargetQueue } from "#features/events/target-queue.ts";

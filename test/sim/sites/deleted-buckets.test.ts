@@ -1,4 +1,7 @@
-/** What features have counted for a bucket goes with it. `make sim-weeks` looks for everything else that stays. */
+/**
+ * What features have counted for a bucket goes with it. `make test SUITE=sim-weeks` looks for everything else that
+ * stays.
+ */
 import { expect, test } from "bun:test";
 import { BUCKET } from "./site.ts";
 import { World } from "./world.ts";

@@ -1,4 +1,6 @@
-/** Sites converge under random faults. `make sim-sites` runs more: SEEDS=n sets how many, SEED=n replays one. */
+/**
+ * Sites converge under random faults. `make test SUITE=sim-sites` runs more: SEEDS=n sets how many, SEED=n replays one.
+ */
 import { test } from "bun:test";
 import { seedsToRun } from "../../support/seeded.ts";
 import { randomRun } from "./random-run.ts";

@@ -1,4 +1,6 @@
-/** `make sim-weeks`: with constant live data, nothing grows between the middle and the last third of 90 days. */
+/**
+ * `make test SUITE=sim-weeks`: with constant live data, nothing grows between the middle and the last third of 90 days.
+ */
 import { expect, test } from "bun:test";
 import { growthIn } from "./growth.ts";
 import { WeeksRun } from "./weeks-run.ts";

@@ -36,9 +36,9 @@ function bareFormsOf({ path, text }: SourceFile): Violation[] {
   }));
 }
 
-/** Returns the forms in `sources` that `trials` do not submit in both ways, and those that share a name. */
-export function checkForms(sources: readonly SourceFile[], trials: readonly SourceFile[]): Violation[] {
-  const submissions = trials.flatMap(({ text }) => [...text.matchAll(SUBMISSION)]);
+/** Returns the forms in `sources` that `tests` do not submit in both ways, and those that share a name. */
+export function checkForms(sources: readonly SourceFile[], tests: readonly SourceFile[]): Violation[] {
+  const submissions = tests.flatMap(({ text }) => [...text.matchAll(SUBMISSION)]);
   const submitted = new Set(submissions.map(([, call, name]) => `${call} ${name}`));
 
   const violations = sources.flatMap(bareFormsOf);

@@ -63,7 +63,7 @@ const EXCEPTIONS: readonly Exception[] = [
     reason: "faults last a given time, and recovery is timed",
   },
   { path: "test/support/runner/", rules: ["sleep", "elapsed time"], reason: "it shows progress and stops hung suites" },
-  { path: "test/fuzz/fuzz.ts", rules: ["elapsed time"], reason: "`make fuzz` has a time budget" },
+  { path: "test/fuzz/fuzz.ts", rules: ["elapsed time"], reason: "the suite `fuzz-long` has a time budget" },
   {
     path: "test/sim/mutants/run-mutant.ts",
     rules: ["elapsed time"],

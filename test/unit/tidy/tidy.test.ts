@@ -100,8 +100,8 @@ describe("the console's forms", () => {
     ["<form />", ["use Form of ui/dialog.tsx"]],
     ['<Form name="a" />', []],
   ])("in %j have the findings %j", (text, findings) => {
-    const trial = { path: "a.slow.ts", text: 'accepts(page, "a"); refuses(page, "a"); accepts(page, "b");' };
-    expect(checkForms([{ path: "a.tsx", text }], [trial]).map(({ message }) => message)).toEqual(findings);
+    const browserTest = { path: "a.slow.ts", text: 'accepts(page, "a"); refuses(page, "a"); accepts(page, "b");' };
+    expect(checkForms([{ path: "a.tsx", text }], [browserTest]).map(({ message }) => message)).toEqual(findings);
   });
 });
 
@@ -482,7 +482,7 @@ describe("real time", () => {
     expect(broken("test/e2e/api/a.test.ts", code)).toEqual([]);
   });
 
-  test("is allowed in trials, but a second waitFor is not", () => {
+  test("is allowed in cluster tests, but a second waitFor is not", () => {
     expect(broken("test/e2e/cluster/a.slow.ts", "async function until() { await Bun.sleep(1); }")).toEqual(["polling"]);
   });
 });

@@ -1,4 +1,6 @@
-/** `make model-pools`: runs the pools model with one seed after the other. See test/protocol/model/README.md. */
+/**
+ * `make test SUITE=model-pools`: runs the pools model with one seed after the other. See test/protocol/model/README.md.
+ */
 import { MUTANTS, type Mutant } from "./mutants.ts";
 import { run, search } from "./run.ts";
 import { counts } from "./world.ts";

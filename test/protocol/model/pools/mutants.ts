@@ -28,7 +28,7 @@ export const MUTANTS = {
 } as const;
 export type Mutant = keyof typeof MUTANTS;
 
-/** A seed that fails with the bug and passes without it. `make model-pools MUTANT=all` finds them again. */
+/** A seed that fails with the bug and passes without it. `make test SUITE=model-pools MUTANT=all` finds them again. */
 export const CAUGHT_BY: Readonly<Record<Mutant, number>> = {
   "one-read": 21,
   "put-unfenced": 6,

@@ -1,4 +1,4 @@
-/** The short run of the pools model. `make model-pools` runs many more seeds. */
+/** The short run of the pools model. `make test SUITE=model-pools` runs many more seeds. */
 import { expect, test } from "bun:test";
 import { CAUGHT_BY, type Mutant } from "./mutants.ts";
 import { search } from "./run.ts";
