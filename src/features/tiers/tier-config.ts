@@ -39,8 +39,8 @@ const CONFIG = z.object({ Tiers: z.record(z.string(), TIER).nullish() });
 
 export interface StoredTiers {
   readonly tiers: ReadonlyMap<string, TierConfig>;
-  /** Identifies the write; null if there is no document. */
-  readonly writeStamp: bigint | null;
+  /** Identifies the write, even after a move to another pool. Null if there is no document. */
+  readonly modTimeNs: bigint | null;
 }
 
 /** The endpoint of a tier; null if its type is not supported. */
@@ -53,9 +53,9 @@ export function backendOf({ Type, S3, MinIO }: TierConfig): Backend | null {
 /** Throws QuorumError, FormatError, or ObjectError if the KMS fails. */
 export async function readTiers(ctx: ObjectContext): Promise<StoredTiers> {
   await using reader = await ctx.store.openVersion(CONFIG_PLACE.bucket, CONFIG_PLACE.key);
-  if (reader === null) return { tiers: new Map(), writeStamp: null };
+  if (reader === null) return { tiers: new Map(), modTimeNs: null };
 
-  const { metaSys, sizeBytes, writeStamp } = reader.version;
+  const { metaSys, sizeBytes, modTimeNs } = reader.version;
   const pieces: Uint8Array[] = [];
   const write = (bytes: Uint8Array): Promise<void> => {
     pieces.push(Uint8Array.from(bytes));
@@ -63,7 +63,7 @@ export async function readTiers(ctx: ObjectContext): Promise<StoredTiers> {
   };
   await reader.stream({ write }, 0, sizeBytes);
 
-  return { tiers: await decodeTiers(ctx.transforms, Buffer.concat(pieces), metaSys), writeStamp };
+  return { tiers: await decodeTiers(ctx.transforms, Buffer.concat(pieces), metaSys), modTimeNs };
 }
 
 /** Decodes the stored bytes of the document. Throws FormatError, or ObjectError if the KMS fails. */
@@ -86,10 +86,10 @@ export async function decodeTiers(
   }
 }
 
-/** Replaces the write that `writeStamp` names. `confirm` runs under its lock. Throws QuorumError if it has changed. */
+/** Replaces the write that `modTimeNs` names. `confirm` runs under its lock. Throws QuorumError if it has changed. */
 export async function writeTiers(
   ctx: ObjectContext,
-  { tiers, writeStamp }: StoredTiers,
+  { tiers, modTimeNs }: StoredTiers,
   confirm: () => void,
 ): Promise<void> {
   const { transforms, store } = ctx;
@@ -111,7 +111,7 @@ export async function writeTiers(
     reads: "latest",
     decide(current) {
       confirm();
-      if ((current?.writeStamp ?? null) !== writeStamp) {
+      if ((current?.modTimeNs ?? null) !== modTimeNs) {
         throw new QuorumError("WriteQuorum", "the tiers were changed meanwhile");
       }
       return { kind: "put", versionId: "null", staged, metaUsr, metaSys: key?.metaSys ?? new Map() };

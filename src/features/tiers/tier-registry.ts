@@ -59,12 +59,12 @@ export class TierRegistry {
 
   /** Applies `edit` to the stored tiers, and waits until every node uses the result. */
   async change(edit: (tiers: Map<string, TierConfig>) => Promise<void>, confirm: () => void): Promise<void> {
-    const { tiers, writeStamp } = await readTiers(this.objects);
+    const { tiers, modTimeNs } = await readTiers(this.objects);
     const changed = new Map(tiers);
     await edit(changed);
 
     this.presence = "present";
-    await writeTiers(this.objects, { tiers: changed, writeStamp }, confirm).finally(() => {
+    await writeTiers(this.objects, { tiers: changed, modTimeNs }, confirm).finally(() => {
       this.cached = null;
     });
 
