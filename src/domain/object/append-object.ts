@@ -1,6 +1,6 @@
 /**
  * AppendObject creates a new version from the current one and the client's bytes. The current content is read, encoded
- * and written again, like in a copy. The commit fails if the version has changed in the meantime, so that no other
+ * and written again, like in a copy. The commit fails if a client has changed the version meanwhile, so that no other
  * write is lost. ETag and checksum are those of a PutObject of the whole content. Metadata, tags, ACL, storage class
  * and encryption are kept; if the key does not exist, those of the request are used. Source: S3's PutObject with
  * x-amz-write-offset-bytes.
@@ -19,7 +19,8 @@ import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { ObjectError } from "./context/errors.ts";
 import { expiryOfVersion, isExpired } from "./context/expiry.ts";
 import { checkKey } from "./context/names.ts";
-import { encryptionKind } from "./context/object-key.ts";
+import { encryptionKind, KMS_CONTEXT, KMS_KEY_ID } from "./context/object-key.ts";
+import { RESTORE_KEYS } from "./context/remote-data.ts";
 import type {
   AppendObjectRequest,
   AppendObjectResult,
@@ -29,7 +30,7 @@ import type {
   ObjectBody,
   PutObjectResult,
 } from "./context/types.ts";
-import { actualSize } from "./context/version-info.ts";
+import { actualSize, CRC_KEY, OWN_CRC_KEY } from "./context/version-info.ts";
 import { copiedMetadata } from "./copy-object.ts";
 import { openChecked } from "./get-object.ts";
 import { putObject } from "./put-object.ts";
@@ -50,10 +51,11 @@ export async function appendObject(ctx: ObjectContext, request: AppendObjectRequ
     ...request,
     ...(content === null ? {} : keptOf(request, content)),
     body,
-    requireBase(current) {
-      if (isSame(current, base.seen)) return;
+    requireBase(latest) {
+      const current = latest === null || latest.isDeleteMarker ? null : latest;
+      if (isUnchanged(current, base.seen)) return;
 
-      const sizeBytes = current === null || current.isDeleteMarker ? 0 : actualSize(current);
+      const sizeBytes = current === null ? 0 : actualSize(current);
       if (sizeBytes !== request.offset) throw wrongOffset(sizeBytes);
       throw new ObjectError("Conflict", "The object was changed while it was appended to. Please try again.");
     },
@@ -71,22 +73,24 @@ function wrongOffset(sizeBytes: number): ObjectError {
 
 /** The current state of the key. */
 interface Base extends AsyncDisposable {
-  /** The version that the commit must find. null if there must be none. */
+  /** The version that the commit must find. null if it must find no content. */
   readonly seen: StoredVersion | null;
   /** null if there is no content to append to: no version, a delete marker or an expired version. */
   readonly content: VersionContent | null;
   readonly sizeBytes: number;
 }
 
+const ABSENT: Base = { seen: null, content: null, sizeBytes: 0, [Symbol.asyncDispose]: () => Promise.resolve() };
+
 async function openBase(ctx: ObjectContext, bucket: Bucket, request: AppendObjectRequest): Promise<Base> {
   const reader = await openChecked(ctx, { bucket: request.bucket, key: request.key });
-  if (reader === null) return absent(null);
+  if (reader === null) return ABSENT;
 
   const { version } = reader;
   try {
     if (version.isDeleteMarker || isExpired(ctx, expiryOfVersion(ctx, bucket, request.key, version))) {
       await reader[Symbol.asyncDispose]();
-      return absent(version.isDeleteMarker ? version : null);
+      return ABSENT;
     }
 
     const { encryption } = request;
@@ -114,10 +118,6 @@ async function openBase(ctx: ObjectContext, bucket: Bucket, request: AppendObjec
     await reader[Symbol.asyncDispose]();
     throw error;
   }
-}
-
-function absent(seen: StoredVersion | null): Base {
-  return { seen, content: null, sizeBytes: 0, [Symbol.asyncDispose]: () => Promise.resolve() };
 }
 
 /** Returns the metadata that an append keeps. Throws if the request would change it. */
@@ -152,17 +152,25 @@ function encryptionOf(
   return { kind: "SSE-KMS", keyId: withoutArn(stored.keyId), context: stored.context };
 }
 
-function isSame(a: StoredVersion | null, b: StoredVersion | null): boolean {
-  if (a === null || b === null) return a === b;
-  if (a.versionId !== b.versionId || a.modTimeNs !== b.modTimeNs) return false;
-  if (a.metaUsr.size !== b.metaUsr.size || a.metaSys.size !== b.metaSys.size) return false;
+function isUnchanged(current: StoredVersion | null, seen: StoredVersion | null): boolean {
+  if (current === null || seen === null) return current === seen;
+  return Bun.deepEquals(clientStateOf(current), clientStateOf(seen));
+}
 
-  for (const [name, value] of a.metaUsr) if (b.metaUsr.get(name) !== value) return false;
-  for (const [name, value] of a.metaSys) {
-    const other = b.metaSys.get(name);
-    if (other === undefined || Buffer.compare(value, other) !== 0) return false;
-  }
-  return true;
+/**
+ * Returns what identifies a version's content, and the metadata that clients have set. It must cover everything that an
+ * append keeps. The other entries are left out because background work changes them: moves between pools, re-encoding,
+ * replication, transitions, restores and key rotation. A move also changes `writeStamp`, but keeps the id and the time.
+ */
+function clientStateOf({ versionId, modTimeNs, metaUsr, metaSys }: StoredVersion): object {
+  const metadata = new Map(metaUsr);
+  for (const name of RESTORE_KEYS) metadata.delete(name);
+
+  const keptNames = [ACL_KEY, CRC_KEY, OWN_CRC_KEY];
+  if (encryptionKind(metaSys) === "SSE-KMS") keptNames.push(KMS_KEY_ID, KMS_CONTEXT);
+  const kept = keptNames.map((name) => metaSys.get(name)?.toBase64());
+
+  return { versionId, modTimeNs, metadata, kept };
 }
 
 /**

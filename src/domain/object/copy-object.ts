@@ -9,6 +9,7 @@ import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { ObjectError } from "./context/errors.ts";
 import { checkKey } from "./context/names.ts";
 import { evaluateReadConditions, preconditionFailed } from "./context/precondition.ts";
+import { RESTORE_KEYS } from "./context/remote-data.ts";
 import type { CopyObjectRequest, CopyObjectResult, CopySource, OpenedObject, VersionInfo } from "./context/types.ts";
 import { modTimeMs, REDIRECT_LOCATION_KEY } from "./context/version-info.ts";
 import { openObject } from "./get-object.ts";
@@ -18,9 +19,7 @@ import { NULL_VERSION, putObject, requireConditions } from "./put-object.ts";
 /** Metadata that is not copied, because it belongs to the source version. */
 const NOT_COPIED = [
   "etag",
-  "x-amz-restore",
-  "X-Amz-Restore-Expiry-Days",
-  "X-Amz-Restore-Request-Date",
+  ...RESTORE_KEYS,
   "X-Amz-Replication-Status",
   "x-amz-storage-class",
   "X-Amz-Tagging",

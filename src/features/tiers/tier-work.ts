@@ -20,6 +20,7 @@ import {
   REMOTE_KEYS,
   RESTORE_DAYS_KEY,
   RESTORE_KEY,
+  RESTORE_KEYS,
   RESTORING,
   type RemoteData,
   remoteDataOf,
@@ -43,7 +44,6 @@ import { TransitionFailures } from "./transition-failures.ts";
 
 /** In a version that is being uploaded: the name of the only remote object that its transition may commit. */
 const CLAIM_KEY = "x-minio-internal-sherd-transition";
-const RESTORE_KEYS = [RESTORE_KEY, RESTORE_DAYS_KEY, "X-Amz-Restore-Request-Date"];
 /** How long a record waits for the change that it announces. It affects wasted work and orphans, never data. */
 const GRACE_MS = 24 * 3_600_000;
 /** After a timeout, work on that tier fails at once for this long, or until it responds to a probe. */

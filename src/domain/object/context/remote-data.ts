@@ -18,6 +18,7 @@ export const REMOTE_KEYS: readonly string[] = [STATUS_KEY, TIER_KEY, NAME_KEY, R
 
 export const RESTORE_KEY = "x-amz-restore";
 export const RESTORE_DAYS_KEY = "X-Amz-Restore-Expiry-Days";
+export const RESTORE_KEYS: readonly string[] = [RESTORE_KEY, RESTORE_DAYS_KEY, "X-Amz-Restore-Request-Date"];
 export const RESTORING = 'ongoing-request="true"';
 
 type MetaSys = ReadonlyMap<string, Uint8Array>;
