@@ -45,7 +45,12 @@ class Site {
     readonly server: S3Server,
   ) {
     this.root = new AdminClient(server, `root-${name}`, `secret-of-${name}`);
-    this.link = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: (request) => this.forward(request) });
+    this.link = Bun.serve({
+      hostname: "127.0.0.1",
+      port: 0,
+      idleTimeout: 0,
+      fetch: (request) => this.forward(request),
+    });
   }
 
   static async start(name: string): Promise<Site> {
