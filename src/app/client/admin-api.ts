@@ -15,12 +15,17 @@ type Parsed<Route extends string> = NonNullable<ResponseOf<Route>>;
 export class AdminApi {
   readonly server: Connection;
 
-  constructor(call: Call, operand = call.operand(0)) {
+  /** `timeoutMs`: how long `send` waits for a response. Default: the timeout of RemoteClient. */
+  constructor(
+    call: Call,
+    operand = call.operand(0),
+    private readonly timeoutMs?: number,
+  ) {
     this.server = remotePlaceOf(call, operand).server;
   }
 
   send(method: Method, operation: string, query: Query = {}, body?: Uint8Array): Promise<WholeResponse> {
-    return this.server.call(adminRequest(method, operation, query, body));
+    return this.server.call({ ...adminRequest(method, operation, query, body), timeoutMs: this.timeoutMs });
   }
 
   /** Sends a text, or a value as JSON, encrypted with the caller's secret key. */

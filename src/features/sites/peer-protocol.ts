@@ -18,6 +18,11 @@ import { SHARDS, SubjectState, type Subjects } from "./records.ts";
 
 export const PEER_PATH = "site-replication/sherd";
 const TIMEOUT_MS = 15_000;
+/**
+ * For the calls of a join, which are encrypted with root's password. The callee runs Argon2 twice for each call, which
+ * alone can exceed TIMEOUT_MS on a busy machine. Unlike background calls, these calls are not retried.
+ */
+const PASSWORD_TIMEOUT_MS = 120_000;
 const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
 
 const Amount = z.object({ count: z.number(), bytes: z.number() });
@@ -122,7 +127,7 @@ export class PeerClient implements RemoteRecords {
   async call<Call extends PeerCall>(
     call: Call,
     request: RequestOf<Call>,
-    timeoutMs = TIMEOUT_MS,
+    timeoutMs = this.isPassword ? PASSWORD_TIMEOUT_MS : TIMEOUT_MS,
   ): Promise<ResponseOf<Call>> {
     const { envelope, signal } = this.deps;
     const plain = Buffer.from(JSON.stringify(request));

@@ -10,6 +10,8 @@ import { remotePlaceOf } from "../places.ts";
 const VERSION = { "api-version": "1" };
 /** The bit of `types` that asks for the progress of a resync. */
 const RESYNC_METRICS = "16";
+/** Longer than the server waits for the other sites, so that a retry does not start a second, concurrent join. */
+const JOIN_TIMEOUT_MS = 10 * 60_000;
 
 /** What is counted: its label, its name in the counts, and the field that lists those that differ. */
 const KINDS = [
@@ -27,7 +29,8 @@ export async function add(call: Call): Promise<void> {
   });
 
   const query = { ...VERSION, replicateILMExpiry: String(call.has("replicate-ilm-expiry")) };
-  await report(call, await new AdminApi(call).sendSealed("PUT", "site-replication/add", query, sites));
+  const api = new AdminApi(call, call.operand(0), JOIN_TIMEOUT_MS);
+  await report(call, await api.sendSealed("PUT", "site-replication/add", query, sites));
 }
 
 export async function update(call: Call): Promise<void> {
