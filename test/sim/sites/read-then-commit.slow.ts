@@ -15,7 +15,7 @@ import { CONFIG_PLACE, readTiers, writeTiers } from "#features/tiers/tier-config
 import { moveKey } from "#store/erasure/move/move-key.ts";
 import { markKey } from "#store/erasure/pools/mark-key.ts";
 import type { StoredVersion } from "#store/erasure/store.ts";
-import { IS_DEEP } from "../depth.ts";
+import { IS_LONG } from "../../support/long-form.ts";
 import { type Deployment, TIER } from "./deployment.ts";
 import { BUCKET, CREDENTIALS } from "./site.ts";
 import { World } from "./world.ts";
@@ -37,7 +37,7 @@ const FOUR_NODES = { nodes: 4, drivesEach: 2, pools: 2, parity: 2 };
 const CLUSTERS = [
   { name: "one node", shape: { drivesEach: 4, pools: 2 }, downNodes: [] },
   { name: "four nodes with one down", shape: FOUR_NODES, downNodes: [4] },
-  ...(IS_DEEP ? [{ name: "four nodes", shape: FOUR_NODES, downNodes: [] }] : []),
+  ...(IS_LONG ? [{ name: "four nodes", shape: FOUR_NODES, downNodes: [] }] : []),
 ];
 /** The request has read the version's metadata at both pauses, and its content only at the second. */
 const PAUSES = ["before staging", "after staging"] as const;
@@ -106,7 +106,7 @@ describe.each(CLUSTERS)("$name", ({ shape, downNodes }) => {
     await move(measured);
     const moveMs = world.time.now - startedMs;
 
-    const steps = IS_DEEP ? 40 : 4;
+    const steps = IS_LONG ? 40 : 4;
     for (let step = 0; step < steps; step++) {
       const key = await newObject(IN_FILES);
       const appending = world.network.sleep((moveMs * step) / steps).then(() => append(key, IN_FILES.length));
