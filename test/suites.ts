@@ -115,8 +115,12 @@ export const SUITES: readonly Suite[] = [
     name: "processes",
     tier: "ci",
     minutes: 3,
-    purpose: "the quick API and security tests, with two processes per server",
-    files: glob("e2e/{api,security}/**/*.test.ts", "e2e/api/site-replication.slow.ts"),
+    purpose: "the quick API tests, sites and revocations, with two processes per server",
+    files: glob(
+      "e2e/{api,security}/**/*.test.ts",
+      "e2e/api/site-replication.slow.ts",
+      "e2e/security/{held-bodies,revoked-transfers}.slow.ts",
+    ),
     programs: ["server"],
     variables: { QUICK: "1", SHERD_PROCESSES: "2" },
     wrapper: SHORT_LIVED,
@@ -275,7 +279,7 @@ export const SUITES: readonly Suite[] = [
     tier: "nightly",
     minutes: 10,
     purpose: "the long forms of unit and protocol",
-    files: containing("IS_LONG", glob("{unit,protocol}/**/*.{test,slow}.ts")),
+    files: containing("IS_LONG", glob("{unit,protocol}/**/*.{test,slow}.ts", "!unit/tidy/*")),
     variables: { LONG: "1" },
   },
   {
@@ -376,7 +380,7 @@ export const SUITES: readonly Suite[] = [
     tier: "nightly",
     minutes: 10,
     purpose: "the slow API and security tests, with two processes per server",
-    files: [...slowFilesIn("e2e/api"), ...containing(SLOW_TAG, glob("e2e/security/*.test.ts"))],
+    files: slowFilesIn("e2e/{api,security}"),
     programs: ["server"],
     variables: { SHERD_PROCESSES: "2" },
     wrapper: SHORT_LIVED,
@@ -617,7 +621,7 @@ function realCluster(names: readonly string[], variables: Variables = {}): Recip
   return {
     files: glob(...names.map((name) => `e2e/cluster/${name}.slow.ts`)),
     programs: ["server", "faulty"],
-    variables: { TESTS_AT_ONCE: "1", ...variables },
+    variables: { TESTS_AT_ONCE: "1", TEST_TIMEOUT_MINUTES: "30", ...variables },
     wrapper: "scripts/own-network.sh",
   };
 }

@@ -17,13 +17,23 @@ const SKIP_LINE = /^(\(skip\)|\(todo\)|skip) /;
 const FAILURE_LINE = /^(\(fail\) |FAIL|VIOLATION |error:|check: .* failed)/;
 const EXCERPT = { linesBefore: 20, lines: 70, columns: 300 } as const;
 
+/** How many files each suite runs at a time while several suites share the machine. */
+const SHARED_TESTS_AT_ONCE = "2";
+
 /**
- * These variables, and the variables of the table, change what a suite tests. A recorded pass must not depend on any.
+ * The variables that suites inherit, as regular expressions. Any other variable, such as ONLY or SHERD_BIN, could
+ * change what a suite tests, and would be missing from the command that replays a failure.
  */
-const SELECTORS = [
-  ...["SUITE", "ONLY", "ARGS", "SEED", "SEEDS", "FROM", "SCRIPT", "WITHOUT", "MUTANT", "BOUNDS", "INPUTS"],
-  ...["FAULTS", "LAYOUT", "MOVING", "DAYS", "SHERD_BIN", "MAKEFLAGS", "MAKEOVERRIDES"],
+const INHERITED = [
+  // The machine
+  "PATH|HOME|USER|LOGNAME|TMPDIR|LANG|CC|LD_LIBRARY_PATH|JAVA_HOME|XDG_.*|TESTS_AT_ONCE",
+  // Access to package registries
+  "(GO|PIP_|NPM_|SSL_|BUN_CONFIG_).*|.*_(PROXY|CA_BUNDLE|CA_CERTS)",
+  // The locations of other programs and of data
+  "CHROMIUM|HELM|KAFKA_LIBS|MINIO|MINIO_CHART|S3TESTS_DIR|SHERD_FIXTURES|SHERD_COMPAT_(DIR|MC|MC_TESTS|MINIO_GO)",
 ];
+
+type Verdict = "passed" | "incomplete" | "failed" | "timed out" | "interrupted";
 
 export interface Job {
   readonly suite: Suite;
@@ -42,12 +52,11 @@ export class Batch {
   private readonly failures: string[] = [];
 
   constructor(
-    table: readonly Suite[],
     private readonly programFolder: string,
     private readonly stop: AbortSignal,
   ) {
-    const tableVariables = table.flatMap(({ variables = {} }) => Object.keys(variables));
-    for (const name of [...SELECTORS, ...tableVariables]) delete process.env[name];
+    const inherited = new RegExp(`^(${INHERITED.join("|")})$`, "i");
+    for (const name of Object.keys(process.env)) if (!inherited.test(name)) delete process.env[name];
   }
 
   /** Runs the jobs in their order, `concurrency` at a time. A failure does not stop the other jobs. */
@@ -58,7 +67,7 @@ export class Batch {
       while (waiting.length > 0 && !this.stop.aborted) {
         const job = waiting.shift() as Job;
         console.log(`started: ${job.command} (usually ${job.suite.minutes} min; ${waiting.length} more waiting)`);
-        await this.runJob(job);
+        await this.runJob(job, concurrency > 1);
       }
     };
     await Promise.all(Array.from({ length: concurrency }, work));
@@ -70,7 +79,7 @@ export class Batch {
     return sumOf(this.counts);
   }
 
-  private async runJob({ suite, command, rows }: Job): Promise<void> {
+  private async runJob({ suite, command, rows }: Job, sharesMachine: boolean): Promise<void> {
     const lacking = missing(suite.needs);
     if (lacking.length > 0) {
       this.report(`skipped: ${suite.name} needs ${lacking.join(", ")}`, { passed: 0, failed: 0, skipped: 1 });
@@ -80,34 +89,40 @@ export class Batch {
     // Compiling here keeps concurrent jobs from writing the same executable.
     compilePrograms(suite.programs ?? [], this.programFolder);
 
+    const limit = suite.variables?.["TESTS_AT_ONCE"] ?? (sharesMachine ? SHARED_TESTS_AT_ONCE : undefined);
     const startedMs = performance.now();
     const log = this.results.logPath(suite.name);
     const timeout = AbortSignal.timeout((TIMEOUT_FACTOR * suite.minutes + TIMEOUT_MARGIN_MINUTES) * 60_000);
     const exitCode = await runInSession(`exec ${command} --no-print-directory --old-file=setup`, {
-      env: { ...process.env, PROGRAM_FOLDER: this.programFolder },
+      env: { TESTS_AT_ONCE: limit, ...process.env, PROGRAM_FOLDER: this.programFolder },
       log,
       stop: AbortSignal.any([this.stop, timeout]),
     });
     const seconds = Math.round((performance.now() - startedMs) / 1000);
 
     const output = readFileSync(log, "utf8");
-    const skips = unexpectedSkips(output);
-    const counts = sumOf([countsOf(output, exitCode), { passed: 0, failed: skips.length, skipped: 0 }]);
-    const verdict = this.verdictOf(counts, exitCode);
+    const skipLines = new Set(output.split("\n").filter((line) => SKIP_LINE.test(line)));
+    const skips = notListedIn(".ci/expected-skips", [...skipLines]);
+    const unexpected = notListedIn(".ci/machine-skips", skips);
+
+    const counts = sumOf([countsOf(output, exitCode), { passed: 0, failed: unexpected.length, skipped: 0 }]);
+    const verdict = this.verdictOf(counts, exitCode, skips);
     this.report(`${verdict}: ${suite.name} in ${seconds} s (${formatCounts(counts)})`, counts);
 
     for (const row of rows) this.results.forgetPass(row);
     if (verdict === "passed") this.recordPass(rows, `${formatCounts(counts)} in \`${command}\``);
+    if (verdict === "incomplete") this.verdicts.push(...skips.map((skip) => `  ${skip}`));
     if (counts.failed === 0) return;
 
-    this.failures.push(`\n${verdict}: ${suite.name}`, ...skips, ...excerptOf(output));
+    this.failures.push(`\n${verdict}: ${suite.name}`, ...excerptOf(output));
+    this.failures.push(...unexpected.map((skip) => `  unexpected skip: ${skip}`));
     this.failures.push(`  replay: ${command}`, `  output: ${log}`);
   }
 
-  private verdictOf({ passed, failed }: Counts, exitCode: number | null): string {
+  private verdictOf({ passed, failed }: Counts, exitCode: number | null, skips: readonly string[]): Verdict {
     if (exitCode === null) return this.stop.aborted ? "interrupted" : "timed out";
     if (failed > 0) return "failed";
-    return passed > 0 ? "passed" : "skipped";
+    return passed > 0 && skips.length === 0 ? "passed" : "incomplete";
   }
 
   private recordPass(rows: readonly string[], summary: string): void {
@@ -124,14 +139,12 @@ export class Batch {
   }
 }
 
-/** Returns a message for each skipped test that .ci/expected-skips does not allow. */
-function unexpectedSkips(output: string): string[] {
-  const rules = readFileSync(".ci/expected-skips", "utf8").split("\n");
-  const allowed = rules.filter((rule) => rule !== "" && !rule.startsWith("#")).map((rule) => new RegExp(rule));
+/** Returns the skips that match none of the regular expressions in the file. */
+function notListedIn(file: string, skips: readonly string[]): string[] {
+  const lines = readFileSync(file, "utf8").split("\n");
+  const rules = lines.filter((line) => line !== "" && !line.startsWith("#")).map((line) => new RegExp(line));
 
-  const skips = new Set(output.split("\n").filter((line) => SKIP_LINE.test(line)));
-  const unexpected = [...skips].filter((skip) => !allowed.some((rule) => rule.test(skip)));
-  return unexpected.map((skip) => `unexpected skip: ${skip}`);
+  return skips.filter((skip) => !rules.some((rule) => rule.test(skip)));
 }
 
 /** Returns the lines around the first failure, or else the last lines. */

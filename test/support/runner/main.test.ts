@@ -21,9 +21,10 @@ class Repository {
   constructor(...rows: readonly Partial<Suite>[]) {
     const table = [QUICK, ...rows].map((row) => ({ tier: "ci", minutes: 1, purpose: "a sample", files: [], ...row }));
     this.write("test/suites.ts", `export const SUITES = ${JSON.stringify(table)};`);
-    this.write("a.test.ts", `test("fast", () => {}); test("costly ${SLOW_TAG}", () => {});`);
+    this.write("a.test.ts", `test("fast", () => {}); test("costly${SLOW_TAG}", () => {});`);
     this.write("b.test.ts", 'test("other", () => {});');
     this.write(".ci/expected-skips", "# A comment\n\n^skip allowed\n");
+    this.write(".ci/machine-skips", "^skip no root\n");
     this.write(".gitignore", "/build/\n");
 
     for (const script of ["setup", "console", "codec"]) this.write(`scripts/${script}.sh`, "#!/bin/sh\n");
@@ -121,10 +122,11 @@ describe.skipIf(Bun.which("git") === null)("make nightly (needs git) [slow]", ()
     const repository = new Repository(
       { name: "needy", needs: ["S3TESTS_DIR"], command: "true" },
       { name: "empty", command: "echo 0 passed, 0 failed, 1 skipped" },
+      { name: "partial", command: "echo skip no root" },
     );
 
-    const result = repository.run("make nightly SUITE='needy empty'");
-    expect(result).toMatchObject({ success: false, output: expect.stringContaining(": needy empty\n") });
+    const result = repository.run("make nightly SUITE='needy empty partial'");
+    expect(result).toMatchObject({ success: false, output: expect.stringContaining(": needy empty partial\n") });
   });
 
   test("prints a command that replays a failure with the same seed", () => {

@@ -68,7 +68,7 @@ async function test(): Promise<boolean> {
 }
 
 async function ci(): Promise<boolean> {
-  const batch = new Batch(SUITES, newProgramFolder(), stopping.signal);
+  const batch = new Batch(newProgramFolder(), stopping.signal);
 
   const rows = SUITES.filter(({ tier }) => tier === "test").map(({ name }) => name);
   await batch.run([{ suite: wholeTestTier(SUITES), command: "make test", rows }], 1);
@@ -83,7 +83,7 @@ async function ci(): Promise<boolean> {
 
 async function nightly(): Promise<boolean> {
   const suites = chosenSuites(SUITES);
-  const batch = new Batch(SUITES, newProgramFolder(), stopping.signal);
+  const batch = new Batch(newProgramFolder(), stopping.signal);
   const revision = batch.results.revision ?? "these sources";
 
   const due = suites.filter(({ name }) => batch.results.passOf(name) === null);

@@ -2,7 +2,7 @@
 import type { Counts } from "./counts.ts";
 
 /** A test with this text in its name, or in the name of its group, runs in the tier `ci` and not in `make test`. */
-export const SLOW_TAG = "[slow]";
+export const SLOW_TAG = " [slow]";
 
 const SLOWEST_FILES = 10;
 const RESULT_LINE = /^\((pass|fail|skip|todo)\) (.*)$/s;

@@ -9,8 +9,8 @@ import { join } from "node:path";
 import { formatCounts } from "./counts.ts";
 import { OutputFilter, progressLine, SLOW_TAG, slowestFiles } from "./report.ts";
 
-/** Only a test that hangs takes ten minutes: a slow machine slows tests down, but does not fail them. */
-const HANG_MS = 600_000;
+/** Only a test that hangs takes this long: a slow machine slows tests down, but does not fail them. */
+const HANG_MS = (Number(process.env["TEST_TIMEOUT_MINUTES"]) || 10) * 60_000;
 const IS_QUICK = process.env["QUICK"] === "1";
 /** With the durations of the last run, Bun starts the slowest files first. */
 const KEPT_TIMINGS = IS_QUICK ? "build/test-timings-quick.json" : "build/test-timings.json";
@@ -50,7 +50,7 @@ async function runBun(words: readonly string[], filter: OutputFilter, progressOf
     stdout: "inherit",
     stderr: "pipe",
   });
-  for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => child.kill());
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => child.kill());
 
   const progress = setInterval(() => {
     process.stdout.write(`${ERASE_LINE}${progressOf()}${IS_TERMINAL ? "" : "\n"}`);

@@ -13,7 +13,7 @@ export async function runSuite(suite: Suite, programFolder: string, stop: AbortS
   const { ARGS = "", ...given } = process.env;
   const env = {
     ...suite.variables,
-    ...Object.fromEntries(Object.entries(given).filter(([, value]) => value !== "")),
+    ...given,
     ...compilePrograms(suite.programs ?? [], programFolder),
     PROGRESS_IN_PLACE: process.stdout.isTTY ? "1" : "",
   };

@@ -2,9 +2,10 @@
 import { closeSync, openSync, readdirSync, readFileSync } from "node:fs";
 
 /** How long a command may take to clean up after SIGTERM. */
-const GRACE_MS = 3_000;
-/** In /proc/PID/stat these two fields follow the name, the state and the parent. */
-const GROUP_AND_SESSION = /^.*\) \S \d+ (\d+) (\d+) /s;
+const GRACE_MS = 5_000;
+const POLL_MS = 50;
+/** In /proc/PID/stat these two fields follow the name, the state and the parent. Zombies do not match. */
+const GROUP_AND_SESSION = /^.*\) [^ZX] \d+ (\d+) (\d+) /s;
 
 export interface SessionOptions {
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -31,11 +32,13 @@ export async function runInSession(command: string, { env, log, stop }: SessionO
 
 async function endSession(leader: Bun.Subprocess): Promise<void> {
   signalSession(leader, "SIGTERM");
-  const graceTimer = setTimeout(() => signalSession(leader, "SIGKILL"), GRACE_MS);
-  await leader.exited;
-  clearTimeout(graceTimer);
+
+  // The leader often exits at once, while its descendants are still unmounting drives and removing folders.
+  const deadlineMs = performance.now() + GRACE_MS;
+  while (groupsOfSession(leader.pid).size > 0 && performance.now() < deadlineMs) await Bun.sleep(POLL_MS);
 
   signalSession(leader, "SIGKILL");
+  await leader.exited;
 }
 
 /** One process group is not enough: `bun test --parallel` gives each worker, with its servers, a group of its own. */
