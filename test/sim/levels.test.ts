@@ -105,7 +105,7 @@ test("a drive that fails the read of its note may be replaced, and is used when 
   expect(slot.drive).not.toBeNull();
 });
 
-test("a drive that replaces another gets the note", async () => {
+test("a replacement drive records the store's feature level", async () => {
   const machine = await madeBy(NEW);
   const node = await start(machine, NEW);
   machine.disk.wipe("/d4");

@@ -176,7 +176,7 @@ test("a batch job is started from its definition", async () => {
   await inspect(page, "batch-jobs");
 });
 
-test("task 14: a setting is changed and the server restarted in four clicks", async () => {
+test("changing a setting and restarting the server takes four clicks", async () => {
   // The server must come back on the same ports, so they are fixed, on an address that no other test uses.
   const host = `127.${1 + (process.pid % 250)}.${1 + (Math.floor(process.pid / 250) % 250)}.200`;
   mkdirSync(join(web.folder, "fixed"));

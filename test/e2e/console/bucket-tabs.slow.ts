@@ -19,7 +19,7 @@ async function setting(bucket: string, name: string): Promise<string> {
   return (await web.s3("GET", `/${bucket}`, { query: `${name}=` })).body.toString();
 }
 
-test("task 12: a folder expires in four clicks, after a preview, and other rules stay as they are", async () => {
+test("adding a folder's expiration rule takes four clicks, shows a preview and keeps the other rules", async () => {
   await web.s3("PUT", "/exports");
   const old = ["tmp/a.csv", "tmp/b.csv", "keep.csv"].map((name) => ({
     name,
@@ -64,7 +64,7 @@ test("task 12: a folder expires in four clicks, after a preview, and other rules
   expect(await setting("exports", "lifecycle")).not.toContain("tmp/");
 });
 
-test("task 13: a bucket is copied to another server within six clicks, and its lag shows", async () => {
+test("setting up bucket replication takes at most six clicks, and the replication lag is shown", async () => {
   const cwd = join(web.folder, "other");
   mkdirSync(cwd);
   await using other = await ServerProcess.start({ cwd });

@@ -46,7 +46,7 @@ async function pretendMonthsOfUse(page: Page): Promise<void> {
   });
 }
 
-test("tasks 1 and 10: the state needs no click, and the drive to replace needs one", async () => {
+test("the health state is visible without a click, and one click shows which drive to replace", async () => {
   await web.s3("PUT", "/photos");
   for (let i = 0; i < 20; i++) await web.s3("PUT", `/photos/${i}.jpg`, { body: "picture" });
   const page = await web.open("/");
@@ -95,7 +95,7 @@ test("a directory of a trial is lost, downloads go on, and following the advice 
   await page.close();
 });
 
-test("task 11: the forecast needs one click, and a rebuild shows its progress", async () => {
+test("the capacity forecast takes one click, and a rebuild shows its progress", async () => {
   const page = await web.open("/");
   await pretendMonthsOfUse(page);
   await link(page, "Health").click();
