@@ -51,6 +51,18 @@ export interface TrafficOptions {
   /** Without it, clients never pause and requests are not timed. */
   readonly pace?: Pace;
   readonly seed?: number;
+  /** Set this if the test fills drives. Status 507 then counts as a refusal instead of a wrong response. */
+  readonly mayBeFull?: boolean;
+}
+
+/** What the clients saw during one call of `Traffic.observe`. */
+export interface Observation {
+  /** The number of GetObject requests that were not refused. */
+  readonly reads: number;
+  /** Each kind of refusal once, as status and error code: for example "503 SlowDownWrite". */
+  readonly refused: readonly string[];
+  /** All wrong responses since the traffic began. */
+  readonly wrong: readonly string[];
 }
 
 export class Traffic implements AsyncDisposable {
@@ -58,11 +70,15 @@ export class Traffic implements AsyncDisposable {
   readonly known = new Map<string, readonly Content[]>();
   /** Responses that no injected fault can explain. */
   readonly wrong: string[] = [];
-  /** Requests that got 503 or no response. */
+  /** Requests that got 503 or no response, or 507 with `mayBeFull`. */
   readonly refused: string[] = [];
   slowest = { ms: 0, request: "" };
   acknowledged = 0;
   private turn = 0;
+  private reads = 0;
+  private readonly refusalKinds = new Set<string>();
+  /** The number of operations that each client has finished, by the client's folder. */
+  private readonly finished = new Map<string, number>();
   private isOver = false;
   private readonly random: () => number;
   private readonly clients: readonly Promise<void>[];
@@ -88,11 +104,53 @@ export class Traffic implements AsyncDisposable {
     for (const path of this.known.keys()) {
       const answer = await waitFor(`a read of ${path} that is not refused`, async () => {
         const read = await this.pick(through).get(path);
-        return !isRefusal(read) && read;
+        return !this.isRefusal(read) && read;
       });
       this.evaluateReadConditions(path, answer);
     }
     return this.wrong;
+  }
+
+  /**
+   * Like `audit`, but reads each key only once, so that a refusal counts as a wrong response.
+   *
+   * Pass "deleted or in doubt" to accept 503 for deleted keys. A drive that missed a delete still has its stale copy,
+   * and the key is in doubt if no other drive is left to outvote that copy.
+   */
+  async auditWithoutRetries(
+    client: S3Client,
+    deleted: "deleted" | "deleted or in doubt" = "deleted",
+  ): Promise<readonly string[]> {
+    await this.stop();
+
+    for (const [path, [acknowledged]] of this.known) {
+      const answer = await client.get(path);
+      const isExcused = deleted === "deleted or in doubt" && acknowledged === null && answer.status === 503;
+      if (!isExcused) this.evaluateReadConditions(path, answer);
+    }
+    return this.wrong;
+  }
+
+  /** Waits until each client has run at least `operations` new operations, and returns what the clients saw. */
+  async observe(operations: number): Promise<Observation> {
+    // Operations that are already running may have begun before the caller injected or removed a fault.
+    await this.waitForOperations(1);
+    this.reads = 0;
+    this.refusalKinds.clear();
+
+    await this.waitForOperations(operations);
+    return { reads: this.reads, refused: [...this.refusalKinds].sort(), wrong: [...this.wrong] };
+  }
+
+  private async waitForOperations(count: number): Promise<void> {
+    const before = [...this.finished];
+    await waitFor(`${count} operations of each client`, () =>
+      before.every(([folder, finished]) => (this.finished.get(folder) ?? 0) >= finished + count),
+    );
+  }
+
+  private isRefusal({ status }: Answer): boolean {
+    return status === 0 || status === 503 || (status === 507 && this.options.mayBeFull === true);
   }
 
   private elapsedMs(): number {
@@ -104,7 +162,9 @@ export class Traffic implements AsyncDisposable {
   }
 
   private async run(folder: string): Promise<void> {
-    while (!this.isOver) {
+    for (let finished = 0; !this.isOver; finished++) {
+      this.finished.set(folder, finished);
+
       const path = `${folder}/${Math.floor(this.random() * KEYS_EACH)}`;
       const content = `${this.pick(SIZES)} ${path} ${this.turn++}`;
       const what = this.random();
@@ -126,8 +186,13 @@ export class Traffic implements AsyncDisposable {
     const bytes = options.body instanceof Uint8Array ? options.body.length : answer.bytes.length;
     const request = `${new Date().toISOString()} ${method} ${client.urlOf(path, options.query)}, ${bytes} bytes`;
     if (ms > this.slowest.ms) this.slowest = { ms, request };
-    if (isRefusal(answer)) this.refused.push(`${request}: ${answer.text}`);
-    else if (answer.status >= 300 && answer.code !== "NoSuchKey") this.wrong.push(`${request}: ${answer.text}`);
+
+    if (this.isRefusal(answer)) {
+      this.refused.push(`${request}: ${answer.text}`);
+      this.refusalKinds.add(`${answer.status} ${answer.code || answer.text}`);
+    } else if (answer.status >= 300 && answer.code !== "NoSuchKey") {
+      this.wrong.push(`${request}: ${answer.text}`);
+    }
     return answer;
   }
 
@@ -152,7 +217,10 @@ export class Traffic implements AsyncDisposable {
 
   private async get(path: string): Promise<void> {
     const answer = await this.call("GET", path);
-    if (!isRefusal(answer)) this.evaluateReadConditions(path, answer);
+    if (this.isRefusal(answer)) return;
+
+    this.reads++;
+    this.evaluateReadConditions(path, answer);
   }
 
   private async list(path: string): Promise<void> {
@@ -178,10 +246,6 @@ export class Traffic implements AsyncDisposable {
     if (at < 0) this.wrong.push(`${new Date().toISOString()} ${path}: ${seen}, none of ${JSON.stringify(may)}`);
     else if (at > 0) this.known.set(path, may.slice(at));
   }
-}
-
-function isRefusal({ status }: Answer): boolean {
-  return status === 0 || status === 503;
 }
 
 /** Of a PUT, and of an upload with one part. */

@@ -10,14 +10,14 @@ import { IS_LONG } from "../../support/long-form.ts";
 import { MountedDrive, mountRefusal } from "../../support/mounted-drive.ts";
 import { PROGRAM } from "../../support/program.ts";
 import { ServerProcess } from "../../support/server-process.ts";
+import { Traffic } from "../../support/traffic.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { Load } from "./load.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-degraded-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 const CLIENTS = 6;
-const OPERATIONS = 12;
+const OPERATIONS = 18;
 const DRIVE_BYTES = 64 * 1024 * 1024;
 const FLAGS = ["--allow-root-drive"];
 const ENV = { MINIO_PROMETHEUS_AUTH_TYPE: "public" };
@@ -41,7 +41,7 @@ interface Fault {
 async function failAndComeBack(cwd: string, fault: Fault): Promise<void> {
   await using server = await ServerProcess.start({ cwd, flags: FLAGS, env: ENV });
   expect((await server.client.put("/load", "")).status).toBe(200);
-  await using load = new Load(server.client, "load", CLIENTS);
+  await using load = new Traffic({ through: [server.client], below: "/load/keys", clients: CLIENTS, mayBeFull: true });
   const quiet = { refused: [], wrong: [] };
   expect(await load.observe(OPERATIONS)).toMatchObject(quiet);
   fault.begin("d4");
@@ -62,20 +62,20 @@ async function failAndComeBack(cwd: string, fault: Fault): Promise<void> {
   await waitFor("the end of refusals", async () => (await load.observe(OPERATIONS)).refused.length === 0);
   await load.stop();
   await waitFor("the drives to be online", async () => (await metric(server, OFFLINE)) === 0);
-  expect(await load.audit(server.client)).toEqual([]);
+  expect(await load.auditWithoutRetries(server.client)).toEqual([]);
   expect(await server.stop()).toBe(0);
   await healed(cwd, load);
 }
 
 /** After `sherd heal` the drives that missed writes are complete: two replaced drives are rebuilt from them. */
-async function healed(cwd: string, load: Load): Promise<void> {
+async function healed(cwd: string, load: Traffic): Promise<void> {
   const heal = Bun.spawnSync([...PROGRAM, "heal", "--json", "./d{1...4}"], { cwd });
   expect([heal.exitCode, heal.stderr.toString()]).toEqual([0, ""]);
   for (const drive of ["d1", "d2"]) renameSync(join(cwd, drive), join(cwd, `${drive}-away`));
   for (const drive of ["d1", "d2"]) mkdirSync(join(cwd, drive));
   await using alone = await ServerProcess.start({ cwd, flags: FLAGS });
   expect(await alone.until((line) => line.event.startsWith("rebuild finished"))).not.toBeNull();
-  expect(await load.audit(alone.client, "deleted or in doubt")).toEqual([]);
+  expect(await load.auditWithoutRetries(alone.client, "deleted or in doubt")).toEqual([]);
 }
 
 async function metric(server: ServerProcess, name: string): Promise<number> {
