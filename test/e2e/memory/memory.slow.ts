@@ -1,9 +1,8 @@
 /**
- * Memory of a real server under the heaviest load that it guarantees: 64 uploads of (by their headers) 5 GiB each and
- * 64 downloads, all slow, at the same time; then a single PUT of 5 GiB; then 10,000 parts; then 1,000 slow
- * clients under a limit of 256 MiB. Prints the peaks and the usual last line.
- * `make test SUITE=memory`; needs 12 GB of disk below TMPDIR. Exit status 1 when a bound is broken.
+ * The memory and CPU time of a real server stay bounded under the heaviest supported load: slow clients, a PUT of
+ * 5 GiB, and an upload with 10,000 parts. The tests need 12 GB of free space in TMPDIR.
  */
+import { afterAll, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { connect, type Socket } from "node:net";
@@ -21,13 +20,12 @@ const PIECE_BYTES = 75 * 1024;
 const FIVE_GIB = 5 * 1024 * MIB;
 const PARTS = 10_000;
 const PART_CLIENTS = 128;
+const COMPLETE_CPU_SECONDS = 10;
 const CROWD = { limitMib: 256, clients: 1_000, objectBytes: 64 * MIB, rounds: 20, pieceBytes: 32 * 1024 };
 
-const counts = { passed: 0, failed: 0 };
-function check(sentence: string, holds: boolean, detail = ""): void {
-  counts[holds ? "passed" : "failed"]++;
-  process.stdout.write(`${holds ? "ok  " : "FAIL"} ${sentence}${detail === "" ? "" : `: ${detail}`}\n`);
-}
+const root = mkdtempSync(join(tmpdir(), "sherd-memory-"));
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+
 const mib = (bytes: number): string => `${Math.round(bytes / MIB)} MiB`;
 
 function open(client: S3Client, method: string, path: string, length: number): Promise<Socket> {
@@ -46,7 +44,6 @@ function open(client: S3Client, method: string, path: string, length: number): P
 async function slowClients(server: ServerProcess): Promise<void> {
   const { client } = server;
   await client.put("/memory/download", Buffer.alloc(256 * MIB, "d"));
-  const before = server.memory();
   const piece = Buffer.alloc(PIECE_BYTES, "u");
   const uploads = await Promise.all(
     Array.from({ length: CLIENTS }, (_, i) => open(client, "PUT", `/memory/up-${i}`, FIVE_GIB)),
@@ -68,21 +65,16 @@ async function slowClients(server: ServerProcess): Promise<void> {
     peak = Math.max(peak, server.memory().resident);
   }
 
-  process.stdout.write(`     ${mib(CLIENTS * ROUNDS * PIECE_BYTES)} each way, before ${mib(before.resident)}\n`);
-  check(
-    "no upload was refused",
-    uploads.every((socket) => !socket.destroyed && socket.bytesRead === 0),
-  );
+  const refused = uploads.filter((socket) => socket.destroyed || socket.bytesRead > 0);
   for (const socket of [...uploads, ...downloads]) socket.destroy();
-  check(
-    `${CLIENTS} slow uploads of 5 GiB and ${CLIENTS} slow downloads stay under ${mib(BOUND_BYTES)}`,
-    peak < BOUND_BYTES,
-    `peak ${mib(peak)}`,
-  );
+
+  expect(refused.length, "refused uploads").toBe(0);
+  expect(peak, "peak resident bytes").toBeLessThan(BOUND_BYTES);
 }
 
 /** Half of the clients upload and half download, a piece in each round. The server may refuse uploads with 503. */
-async function slowCrowd(cwd: string): Promise<void> {
+async function slowCrowd(): Promise<void> {
+  const cwd = mkdtempSync(join(root, "crowd-"));
   await using server = await ServerProcess.start({ cwd, env: { MINIO_MEMLIMIT: `${CROWD.limitMib}MiB` } });
   const { client } = server;
   const content = Buffer.alloc(CROWD.objectBytes, "d");
@@ -114,14 +106,10 @@ async function slowCrowd(cwd: string): Promise<void> {
     await client.call("HEAD", "/memory/download");
     sample();
   }
-  check("a quick client downloads beside them", (await quick).bytes.equals(content));
-
   for (const socket of [...uploads, ...downloads]) socket.destroy();
-  check(
-    `${CROWD.clients} slow clients stay under a limit of 256 MiB`,
-    peak < CROWD.limitMib * MIB,
-    `peak ${mib(peak)}`,
-  );
+
+  expect((await quick).bytes.equals(content), "the fast client got the whole object").toBe(true);
+  expect(peak, "peak anonymous bytes").toBeLessThan(CROWD.limitMib * MIB);
 }
 
 async function singlePut(server: ServerProcess): Promise<void> {
@@ -144,11 +132,14 @@ async function singlePut(server: ServerProcess): Promise<void> {
   }
   await answered;
   socket.destroy();
-  check("a single PUT of 5 GiB is stored with its ETag", answer.includes(hash.digest("hex")), `peak ${mib(peak)}`);
+  expect(answer).toContain(hash.digest("hex"));
+  expect(peak, "peak resident bytes").toBeLessThan(BOUND_BYTES);
+
   const head = await client.call("HEAD", "/memory/five");
-  check("it has its length", head.headers.get("content-length") === String(FIVE_GIB));
+  expect(head.headers.get("content-length")).toBe(String(FIVE_GIB));
+
   const tail = await client.call("GET", "/memory/five", { headers: { range: "bytes=-1000" } });
-  check("its end is readable", tail.bytes.equals(piece.subarray(-1000)));
+  expect(tail.bytes).toEqual(piece.subarray(-1000));
   await client.delete("/memory/five");
 }
 
@@ -175,7 +166,7 @@ async function storeParts(server: ServerProcess, path: string, upload: string): 
     }
   };
   await Promise.all(Array.from({ length: PART_CLIENTS }, worker));
-  check(`${PARTS} parts of one upload are stored`, stored === PARTS);
+  expect(stored, "stored parts").toBe(PARTS);
   return thousands;
 }
 
@@ -200,15 +191,11 @@ async function listParts(
 /**
  * Neither the ten-thousandth part nor the last page may cost much more than the first.
  */
-function checkSteady(what: string, times: readonly number[]): void {
+function expectSteady(what: string, times: readonly number[]): void {
   const words = times.map((time) => time.toFixed(2)).join(" ");
   const half = Math.floor(times.length / 2);
   const sum = (of: readonly number[]): number => of.reduce((a, b) => a + b, 0);
-  check(
-    `${what} do not slow down with their number`,
-    sum(times.slice(-half)) < 3 * sum(times.slice(0, half)),
-    `${words} s`,
-  );
+  expect(sum(times.slice(-half)), `CPU seconds for ${what}: ${words}`).toBeLessThan(3 * sum(times.slice(0, half)));
 }
 
 /**
@@ -219,54 +206,49 @@ async function manyParts(server: ServerProcess): Promise<void> {
   const { client } = server;
   const path = "/memory/parts";
   const upload = /<UploadId>([^<]*)/.exec((await client.call("POST", path, { query: "uploads" })).text)?.[1] ?? "";
-  checkSteady("thousands of parts", await storeParts(server, path, upload));
+  expectSteady("thousands of parts", await storeParts(server, path, upload));
   const { tags, pages } = await listParts(server, path, upload);
-  check("ListParts pages through all of them", tags.length === PARTS, String(tags.length));
-  checkSteady("pages of ListParts", pages);
+  expect(tags.length, "listed parts").toBe(PARTS);
+  expectSteady("pages of ListParts", pages);
   const listed = (parts: readonly number[]): string =>
     `<CompleteMultipartUpload>${parts.map((n) => `<Part><PartNumber>${n}</PartNumber><ETag>${tags[n - 1]}</ETag></Part>`).join("")}</CompleteMultipartUpload>`;
+
   let started = cpuSeconds(server);
   const all = await client.call("POST", path, { query: `uploadId=${upload}`, body: listed(tags.map((_, i) => i + 1)) });
-  const refused = cpuSeconds(server) - started;
-  check("Complete of all refuses them as too small", all.code === "EntityTooSmall", `${refused.toFixed(2)} s`);
+  expect(cpuSeconds(server) - started).toBeLessThan(COMPLETE_CPU_SECONDS);
+  expect(all.code).toBe("EntityTooSmall");
+
   started = cpuSeconds(server);
   const one = await client.call("POST", path, { query: `uploadId=${upload}`, body: listed([PARTS]) });
-  const made = cpuSeconds(server) - started;
-  check(
-    "Complete of part 10,000 alone makes the object",
-    one.status === 200 && (await client.get(path)).bytes.toString() === "abc",
-    `${made.toFixed(2)} s`,
-  );
-  check("each in under 10 s of CPU", Math.max(refused, made) < 10);
+  expect(cpuSeconds(server) - started).toBeLessThan(COMPLETE_CPU_SECONDS);
+  expect(one.status).toBe(200);
+  expect((await client.get(path)).text).toBe("abc");
 }
 
-/** By the names that the command line takes. */
-const WORK = { slow: slowClients, five: singlePut, parts: manyParts };
-
-const root = mkdtempSync(join(tmpdir(), "sherd-memory-"));
-try {
-  await using server = await ServerProcess.start({ cwd: root });
+/** Runs `work` on a new server. The server must then stop cleanly and leave no staged files. */
+async function withServer(work: (server: ServerProcess) => Promise<void> | void): Promise<void> {
+  const cwd = mkdtempSync(join(root, "store-"));
+  await using server = await ServerProcess.start({ cwd });
   await server.client.put("/memory", "");
-  // How much of the executable is resident besides depends on the page cache: 45 to 51 MiB.
-  const idle = server.memory().anonymous;
-  check("idle with under 60 MiB of anonymous memory", idle < 60 * MIB, mib(idle));
-  for (const [name, work] of Object.entries(WORK)) {
-    if (process.argv.length > 2 && !process.argv.includes(name)) continue;
-    const started = cpuSeconds(server);
-    await work(server);
-    process.stdout.write(
-      `     ${name}: ${(cpuSeconds(server) - started).toFixed(1)} s of CPU, RSS ${mib(server.memory().resident)}\n`,
-    );
-  }
-  check("stops in order", (await server.stop()) === 0);
-  const staged = ["d1", "d2", "d3", "d4"].flatMap((d) =>
-    readdirSync(join(root, d, ".minio.sys/tmp")).filter((n) => n !== ".trash" && n !== "sherd-index"),
-  );
-  check("the clients that disconnected left nothing", staged.length === 0, staged.join(" "));
 
-  if (process.argv.length === 2 || process.argv.includes("crowd")) await slowCrowd(mkdtempSync(join(root, "crowd-")));
-} finally {
-  rmSync(root, { recursive: true, force: true });
+  await work(server);
+  expect(await server.stop()).toBe(0);
+
+  const staged = ["d1", "d2", "d3", "d4"].flatMap((drive) => readdirSync(join(cwd, drive, ".minio.sys/tmp")));
+  expect(staged.filter((name) => name !== ".trash" && name !== "sherd-index")).toEqual([]);
+
+  // The next test needs the disk space.
+  rmSync(cwd, { recursive: true });
 }
-process.stdout.write(`${counts.passed} passed, ${counts.failed} failed, 0 skipped\n`);
-process.exit(counts.failed > 0 ? 1 : 0);
+
+// Resident memory would include 45 to 51 MiB of the executable, depending on the page cache.
+test("an idle server uses less than 60 MiB of anonymous memory", () =>
+  withServer((server) => expect(server.memory().anonymous).toBeLessThan(60 * MIB)));
+
+test("64 slow uploads and 64 slow downloads use less than 600 MiB", () => withServer(slowClients));
+
+test("a single PUT of 5 GiB is stored, and uses less than 600 MiB", () => withServer(singlePut));
+
+test("storing and listing parts does not slow down as an upload grows to 10,000 parts", () => withServer(manyParts));
+
+test("1,000 slow clients stay within a memory limit of 256 MiB, and do not block a fast client", slowCrowd);
