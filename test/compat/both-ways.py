@@ -1,14 +1,18 @@
 #!/usr/bin/env python3
-"""Drives go from one server to the other and back: what sherd wrote, MinIO shows, and the other way round.
+"""MinIO serves the drives that sherd wrote, and sherd serves the drives that MinIO wrote.
 
-    MINIO=/path/to/minio [SHERD_BIN=dist/sherd] python3 test/compat/both-ways.py [TOPOLOGY…] [settings]
+    [MINIO=FILE] [SHERD_BIN=dist/sherd] python3 test/compat/both-ways.py [CASE…]
 
-For each topology and each of the two as the first writer: the first writes objects of every kind, the second shows exactly
-the same, overwrites and deletes some and adds its own, and the first shows that. Everything that a client can see is compared:
-listings of versions, content, ranges, headers, tags, checksums, parts, uploads in progress, encryption. Then both write the same requests on
-drives of their own, and the decoded xl.meta of the two are compared but for times, ids and signatures (xl-meta-shape.ts).
-`settings` takes the documents of odd_settings.py to MinIO, and some that MinIO has changed back to sherd.
-Needs boto3, and bun and mc in PATH. By hand, not in CI: no MinIO is installed there. Last line: the counts.
+TOPOLOGY:rollback  sherd writes objects of every kind. MinIO must show the same listings, content, headers, tags,
+                   checksums and uploads. MinIO then changes some objects, and sherd must show the changes.
+TOPOLOGY:takeover  The same steps, but MinIO writes first.
+TOPOLOGY:metadata  Both servers get the same requests, and their xl.meta files must agree (see xl-meta-shape.ts).
+settings           sherd stores the documents of odd_settings.py, and MinIO must still serve every bucket.
+
+For example, `four:rollback` runs one case, and `four` runs every case on four drives. The default is all cases.
+
+Run test/compat/install.sh first, which installs boto3. The PATH must have minio, mc, bun and openssl.
+The last line of the output has the counts.
 """
 import base64
 import hashlib
@@ -16,16 +20,22 @@ import json
 import os
 import random
 import shutil
-import signal
 import socket
 import ssl
 import subprocess
 import sys
 import tempfile
 import time
+import traceback
 import urllib.error
 import urllib.request
 import warnings
+
+# Switch to the Python environment of install.sh, which has the pinned version of boto3.
+CACHE = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")
+VENV = os.path.join(os.environ.get("SHERD_COMPAT_DIR") or f"{CACHE}/sherd-compat", "python")
+if os.path.exists(f"{VENV}/installed.txt") and not os.path.samefile(sys.prefix, VENV):
+    os.execv(f"{VENV}/bin/python", [f"{VENV}/bin/python", *sys.argv])
 
 import boto3
 from botocore.auth import S3SigV4Auth
@@ -40,6 +50,11 @@ import odd_settings  # noqa: E402
 os.environ["BOTO_EXPERIMENTAL__NO_EMPTY_CONTINUE_HEADER"] = "1"  # or boto3 misreads the answer after an empty body
 HERE = os.path.dirname(os.path.abspath(__file__))
 USER, SECRET = "both-ways", "both-ways-secret"
+PROGRAMS = {"minio": os.environ.get("MINIO") or "minio",
+            "mc": os.environ.get("SHERD_COMPAT_MC") or "mc",
+            "sherd": os.environ.get("SHERD_BIN") or f"{HERE}/../../dist/sherd"}
+# Only a server that hangs reaches this timeout, even on a slow machine.
+HANG_SECONDS = 480
 KIB, MIB = 1024, 1024 * 1024
 TOPOLOGIES = {
     "one": (["d1"], {}),
@@ -92,6 +107,59 @@ def differences(one, other, path):
         yield path, one, other
 
 
+def program(name):
+    """Returns the absolute path of "minio", "mc" or "sherd". Raises an error if the program is not installed."""
+    path = shutil.which(PROGRAMS[name])
+    if path is None:
+        raise FileNotFoundError(f"{PROGRAMS[name]} is not installed")
+    return os.path.abspath(path)
+
+
+def wait_for(what, is_done, pause_seconds=0.1):
+    """Calls `is_done` until it returns true. `what` completes the sentence "waiting for …"."""
+    deadline = time.monotonic() + HANG_SECONDS
+    while not is_done():
+        if time.monotonic() > deadline:
+            raise TimeoutError(f"gave up waiting for {what}")
+        time.sleep(pause_seconds)
+
+
+def reserve_port(port=0):
+    """Reserves a loopback port until this process exits, and returns the port. Raises OSError if the port is taken.
+
+    A server can still listen on the port, because the reserving socket has SO_REUSEADDR and never listens.
+    The option is set after binding, so that a port which another test has reserved counts as taken.
+    """
+    with socket.socket() as holder:
+        holder.bind(("127.0.0.1", port))
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        port = holder.getsockname()[1]
+        holder.detach()
+    return port
+
+
+def wait_until_ready(process, endpoint):
+    """Waits until the server can accept writes. Raises an error if the server exits first."""
+    def is_ready():
+        if process.poll() is not None:
+            raise RuntimeError(f"the server at {endpoint} exited with code {process.returncode}")
+        try:
+            url = f"{endpoint}/minio/health/cluster"
+            return urllib.request.urlopen(url, timeout=30, context=ssl._create_unverified_context()).status == 200
+        except OSError:
+            return False
+
+    wait_for(f"{endpoint} to be ready", is_ready)
+
+
+def s3_client(endpoint, user=USER, secret=SECRET, attempts=2):
+    config = Config(retries={"total_max_attempts": attempts}, s3={"addressing_style": "path"},
+                    connect_timeout=HANG_SECONDS, read_timeout=HANG_SECONDS,
+                    request_checksum_calculation="when_required", response_checksum_validation="when_required")
+    return boto3.client("s3", endpoint_url=endpoint, aws_access_key_id=user, aws_secret_access_key=secret,
+                        region_name="us-east-1", verify=False, config=config)
+
+
 def certificates(folder):
     certs = os.path.join(folder, "certs")
     if not os.path.isdir(certs):
@@ -103,40 +171,27 @@ def certificates(folder):
 
 
 class Server:
-    def __init__(self, kind, folder, topology):
+    def __init__(self, kind, folder, topology, **more_env):
         args, env = SETTINGS if topology == "settings" else TOPOLOGIES[topology]
-        with socket.socket() as probe:
-            probe.bind(("127.0.0.1", 0))
-            port = probe.getsockname()[1]
-        binary = os.environ["MINIO"] if kind == "minio" else os.environ.get("SHERD_BIN", f"{HERE}/../../dist/sherd")
+        port = reserve_port()
         # MinIO takes a single folder only by its path; ellipses it expands itself.
         tls = ["--certs-dir", certificates(folder)] if topology == "protected" else []
-        command = [os.path.abspath(binary), "server", "--address", f"127.0.0.1:{port}", *tls,
+        command = [program(kind), "server", "--address", f"127.0.0.1:{port}", *tls,
                    *[os.path.join(folder, a) for a in args]]
         own = {**os.environ, **env, "MINIO_ROOT_USER": USER, "MINIO_ROOT_PASSWORD": SECRET, "MINIO_CI_CD": "1",
-               "SHERD_DEFAULT_CHECKSUM": "off", "MINIO_BROWSER": "off", "MINIO_UPDATE": "off", "HOME": folder}
+               "MINIO_BROWSER": "off", "MINIO_UPDATE": "off", "HOME": folder, **more_env}
         self.log = open(os.path.join(folder, f"{kind}.log"), "a")
         self.process = subprocess.Popen(command, cwd=folder, env=own, stdout=self.log, stderr=self.log)
         self.endpoint = f"http{'s' if tls else ''}://127.0.0.1:{port}"
         self.kind = kind
         self.binary, self.env = command[0], own
-        until = time.monotonic() + 40
-        while not self.ready():
-            if self.process.poll() is not None or time.monotonic() > until:
-                sys.exit(f"{kind} did not start; see {self.log.name}")
-            time.sleep(0.1)
-        self.s3 = boto3.client("s3", endpoint_url=self.endpoint, aws_access_key_id=USER, aws_secret_access_key=SECRET,
-                               region_name="us-east-1", verify=False,
-                               config=Config(retries={"max_attempts": 1}, s3={"addressing_style": "path"},
-                                             request_checksum_calculation="when_required",
-                                             response_checksum_validation="when_required"))
+        self.s3 = s3_client(self.endpoint)
 
-    def ready(self):
         try:
-            return urllib.request.urlopen(f"{self.endpoint}/minio/health/cluster", timeout=2,
-                                          context=ssl._create_unverified_context()).status == 200
-        except OSError:
-            return False
+            wait_until_ready(self.process, self.endpoint)
+        except BaseException:
+            self.process.kill()
+            raise
 
     def ask(self, method, path, body="", is_signed=True):
         """Sends a document as it is. Returns status, headers and text."""
@@ -155,12 +210,15 @@ class Server:
         return self
 
     def __exit__(self, *_):
-        self.process.send_signal(signal.SIGTERM)
+        self.process.terminate()
         try:
-            self.process.wait(40)
-        except subprocess.TimeoutExpired:
+            code = self.process.wait(HANG_SECONDS)
+        finally:
             self.process.kill()
-        self.log.close()
+            self.log.close()
+
+        if self.kind == "sherd":
+            check("sherd stops cleanly", 0, code)
 
 
 def content(name, size):
@@ -337,7 +395,24 @@ def snapshot(s3):
     return seen
 
 
-def compare(where, expected, found):
+def without_extra(fields, of_sherd, of_minio):
+    """Returns a copy of sherd's value without the given fields, wherever MinIO's value lacks them. Works at any depth."""
+    if isinstance(of_sherd, dict) and isinstance(of_minio, dict):
+        return {name: without_extra(fields, inner, of_minio.get(name))
+                for name, inner in of_sherd.items() if name in of_minio or name not in fields}
+    if isinstance(of_sherd, (list, tuple)) and type(of_sherd) is type(of_minio) and len(of_sherd) == len(of_minio):
+        return type(of_sherd)(without_extra(fields, ours, theirs) for ours, theirs in zip(of_sherd, of_minio))
+    return of_sherd
+
+
+def compare(where, expected, found, reader):
+    """Compares the snapshots of the two servers. `reader` is the server that showed `found`: "minio" or "sherd"."""
+    # MinIO 2025-01-20 omits ChecksumType from most responses. Where MinIO sends the field, it must match.
+    if reader == "minio":
+        expected = without_extra(["ChecksumType"], expected, found)
+    else:
+        found = without_extra(["ChecksumType"], found, expected)
+
     for name in sorted(expected.keys() | found.keys()):
         check(f"{where}: {name}", expected.get(name), found.get(name))
 
@@ -352,7 +427,7 @@ def there_and_back(topology, first, second, scratch):
                                      Body=content("part", 5 * MIB))["ETag"]
         written = snapshot(server.s3)
     with Server(second, folder, topology) as server:
-        compare(f"{topology}, {second} shows what {first} wrote", written, snapshot(server.s3))
+        compare(f"{topology}, {second} shows what {first} wrote", written, snapshot(server.s3), second)
         listed = server.s3.list_parts(Bucket="plain", Key="unfinished", UploadId=upload)["Parts"]
         check(f"{topology}: {second} lists the parts of {first}", [(1, etag, 5 * MIB)],
               [(p["PartNumber"], p["ETag"], p["Size"]) for p in listed])
@@ -362,8 +437,17 @@ def there_and_back(topology, first, second, scratch):
         change_all(server.s3, second)
         changed = snapshot(server.s3)
     with Server(first, folder, topology) as server:
-        compare(f"{topology}, {first} shows what {second} changed", changed, snapshot(server.s3))
-    shutil.rmtree(folder)
+        compare(f"{topology}, {first} shows what {second} changed", changed, snapshot(server.s3), first)
+
+
+# The system metadata that sherd writes and MinIO may lack, by object key.
+EXTRA_METADATA = {
+    # sherd gives every copy a checksum (docs/s3.md). MinIO 2025-01-20 does not.
+    "copied": ["x-minio-internal-crc"],
+    "headers-replaced": ["x-minio-internal-crc"],
+    # sherd records the time of a metadata change, to order concurrent changes (docs/internals/format.md).
+    "tagged": ["x-minio-internal-sherd-stamp", "x-minio-internal-tagging-timestamp"],
+}
 
 
 def same_shape(topology, scratch):
@@ -372,9 +456,8 @@ def same_shape(topology, scratch):
     shapes = {}
     for kind in ("minio", "sherd"):
         folder = tempfile.mkdtemp(prefix=f"shape-{kind}-", dir=scratch)
-        with Server(kind, folder, topology) as server:
+        with Server(kind, folder, topology, SHERD_DEFAULT_CHECKSUM="off") as server:
             write_all(server.s3, "same")
-            time.sleep(1)  # what is tidied up after the answer
         drives = sorted(name for name in os.listdir(folder) if "d" in name and os.path.isdir(os.path.join(folder, name, ".minio.sys")))
         script = [shutil.which("bun"), os.path.join(HERE, "xl-meta-shape.ts"), *[os.path.join(folder, d) for d in drives]]
         shapes[kind] = json.loads(subprocess.run(script, check=True, capture_output=True).stdout)
@@ -382,13 +465,16 @@ def same_shape(topology, scratch):
     for name in sorted(shapes["minio"].keys() | shapes["sherd"].keys()):
         if name.endswith("/never-was"):
             continue  # sherd keeps a delete marker of a key that never was, as AWS does; MinIO keeps nothing
-        check(f"{topology}: xl.meta of {name}", shapes["minio"].get(name), shapes["sherd"].get(name))
+
+        of_minio = shapes["minio"].get(name)
+        extra = EXTRA_METADATA.get(os.path.basename(name), [])
+        check(f"{topology}: xl.meta of {name}", of_minio, without_extra(extra, shapes["sherd"].get(name), of_minio))
 
 
 def remote_target(server, bucket):
     """Lets the bucket replicate to "replicas" on the same server. Returns the ARN."""
     url = server.endpoint.replace("//", f"//{USER}:{SECRET}@")
-    subprocess.run(["mc", "replicate", "add", f"store/{bucket}", "--remote-bucket", f"{url}/replicas"],
+    subprocess.run([program("mc"), "replicate", "add", f"store/{bucket}", "--remote-bucket", f"{url}/replicas"],
                    env={**server.env, "MC_HOST_store": url}, check=True, capture_output=True)
     return server.s3.get_bucket_replication(Bucket=bucket)["ReplicationConfiguration"]["Rules"][0]["Destination"]["Bucket"]
 
@@ -470,29 +556,52 @@ def settings_go_back(scratch):
     with Server("sherd", folder, "settings") as server:
         having = [bucket for bucket in changed if "PutObjectAcl" in server.ask("GET", f"/{bucket}?policy")[2]]
         check("the buckets that still have sherd's policy", ["kept"], having)
-    shutil.rmtree(folder)
 
 
-def main():
-    warnings.filterwarnings("ignore")  # certificates of a moment
-    if "MINIO" not in os.environ:
-        print("both-ways: MINIO=/path/to/minio is not given: nothing was compared\n0 passed, 0 failed, 1 skipped")
-        return
-    scratch = tempfile.mkdtemp(prefix="both-ways-", dir=os.environ.get("TMPDIR", "/tmp"))
-    try:
-        for topology in sys.argv[1:] or [*TOPOLOGIES, "settings"]:
-            if topology == "settings":
-                settings_go_back(scratch)
-                continue
-            there_and_back(topology, "sherd", "minio", scratch)
-            there_and_back(topology, "minio", "sherd", scratch)
-            if topology in ("one", "four", "sixteen"):
-                same_shape(topology, scratch)
-    finally:
-        shutil.rmtree(scratch, ignore_errors=True)
+def run_cases(run_case, all_cases):
+    """Calls `run_case(name, folder)` for the cases on the command line, or else for all. Prints the counts and exits.
+
+    Each case gets a temporary folder. An exception counts as one failure, and the remaining cases still run.
+    """
+    warnings.filterwarnings("ignore")  # the certificates are self-signed
+
+    names = []
+    for word in sys.argv[1:] or all_cases:
+        matching = [name for name in all_cases if word == name or word in name.split(":")]
+        if not matching:
+            check(f"{word} is one of the cases {', '.join(all_cases)}", True, False)
+        names += matching
+
+    for name in names:
+        with tempfile.TemporaryDirectory(prefix="sherd-both-ways-") as folder:
+            failed_before = failed
+            try:
+                run_case(name, folder)
+            except Exception as error:
+                traceback.print_exc(file=sys.stdout)
+                check(f"{name} runs to its end", None, error)
+
+            if failed > failed_before:
+                subprocess.run("tail -n 12 *.log */*.log", shell=True, cwd=folder, stderr=subprocess.DEVNULL)
+
     print(f"{passed} passed, {failed} failed, 0 skipped")
     sys.exit(failed > 0)
 
 
+def run(case, scratch):
+    topology, _, part = case.partition(":")
+    if part == "rollback":
+        there_and_back(topology, "sherd", "minio", scratch)
+    elif part == "takeover":
+        there_and_back(topology, "minio", "sherd", scratch)
+    elif part == "metadata":
+        same_shape(topology, scratch)
+    else:
+        settings_go_back(scratch)
+
+
+CASES = [*(f"{topology}:{part}" for topology in TOPOLOGIES for part in ("rollback", "takeover")),
+         "one:metadata", "four:metadata", "sixteen:metadata", "settings"]
+
 if __name__ == "__main__":
-    main()
+    run_cases(run, CASES)

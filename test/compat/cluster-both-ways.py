@@ -1,33 +1,26 @@
 #!/usr/bin/env python3
 """A stopped MinIO cluster starts as sherd with the same arguments and environment. With one pool it goes back.
 
-    MINIO=/path/to/minio MC=/path/to/mc [SHERD_BIN=dist/sherd] python3 test/compat/cluster-both-ways.py [TOPOLOGY…]
+    [MINIO=FILE] [SHERD_BIN=dist/sherd] python3 test/compat/cluster-both-ways.py [TOPOLOGY…]
 
 These are the steps of docs/migrate-from-minio.md, on four nodes with TLS, a master key and users. What is written and
-compared is that of both-ways.py. Needs boto3, and `unshare --mount`: each node has its own drives under the same paths.
-Last line: the counts.
+compared is that of both-ways.py. The prerequisites are the same too, plus `unshare --map-root-user --mount`, which
+gives each node its own drives under the same paths. Last line: the counts.
 """
 import importlib
 import itertools
 import json
 import os
 import shutil
-import socket
-import ssl
 import subprocess
 import sys
-import tempfile
 import threading
 import time
-import urllib.request
-import warnings
-
-import boto3
-from botocore.config import Config
-from botocore.exceptions import BotoCoreError, ClientError
 
 sys.dont_write_bytecode = True
-ways = importlib.import_module("both-ways")
+ways = importlib.import_module("both-ways")  # first, because it switches to the Python environment that has botocore
+from botocore.exceptions import BotoCoreError, ClientError  # noqa: E402
+
 check = ways.check
 # For each pool: its first node, its last node, and the drives of each. Sets have four drives.
 TOPOLOGIES = {"two-sets": [(0, 3, 2)], "two-pools": [(0, 1, 4), (2, 3, 2)]}
@@ -36,21 +29,22 @@ POLICY = {"Version": "2012-10-17",
           "Statement": [{"Effect": "Allow", "Action": ["s3:GetObject"], "Resource": ["arn:aws:s3:::plain/*"]}]}
 
 
-def free_ports():
-    """The first of four in a row, below those that the system gives out. MinIO tells nodes of one machine by ports."""
-    for first in range(20_000 + os.getpid() % 2_000 * 4, 32_000, 4):
+def reserve_ports():
+    """Reserves four consecutive ports and returns the first. The drive arguments name the nodes by a port range."""
+    for _ in range(100):
+        first = ways.reserve_port()
         try:
-            for node in NODES:
-                socket.create_server(("127.0.0.1", first + node)).close()
+            for node in NODES[1:]:
+                ways.reserve_port(first + node)
             return first
-        except OSError:
+        except (OSError, OverflowError):
             continue
-    sys.exit("no ports are free")
+    raise RuntimeError("no four consecutive ports are free")
 
 
 class Cluster:
     def __init__(self, folder, topology):
-        self.folder, self.port, self.processes = folder, free_ports(), {}
+        self.folder, self.port, self.processes = folder, reserve_ports(), {}
         self.certs = ways.certificates(folder)
         for name in ("certs/CAs", "drives", *(f"node{node}" for node in NODES)):
             os.makedirs(f"{folder}/{name}")
@@ -59,43 +53,31 @@ class Cluster:
                    for first, last, drives in TOPOLOGIES[topology]]
         self.env = {**os.environ, **ways.TOPOLOGIES["protected"][1], "MINIO_VOLUMES": " ".join(volumes),
                     "MINIO_ERASURE_SET_DRIVE_COUNT": "4", "MINIO_ROOT_USER": ways.USER, "MINIO_ROOT_PASSWORD": ways.SECRET,
-                    "MINIO_CI_CD": "1", "SHERD_DEFAULT_CHECKSUM": "off", "MINIO_BROWSER": "off", "MINIO_UPDATE": "off",
-                    "HOME": folder}
+                    "MINIO_CI_CD": "1", "MINIO_BROWSER": "off", "MINIO_UPDATE": "off", "HOME": folder}
 
     def host(self, node):
         return f"127.0.0.1:{self.port + node}"
 
     def run_on(self, node, kind, *words):
-        binary = os.environ["MINIO"] if kind == "minio" else os.environ.get("SHERD_BIN", f"{ways.HERE}/../../dist/sherd")
+        binary = ways.program("minio" if kind == "minio" else "sherd")
         mounted = ["unshare", "--map-root-user", "--mount", "sh", "-c", f'mount --bind node{node} drives && exec "$@"', "sh"]
         # Within a container MinIO treats a loopback address as local only if it is configured to.
         env = {**self.env, "_MINIO_SERVER_LOCAL": self.host(node)}
         with open(f"{self.folder}/{kind}{node}.log", "w") as log:
-            return subprocess.Popen([*mounted, os.path.abspath(binary), *words], cwd=self.folder, env=env,
+            return subprocess.Popen([*mounted, binary, *words], cwd=self.folder, env=env,
                                     stdout=log, stderr=log)
 
     def start(self, kind):
         for node in NODES:
             self.processes[node] = self.run_on(node, kind, "server", "--address", self.host(node), "--certs-dir", self.certs)
-        until = time.monotonic() + 180
         for node in NODES:
-            while not self.is_ready(node):
-                if self.processes[node].poll() is not None or time.monotonic() > until:
-                    sys.exit(f"{kind} did not start")
-                time.sleep(0.1)
-
-    def is_ready(self, node):
-        try:
-            return urllib.request.urlopen(f"https://{self.host(node)}/minio/health/cluster", timeout=5,
-                                          context=ssl._create_unverified_context()).status == 200
-        except OSError:
-            return False
+            ways.wait_until_ready(self.processes[node], f"https://{self.host(node)}")
 
     def stop(self):
         """All at once. Returns the exit codes."""
         for process in self.processes.values():
             process.terminate()
-        return [process.wait(120) for process in self.processes.values()]
+        return [process.wait(ways.HANG_SECONDS) for process in self.processes.values()]
 
     def is_flushed(self):
         return subprocess.run("grep -q 'not flushed' sherd?.log", shell=True, cwd=self.folder).returncode == 1
@@ -105,14 +87,11 @@ class Cluster:
         self.processes[node].wait()
 
     def s3(self, node, user=ways.USER, secret=ways.SECRET, attempts=5):
-        config = Config(retries={"total_max_attempts": attempts}, s3={"addressing_style": "path"},
-                        request_checksum_calculation="when_required", response_checksum_validation="when_required")
-        return boto3.client("s3", endpoint_url=f"https://{self.host(node)}", aws_access_key_id=user,
-                            aws_secret_access_key=secret, region_name="us-east-1", verify=False, config=config)
+        return ways.s3_client(f"https://{self.host(node)}", user, secret, attempts)
 
     def admin(self, line):
         env = {**self.env, "MC_HOST_it": f"https://{ways.USER}:{ways.SECRET}@{self.host(1)}"}
-        subprocess.run([os.environ["MC"], "--insecure", "admin", *line.split()], env=env, cwd=self.folder, check=True,
+        subprocess.run([ways.program("mc"), "--insecure", "admin", *line.split()], env=env, cwd=self.folder, check=True,
                        stdout=subprocess.DEVNULL)
 
 
@@ -149,7 +128,11 @@ def stop_under_load(cluster):
     writers = [threading.Thread(target=write, args=(cluster.s3(i % 4, attempts=1), f"k{i}")) for i in range(16)]
     for writer in writers:
         writer.start()
-    time.sleep(5)
+
+    def is_busy():
+        return all(acknowledged.get(f"k{i}", 0) >= 5 or not writer.is_alive() for i, writer in enumerate(writers))
+
+    ways.wait_for("each client to overwrite its key five times", is_busy)
     check("sherd stops under load", [0] * 4, cluster.stop())
     for writer in writers:
         writer.join()
@@ -173,7 +156,7 @@ def take_over(cluster, topology):
     cluster.stop()
     cluster.start("sherd")
     print(f"   the service was unavailable for {time.monotonic() - began:.1f} s", flush=True)
-    ways.compare(f"{topology}, sherd shows what MinIO wrote", written, ways.snapshot(cluster.s3(2)))
+    ways.compare(f"{topology}, sherd shows what MinIO wrote", written, ways.snapshot(cluster.s3(2)), "sherd")
     check_users(cluster, f"{topology}, sherd", "minio")
     cluster.s3(3).complete_multipart_upload(**upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
     ways.change_all(cluster.s3(1), "sherd")
@@ -197,37 +180,22 @@ def go_back(cluster, topology, changed):
         check(f"{topology}: MinIO has the last write of {key}", True, int(got["Body"].read()) >= turn if "Body" in got else got)
     found = {name: facts for name, facts in ways.snapshot(s3).items() if not name.startswith("busy")}
     found["buckets"].remove("busy")
-    ways.compare(f"{topology}, MinIO shows what sherd changed", changed, found)
+    ways.compare(f"{topology}, MinIO shows what sherd changed", changed, found, "minio")
     for who in ("minio", "sherd"):
         check_users(cluster, f"{topology}, MinIO", who)
 
 
 def run(topology, folder):
     print(f"-- {topology}", flush=True)
-    cluster, failed, is_well = Cluster(folder, topology), ways.failed, False
+    cluster = Cluster(folder, topology)
     try:
         changed = take_over(cluster, topology)
         if len(TOPOLOGIES[topology]) == 1:
             go_back(cluster, topology, changed)
-        is_well = ways.failed == failed
     finally:
         for node in cluster.processes:
             cluster.kill(node)
-        if not is_well:
-            subprocess.run("tail -n 12 *.log", shell=True, cwd=folder)
-
-
-def main():
-    warnings.filterwarnings("ignore")  # certificates of a moment
-    if "MINIO" not in os.environ or "MC" not in os.environ:
-        print("cluster-both-ways: MINIO and MC are not given: nothing was compared\n0 passed, 0 failed, 1 skipped")
-        return
-    for topology in sys.argv[1:] or TOPOLOGIES:
-        with tempfile.TemporaryDirectory(prefix="cluster-both-ways-") as folder:
-            run(topology, folder)
-    print(f"{ways.passed} passed, {ways.failed} failed, 0 skipped")
-    sys.exit(ways.failed > 0)
 
 
 if __name__ == "__main__":
-    main()
+    ways.run_cases(run, TOPOLOGIES)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A MinIO cluster is killed during a decommission or a rebalance. sherd takes it over, and then drains the first pool.
 
-    MINIO=/path/to/minio MC=/path/to/mc [SHERD_BIN=dist/sherd] python3 test/compat/half-moved.py [decommission|rebalance]…
+    [MINIO=FILE] [SHERD_BIN=dist/sherd] python3 test/compat/half-moved.py [decommission|rebalance]…
 
 Needs what cluster-both-ways.py needs. Each node's drives are on a tmpfs, so that the pools can differ in utilization.
 Last line: the counts.
@@ -9,25 +9,16 @@ Last line: the counts.
 import importlib
 import json
 import os
-import shutil
 import subprocess
 import sys
-import tempfile
 import time
-import warnings
 from concurrent.futures import ThreadPoolExecutor
 
 sys.dont_write_bytecode = True
 both = importlib.import_module("cluster-both-ways")
+ways = both.ways
+check = ways.check
 KEYS = 200
-results = []
-
-
-def check(what, expected, found):
-    results.append(expected == found)
-    print("ok  " if expected == found else "FAIL", what, flush=True)
-    if expected != found:
-        print(f"   expected {str(expected)[:400]}\n   found    {str(found)[:400]}")
 
 
 def write(s3):
@@ -64,12 +55,12 @@ def keys_on(cluster, node):
 def pool(cluster, verb, *operands):
     url = f"https://{cluster.host(2)}"
     command = cluster.run_on(2, "sherd-pool", "pool", verb, "--json", "--certs-dir", cluster.certs, url, *operands)
-    code = command.wait(240)
+    code = command.wait(ways.HANG_SECONDS)
     with open(f"{cluster.folder}/sherd-pool2.log") as output:
         return code, [one["state"] for one in json.loads(output.read().splitlines()[-1])["pools"]]
 
 
-def trial(cluster, kind):
+def take_over(cluster, kind):
     first = cluster.env["MINIO_VOLUMES"].split()[0]
     cluster.start("minio")
     write(cluster.s3(0))
@@ -80,9 +71,7 @@ def trial(cluster, kind):
         time.sleep(12)  # MinIO caches the free space
     held = len(keys_on(cluster, 0))
     cluster.admin(f"decommission start it {first}" if kind == "decommission" else "rebalance start it")
-    until = time.monotonic() + 90
-    while len(keys_on(cluster, 0)) > 0.7 * held and time.monotonic() < until:
-        time.sleep(0.01)
+    ways.wait_for("MinIO to move 30 % of the keys", lambda: len(keys_on(cluster, 0)) <= 0.7 * held, pause_seconds=0.01)
     for process in cluster.processes.values():
         process.kill()
     cluster.stop()
@@ -100,27 +89,23 @@ def trial(cluster, kind):
     check(f"{kind}: and without the first pool", written, everything(cluster.s3(2)))
 
 
-def main():
-    warnings.filterwarnings("ignore")  # self-signed certificates
+def run(kind, folder):
+    print(f"-- {kind}", flush=True)
+    cluster = both.Cluster(folder, "two-pools")
+    mounts = [f"{folder}/node{node}" for node in both.NODES]
+    for mount in mounts:
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=2g", "tmpfs", mount], check=True)
+
+    try:
+        take_over(cluster, kind)
+    finally:
+        for node in cluster.processes:
+            cluster.kill(node)
+        subprocess.run(["umount", *mounts], check=True)
+
+
+if __name__ == "__main__":
     if "HAS_OWN_MOUNTS" not in os.environ:
         os.execvpe("unshare", ["unshare", "--map-root-user", "--mount", sys.executable, *sys.argv],
                    {**os.environ, "HAS_OWN_MOUNTS": "1"})
-    for kind in sys.argv[1:] or ["decommission", "rebalance"]:
-        folder = tempfile.mkdtemp(prefix="sherd-half-moved-")
-        cluster = both.Cluster(folder, "two-pools")
-        mounts = [f"{folder}/node{node}" for node in both.NODES]
-        for mount in mounts:
-            subprocess.run(["mount", "-t", "tmpfs", "-o", "size=2g", "tmpfs", mount], check=True)
-        try:
-            trial(cluster, kind)
-        finally:
-            for node in cluster.processes:
-                cluster.kill(node)
-            subprocess.run(["umount", *mounts], check=True)
-            if os.environ.get("KEEP_LOGS") is None:
-                shutil.rmtree(folder)
-    print(f"{sum(results)} passed, {results.count(False)} failed")
-    sys.exit(0 if all(results) else 1)
-
-
-main()
+    ways.run_cases(run, ["decommission", "rebalance"])
