@@ -7,9 +7,8 @@ import { describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { reservePort } from "../support/reserve-port.ts";
+import { startMinio } from "../support/minio.ts";
 import { KEYS, startServer } from "../support/server.ts";
-import { waitFor } from "../support/wait-for.ts";
 
 const MC = process.env["SHERD_COMPAT_MC"] ?? Bun.which("mc");
 const SHERD = process.env["SHERD_BIN"];
@@ -29,28 +28,7 @@ interface Outcome {
   readonly output: unknown;
 }
 
-type Start = (hook: Record<string, string>) => Promise<{ readonly port: number; stop(): Promise<void> }>;
-
-const startSherd: Start = (hook) => startServer(hook);
-
-const startMinio: Start = async (hook) => {
-  const folder = mkdtempSync(join(tmpdir(), "sherd-minio-"));
-  const port = reservePort();
-
-  const keys = { MINIO_ROOT_USER: KEYS.user, MINIO_ROOT_PASSWORD: KEYS.secret };
-  const env = { ...process.env, ...hook, ...keys, HOME: folder, MINIO_BROWSER: "off", MINIO_UPDATE: "off" };
-  const command = ["minio", "server", "--quiet", "--address", `127.0.0.1:${port}`, join(folder, "drive")];
-  const server = Bun.spawn(command, { env, stdout: "ignore", stderr: "ignore" });
-  const health = `http://127.0.0.1:${port}/minio/health/cluster`;
-  await waitFor("MinIO", async () => (await fetch(health).catch(() => null))?.ok === true);
-
-  const stop = async (): Promise<void> => {
-    server.kill("SIGKILL");
-    await server.exited;
-    rmSync(folder, { recursive: true });
-  };
-  return { port, stop };
-};
+type Start = (env: Record<string, string>) => Promise<{ readonly port: number; stop(): Promise<void> }>;
 
 async function outcomesOf(executable: string, start: Start, steps: readonly string[]): Promise<Outcome[]> {
   await using hook = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response() });
@@ -95,8 +73,8 @@ function compared(step: string, output: string): unknown {
 }
 
 describe.each<[string, Start]>([
-  ["sherd", startSherd],
-  ["MinIO", startMinio],
+  ["sherd", (env) => startServer(env)],
+  ["MinIO", (env) => startMinio({ env, drives: "drive" })],
 ])("against %s, the client does what mc does", (_, start) => {
   test.each(SECTIONS)("%s", async (_, steps) => {
     if (MC === null || SHERD === undefined) throw new Error("this needs MinIO's mc on the PATH, and SHERD_BIN");

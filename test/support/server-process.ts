@@ -70,25 +70,26 @@ export class ServerProcess implements AsyncDisposable {
   static spawn(options: StartOptions): ServerProcess {
     const program = [...(options.through ?? []), ...(options.program ?? PROGRAM)];
     const endpoints = options.endpoints ?? ["./d{1...4}"];
-    const child = Bun.spawn(
-      [...program, "server", "--json", "--address", "127.0.0.1:0", ...(options.flags ?? []), ...endpoints],
-      {
-        cwd: options.cwd,
-        env: {
-          SHERD_PROCESSES: "1", // whatever the cores of the machine, unless the run asks for more
-          ...process.env,
-          CI: "", // it would allow drives on the root file system
-          ...ENGINE,
-          ...NO_CONSOLE,
-          SHERD_ROOT_USER: USER,
-          SHERD_ROOT_PASSWORD: SECRET,
-          ...options.env,
-        },
-        stdin: "ignore",
-        stdout: "pipe",
-        stderr: "pipe",
-      },
-    );
+    const flags = ["--json", "--address", "127.0.0.1:0", ...(options.flags ?? [])];
+
+    return ServerProcess.spawnExactly([...program, "server", ...flags, ...endpoints], options.cwd, {
+      SHERD_PROCESSES: "1", // whatever the cores of the machine, unless the run asks for more
+      ...process.env,
+      CI: "", // it would allow drives on the root file system
+      ...ENGINE,
+      ...NO_CONSOLE,
+      SHERD_ROOT_USER: USER,
+      SHERD_ROOT_PASSWORD: SECRET,
+      ...options.env,
+    });
+  }
+
+  /**
+   * Starts a server with exactly this command line and environment, without the defaults of `spawn`.
+   * `url`, `client` and the methods that parse the log work only for a sherd server that was given `--json`.
+   */
+  static spawnExactly(command: readonly string[], cwd: string, env: NonNullable<StartOptions["env"]>): ServerProcess {
+    const child = Bun.spawn([...command], { cwd, env, stdin: "ignore", stdout: "pipe", stderr: "pipe" });
     const errorText = { value: "" };
     const server = new ServerProcess(child, errorText);
     server.collect();
@@ -100,6 +101,10 @@ export class ServerProcess implements AsyncDisposable {
   }
   get exitCode(): number | null {
     return this.child.exitCode;
+  }
+  /** True also if a signal has ended the process, in which case `exitCode` stays null. */
+  get hasExited(): boolean {
+    return this.child.exitCode !== null || this.child.signalCode !== null;
   }
   get url(): string {
     return String(this.log().find((line) => line.event === "listening")?.["address"] ?? "");
@@ -188,7 +193,7 @@ export class ServerProcess implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    if (this.child.exitCode === null && this.child.signalCode === null) await this.kill();
+    if (!this.hasExited) await this.kill();
   }
 
   private collect(): void {

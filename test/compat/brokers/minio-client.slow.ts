@@ -2,12 +2,14 @@
 import { expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import { MINIO, startMinio } from "../../support/minio.ts";
 import { NodeProcesses } from "../../support/node-processes.ts";
+import { reservePort } from "../../support/reserve-port.ts";
 import { KEYS, startServer } from "../../support/server.ts";
 import { SECRET, USER } from "../../support/server-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { WebhookReceiver } from "../../support/webhook-receiver.ts";
-import { freePort, isInstalled, Sandbox } from "./real-server.ts";
+import { isInstalled, Sandbox } from "./real-server.ts";
 
 const MC = process.env["SHERD_COMPAT_MC"] || "mc";
 
@@ -16,7 +18,7 @@ function clientOf(box: Sandbox, url: string, user: string, secret: string) {
   return { command, run: async (words: string) => await Bun.$`sh -c ${`${command} ${words}`}`.cwd(box.dir).text() };
 }
 
-if (!isInstalled("minio") || !isInstalled(MC)) console.log("skip minio: not installed");
+if (MINIO === null || !isInstalled(MC)) console.log("skip minio: not installed");
 else {
   test("a takeover keeps targets, rules, undelivered events and the ids of Elasticsearch's documents", takeover);
   test("mc watches all nodes, and the events of a node that never returns arrive", cluster);
@@ -37,17 +39,19 @@ async function takeover(): Promise<void> {
   });
   const root = join(box.dir, "store");
   const queue = join(box.dir, "queue/minio-webhook-old");
-  const port = await freePort();
+  const port = reservePort();
   const old = clientOf(box, `http://127.0.0.1:${port}`, KEYS.user, KEYS.secret);
-  const environment = `MINIO_ROOT_USER=${KEYS.user} MINIO_ROOT_PASSWORD=${KEYS.secret} MINIO_CI_CD=1 MINIO_BROWSER=off`;
-  const minio = `env ${environment} MINIO_UPDATE=off minio server --address 127.0.0.1:${port} '${root}/d{1...4}'`;
-  await box.start(minio, () => old.run("mb --ignore-existing s/bucket"));
+  const minio = { port, drives: `${root}/d{1...4}` };
+
+  await using unconfigured = await startMinio(minio);
+  await old.run("mb s/bucket");
   await old.run(
     `admin config set s notify_webhook:old endpoint=${hook.url} auth_token=sesame queue_dir=${box.dir}/queue`,
   );
   await old.run(`admin config set s notify_elasticsearch:old url=${index.url.origin} index=keys format=namespace`);
-  await box.stopLast();
-  await box.start(minio, () => old.run("ls s/bucket"));
+  await unconfigured.stop();
+
+  await using configured = await startMinio(minio);
   await old.run("event add s/bucket arn:minio:sqs::old:webhook --event put");
   await old.run("event add s/bucket arn:minio:sqs::old:elasticsearch --event put");
   hook.respond = () => 503;
@@ -56,7 +60,7 @@ async function takeover(): Promise<void> {
     "MinIO to queue an event",
     async () => indexed.length > 0 && existsSync(queue) && readdirSync(queue).length > 0,
   );
-  await box.stopLast();
+  await configured.stop();
 
   hook.respond = () => 200;
   const s3 = await startServer({}, root);

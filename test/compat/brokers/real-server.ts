@@ -73,13 +73,6 @@ export class Sandbox implements AsyncDisposable {
     return value;
   }
 
-  /** Stops the process that was started last, in an orderly way. */
-  async stopLast(): Promise<void> {
-    const child = this.processes.at(-1);
-    child?.kill("SIGTERM");
-    await child?.exited;
-  }
-
   async [Symbol.asyncDispose](): Promise<void> {
     for (const child of this.processes.toReversed()) {
       // PostgreSQL's backends leave the process group. They end on SIGQUIT to their parent.

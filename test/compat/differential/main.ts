@@ -6,6 +6,8 @@
  */
 
 import { Chance } from "../../fuzz/fuzz.ts";
+import { MINIO, startMinio } from "../../support/minio.ts";
+import { startServer } from "../../support/server.ts";
 import { ACCESS_CASES } from "./access-cases.ts";
 import { ADMIN_CASES } from "./admin-cases.ts";
 import { BUCKET_CASES } from "./bucket-cases.ts";
@@ -13,7 +15,7 @@ import { compiled, KNOWN_DIFFERENCES } from "./known-differences.ts";
 import { OBJECT_CASES } from "./object-cases.ts";
 import { widenedRights } from "./rights-matrix.ts";
 import { BUCKET_KINDS, type Case, Diverged, type Request, Sequence } from "./sequence.ts";
-import { findMinio, type Server, startMinio, startSherd } from "./servers.ts";
+import { SETTINGS, type Server } from "./servers.ts";
 import { failedStarts } from "./starts.ts";
 
 const CASES_PER_SEQUENCE = 12;
@@ -79,16 +81,15 @@ async function play(sequence: Sequence, deck: Case[]): Promise<void> {
   }
 }
 
-const program = findMinio();
-if (program === null) {
+if (MINIO === null) {
   console.error("The differential test needs MinIO's server: put `minio` on the PATH, or name it with MINIO=FILE.");
   console.error("conda-forge has it as the package minio-server.");
   process.exit(2);
 }
-console.log(Bun.spawnSync([program, "--version"]).stdout.toString().split("\n")[0]);
+console.log(Bun.spawnSync([MINIO, "--version"]).stdout.toString().split("\n")[0]);
 await using stack = new AsyncDisposableStack();
-const sherd = stack.adopt(await startSherd(), (server) => server.stop());
-const minio = stack.adopt(await startMinio(program), (server) => server.stop());
+const sherd = stack.adopt(await startServer(SETTINGS), (server) => server.stop());
+const minio = stack.use(await startMinio({ env: SETTINGS }));
 const run = new Run({ sherd, minio });
 const [first, seeds] = [Number(SEED || 1), Number(SEEDS || (SEED ? 1 : 3))];
 for (let seed = first; seed < first + seeds; seed++) await run.seed(seed);
@@ -101,7 +102,7 @@ if (new RegExp(ONLY ?? "").test("rights")) {
 }
 
 if (new RegExp(ONLY ?? "").test("starts")) {
-  for (const line of await failedStarts(program, new Chance(2 * first))) run.unexplained.set(line, `seed ${first}`);
+  for (const line of await failedStarts(MINIO, new Chance(2 * first))) run.unexplained.set(line, `seed ${first}`);
 }
 
 if (VERBOSE === "1") for (const difference of [...run.explained].sort()) console.log(`known: ${difference}`);

@@ -9,6 +9,7 @@ import type { Chance } from "../../fuzz/fuzz.ts";
 import { PROGRAM } from "../../support/program.ts";
 import { reservePort } from "../../support/reserve-port.ts";
 import { callAt, KEYS } from "../../support/server.ts";
+import { ServerProcess } from "../../support/server-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 type Variables = Record<string, string>;
@@ -104,27 +105,23 @@ async function whyNotStarted(program: readonly string[], env: Variables): Promis
 
   const at = { host: "127.0.0.1", port: reservePort() };
   const addresses = ["--address", `${at.host}:${at.port}`, "--console-address", `${at.host}:${reservePort()}`];
-  const child = Bun.spawn([...program, "server", ...addresses, join(home, "data")], {
-    cwd: home,
-    env: { ...env, HOME: home, PATH: process.env["PATH"] },
-    stdout: "ignore",
-    stderr: Bun.file(join(home, "log")),
-  });
+  const command = [...program, "server", ...addresses, join(home, "data")];
+  const server = ServerProcess.spawnExactly(command, home, { ...env, HOME: home, PATH: process.env["PATH"] });
 
   const statusOf = (path: string): Promise<number> =>
     callAt(at, "PUT", path, {}).then(
       ({ status }) => status,
       () => 503,
     );
-  const hasEnded = (): boolean => child.exitCode !== null || child.signalCode !== null;
 
   try {
-    await waitFor(`${program[0]} to start or end`, async () => hasEnded() || (await statusOf("/bucket")) !== 503);
-    if (!hasEnded() && (await statusOf("/bucket/key")) === 200) return null;
-    return (await Bun.file(join(home, "log")).text()).trim().slice(-400);
+    await waitFor(`${program[0]} to start or end`, async () => server.hasExited || (await statusOf("/bucket")) !== 503);
+    if (!server.hasExited && (await statusOf("/bucket/key")) === 200) return null;
   } finally {
-    child.kill("SIGKILL");
-    await child.exited;
+    await server.kill();
     rmSync(home, { recursive: true, force: true });
   }
+
+  await server.exited();
+  return server.errorText.value.trim().slice(-400);
 }

@@ -13,10 +13,11 @@ import { realClock } from "#base/sys/clock.ts";
 import { fetchTransport } from "#base/sys/net/transport.ts";
 import { TrustStore } from "#base/sys/net/trust-store.ts";
 import { makeVersionedBucket, replicateBucket } from "../../../scripts/replicate-bucket.ts";
-import { findMinio, type Server, startMinio, startSherd } from "../../compat/differential/servers.ts";
+import { SETTINGS, type Server } from "../../compat/differential/servers.ts";
 import { AdminClient } from "../../support/admin-client.ts";
+import { startMinio } from "../../support/minio.ts";
 import { PROGRAM } from "../../support/program.ts";
-import { type Answer, KEYS, md5, texts } from "../../support/server.ts";
+import { type Answer, KEYS, md5, startServer, texts } from "../../support/server.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const IS_MINIO = process.env["IMPORT_FROM"] === "minio";
@@ -133,7 +134,10 @@ async function locksOf(path: string): Promise<string> {
 }
 
 beforeAll(async () => {
-  [from, to] = await Promise.all([IS_MINIO ? startMinio(findMinio() ?? "minio") : startSherd(), startSherd()]);
+  [from, to] = await Promise.all([
+    IS_MINIO ? startMinio({ env: SETTINGS }) : startServer(SETTINGS),
+    startServer(SETTINGS),
+  ]);
 });
 afterAll(() => Promise.all([from.stop(), to.stop()]));
 
@@ -461,7 +465,7 @@ test("an import reaches the second site, and --final keeps what clients wrote th
     accessKey: KEYS.user,
     secretKey: KEYS.secret,
   });
-  const second = await startSherd();
+  const second = await startServer(SETTINGS);
   await using _ = { [Symbol.asyncDispose]: () => second.stop() };
   for (const server of [from, to, second]) await makeVersionedBucket(siteOf(server), "twice");
   await replicateBucket(siteOf(to), siteOf(second), "twice");

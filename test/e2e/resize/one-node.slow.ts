@@ -3,17 +3,29 @@ import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { S3Client } from "../../support/s3-client.ts";
+import { MINIO, startMinio } from "../../support/minio.ts";
+import type { S3Client } from "../../support/s3-client.ts";
 import { SECRET, ServerProcess, type StartOptions, USER } from "../../support/server-process.ts";
 import { Traffic } from "../../support/traffic.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { admin, expectFilled, expectPlain, fill, HELD, logged, makeDrives, noted, release, run } from "./stores.ts";
+import {
+  admin,
+  expectFilled,
+  expectPlain,
+  fill,
+  HELD,
+  logged,
+  makeDrives,
+  noted,
+  refusedStart,
+  release,
+  run,
+} from "./stores.ts";
 
 const FOUR = "d{1...4}";
 const FIVE = "d{1...5}";
 const INNER = ".sherd-resize/new";
 const FREED = [".sherd-resize", ".sherd-resize/freed"];
-const MINIO = Bun.which("minio");
 
 const root = mkdtempSync(join(tmpdir(), "sherd-resize-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -118,7 +130,7 @@ test("a resize is turned back, forth and back, and contrary orders and arguments
     await forth.stop();
   }
 
-  expect(await run(cwd, "server", FOUR)).toEqual({ code: 2, text: expect.stringContaining(back) });
+  expect(await refusedStart(cwd, FOUR)).toEqual({ code: 2, text: expect.stringContaining(back) });
   expect(await run(cwd, "drive", "flush", FIVE)).toEqual({ code: 1, text: expect.stringContaining("has ended") });
   for (const command of [["heal"], ["drive", "repair"], ["quarantine"]]) {
     expect([command, (await run(cwd, ...command, FIVE)).code]).toEqual([command, 0]);
@@ -185,7 +197,7 @@ test("a drive that is replaced has both slots rebuilt, and one that misses the e
 
 test("one of two pools is resized, to another set size", async () => {
   const cwd = await filled("d{1...2} d{3...6}", { SHERD_ERASURE_SET_DRIVE_COUNT: "2" });
-  const wrong = await run(cwd, "server", "d{7...8}", "d{1...2}", "--resize-from", "d{1...2} d{3...6}");
+  const wrong = await refusedStart(cwd, "d{7...8}", "d{1...2}", "--resize-from", "d{1...2} d{3...6}");
   expect(wrong).toEqual({ code: 2, text: expect.stringContaining("name it after the others: d{1...2} d{7...8}") });
 
   await resize(cwd, "d{1...2} d{3...7}", "d{1...2} d{3...6}");
@@ -195,12 +207,12 @@ test("one of two pools is resized, to another set size", async () => {
 
 test("a mistyped old pool is not created, and a flag whose drives are gone is harmless", async () => {
   const cwd = await filled("d1");
-  const mistyped = await run(cwd, "server", "d{5...8}", "--resize-from", "d2");
+  const mistyped = await refusedStart(cwd, "d{5...8}", "--resize-from", "d2");
   expect(mistyped.code).not.toBe(0);
   expect(drivesOf(cwd, 8).flatMap((drive) => readdirSync(drive).slice(0, 1)).length).toBe(1);
 
   await resize(cwd, "d{5...8}", "d1");
-  expect(await run(cwd, "server", "d1")).toEqual({ code: 1, text: expect.stringContaining("to other drives") });
+  expect(await refusedStart(cwd, "d1")).toEqual({ code: 1, text: expect.stringContaining("to other drives") });
   rmSync(`${cwd}/d1`, { recursive: true });
   await expectServed(cwd, "d{5...8}", "d1");
 
@@ -214,25 +226,9 @@ test("a mistyped old pool is not created, and a flag whose drives are gone is ha
 test.skipIf(MINIO === null)("MinIO's drives are resized, and it takes them back (needs minio)", async () => {
   const cwd = emptyDrives();
   const withMinio = async (argument: string, work: (client: S3Client) => Promise<void>): Promise<void> => {
-    const probe = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data: () => undefined } });
-    const address = `127.0.0.1:${probe.port}`;
-    probe.stop(true);
-
-    const env = {
-      MINIO_ROOT_USER: USER,
-      MINIO_ROOT_PASSWORD: SECRET,
-      MINIO_CI_CD: "1",
-      MINIO_BROWSER: "off",
-      HOME: cwd,
-    };
-    const command = [MINIO as string, "server", "--quiet", "--address", address, `${cwd}/${argument}`];
-    await using minio = Bun.spawn(command, { env, stdout: "ignore" });
-    const client = new S3Client(`http://${address}`, USER, SECRET);
-    await waitFor("MinIO to serve", async () => {
-      expect(minio.exitCode).toBeNull();
-      return (await client.get("/")).status === 200;
-    });
-    await work(client);
+    const keys = { user: USER, secret: SECRET, region: "us-east-1" };
+    await using minio = await startMinio({ drives: `${cwd}/${argument}`, keys });
+    await work(minio.client);
   };
 
   await withMinio(FOUR, fill);

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { MountedDrive, mountRefusal } from "../../support/mounted-drive.ts";
 import { NodeProcesses } from "../../support/node-processes.ts";
 import { ServerProcess } from "../../support/server-process.ts";
-import { expectFilled, fill, logged, noted, run } from "./stores.ts";
+import { expectFilled, fill, logged, noted, refusedStart, run } from "./stores.ts";
 
 const MIB = 1024 * 1024;
 
@@ -30,7 +30,7 @@ test.skipIf(mountRefusal() !== null)(
     expect((await run(cwd, "plan", "d{1...3}")).code).toBe(0);
 
     await server.stop();
-    expect(await run(cwd, "server", "--address=127.0.0.1:0", "d{1...2}", "--resize-from", "d{1...4}")).toEqual({
+    expect(await refusedStart(cwd, "d{1...2}", "--resize-from", "d{1...4}")).toEqual({
       code: 1,
       text: said,
     });

@@ -3,7 +3,7 @@ import { expect } from "bun:test";
 import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { PROGRAM } from "../../support/program.ts";
 import type { Answer, S3Client } from "../../support/s3-client.ts";
-import { SECRET, type ServerProcess, USER } from "../../support/server-process.ts";
+import { SECRET, ServerProcess, USER } from "../../support/server-process.ts";
 import { bytesOf } from "../../support/traffic.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
@@ -86,6 +86,14 @@ export function expectPlain(size: number, ...drives: readonly string[]): void {
     expect([drive, readdirSync(drive).sort()]).toEqual([drive, [".minio.sys", "empty", "kept", "traffic"]]);
     expect(JSON.parse(readFileSync(`${drive}/.minio.sys/format.json`, "utf8")).xl.sets.flat().length).toBe(size);
   }
+}
+
+/** Starts a server that must refuse its arguments, and returns its exit code and error output. */
+export async function refusedStart(cwd: string, ...words: readonly string[]): Promise<{ code: number; text: string }> {
+  await using server = ServerProcess.spawn({ cwd, flags: ["--allow-root-drive"], endpoints: words });
+  expect(await server.until(({ event }) => event === "listening")).toBeNull();
+
+  return { code: await server.exited(), text: server.errorText.value };
 }
 
 /** Runs a command of sherd to its end. */
