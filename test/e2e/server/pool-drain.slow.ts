@@ -1,7 +1,7 @@
 /** Real servers drain their first pool, through the admin API and `sherd pool`, and continue without it. */
 import { afterAll, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
-import { mkdtempSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fixturePath } from "../../support/fixtures.ts";
@@ -136,6 +136,33 @@ test("a drain moves every kind of version and waits for an upload; then the pool
   await using rest = await start(cwd, NEW);
   expect(await everything(rest.client)).toEqual(completed);
   expect((await complete(rest.client)).text).toContain("<ETag>"); // a client that repeats it finds the moved version
+});
+
+test("the caches that MinIO keeps in every set do not block a drain", async () => {
+  const cwd = mkdtempSync(join(root, "caches-"));
+  await using first = await start(cwd, "d{1...8}");
+  await first.client.put("/bucket", "");
+  await first.client.put("/bucket/key", "content");
+  expect(await first.stop()).toBe(0);
+
+  // Copies of the object stand in for the caches.
+  const caches = [".usage-cache.bin", "bucket/.usage-cache.bin.bkp", "bucket/.metacache/id/block-0.s2"];
+  const firstHolder = existsSync(`${cwd}/d1/bucket/key`) ? 1 : 5;
+  for (let i = 0; i < 8; i++) {
+    const source = `${cwd}/d${firstHolder + (i % 4)}/bucket/key`;
+    const system = `${cwd}/d${i + 1}/.minio.sys`;
+    for (const cache of caches) cpSync(source, `${system}/buckets/${cache}`, { recursive: true });
+
+    // MinIO empties this folder when it starts, which makes sherd rebuild its key index.
+    rmSync(`${system}/tmp`, { recursive: true });
+  }
+
+  await using both = await start(cwd, "d{1...8}", "d{9...12}");
+  expect((await admin(both, "POST", "pools/decommission", FIRST)).text).toBe("");
+
+  const outcome = await both.until(({ event }) => event === "a pool is drained" || event.includes("failed on a key"));
+  expect(outcome).toMatchObject({ event: "a pool is drained" });
+  expect((await both.client.get("/bucket/key")).text).toBe("content");
 });
 
 const RECORDINGS: [name: string, state: string][] = [["pools-decom", "closed"]];

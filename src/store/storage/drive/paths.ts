@@ -24,9 +24,13 @@ export const SYSTEM_PATHS = {
 /** The folders of SYSTEM_BUCKET whose keys a rebuild or a comparison must heal, besides the buckets. */
 export const HEALED_SYSTEM_FOLDERS = [SYSTEM_PATHS.config, SYSTEM_PATHS.buckets, SYSTEM_PATHS.multipart] as const;
 
+/** MinIO's usage and listing caches, which can be in any set, whichever set their key hashes to. */
+const MINIO_SET_CACHE = /^buckets\/(?:[^/]+\/)?(?:\.usage-cache\.bin(?:\.bkp)?|\.metacache)(?:\/|$)/;
+
 /** True for a document of which every pool has its own copy. It is never moved, and a sealed drive still takes it. */
 export function isPoolLocal({ bucket, path }: { readonly bucket: string; readonly path: string }): boolean {
-  return bucket === SYSTEM_BUCKET && (path === "pool.bin" || path.startsWith("config/.sherd-changes"));
+  if (bucket !== SYSTEM_BUCKET) return false;
+  return path === "pool.bin" || path.startsWith("config/.sherd-changes") || MINIO_SET_CACHE.test(path);
 }
 
 const BUCKET_NAME = /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/;
