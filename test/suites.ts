@@ -231,10 +231,7 @@ export const SUITES: readonly Suite[] = [
     tier: "ci",
     minutes: 2,
     purpose: "MinIO on drives that sherd wrote, with one drive and with four",
-    files: glob("compat/both-ways.py"),
-    needs: ["minio", "mc", "python3"],
-    programs: ["server"],
-    command: "python3 test/compat/both-ways.py",
+    ...minioScript("both-ways.py", "one:rollback four:rollback settings"),
   },
 
   // The tier `nightly`: models, simulators and fuzzers.
@@ -392,7 +389,8 @@ export const SUITES: readonly Suite[] = [
     purpose: "kill -9 before every step of every operation, and under load",
     files: glob("e2e/server/{crash,kill-loop}.slow.ts"),
     programs: ["server", "crashing"],
-    variables: { CRASH_STRIDE: "1", KILL_SECONDS: "60" },
+    variables: { CRASH_STRIDE: "1", KILL_SECONDS: "60", TEST_TIMEOUT_MINUTES: "60" },
+    wrapper: SHORT_LIVED,
   },
   {
     name: "cluster-faults",
@@ -509,7 +507,7 @@ export const SUITES: readonly Suite[] = [
     tier: "nightly",
     minutes: 5,
     purpose: "memory under the heaviest loads, with 12 GB below TMPDIR",
-    files: glob("e2e/memory/*.ts"),
+    files: glob("e2e/memory/*.slow.ts"),
     programs: ["release"],
   },
   {
@@ -585,24 +583,25 @@ export const SUITES: readonly Suite[] = [
     programs: ["release"],
   },
   {
+    name: "minio-rollback-long",
+    tier: "nightly",
+    minutes: 15,
+    purpose: "takeovers and rollbacks in every topology, and a comparison of xl.meta",
+    ...minioScript("both-ways.py"),
+  },
+  {
     name: "minio-rollback-cluster",
     tier: "nightly",
     minutes: 3,
     purpose: "a MinIO cluster on drives that four sherd nodes wrote",
-    files: glob("compat/cluster-both-ways.py"),
-    needs: ["minio", "mc", "python3", "root"],
-    programs: ["release"],
-    command: "python3 test/compat/cluster-both-ways.py",
+    ...minioScript("cluster-both-ways.py"),
   },
   {
     name: "minio-half-moved",
     tier: "nightly",
     minutes: 3,
     purpose: "a takeover after MinIO was killed in a decommission or a rebalance",
-    files: glob("compat/half-moved.py"),
-    needs: ["minio", "mc", "python3"],
-    programs: ["release"],
-    command: "python3 test/compat/half-moved.py",
+    ...minioScript("half-moved.py"),
   },
 ];
 
@@ -634,6 +633,18 @@ function compatScripts(names: readonly string[], variables: Variables = {}): Rec
     programs: ["release"],
     variables: { ONLY: names.join(" "), ...variables },
     command: "test/compat/run.sh $ONLY",
+  };
+}
+
+/** A Python script that exchanges drives with MinIO. `cases` are separated by spaces, and the default is all cases. */
+function minioScript(script: string, cases = ""): Recipe {
+  return {
+    files: glob(`compat/${script}`),
+    needs: ["minio", "mc", "python3"],
+    programs: ["release"],
+    variables: { ONLY: cases },
+    wrapper: "scripts/with-clients.sh",
+    command: `python3 test/compat/${script} $ONLY`,
   };
 }
 

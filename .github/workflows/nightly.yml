@@ -36,6 +36,7 @@ jobs:
         suite: ${{ fromJSON(needs.table.outputs.suites) }}
     env:
       SHERD_COMPAT_DIR: /tmp/sherd-compat
+      KAFKA_LIBS: /tmp/sherd-compat/kafka
       S3TESTS_DIR: ${{ github.workspace }}/build/s3-tests
       CHROMIUM: /usr/bin/google-chrome
     steps:

@@ -11,6 +11,10 @@ AWS_SDK_VERSION=3.1175.0
 mkdir -p "$SHERD_COMPAT_DIR"
 cd "$SHERD_COMPAT_DIR" || exit 1
 
+# The lock keeps concurrent suites from installing into the same folders.
+exec 9> install.lock
+flock 9
+
 # apt_download PACKAGE…: unpacks Debian packages into ./debian, with package lists of our own: no root, no system state.
 apt_download() {
   mkdir -p apt/lists/partial apt/cache/archives/partial apt/debs debian

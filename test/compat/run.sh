@@ -65,9 +65,7 @@ has_clients() {
 }
 
 if has_clients; then
-  mkdir -p "$SHERD_COMPAT_DIR"
-  # The lock keeps concurrent suites from installing into the same folders.
-  flock "$SHERD_COMPAT_DIR" sh "$here/install.sh" || echo "compat: some clients are missing; their suites fail below"
+  sh "$here/install.sh" || echo "compat: some clients are missing; their suites fail below"
   export AWS_ACCESS_KEY_ID="${AWS_ACCESS_KEY_ID:-compat-root}"
   export AWS_SECRET_ACCESS_KEY="${AWS_SECRET_ACCESS_KEY:-compat-root-secret}"
   export AWS_REGION=us-east-1 AWS_DEFAULT_REGION=us-east-1 AWS_EC2_METADATA_DISABLED=true
