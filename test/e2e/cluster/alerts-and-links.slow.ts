@@ -57,7 +57,7 @@ test("each change is sent once, also without a quorum; a link works and ends on 
   expect(await statuses(1, 2, 3, 4)).toEqual([200, 200, 200, 200]);
   await adminOf(3).call("DELETE", "delete-service-account", { query: `accessKey=${link.accessKey}` });
   expect(await statuses(1, 2, 3, 4)).toEqual([403, 403, 403, 403]);
-}, 240_000);
+});
 
 test("a link works at another site, and ends there with its bucket", async () => {
   await using stack = new AsyncDisposableStack();
@@ -72,7 +72,8 @@ test("a link works at another site, and ends there with its bucket", async () =>
   const sites = Object.entries({ one, two }).map(([name, { host, port }]) => {
     return { name, endpoints: `http://${host}:${port}`, accessKey: KEYS.user, secretKey: KEYS.secret };
   });
-  expect((await root.call("PUT", "site-replication/add", { sealed: sites })).status).toBe(200);
+  const joined = await root.call("PUT", "site-replication/add", { sealed: sites });
+  expect(joined.status, joined.text).toBe(200);
   const visit = () => two.call("GET", path, { anonymous: true });
   await waitFor("the link at the second site", async () => (await visit()).text === "a");
 
@@ -81,4 +82,4 @@ test("a link works at another site, and ends there with its bucket", async () =>
   await two.call("PUT", "/shared");
   expect((await two.call("PUT", "/shared/a", { body: "of the next owner" })).status).toBe(200);
   expect((await visit()).status).toBe(403);
-}, 240_000);
+});
