@@ -25,9 +25,10 @@ test("workers that are killed under load are restarted, and nothing is lost", as
     const node = trial.nodes.node(1 + Math.floor(random() * 4));
     const served = node.log().filter(({ event }) => event === "worker process serving");
     process.kill(node.children()[Math.floor(random() * 2)] as number, "SIGKILL");
-    await node.until(
+    const restarted = await node.until(
       ({ event, pid }) => event === "worker process serving" && served.every((one) => one["pid"] !== pid),
     );
+    expect(restarted, node.lines.join("\n")).not.toBeNull();
     await trial.keepsAlive(traffic);
   }
   tell(`${kills} workers killed`);
