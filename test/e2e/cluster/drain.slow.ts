@@ -4,7 +4,7 @@ import type { PoolMoveFacts } from "#base/observe/status/pool-facts.ts";
 import type { NodeProcesses } from "../../support/node-processes.ts";
 import { randomOf } from "../../support/traffic.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { ALL, each, size, Trial, tell } from "./trial.ts";
+import { ALL, each, size, TestCluster, tell } from "./test-cluster.ts";
 
 const OBJECTS = Number(process.env["DRAIN_OBJECTS"] ?? size(100_000, 1_500));
 /** The admin API demands the hash of the body, here an empty one. */
@@ -22,23 +22,23 @@ test(
     let pools = [1];
     const argumentOf = (nodes: NodeProcesses, pool: number): string =>
       `http://${nodes.hostOf(1).replace(/1$/, "{1...4}")}:${nodes.port}/proc/self/cwd/${pool}`;
-    await using trial = await Trial.start({
+    await using cluster = await TestCluster.start({
       drivesEach: 2,
       options: (_, nodes) => ({ program: undefined, endpoints: pools.map((pool) => argumentOf(nodes, pool)) }),
     });
     const restartWith = async (...named: number[]): Promise<void> => {
-      await Promise.all(ALL.map((node) => trial.nodes.node(node).stop()));
+      await Promise.all(ALL.map((node) => cluster.nodes.node(node).stop()));
       pools = named;
-      await trial.nodes.start(...ALL);
+      await cluster.nodes.start(...ALL);
     };
     const admin = (node: number, method: string, path: string, query = "") =>
-      trial.insist(node, method, `/minio/admin/v3/${path}`, { query, ...SIGNED });
+      cluster.insist(node, method, `/minio/admin/v3/${path}`, { query, ...SIGNED });
     const firstPool = async (node: number): Promise<PoolMoveFacts> =>
       JSON.parse((await admin(node, "GET", "pools/moves")).text).pools[0];
-    await trial.makeBucket("/still");
+    await cluster.makeBucket("/still");
     const numbers = Array.from({ length: OBJECTS }, (_, i) => i);
-    await each(numbers, 32, (i) => trial.put(1 + (i % 4), pathOf(i), contentOf(i)));
-    const before = await listing(trial, 1);
+    await each(numbers, 32, (i) => cluster.put(1 + (i % 4), pathOf(i), contentOf(i)));
+    const before = await listing(cluster, 1);
     expect(before).toHaveLength(numbers.length);
 
     tell(`${OBJECTS} objects written`);
@@ -47,7 +47,7 @@ test(
       /("state":"open".*){2}/.test((await admin(4, "GET", "pools/moves")).text),
     );
 
-    const traffic = trial.traffic(ALL, 3, 100);
+    const traffic = cluster.traffic(ALL, 3, 100);
     const random = randomOf(process.pid);
     const began = performance.now();
     const seconds = (): number => Math.round((performance.now() - began) / 1000);
@@ -55,11 +55,11 @@ test(
     let kills = 0;
     for (; (await firstPool(4)).state !== "drained"; kills++) {
       const victim = ALL[Math.floor(random() * ALL.length)] as number;
-      await trial.nodes.node(victim).kill();
-      await trial.nodes.start(victim);
+      await cluster.nodes.node(victim).kill();
+      await cluster.nodes.start(victim);
       await Bun.sleep(KILL_MS);
       if (kills % 10 !== 0) continue;
-      expect(await listing(trial, victim)).toEqual(before);
+      expect(await listing(cluster, victim)).toEqual(before);
       tell(`${seconds()} s: ${(await firstPool(4)).drain?.versions} versions moved`);
     }
     const moved = (await firstPool(4)).drain?.versions;
@@ -67,20 +67,20 @@ test(
 
     await traffic.stop();
     await restartWith(2);
-    expect(await listing(trial, 1)).toEqual(before);
-    await each(numbers, 32, async (i) => void (await trial.shows([1 + (i % 4)], pathOf(i), contentOf(i))));
+    expect(await listing(cluster, 1)).toEqual(before);
+    await each(numbers, 32, async (i) => void (await cluster.shows([1 + (i % 4)], pathOf(i), contentOf(i))));
     expect(traffic.wrong).toEqual([]);
-    expect(await traffic.audit(ALL.map((node) => trial.client(node)))).toEqual([]);
+    expect(await traffic.audit(ALL.map((node) => cluster.client(node)))).toEqual([]);
   },
   4 * 3_600_000,
 );
 
 /** Key, time, ETag and size of every object. */
-async function listing(trial: Trial, node: number): Promise<string[]> {
+async function listing(cluster: TestCluster, node: number): Promise<string[]> {
   const rows: string[] = [];
   for (let after = ""; ; ) {
     const query = `list-type=2&start-after=${encodeURIComponent(after)}`;
-    const { status, text } = await trial.insist(node, "GET", "/still", { query });
+    const { status, text } = await cluster.insist(node, "GET", "/still", { query });
     expect(status).toBe(200);
     for (const [row = "", key = ""] of text.matchAll(/<Contents><Key>([^<]*).*?<\/Contents>/g)) {
       rows.push(row);

@@ -1,4 +1,4 @@
-/** The entry point of a node in a trial. It has the faults that the file FAULTS names, and rereads it at SIGUSR2. */
+/** The entry point of a TestCluster node. It reads its faults from the file FAULTS at startup and on SIGUSR2. */
 import { readFileSync } from "node:fs";
 import { NativePool } from "#base/codec/pool.ts";
 import { bad } from "#base/core/fan-out.ts";
@@ -38,7 +38,7 @@ KeyWrites.prototype.commitNow = function declining(...call): boolean {
 };
 
 const { commit, rollForward } = LocalDrive.prototype;
-const broken = () => Promise.resolve(bad(new DriveError("Io", "a fault of the trial")));
+const broken = () => Promise.resolve(bad(new DriveError("Io", "an injected fault")));
 LocalDrive.prototype.commit = function failing(...call) {
   return fails("commit", `${this.endpoint}/${call[0].path}`) ? broken() : commit.apply(this, call);
 };
@@ -54,7 +54,7 @@ NativePool.prototype.run = function failing(steps, ...rest) {
   return Promise.resolve(before).then((done) => ({ error: Errno.EIO, failedStep: at, results: done?.results ?? [] }));
 };
 
-// No node sends a frame that another one refuses. Whatever is on stderr fails the trial.
+// No node sends a frame that another one refuses. Whatever is on stderr fails the test.
 const { push } = FrameReader.prototype;
 FrameReader.prototype.push = function telling(...call) {
   try {

@@ -1,7 +1,7 @@
 /** Packets between nodes are dropped, while clients reach all of them. */
 import { expect, test } from "bun:test";
 import { Namespaces, NETWORK } from "./namespaces.ts";
-import { ALL, size, Trial, tell } from "./trial.ts";
+import { ALL, size, TestCluster, tell } from "./test-cluster.ts";
 
 interface Cut {
   readonly name: string;
@@ -31,27 +31,30 @@ test.skipIf(!Namespaces.arePossible)(
   "the side with a quorum writes, no side serves stale data, later all agree (needs network namespaces)",
   async () => {
     using spaces = await Namespaces.create(ALL);
-    await using trial = await Trial.start({ network: NETWORK, options: (one) => ({ through: spaces.enter(one) }) });
-    const traffic = trial.traffic(ALL, 4, 100);
+    await using cluster = await TestCluster.start({
+      network: NETWORK,
+      options: (one) => ({ through: spaces.enter(one) }),
+    });
+    const traffic = cluster.traffic(ALL, 4, 100);
     for (const [i, { name, deaf, writers }] of CUTS.slice(0, size(CUTS.length, 2)).entries()) {
-      const path = `/trial/cut-${i}`;
-      await trial.put(1, path, "900 before");
-      await trial.becomesWhole([path]);
-      await trial.keepsAlive(traffic);
+      const path = `/bucket/cut-${i}`;
+      await cluster.put(1, path, "900 before");
+      await cluster.becomesWhole([path]);
+      await cluster.keepsAlive(traffic);
       for (const number of ALL) spaces.deafen(number, deaf[number - 1] ?? []);
       const lasting = Bun.sleep(size(15_000, 0));
-      for (const number of writers) await trial.put(number, path, "900 meanwhile");
+      for (const number of writers) await cluster.put(number, path, "900 meanwhile");
       for (const number of ALL.filter((one) => !writers.includes(one))) {
-        const answers = [trial.client(number).get(path), trial.client(number).put(`${path}-refused`, "")];
+        const answers = [cluster.client(number).get(path), cluster.client(number).put(`${path}-refused`, "")];
         for (const { status } of await Promise.all(answers)) expect(status, `${name}: node ${number}`).toBe(503);
       }
       await lasting;
       for (const number of ALL) spaces.deafen(number, []);
       const began = performance.now();
-      await trial.shows(ALL, path, writers.length > 0 ? "900 meanwhile" : "900 before");
+      await cluster.shows(ALL, path, writers.length > 0 ? "900 meanwhile" : "900 before");
       tell(`${name}: all serve again after ${Math.round(performance.now() - began)} ms`);
-      await trial.becomesWhole([path, `${path}-refused`]);
+      await cluster.becomesWhole([path, `${path}-refused`]);
     }
-    await trial.audit();
+    await cluster.audit();
   },
 );

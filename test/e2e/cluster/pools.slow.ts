@@ -14,7 +14,7 @@ import { type Answer, type CallOptions, S3Client } from "../../support/s3-client
 import { SECRET, USER } from "../../support/server-process.ts";
 import { Traffic } from "../../support/traffic.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { each, paceOf, pathsOf, size, tell } from "./trial.ts";
+import { each, paceOf, pathsOf, size, tell } from "./test-cluster.ts";
 
 /** The AWS SDKs make three attempts, and wait up to a second and then up to two. */
 const BACKOFF_MS = [500, 1_000];
@@ -107,7 +107,7 @@ class Operator implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.nodes[Symbol.asyncDispose]();
-    const logs = process.env["TRIAL_LOGS"];
+    const logs = process.env["NODE_LOGS"];
     if (logs !== undefined) mkdirSync(logs, { recursive: true });
     if (logs !== undefined)
       for (const node of this.clients.keys())
@@ -132,10 +132,10 @@ test.each([
 
   for (const node of nodesOf(OLD)) operator.launch(node, [OLD]);
   for (const node of nodesOf(OLD)) await operator.putInService(node);
-  expect((await balancer.call("PUT", "/trial")).status).toBe(200);
+  expect((await balancer.call("PUT", "/bucket")).status).toBe(200);
   const paths = pathsOf("before", size(1_000, 100));
   await each(paths, 8, async (path) => expect((await balancer.put(path, path)).status).toBe(200));
-  await using traffic = new Traffic({ through: [balancer], below: "/trial/load", clients: 4, pace: paceOf(50) });
+  await using traffic = new Traffic({ through: [balancer], below: "/bucket/load", clients: 4, pace: paceOf(50) });
   done("one pool");
 
   if (launch === "before") for (const node of newNodes) operator.launch(node, [OLD, added]);
@@ -144,10 +144,10 @@ test.each([
   for (const node of newNodes) await operator.putInService(node);
   let probes = 0;
   await waitFor("the new pool to take objects", async () => {
-    expect((await balancer.put(`/trial/probe-${probes++}`, Buffer.alloc(1 << 20))).status).toBe(200);
+    expect((await balancer.put(`/bucket/probe-${probes++}`, Buffer.alloc(1 << 20))).status).toBe(200);
     const drive = operator.foldersOf(added)[0] as string;
     return (
-      readdirSync(drive).includes("trial") && readdirSync(`${drive}/trial`).some((name) => name.startsWith("probe"))
+      readdirSync(drive).includes("bucket") && readdirSync(`${drive}/bucket`).some((name) => name.startsWith("probe"))
     );
   });
   done("two pools");
@@ -176,7 +176,7 @@ test("a node with more processes than drives serves while it is the only one to 
   const { balancer } = operator;
   for (const node of nodesOf(OLD)) operator.launch(node, [OLD]);
   for (const node of nodesOf(OLD)) await operator.putInService(node);
-  expect((await balancer.call("PUT", "/trial")).status).toBe(200);
+  expect((await balancer.call("PUT", "/bucket")).status).toBe(200);
 
   await operator.roll([1], [OLD, { name: "new", first: 1, last: 4 }]);
   await operator.stop(2);
@@ -201,7 +201,7 @@ test.each([0, 1])("while pool %d is offline, a user reads and overwrites the key
   const body = Buffer.alloc(600_000); // it has a directory at once, which shows its pool
   const [before, after] = [pathsOf("before", 20), pathsOf("after", 40)];
   await start(pools.slice(0, 1));
-  expect((await balancer.call("PUT", "/trial")).status).toBe(200);
+  expect((await balancer.call("PUT", "/bucket")).status).toBe(200);
   const secret = Buffer.from(JSON.stringify({ secretKey: "anna-secret", status: "enabled" }));
   const sealed = await new PasswordEnvelope(loadCodec(), realRng()).seal(SECRET, secret);
   expect((await operator.admin("PUT", "add-user", "accessKey=anna", sealed)).status).toBe(200);
@@ -216,7 +216,7 @@ test.each([0, 1])("while pool %d is offline, a user reads and overwrites the key
   );
 
   const [lost, live] = [pools[down], pools[1 - down]] as [PoolShape, PoolShape];
-  const held = new Set(readdirSync(`${operator.foldersOf(live)[0]}/trial`).map((name) => `/trial/${name}`));
+  const held = new Set(readdirSync(`${operator.foldersOf(live)[0]}/bucket`).map((name) => `/bucket/${name}`));
   const anna = new S3Client(nodes.urlOf(live.first), "anna", "anna-secret");
   const audit = (): Promise<void> =>
     each([...before, ...after], 4, async (path) => {

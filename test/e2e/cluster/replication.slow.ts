@@ -6,7 +6,7 @@ import { PROGRAM } from "../../support/program.ts";
 import { SECRET, USER } from "../../support/server-process.ts";
 import { bytesOf } from "../../support/traffic.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { ALL, contentOf, each, size, Trial, tell } from "./trial.ts";
+import { ALL, contentOf, each, size, TestCluster, tell } from "./test-cluster.ts";
 
 const KEYS = 24;
 const CATCH_UP_SECONDS = 300;
@@ -22,7 +22,7 @@ class Link implements Disposable {
   private readonly sockets = new Set<Socket>();
   private readonly server = createServer((socket) => this.accept(socket)).listen(0, "127.0.0.1");
 
-  constructor(private readonly to: Trial) {}
+  constructor(private readonly to: TestCluster) {}
 
   get url(): string {
     return `http://127.0.0.1:${(this.server.address() as { port: number }).port}`;
@@ -68,11 +68,11 @@ class Writers {
   acknowledged = 0;
   private serial = 0;
 
-  constructor(private readonly sites: readonly Trial[]) {}
+  constructor(private readonly sites: readonly TestCluster[]) {}
 
   async during(faults: () => Promise<void>): Promise<void> {
     const state = { isOver: false };
-    const client = async (site: Trial): Promise<void> => {
+    const client = async (site: TestCluster): Promise<void> => {
       for (const own: string[] = []; !state.isOver; await Bun.sleep(100)) await this.write(site, own);
     };
     const clients = [...this.sites, ...this.sites].map(client);
@@ -86,7 +86,7 @@ class Writers {
   }
 
   /** `own` has the versions that this client has written, so its site is known to have them. */
-  private async write(site: Trial, own: string[]): Promise<void> {
+  private async write(site: TestCluster, own: string[]): Promise<void> {
     const client = site.client(pick(ALL));
     const dice = Math.random();
     const path = `/both/k${Math.floor(Math.random() * KEYS)}`;
@@ -112,13 +112,13 @@ class Writers {
   }
 }
 
-async function lagOf(site: Trial, bucket: string, node: number = pick(ALL)) {
+async function lagOf(site: TestCluster, bucket: string, node: number = pick(ALL)) {
   const { text } = await site.insist(node, "GET", `/${bucket}`, { query: "replication-metrics=2" });
   const { queued, isBacklogComplete } = JSON.parse(text).currStats;
   return { ...(queued.curr as { count: number; bytes: number }), isComplete: isBacklogComplete as boolean };
 }
 
-async function verify(a: Trial, b: Trial, bucket: string): Promise<string> {
+async function verify(a: TestCluster, b: TestCluster, bucket: string): Promise<string> {
   const places = [a, b].map((site) => `${site.nodes.urlOf(pick(ALL))}/${bucket}`);
   const env = { SHERD_ROOT_USER: USER, SHERD_ROOT_PASSWORD: SECRET };
   return await Bun.spawn([...PROGRAM, "replicate", "verify", "--deep", ...places], {
@@ -128,8 +128,8 @@ async function verify(a: Trial, b: Trial, bucket: string): Promise<string> {
 }
 
 test("two clusters converge after kills and a cut link, and their lag is 0 exactly when they have", async () => {
-  await using a = await Trial.start(SHAPE);
-  await using b = await Trial.start(SHAPE);
+  await using a = await TestCluster.start(SHAPE);
+  await using b = await TestCluster.start(SHAPE);
   using toA = new Link(a);
   using toB = new Link(b);
   const sites = [a, b];
@@ -140,7 +140,7 @@ test("two clusters converge after kills and a cut link, and their lag is 0 exact
     await replicateBucket(siteAt(b.nodes.urlOf(1)), siteAt(toA.url), bucket);
   }
   const writers = new Writers(sites);
-  const killAndStart = async (site: Trial, ...numbers: number[]): Promise<void> => {
+  const killAndStart = async (site: TestCluster, ...numbers: number[]): Promise<void> => {
     await Promise.all(numbers.map((number) => site.nodes.node(number).kill()));
     await writers.goOn();
     await site.nodes.start(...numbers);

@@ -4,20 +4,20 @@ import { AdminClient } from "../../support/admin-client.ts";
 import { callAt, KEYS, startServer } from "../../support/server.ts";
 import { SECRET, USER } from "../../support/server-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { each, size, Trial, tell } from "./trial.ts";
+import { each, size, TestCluster, tell } from "./test-cluster.ts";
 
 const USERS = size(10_000, 300);
 const BUCKETS = size(300, 20);
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
 
 test("a cluster that loses a node catches up with a site, and its changes go back from any node", async () => {
-  await using trial = await Trial.start();
-  await trial.insist(1, "DELETE", "/trial");
+  await using cluster = await TestCluster.start();
+  await cluster.insist(1, "DELETE", "/bucket");
   await using stack = new AsyncDisposableStack();
   const server = stack.adopt(await startServer(), (one) => one.stop());
   const single = new AdminClient(server);
   const adminOf = (node: number, user = USER, secret = SECRET): AdminClient => {
-    const { hostname: host, port } = new URL(trial.client(node).urlOf("/"));
+    const { hostname: host, port } = new URL(cluster.client(node).urlOf("/"));
     return new AdminClient(
       { call: (method, path, options = {}) => callAt({ host, port: Number(port) }, method, path, options) },
       user,
@@ -42,19 +42,19 @@ test("a cluster that loses a node catches up with a site, and its changes go bac
   });
   const sites = [
     { name: "single", endpoints: `http://${server.host}:${server.port}`, accessKey: KEYS.user, secretKey: KEYS.secret },
-    { name: "cluster", endpoints: new URL(trial.client(1).urlOf("/")).origin, accessKey: USER, secretKey: SECRET },
+    { name: "cluster", endpoints: new URL(cluster.client(1).urlOf("/")).origin, accessKey: USER, secretKey: SECRET },
   ];
   expect((await single.call("PUT", "site-replication/add", { sealed: sites })).json).toMatchObject({ success: true });
-  await trial.nodes.node(3).kill();
-  await trial.nodes.start(3);
+  await cluster.nodes.node(3).kill();
+  await cluster.nodes.start(3);
   tell(`${USERS} users and ${BUCKETS} buckets in sync after ${await secondsUntilInSync()} s`);
   expect((await adminOf(3, `user${USERS - 1}`, "a-secret").s3("GET", "/bucket0/k")).code).toBe("AccessDenied");
 
   await addUser(adminOf(2), "late");
   await adminOf(4).call("DELETE", "remove-user", { query: "accessKey=user0" });
-  await trial.makeBucket("/late");
-  await trial.put(3, "/late/k", "900 late");
-  await trial.nodes.node(4).kill();
+  await cluster.makeBucket("/late");
+  await cluster.put(3, "/late/k", "900 late");
+  await cluster.nodes.node(4).kill();
   tell(`changes of three nodes in sync after ${await secondsUntilInSync()} s`);
   const codeOf = async (user: string) => (await new AdminClient(server, user, "a-secret").s3("GET", "/late/k")).code;
   expect([await codeOf("late"), await codeOf("user0")]).toEqual(["AccessDenied", "InvalidAccessKeyId"]);

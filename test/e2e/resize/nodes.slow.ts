@@ -7,7 +7,7 @@ import { NodeProcesses } from "../../support/node-processes.ts";
 import type { ServerProcess, StartOptions } from "../../support/server-process.ts";
 import { Traffic } from "../../support/traffic.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { paceOf } from "../cluster/trial.ts";
+import { paceOf } from "../cluster/test-cluster.ts";
 import { abortUploads, expectFilled, expectPlain, fill, HELD, logged, makeDrives, noted, release } from "./stores.ts";
 
 const FOUR = [1, 2, 3, 4];

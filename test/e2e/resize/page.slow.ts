@@ -11,7 +11,7 @@ import { PROGRAM } from "../../support/program.ts";
 import { SECRET, USER } from "../../support/server-process.ts";
 import { Traffic } from "../../support/traffic.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { paceOf, tell } from "../cluster/trial.ts";
+import { paceOf, tell } from "../cluster/test-cluster.ts";
 import { abortUploads, expectFilled, expectPlain, fill } from "./stores.ts";
 
 const PAGE = readFileSync(join(import.meta.dir, "../../../docs/resize.md"), "utf8");

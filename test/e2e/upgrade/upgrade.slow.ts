@@ -14,7 +14,7 @@ import { type Answer, type CallOptions, S3Client } from "../../support/s3-client
 import { isRunning, SECRET, type ServerProcess, USER } from "../../support/server-process.ts";
 import { Traffic } from "../../support/traffic.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { paceOf, tell } from "../cluster/trial.ts";
+import { paceOf, tell } from "../cluster/test-cluster.ts";
 import { admin, expectFilled, fill, logged } from "../resize/stores.ts";
 import { buildAhead, type Use } from "./ahead.ts";
 

@@ -1,6 +1,8 @@
 /**
- * Trial: four nodes with four drives each (12 + 4) and the bucket `trial`, the faults that they are given, and the
- * audits afterwards. SHORT=1 shortens the faults, and checks no time limits. TRIAL_LOGS=FOLDER keeps the logs.
+ * TestCluster starts real nodes, injects faults into them, and audits their drives afterwards. By default the cluster
+ * has four nodes with four drives each (12 + 4), and one bucket named `bucket`.
+ *
+ * SHORT=1 shortens the faults and allows more time for healing. NODE_LOGS=FOLDER keeps the logs of the nodes.
  */
 import { expect, setDefaultTimeout } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -45,7 +47,7 @@ export async function each<T>(items: readonly T[], width: number, work: (item: T
 }
 
 export function pathsOf(name: string, count: number): readonly string[] {
-  return Array.from({ length: count }, (_, i) => `/trial/${name}-${i}`);
+  return Array.from({ length: count }, (_, i) => `/bucket/${name}-${i}`);
 }
 
 /** Which of these contents a response has. Otherwise its status and the start of its body. */
@@ -54,7 +56,7 @@ export function contentOf({ status, bytes }: Answer, ...contents: readonly strin
   return found ?? `${status} ${bytes.toString("latin1", 0, 300)}`;
 }
 
-export class Trial implements AsyncDisposable {
+export class TestCluster implements AsyncDisposable {
   private readonly traffics: Traffic[] = [];
   private turn = 0;
 
@@ -63,21 +65,21 @@ export class Trial implements AsyncDisposable {
     private readonly folder: string,
   ) {}
 
-  static async start(shape: NodesShape = {}): Promise<Trial> {
-    const folder = mkdtempSync(join(tmpdir(), "sherd-trial-"));
+  static async start(shape: NodesShape = {}): Promise<TestCluster> {
+    const folder = mkdtempSync(join(tmpdir(), "sherd-cluster-"));
     const options = (one: number, nodes: NodeProcesses) => {
       const given = shape.options?.(one, nodes);
       const env = { FAULTS: `${folder}/faults${one}`, SHERD_CLUSTER_SECRET: CLUSTER_SECRETS, ...given?.env };
       return { program: FAULTY_PROGRAM, ...given, env };
     };
-    const trial = new Trial(await NodeProcesses.create(folder, { drivesEach: 4, ...shape, options }), folder);
+    const cluster = new TestCluster(await NodeProcesses.create(folder, { drivesEach: 4, ...shape, options }), folder);
     await using unready = new AsyncDisposableStack();
-    unready.use(trial);
-    for (const number of trial.nodes.numbers) writeFileSync(`${folder}/faults${number}`, "{}");
-    await trial.nodes.start(...trial.nodes.numbers);
-    await trial.makeBucket("/trial");
+    unready.use(cluster);
+    for (const number of cluster.nodes.numbers) writeFileSync(`${folder}/faults${number}`, "{}");
+    await cluster.nodes.start(...cluster.nodes.numbers);
+    await cluster.makeBucket("/bucket");
     unready.move();
-    return trial;
+    return cluster;
   }
 
   client(number: number): S3Client {
@@ -114,7 +116,7 @@ export class Trial implements AsyncDisposable {
 
   traffic(numbers: readonly number[], clients = 3, pauseMs = 200): Traffic {
     const through = numbers.map((number) => this.client(number));
-    const traffic = new Traffic({ through, below: `/trial/t${this.traffics.length}`, clients, pace: paceOf(pauseMs) });
+    const traffic = new Traffic({ through, below: `/bucket/t${this.traffics.length}`, clients, pace: paceOf(pauseMs) });
     this.traffics.push(traffic);
     return traffic;
   }
@@ -171,7 +173,7 @@ export class Trial implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     for (const traffic of this.traffics) await traffic[Symbol.asyncDispose]();
     await this.nodes[Symbol.asyncDispose]();
-    const logs = process.env["TRIAL_LOGS"];
+    const logs = process.env["NODE_LOGS"];
     if (logs !== undefined) mkdirSync(logs, { recursive: true });
     const errors = this.nodes.numbers.map((number) => {
       const { lines, errorText } = this.nodes.node(number);
