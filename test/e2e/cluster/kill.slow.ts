@@ -13,7 +13,9 @@ test(
     const random = randomOf(process.pid);
     const traffic = cluster.traffic(ALL, 6, 50);
     let kills = 0;
-    for (const until = performance.now() + SECONDS * 1000; performance.now() < until; kills++) {
+    const until = performance.now() + SECONDS * 1000;
+    // The second round kills all nodes at once, and a slow machine must not skip that round.
+    for (; kills < 2 || performance.now() < until; kills++) {
       const second = Bun.sleep(1_000); // or as long as a start takes
       await cluster.keepsAlive(traffic, 2);
       const victims = kills % 30 === 1 ? ALL : [1 + Math.floor(random() * 4)];
