@@ -3,7 +3,6 @@ import { expect, test } from "bun:test";
 import { AdminClient } from "../../support/admin-client.ts";
 import { callAt, KEYS, startServer } from "../../support/server.ts";
 import { SECRET, USER } from "../../support/server-process.ts";
-import { waitFor } from "../../support/wait-for.ts";
 import { each, size, TestCluster, tell } from "./test-cluster.ts";
 
 const USERS = size(10_000, 300);
@@ -28,10 +27,10 @@ test("a cluster that loses a node catches up with a site, and its changes go bac
     admin.call("PUT", "add-user", { query: `accessKey=${name}`, sealed: { secretKey: "a-secret", status: "enabled" } });
   const secondsUntilInSync = async (): Promise<string> => {
     const began = performance.now();
-    await waitFor("the sites to be in sync", async () => {
+    // On two cores the full form takes longer than `waitFor` allows, so only the test's timeout limits this loop.
+    do {
       await Bun.sleep(size(3_000, 300)); // a status compares all users, and would slow down what is measured
-      return (await single.call("GET", "site-replication/status")).json.InSync === true;
-    });
+    } while ((await single.call("GET", "site-replication/status")).json.InSync !== true);
     return ((performance.now() - began) / 1000).toFixed(1);
   };
 

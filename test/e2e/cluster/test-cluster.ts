@@ -4,7 +4,7 @@
  *
  * SHORT=1 shortens the faults and allows more time for healing. NODE_LOGS=FOLDER keeps the logs of the nodes.
  */
-import { expect, setDefaultTimeout } from "bun:test";
+import { expect } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
@@ -16,12 +16,10 @@ import { waitFor } from "../../support/wait-for.ts";
 import { CLUSTER_SECRETS, census } from "./census.ts";
 import type { Faults } from "./faulty-server.ts";
 
-export const IS_SHORT = (process.env["SHORT"] ?? "") !== "";
+export const IS_SHORT = process.env["SHORT"] === "1";
 export const ALL = [1, 2, 3, 4] as const;
 /** The guarantee: two minutes after the faults nothing is missing. */
 const WHOLE_MS = IS_SHORT ? 480_000 : 120_000;
-
-setDefaultTimeout(1_800_000);
 
 export function size(long: number, short: number): number {
   return IS_SHORT ? short : long;
