@@ -1,6 +1,6 @@
 /**
  * The suite `mutants`: each mutant must be caught within ten minutes, by a test that passes without the mutant on the
- * same seeds. ONLY selects a mutant by its name, a group such as `nodes`, or the mutants of one test file.
+ * same seeds. ONLY selects the mutants whose name, or whose test file's path, contains the given text.
  */
 import { availableParallelism } from "node:os";
 import { formatCounts } from "../../support/runner/counts.ts";
@@ -10,7 +10,7 @@ import { runMutant, runUnmodified } from "./run-mutant.ts";
 const TIMEOUT_MS = 590_000;
 
 const only = process.env["ONLY"] ?? "";
-const chosen = MUTANTS.filter(({ name, by }) => ["", name, by].includes(only) || name.startsWith(`${only}: `));
+const chosen = MUTANTS.filter(({ name, by }) => name.includes(only) || by.includes(only));
 if (chosen.length === 0) throw new Error(`there is no mutant ${only}`);
 
 const counts = { passed: 0, failed: 0, skipped: 0 };

@@ -75,7 +75,7 @@ export class Batch {
 
   /** Prints all verdicts and failures again, because CI services often keep only the end of a log. Returns the sum. */
   summarize(): Counts {
-    console.log(["", ...this.verdicts, ...this.failures].join("\n"));
+    if (this.verdicts.length > 0) console.log(["\nSummary:", ...this.verdicts, ...this.failures].join("\n"));
     return sumOf(this.counts);
   }
 

@@ -88,7 +88,8 @@ async function nightly(): Promise<boolean> {
 
   const due = suites.filter(({ name }) => batch.results.passOf(name) === null);
   const minutes = Math.ceil(due.reduce((sum, suite) => sum + suite.minutes, 0));
-  console.log(`${due.length} of ${suites.length} suites have yet to pass on ${revision}: about ${minutes} minutes.`);
+  if (due.length === 0) console.log(`These suites have passed on ${revision}. To repeat them, delete build/suites.`);
+  else console.log(`${due.length} of ${suites.length} suites have yet to pass on ${revision}: about ${minutes} min.`);
 
   // Some suites measure latency or share build folders, so the suites run one at a time.
   await batch.run(due.map(jobOf), 1);

@@ -98,5 +98,6 @@ rmSync(scratch, { recursive: true });
 rmSync(sharedServers, { recursive: true, maxRetries: 5 });
 
 const counts = filter.sum(exitCode);
+if (filter.ended === 0) print(["No test ran. Check the errors above, and any pattern given with -t."]);
 print([formatCounts(counts)]);
 process.exitCode = counts.failed > 0 ? 1 : 0;

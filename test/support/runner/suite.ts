@@ -87,7 +87,7 @@ export function narrowed(table: readonly Suite[], suite: Suite, words: readonly 
   if (words.length === 0 || suite.command !== undefined) return suite;
 
   for (const word of words) {
-    const hasMatch = ({ files }: Suite): boolean => files.some((file) => file.includes(word));
+    const hasMatch = ({ files }: Suite): boolean => files.some((file) => `./${file}`.includes(word));
     if (hasMatch(suite)) continue;
 
     const others = table.filter(hasMatch).map(({ name }) => `SUITE=${name}`);
@@ -95,7 +95,7 @@ export function narrowed(table: readonly Suite[], suite: Suite, words: readonly 
     throw new UsageError(`ONLY=${word} matches no file of "${suite.name}".${advice}`);
   }
 
-  const files = suite.files.filter((file) => words.some((word) => file.includes(word)));
+  const files = suite.files.filter((file) => words.some((word) => `./${file}`.includes(word)));
   const startsServers = files.some((file) => /^test\/(e2e|compat)\//.test(file));
   return startsServers ? { ...suite, files } : { ...suite, files, programs: [] };
 }

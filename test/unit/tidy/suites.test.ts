@@ -5,7 +5,8 @@ import { SUITES } from "../../suites.ts";
 import { SLOW_TAG } from "../../support/runner/report.ts";
 import { containing, glob, type Suite, wholeTestTier } from "../../support/runner/suite.ts";
 
-const BUN_TESTS = glob("**/*{.test,.slow,.spec,_test}.{ts,tsx,js}");
+/** Any second suffix marks a test, so that a misspelled name such as `a.tests.ts` is reported. */
+const BUN_TESTS = glob("**/{*.*,*_test}.{ts,tsx,js}");
 const OTHER_TESTS = glob("**/{main.ts,*_test.go,*-test.c,*-fuzz.c,*.sh,*.py,*.mjs}", "!{fixtures,support}/**");
 
 /** A script counts as a test unless the script is listed here. Other scripts call or import these. */
@@ -34,7 +35,8 @@ test("every test that is tagged as slow runs in CI", () => {
 
 test("every long form runs in a suite that sets LONG", () => {
   const suites = SUITES.filter(({ variables }) => variables?.["LONG"] === "1");
-  expect(notIn(suites, containing("IS_LONG", BUN_TESTS))).toEqual([]);
+  const longForms = containing("IS_LONG", BUN_TESTS).filter((file) => !import.meta.path.endsWith(file));
+  expect(notIn(suites, longForms)).toEqual([]);
 });
 
 test("suites have distinct names", () => {
