@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { crc32, gzipSync, zstdCompressSync } from "node:zlib";
 import { ARCHIVE, COMPRESSED } from "../../../support/compressed-archives.ts";
-import { type Answer, type S3Server } from "../../../support/server.ts";
+import type { Answer, S3Server } from "../../../support/server.ts";
 import { borrowServer } from "../../../support/shared-server.ts";
 import { craft, dataPage, parquetFixture, uint32 } from "../../../unit/domain/select/run-parquet.ts";
 
