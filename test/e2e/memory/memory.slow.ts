@@ -10,6 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { S3Client } from "../../support/s3-client.ts";
 import { ServerProcess } from "../../support/server-process.ts";
+import { waitFor } from "../../support/wait-for.ts";
 
 const MIB = 1024 * 1024;
 const BOUND_BYTES = 600 * MIB;
@@ -226,7 +227,7 @@ async function manyParts(server: ServerProcess): Promise<void> {
 }
 
 /** Runs `work` on a new server. The server must then stop cleanly and leave no staged files. */
-async function withServer(work: (server: ServerProcess) => Promise<void> | void): Promise<void> {
+async function withServer(work: (server: ServerProcess) => Promise<void>): Promise<void> {
   const cwd = mkdtempSync(join(root, "store-"));
   await using server = await ServerProcess.start({ cwd });
   await server.client.put("/memory", "");
@@ -243,7 +244,9 @@ async function withServer(work: (server: ServerProcess) => Promise<void> | void)
 
 // Resident memory would include 45 to 51 MiB of the executable, depending on the page cache.
 test("an idle server uses less than 60 MiB of anonymous memory", () =>
-  withServer((server) => expect(server.memory().anonymous).toBeLessThan(60 * MIB)));
+  withServer(async (server) => {
+    await waitFor("the server to free the memory of its startup", () => server.memory().anonymous < 60 * MIB);
+  }));
 
 test("64 slow uploads and 64 slow downloads use less than 600 MiB", () => withServer(slowClients));
 
