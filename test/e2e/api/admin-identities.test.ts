@@ -183,7 +183,7 @@ test("a policy in use cannot be removed, and malformed documents and names are r
   expect(await key(KEYS.user)).toBe("XMinioIAMActionNotAllowed");
 });
 
-test("users and service accounts survive a restart [slow]", async () => {
+test("users and service accounts survive a restart", async () => {
   const hank = await user("hank", "readwrite");
   await hank.call("PUT", "add-service-account", { sealed: { accessKey: "HANKKEY", secretKey: "hank-key-secret" } });
   await s3.restart();
