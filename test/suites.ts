@@ -20,7 +20,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: "unit",
     tier: "test",
-    minutes: 1,
+    minutes: 0.7,
     purpose: "single modules, the drive contract and the test runner",
     files: glob("{unit,support}/**/*.test.ts", "!unit/tidy/*"),
     ...QUICK,
@@ -28,7 +28,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: "protocol",
     tier: "test",
-    minutes: 0.2,
+    minutes: 0.1,
     purpose: "message schedules that once broke the commit protocol",
     files: glob("protocol/**/*.test.ts"),
     ...QUICK,
@@ -36,7 +36,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: "sim",
     tier: "test",
-    minutes: 1,
+    minutes: 0.5,
     purpose: "the real store on simulated disks, networks and clocks",
     files: glob("sim/**/*.test.ts"),
     ...QUICK,
@@ -44,7 +44,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: "fuzz",
     tier: "test",
-    minutes: 0.2,
+    minutes: 0.1,
     purpose: "every parser on a fixed sample of mutated input",
     files: glob("fuzz/*.test.ts"),
     ...QUICK,
@@ -52,7 +52,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: "e2e",
     tier: "test",
-    minutes: 2,
+    minutes: 1.5,
     purpose: "every feature on a real server",
     files: glob("e2e/**/*.test.ts"),
     programs: ["server"],
@@ -114,7 +114,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: "processes",
     tier: "ci",
-    minutes: 3,
+    minutes: 5,
     purpose: "the quick API tests, sites and revocations, with two processes per server",
     files: glob(
       "e2e/{api,security}/**/*.test.ts",
@@ -128,14 +128,14 @@ export const SUITES: readonly Suite[] = [
   {
     name: "cluster",
     tier: "ci",
-    minutes: 2,
+    minutes: 4,
     purpose: "four real nodes under short partitions, freezes and drive losses",
     ...realCluster(["known-losses", "partition", "freeze"], { SHORT: "1" }),
   },
   {
     name: "cluster-processes",
     tier: "ci",
-    minutes: 3,
+    minutes: 6,
     purpose: "the suite `cluster`, with two processes per node",
     ...realCluster(["known-losses", "partition", "freeze"], { SHORT: "1", SHERD_PROCESSES: "2" }),
   },
@@ -152,7 +152,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: "native",
     tier: "ci",
-    minutes: 4,
+    minutes: 3,
     purpose: "the C code with sanitizers, on every instruction set",
     files: glob("unit/native/**/*-{test,fuzz}.c"),
     command: "scripts/codec-native.sh",
@@ -160,7 +160,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: "spec",
     tier: "ci",
-    minutes: 2,
+    minutes: 1,
     purpose: "the model checker on the commit protocol, with small bounds",
     files: glob("protocol/spec/main.ts"),
     needs: ["spin"],
@@ -177,7 +177,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: "clients-cluster",
     tier: "ci",
-    minutes: 2,
+    minutes: 1,
     purpose: "four real clients against four nodes",
     ...compatScripts(["boto3", "aws-sdk", "minio-js", "mc"], { NODES: "4" }),
   },
@@ -229,7 +229,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: "minio-rollback",
     tier: "ci",
-    minutes: 2,
+    minutes: 3,
     purpose: "MinIO on drives that sherd wrote, with one drive and with four",
     ...minioScript("both-ways.py", "one:rollback four:rollback settings"),
   },
@@ -266,7 +266,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: "mutants",
     tier: "nightly",
-    minutes: 20,
+    minutes: 12,
     purpose: "each mutant must be caught by its test",
     files: glob("sim/mutants/main.ts"),
     command: "bun test/sim/mutants/main.ts",
@@ -385,7 +385,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: "crash",
     tier: "nightly",
-    minutes: 15,
+    minutes: 45,
     purpose: "kill -9 before every step of every operation, and under load",
     files: glob("e2e/server/{crash,kill-loop}.slow.ts"),
     programs: ["server", "crashing"],
@@ -395,7 +395,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: "cluster-faults",
     tier: "nightly",
-    minutes: 30,
+    minutes: 50,
     purpose: "four real nodes under long kills, outages, partitions and freezes",
     needs: ["nftables"],
     ...realCluster(["kill", "outage", "partition", "freeze", "known-losses", "stuck-streams", "processes"]),
@@ -411,7 +411,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: "cluster-pools",
     tier: "nightly",
-    minutes: 10,
+    minutes: 15,
     purpose: "pools that join real nodes, or that go offline",
     ...realCluster(["pools"]),
   },
@@ -562,7 +562,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: "s3-tests",
     tier: "nightly",
-    minutes: 6,
+    minutes: 10,
     purpose: "Ceph's S3 conformance tests",
     files: glob("compat/s3-tests/run.sh"),
     needs: ["python3", "S3TESTS_DIR"],
@@ -613,7 +613,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: "minio-rollback-cluster",
     tier: "nightly",
-    minutes: 3,
+    minutes: 5,
     purpose: "a MinIO cluster on drives that four sherd nodes wrote",
     ...minioScript("cluster-both-ways.py"),
   },

@@ -73,7 +73,7 @@ export function wholeTestTier(table: readonly Suite[]): Suite {
   return {
     ...(suites[0] as Suite),
     name: "test",
-    minutes: suites.reduce((sum, { minutes }) => sum + minutes, 0),
+    minutes: Math.ceil(suites.reduce((sum, { minutes }) => sum + minutes, 0)),
     files: suites.flatMap(({ files }) => files),
     programs: suites.flatMap(({ programs = [] }) => programs),
   };
