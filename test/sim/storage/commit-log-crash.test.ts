@@ -124,7 +124,7 @@ async function run(
   mutate: (disk: SimulatedDisk) => Disk = (disk) => disk,
 ): Promise<string[]> {
   const rng = seededRng(seed);
-  const log = { segmentBytes: 12_288, totalBytes: 36_864 };
+  const log = { segmentBytes: 12_288, totalBytes: 49_152 };
   let disk = simulatedDisk(seed);
   let clock = new SimulatedClock();
   const open = (): Promise<LocalDrive> => {
@@ -244,8 +244,8 @@ test("mutant: a checkpoint before the sync of the tree is caught", async () => {
 
 test("mutant: a segment that is overwritten too early is caught", async () => {
   const { release } = LogSegments.prototype;
-  LogSegments.prototype.release = function early(this: LogSegments, sequence: number, rewind: boolean): boolean {
-    return release.call(this, sequence + 20, rewind);
+  LogSegments.prototype.release = function early(this: LogSegments, sequence: number): boolean {
+    return release.call(this, sequence + 20);
   };
   try {
     expect(await caught((disk) => disk)).toBe(true);

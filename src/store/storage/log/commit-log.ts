@@ -21,8 +21,6 @@ const SPARE_BATCHES_MAX = 2;
 const SETTLES_PER_RECORD_MAX = 4096;
 /** A segment with less free space than this is full. A settle record always fits. */
 const ROOM_BYTES_MIN = 64;
-/** A log of one segment keeps this share of it for urgent records. Others keep a whole segment. */
-const URGENT_SHARE = 1 / 8;
 /** The used fraction of the log from which appends are delayed, by up to DELAY_MAX_MS each. */
 const SLOW_FROM = 0.65;
 const DELAY_MAX_MS = 40;
@@ -74,7 +72,6 @@ interface Batch {
   readonly writer: RecordWriter;
   fill: number;
   waiting: Waiting[];
-  hasClosedSegment: boolean;
 }
 
 export interface CommitLogOptions {
@@ -98,8 +95,6 @@ export interface CommitLogOptions {
   readonly isHeldByDoubt?: () => boolean;
   /** Called when the drive has no space for another segment. Resolves when `segments` may have been capped. */
   readonly onFull?: (() => Promise<unknown>) | undefined;
-  /** Called when a log of one segment stays full. Resolves when it has a second, or there is no space for one. */
-  readonly addSecondSegment?: () => Promise<void> | undefined;
 }
 
 const NOTHING = (): void => undefined;
@@ -111,8 +106,6 @@ export class CommitLog {
 
   private next: number;
   private durable: number;
-  /** Records up to this sequence may be overwritten. */
-  private released = 0;
   private readonly batches: Batch[] = [];
   /** Batches that are written first, and that may use the last free segment: they free space. */
   private readonly urgent: Batch[] = [];
@@ -129,16 +122,11 @@ export class CommitLog {
   private readonly batchBytes: number;
   /** True if the last batch had records of several clients. */
   private isConcurrent = false;
-  /** The active segment was the last free one. Only urgent records may fill it, or no doubt could be resolved. */
-  private isOnLastSegment: boolean;
 
   constructor(private readonly options: CommitLogOptions) {
     this.next = options.nextSequence;
     this.durable = options.nextSequence - 1;
     this.batchBytes = Math.min(BATCH_BYTES, options.segments.segmentBytes);
-
-    // It may have been so before the restart. The first append finds out.
-    this.isOnLastSegment = options.isHeldByDoubt?.() === true;
   }
 
   /** Why nothing can be written; null = the log can be written. */
@@ -169,11 +157,6 @@ export class CommitLog {
   get size(): { readonly usedBytes: number; readonly totalBytes: number } {
     const { usedBytes, totalBytes } = this.options.segments;
     return { usedBytes, totalBytes };
-  }
-
-  /** True if a record has found no room, and none has been freed since. */
-  get isFull(): boolean {
-    return this.fullSinceMs !== null;
   }
 
   /** True if the log takes records without delay. */
@@ -234,8 +217,8 @@ export class CommitLog {
 
   /** True if relocating this record would free nothing, and use up the room for urgent records. */
   isInLastSegment({ segment }: Placed): boolean {
-    const { active, areAllInUse } = this.options.segments;
-    return segment === active && areAllInUse;
+    const { active, freeCount } = this.options.segments;
+    return segment === active && freeCount === 0;
   }
 
   /** Records that the commit at `sequence` is settled. This is piggybacked on the next batch. */
@@ -257,9 +240,7 @@ export class CommitLog {
 
   /** Allows segments without a record after `sequence` to be overwritten. */
   release(sequence: number): void {
-    this.released = sequence;
-    const isQuiescent = this.running === null || this.wake !== null;
-    if (!this.options.segments.release(sequence, isQuiescent)) return;
+    if (!this.options.segments.release(sequence)) return;
 
     this.fullSinceMs = null;
     this.wake?.();
@@ -300,7 +281,7 @@ export class CommitLog {
     if (spare !== undefined) return spare;
 
     const bytes = new Uint8Array(new ArrayBuffer(this.batchBytes));
-    return { bytes, writer: new RecordWriter(bytes, this.options.salt), fill: 0, waiting: [], hasClosedSegment: false };
+    return { bytes, writer: new RecordWriter(bytes, this.options.salt), fill: 0, waiting: [] };
   }
 
   private start(): void {
@@ -326,7 +307,6 @@ export class CommitLog {
 
       batch.fill = 0;
       batch.waiting = [];
-      batch.hasClosedSegment = false;
       if (this.spare.length < SPARE_BATCHES_MAX) this.spare.push(batch);
     }
     this.running = null;
@@ -404,63 +384,38 @@ export class CommitLog {
     return taken;
   }
 
+  /** One segment is kept for urgent records: others are written only while a segment is free. */
   private fits(batch: Batch, isUrgent: boolean): boolean {
-    const { segments } = this.options;
-    const { active } = segments;
-    if (active === null) return false;
-
-    // An empty segment takes any batch, or a large one would wait forever.
-    const leavesRoom = !isUrgent && segments.isCapped && segments.all.length === 1 && active.fill > 0;
-    const keptBytes = leavesRoom ? URGENT_SHARE * active.sizeBytes : 0;
-    return active.fill + Math.max(batch.fill, ROOM_BYTES_MIN) + keptBytes <= active.sizeBytes;
+    const { active, freeCount } = this.options.segments;
+    if (active === null || (freeCount === 0 && !isUrgent)) return false;
+    return active.fill + Math.max(batch.fill, ROOM_BYTES_MIN) <= active.sizeBytes;
   }
 
   /** Ensures that the active segment has room for the batch. "wait": something has changed, so retry. */
   private async makeRoom(batch: Batch, isUrgent: boolean): Promise<"there" | "wait" | DriveError> {
     const { segments } = this.options;
-    const { active } = segments;
-
-    this.isOnLastSegment &&= segments.areAllInUse;
-    const isThere = this.fits(batch, isUrgent) && (isUrgent || !this.isOnLastSegment);
-    if (isThere) {
+    if (this.fits(batch, isUrgent)) {
       if (!isUrgent) this.fullSinceMs = null;
       return "there";
     }
 
-    // The last free segment is kept for urgent records. But records are relocated only out of a closed segment, so a
-    // log of two closes its active one, and waits on the other. Once for a batch: it may not fit behind them either.
-    const mayTakeLast = isUrgent || (segments.firstClosedSequence === 0 && !batch.hasClosedSegment);
-    if (segments.freeCount < (mayTakeLast ? 1 : 2)) {
+    if (segments.freeCount < (isUrgent ? 1 : 2)) {
       return await this.waitForRoom(!isUrgent && batch.waiting.every(({ listener }) => listener.retries === true));
     }
 
     const error = await segments.advance();
-    batch.hasClosedSegment = error === 0 && active !== null;
-    this.isOnLastSegment = batch.hasClosedSegment;
     if (error === Errno.ENOSPC || error === Errno.EDQUOT) {
       await this.options.onFull?.();
-      if (segments.isCapped && active !== null) return "wait"; // applying frees a segment that is there
+      if (segments.isCapped && segments.missingBytes() === 0) return "wait"; // applying frees a segment
     }
     return error === 0 ? "wait" : this.stop(error, async () => (await segments.advance()) === 0);
   }
 
   private async waitForRoom(mayGiveUp: boolean): Promise<"wait" | DriveError> {
-    const { clock, endpoint, segments } = this.options;
+    const { clock, endpoint } = this.options;
     this.fullSinceMs ??= clock.elapsedMs();
     const fullMs = clock.elapsedMs() - this.fullSinceMs;
     const isOver = fullMs >= FULL_WAIT_MS;
-
-    const mustGrow = isOver && segments.all.length === 1;
-    if (mustGrow) await this.options.addSecondSegment?.();
-    const hasGrown = mustGrow && segments.freeCount > 0;
-
-    // The last checkpoint ends while a batch gathers, so it cannot rewind the active segment. The batch does not fit.
-    // Without a new record, no further checkpoint would come.
-    if (segments.release(this.released, true) || hasGrown) {
-      this.fullSinceMs = null;
-      return "wait";
-    }
-
     this.options.expedite();
 
     const isBusy = !isOver && mayGiveUp && fullMs >= BUSY_AFTER_MS && this.options.isHeldByDoubt?.() === true;

@@ -9,6 +9,11 @@ import { processLocks } from "#base/core/process-locks.ts";
 import { type Disk, Errno, Ignore, step } from "#base/sys/disk.ts";
 import { readdir } from "#base/sys/disk-queries.ts";
 
+/**
+ * The number of segments that a log creates before its first record. One segment is kept for urgent records, so a full
+ * log is always more than half used, which is the level at which ApplyLog frees space.
+ */
+const SEGMENTS_MIN = 4;
 const ZERO_BYTES = 1024 * 1024;
 /** Blocks of zeros per fsync. This bounds how long a record in the active segment waits for the disk. */
 const ZEROS_AT_ONCE = 2;
@@ -59,7 +64,7 @@ export class LogSegments {
     size: LogSize,
     sync: () => Promise<number>,
   ): Promise<LogSegments | number> {
-    assert(size.segmentBytes % 4096 === 0 && size.totalBytes >= 3 * size.segmentBytes, "a log of three segments");
+    assert(size.segmentBytes % 4096 === 0 && size.totalBytes >= SEGMENTS_MIN * size.segmentBytes, "enough segments");
     const log = new LogSegments(disk, directory, size, sync);
 
     const listed = await readdir(disk, directory, 256 * 1024);
@@ -126,13 +131,8 @@ export class LogSegments {
     return made + Math.max(0, this.limit - this.segments.length);
   }
 
-  /** True if there are segments besides the active one, and none of them is free. */
-  get areAllInUse(): boolean {
-    return this.freeCount === 0 && this.firstClosedSequence > 0;
-  }
-
   private get limit(): number {
-    if (this.isCapped) return Math.max(1, this.segments.length);
+    if (this.isCapped) return Math.max(SEGMENTS_MIN, this.segments.length);
     return Math.floor(this.size.totalBytes / this.size.segmentBytes);
   }
 
@@ -143,17 +143,15 @@ export class LogSegments {
 
   /**
    * Creates the next segment ahead of time, so that no record waits for it. If that fails, `advance` tries again.
-   * `onFull` hears of a full drive while half of the active segment is left for deletes.
+   * `onFull` hears of a full drive while two free segments are left for deletes.
    */
   prepare(onFull?: () => Promise<unknown>): void {
     const { current } = this;
     if (current === null || current === this.preparedFor || current.fill < current.sizeBytes * PREPARE_FROM) return;
     this.preparedFor = current;
 
-    const isThere = this.segments.some(
-      (s) => s !== current && s.sizeBytes === this.size.segmentBytes && s.lastSequence === 0,
-    );
-    if (isThere || this.segments.length >= this.limit) return;
+    const free = this.segments.filter((s) => s !== current && s.lastSequence === 0);
+    if (free.length >= SEGMENTS_MIN - 1 || this.segments.length >= this.limit) return;
 
     this.preparing = this.allocate(this.segments.length + 1).then(async (error) => {
       if (error === Errno.ENOSPC || error === Errno.EDQUOT) await onFull?.();
@@ -162,14 +160,14 @@ export class LogSegments {
   }
 
   /** The bytes that `allocate(count)` would take. */
-  missingBytes(count: number): number {
+  missingBytes(count = SEGMENTS_MIN): number {
     const { totalBytes, segmentBytes } = this.size;
     const wanted = Math.min(count, Math.floor(totalBytes / segmentBytes));
     return Math.max(0, wanted - this.segments.length) * segmentBytes;
   }
 
   /** Creates segments until there are `count`, or as many as the configured size allows. Returns the errno. */
-  async allocate(count: number): Promise<number> {
+  async allocate(count = SEGMENTS_MIN): Promise<number> {
     using _ = this.making.take("") ?? (await this.making.acquire(""));
     while (this.missingBytes(count) > 0) {
       const unmade = await this.make();
@@ -183,12 +181,15 @@ export class LogSegments {
   /** Makes a free segment the active one, and creates it if necessary. Returns the errno. */
   async advance(): Promise<number> {
     await this.preparing;
+    const unmade = await this.allocate();
+    if (unmade !== 0) return unmade;
+
     using _ = this.making.take("") ?? (await this.making.acquire(""));
 
     let next = this.segments.find((s) => s.lastSequence === 0 && s !== this.current);
     if (next === undefined) {
-      if (this.isCapped && this.current !== null) return Errno.ENOSPC;
-      assert(this.isCapped || this.segments.length < this.limit, "a free segment");
+      if (this.isCapped) return Errno.ENOSPC;
+      assert(this.segments.length < this.limit, "a free segment");
       const error = await this.make();
       if (error !== 0) return error;
       next = this.segments.at(-1) as LogSegment;
@@ -199,29 +200,19 @@ export class LogSegments {
     if (error !== 0) return error;
 
     assert(next.lastSequence === 0, "a segment is reused only when the tree has all of its records");
+    next.sizeBytes = this.size.segmentBytes; // a repair or another setting may have made a larger file
     next.fill = 0;
     this.current = next;
     return 0;
   }
 
-  /**
-   * Frees segments without a record after `sequence`. Returns true if that freed anything. `rewind`: nothing is being
-   * written, so the active segment may start again too.
-   */
-  release(sequence: number, rewind: boolean): boolean {
+  /** Frees the full segments without a record after `sequence`. Returns true if there was one. */
+  release(sequence: number): boolean {
     let freed = false;
     for (const segment of this.segments) {
       if (segment.lastSequence === 0 || segment.lastSequence > sequence || segment === this.current) continue;
       segment.lastSequence = 0;
       segment.fill = 0;
-      freed = true;
-    }
-
-    const { current } = this;
-    if (rewind && current !== null && current.lastSequence > 0 && current.lastSequence <= sequence) {
-      // The active segment is written from its start again. Its old records have lower sequences than the new ones.
-      current.lastSequence = 0;
-      current.fill = 0;
       freed = true;
     }
     return freed;

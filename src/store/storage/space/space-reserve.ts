@@ -24,7 +24,6 @@ import {
   isOversized,
   MIB,
   type Purpose,
-  SEGMENTS_KEPT,
   type SpaceNeed,
 } from "./space-rule.ts";
 
@@ -202,7 +201,7 @@ export class SpaceReserve implements LedgerDrive {
     if (this.ledger.isLent) return this.drives * bytesToLeave(purpose, KEPT_SHARE * this.ballastBytes, largestBytes);
 
     const leftBytes = bytesToLeave(purpose, this.ballastBytes, largestBytes);
-    const segmentBytes = purpose === "data" ? this.deps.segments.missingBytes(SEGMENTS_KEPT) : 0;
+    const segmentBytes = purpose === "data" ? this.deps.segments.missingBytes() : 0;
     return this.drives * (leftBytes + segmentBytes - this.ballast.heldBytes);
   }
 
@@ -358,21 +357,6 @@ export class SpaceReserve implements LedgerDrive {
     return isReleased;
   }
 
-  /** A record that cannot be applied stops a log of one segment, and all deletes. So a second may take the reserve. */
-  async addSecondSegment(): Promise<void> {
-    const { segments } = this.deps;
-    await this.measure();
-
-    const bytes = segments.missingBytes(2);
-    if (this.ledger.freeBytes + this.ballast.heldBytes < bytes) return;
-
-    using _ = this.ledger.claim(bytes);
-    while (this.ledger.freeBytes < 0) {
-      if (!(await this.spend())) return;
-    }
-    await segments.allocate(2);
-  }
-
   /** Called for every write. Measures in the background, at most once a second. */
   poll(nowMs: number): void {
     if (nowMs - this.measuredMs < MEASURE_MS) return;
@@ -417,9 +401,9 @@ export class SpaceReserve implements LedgerDrive {
     const fits = (bytes: number): boolean =>
       bytes > 0 && ledger.freeBytes - bytes >= leftBytes && ledger.freeInodes >= FREE_INODES_MIN;
 
-    if (fits(segments.missingBytes(SEGMENTS_KEPT))) {
-      using _ = ledger.claim(segments.missingBytes(SEGMENTS_KEPT));
-      await segments.allocate(SEGMENTS_KEPT);
+    if (fits(segments.missingBytes())) {
+      using _ = ledger.claim(segments.missingBytes());
+      await segments.allocate();
     }
 
     while (!ledger.isLent) {

@@ -8,13 +8,13 @@ import { PURGE_STATUS_KEY } from "../xl-meta/replication-status.ts";
 export const MIB = 1024 * 1024;
 /** What a directory takes, and the unit in which files grow. */
 export const BLOCK_BYTES = 4096;
-/** The segments that the log of a nearly full drive works with. */
-export const SEGMENTS_KEPT = 4;
+/** The maximum number of segments on a small drive, and the unit to which their size is rounded. */
+const SMALL_LOG = { segments: 16, unitBytes: MIB / 4 };
 /** A change stores the new and the old xl.meta beside the log, and applying it writes a third copy. */
 export const LARGE_META_COPIES = 3;
 
 /** On a small drive a segment and the ballast take at most these shares, so that several can share a file system. */
-const SEGMENT_SHARE = 1 / 256;
+const SEGMENT_SHARE = 1 / 1024;
 const BALLAST_SHARE = 1 / 64;
 const BALLAST_MIB = { min: 4, max: 64 };
 
@@ -98,10 +98,11 @@ export function ballastBytesFor(driveBytes: number): number {
 
 /** The size of the commit log on a drive of `driveBytes`: as configured, unless the drive is too small for that. */
 export function logSizeFor(wanted: LogSize, driveBytes: number): LogSize {
-  const fitting = Math.max(1, Math.floor((driveBytes * SEGMENT_SHARE) / MIB)) * MIB;
+  const { segments, unitBytes } = SMALL_LOG;
+  const fitting = Math.max(1, Math.floor((driveBytes * SEGMENT_SHARE) / unitBytes)) * unitBytes;
   // Some file systems in user space report no size.
   if (driveBytes <= 0 || fitting >= wanted.segmentBytes) return wanted;
-  return { segmentBytes: fitting, totalBytes: SEGMENTS_KEPT * fitting };
+  return { segmentBytes: fitting, totalBytes: segments * fitting };
 }
 
 function wholeBlocks(bytes: number): number {

@@ -1,4 +1,4 @@
-/** A commit log that has no room for more segments must go on with the one or two that it has. */
+/** A commit log that has no room for more segments must go on with the four that it has. */
 import { expect, test } from "bun:test";
 import { Errno } from "#base/sys/disk.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
@@ -38,7 +38,7 @@ async function cappedLog(clock: SimulatedClock, segmentCount: number): Promise<C
   return new CommitLog({ ...shared, disk, segments, health, guard: [], nextSequence: 1, salt: 1, expedite: NOTHING });
 }
 
-test.each([1, 2])("a log of %d segments goes on, at whichever step of an append a checkpoint ends", async (count) => {
+test.each([4])("a log of %d segments goes on, at whichever step of an append a checkpoint ends", async (count) => {
   for (let steps = 0; steps < 12; steps++) {
     const clock = new SimulatedClock();
     const log = await cappedLog(clock, count);
@@ -68,13 +68,9 @@ async function cappedDrive(segmentCount: number, disk = simulatedDisk()) {
   return { disk, drive, run };
 }
 
-// These drives have no reserve, from which one segment with a stuck key gets its second. The last test has that.
 test.each([
-  [1, "power cut"],
-  [2, "power cut"],
-  [3, "power cut"],
-  [2, "stuck key"],
-  [3, "stuck key"],
+  [4, "power cut"],
+  [4, "stuck key"],
 ])("a log of %d segments that is full of doubts resolves them after a %s", async (count, event) => {
   const before = await cappedDrive(count);
   before.disk.refusePath(`${ROOT}/bucket/bad`, Errno.EACCES);
@@ -99,16 +95,7 @@ test.each([
   await run(write(drive, "next", 30n, "written"));
 });
 
-test("a batch that fits beside the doubts in neither of two segments is refused", async () => {
-  const { drive, run } = await cappedDrive(2);
-  for (const path of ["a", "b", "c"]) must(await drive.commit(keyOf(path), put(10n, "doubt", 1_300), terms(10n)));
-
-  const failure = await run(drive["log"].log.append({ type: "settle", sequences: Array(1_700).fill(0) }));
-  expect(failure?.code).toBe("NoSpace");
-  await run(write(drive, "next", 30n, "written"));
-});
-
-const KEYS = 40;
+const KEYS = 80;
 const OBSTACLES = {
   "a stuck key": (drive, disk) => {
     disk.refusePath(`${ROOT}/bucket/bad`, Errno.EACCES);
@@ -128,7 +115,7 @@ async function remove(drive: Drive, clock: SimulatedClock, path: string): Promis
 }
 
 for (const [name, obstruct] of Object.entries(OBSTACLES)) {
-  test.each([1, 2, 3])(`a full drive with %d segments and ${name} in the way deletes durably`, async (count) => {
+  test.each([4])(`a full drive with %d segments and ${name} in the way deletes durably`, async (count) => {
     const clock = new SimulatedClock();
     const disk = simulatedDisk();
     const drive = await openDrive(disk, { clock, warn: NOTHING, log: { ...SMALL_LOG, reservesSpace: true } });
@@ -154,6 +141,6 @@ for (const [name, obstruct] of Object.entries(OBSTACLES)) {
       const again = await openDrive(disk.afterCrash(i, "any"), { warn: NOTHING });
       expect([await tagAt(again, "bad/key"), await tagAt(again, `good/${i}`)]).toEqual(["kept", null]);
     }
-    expect(segments.all.length).toBe(name === "nothing" ? count : Math.max(2, count));
+    expect(segments.all.length).toBe(count);
   });
 }

@@ -107,7 +107,7 @@ test("unreadable sectors are counted, and the rest of the segment is kept", asyn
   };
   const report = await repair(disk);
   disk.run = real;
-  expect(report.unreadableBytes).toBe(4096);
+  expect(report.unreadableBytes).toBe(4 * 4096); // a sector of each segment
   expect(report.kept).toBeGreaterThan(3);
   expect((await tagsOf(disk)).filter((tag) => tag !== null).length).toBeGreaterThan(1);
 });
