@@ -1,10 +1,12 @@
 /**
- * GuardedDrive: a circuit breaker around a drive. Every call has a deadline, and the number of calls in flight is
- * limited, so that a slow drive cannot pile up work.
+ * GuardedDrive: a circuit breaker around a drive. Every call has a deadline.
  *
  * A call that misses its deadline fails with "Timeout"; for a commit, the outcome is then unknown. If the drive still
  * uses the caller's buffers, `DriveError.buffersFreed` resolves when it releases them. A drive that hangs or keeps
  * failing is taken offline: calls fail fast with "Faulty" until a probe succeeds.
+ *
+ * A missed deadline leaves the drive online if its set cannot do without it, because otherwise one slow write would
+ * fail all reads. The callers of overdue calls have left, so only a limit on such calls keeps retries from piling up.
  */
 
 import { assert, crash } from "#base/core/assert.ts";
@@ -45,7 +47,8 @@ import { WAIT_MS } from "./wait-limits.ts";
 const SUSPECT_AFTER = 3;
 const FAULTY_AFTER = 8;
 const PROBE_MS = 5_000;
-const IN_FLIGHT_MAX = 1_024;
+/** With this many overdue calls of one kind, further calls of that kind are refused. */
+const OVERDUE_MAX = 64;
 
 /** Calls whose result is or contains a KeyState, or says likewise that the drive is incomplete. */
 const SHOWS_STATE: ReadonlySet<CallName> = new Set(["read", "fence", "readWithChildren", "readNames"]);
@@ -74,7 +77,8 @@ type GuardedResult = Promise<DriveOutcome<unknown>>;
 export interface GuardOptions {
   readonly clock: Clock;
   readonly deadlineMs?: number;
-  readonly inFlightMax?: number;
+  /** Whether the other drives of the set can serve reads and writes now. Default: they can. */
+  readonly canBeSpared?: () => boolean;
   /** `cause`: the error with which the drive itself has said that it is not there. */
   readonly onState: (endpoint: string, state: DriveState, cause: DriveError | null) => void;
   /** Whether the drive may be missing keys that it should have. Reported with every key state. */
@@ -106,6 +110,8 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   private inFlight = 0;
   /** Calls that have missed their deadline and still use the caller's buffers. */
   private overdue = 0;
+  /** By name: the calls that have missed their deadline and have not ended. No set is empty. */
+  private readonly lateCalls = new Map<string, Set<Watched>>();
   private readonly deadlineMs: number;
   private readonly watch: DeadlineWatch;
   private readonly stalls: StallDetector;
@@ -148,6 +154,11 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   } {
     const { inFlight: waiting, refusedCalls: refused, timeouts, ioErrors } = this;
     return { waiting, refused, timeouts, ioErrors, meanMs: this.times.meanMs(this.options.clock.elapsedMs()) };
+  }
+
+  /** True if the drive is online although a call has missed its deadline and has not ended. */
+  get isOverdue(): boolean {
+    return this.health !== "faulty" && this.lateCalls.size > 0;
   }
 
   // ---- attaching and detaching
@@ -230,7 +241,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     c: unknown,
     d: unknown,
   ): GuardedResult {
-    const refusal = this.refusal();
+    const refusal = this.refusal(name);
     if (refusal !== null) return Promise.resolve(bad(refusal));
 
     const calls = to as AnyCalls;
@@ -242,7 +253,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
       case "timed":
         return this.timed(name, calls[name](a, b, c, d));
       case "held":
-        return this.held(this.run(calls[name](a, b, c, d)));
+        return this.held(name, this.run(calls[name](a, b, c, d)));
       case "opens":
         return this.opened(calls[name](a, b, c, d) as Promise<DriveOutcome<ShardWriter>>);
       case "untimed":
@@ -260,7 +271,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
 
   /** A hold granted after its deadline would leak, so it is released here. */
   override async hold(...args: Parameters<Drive["hold"]>): Promise<DriveOutcome<boolean>> {
-    const refusal = this.refusal();
+    const refusal = this.refusal("hold");
     if (refusal !== null) return bad(refusal);
 
     const holding = (this.drive as Drive).hold(...args);
@@ -271,7 +282,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
 
   /** Also sent to an offline drive, because the hold is in its memory, but not awaited then. */
   override release(...args: Parameters<Drive["release"]>): Promise<DriveOutcome<void>> {
-    const refusal = this.refusal();
+    const refusal = this.refusal("release");
     if (refusal === null) return this.timed("release", (this.drive as Drive).release(...args));
     if (this.drive !== null && !this.isOut) this.run(this.drive.release(...args)).catch(crash);
     return Promise.resolve(bad(refusal));
@@ -312,11 +323,11 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   copy(key: ObjectPath, into: Uint8Array): Promise<DriveOutcome<number>> {
     const local = this.drive?.local ?? null;
     if (local === null || this.state !== "ok" || this.isIncomplete) return Promise.resolve(good(-1));
-    return this.refused() ?? this.held(this.run(local.copy(key, into)));
+    return this.refused("copy") ?? this.held("copy", this.run(local.copy(key, into)));
   }
 
   commitNow(key: ObjectPath, change: Change, terms: CommitTerms, waiter: CommitWaiter): boolean {
-    if (this.refusal() !== null) return false;
+    if (this.refusal("commit") !== null) return false;
     if (this.isIncomplete && refusalDuringRebuild(this.endpoint, terms) !== null) return false;
 
     const call = new GuardedCommit(this, key, waiter, this.options.clock.elapsedMs());
@@ -343,7 +354,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     const startedMs = this.options.clock.elapsedMs();
 
     return new Promise((resolve, reject) => {
-      const call = this.watch.begin(() => resolve(this.hung(what)));
+      const call: Watched = this.watch.begin(() => resolve(this.hung(what, call)));
       response.then(
         (outcome) => {
           this.ended(call, outcome, { what, startedMs });
@@ -353,19 +364,34 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
           // The caller decides what a throw means. For an RPC from a peer it must not crash this process.
           this.inFlight--;
           if (LOGGED.has(what)) this.stalls.ended();
-          this.watch.end(call);
+          this.endWatch(what, call);
           reject(error);
         },
       );
     });
   }
 
-  /** Called when a call misses its deadline. Takes the drive offline and returns the caller's error. */
-  hung(what: string): { readonly ok: false; readonly error: DriveError } {
+  /** Called when a call misses its deadline. Returns the caller's error. */
+  hung(what: string, call: Watched): { readonly ok: false; readonly error: DriveError } {
     this.timeouts++;
-    this.setState("faulty");
+    this.errorCount++;
+    this.lateCalls.set(what, (this.lateCalls.get(what) ?? new Set<Watched>()).add(call));
+    if (this.canBeSpared) this.setState("faulty");
+
     const explanation = `${this.endpoint}: ${what} timed out after ${this.deadlineMs} ms`;
     return bad(new DriveError("Timeout", explanation, {}));
+  }
+
+  private get canBeSpared(): boolean {
+    return this.options.canBeSpared?.() ?? true;
+  }
+
+  private endWatch(what: string, call: Watched): void {
+    this.watch.end(call);
+
+    const late = this.lateCalls.get(what);
+    late?.delete(call);
+    if (late?.size === 0) this.lateCalls.delete(what);
   }
 
   /** Called when a call completes, even after its deadline. */
@@ -379,18 +405,15 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     this.inFlight--;
     if (LOGGED.has(what)) this.stalls.ended();
     this.recordOutcome(outcome.ok ? null : outcome.error);
-    this.watch.end(call);
+    this.endWatch(what, call);
   }
 
   /** Runs a "held" call. `running` is counted already. */
-  private held<T>(running: Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> {
+  private held<T>(what: string, running: Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> {
     const { promise, resolve, reject } = Promise.withResolvers<DriveOutcome<T>>();
-    const { deadlineMs } = this;
 
-    const call = this.watch.begin(() => {
-      this.timeouts++;
-      this.setState("faulty");
-      const error = new DriveError("Timeout", `${this.endpoint}: data transfer timed out after ${deadlineMs} ms`);
+    const call: Watched = this.watch.begin(() => {
+      const { error } = this.hung(what, call);
       this.overdue++;
       const free = (): void => {
         this.overdue--;
@@ -401,11 +424,11 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
 
     running.then(
       (outcome) => {
-        this.watch.end(call);
+        this.endWatch(what, call);
         resolve(outcome);
       },
       (error: unknown) => {
-        this.watch.end(call);
+        this.endWatch(what, call);
         reject(error);
       },
     );
@@ -414,7 +437,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
 
   private async opened(opening: Promise<DriveOutcome<ShardWriter>>): Promise<DriveOutcome<ShardWriter>> {
     const running = this.run(opening);
-    const writer = await this.held(running);
+    const writer = await this.held("stage", running);
     if (!writer.ok && writer.error.buffersFreed !== null) {
       // The caller has abandoned the writer.
       running.then((late) => (late.ok ? late.value.abort() : undefined), crash);
@@ -423,7 +446,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
 
     const { value } = writer;
     return good({
-      write: (bytes, offset) => this.refused() ?? this.held(this.run(value.write(bytes, offset))),
+      write: (bytes, offset) => this.refused("write") ?? this.held("write", this.run(value.write(bytes, offset))),
       close: () => this.closed(value),
       abort: () => this.aborted(value),
     });
@@ -431,15 +454,15 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
 
   /** If the close is refused, the writer is aborted, because the caller is done with it. */
   private closed(writer: ShardWriter): Promise<DriveOutcome<void>> {
-    const refused = this.refused();
+    const refused = this.refused("close");
     if (refused !== null) writer.abort().then(undefined, crash);
-    return refused ?? this.held(this.run(writer.close()));
+    return refused ?? this.held("close", this.run(writer.close()));
   }
 
   /** Closes the writer's file, without waiting if the drive is hung. */
   private async aborted(writer: ShardWriter): Promise<void> {
     const closing = writer.abort();
-    if (this.health !== "faulty") await closing;
+    if (this.health !== "faulty" && !this.isOverdue) await closing;
     else closing.then(undefined, crash);
   }
 
@@ -471,21 +494,22 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   }
 
   /** The error for a call that must not start; null = it may start. */
-  private refused(): Promise<{ readonly ok: false; readonly error: DriveError }> | null {
-    const refusal = this.refusal();
+  private refused(what: string): Promise<{ readonly ok: false; readonly error: DriveError }> | null {
+    const refusal = this.refusal(what);
     return refusal === null ? null : Promise.resolve(bad(refusal));
   }
 
-  private refusal(): DriveError | null {
+  private refusal(what: string): DriveError | null {
     if (this.health === "faulty") {
       this.refusedCalls++;
       return new DriveError("Faulty", `${this.endpoint} is offline until it responds again`);
     }
 
-    const max = this.options.inFlightMax ?? IN_FLIGHT_MAX;
-    if (this.inFlight < max) return null;
+    const overdue = this.lateCalls.get(what)?.size ?? 0;
+    if (overdue < OVERDUE_MAX) return null;
+
     this.errorCount++;
-    return new DriveError("Faulty", `${this.endpoint}: ${max} calls are already in flight`);
+    return new DriveError("Faulty", `${this.endpoint}: ${overdue} calls of ${what} have timed out and not ended`);
   }
 
   private recordOutcome(error: DriveError | null): void {
@@ -526,7 +550,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
         if (this.drive !== drive || this.isOut) return;
         this.failures = 0;
         // A frozen file system still reports its free space. Back online, it would pin more buffers after each probe.
-        if (outcome.ok && this.overdue === 0) this.setState("ok");
+        if (outcome.ok && (this.overdue === 0 || !this.canBeSpared)) this.setState("ok");
         else this.probeLater();
       }, crash);
     });
@@ -565,6 +589,6 @@ class GuardedCommit implements CommitWaiter, Watched {
 
   late(): void {
     this.isLate = true;
-    this.waiter.onResponded(this.guard.hung(this.what));
+    this.waiter.onResponded(this.guard.hung(this.what, this));
   }
 }

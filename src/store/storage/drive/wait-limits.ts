@@ -36,6 +36,8 @@ export const WAIT_MS = {
   transfer: 1_600,
   /** A report of a drive's space, in addition to `read`. The report would call a drive that is only busy offline. */
   report: 1_800,
-  /** Any call (guarded-drive.ts). A drive that exceeds it is offline until it responds again. */
+  /**
+   * Any call (guarded-drive.ts). A drive that exceeds it is offline until it responds again, if its set can spare it.
+   */
   call: 30_000,
 } as const;

@@ -16,7 +16,7 @@ const SPACE = { totalBytes: 1, freeBytes: 1, usedBytes: 0, freeInodes: 1, totalI
 
 function setup(
   answers: Partial<Drive>,
-  inFlightMax = 100,
+  canBeSpared = true,
   isIncomplete = () => false,
 ): { drive: GuardedDrive; fire: () => void; states: DriveState[] } {
   const timers = new Set<() => void>();
@@ -31,7 +31,7 @@ function setup(
   const inner = { id: "id", endpoint: "/d", state: "ok", ...answers } as unknown as Drive;
   const drive = new GuardedDrive(inner, {
     clock,
-    inFlightMax,
+    canBeSpared: () => canBeSpared,
     isIncomplete,
     onState: (_endpoint, state) => states.push(state),
   });
@@ -126,7 +126,7 @@ test("a writer whose close is refused does not keep its file open", async () => 
 test("a commit that hangs after it was accepted ends with one Timeout, and counts as in flight until it answers", async () => {
   const waiting: CommitWaiter[] = [];
   const commitNow: LocalAccess["commitNow"] = (_key, _change, _terms, waiter) => waiting.push(waiter) > 0;
-  const { drive, fire } = setup({ local: { commitNow } as LocalAccess, space: () => Promise.resolve(good(SPACE)) }, 2);
+  const { drive, fire } = setup({ local: { commitNow } as LocalAccess, space: () => Promise.resolve(good(SPACE)) });
   const reported: string[] = [];
   const ask = (): boolean =>
     drive.commitNow(
@@ -137,10 +137,10 @@ test("a commit that hangs after it was accepted ends with one Timeout, and count
         onResponded: (outcome) => reported.push(codeOf(outcome)),
       },
     );
-  expect([ask(), ask(), ask()]).toEqual([true, true, false]);
+  expect([ask(), ask()]).toEqual([true, true]);
   waiting[0]?.onResponded(good({ accepted: true }));
   expect(reported).toEqual(["ok"]);
-  expect([ask(), ask()]).toEqual([true, false]);
+  expect(ask()).toBe(true);
   fire();
   expect(reported).toEqual(["ok", "Timeout", "Timeout"]);
   expect({ state: drive.state, ask: ask() }).toEqual({ state: "faulty", ask: false });
@@ -148,25 +148,30 @@ test("a commit that hangs after it was accepted ends with one Timeout, and count
   await Promise.resolve();
   await Promise.resolve();
   // The drive is back, and both calls are still in flight.
-  expect({ state: drive.state, ask: ask() }).toEqual({ state: "ok", ask: false });
+  expect({ state: drive.state, isIdle: drive.isIdle }).toEqual({ state: "ok", isIdle: false });
   waiting[1]?.onResponded(good({ accepted: true }));
   waiting[2]?.onResponded(bad(new DriveError("Io", "x")));
   expect(reported).toEqual(["ok", "Timeout", "Timeout"]);
-  expect(ask()).toBe(true);
+  expect([drive.isIdle, ask()]).toEqual([true, true]);
 });
 
-test("beyond its limit of calls a drive refuses without executing, and accepts calls again when some have ended", async () => {
+test("a drive that cannot be spared stays online, and refuses only the kind of call that has piled up", async () => {
   const ends: (() => void)[] = [];
   const read = (): Promise<never> =>
     new Promise((resolve) => ends.push(() => resolve(bad(new DriveError("NotFound", "x")) as never)));
-  const { drive } = setup({ read }, 2);
-  const both = [drive.read(KEY), drive.read(KEY)];
-  expect(codeOf(await drive.read(KEY))).toBe("Faulty");
-  expect(drive.state).toBe("ok");
+  const { drive, fire } = setup({ read, space: () => Promise.resolve(good(SPACE)) }, false);
+  const burst = Array.from({ length: 2_000 }, () => drive.read(KEY));
+  fire();
+  expect(new Set((await Promise.all(burst)).map(codeOf))).toEqual(new Set(["Timeout"]));
+
+  expect([codeOf(await drive.read(KEY)), codeOf(await drive.space())]).toEqual(["Faulty", "ok"]);
+  expect([drive.state, drive.isOverdue, ends.length]).toEqual(["ok", true, 2_000]);
+
   for (const end of ends) end();
-  expect((await Promise.all(both)).map(codeOf)).toEqual(["NotFound", "NotFound"]);
+  await Promise.resolve();
+  expect(drive.isOverdue).toBe(false);
   const again = drive.read(KEY);
-  ends[2]?.();
+  ends.at(-1)?.();
   expect(codeOf(await again)).toBe("NotFound");
 });
 
@@ -201,7 +206,7 @@ test("a hold ends also if the drive is out of use at its release, or grants it a
 
 test.each([true, false])("a drive under rebuild refuses a removal only if it is guessed: %p", async (isGuess) => {
   const local = { commitNow: () => true } as unknown as LocalAccess;
-  const { drive } = setup({ local, commit: () => Promise.resolve(good({ accepted: true })) }, 100, () => true);
+  const { drive } = setup({ local, commit: () => Promise.resolve(good({ accepted: true })) }, true, () => true);
   const removal = { kind: "delete-version", versionId: "null" } as const;
   const terms = { stamp: 2n, prior: 1n, settles: [], leavesNothing: isGuess };
 
