@@ -4,7 +4,6 @@ import type { Clock } from "#base/sys/clock.ts";
 import type { CommitSink } from "#store/storage/commit/commit-sink.ts";
 import type { CommitLogSettings } from "#store/storage/commit/drive-log.ts";
 import type { Change, CommitTerms, Drive, DriveOutcome, ObjectPath, Stamp } from "#store/storage/drive/drive.ts";
-import { GroupSync } from "#store/storage/files/group-sync.ts";
 import type { IndexOptions } from "#store/storage/index/drive-index.ts";
 import { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
@@ -42,7 +41,6 @@ export async function openDrive(disk: SimulatedDisk, options: OpenOptions = {}):
       disk,
       rng: seededRng(options.seed ?? ++opened), // names are never used twice
       clock: options.clock ?? new SimulatedClock(),
-      groupSync: new GroupSync(disk, ROOT),
       log: options.log ?? SMALL_LOG,
       index: options.index ?? null,
       ...(options.changes === undefined ? {} : { changes: options.changes }),
@@ -109,6 +107,14 @@ export async function write(drive: Drive, path: string, stamp: Stamp, tag: strin
   const answer = must(await drive.commit(keyOf(path), put(stamp, tag, bytes), terms(stamp)));
   if (!answer.accepted) throw new Error(`${path} at ${stamp} was refused: ${answer.reason}`);
   must(await drive.settle(keyOf(path), stamp));
+}
+
+/** Commits a put on the fast path, so that the calls of one turn of the event loop share a batch. */
+export function commitAtOnce(drive: LocalDrive, path: string, stamp: Stamp, tag: string): Promise<unknown> {
+  return new Promise((onResponded, reject) => {
+    const isPosted = drive.local.commitNow(keyOf(path), put(stamp, tag), terms(stamp), { onResponded });
+    if (!isPosted) reject(new Error(`the fast path has declined ${path}`));
+  });
 }
 
 export async function erase(drive: Drive, path: string, stamp: Stamp): Promise<void> {

@@ -13,7 +13,7 @@ import { sealRecords } from "#store/storage/log/log-record.ts";
 import { seededRng } from "../support/seeded.ts";
 import { type CrashOrder, FsError, type Node, SimulatedFiles } from "./simulated-files.ts";
 import { GATHERED_ENTRIES, SimulatedWindows } from "./simulated-windows.ts";
-import { soundRecords } from "./sound-records.ts";
+import { soundRecords, verifyRecord } from "./sound-records.ts";
 
 export interface Fault {
   /** A path and everything below it. */
@@ -41,6 +41,9 @@ interface Descriptor {
   readonly files: SimulatedFiles;
   readonly node: Node;
   readonly path: string;
+  /** How many failed writebacks of the file and of its file system this descriptor knows. */
+  readonly ofFile: { seen: number };
+  readonly ofFileSystem: { seen: number };
 }
 interface Task {
   readonly steps: readonly Step[];
@@ -79,6 +82,7 @@ const READ_ONLY: ReadonlySet<number> = new Set([
   Op.close,
   Op.seal,
   Op.sound,
+  Op.verifyRecord,
   Op.lock,
   Op.expect,
   Op.unrelatedChildren,
@@ -507,6 +511,7 @@ export class SimulatedDisk implements SharedDisk {
       case Op.fstat:
       case Op.readFrame:
       case Op.truncate:
+      case Op.verifyRecord:
         return this.fileStep(task, s, flip);
       default:
         return this.pathStep(s, flip);
@@ -574,7 +579,8 @@ export class SimulatedDisk implements SharedDisk {
     const { files, names } = this.locate(path);
     const node = this.openNode(files, names, a[1] as number);
     const fresh = this.nextDescriptor++;
-    this.descriptors.set(fresh, { files, node, path });
+    const known = { ofFile: { seen: node.errors.reported }, ofFileSystem: { seen: files.errors.reported } };
+    this.descriptors.set(fresh, { files, node, path, ...known });
     task.registers[register] = fresh;
     task.own.add(fresh);
     return 0;
@@ -602,6 +608,8 @@ export class SimulatedDisk implements SharedDisk {
       case Op.writeDirect:
         files.write(node, a[0] as Uint8Array, a[2] as number);
         return 0;
+      case Op.verifyRecord:
+        return verifyRecord(node.bytes.subarray(a[0] as number), (a[1] as number) + (a[2] as number) * 2 ** 32);
       case Op.fstat:
         return node.bytes.length;
       case Op.truncate:
@@ -616,6 +624,7 @@ export class SimulatedDisk implements SharedDisk {
       default:
         this.fileSyncs++;
         files.syncFile(node);
+        node.errors.check(descriptor.ofFile);
         return 0;
     }
   }
@@ -680,6 +689,7 @@ export class SimulatedDisk implements SharedDisk {
         files.find(names);
         this.syncs++;
         files.syncAll();
+        files.errors.check(this.descriptors.get(s.a[1] as number)?.ofFileSystem ?? { seen: files.errors.reported });
         return 0;
       case Op.readFile:
         return this.readFile(files.find(names), s.a[1] as Uint8Array, flip);

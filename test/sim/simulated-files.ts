@@ -2,6 +2,8 @@
  * A simulated file system that knows what would survive a power cut: every directory change since the last sync is an
  * entry in a journal, every unsynced write a list of sectors. `crash` keeps a seeded part of both. A rename is atomic:
  * it happened or it did not. Paths are split by the caller.
+ *
+ * A writeback can fail as on Linux: the bytes stay readable from the page cache, but are never written (`WriteErrors`).
  */
 import { Errno } from "#base/sys/disk.ts";
 import type { Rng } from "#base/sys/rng.ts";
@@ -28,6 +30,8 @@ export interface Node {
   durableBytes: Uint8Array;
   pending: { readonly offset: number; readonly bytes: Uint8Array }[];
   mtimeNs: bigint;
+  /** The failed writebacks of this file, which fsync reports. */
+  readonly errors: WriteErrors;
   /** The number of its names. Without one it takes no space. */
   links: number;
 }
@@ -50,7 +54,28 @@ export class FsError extends Error {
   }
 }
 
+/**
+ * Counts failed writebacks like `errseq_t` in Linux. Each descriptor that was open at the time learns of an error once.
+ * A descriptor that is opened later learns of it only if no other descriptor has.
+ */
+export class WriteErrors {
+  count = 0;
+  /** The count that was last reported. A new descriptor starts from here. */
+  reported = 0;
+
+  /** Throws EIO if there are errors that `observer` has not seen. */
+  check(observer: { seen: number }): void {
+    if (observer.seen === this.count) return;
+
+    observer.seen = this.count;
+    this.reported = this.count;
+    throw new FsError(Errno.EIO);
+  }
+}
+
 export class SimulatedFiles {
+  /** The failed writebacks of all files, which syncfs reports. */
+  readonly errors = new WriteErrors();
   readonly root: Node;
   /** Beyond this, writes fail with ENOSPC. A directory takes one block, and a file whole blocks. */
   totalBytes = Number.POSITIVE_INFINITY;
@@ -79,6 +104,7 @@ export class SimulatedFiles {
       durableBytes: none,
       pending: [],
       mtimeNs: BigInt(id + 1),
+      errors: new WriteErrors(),
       links: 0,
     };
   }
@@ -229,14 +255,30 @@ export class SimulatedFiles {
   /** fsync: the bytes of a file, or the entries of a directory. */
   syncFile(file: Node): void {
     if (file.isDirectory) {
-      const isHere = (c: Change): boolean => (c.kind === "move" ? c.from === file || c.to === file : c.dir === file);
-      for (const change of this.journal.filter(isHere)) applyDurably(change);
-      this.journal = this.journal.filter((change) => !isHere(change));
+      const synced = changesFor(file, this.journal);
+      for (const change of this.journal) if (synced.has(change)) applyDurably(change);
+      this.journal = this.journal.filter((change) => !synced.has(change));
       return;
     }
     for (const { offset, bytes } of file.pending) file.durableBytes = written(file.durableBytes, bytes, offset);
     file.pending = [];
     this.dirty.delete(file);
+  }
+  /** Fails the writeback of one seeded file with unsynced bytes. Returns false if there is no such file. */
+  failWriteback(rng: Rng): boolean {
+    const candidates = [...this.dirty].filter(({ links, pending }) => links > 0 && pending.length > 0);
+    const file = candidates[Math.floor(rng.next() * candidates.length)];
+    if (file === undefined) return false;
+
+    file.pending = [];
+    file.errors.count++;
+    this.errors.count++;
+    return true;
+  }
+  /** Another program calls syncfs, and receives the errors so far. */
+  syncByNeighbour(): void {
+    this.syncAll();
+    this.errors.reported = this.errors.count;
   }
   syncAll(): void {
     for (const change of this.journal) applyDurably(change);
@@ -305,6 +347,33 @@ function wholeBlocks(bytes: number): number {
 
 function spaceOf(node: Node): number {
   return node.isDirectory ? BLOCK_BYTES : wholeBlocks(node.bytes.length);
+}
+
+/**
+ * The changes that an fsync of `directory` makes durable: those of its entries, and the earlier changes without which
+ * they are impossible. The creation of the directory into which something was moved is not among them, so a crash can
+ * lose that directory with its content.
+ */
+function changesFor(directory: Node, journal: readonly Change[]): Set<Change> {
+  const whole = new Set([directory]);
+  const names = new Map<Node, Set<string>>();
+  const changes = new Set<Change>();
+
+  for (const change of journal.toReversed()) {
+    const places: [Node, string][] =
+      change.kind === "move"
+        ? [
+            [change.from, change.name],
+            [change.to, change.toName],
+          ]
+        : [[change.dir, change.name]];
+    if (!places.some(([dir, name]) => whole.has(dir) || names.get(dir)?.has(name) === true)) continue;
+
+    changes.add(change);
+    for (const [dir, name] of places) names.set(dir, (names.get(dir) ?? new Set<string>()).add(name));
+    if (change.kind === "remove") whole.add(change.node); // only an empty directory can be removed
+  }
+  return changes;
 }
 
 function applyDurably(change: Change): void {

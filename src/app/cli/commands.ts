@@ -292,8 +292,12 @@ export const COMMANDS = {
   "drive repair": {
     purpose: "repair a corrupt commit log on these drives; safe while the server is running",
     operands: "DRIVE…",
-    flags: ["dry-run", "drive-wait"],
-    examples: ["sherd drive repair --dry-run /mnt/disk3", "sherd drive repair /mnt/disk3"],
+    flags: ["dry-run", "acknowledge", "drive-wait"],
+    examples: [
+      "sherd drive repair --dry-run /mnt/disk3",
+      "sherd drive repair /mnt/disk3",
+      "sherd drive repair --acknowledge /data",
+    ],
     failure: "a commit log is still corrupt",
     onDrives: repair,
   },

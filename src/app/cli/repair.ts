@@ -8,6 +8,8 @@ import { expandArgument, hasEllipses } from "#app/config/endpoints.ts";
 import { loadCodec } from "#base/codec/native.ts";
 import { NativePool } from "#base/codec/pool.ts";
 import { LOG_DEFAULTS } from "#store/storage/commit/drive-log.ts";
+import { errnoText } from "#store/storage/drive/errno-text.ts";
+import { clearLossFlag, hasLossFlag } from "#store/storage/log/loss-flag.ts";
 import { RebuildFlagError } from "#store/storage/repair/rebuild-flag.ts";
 import { RepairError, repairLog } from "#store/storage/repair/repair-log.ts";
 import { repairText } from "#store/storage/repair/repair-text.ts";
@@ -39,13 +41,27 @@ export const repair: RunCommand = async ({ endpoints, flags }, runtime, print) =
     return report.damage === null || report.movedTo !== null;
   };
 
+  /** Returns whether the drive's loss was acknowledged. A running server notices within a few seconds. */
+  const acknowledge = async (root: string): Promise<boolean> => {
+    if ((await hasLossFlag(disk, root)) === false) {
+      print(`${root}: no lost writes are recorded here\n`);
+      return false;
+    }
+
+    const error = isDryRun ? 0 : await clearLossFlag(disk, root);
+    const outcome = isDryRun ? "would be acknowledged" : "is acknowledged";
+    print(`${root}: the loss ${error === 0 ? outcome : `cannot be acknowledged: ${errnoText(error)}`}\n`);
+    return error === 0;
+  };
+
+  const action = isOn(flags.get("acknowledge")?.at(-1)) ? acknowledge : repairDrive;
   let code = 0;
   for (const argument of endpoints) {
     const drives = hasEllipses(argument) ? expandArgument(argument).endpoints : [argument];
     const slots = await Promise.all(drives.map((drive) => slotsOf(disk, drive, absolute)));
     for (const endpoint of slots.flat()) {
       try {
-        if (!(await repairDrive(absolute(endpoint)))) code = 1;
+        if (!(await action(absolute(endpoint)))) code = 1;
       } catch (error) {
         if (!isExpected(error)) throw error;
         progress.end();

@@ -135,6 +135,7 @@ export const FLAGS = {
   "certs-dir": { value: "DIR", help: "also trust the certificate authorities in DIR/CAs" },
   watch: { help: "refresh every two seconds until interrupted" },
   accept: { help: "believe the clock, after showing what expires then" },
+  acknowledge: { help: "repair nothing, and remove the report of lost writes from sherd status" },
   deep: { help: "also read and verify the content" },
   follow: { help: "keep copying changes, deletes too, until interrupted" },
   final: { help: "copy and delete until both sides are equal, then apply lifecycle rules and quotas" },

@@ -8,7 +8,11 @@ const MARKERS_MAX = 900;
 
 test("with a dead node, versions expire on drives that have no room even for a delete marker", async () => {
   const store = await FillingStore.start(1, { nodes: 4, drivesEach: 1 });
-  for (let n = 0; n < VERSIONS; n++) await store.run(store.put("k", 10));
+  for (let n = 0; n < VERSIONS; n++) {
+    await store.run(store.put("k", 10));
+    // Nothing heals here, so no drive may miss a version. With a dead node, a read could not decide that version.
+    await store.cluster.time.pass(100);
+  }
   const noncurrent = store.versions.map(({ versionId }) => versionId).slice(0, -1);
 
   await store.fill({ sizes: [200_000], versionsPerKey: 1 }, 1);
@@ -23,6 +27,6 @@ test("with a dead node, versions expire on drives that have no room even for a d
   }
 
   const removed = await store.run(expireVersions(store.pools, "k", noncurrent));
-  expect(removed.length).toBeGreaterThan(VERSIONS / 2);
+  expect(removed.length).toBe(noncurrent.length);
   expect(await store.run(store.pools.readAllVersions("bucket", "k"))).toHaveLength(VERSIONS - removed.length);
 });

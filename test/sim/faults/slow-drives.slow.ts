@@ -196,9 +196,9 @@ test("a listing does not wait until many removals are applied", async () => {
 });
 
 test.each([
-  ["is slow stays online", 1_000, []],
-  ["hangs goes offline", DAY_MS, ["/d1 faulty"]],
-])("a drive that %s during a call without a deadline", async (_, stepMs, states) => {
+  ["is slow stays online", 1_000, false],
+  ["hangs is reported as overdue", DAY_MS, true],
+])("a drive that %s during a call without a deadline", async (_, stepMs, isHung) => {
   const machine = new Machine();
   const store = await machine.start(ONE_DRIVE);
   await machine.run(machine.disk.run(numbered(200).map((name) => step.mkdir(`/d1/bucket/${name}`))));
@@ -206,6 +206,6 @@ test.each([
   machine.disk.fail({ prefix: "/d1", effect: () => machine.clock.sleep(stepMs) });
   const removing = store.set.each((drive) => drive.removeBucket("bucket"));
   await machine.time.pass(300_000);
-  expect(store.states).toEqual(states);
-  expect(Bun.peek.status(removing)).toBe(states.length === 0 ? "fulfilled" : "pending");
+  expect([store.states, store.kept.slots[0]?.guard.isOverdue]).toEqual([[], isHung]);
+  expect(Bun.peek.status(removing)).toBe(isHung ? "pending" : "fulfilled");
 });

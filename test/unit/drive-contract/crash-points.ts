@@ -5,8 +5,8 @@
  */
 
 import { loadCodec } from "#base/codec/native.ts";
+import type { Disk } from "#base/sys/disk.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
-import { GroupSync } from "#store/storage/files/group-sync.ts";
 import { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { SimulatedDisk } from "../../sim/simulated-disk.ts";
 import type { CrashOrder } from "../../sim/simulated-files.ts";
@@ -30,23 +30,22 @@ export interface History {
 /** How a drive is opened: the real way, or as a mutant. */
 export type Opener = (disk: SimulatedDisk, seed: number) => Promise<Drive>;
 
-export function openerWith(syncOf: (disk: SimulatedDisk) => GroupSync): Opener {
+export function openerWith(mutate: (disk: SimulatedDisk) => Disk): Opener {
   return async (disk, seed) =>
     must(
       await LocalDrive.open({
         id: "id",
         root: ROOT,
         endpoint: ROOT,
-        disk,
+        disk: mutate(disk),
         rng: seededRng(seed),
-        groupSync: syncOf(disk),
         clock: stillClock(),
         warn: () => undefined,
         log: SMALL_LOG,
       }),
     );
 }
-export const openRight: Opener = openerWith((disk) => new GroupSync(disk, ROOT));
+export const openRight: Opener = openerWith((disk) => disk);
 
 /** Cuts `history` before every step, a few times each. Returns the number of steps and the violations. */
 export async function cutEverywhere(

@@ -16,7 +16,6 @@ import { DriveService } from "#store/cluster/drive-service.ts";
 import { RemoteNode } from "#store/cluster/remote-node.ts";
 import type { Drive, DriveOutcome } from "#store/storage/drive/drive.ts";
 import { GuardedDrive } from "#store/storage/drive/guarded-drive.ts";
-import { GroupSync } from "#store/storage/files/group-sync.ts";
 import { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { SimulatedDisk } from "../../sim/simulated-disk.ts";
 import { seededRng } from "../../support/seeded.ts";
@@ -54,7 +53,6 @@ export function must<T>(outcome: DriveOutcome<T>): T {
 
 export async function openLocal(disk: Disk, root: string, seed: number | null = null): Promise<Drive> {
   const rng = seed === null ? realRng() : seededRng(seed);
-  const groupSync = new GroupSync(disk, root);
   return must(
     await LocalDrive.open({
       id: "id",
@@ -62,7 +60,6 @@ export async function openLocal(disk: Disk, root: string, seed: number | null = 
       endpoint: root,
       disk,
       rng,
-      groupSync,
       clock: stillClock(),
       warn: () => undefined,
       log: SMALL_LOG,

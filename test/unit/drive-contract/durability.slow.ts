@@ -4,14 +4,13 @@
  * order of fsyncs.
  */
 import { describe, expect, test } from "bun:test";
-import { Errno } from "#base/sys/disk.ts";
+import { type Disk, Errno, Op } from "#base/sys/disk.ts";
 import type { Change, Drive } from "#store/storage/drive/drive.ts";
-import { GroupSync } from "#store/storage/files/group-sync.ts";
 import { decodePartMeta, encodePartMeta } from "#store/storage/xl-meta/part-meta.ts";
 import type { CrashOrder } from "../../sim/simulated-files.ts";
 import { IS_LONG } from "../../support/long-form.ts";
 import { commit, frame, KEY, put, remove, settled, shardFile, shown, stage, tags } from "./changes.ts";
-import { cutEverywhere, failRecoveryEverywhere, type History, openerWith, ROOT } from "./crash-points.ts";
+import { cutEverywhere, failRecoveryEverywhere, type History, openerWith } from "./crash-points.ts";
 import { must } from "./drive-makers.ts";
 
 const D1 = "d1111111-1111-4111-8111-111111111111";
@@ -95,6 +94,26 @@ const HISTORIES: Readonly<Record<string, History>> = {
         next: "new",
         dataOf: (tag) => (tag === "old" ? D1 : D2),
       }),
+  },
+  // The second commit syncs tmp, which makes the first commit's move out of tmp durable.
+  "two new keys with data files": {
+    prepare: (drive) => settled(drive, 10n, "old", { bucket: "bucket", path: "earlier" }),
+    async run(drive, onResponded) {
+      for (const op of ["first", "second"]) {
+        const key = { bucket: "bucket", path: `${op}/key` };
+        await stage(drive, { op, dataDir: D1 }, shardFile(1, 1));
+        const change = put(20n, "new", { dataDir: D1, data: { kind: "staged", op } });
+        if ((await commit(drive, change, 20n, { key })) === "accepted") onResponded(key.path);
+      }
+    },
+    async evaluate(drive, onResponded) {
+      const wrong: string[] = [];
+      for (const path of onResponded) {
+        const key = { bucket: "bucket", path };
+        if ((await frame(drive, { key, dataDir: D1 }, 0)) !== "good") wrong.push(`${path} has lost its data`);
+      }
+      return wrong;
+    },
   },
   "a retry of what was rolled back, with the same staged data": {
     prepare: (drive) => settled(drive, 10n, "old"),
@@ -239,28 +258,28 @@ describe.each(ERRNOS)("errno %d at any step of the start after a power cut", (er
   });
 });
 
-/** An fsync that returns without effect if `skips` says so for its number in the process, counted from 0. */
-class SkippingSync extends GroupSync {
-  private count = 0;
-  constructor(
-    disk: ConstructorParameters<typeof GroupSync>[0],
-    private readonly skips: (n: number) => boolean,
-  ) {
-    super(disk, ROOT);
-  }
-  override sync(): Promise<number> {
-    return this.skips(this.count++) ? Promise.resolve(0) : super.sync();
-  }
+/** A disk that skips the fsyncs of matching files and directories. */
+function skippingSyncs(disk: Disk, paths: RegExp): Disk {
+  return {
+    run(steps) {
+      const [first, second] = steps;
+      const isSync = first?.op === Op.open && (second?.op === Op.fsync || second?.op === Op.fdatasync);
+      return disk.run(isSync && paths.test(first.a[0] as string) ? [first] : steps);
+    },
+  };
 }
 
 describe("a mutant is caught:", () => {
   test.each([
-    ["no first sync of a commit with data", "an overwrite with data files", (n: number) => n % 2 === 0],
-    ["no sync at all", "a first write", () => true],
-    ["no sync of a bucket", "a bucket", () => true],
-    ["no first sync of a part", "a part of an upload", (n: number) => n % 2 === 0],
-  ])("%s (%s)", async (_, name, skips) => {
-    const open = openerWith((disk) => new SkippingSync(disk, skips));
+    ["no sync of a shard", "an overwrite with data files", /part\.1$/],
+    ["no sync of the name of staged data", "an overwrite with data files", /tmp$/],
+    ["no sync of a key's directory before its data move in", "two new keys with data files", /bucket$/],
+    ["no sync of a segment's name", "a first write", /log$/],
+    ["no sync of a bucket", "a bucket", /drive$/],
+    ["no sync of a part", "a part of an upload", /part\.1$/],
+    ["no sync of an upload's directory", "a part of an upload", /parent$/],
+  ])("%s (%s)", async (_, name, paths) => {
+    const open = openerWith((disk) => skippingSyncs(disk, paths));
     const history = HISTORIES[name] as History;
     const found = await Promise.all(ORDERS.map((order) => cutEverywhere(history, order, open)));
     expect(found.flatMap(({ wrong }) => wrong).length).toBeGreaterThan(0);

@@ -2,7 +2,6 @@
 import { expect, test } from "bun:test";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
-import { GroupSync } from "#store/storage/files/group-sync.ts";
 import { SpaceLedger } from "#store/storage/files/space-ledger.ts";
 import { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { MIB } from "#store/storage/space/space-rule.ts";
@@ -20,7 +19,7 @@ async function opened(totalBytes = 100_000 * MIB) {
 
   const clock = new SimulatedClock();
   const ledger = new SpaceLedger();
-  const place = { id: "id", root: ROOT, endpoint: ROOT, disk, groupSync: new GroupSync(disk, ROOT), ledger };
+  const place = { id: "id", root: ROOT, endpoint: ROOT, disk, ledger };
   const log = { ...SMALL_LOG, reservesSpace: true };
   const options = { ...place, clock, rng: seededRng(1), log, warn: () => undefined };
   const drive = must(await LocalDrive.open(options));

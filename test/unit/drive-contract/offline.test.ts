@@ -6,7 +6,6 @@ import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { realRng } from "#base/sys/rng.ts";
-import { GroupSync } from "#store/storage/files/group-sync.ts";
 import { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { erase, keyOf, tagAt, write } from "../../sim/one-drive.ts";
 import { must, native, SMALL_LOG, stillClock } from "./drive-makers.ts";
@@ -18,9 +17,7 @@ test("changes that are only in the log stay there while the drive is offline, an
   const [root, elsewhere, other] = ["d1", "d1-away", "d2"].map((name) => join(base, name)) as [string, string, string];
   for (const folder of [root, other]) mkdirSync(folder);
   const warnings: string[] = [];
-  const groupSync = new GroupSync(native, root);
-  groupSync.addPath(other); // the file system can be synced all the same
-  const options = { id: "id", root, endpoint: root, disk: native, rng: realRng(), groupSync, log: SMALL_LOG };
+  const options = { id: "id", root, endpoint: root, disk: native, rng: realRng(), log: SMALL_LOG };
   const drive = must(
     await LocalDrive.open({ ...options, clock: stillClock(), warn: (message) => warnings.push(message) }),
   );
@@ -51,8 +48,7 @@ test("changes that are only in the log stay there while the drive is offline, an
 test("an offline drive never reports a key as absent", async () => {
   const [root, elsewhere] = [join(base, "d3"), join(base, "d3-away")];
   mkdirSync(root);
-  const groupSync = new GroupSync(native, root);
-  const options = { id: "id", root, endpoint: root, disk: native, rng: realRng(), groupSync, log: SMALL_LOG };
+  const options = { id: "id", root, endpoint: root, disk: native, rng: realRng(), log: SMALL_LOG };
   const drive = must(await LocalDrive.open({ ...options, clock: stillClock(), warn: () => undefined }));
   must(await drive.makeBucket("bucket"));
   await write(drive, "kept", 10n, "x");

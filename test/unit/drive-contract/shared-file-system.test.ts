@@ -1,7 +1,6 @@
 /** Two drives on one file system, as the two slots of a resize are, share its free space. */
 import { expect, test } from "bun:test";
 import { DriveFiles } from "#store/storage/files/drive-files.ts";
-import { GroupSync } from "#store/storage/files/group-sync.ts";
 import { SpaceLedger } from "#store/storage/files/space-ledger.ts";
 import { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { MIB } from "#store/storage/space/space-rule.ts";
@@ -18,7 +17,7 @@ test("space that one drive's log has yet to free is taken by the other before it
   const files = disk.fileSystem(ROOT);
   files.totalBytes = 256 * MIB;
 
-  const shared = { disk, groupSync: new GroupSync(disk, ROOT), ledger: new SpaceLedger(), clock: new NodeClock(time) };
+  const shared = { disk, ledger: new SpaceLedger(), clock: new NodeClock(time) };
   const open = async (name: string): Promise<LocalDrive> => {
     files.create([name], true);
     const place = { id: name, root: `${ROOT}/${name}`, endpoint: name, rng: seededRng(1) };

@@ -226,7 +226,9 @@ function setRow(set: ErasureSet, troubled: readonly DriveRow[], space: StoreSpac
   const { writeQuorum, readQuorum } = setHealth(set);
   const online = set.size - count("unreachable", "offline");
   const rebuilding = count("rebuilding");
-  const intact = online - rebuilding;
+  // If most drives of a set need a rebuild, they serve reads meanwhile (`trustReplacedDrives`).
+  const areTrusted = 2 * rebuilding > set.size && set.rebuilding.size === 0;
+  const intact = areTrusted ? Math.min(online, readQuorum) : online - rebuilding;
 
   // A write that a drive missed has fewer shards, but it was acknowledged with at least one to spare (ADR 0057).
   const ofMissedWrites = Math.max(intact - count("catching-up") - readQuorum, intact === set.size ? 1 : 0);

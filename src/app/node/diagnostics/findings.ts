@@ -2,12 +2,16 @@
 
 import type { Finding } from "#base/observe/status/status-summary.ts";
 import type { IamStore } from "#domain/iam/iam-store.ts";
+import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import type { BuiltNode } from "../assembly/build-node.ts";
 
 export function findingsOf(node: BuiltNode, iam: IamStore): Finding[] {
   return [
     ...readOnly(node),
     ...node.copyGuard.findings(),
+    ...damagedLogs(node),
+    ...lostWrites(node),
+    ...overdueDrives(node),
     ...stuckKeys(node),
     ...unreadableKeys(node),
     ...doubtedClock(node),
@@ -20,6 +24,36 @@ function readOnly({ options }: BuiltNode): Finding[] {
 
   const text = "The server is read-only: nothing is written, healed, expired or replicated.";
   return [{ state: "no-write", headline: text, text, action: "To change the store, start it without --read-only." }];
+}
+
+function damagedLogs({ store }: BuiltNode): Finding[] {
+  const damaged = store.sets.flatMap(({ slots }) => slots.filter(({ drive }) => drive?.hasGap === true));
+  return damaged.map(({ endpoint, path }) => ({
+    state: "degraded",
+    headline: "A commit log is damaged.",
+    text: `The commit log of drive ${endpoint} is damaged.`,
+    action: `Run on its machine: sherd drive repair ${path}`,
+  }));
+}
+
+function lostWrites({ store }: BuiltNode): Finding[] {
+  const slots = store.sets.flatMap(({ withLostWrites }) => withLostWrites);
+  return slots.map(({ endpoint, path }) => ({
+    state: "data-lost",
+    headline: "Acknowledged writes may be lost, because a commit log was damaged.",
+    text: `The commit log of drive ${endpoint} was damaged, so its last uploads and deletes before the repair may be undone.`,
+    action: `Read ${path}/.minio.sys/sherd/damaged-log-*/report.json, check the disk, and repeat those changes. Then run: sherd drive repair --acknowledge ${path}`,
+  }));
+}
+
+function overdueDrives({ store }: BuiltNode): Finding[] {
+  const overdue = store.sets.flatMap(({ slots }) => slots.filter(({ guard }) => guard.isOverdue));
+  return overdue.map(({ endpoint }) => ({
+    state: "degraded",
+    headline: "A drive is very slow, so some requests time out.",
+    text: `Drive ${endpoint} has not completed an operation within ${WAIT_MS.call / 1000} seconds.`,
+    action: "Check dmesg, and whether another program keeps the disk busy.",
+  }));
 }
 
 function stuckKeys({ store }: BuiltNode): Finding[] {

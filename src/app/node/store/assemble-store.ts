@@ -155,7 +155,7 @@ export async function assembleStore(
       for (const { hintStore } of sets) await hintStore.close();
 
       if (beforeDrives !== undefined) await beforeDrives();
-      unclosed = await closeSlots(slots, silent, syncs, clock);
+      unclosed = await closeSlots(slots, silent, clock);
       warnAboutUnclosed(unclosed, log);
       if (deps.isReadOnly !== true) warnAboutUnflushed(slots, log);
     },

@@ -9,6 +9,7 @@ import { spacesOf } from "#store/erasure/pools/set-space.ts";
 import { HintStore } from "#store/erasure/repair/hint-store.ts";
 import type { BackgroundWork } from "#store/erasure/set/background-work.ts";
 import { ErasureSet, type SetHooks, type SetResources } from "#store/erasure/set/erasure-set.ts";
+import { spareMin, writeQuorum } from "#store/erasure/set/quorum.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import { clearRebuildFlag } from "#store/storage/repair/rebuild-flag.ts";
 import type { DriveRecord } from "#store/storage/slot/drive-identity.ts";
@@ -67,6 +68,26 @@ export class ManagedSet implements SetOfSlot {
     return canRebuild(whole.length, this.set.size);
   }
 
+  canSpare(place: DriveSlot): boolean {
+    const { size, dataShards, standardParity } = this.set;
+    const needed = Math.max(writeQuorum(dataShards, standardParity), dataShards + spareMin(size, standardParity));
+
+    // Drives on one busy disk stall together. None of them can stand in for another.
+    const others = this.slots.filter((slot) => slot !== place).map(({ remote, guard }) => remote ?? guard);
+    const working = others.filter(({ state, progress }) => state !== "faulty" && progress !== "stalled");
+    return working.length >= needed;
+  }
+
+  /** The local drives that have lost records of their commit logs, which the other drives cannot restore. */
+  get withLostWrites(): readonly DriveSlot[] {
+    return this.slots.filter((slot) => slot.drive?.hasLostWrites === true && !this.isCoveredByParity(slot));
+  }
+
+  private isCoveredByParity(slot: DriveSlot): boolean {
+    const { rebuilding, standardParity } = this.set;
+    return rebuilding.has(this.slots.indexOf(slot)) && rebuilding.size <= standardParity;
+  }
+
   recall(slot: DriveSlot): Promise<DriveRecord | null> {
     return this.records.recall(this.slots.indexOf(slot));
   }
@@ -94,9 +115,12 @@ export class ManagedSet implements SetOfSlot {
 
   /** Marks drives as complete. From now on, and after a restart, they vote like the others. */
   async markRebuilt(whole: readonly DriveSlot[] = this.slots): Promise<void> {
+    const restored = whole.filter((slot) => this.isCoveredByParity(slot));
+
     for (const slot of whole) {
       if (!slot.isReplaced || slot.drive === null || (await slot.drive.missing()) !== null) continue;
 
+      if (restored.includes(slot)) await slot.drive.forgetLostWrites();
       await clearRebuildFlag(slot.disk, slot.path);
       slot.isReplaced = false;
       if (!slot.isIncomplete) this.set.rebuilding.delete(this.slots.indexOf(slot));

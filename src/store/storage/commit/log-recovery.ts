@@ -223,19 +223,17 @@ export class LogRecovery {
     }
   }
 
-  /** Called after the last record: redoes the moves if the drive may be written, and checks for conflicts. */
+  /** Called after the last record: checks for conflicts, and redoes the moves if the drive may be written. */
   async finish(isReadOnly: boolean): Promise<DriveError | null> {
     if (this.parts.isCopy) await this.dropWithoutData();
     await this.dropApplied();
 
-    const failed = isReadOnly ? null : await this.redoMoves();
-    if (failed !== null || !this.parts.isForeign) return failed;
-
-    const entries = this.parts.overlay.all();
+    const entries = this.parts.isForeign ? this.parts.overlay.all() : [];
     for (let at = 0; at < entries.length; at += READS_AT_ONCE) {
       await Promise.all(entries.slice(at, at + READS_AT_ONCE).map((entry) => this.compare(entry)));
     }
-    return null;
+
+    return isReadOnly ? null : await this.redoMoves();
   }
 
   /**
@@ -313,16 +311,30 @@ export class LogRecovery {
       }
 
       const { doubt } = move;
+      const needed = this.parts.isForeign ? await this.dataDirsOf(move.key) : [];
       const newDirs = doubt.newDirs.filter(({ name }) => isDue(name));
-      const oldDirs = doubt.oldDirs.filter(isDue);
+      const oldDirs = doubt.oldDirs.filter((name) => isDue(name) && !needed.includes(name));
       const done = await (move.kind === "settle"
         ? cleanUpAfterSettle(files, move.key, { newDirs, oldDirs })
-        : cleanUpAfterRollBack(files, move.key, { newDirs }));
+        : cleanUpAfterRollBack(files, move.key, { newDirs: newDirs.filter(({ name }) => !needed.includes(name)) }));
       // Data that nothing refers to only take space, which is no reason to do without the drive.
       if (!done.ok && done.error.code !== "NotFound")
         warn(`${done.error.message}: unused data of ${nameOf(move.key)} stay`);
     }
     return null;
+  }
+
+  /**
+   * The data directories that a key refers to after the replay. A repaired log may lack the rollback or the retry of a
+   * commit, and the cleanup of that commit would then remove the shards of a version that still exists.
+   */
+  private async dataDirsOf(key: ObjectPath): Promise<readonly string[]> {
+    const { overlay, images } = this.parts;
+    const entry = overlay.get(nameOf(key));
+    const image = await images.read(entry === undefined ? { kind: "tree", key } : entry.image);
+
+    const meta = image.ok ? readMeta(image.value) : "unreadable";
+    return typeof meta === "string" ? [] : [...meta.dataDirs()];
   }
 
   /** For data that cannot be moved into place. Returns the error if the drive must not be used without them. */

@@ -6,10 +6,10 @@
  * the directory tree has no such key, the key was deleted later.
  */
 import { type Disk, step } from "#base/sys/disk.ts";
-import { readdir } from "#base/sys/disk-queries.ts";
 import type { Stamp } from "../drive/drive.ts";
-import { META_FILE, SYSTEM_BUCKET } from "../drive/paths.ts";
+import { META_FILE } from "../drive/paths.ts";
 import type { CheckpointNote } from "../log/checkpoint-note.ts";
+import { readEndMark } from "../log/end-mark.ts";
 import {
   type CommitRecord,
   claimedSalt,
@@ -24,6 +24,7 @@ import {
 } from "../log/log-record.ts";
 import { type LostRecords, readSegment, type Salvage, type SalvagedRecord } from "../log/log-salvage.ts";
 import type { LogSegment, LogSegments } from "../log/log-segments.ts";
+import { readMarkers } from "../log/session-markers.ts";
 import { isReadable, stampOf } from "../xl-meta/xl-meta.ts";
 
 /** The reason reported to the operator for such a log. */
@@ -32,7 +33,6 @@ export const TWO_OWNERS = "two servers wrote it at the same time";
 const RUN_SPREAD_NS = 4_000n;
 const MS_NS = 1_000_000n;
 const META_BYTES_MAX = 16 * 1024 * 1024;
-const NAMES_BYTES = 64 * 1024;
 
 /**
  * Checks for cheap evidence that a cleanly closed log had a second writer: the slots are from two sessions, or a
@@ -47,8 +47,9 @@ export async function hadConcurrentOwners(
   if (note?.isClean !== true) return false;
   if (before !== undefined && before.session !== note.session) return true;
 
-  const { names } = await readdir(disk, `${root}/${SYSTEM_BUCKET}/tmp`, NAMES_BYTES, true);
-  return names.some((name) => /^\.sherd-[0-9a-f-]{36}$/.test(name) && name !== `.sherd-${note.session}`);
+  // A move with two passes of rsync leaves the markers that the first pass has copied.
+  const { sessions, areCopied } = await readMarkers(disk, root);
+  return !areCopied && sessions.some((session) => session !== note.session);
 }
 
 interface Found extends SalvagedRecord {
@@ -95,7 +96,8 @@ export class MixedLog {
     const heads = await log.heads(segments);
     const none: Head = { sequence: 0, salt: note.salt, segment: null };
     const newest = heads.reduce((a, b) => (b.sequence > a.sequence ? b : a), none);
-    const salts = new Set([newest.salt, ...slots.map(({ salt }) => salt)]);
+    const mark = await readEndMark(disk, root);
+    const salts = new Set([newest.salt, mark?.salt ?? note.salt, ...slots.map(({ salt }) => salt)]);
     for (const segment of segments.all) {
       const from = segment === newest.segment ? newest.sequence : note.sequence + 1;
       await log.scan(segment, salts, from);

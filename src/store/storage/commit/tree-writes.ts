@@ -97,6 +97,9 @@ export class TreeWrites {
       if (image.segment.descriptor !== source) steps.push(step.use(image.segment.descriptor));
       source = image.segment.descriptor;
 
+      // A damaged image must not replace a good file with all its older versions. The error ends the task and the log.
+      steps.push(step.verifyRecord(image.recordOffset, image.sequence));
+
       const from = { offset: image.offset, bytes: image.sizeBytes };
       entryAt.set(steps.length, entry);
       steps.push(step.place(`${directory}/xl.meta`, from, { base, tmp: isNew ? null : files.newTmpPath() }));

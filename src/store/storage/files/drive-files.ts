@@ -13,6 +13,7 @@ import type { DriveSpace } from "../drive/drive-space.ts";
 import { errnoText } from "../drive/errno-text.ts";
 import { ESCAPED, ESCAPED_FOLDER, escapedFolder, isEscaped, storedAs } from "../drive/key-path.ts";
 import { SYSTEM_BUCKET, SYSTEM_PATHS, stagePath } from "../drive/paths.ts";
+import { directoriesUpTo, GroupSync, parentOf } from "./group-sync.ts";
 
 const META_BUFFER_BYTES = 16 * 1024;
 /** Bytes of entries that are listed at first. An entry takes three more than its name. */
@@ -23,6 +24,8 @@ const META_BYTES_MAX = 256 * 1024 * 1024;
 const POOLED_BUFFERS_MAX = 64;
 /** Listings at a time: as many as a drive gets threads. More would only hold buffers, one for each starting node. */
 const LISTINGS_MAX = 48;
+/** The files that one commit adds to a round of fsyncs, so that a heal of 10,000 parts does not delay other writes. */
+const SYNCS_AT_ONCE = 64;
 const MOVE_ATTEMPTS = 4;
 const NO_DIRECTORIES: readonly NewDirectory[] = [];
 const NOTHING_TO_COPY: readonly number[] = [Errno.ENOENT, Errno.ENOTDIR, Errno.EISDIR, Errno.E2BIG];
@@ -48,6 +51,7 @@ export class DriveFiles {
     readonly root: string,
     readonly endpoint: string,
     private readonly rng: Rng,
+    private readonly groupSync = new GroupSync(disk),
   ) {
     this.system = `${root}/${SYSTEM_BUCKET}`;
   }
@@ -319,8 +323,63 @@ export class DriveFiles {
     return good(undefined);
   }
 
-  /** Renames the data directories of a commit into place. Returns the errno, 0 = none. Not synced. */
-  async moveDirectories(key: ObjectPath, dirs: readonly NewDirectory[], replaces: boolean): Promise<number> {
+  /** Makes the entries of these directories durable. Returns the first errno, or 0. */
+  async syncDirectories(directories: readonly string[]): Promise<number> {
+    const errors = await Promise.all(directories.map((directory) => this.groupSync.syncDirectory(directory)));
+    return errors.find((error) => error !== 0) ?? 0;
+  }
+
+  /** Like `syncDirectories`, but skips directories that have been removed. */
+  async syncRemaining(directories: readonly string[]): Promise<number> {
+    const errors = await Promise.all(directories.map((directory) => this.groupSync.syncDirectory(directory)));
+    return errors.find((error) => error !== 0 && error !== Errno.ENOENT) ?? 0;
+  }
+
+  /**
+   * Makes the content of these files in a staged directory durable. Returns the errno, or 0.
+   *
+   * After a failed fsync the directory is removed. Linux reports the error only once, so a retry of the commit would
+   * succeed although the bytes never reached the disk.
+   */
+  async syncStagedFiles(directory: string, names: readonly string[]): Promise<number> {
+    for (let at = 0; at < names.length; at += SYNCS_AT_ONCE) {
+      const some = names.slice(at, at + SYNCS_AT_ONCE);
+      const errors = await Promise.all(some.map((name) => this.groupSync.syncFile(`${directory}/${name}`)));
+
+      const error = errors.find((errno) => errno !== 0);
+      if (error === undefined) continue;
+
+      await this.disk.run([step.removeTree(directory, Ignore.any)]);
+      return error;
+    }
+    return 0;
+  }
+
+  /** The directories that must be synced to make a key's directory durable. */
+  ancestorsOf(key: ObjectPath): string[] {
+    return directoriesUpTo(parentOf(this.objectDirectory(key)), this.baseDirectory(key));
+  }
+
+  /** Creates the directory of a key, without a sync. Returns the errno, or 0. */
+  async makeKeyDirectory(key: ObjectPath): Promise<number> {
+    const { error } = await this.disk.run([step.mkdirPath(this.objectDirectory(key), this.baseDirectory(key))], true);
+    return error;
+  }
+
+  /**
+   * Renames the data directories of a commit into place. Returns the errno, or 0. `isPrepared`: the caller has made the
+   * key's directory durable.
+   *
+   * The rename is not synced, because a replay repeats it. But its target must be durable first. Otherwise, on a file
+   * system without an ordered journal, the next upload's fsync of `tmp` makes the rename durable, a power failure loses
+   * the key's directory, and the data are in neither place.
+   */
+  async moveDirectories(
+    key: ObjectPath,
+    dirs: readonly NewDirectory[],
+    replaces: boolean,
+    isPrepared = false,
+  ): Promise<number> {
     const directory = this.objectDirectory(key);
     let left = dirs;
 
@@ -328,11 +387,16 @@ export class DriveFiles {
       // A heal replaces a damaged directory with the same name.
       const replaced = replaces && attempt === 1 ? left : NO_DIRECTORIES;
       const steps = [
-        step.mkdirPath(directory, this.baseDirectory(key)),
         ...replaced.map(({ name }) => step.rename(`${directory}/${name}`, this.trash(), Ignore.enoent)),
         ...left.map(({ name, from }) => step.rename(`${this.root}/${from}`, `${directory}/${name}`)),
       ];
-      const { error } = await this.disk.run(steps, true);
+
+      let error = 0;
+      if (!isPrepared || attempt > 1) {
+        error = await this.makeKeyDirectory(key);
+        error ||= await this.syncDirectories(this.ancestorsOf(key));
+      }
+      error ||= (await this.disk.run(steps, true)).error;
 
       // The removal of another key may delete an empty parent between mkdir and rename, so it is created again.
       if (error !== Errno.ENOENT || attempt === MOVE_ATTEMPTS) return error;

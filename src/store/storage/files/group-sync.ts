@@ -1,67 +1,83 @@
 /**
- * GroupSync: group commit for a file system. Callers that arrive during a sync share the next one: a single writer
- * waits for one sync, and sixty-four writers share one. There is no timer. `syncfs` covers data, metadata and directory
- * entries alike (ADR 0008), so a change by rename needs two syncs: one before the rename and one after it.
+ * GroupSync: group commit for a file system. Callers that arrive during a round of fsyncs share the next round. A round
+ * syncs its files together and then its directories, so that the file system can cover them with one journal commit.
+ * There is no timer: a single writer waits for one round, and sixty-four writers share one.
+ *
+ * Requests use fsync and never syncfs, because syncfs also waits for the writes of other programs (ADR 0008).
  */
 import { type Disk, Errno, step } from "#base/sys/disk.ts";
 
+/** The outcome of each path's fsync, as an errno or 0. */
+type Outcomes = Map<string, PromiseWithResolvers<number>>;
+
 export class GroupSync {
-  private next: Promise<number> | null = null;
-  private running: Promise<number> | null = null;
-  /** The number of syncs and of callers so far, for the metrics. */
+  /** The number of rounds and of requested fsyncs so far, for the metrics. */
   syncs = 0;
   served = 0;
+  private files: Outcomes = new Map();
+  private directories: Outcomes = new Map();
+  private running: Promise<void> | null = null;
 
-  /**
-   * Paths on this file system. There are several, so that a drive that was removed does not keep the others from being
-   * synced.
-   */
-  private readonly paths: string[];
+  /** `disk`: should be a lane of its own, so that the commit logs do not queue behind these fsyncs. */
+  constructor(private readonly disk: Disk) {}
 
-  constructor(
-    private readonly disk: Disk,
-    path: string,
-  ) {
-    this.paths = [path];
+  /** Makes the current content of a file durable. Resolves to the errno, or to 0. */
+  syncFile(path: string): Promise<number> {
+    return this.join(this.files, path);
   }
 
-  addPath(path: string): void {
-    if (!this.paths.includes(path)) this.paths.push(path);
+  /** Makes the current entries of a directory durable. Resolves to the errno, or to 0. */
+  syncDirectory(path: string): Promise<number> {
+    return this.join(this.directories, path);
   }
 
-  /** Forgets a path that leads to another file system now. */
-  removePath(path: string): void {
-    const at = this.paths.indexOf(path);
-    if (at >= 0) this.paths.splice(at, 1);
-  }
+  private join(outcomes: Outcomes, path: string): Promise<number> {
+    const outcome = outcomes.get(path) ?? Promise.withResolvers<number>();
+    outcomes.set(path, outcome);
 
-  /** Resolves when everything written before this call is durable: 0, or the errno of the sync. */
-  sync(): Promise<number> {
     this.served++;
-    if (this.next === null) this.next = this.start(this.running);
-    return this.next;
+    this.running ??= this.run();
+    return outcome.promise;
   }
 
-  private async start(before: Promise<number> | null): Promise<number> {
-    if (before !== null) await before;
-    else await Promise.resolve(); // lets callers in the same event-loop tick join
+  private async run(): Promise<void> {
+    await Promise.resolve(); // lets the caller add its other paths
 
-    this.running = this.next;
-    this.next = null;
-    this.syncs++;
+    while (this.files.size + this.directories.size > 0) {
+      const { files, directories, disk } = this;
+      this.files = new Map();
+      this.directories = new Map();
+      this.syncs++;
 
-    const error = await this.syncOnce();
-    if (this.next === null) this.running = null;
-    return error;
-  }
-
-  private async syncOnce(): Promise<number> {
-    let error: number = Errno.ENOENT;
-    for (const path of this.paths) {
-      const result = await this.disk.run([step.syncfs(path)]);
-      error = result.error;
-      if (error !== Errno.ENOENT) break;
+      await Promise.all([...files].map(([path, { resolve }]) => syncFile(disk, path).then(resolve)));
+      await Promise.all([...directories].map(([path, { resolve }]) => syncDirectory(disk, path).then(resolve)));
     }
-    return error;
+    this.running = null;
   }
+}
+
+async function syncFile(disk: Disk, path: string): Promise<number> {
+  const { error } = await disk.run([step.openRead(path), step.fdatasync()]);
+  return error;
+}
+
+/** Makes the entries of a directory durable, without sharing the fsync. Returns the errno, or 0. */
+export async function syncDirectory(disk: Disk, directory: string): Promise<number> {
+  const { error, failedStep } = await disk.run([step.openRead(directory), step.fsync()]);
+
+  // Some network file systems and shared folders of virtual machines have no fsync for directories.
+  const isUnsupported = failedStep === 1 && error === Errno.EINVAL;
+  return isUnsupported ? 0 : error;
+}
+
+/** Lists `directory` and its ancestors, up to and including `top`. The list is empty if `directory` is above `top`. */
+export function directoriesUpTo(directory: string, top: string): string[] {
+  const directories: string[] = [];
+  for (let at = directory; at.length >= top.length; at = parentOf(at)) directories.push(at);
+  return directories;
+}
+
+/** Removes the last component of an absolute path. */
+export function parentOf(path: string): string {
+  return path.slice(0, path.lastIndexOf("/"));
 }

@@ -29,7 +29,7 @@ function taskFamilies({ counter, gauge }: Families, { nativePool: pool, groupSyn
   counter("sherd_native_pool_tasks_total", "Tasks done by the native pool", [[{}, pool.completed]]);
 
   const total = (field: "syncs" | "served"): number => groupSyncs.reduce((sum, one) => sum + one[field], 0);
-  counter("sherd_group_syncs_total", "File system syncs issued by group commit", [[{}, total("syncs")]]);
+  counter("sherd_group_syncs_total", "Rounds of syncs issued by group commit", [[{}, total("syncs")]]);
   counter("sherd_group_sync_callers_total", "Callers served by group commit syncs", [[{}, total("served")]]);
 }
 

@@ -12,7 +12,7 @@ import type { DriveLog } from "../commit/drive-log.ts";
 import type { Drive, DriveOutcome, PartAttempts, PartNumbers } from "../drive/drive.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
-import type { GroupSync } from "../files/group-sync.ts";
+import { directoriesUpTo, parentOf } from "../files/group-sync.ts";
 import { asideName, keepAside, placeAttempts, readParts, sentNs } from "./upload-parts.ts";
 
 /** A commit that takes the data directory of an upload. */
@@ -29,7 +29,6 @@ interface DriveUploadsParts {
   readonly files: DriveFiles;
   readonly log: DriveLog;
   readonly disk: Disk;
-  readonly groupSync: GroupSync;
   /** All reads of part records on the drive take turns. */
   readonly pace: Pace;
 }
@@ -96,7 +95,7 @@ export class DriveUploads {
     request: Parameters<Drive["putPart"]>[0],
     taken: Promise<unknown> | null,
   ): Promise<DriveOutcome<void>> {
-    const { files, log, disk, groupSync } = this.parts;
+    const { files, log, disk } = this.parts;
     if (taken !== null) await taken;
     using _ = await this.partLocks.acquire(`${request.uploadPath}/${request.part}`);
 
@@ -123,15 +122,21 @@ export class DriveUploads {
 
     const tmp = files.newTmpPath();
     const kept = isNext ? keepAside(directory, request.part, beforeNs) : [];
-    const first = await disk.run([step.writeFile(tmp, request.meta, { exclusive: true }), ...kept], true);
+    const staged = files.stageDirectory(request.op, request.dataDir);
+    const [first, ofShard] = await Promise.all([
+      disk.run([step.writeFile(tmp, request.meta, { exclusive: true, sync: true }), ...kept]),
+      files.syncStagedFiles(staged, ["part.1"]),
+    ]);
     if (first.error !== 0) return files.outcome("write part record", first.error);
+    if (ofShard !== 0) return files.outcome(`sync part ${request.part}`, ofShard);
 
-    const synced = await groupSync.sync();
+    // The earlier attempt may have been acknowledged, so its second name must be durable before it loses the first.
+    const synced = isNext ? await files.syncDirectories([directory]) : 0;
     if (synced !== 0) return files.outcome("sync", synced);
 
     // The old record is removed first and the new one comes last: a part without its record does not exist
     // (docs/internals/format.md §6.3). A late call whose shard is unstaged already must not remove it.
-    const shard = `${files.stageDirectory(request.op, request.dataDir)}/part.1`;
+    const shard = `${staged}/part.1`;
     const steps = [
       step.stat(shard),
       step.mkdirPath(directory, files.bucketDirectory(SYSTEM_BUCKET)),
@@ -141,7 +146,7 @@ export class DriveUploads {
     ];
     const { error } = await disk.run(steps, true);
     if (error !== 0) return files.outcome(`put part ${request.part}`, error);
-    return files.outcome("sync", await groupSync.sync());
+    return files.outcome("sync", await files.syncDirectories(this.foldersUpFrom(directory)));
   }
 
   /**
@@ -154,7 +159,7 @@ export class DriveUploads {
   }
 
   private async removeAfter(before: readonly Promise<unknown>[], uploadPath: string): Promise<DriveOutcome<void>> {
-    const { files, log, disk, groupSync } = this.parts;
+    const { files, log, disk } = this.parts;
     await Promise.all(before);
 
     const refusal = await log.health.refusal();
@@ -164,12 +169,12 @@ export class DriveUploads {
 
     // Without this sync, a power loss could undo a commit's rename out of the upload, and the data would be removed
     // with the upload.
-    const synced = await groupSync.sync();
+    const synced = await files.syncRemaining([this.directory(uploadPath)]);
     if (synced !== 0) return files.outcome("sync", synced);
 
     const system = files.bucketDirectory(SYSTEM_BUCKET);
     const trash = files.trash();
-    const parent = uploadPath.slice(0, uploadPath.lastIndexOf("/"));
+    const parent = parentOf(uploadPath);
 
     const { error } = await disk.run([
       step.rename(`${system}/${uploadPath}`, trash, Ignore.enoent),
@@ -177,7 +182,11 @@ export class DriveUploads {
       step.removeTree(trash, Ignore.any),
     ]);
     if (error !== 0) return files.outcome(`remove upload ${uploadPath}`, error);
-    return files.outcome("sync", await groupSync.sync());
+    return files.outcome("sync", await files.syncRemaining(this.foldersUpFrom(`${system}/${parent}`)));
+  }
+
+  private foldersUpFrom(directory: string): string[] {
+    return directoriesUpTo(directory, `${this.parts.files.system}/multipart`);
   }
 
   private directory(uploadPath: string): string {

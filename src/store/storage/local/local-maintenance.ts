@@ -18,7 +18,6 @@ import { DriveError, type DriveOutcome, type KeyState, nameOf, type ObjectPath }
 import { decodeKey, encodeKey, formerPath } from "../drive/key-path.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import { type DriveFiles, OBJECT_ENTRIES_BYTES } from "../files/drive-files.ts";
-import type { GroupSync } from "../files/group-sync.ts";
 import type { DriveIndex } from "../index/drive-index.ts";
 import { fingerprintIn, indexRow, isOfReadableFile } from "../index/index-row.ts";
 import { hashRange, verifyRange } from "../index/index-verify.ts";
@@ -27,7 +26,7 @@ import { BLOCK_BYTES } from "../space/space-rule.ts";
 import type { QueueEntry, QueueRange, QueueSummary } from "../xl-meta/outbox-queue.ts";
 import { isUuidText } from "../xl-meta/uuid.ts";
 import { readMeta } from "../xl-meta/xl-meta.ts";
-import { DriveNotes } from "./drive-notes.ts";
+import type { DriveNotes } from "./drive-notes.ts";
 import { Quarantine } from "./quarantine.ts";
 
 const IO_BATCH = 32;
@@ -48,7 +47,7 @@ export async function restoreSeal(notes: DriveNotes, id: string, log: DriveLog):
 
 export interface LocalMaintenanceOptions {
   readonly files: DriveFiles;
-  readonly groupSync: GroupSync;
+  readonly notes: DriveNotes;
   readonly index: DriveIndex | null;
   readonly read: (key: ObjectPath) => Promise<DriveOutcome<KeyState>>;
   /** Blocks all changes of the key. */
@@ -73,8 +72,8 @@ export class LocalMaintenance implements DriveMaintenance {
   constructor(private readonly options: LocalMaintenanceOptions) {
     this.files = options.files;
     this.disk = options.files.disk;
-    this.notes = new DriveNotes(options.files, options.groupSync);
-    this.quarantineStore = new Quarantine(options.files, this.notes, options.groupSync);
+    this.notes = options.notes;
+    this.quarantineStore = new Quarantine(options.files, this.notes);
   }
 
   readNote(name: string): Promise<DriveOutcome<Uint8Array | null>> {

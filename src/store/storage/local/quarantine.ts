@@ -10,13 +10,11 @@ import { documentType } from "#base/core/formats/document-type.ts";
 import { Errno, Ignore, step } from "#base/sys/disk.ts";
 import { DriveError, type DriveOutcome, type QuarantinedVersion } from "../drive/drive.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
-import { GroupSync } from "../files/group-sync.ts";
 import { DriveNotes } from "./drive-notes.ts";
 
 /** Lists the quarantine of the drive at `files`. It only reads, so it works while a server uses the drive. */
 export function readQuarantine(files: DriveFiles): Promise<DriveOutcome<readonly QuarantinedVersion[]>> {
-  const unused = new GroupSync(files.disk, files.root);
-  return new Quarantine(files, new DriveNotes(files, unused), unused).list();
+  return new Quarantine(files, new DriveNotes(files)).list();
 }
 
 export const QUARANTINE_FOLDER = "quarantine";
@@ -48,7 +46,6 @@ export class Quarantine {
   constructor(
     private readonly files: DriveFiles,
     private readonly notes: DriveNotes,
-    private readonly groupSync: GroupSync,
   ) {}
 
   /** Quarantines a version. `version.json` is the commit point, and is written once everything else is durable. */
@@ -66,7 +63,7 @@ export class Quarantine {
       version.dataDir === "" ? good(undefined) : await this.link(from, `${this.notes.pathOf(folder)}/data`);
     if (!linked.ok) return linked;
 
-    const synced = await this.groupSync.sync();
+    const synced = await this.files.syncRemaining([this.notes.pathOf(folder), this.notes.pathOf(`${folder}/data`)]);
     if (synced !== 0) return bad(this.files.error("sync", synced));
     return await this.notes.write(`${folder}/version.json`, textOf(version), true);
   }

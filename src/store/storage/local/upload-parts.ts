@@ -10,7 +10,6 @@ import type { Pace } from "#base/core/pace.ts";
 import { type Disk, Errno, Ignore, type Step, step } from "#base/sys/disk.ts";
 import type { DriveOutcome, PartAttempts, PartNumbers } from "../drive/drive.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
-import type { GroupSync } from "../files/group-sync.ts";
 import { decodePartMeta } from "../xl-meta/part-meta.ts";
 
 const READS_AT_ONCE = 64;
@@ -90,12 +89,7 @@ export function keepAside(directory: string, number: number, ns: bigint): Step[]
 
 /** Durably makes the wanted attempt of each part the current one. Returns the errno: ENOENT if the drive lacks one. */
 export async function placeAttempts(
-  {
-    files,
-    disk,
-    groupSync,
-    pace,
-  }: { readonly files: DriveFiles; readonly disk: Disk; readonly groupSync: GroupSync; readonly pace: Pace },
+  { files, disk, pace }: { readonly files: DriveFiles; readonly disk: Disk; readonly pace: Pace },
   directory: string,
   wanted: ReadonlyMap<number, bigint>,
 ): Promise<number> {
@@ -132,5 +126,5 @@ export async function placeAttempts(
     }
   }
 
-  return hasMoved ? await groupSync.sync() : 0;
+  return hasMoved ? await files.syncDirectories([directory]) : 0;
 }

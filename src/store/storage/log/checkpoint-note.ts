@@ -95,6 +95,14 @@ export class NoteFile {
     if (error !== 0) this.counter--; // a retry must not overwrite the only slot that is known to be intact
     return error;
   }
+
+  /**
+   * Writes the note to both slots, one after the other, so that damage to one slot does not bring back a stale note.
+   */
+  async writeTwice(note: CheckpointNote): Promise<number> {
+    const error = await this.write(note);
+    return error === 0 ? await this.write(note) : error;
+  }
 }
 
 function writeSlot(counter: number, note: CheckpointNote): Uint8Array {

@@ -12,11 +12,13 @@ import type { Clock } from "#base/sys/clock.ts";
 import { type Disk, Errno, type Step, step } from "#base/sys/disk.ts";
 import { DriveError } from "../drive/drive.ts";
 import { errnoRemedy, errnoText } from "../drive/errno-text.ts";
+import type { EndMark } from "./end-mark.ts";
 import type { LogHealth } from "./log-health.ts";
 import { HEADER_BYTES, type ImageOffsets, type LogRecord, RecordWriter, recordBytesMax } from "./log-record.ts";
 import type { LogSegment, LogSegments } from "./log-segments.ts";
 
-const BATCH_BYTES = 1024 * 1024;
+/** The size of the largest batch. */
+export const BATCH_BYTES = 1024 * 1024;
 const SPARE_BATCHES_MAX = 2;
 const SETTLES_PER_RECORD_MAX = 4096;
 /** A segment with less free space than this is full. A settle record always fits. */
@@ -35,6 +37,8 @@ const GATHER_TICKS = 5;
 const GATHER_MS_MAX = 10;
 /** A batch with this many records stops waiting, and is synced while the next requests are served (ADR 0020). */
 const GATHERED = 32;
+/** Settles that no batch has carried for this long get a batch of their own. */
+const SETTLE_AFTER_MS = 100;
 /** A log that stays full this long refuses the record with "NoSpace". */
 const FULL_WAIT_MS = 10_000;
 /**
@@ -80,6 +84,7 @@ export interface CommitLogOptions {
   readonly endpoint: string;
   readonly segments: LogSegments;
   readonly health: LogHealth;
+  readonly endMark: EndMark;
   /** Steps that run before and after each write. They fail with ESTALE if another process owns the drive. */
   readonly guard: readonly Step[];
   /** The sequence of the next record. */
@@ -91,6 +96,8 @@ export interface CommitLogOptions {
   readonly keysFraction?: () => number;
   /** How long a key has lately taken to apply, in milliseconds. */
   readonly applyMs?: () => number;
+  /** True while the file system is being synced, after which a checkpoint frees space. */
+  readonly isSyncing?: () => boolean;
   /** True if the oldest record cannot be applied because it is in doubt. */
   readonly isHeldByDoubt?: () => boolean;
   /** Called when the drive has no space for another segment. Resolves when `segments` may have been capped. */
@@ -106,6 +113,9 @@ export class CommitLog {
 
   private next: number;
   private durable: number;
+  /** The sequence of the last checkpoint of this session; 0 = none yet. */
+  private released = 0;
+  private isFlushScheduled = false;
   private readonly batches: Batch[] = [];
   /** Batches that are written first, and that may use the last free segment: they free space. */
   private readonly urgent: Batch[] = [];
@@ -223,7 +233,33 @@ export class CommitLog {
 
   /** Records that the commit at `sequence` is settled. This is piggybacked on the next batch. */
   settle(sequence: number): void {
-    if (this.failure === null) this.settles.push(sequence);
+    if (this.failure !== null) return;
+
+    this.settles.push(sequence);
+    this.scheduleFlush();
+  }
+
+  /** Resolves to null when the settles of these commits are durable. */
+  settleDurably(sequences: readonly number[]): Promise<DriveError | null> {
+    this.settles = this.settles.filter((sequence) => !sequences.includes(sequence));
+    return this.appendUrgent({ type: "settle", sequences });
+  }
+
+  /**
+   * Bounds how long a settle stays only in memory. After a crash, one durable settle proves that a write is committed,
+   * even if other drives have lost their records. A busy log needs no extra fsync, because its batches carry the
+   * settles.
+   */
+  private scheduleFlush(): void {
+    if (this.isFlushScheduled || this.settles.length === 0) return;
+    this.isFlushScheduled = true;
+
+    const [oldest] = this.settles;
+    this.options.clock.after(SETTLE_AFTER_MS, () => {
+      this.isFlushScheduled = false;
+      if (this.settles[0] === oldest) this.flush();
+      else this.scheduleFlush();
+    });
   }
 
   /** Writes the settles that no batch has carried yet. */
@@ -240,6 +276,7 @@ export class CommitLog {
 
   /** Allows segments without a record after `sequence` to be overwritten. */
   release(sequence: number): void {
+    this.released = sequence;
     if (!this.options.segments.release(sequence)) return;
 
     this.fullSinceMs = null;
@@ -340,7 +377,14 @@ export class CommitLog {
     const first = this.next;
     const count = batch.waiting.length + (settles.length > 0 ? 1 : 0);
     const bytes = batch.bytes.subarray(0, batch.fill);
-    const { disk, guard } = this.options;
+    const { disk, guard, endMark, salt } = this.options;
+    const end = {
+      sequence: first + count - 1,
+      checkpoint: this.released,
+      segment: segment.index,
+      segmentBytes: segment.sizeBytes,
+      salt,
+    };
 
     const { error, failedStep } = await disk.run([
       step.use(segment.descriptor),
@@ -349,6 +393,7 @@ export class CommitLog {
       step.pwrite(bytes, segment.fill),
       step.fdatasync(),
       ...guard,
+      ...endMark.stepsFor(end, segment.fill === 0),
     ]);
     this.syncs++;
     this.records += count;
@@ -413,6 +458,8 @@ export class CommitLog {
 
   private async waitForRoom(mayGiveUp: boolean): Promise<"wait" | DriveError> {
     const { clock, endpoint } = this.options;
+    // A slow checkpoint is not a lack of space.
+    if (this.options.isSyncing?.() === true) this.fullSinceMs = null;
     this.fullSinceMs ??= clock.elapsedMs();
     const fullMs = clock.elapsedMs() - this.fullSinceMs;
     const isOver = fullMs >= FULL_WAIT_MS;

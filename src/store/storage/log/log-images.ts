@@ -1,10 +1,10 @@
 /**
  * LogImages: stores and reads the commit log's xl.meta images (redo and undo copies). A small image is embedded in its
  * record. A larger one is an fsynced file beside the segments, which the record names. The file is removed when no
- * record after the checkpoint names it.
+ * record after the checkpoint names it. The name of the file ends with its checksum.
  */
 import { bad, good } from "#base/core/fan-out.ts";
-import { type Disk, Ignore, step } from "#base/sys/disk.ts";
+import { type Disk, Errno, Ignore, step } from "#base/sys/disk.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import { DriveError, type DriveOutcome, type SingleVersion } from "../drive/drive.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
@@ -80,17 +80,14 @@ export class LogImages {
   /** Like `store`, but makes a file even of a small xl.meta. */
   async storeInFile(meta: Uint8Array, known: Image | null): Promise<DriveOutcome<StoredImage>> {
     const { disk, rng, directory, drive } = this.parts;
-    const name = known?.kind === "file" ? known.name : `${PREFIX}${rng.uuid()}`;
+    const name = known?.kind === "file" ? known.name : `${PREFIX}${rng.uuid()}${checksumSuffix(meta)}`;
     this.files.set(name, UNRECORDED);
     if (known?.kind === "file") return good({ kind: "file", name });
 
     this.sizes.set(name, meta.length);
     this.fileBytes += meta.length;
-    const { error } = await disk.run([
-      step.writeFile(`${directory}/${name}`, meta, { exclusive: true, sync: true }),
-      step.openRead(directory),
-      step.fsync(),
-    ]);
+    const written = await disk.run([step.writeFile(`${directory}/${name}`, meta, { exclusive: true, sync: true })]);
+    const error = written.error || (await drive.syncDirectories([directory]));
 
     if (error === 0) return good({ kind: "file", name });
     await this.abandon({ kind: "file", name });
@@ -119,9 +116,17 @@ export class LogImages {
       return { kind: "file", name: stored.name };
     }
 
-    const { segment, offset } = placed;
+    const { segment, offset, sequence } = placed;
     const inlineVersion = stored.kind === "made" ? stored.bytes.inlineVersion : null;
-    return { kind: "segment", segment, offset: offset + at, sizeBytes: stored.bytes.length, inlineVersion };
+    return {
+      kind: "segment",
+      segment,
+      offset: offset + at,
+      sizeBytes: stored.bytes.length,
+      recordOffset: offset,
+      sequence,
+      inlineVersion,
+    };
   }
 
   /**
@@ -192,20 +197,24 @@ export class LogImages {
   }
 
   /**
-   * Reads the bytes into memory that is large enough. Returns their number; -1 = the segment ends before them. The
-   * caller must check the entry afterwards, as for `read`.
+   * Reads the bytes into memory that is large enough, and returns their number. Fails with "Corrupt" if their record is
+   * damaged. The caller must check the entry afterwards, as for `read`.
    */
-  async copy({ segment, offset, sizeBytes }: SegmentImage, into: Uint8Array): Promise<DriveOutcome<number>> {
+  async copy(image: SegmentImage, into: Uint8Array): Promise<DriveOutcome<number>> {
     const { drive, disk } = this.parts;
-    const read = step.pread(into.subarray(0, sizeBytes), offset);
-    const { error, results } = await disk.run([step.use(segment.descriptor), read], true);
-    if (error !== 0) return bad(drive.error("read the commit log", error));
-    return good(results[1] === sizeBytes ? sizeBytes : -1);
+    const steps = [
+      step.use(image.segment.descriptor),
+      step.pread(into.subarray(0, image.sizeBytes), image.offset),
+      step.verifyRecord(image.recordOffset, image.sequence),
+    ];
+
+    const { error } = await disk.run(steps, true);
+    return error === 0 ? good(image.sizeBytes) : bad(drive.error("read the commit log", error));
   }
 
   /**
-   * Reads the bytes. Afterwards the caller must check that the image's entry is still in the overlay, because the
-   * segment may have been overwritten.
+   * Reads and verifies the bytes. Afterwards the caller must check that the image's entry is still in the overlay,
+   * because the segment may have been overwritten.
    */
   async read(image: Image | null): Promise<DriveOutcome<Uint8Array | null>> {
     if (image === null) return good(null);
@@ -213,14 +222,15 @@ export class LogImages {
     if (image.kind === "tree") return await drive.readMeta(image.key);
     if (image.kind === "file") {
       const found = await drive.readSmall(`${directory}/${image.name}`);
-      if (found.ok && found.value === null) {
-        return bad(new DriveError("Corrupt", `${drive.endpoint}: the commit log lacks ${image.name}`));
+      if (found.ok && (found.value === null || !image.name.endsWith(checksumSuffix(found.value)))) {
+        return bad(
+          new DriveError("Corrupt", `${drive.endpoint}: ${image.name} of the commit log is damaged or missing`),
+        );
       }
       return found;
     }
 
     const bytes = imageBuffer(image);
-    if (this.copyNow(image, bytes) > 0) return good(bytes);
     const copied = await this.copy(image, bytes);
     return copied.ok ? good(bytes) : copied;
   }
@@ -254,6 +264,23 @@ export class LogImages {
       await this.parts.disk.run(steps.slice(at, at + REMOVE_AT_ONCE), true);
     }
   }
+}
+
+/**
+ * Checks an image file against the checksum in its name. Returns 0, EBADMSG if it is damaged or missing, or an errno.
+ */
+export async function verifyImageFile(disk: Disk, path: string): Promise<number> {
+  const found = await disk.run([step.stat(path)], true);
+  if (found.error !== 0) return found.error === Errno.ENOENT ? Errno.EBADMSG : found.error;
+
+  const bytes = new Uint8Array(new ArrayBuffer((found.results[0] as number) + 1));
+  const { error, results } = await disk.run([step.readFile(path, bytes)]);
+  if (error !== 0) return error;
+  return path.endsWith(checksumSuffix(bytes.subarray(0, results[0]))) ? 0 : Errno.EBADMSG;
+}
+
+function checksumSuffix(meta: Uint8Array): string {
+  return `-${Bun.hash.crc32(meta).toString(16).padStart(8, "0")}`;
 }
 
 /** A buffer that native code can fill, because the runtime never moves it. */

@@ -1,10 +1,14 @@
 /**
  * Reads the records after the checkpoint in order, and determines where the log ends. A batch is written only once the
  * previous one is durable, so only the last batch can be torn. An intact record of a later batch after a missing one
- * therefore means corruption. Segments with the rest of a torn batch are returned, to be wiped.
+ * therefore means corruption, and so does an end before the end mark. Segments with the rest of a torn batch are
+ * returned, to be wiped.
  */
-import { type Disk, step } from "#base/sys/disk.ts";
+import { type Disk, Errno, step } from "#base/sys/disk.ts";
+import { nameOf } from "../drive/drive.ts";
 import type { CheckpointNote } from "./checkpoint-note.ts";
+import type { MarkedEnd } from "./end-mark.ts";
+import { verifyImageFile } from "./log-images.ts";
 import {
   type DecodedRecord,
   decodeBody,
@@ -33,17 +37,19 @@ export interface LogEnd {
   readonly torn: readonly LogSegment[];
   /** A description of the corruption for the operator; null = none. */
   readonly damage: string | null;
+  /** True if the damage is only that the last records are missing. */
+  readonly isShort: boolean;
 }
 
 /** Calls `each` for every record, and sets `lastSequence` and `fill` of the segments. A number is an errno. */
 export async function readLog(
   disk: Disk,
   segments: LogSegments,
-  note: CheckpointNote,
+  { note, mark }: { readonly note: CheckpointNote; readonly mark: MarkedEnd | null },
   each: (found: FoundRecord) => Promise<void> | void,
 ): Promise<LogEnd | number> {
-  if (note.isClean) return { sequence: note.sequence, segment: null, torn: [], damage: null };
-  return await new LogReader(disk, segments, note, each).read();
+  if (note.isClean) return { sequence: note.sequence, segment: null, torn: [], damage: null, isShort: false };
+  return await new LogReader(disk, segments, note, each).read(mark);
 }
 
 /**
@@ -60,6 +66,11 @@ export async function findUnknownRecord(
   const reader = new LogReader(disk, segments, note, () => undefined);
   await reader.readRecords();
   return reader.unknown;
+}
+
+/** Describes a log whose last intact record is `last`, although the record `durable` was synced. */
+export function lostEndText(last: number, durable: number): string {
+  return `it ends at record ${last}, but record ${durable} had been written`;
 }
 
 /** The bytes of a segment from `from` on. */
@@ -85,6 +96,8 @@ class LogReader {
   private readonly salt: number;
   private readonly visited = new Set<LogSegment>();
   private damage: string | null = null;
+  /** By key: the image files that its last commit names. */
+  private readonly imageFiles = new Map<string, readonly string[]>();
 
   constructor(
     private readonly disk: Disk,
@@ -96,24 +109,60 @@ class LogReader {
     this.salt = note.salt;
   }
 
-  async read(): Promise<LogEnd | number> {
+  async read(mark: MarkedEnd | null): Promise<LogEnd | number> {
     const last = await this.readRecords();
     if (typeof last === "number") return last;
 
     // A log that is not understood or not whole is never written to, so nothing of it is wiped.
     const torn = this.damage === null ? await this.scanRest() : [];
     if (typeof torn === "number") return torn;
-    return { sequence: this.expected - 1, segment: last, torn, damage: this.damage };
+
+    const error = this.damage === null ? await this.verifyImageFiles() : 0;
+    if (error !== 0) return error;
+
+    const lostEnd = this.damage === null ? this.lostEnd(mark) : null;
+    return {
+      sequence: this.expected - 1,
+      segment: last,
+      torn,
+      damage: this.damage ?? lostEnd,
+      isShort: lostEnd !== null,
+    };
+  }
+
+  /** Describes the evidence that records are missing after the last intact record; null = there is none. */
+  private lostEnd(mark: MarkedEnd | null): string | null {
+    const { note, segments, expected } = this;
+    const bytesOf = (index: number): number => segments.all.find((s) => s.index === index)?.sizeBytes ?? 0;
+
+    if (bytesOf(note.segment) < note.offset) return `segment-${note.segment} ends before the checkpoint`;
+    if (mark === null || mark.salt !== note.salt) return null;
+    if (mark.sequence >= expected) return lostEndText(expected - 1, mark.sequence);
+    return bytesOf(mark.segment) < mark.segmentBytes ? `segment-${mark.segment} is truncated or missing` : null;
+  }
+
+  /** Sets `damage` if a key needs an image file that is damaged or missing. Returns the errno of a failed read. */
+  private async verifyImageFiles(): Promise<number> {
+    for (const name of [...this.imageFiles.values()].flat()) {
+      const error = await verifyImageFile(this.disk, `${this.segments.directory}/${name}`);
+      if (error === Errno.EBADMSG) this.damage ??= `${name} is damaged or missing`;
+      else if (error !== 0) return error;
+    }
+    return 0;
+  }
+
+  private noteImageFiles({ record }: DecodedRecord): void {
+    if (record.type !== "commit") return;
+
+    const names = [record.image, record.prev].flatMap((image) => (image?.kind === "file" ? [image.name] : []));
+    if (names.length > 0) this.imageFiles.set(nameOf(record.key), names);
+    else this.imageFiles.delete(nameOf(record.key));
   }
 
   /** Returns the segment of the last record, null if there is no record, or an errno. */
   async readRecords(): Promise<LogSegment | null | number> {
     const { note } = this;
-    const noted = this.segments.all.find((s) => s.index === note.segment);
-    if (noted !== undefined && noted.sizeBytes < note.offset) {
-      this.damage = `segment-${noted.index} ends before the checkpoint`;
-      return null;
-    }
+    const noted = this.segments.all.find((s) => s.index === note.segment && s.sizeBytes >= note.offset);
 
     let last: LogSegment | null = null;
     let piece = noted === undefined ? await this.startingWith(this.expected) : await this.load(noted, note.offset);
@@ -147,6 +196,7 @@ class LogReader {
         return from + at;
       }
 
+      this.noteImageFiles(decoded);
       const more = this.each({ ...decoded, sequence: header.sequence, segment, offset: from + at });
       if (more !== undefined) await more;
       segment.lastSequence = header.sequence;
@@ -207,7 +257,8 @@ class LogReader {
   }
 
   private async load(segment: LogSegment, from: number): Promise<Piece | Unreadable> {
-    const bytes = new Uint8Array(new ArrayBuffer(segment.sizeBytes - from));
+    // A truncated segment may end within the padding of its last record.
+    const bytes = new Uint8Array(new ArrayBuffer(Math.max(0, segment.sizeBytes - from)));
     if (bytes.length === 0) return { kind: "piece", segment, from, bytes, verifiedTo: 0 };
 
     const steps = [step.use(segment.descriptor), step.pread(bytes, from), step.sound(bytes)];

@@ -8,6 +8,7 @@ import { assert } from "#base/core/assert.ts";
 import { processLocks } from "#base/core/process-locks.ts";
 import { type Disk, Errno, Ignore, step } from "#base/sys/disk.ts";
 import { readdir } from "#base/sys/disk-queries.ts";
+import { syncDirectory } from "../files/group-sync.ts";
 
 /**
  * The number of segments that a log creates before its first record. One segment is kept for urgent records, so a full
@@ -49,23 +50,16 @@ export class LogSegments {
 
   private constructor(
     private readonly disk: Disk,
-    private readonly directory: string,
+    readonly directory: string,
     private readonly size: LogSize,
-    /** Makes the name of a new file durable, and returns the errno. */
-    private readonly sync: () => Promise<number>,
   ) {
     this.zeros = new Uint8Array(new ArrayBuffer(Math.min(ZERO_BYTES, size.segmentBytes)));
   }
 
   /** Opens the existing segments. Creates nothing. */
-  static async open(
-    disk: Disk,
-    directory: string,
-    size: LogSize,
-    sync: () => Promise<number>,
-  ): Promise<LogSegments | number> {
+  static async open(disk: Disk, directory: string, size: LogSize): Promise<LogSegments | number> {
     assert(size.segmentBytes % 4096 === 0 && size.totalBytes >= SEGMENTS_MIN * size.segmentBytes, "enough segments");
-    const log = new LogSegments(disk, directory, size, sync);
+    const log = new LogSegments(disk, directory, size);
 
     const listed = await readdir(disk, directory, 256 * 1024);
     if (listed.error !== 0) return listed.error === Errno.ENOENT ? log : listed.error;
@@ -223,6 +217,19 @@ export class LogSegments {
     return await this.fillWithZeros(segment.descriptor, from, to);
   }
 
+  /** Writes the last `bytesMax` bytes of a segment's records again, durably. Returns the errno. */
+  async rewriteEnd({ descriptor, fill }: LogSegment, bytesMax: number): Promise<number> {
+    const bytes = new Uint8Array(new ArrayBuffer(Math.min(fill, bytesMax)));
+    const from = fill - bytes.length;
+    const { error } = await this.disk.run([
+      step.use(descriptor),
+      step.pread(bytes, from),
+      step.pwrite(bytes, from),
+      step.fdatasync(),
+    ]);
+    return error;
+  }
+
   async close(): Promise<void> {
     await this.preparing;
     for (const segment of this.segments) await this.disk.run([step.use(segment.descriptor, true)], true);
@@ -239,15 +246,20 @@ export class LogSegments {
   /** Fills the file with zeros to its full size, and makes the file and its name durable. */
   private async enlarge(segment: LogSegment): Promise<number> {
     const filled = await this.fillWithZeros(segment.descriptor, 0, this.size.segmentBytes);
-    if (filled === Errno.ENOSPC || filled === Errno.EDQUOT) await this.remove(segment);
-    if (filled !== 0) return filled;
+    if (filled !== 0) {
+      await this.remove(segment);
+      return filled;
+    }
 
-    const synced = await this.sync();
+    const synced = await syncDirectory(this.disk, this.directory);
     if (synced === 0) segment.sizeBytes = this.size.segmentBytes; // until then `advance` repeats this
     return synced;
   }
 
-  /** Removes a free segment that cannot be filled. It would take the last blocks of the drive, and hold no record. */
+  /**
+   * Removes a free segment that cannot be filled. It would take the last blocks of a full drive, and after a failed
+   * fsync it would only seem to have its size.
+   */
   private async remove(segment: LogSegment): Promise<void> {
     assert(segment.lastSequence === 0 && segment !== this.current, "only a free segment is removed");
     this.segments.splice(this.segments.indexOf(segment), 1);

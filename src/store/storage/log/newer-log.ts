@@ -21,7 +21,7 @@ export async function unknownInLog(disk: Disk, root: string, size: LogSize): Pro
   if (found.kind === "newer") return found.what;
   if (found.kind !== "intact") return null;
 
-  const segments = await LogSegments.open(disk, directory, size, () => Promise.resolve(0));
+  const segments = await LogSegments.open(disk, directory, size);
   if (typeof segments === "number") return null;
 
   const unknown = await findUnknownRecord(disk, segments, found.note);

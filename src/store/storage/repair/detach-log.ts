@@ -5,8 +5,9 @@
 import { type Disk, Errno, step } from "#base/sys/disk.ts";
 import { readdir } from "#base/sys/disk-queries.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
+import { syncDirectory } from "../files/group-sync.ts";
 
-/** Enough for the names of a log of 4 GiB in segments of 16 MiB, and of its images. */
+/** Enough for the names of a log of 4 GiB in segments of 4 MiB, and of its images. */
 const NAMES_BYTES = 1024 * 1024;
 const PIECE_BYTES = 1024 * 1024;
 
@@ -21,7 +22,7 @@ export async function detachLog(disk: Disk, root: string): Promise<number> {
     if (error !== 0) return error;
   }
 
-  return (await disk.run([step.syncfs(root)])).error;
+  return await syncDirectory(disk, directory);
 }
 
 async function copyOver(disk: Disk, path: string, copy: string): Promise<number> {

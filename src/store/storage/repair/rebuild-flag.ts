@@ -7,6 +7,7 @@ import { OperatingError } from "#base/core/errors.ts";
 import { type Disk, Errno, Ignore, step } from "#base/sys/disk.ts";
 import { errnoText } from "../drive/errno-text.ts";
 import { SYSTEM_BUCKET, SYSTEM_PATHS } from "../drive/paths.ts";
+import { directoriesUpTo, parentOf, syncDirectory } from "../files/group-sync.ts";
 
 export class RebuildFlagError extends OperatingError<"CannotMark"> {}
 
@@ -24,12 +25,12 @@ function pathOf(root: string): string {
 
 /** `root`: absolute path of the drive. */
 export async function setRebuildFlag(disk: Disk, root: string): Promise<void> {
-  const { error } = await disk.run([
+  let { error } = await disk.run([
     step.mkdirPath(pathOf(root).slice(0, -"/rebuild".length), root),
     step.unlink(idPathOf(root), Ignore.enoent),
     step.writeFile(pathOf(root), new TextEncoder().encode(TEXT), { sync: true }),
-    step.syncfs(root),
   ]);
+  for (const directory of directoriesUpTo(parentOf(pathOf(root)), root)) error ||= await syncDirectory(disk, directory);
   if (error === 0) return;
 
   const explanation = `${root} cannot be marked as being rebuilt: ${errnoText(error)}`;
@@ -47,11 +48,11 @@ export async function hasRebuildFlag(disk: Disk, root: string): Promise<boolean>
 
 /** Durably removes the rebuild flag. Throws RebuildFlagError. */
 export async function clearRebuildFlag(disk: Disk, root: string): Promise<void> {
-  const { error } = await disk.run([
+  let { error } = await disk.run([
     step.unlink(pathOf(root), Ignore.enoent),
     step.unlink(idPathOf(root), Ignore.enoent),
-    step.syncfs(root),
   ]);
+  for (const directory of directoriesUpTo(parentOf(pathOf(root)), root)) error ||= await syncDirectory(disk, directory);
   if (error === 0) return;
 
   const explanation = `the mark of a rebuild on ${root} cannot be removed: ${errnoText(error)}`;

@@ -19,12 +19,17 @@ import type { Stamp } from "../drive/drive.ts";
 import { errnoText } from "../drive/errno-text.ts";
 import { later } from "../drive/key-memory.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
+import { DriveFiles } from "../files/drive-files.ts";
+import { syncFileSystem } from "../files/sync-file-system.ts";
 import { driveLevelRefusal, readLevel } from "../local/drive-level.ts";
 import { type CheckpointNote, type FoundNote, NoteFile } from "../log/checkpoint-note.ts";
+import { endMarkPath, isStaleNote, type MarkedEnd, readEndMark } from "../log/end-mark.ts";
+import { verifyImageFile } from "../log/log-images.ts";
 import { decodeRecord, type LogRecord, paddedLength, RecordWriter, sealRecords, setSalt } from "../log/log-record.ts";
 import { readLog } from "../log/log-replay.ts";
 import { type LostRecords, readSegment, type Salvage, type SalvagedRecord, salvage } from "../log/log-salvage.ts";
 import { type LogSegment, LogSegments, type LogSize } from "../log/log-segments.ts";
+import { setLossFlag } from "../log/loss-flag.ts";
 import { NEWER_LOG_ADVICE } from "../log/newer-log.ts";
 import { setRebuildFlag } from "./rebuild-flag.ts";
 
@@ -37,6 +42,8 @@ export interface RepairOptions {
   /** Absolute path of the drive. */
   readonly root: string;
   readonly size: LogSize;
+  /** Damage for which the caller has evidence outside the log, such as a key index that is ahead of it. */
+  readonly knownDamage?: string;
   /** True: reports only, and changes nothing. */
   readonly dryRun: boolean;
   /** Called after each record that was read or written again. */
@@ -50,7 +57,7 @@ export interface RepairReport {
   /** The number of intact records after the checkpoint. */
   readonly kept: number;
   readonly lost: readonly LostRecords[];
-  /** Keys with an intact record whose image file is missing. */
+  /** Keys with an intact record whose image file is damaged or missing. */
   readonly withoutImage: readonly string[];
   readonly unreadableBytes: number;
   /**
@@ -82,7 +89,7 @@ export async function repairLog(options: RepairOptions): Promise<RepairReport> {
   };
 
   const directory = logDirectory(root);
-  const segments = await LogSegments.open(disk, directory, size, () => Promise.resolve(0));
+  const segments = await LogSegments.open(disk, directory, size);
   if (segments === Errno.ENOENT) return intact;
   if (typeof segments === "number") return fail(root, "the commit log cannot be opened", segments);
 
@@ -91,13 +98,14 @@ export async function repairLog(options: RepairOptions): Promise<RepairReport> {
     const found = await noteFile.read();
     if (found.kind === "newer") refuseNewer(root, found.what);
     if (found.kind === "older") fail(root, found.what, 0);
-    const note = found.kind === "intact" ? found.note : null;
 
     const mixed = await MixedLog.read(disk, root, segments, noteFile.slots);
     const isMixed = mixed.isMixed || (await hadConcurrentOwners(disk, root, noteFile.slots));
-    const damage = isMixed ? TWO_OWNERS : await damageOf(disk, segments, found);
+    const mark = await readEndMark(disk, root);
+    const damage = isMixed ? TWO_OWNERS : (options.knownDamage ?? (await damageOf(disk, segments, found, mark)));
     if (damage === null) return intact;
 
+    const note = found.kind === "intact" && (isMixed || !isStaleNote(found.note, mark)) ? found.note : null;
     const salvaged = isMixed ? await mixed.salvage() : await salvage(disk, options.rng, segments, note);
     if (salvaged.unknown !== null) refuseNewer(root, salvaged.unknown);
     return await new Repair(options, { segments, note, noteFile, damage }).run(salvaged);
@@ -115,12 +123,14 @@ async function damageOf(
   disk: Disk,
   segments: LogSegments,
   found: Exclude<FoundNote, { kind: "newer" | "older" }>,
+  mark: MarkedEnd | null,
 ): Promise<string | null> {
   if (found.kind === "absent") return segments.all.length > 0 ? "its checkpoint file is missing" : null;
   if (found.kind === "damaged") return "its checkpoint file cannot be read";
   if (found.kind === "unreadable") return `its checkpoint file cannot be read: ${errnoText(found.errno)}`;
+  if (isStaleNote(found.note, mark)) return "its checkpoint file is stale";
 
-  const end = await readLog(disk, segments, found.note, () => undefined);
+  const end = await readLog(disk, segments, { note: found.note, mark }, () => undefined);
   return typeof end === "number" ? `a part of it cannot be read: ${errnoText(end)}` : end.damage;
 }
 
@@ -135,7 +145,7 @@ class Repair {
   private highestStamp: Stamp;
   /** Image files that intact records name. */
   private readonly named = new Set<string>();
-  /** Records whose image file is missing, with their keys. */
+  /** Records whose image file is damaged or missing, with their keys. */
   private readonly unusable = new Map<SalvagedRecord, string>();
 
   constructor(
@@ -189,7 +199,7 @@ class Repair {
     for (const image of [record.image, record.prev]) {
       if (image?.kind !== "file") continue;
       this.named.add(image.name);
-      const { error } = await this.options.disk.run([step.stat(`${logDirectory(this.options.root)}/${image.name}`)]);
+      const error = await verifyImageFile(this.options.disk, `${logDirectory(this.options.root)}/${image.name}`);
       if (error !== 0) this.unusable.set(place, `${record.key.bucket}/${record.key.path}`);
     }
   }
@@ -207,19 +217,21 @@ class Repair {
     await this.must("write the report", [
       step.mkdirPath(movedTo, root),
       step.writeFile(`${movedTo}/report.json`, text),
-      step.syncfs(root),
+      setLossFlag(root),
     ]);
+    await this.sync();
 
     const first = await this.writeSegments(found);
     await this.moveAside(movedTo);
 
-    // The key index may have seen more or fewer changes than the log now has.
-    await this.must("remove the mark of the key index", [
+    // The key index and the end mark may have seen more or fewer changes than the log now has.
+    await this.must("remove the marks of the key index and of the log's end", [
       step.unlink(`${root}/${SYSTEM_BUCKET}/tmp/sherd-index`, Ignore.any),
-      step.syncfs(root),
+      step.unlink(endMarkPath(root), Ignore.enoent),
     ]);
+    await this.sync();
 
-    const noted = await this.before.noteFile.write({
+    const noted = await this.before.noteFile.writeTwice({
       sequence: found.highest,
       floor: later(this.highestStamp, clock.nowNs()), // lost records may have promised any stamp up to now
       isClean: false,
@@ -229,7 +241,7 @@ class Repair {
       salt: found.salt,
     });
     if (noted !== 0) fail(root, "the checkpoint file cannot be written", noted);
-    await this.must("sync", [step.syncfs(root)]);
+    await this.sync();
     return done;
   }
 
@@ -293,7 +305,7 @@ class Repair {
     });
 
     await write();
-    await this.must("sync", [step.syncfs(root)]);
+    await this.sync();
     return first;
   }
 
@@ -317,7 +329,7 @@ class Repair {
     for (const name of names) {
       await this.must(`move ${name}`, [step.rename(`${directory}/${name}`, `${movedTo}/${name}`)]);
     }
-    await this.must("sync", [step.syncfs(root)]);
+    await this.sync();
   }
 
   private async images(): Promise<string[]> {
@@ -325,7 +337,13 @@ class Repair {
     const { error, names } = await readdir(disk, logDirectory(root), 1024 * 1024);
     if (error !== 0) fail(root, "list the commit log", error);
 
-    return names.filter((name) => /^image-[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(name));
+    return names.filter((name) => /^image-[0-9a-f-]+$/.test(name));
+  }
+
+  private async sync(): Promise<void> {
+    const { disk, root, rng, clock } = this.options;
+    const error = await syncFileSystem(new DriveFiles(disk, root, root, rng), clock);
+    if (error !== 0) fail(root, "sync", error);
   }
 
   private async must(what: string, steps: Parameters<Disk["run"]>[0]): Promise<void> {

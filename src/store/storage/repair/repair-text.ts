@@ -25,7 +25,8 @@ export function repairText(report: RepairReport): string {
   if (isMixed) lines.push("  objects deleted while both ran may reappear, if the record of the delete is lost");
   if (lost.length > LOST_SHOWN_MAX) lines.push(`  and ${lost.length - LOST_SHOWN_MAX} more holes: see the report`);
   if (unreadableBytes > 0) lines.push(`  ${unreadableBytes} bytes cannot be read from the drive: replace it soon`);
-  if (withoutImage.length > 0) lines.push(`  ${withoutImage.length} records refer to a missing xl.meta image`);
+  if (withoutImage.length > 0)
+    lines.push(`  ${withoutImage.length} records refer to a damaged or missing xl.meta image`);
 
   if (movedTo === null) {
     lines.push("  nothing was changed; without --dry-run the log is repaired");

@@ -14,7 +14,7 @@ import { classifyDrive, type DriveFormat, freshFormats } from "./format.ts";
 import type { MountNotes } from "./mount-notes.ts";
 import { missingMountPoint } from "./mount-points.ts";
 import { nestingOf } from "./nested-drives.ts";
-import { type DriveDeps, prepareFormat, takeFormat, tmpFormat } from "./use-drive.ts";
+import { type DriveDeps, prepareFormat, syncFormat, takeFormat, tmpFormat } from "./use-drive.ts";
 
 const NAMES_BYTES_MAX = 4 * 1024 * 1024;
 const FOLDERS_VISITED_MAX = 500;
@@ -211,7 +211,7 @@ export async function prepare(
   if (refusal !== null) return refusal;
 
   const make = root.device < 0 ? [step.mkdirPath(root.path, root.above)] : [];
-  const writing = root.disk.run([...make, ...prepareFormat(root.path, tmp, format), step.syncfs(root.path)]);
+  const writing = root.disk.run([...make, ...prepareFormat(root.path, tmp, format), ...syncFormat(root.path)]);
   const written = await whileResponsive(root.disk, clock, writing);
   if (written === null) return "it is not responding";
   return written.error === 0 ? await fileSystemRefusal(root) : await whyNot(root, written.error);

@@ -11,14 +11,16 @@ import type { Clock } from "#base/sys/clock.ts";
 import { type DriveDisk, Ignore, type Step, step } from "#base/sys/disk.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import { type CommitLogSettings, LOG_DEFAULTS } from "../commit/drive-log.ts";
+import type { DriveOutcome } from "../drive/drive.ts";
 import { risingSlotOf, SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { GroupSyncs } from "../files/group-syncs.ts";
 import type { IndexOptions } from "../index/drive-index.ts";
 import { driveLevelRefusal, type FoundLevel, readLevel } from "../local/drive-level.ts";
-import { LocalDrive } from "../local/local-drive.ts";
+import { LocalDrive, type LocalDriveOptions } from "../local/local-drive.ts";
 import { NEWER_LOG_ADVICE, unknownInLog } from "../log/newer-log.ts";
 import { detachLog } from "../repair/detach-log.ts";
-import { hasRebuildFlag, RebuildFlagError, setRebuildFlag } from "../repair/rebuild-flag.ts";
+import { clearRebuildFlag, hasRebuildFlag, RebuildFlagError, setRebuildFlag } from "../repair/rebuild-flag.ts";
+import { RepairError, repairLog } from "../repair/repair-log.ts";
 import { releaseStartSpace } from "../space/ballast.ts";
 import type { DriveIdentity, DriveRecord } from "./drive-identity.ts";
 import { closeSystemFolder, hasOpenBuckets } from "./drive-modes.ts";
@@ -226,7 +228,16 @@ export function prepareFormat(path: string, tmp: string, format: DriveFormat): r
 
 /** The steps that durably rename the temporary file to format.json. */
 export function takeFormat(path: string, tmp: string): readonly Step[] {
-  return [step.rename(tmp, `${path}/${SYSTEM_BUCKET}/format.json`), step.syncfs(path)];
+  return [step.rename(tmp, `${path}/${SYSTEM_BUCKET}/format.json`), ...syncFormat(path)];
+}
+
+/**
+ * The steps that make the names of `.minio.sys` and of its files durable. Errors are ignored, because some file systems
+ * cannot sync a directory. A real error fails the sync of the whole file system when the drive is opened.
+ */
+export function syncFormat(path: string): readonly Step[] {
+  const sync = { ...step.fsync(), flags: Ignore.any };
+  return [step.openRead(`${path}/${SYSTEM_BUCKET}`), sync, step.openRead(path), sync];
 }
 
 /** Opens a drive that has this format. */
@@ -249,8 +260,10 @@ export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isR
   if (typeof guard === "string") return unused(guard);
 
   const identity = deps.identify === undefined ? null : await deps.identify(root.disk, root.path);
-  const drive = await LocalDrive.open({
+  const isAlone = format.sets[0]?.length === 1;
+  const drive = await openRepaired({
     guard,
+    isAlone,
     isReadOnly,
     id: format.driveId,
     root: root.path,
@@ -258,7 +271,7 @@ export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isR
     disk: root.disk,
     rng,
     clock,
-    groupSync: syncs.of(root.device, root.path),
+    groupSync: syncs.of(root.device),
     ledger: syncs.ledgerOf(root.device),
     location: identity?.location,
     level: level.kind === "noted" ? level.note.level : undefined,
@@ -275,7 +288,48 @@ export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isR
   const isOpen = await hasOpenBuckets(root.disk, root.path);
   const record = identity?.record ?? null;
   if (record !== null) await deps.mountNotes?.save(root, format.driveId, record);
-  return { drive: drive.value, isReplaced, fault: null, record, device: root.device, hasOpenBuckets: isOpen };
+
+  const isFlagged = drive.value.hasLostWrites === true ? await needsRebuild(root, isAlone && !isReadOnly) : isReplaced;
+  return {
+    drive: drive.value,
+    isReplaced: isFlagged,
+    fault: null,
+    record,
+    device: root.device,
+    hasOpenBuckets: isOpen,
+  };
+}
+
+/**
+ * Opens a drive, and repairs its commit log if only the last records are missing. That repair drops nothing, so it does
+ * not wait for the operator. If it fails, the drive opens with its damaged log and rejects writes.
+ */
+async function openRepaired(options: LocalDriveOptions): Promise<DriveOutcome<LocalDrive>> {
+  const { disk, clock, rng, root, endpoint, warn, log: size = LOG_DEFAULTS } = options;
+  const opened = await LocalDrive.open(options);
+  if (!opened.ok || opened.value.lostEnd === null || options.isReadOnly === true) return opened;
+
+  const knownDamage = opened.value.lostEnd;
+  warn(`${endpoint}: the commit log has lost its last records: ${knownDamage}. The intact records are kept`);
+  await opened.value.abandon();
+
+  try {
+    await repairLog({ disk, clock, rng, root, size, knownDamage, dryRun: false });
+  } catch (error) {
+    if (!(error instanceof RepairError || error instanceof RebuildFlagError)) throw error;
+    warn(error.message);
+  }
+  return await LocalDrive.open(options);
+}
+
+/** For a drive whose log was repaired. A single drive has nothing to be rebuilt from, so only its loss flag stays. */
+async function needsRebuild({ disk, path }: Root, isAlone: boolean): Promise<boolean> {
+  try {
+    if (isAlone) await clearRebuildFlag(disk, path);
+  } catch (error) {
+    if (!(error instanceof RebuildFlagError)) throw error;
+  }
+  return await hasRebuildFlag(disk, path);
 }
 
 /** Returns the steps that guard each write against another owner, or why the drive cannot be written. */

@@ -7,7 +7,6 @@ import { RemoteNode } from "#store/cluster/remote-node.ts";
 import { BULK_BYTES_MAX, DATA_CALL, framesRequest } from "#store/cluster/wire/data-calls.ts";
 import type { Drive, DriveNode } from "#store/storage/drive/drive.ts";
 import { GuardedDrive } from "#store/storage/drive/guarded-drive.ts";
-import { GroupSync } from "#store/storage/files/group-sync.ts";
 import { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { seededRng } from "../../../support/seeded.ts";
@@ -20,7 +19,7 @@ const clock = stillClock();
 
 async function ownDrive(id: string, isIncomplete: () => boolean): Promise<Drive> {
   const disk = simulatedDriveDisk(1).lane();
-  const parts = { disk, clock, rng: seededRng(1), groupSync: new GroupSync(disk, "/drive"), warn: () => undefined };
+  const parts = { disk, clock, rng: seededRng(1), warn: () => undefined };
   const log = { segmentBytes: 1024 * 1024, totalBytes: 4 * 1024 * 1024 };
   const drive = must(await LocalDrive.open({ id, root: "/drive", endpoint: id, log, ...parts }));
   must(await drive.makeBucket("bucket"));

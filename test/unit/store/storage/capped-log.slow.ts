@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { Errno } from "#base/sys/disk.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import { CommitLog } from "#store/storage/log/commit-log.ts";
+import { EndMark } from "#store/storage/log/end-mark.ts";
 import { LogHealth } from "#store/storage/log/log-health.ts";
 import { LogSegments } from "#store/storage/log/log-segments.ts";
 import { MIB } from "#store/storage/space/space-rule.ts";
@@ -27,21 +28,31 @@ const SIZE = { segmentBytes: 4096, totalBytes: 4 * 4096 };
 const RECORD = { type: "remove", key: keyOf("k".repeat(110)) } as const;
 const NOTHING = (): void => undefined;
 
-async function cappedLog(clock: SimulatedClock, segmentCount: number): Promise<CommitLog> {
+async function cappedLog(clock: SimulatedClock): Promise<CommitLog> {
   const disk = simulatedDisk();
-  const segments = (await LogSegments.open(disk, ROOT, SIZE, () => Promise.resolve(0))) as LogSegments;
-  await segments.allocate(segmentCount);
+  const segments = (await LogSegments.open(disk, ROOT, SIZE)) as LogSegments;
+  await segments.allocate();
   segments.isCapped = true;
 
   const shared = { endpoint: ROOT, clock };
   const health = new LogHealth({ ...shared, retryMs: 1, warn: NOTHING });
-  return new CommitLog({ ...shared, disk, segments, health, guard: [], nextSequence: 1, salt: 1, expedite: NOTHING });
+  return new CommitLog({
+    ...shared,
+    disk,
+    segments,
+    health,
+    endMark: new EndMark(disk, ROOT),
+    guard: [],
+    nextSequence: 1,
+    salt: 1,
+    expedite: NOTHING,
+  });
 }
 
-test.each([4])("a log of %d segments goes on, at whichever step of an append a checkpoint ends", async (count) => {
+test("a log of four segments goes on, at whichever step of an append a checkpoint ends", async () => {
   for (let steps = 0; steps < 12; steps++) {
     const clock = new SimulatedClock();
-    const log = await cappedLog(clock, count);
+    const log = await cappedLog(clock);
     const appendMany = () => Promise.all(Array.from({ length: 16 }, () => log.append(RECORD)));
     await timed(clock, appendMany());
     const applied = log.durableSequence;
@@ -56,44 +67,44 @@ test.each([4])("a log of %d segments goes on, at whichever step of an append a c
   }
 });
 
-async function cappedDrive(segmentCount: number, disk = simulatedDisk()) {
+async function cappedDrive(disk = simulatedDisk()) {
   const clock = new SimulatedClock();
   const drive = await openDrive(disk, { clock, warn: NOTHING });
   await drive.makeBucket("bucket");
 
   const { segments } = drive["log"]["at"];
-  await segments.allocate(segmentCount);
+  await segments.allocate();
   segments.isCapped = true;
   const run = async <T>(work: Promise<T>): Promise<T> => (await timed(clock, work, 50)).value;
   return { disk, drive, run };
 }
 
-test.each([
-  [4, "power cut"],
-  [4, "stuck key"],
-])("a log of %d segments that is full of doubts resolves them after a %s", async (count, event) => {
-  const before = await cappedDrive(count);
-  before.disk.refusePath(`${ROOT}/bucket/bad`, Errno.EACCES);
-  if (event === "stuck key") await write(before.drive, "bad/key", 10n, "kept");
+test.each(["power cut", "stuck key"])(
+  "a log of four segments that is full of doubts resolves them after a %s",
+  async (event) => {
+    const before = await cappedDrive();
+    before.disk.refusePath(`${ROOT}/bucket/bad`, Errno.EACCES);
+    if (event === "stuck key") await write(before.drive, "bad/key", 10n, "kept");
 
-  let doubts = 0;
-  for (; ; doubts++) {
-    const answer = await before.run(before.drive.commit(keyOf(`${doubts}`), put(10n, "doubt", 1_300), terms(10n)));
-    if (!answer.ok || !answer.value.accepted) break;
-  }
+    let doubts = 0;
+    for (; ; doubts++) {
+      const answer = await before.run(before.drive.commit(keyOf(`${doubts}`), put(10n, "doubt", 1_300), terms(10n)));
+      if (!answer.ok || !answer.value.accepted) break;
+    }
 
-  const { drive, run } = event === "power cut" ? await cappedDrive(count, before.disk.afterCrash(1, "any")) : before;
+    const { drive, run } = event === "power cut" ? await cappedDrive(before.disk.afterCrash(1, "any")) : before;
 
-  // Relocations and smaller records take what they can.
-  for (let i = 0; i < 80; i++) await run(drive["log"].apply.drain());
-  while ((await run(drive["log"].log.append({ type: "settle", sequences: [] }))) === null);
+    // Relocations and smaller records take what they can.
+    for (let i = 0; i < 80; i++) await run(drive["log"].apply.drain());
+    while ((await run(drive["log"].log.append({ type: "settle", sequences: [] }))) === null);
 
-  for (let i = 0; i < doubts; i++) {
-    must(await run(drive.fence(keyOf(`${i}`), 20n)));
-    expect(must(await run(drive.rollBack(keyOf(`${i}`), 20n, 10n)))).toBe(true);
-  }
-  await run(write(drive, "next", 30n, "written"));
-});
+    for (let i = 0; i < doubts; i++) {
+      must(await run(drive.fence(keyOf(`${i}`), 20n)));
+      expect(must(await run(drive.rollBack(keyOf(`${i}`), 20n, 10n)))).toBe(true);
+    }
+    await run(write(drive, "next", 30n, "written"));
+  },
+);
 
 const KEYS = 80;
 const OBSTACLES = {
@@ -115,13 +126,13 @@ async function remove(drive: Drive, clock: SimulatedClock, path: string): Promis
 }
 
 for (const [name, obstruct] of Object.entries(OBSTACLES)) {
-  test.each([4])(`a full drive with %d segments and ${name} in the way deletes durably`, async (count) => {
+  test(`a full drive with four segments and ${name} in the way deletes durably`, async () => {
     const clock = new SimulatedClock();
     const disk = simulatedDisk();
     const drive = await openDrive(disk, { clock, warn: NOTHING, log: { ...SMALL_LOG, reservesSpace: true } });
     const { segments } = drive["log"]["at"];
     must(await drive.makeBucket("bucket"));
-    await segments.allocate(count);
+    await segments.allocate();
 
     for (let i = 0; i < KEYS; i++) {
       await write(drive, `good/${i}`, 10n, "other", 1_300);
@@ -133,7 +144,7 @@ for (const [name, obstruct] of Object.entries(OBSTACLES)) {
     files.totalBytes = 64 * MIB;
     files.occupy(files.freeBytes - MIB);
     await drive["log"].reserve?.spend();
-    expect([segments.isCapped, segments.all.length]).toEqual([true, count]);
+    expect([segments.isCapped, segments.all.length]).toEqual([true, 4]);
 
     for (let i = 0; i < KEYS; i++) {
       await timed(clock, remove(drive, clock, `good/${i}`), 50);
@@ -141,6 +152,6 @@ for (const [name, obstruct] of Object.entries(OBSTACLES)) {
       const again = await openDrive(disk.afterCrash(i, "any"), { warn: NOTHING });
       expect([await tagAt(again, "bad/key"), await tagAt(again, `good/${i}`)]).toEqual(["kept", null]);
     }
-    expect(segments.all.length).toBe(count);
+    expect(segments.all.length).toBe(4);
   });
 }

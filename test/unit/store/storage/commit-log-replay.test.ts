@@ -4,8 +4,10 @@ import { step } from "#base/sys/disk.ts";
 import type { Change } from "#store/storage/drive/drive.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { NoteFile } from "#store/storage/log/checkpoint-note.ts";
+import { endMarkPath } from "#store/storage/log/end-mark.ts";
 import { claimedSalt, HEADER_BYTES, paddedLength, RecordWriter, sealRecords } from "#store/storage/log/log-record.ts";
 import {
+  commitAtOnce,
   erase,
   keyOf,
   LOG_FOLDER,
@@ -45,6 +47,7 @@ function startsOf(segment: Uint8Array): number[] {
   }
   return starts;
 }
+/** Imitates a torn write. Its fsync has not returned, so the end mark does not cover it. */
 async function overwritten(
   disk: SimulatedDisk,
   offset: number,
@@ -52,6 +55,7 @@ async function overwritten(
   seed: number,
 ): Promise<SimulatedDisk> {
   const copy = disk.fork(seed);
+  copy.discard(endMarkPath(ROOT));
   await copy.run([step.openAppend(SEGMENT), step.pwrite(bytes, offset)]);
   return copy;
 }
@@ -80,7 +84,7 @@ test("records after the hole of a torn batch are never read", async () => {
   const { disk, drive } = await opened();
   const paths = ["a", "b", "c"];
   for (const path of paths) await write(drive, path, 10n, "x");
-  await Promise.all(paths.map((path) => drive.commit(keyOf(path), put(20n, "torn"), terms(20n))));
+  await Promise.all(paths.map((path) => commitAtOnce(drive, path, 20n, "torn")));
   const starts = startsOf(await bytesOf(disk, SEGMENT));
   // of the batch: a, b, c and the settle of the last one, which was batched with them
   const hole = starts.at(-5) as number;
@@ -156,6 +160,7 @@ test("a log with the salt 0, as a repair by 1.0.0-rc.1 could leave it, is read, 
   const { disk, drive } = await opened();
   await write(drive, "key", 10n, "x");
   const old = disk.fork(2);
+  old.discard(endMarkPath(ROOT));
   const log = await bytesOf(old, SEGMENT);
   for (const at of startsOf(log).slice(0, -1)) {
     log.fill(0, at + 16, at + 20);

@@ -9,7 +9,6 @@ import { loadCodec } from "#base/codec/native.ts";
 import { NativePool } from "#base/codec/pool.ts";
 import { realClock } from "#base/sys/clock.ts";
 import type { SharedDisk } from "#base/sys/disk.ts";
-import { GroupSync } from "#store/storage/files/group-sync.ts";
 import { SILENT_MS } from "#store/storage/files/while-responsive.ts";
 import { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { detachLog } from "#store/storage/repair/detach-log.ts";
@@ -41,7 +40,6 @@ async function openAs(owners: DriveOwners, disk: SharedDisk, clock: SimulatedClo
     disk,
     rng: seededRng(++seeds),
     clock,
-    groupSync: new GroupSync(disk, ROOT),
     log: SMALL_LOG,
     guard,
     warn: () => undefined,

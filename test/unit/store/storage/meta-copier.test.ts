@@ -5,7 +5,6 @@ import { Errno, Op } from "#base/sys/disk.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import { GuardedDrive } from "#store/storage/drive/guarded-drive.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
-import { GroupSync } from "#store/storage/files/group-sync.ts";
 import { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { MetaCopier } from "#store/storage/local/meta-copier.ts";
 import { SimulatedClock, seededRng } from "../../../support/seeded.ts";
@@ -30,7 +29,6 @@ async function coldDrive(place: string, shard: Uint8Array) {
     disk: lane,
     clock,
     rng: seededRng(1),
-    groupSync: new GroupSync(lane, "/drive"),
     warn: () => undefined,
   };
   const log = { segmentBytes: 1024 * 1024, totalBytes: 4 * 1024 * 1024 };
@@ -107,9 +105,9 @@ describe.each(["log", "tree"])("files in the %s", (place) => {
   });
 });
 
-test("a log that was cut short is declined, and not answered with what the memory held before", async () => {
+test("a log that was cut short is an error, and is not answered with what the memory held before", async () => {
   const { disk, guard, meta } = await coldDrive("log", new Uint8Array(90_000).fill(1));
   for (const name of disk.tree("/drive")) if (/segment-\d+$/.test(name)) disk.cut(`/drive/${name}`, 0);
   const used = new Uint8Array(meta.length + 1).fill(7);
-  expect(must(await guard.copy(KEY, used))).toBeLessThan(0);
+  expect(await guard.copy(KEY, used)).toMatchObject({ ok: false, error: { code: "Corrupt" } });
 });

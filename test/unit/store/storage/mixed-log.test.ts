@@ -47,6 +47,8 @@ test("the repair keeps the last record written at each place, if its salt is kno
       const { disk, first, second } = await two(isEmpty);
       // The second writes over the first's, then the first behind all of it.
       for (let i = 0; i < 6; i++) await write(first, `a${i}`, stampOf(FIRST, 10 + i), `a${i}`);
+      // A process that finds its records overwritten cannot stop cleanly.
+      if (end.startsWith("stop")) await first.flush();
       for (let i = 0; i < 4; i++) await write(second, `b${i}`, stampOf(SECOND, 20 + i), `b${i}`, 700);
       for (let i = 6; i < 12; i++) await write(first, `a${i}`, stampOf(FIRST, 30 + i), `a${i}`, 900);
       const [one, other] = end.split("/");
@@ -69,6 +71,7 @@ test("the repair keeps the last record written at each place, if its salt is kno
 test("a start on another owner's records overwrites none, and names the command", async () => {
   const { disk, first, second } = await two(false);
   for (let i = 0; i < 4; i++) await write(first, `a${i}`, stampOf(FIRST, 10 + i), "a");
+  await first.flush();
   for (let i = 0; i < 9; i++) await write(second, `b${i}`, stampOf(SECOND, 20 + i), `b${i}`);
   await first.close(); // "the log is empty"
   const after = disk.fork(3);
@@ -115,6 +118,7 @@ test("of a key that both wrote the newer version stays, wherever it is in the lo
 test("a repair killed before any step and run again has the same result", async () => {
   const { disk, first, second } = await two(false);
   for (let i = 0; i < 4; i++) await write(first, `a${i}`, stampOf(FIRST, 10 + i), "a");
+  await first.flush();
   for (let i = 0; i < 9; i++) await write(second, `b${i}`, stampOf(SECOND, 20 + i), `b${i}`);
   await first.close();
   const hurt = disk.fork(3);

@@ -323,7 +323,7 @@ test("a fresh drive that cannot be written refuses the start", async () => {
 });
 
 test("a drive that does not answer delays a start only briefly, and is closed if it opens later", async () => {
-  for (const ops of [undefined, [Op.readFile], [Op.rename, Op.mkdir, Op.mkdirPath], [Op.syncfs]]) {
+  for (const ops of [undefined, [Op.readFile], [Op.rename, Op.mkdir, Op.mkdirPath], [Op.syncfs, Op.writeFile]]) {
     const disk = await formatted();
     const clock = new SimulatedClock();
     const lift = disk.fail({ prefix: "/d2", effect: "hang", ...(ops === undefined ? {} : { ops }) });
@@ -356,10 +356,10 @@ test("a drive that answers slowly is waited for", async () => {
 });
 
 test("a drive that does not answer does not delay a stop [slow]", async () => {
-  for (const ops of [undefined, [Op.syncfs], [Op.place, Op.writeFile]]) {
+  for (const ops of [undefined, [Op.syncfs, Op.writeFile], [Op.place, Op.writeFile]]) {
     const disk = await formatted();
     const clock = new SimulatedClock();
-    const { pool, syncs } = await open(disk, { clock });
+    const { pool } = await open(disk, { clock });
     const drives = (pool?.drives ?? []) as readonly LocalDrive[];
     for (const drive of drives) {
       must(await drive.makeBucket("bucket"));
@@ -367,11 +367,11 @@ test("a drive that does not answer does not delay a stop [slow]", async () => {
       must(await drive.settle(keyOf("key"), 10n));
     }
     const lift = disk.fail({ prefix: "/d3", effect: "hang", ...(ops === undefined ? {} : { ops }) });
-    const { value: silent, ms } = await timed(clock, closeDrives((pool as OpenedPool).places, syncs, clock), 100);
+    const { value: silent, ms } = await timed(clock, closeDrives((pool as OpenedPool).places, clock), 100);
     expect({ ops, silent: silent.map(({ endpoint }) => endpoint) }).toEqual({ ops, silent: ["/d3"] });
     expect(ms).toBeLessThanOrEqual(2 * SILENT_MS + 2_000);
     const inTree = DRIVES.map((drive) => disk.tree(`${drive}/bucket`).includes("key/xl.meta"));
-    expect({ ops, inTree }).toEqual({ ops, inTree: [true, true, false, true] });
+    expect({ ops, inTree }).toEqual({ ops, inTree: [true, true, ops?.[0] === Op.syncfs, true] });
     lift();
   }
 });

@@ -179,9 +179,8 @@ test("a segment shorter than its checkpoint does not prevent a start, and is rep
   await drive.flush(); // up to the doubt
   const short = disk.fork(1);
   await short.run([step.openAppend(SEGMENT), step.truncate(64)]);
-  const warnings: string[] = [];
-  const damaged = await openDrive(short, { warn: (message) => warnings.push(message) });
-  expect(warnings.join()).toContain("segment-0 ends before the checkpoint");
+  const damaged = await openDrive(short);
+  expect(damaged.lostEnd).toContain("segment-0 ends before the checkpoint");
   expect({ code: damaged.writeFailure?.code, tag: await tagAt(damaged, "k1") }).toEqual({
     code: "ReadOnly",
     tag: "t-k1",

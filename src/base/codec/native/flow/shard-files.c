@@ -79,9 +79,13 @@ static int write_through_cache(int fd, const uint8_t *from, uint64_t bytes, uint
 int write_direct(int fd, const uint8_t *from, uint64_t bytes, uint64_t offset) {
     const uint64_t whole = bytes / DIRECT_PAGE * DIRECT_PAGE;
 
-    const int error = write_fully(fd, from, whole, offset);
+    int error = write_fully(fd, from, whole, offset);
     if (error == EINVAL) return write_through_cache(fd, from, bytes, offset);
     if (error || whole == bytes) return error;
 
-    return write_through_cache(fd, from + whole, bytes - whole, offset + whole);
+    error = write_through_cache(fd, from + whole, bytes - whole, offset + whole);
+
+    /* Starts to write the tail while a hard disk is still near the rest. The later fsync reports any error. */
+    if (!error) sync_file_range(fd, (off_t)(offset + whole), 0, SYNC_FILE_RANGE_WRITE);
+    return error;
 }

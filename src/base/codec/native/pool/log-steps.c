@@ -50,6 +50,33 @@ uint64_t sound_records(const uint8_t *bytes, uint64_t size) {
     return at;
 }
 
+static int read_exactly(int source, uint8_t *into, uint64_t bytes, uint64_t offset) {
+    int64_t got = 0;
+    const int error = read_fully(source, into, bytes, offset, &got);
+    if (error) return error;
+    return (uint64_t)got == bytes ? 0 : EBADMSG;
+}
+
+int verify_record(int source, uint64_t offset, uint64_t sequence) {
+    uint8_t piece[16 * 1024];
+    int error = read_exactly(source, piece, RECORD_HEADER, offset);
+    if (error) return error;
+
+    uint32_t length, expected;
+    memcpy(&length, piece, 4);
+    memcpy(&expected, piece + 4, 4);
+    if (length < RECORD_HEADER || memcmp(piece + 8, &sequence, 8) != 0) return EBADMSG;
+
+    uint64_t crc = crc_start(&CRC32C);
+    for (uint64_t at = 8; at < length; at += sizeof piece) {
+        const uint64_t bytes = length - at < sizeof piece ? length - at : sizeof piece;
+        error = read_exactly(source, piece, bytes, offset + at);
+        if (error) return error;
+        crc = crc_update(&CRC32C, crc, piece, bytes);
+    }
+    return (uint32_t)crc_value(&CRC32C, crc) == expected ? 0 : EBADMSG;
+}
+
 static int write_new(const char *path, int flags, const uint8_t *from, uint64_t bytes) {
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | flags, 0666);
     if (fd < 0) return errno;
@@ -75,9 +102,7 @@ int place_file(int source, const char *path, const struct place *to) {
     if (!bytes) return ENOMEM;
 
     const char *tmp = to->tmp;
-    int64_t got = 0;
-    int error = read_fully(source, bytes, to->bytes, to->offset, &got);
-    if (!error && (uint64_t)got != to->bytes) error = EBADMSG;
+    int error = read_exactly(source, bytes, to->bytes, to->offset);
     if (!error && tmp) error = write_new(tmp, O_EXCL, bytes, to->bytes);
 
     for (int attempt = 0; !error; attempt++) {

@@ -13,4 +13,6 @@ struct place {
 void seal_records(uint8_t *bytes, uint64_t size, uint64_t sequence);
 /* Returns the bytes before the first record that is damaged or incomplete. */
 uint64_t sound_records(const uint8_t *bytes, uint64_t size);
+/* Fails with EBADMSG unless the file has an intact record with this sequence at the offset. */
+int verify_record(int source, uint64_t offset, uint64_t sequence);
 int place_file(int source, const char *path, const struct place *to);

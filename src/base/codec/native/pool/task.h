@@ -45,7 +45,7 @@ enum step_op {
     /* Window a0[a1] (folder-steps.h) <- the names after a2, of the C strings in a3[a4] and of the next subfolders of
        reg, if that is open. result <- 1 if reg may have more; 0 if not, and then the window is sorted. */
     STEP_GATHER_NAMES = 48,
-    STEP_SYNCFS = 18,             /* syncfs of the file system of path a0 */
+    STEP_SYNCFS = 18,             /* syncfs of the file system of path a0, through descriptor a1 unless that is 0 */
     STEP_READ_FILE = 19,          /* a1[a2] <- file a0; result <- its size; E2BIG with the size if it does not fit */
     STEP_WRITE_FILE = 20,         /* creates or replaces file a0 with a1[a2]; a3 is a set of 1 exclusive, 2 fdatasync */
     STEP_STATVFS = 27,            /* a1 <- u64 each: total, free and available bytes, inodes, free inodes, device */
@@ -68,6 +68,7 @@ enum step_op {
     /* Commit logs: src/store/storage/log/log-record.ts. */
     STEP_SEAL = 40,  /* numbers the records in a0[a1] from a2 + a3 * 2^32 and writes their checksums */
     STEP_SOUND = 43, /* result <- bytes of a0[a1] before the first record whose checksum is wrong */
+    STEP_VERIFY_RECORD = 49, /* EBADMSG unless reg has the intact record a1 + a2 * 2^32 at offset a0 */
     /* File a0 <- a2 bytes at offset a1 of reg. Missing folders below the first a3 bytes of the path are made. If a4 is
        not 0, the file is written at path a4 and renamed. */
     STEP_PLACE = 41,

@@ -1,0 +1,89 @@
+/**
+ * Prepares the data directories of a commit. Its record may be written only when the data and their names are durable,
+ * because a replay finds the data by those names.
+ */
+import { bad, good } from "#base/core/fan-out.ts";
+import { Errno, Ignore, step } from "#base/sys/disk.ts";
+import { DriveError, type DriveOutcome, type NewDirectory, nameOf, type ObjectPath } from "../drive/drive.ts";
+import type { DriveFiles } from "../files/drive-files.ts";
+import { directoriesUpTo } from "../files/group-sync.ts";
+
+/**
+ * Makes the staged data of a commit and the key's directory durable. The result is false if the key's directory is not
+ * ready; the move then tries again, and reports the error. If no record follows, call `abandonKeyDirectory`.
+ *
+ * `mayReuseName`: the key may have had a data directory with the same name. Its removal must be durable too, or a
+ * replay would take the old shards for the new ones.
+ */
+export async function syncCommitData(
+  files: DriveFiles,
+  key: ObjectPath,
+  newDirs: readonly NewDirectory[],
+  mayReuseName: boolean,
+): Promise<DriveOutcome<boolean>> {
+  // This comes first so that, on a journalling file system, the fsync of the shard already commits the directory.
+  const isMade = (await files.makeKeyDirectory(key)) === 0;
+
+  const staged = new Map<string, readonly string[]>();
+  for (const { from, keepParts } of newDirs) {
+    if (keepParts !== null) continue; // the parts of an upload were synced when they arrived
+
+    const directory = `${files.root}/${from}`;
+    const entries = await files.readDirectory(directory);
+    if (!entries.ok) return entries;
+
+    const names = entries.value.map(({ name }) => name);
+    staged.set(directory, names);
+  }
+
+  const sources = new Set(newDirs.flatMap(({ from }) => directoriesUpTo(`${files.root}/${from}`, files.system)));
+  sources.delete(files.system); // its entries are durable since the start
+  const targets = isMade ? files.ancestorsOf(key) : [];
+  if (isMade && mayReuseName) targets.push(files.objectDirectory(key));
+
+  const [ofTargets, ...ofData] = await Promise.all([
+    files.syncDirectories(targets),
+    ...[...staged].map(([directory, names]) => files.syncStagedFiles(directory, names)),
+    files.syncDirectories([...sources]),
+  ]);
+
+  const error = ofData.find((errno) => errno !== 0);
+  if (error !== undefined) return bad(files.error(`sync the staged data of ${nameOf(key)}`, error));
+  if (ofTargets === Errno.EIO) return bad(files.error(`sync the directory of ${nameOf(key)}`, ofTargets));
+  return good(isMade && ofTargets === 0);
+}
+
+/** Removes the directories that `syncCommitData` has made, if they are still empty. */
+export async function abandonKeyDirectory(files: DriveFiles, key: ObjectPath): Promise<void> {
+  await files.disk.run([step.rmdirUp(files.objectDirectory(key), files.baseDirectory(key), Ignore.any)], true);
+}
+
+/**
+ * Makes sure that the key has no data directory with one of the new names. Returns the error, or null.
+ *
+ * An upload is completed twice, and this drive still has the first directory. The move of the second fails after its
+ * record, and the source is removed. A retry or a replay would then take the old shards for the new ones.
+ *
+ * So a commit is refused. A roll-forward removes the directory, as the next heal would: half of the drives have taken
+ * the change, so they had none of that name, and no committed version uses it.
+ */
+export async function vacate(
+  files: DriveFiles,
+  key: ObjectPath,
+  newDirs: readonly NewDirectory[],
+  isRollForward: boolean,
+): Promise<DriveError | null> {
+  for (const { name, from } of newDirs) {
+    const steps = [step.stat(`${files.root}/${from}`), step.stat(`${files.objectDirectory(key)}/${name}`)];
+    const { error, failedStep } = await files.disk.run(steps, true);
+    if (failedStep === 0) return files.error(`staged data of ${nameOf(key)}`, error);
+    if (error === Errno.ENOENT || error === Errno.ENOTDIR) continue;
+    if (error !== 0) return new DriveError("Denied", files.error(`stat ${nameOf(key)}/${name}`, error).message);
+    if (!isRollForward)
+      return new DriveError("Denied", `${files.endpoint}: ${nameOf(key)} already has data in ${name}`);
+
+    const gone = await files.discardDirectory(key, name);
+    if (!gone.ok) return gone.error;
+  }
+  return null;
+}
