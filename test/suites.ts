@@ -519,7 +519,7 @@ export const SUITES: readonly Suite[] = [
     minutes: 40,
     purpose: "XFS on a model of a hard disk, with a cold cache and 600,000 keys",
     files: glob("e2e/hard-disks/main.py"),
-    needs: ["root", "loop devices", "fuse", "xfsprogs", "python3"],
+    needs: ["root", "loop devices", "fuse", "xfsprogs", "python3", "minio"],
     programs: ["release"],
     command: "python3 test/e2e/hard-disks/main.py $ONLY",
   },

@@ -20,7 +20,7 @@ import traceback
 sys.dont_write_bytecode = True
 import platter
 from client import run_load
-from store import IOPS, Store, blank_image, key, prepared_images, run, wait_for
+from store import IOPS, PROGRAM, Store, blank_image, key, prepared_images, run, wait_for
 
 MIB = 1 << 20
 PHASE_SECONDS = int(os.environ.get("PHASE") or 30)
@@ -103,6 +103,51 @@ def sustained(top):
         body = os.urandom(4096)
         put = lambda number: store.client.put(f"/new/{key(number, AGED_FOLDERS)}", body)
         check_healthy(store, run_load(put, range(80_000), clients=32, seconds=2 * PHASE_SECONDS))
+
+
+def neighbour(top):
+    """Another program has written 7,000 scattered pages to the only drive, and has not synced them."""
+    with Store(f"{top}/store", [blank_image(f"{top}/blank.img")]) as store:
+        store.start()
+        store.make_bucket("new")
+        store.settle()
+
+        with open(f"{store.disks[0].folder}/neighbour", "wb", buffering=0) as file:
+            os.posix_fallocate(file.fileno(), 0, 7000 * 2 * MIB)
+            for page in range(7000):
+                os.pwrite(file.fileno(), bytes([1]) * 4096, page * 2 * MIB)
+
+        body = os.urandom(256 << 10)
+        check_healthy(store, run_load(lambda number: store.client.put(f"/new/{number}", body), range(5)))
+        check_healthy(store, run_load(lambda number: store.client.put(f"/bucket{number}"), range(2)))
+
+
+def seeks_per_put(top, program, clients):
+    """Counts the deferred work too, up to the end of a clean stop."""
+    with Store(f"{top}/store", [blank_image(f"{top}/blank.img")]) as store:
+        store.start(program=program)
+        store.make_bucket("new")
+        store.settle()
+
+        count = 100 if clients == 1 else 400
+        body = os.urandom(256 << 10)
+        before = store.counts()
+        load = run_load(lambda number: store.client.put(f"/new/{key(number, 10)}", body), range(count), clients)
+        assert not load.failures, dict(load.failures)
+        store.stop()
+
+        seeks = (store.counts() - before)["seeks"] / count
+        print(f"     {os.path.basename(program)}, {clients} clients: {seeks:.1f} seeks for a PUT; {load}")
+        return seeks
+
+
+def put_cost(top):
+    """PUTs of 256 KiB on a dedicated disk, compared with MinIO from the PATH."""
+    minio = shutil.which("minio")
+    assert minio, "this case needs minio"
+    for clients in (1, 16):
+        ratio = seeks_per_put(top, PROGRAM, clients) / seeks_per_put(top, minio, clients)
+        check(f"with {clients} clients a PUT takes fewer seeks than on MinIO", ratio < 1, f"{ratio:.2f} of MinIO's")
 
 
 # ---- a large store. One drive shows what happens to all drives of a set, since they have the same keys.
@@ -216,7 +261,9 @@ def takeover(top):
     print(f"     clients get {100 * first.rate / usual.rate:.0f} % of their usual rate; the goal is 60 %")
 
 
-CASES = [one_slow, latency, streams, sustained, cold_index, index_check, flat_folder, background, takeover]
+CASES = [
+    one_slow, latency, streams, sustained, neighbour, put_cost, cold_index, index_check, flat_folder, background, takeover,
+]
 
 
 def missing():

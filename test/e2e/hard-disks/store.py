@@ -126,17 +126,20 @@ class Store(contextlib.ExitStack):
         for number in range(len(images) + 1, self.drive_count + 1):
             open(f"{folder}/d{number}", "w").close()
 
-    def start(self, *flags, is_slow=False):
-        """`is_slow`: the disks take their time from the first moment."""
+    def start(self, *flags, is_slow=False, program=PROGRAM):
+        """`is_slow`: the disks take their time from the first moment. `program` may also be MinIO."""
         self.set_speed(IOPS if is_slow else 0)
         with socket.create_server(("127.0.0.1", 0)) as probe:
             port = probe.getsockname()[1]
 
         drives = f"d{{1...{self.drive_count}}}" if self.drive_count > 1 else "d1"
-        command = [PROGRAM, "server", "--address", f"127.0.0.1:{port}", "--allow-root-drive", *map(str, flags)]
+        command = [program, "server", "--address", f"127.0.0.1:{port}", *map(str, flags)]
         environment = {
-            "SHERD_ROOT_USER": USER,
-            "SHERD_ROOT_PASSWORD": SECRET,
+            "HOME": self.folder,
+            "SHERD_ALLOW_ROOT_DRIVE": "on",
+            "MINIO_UPDATE": "off",
+            "MINIO_ROOT_USER": USER,
+            "MINIO_ROOT_PASSWORD": SECRET,
             "MINIO_BROWSER": "off",
             "MINIO_PROMETHEUS_AUTH_TYPE": "public",
         }

@@ -4,12 +4,23 @@
  */
 
 import { afterAll, expect, test } from "bun:test";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { IS_LONG } from "../../support/long-form.ts";
 import { PROGRAM } from "../../support/program.ts";
 import { ServerProcess } from "../../support/server-process.ts";
+import { waitFor } from "../../support/wait-for.ts";
+import { admin } from "../resize/stores.ts";
 
 const cwd = mkdtempSync(join(tmpdir(), "sherd-repair-"));
 afterAll(() => rmSync(cwd, { recursive: true, force: true }));
@@ -77,6 +88,55 @@ test("the log names the command that repairs a damaged drive, which is then rebu
   bodies.set("meanwhile", Buffer.from("x"));
   for (const [key, body] of bodies)
     expect([key, (await half.client.get(`/repair/${key}`)).bytes.equals(body)]).toEqual([key, true]);
+});
+
+async function stateOf({ client }: ServerProcess): Promise<string> {
+  return JSON.parse((await admin(client, "GET", "sherd/summary")).text).state;
+}
+
+/**
+ * Writes 40 keys to a single drive and kills the server. Returns the segment, and the offset of the key `k20` in it.
+ */
+async function killedSingle(drive: string): Promise<{ segment: string; middle: number }> {
+  await using server = await ServerProcess.start({ cwd, endpoints: [drive] });
+  await server.client.put("/repair", "");
+  for (let i = 0; i < 40; i++) await server.client.put(`/repair/k${i}`, `object ${i}.`);
+  await server.kill();
+
+  const segment = join(cwd, drive, ".minio.sys/sherd/log/segment-0");
+  return { segment, middle: readFileSync(segment).indexOf("object 20.") };
+}
+
+test("a single drive with a truncated log serves the rest, and reports the loss until it is acknowledged", async () => {
+  const options = { cwd, endpoints: ["./short"] };
+  const { segment, middle } = await killedSingle("./short");
+  truncateSync(segment, middle);
+
+  await using first = await ServerProcess.start(options);
+  expect((await first.client.get("/repair/k19")).text).toBe("object 19.");
+  expect((await first.client.put("/repair/after", "x")).status).toBe(200);
+  expect(await stateOf(first)).toBe("data-lost");
+  await first.stop();
+
+  await using second = await ServerProcess.start(options);
+  expect(await stateOf(second)).toBe("data-lost");
+  expect((await sherd("drive", "repair", "--acknowledge", "./short")).code).toBe(0);
+  await waitFor("the status to be safe", async () => (await stateOf(second)) === "safe");
+});
+
+test("a single drive with a hole in its log serves no stale object before the repair", async () => {
+  const { segment, middle } = await killedSingle("./hole");
+  writeFileSync(segment, readFileSync(segment).fill(0, middle, middle + 1));
+
+  await using server = await ServerProcess.start({ cwd, endpoints: ["./hole"] });
+  const { client } = server;
+  const reads = [client.get("/repair/k0"), client.get("/repair/k30"), client.get("/repair", "list-type=2")];
+  expect((await Promise.all(reads)).map(({ status }) => status)).toEqual([503, 503, 503]);
+  expect((await admin(client, "GET", "sherd/summary")).text).toContain("sherd drive repair");
+
+  expect((await sherd("drive", "repair", "./hole")).code).toBe(0);
+  await waitFor("the drive to serve", async () => (await client.get("/repair/k30")).status === 200);
+  await waitFor("the report of the loss", async () => (await stateOf(server)) === "data-lost");
 });
 
 if (IS_LONG)

@@ -6,6 +6,7 @@
  */
 
 import { CLUSTER_MUTANTS } from "./cluster-mutants.ts";
+import { DISK_MUTANTS } from "./disk-mutants.ts";
 import { SCRIPT_MUTANTS } from "./script-mutants.ts";
 import { SITE_MUTANTS } from "./site-mutants.ts";
 import { SPACE_MUTANTS } from "./space-mutants.ts";
@@ -167,8 +168,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "ack before the sync of staged files and their directories",
     file: LOG,
-    find: '    const synced = await groupSync.sync();\n    return synced === 0 ? null : files.error("sync", synced);\n',
-    replace: '    return groupSync === null ? files.error("sync", 0) : null;\n',
+    find: 'await syncCommitData(files, key, newDirs, mayReuse || change.kind === "replace")',
+    replace: "good(false)",
     by: "test/sim/storage/commit-crash.slow.ts",
     test: "data files",
   },
@@ -191,8 +192,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "a sync that failed in the middle of a pass is forgotten",
     file: "src/store/storage/commit/apply-log.ts",
-    find: "    if (!isAbsence(failure)) health.end(untilStart(failure));\n    return failure;",
-    replace: "    return health.failure;",
+    find: "    if (isAbsence(failure)) return failure;",
+    replace: "    if (synced !== 0) return health.failure;",
     by: "test/unit/store/storage/commit-log.test.ts",
     test: "not trusted a second time",
   },
@@ -313,11 +314,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "an upload removed while its data may come back into it",
     file: "src/store/storage/local/drive-uploads.ts",
-    find: `    const synced = await groupSync.sync();
-    if (synced !== 0) return files.outcome("sync", synced);
-
-    const system`,
-    replace: "    const system",
+    find: "await files.syncRemaining([this.directory(uploadPath)])",
+    replace: "0",
     by: "test/sim/storage/upload-power-cut.slow.ts",
     test: "",
   },
@@ -517,6 +515,7 @@ export const MUTANTS: readonly Mutant[] = [
     test: "half of a set cannot prove",
   },
   ...CLUSTER_MUTANTS,
+  ...DISK_MUTANTS,
   ...SCRIPT_MUTANTS,
   ...SITE_MUTANTS,
   ...SPACE_MUTANTS,

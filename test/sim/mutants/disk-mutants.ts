@@ -1,0 +1,72 @@
+/** Mutants that remove the defences against disks that lose synced bytes or fail a writeback. */
+import type { Mutant } from "./mutants.ts";
+
+const STORAGE = "src/store/storage";
+const DIRECTED = { by: "test/sim/storage/lost-records.test.ts", test: "" };
+const GENERATED = "test/sim/storage/disk-faults.slow.ts";
+const WRITEBACK = { by: GENERATED, test: "a writeback fails", seeds: 80 };
+const NO_END_MARK = {
+  file: `${STORAGE}/log/log-replay.ts`,
+  find: "    if (mark.sequence >= expected) return lostEndText(expected - 1, mark.sequence);\n",
+  replace: "",
+  by: GENERATED,
+};
+
+export const DISK_MUTANTS: readonly Mutant[] = [
+  {
+    name: "disk: replaced data are removed before the settle is durable",
+    file: `${STORAGE}/commit/key-writes.ts`,
+    find: "await log.settleDurably(sequences)",
+    replace: "null",
+    ...DIRECTED,
+  },
+  {
+    name: "disk: a settle waits for the next batch",
+    file: `${STORAGE}/log/commit-log.ts`,
+    find: "const SETTLE_AFTER_MS = 100;",
+    replace: "const SETTLE_AFTER_MS = 60_000;",
+    ...DIRECTED,
+  },
+  {
+    name: "disk: an image is applied without a check",
+    file: `${STORAGE}/commit/tree-writes.ts`,
+    find: "steps.push(step.verifyRecord(image.recordOffset, image.sequence));",
+    replace: "",
+    ...DIRECTED,
+  },
+  {
+    name: "disk: a checkpoint syncs through a new descriptor",
+    file: `${STORAGE}/commit/drive-log.ts`,
+    find: ", segments.all[0]?.descriptor",
+    replace: "",
+    ...WRITEBACK,
+  },
+  {
+    name: "disk: a log continues behind a batch that only the page cache has",
+    file: `${STORAGE}/commit/drive-log.ts`,
+    find: "await segments.rewriteEnd(end.segment, BATCH_BYTES)",
+    replace: "0",
+    ...WRITEBACK,
+  },
+  {
+    name: "disk: a single drive does not report a short log",
+    ...NO_END_MARK,
+    test: "single drive is damaged after a kill",
+    seeds: 3,
+  },
+  {
+    name: "disk: a drive with a short log votes",
+    ...NO_END_MARK,
+    test: "bare quorum is damaged after a kill",
+    seeds: 4,
+  },
+  {
+    name: "disk: a truncated segment passes for a torn batch",
+    file: `${STORAGE}/log/log-replay.ts`,
+    find: "bytesOf(mark.segment) < mark.segmentBytes",
+    replace: "false",
+    by: GENERATED,
+    test: "single drive is damaged after a power failure",
+    seeds: 8,
+  },
+];

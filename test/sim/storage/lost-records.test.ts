@@ -1,0 +1,121 @@
+/** Directed cases of commit logs that lose synced records. `disk-faults.slow.ts` generates such cases. */
+import { expect, test } from "bun:test";
+import { loadCodec } from "#base/codec/native.ts";
+import { Errno, Op } from "#base/sys/disk.ts";
+import { endMarkPath } from "#store/storage/log/end-mark.ts";
+import { SimulatedClock, seededRng } from "../../support/seeded.ts";
+import { put as putWithData, shardFile, stage } from "../../unit/drive-contract/changes.ts";
+import { contentOf, injectFault } from "../file-faults.ts";
+import {
+  commitAtOnce,
+  keyOf,
+  LOG_FOLDER,
+  must,
+  openDrive,
+  put,
+  ROOT,
+  simulatedDisk,
+  tagAt,
+  tagOf,
+  terms,
+  write,
+} from "../one-drive.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
+import { DRIVES, getBytes, putBytes, simulatedStore } from "../simulated-store.ts";
+
+const codec = loadCodec();
+const SEGMENT = `${LOG_FOLDER}/segment-0`;
+const QUIET = { warn: (): void => undefined };
+
+async function driveWithKey() {
+  const disk = simulatedDisk();
+  const drive = await openDrive(disk, QUIET);
+  must(await drive.makeBucket("bucket"));
+  await write(drive, "key", 10n, "old");
+  return { disk, drive };
+}
+
+test.each([
+  ["an overwrite whose old data are removed", "existing", 0],
+  ["a new key after 200 ms", "new", 200],
+])("one drive of a bare quorum loses a record without a trace: %s", async (_, key, waitMs) => {
+  const disk = SimulatedDisk.create(codec, 1, DRIVES);
+  const outside = { clock: new SimulatedClock(), rng: seededRng(1) };
+  const commitLog = { segmentBytes: 65_536, totalBytes: 262_144, applyAfterMs: 60_000 };
+  const { pools } = await simulatedStore(codec, disk, outside, { commitLog });
+  await pools.makeBucket("bucket");
+  await putBytes(pools, "existing", Buffer.alloc(300_000, "old"));
+  await pools.background.idle();
+  const earlier = disk.fork(1);
+
+  const content = Buffer.alloc(300_000, "new");
+  disk.fail({ prefix: "/d4", effect: Errno.EROFS });
+  await putBytes(pools, key, content);
+  await pools.background.idle();
+  await outside.clock.advance(waitMs);
+
+  const crashed = disk.fork(2);
+  await injectFault(crashed, "/d1/.minio.sys/sherd/log/segment-0", "stale", { earlier, rng: outside.rng });
+  crashed.discard(endMarkPath("/d1"));
+
+  const again = await simulatedStore(codec, crashed, outside);
+  expect((await getBytes(again.pools, key))?.equals(content)).toBe(true);
+});
+
+test.each([
+  ["a truncated segment", 0],
+  ["a damaged image file", 5_000],
+])("%s of a running drive never replaces a good xl.meta", async (_, bytes) => {
+  const { disk, drive } = await driveWithKey();
+  await drive.flush();
+  await write(drive, "key", 20n, "new", bytes);
+
+  const image = disk.tree(LOG_FOLDER).find((name) => name.startsWith("image-"));
+  if (image === undefined) disk.cut(SEGMENT, 0);
+  else disk.damage(`${LOG_FOLDER}/${image}`, 4_000);
+  await write(drive, "other", 30n, "extends the segment again");
+
+  // A put on top of the damaged image would drop the key's other versions.
+  await expect(commitAtOnce(drive, "key", 40n, "next")).rejects.toThrow("declined");
+  expect(await drive.commit(keyOf("key"), put(40n, "next"), terms(40n))).toMatchObject({ error: { code: "Corrupt" } });
+
+  await drive.close();
+  expect(tagOf(await contentOf(disk, `${ROOT}/bucket/key/xl.meta`))).toBe("old");
+  expect((await openDrive(disk, QUIET)).hasGap).toBe(true);
+});
+
+test("a shard whose writeback has failed is not committed by a retry", async () => {
+  const { disk, drive } = await driveWithKey();
+  const dataDir = "d1111111-1111-4111-8111-111111111111";
+  await stage(drive, { op: "op", dataDir }, shardFile(1, 1));
+  disk.fail({ prefix: `${ROOT}/.minio.sys/tmp`, effect: Errno.EIO, ops: [Op.fdatasync], times: 1 });
+
+  for (const stamp of [20n, 30n]) {
+    const change = putWithData(stamp, "new", { dataDir, data: { kind: "staged", op: "op" } });
+    expect((await drive.commit(keyOf("large"), change, terms(stamp))).ok).toBe(false);
+  }
+  expect(disk.tree(`${ROOT}/bucket`)).toEqual([]);
+});
+
+test("a log that was removed is a loss after a crash, but not after a clean stop", async () => {
+  const { disk, drive } = await driveWithKey();
+  const crashed = disk.fork(1);
+  crashed.discard(LOG_FOLDER);
+  expect((await openDrive(crashed)).lostEnd).toBe("its folder was removed");
+
+  await drive.close();
+  disk.discard(LOG_FOLDER);
+  await openDrive(disk);
+  const again = await openDrive(disk.fork(1));
+  expect([again.hasGap, await tagAt(again, "key")]).toEqual([false, "old"]);
+});
+
+test.each([20, 4096 + 20])("a flipped bit at %d of the checkpoint file needs no repair", async (offset) => {
+  const { disk, drive } = await driveWithKey();
+  await drive.flush();
+  await write(drive, "key", 20n, "new");
+
+  const crashed = disk.fork(1);
+  crashed.damage(`${LOG_FOLDER}/checkpoint`, offset);
+  expect(await tagAt(await openDrive(crashed), "key")).toBe("new");
+});
