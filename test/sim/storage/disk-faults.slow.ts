@@ -152,6 +152,10 @@ async function stoppedDisk(history: History, stop: (typeof STOPS)[number], seed:
   await history.write(store, history.pick([2, 12, 30]));
   await finish(clock, store.pools.background.idle());
 
+  // A delete that one drive has missed and another has lost is known only from its hint.
+  await store.kept.hintStore.flush();
+  for (const root of roots.slice(shape.faulty)) disk.fileSystem(root).syncAll();
+
   if (stop === "clean stop") await finish(clock, store.close());
   // A write is safe from a power failure together with a disk fault once its settle is durable.
   if (stop === "power failure") await clock.advance(300);
@@ -230,7 +234,8 @@ test("a writeback fails on a single drive, and another program's syncfs receives
     await store.pools.makeBucket("bucket");
 
     const files = disk.fileSystem("/d1");
-    const dueAt = disk.mutations + history.rng.next() * 150;
+    // Odd seeds fail at any step. Even seeds aim at the short time in which the log is applied.
+    let dueAt = seed % 2 === 1 ? disk.mutations + history.rng.next() * 150 : Number.POSITIVE_INFINITY;
     disk.beforeMutation = () => {
       if (disk.mutations < dueAt || !files.failWriteback(history.rng)) return;
       files.syncByNeighbour();
@@ -239,7 +244,8 @@ test("a writeback fails on a single drive, and another program's syncfs receives
 
     for (let round = 0; round < 3; round++) {
       await history.write(store, 3);
-      await finish(history.clock, store.assembled.flush());
+      if (round === 1 && seed % 2 === 0) dueAt = disk.mutations + history.rng.next() * 8;
+      await finish(history.clock, Promise.all(store.assembled.drives().map((drive) => drive.flush())));
 
       // A drive that rejects writes is closed by one poll, and opened by the next with the same page cache.
       await history.clock.advance(5_000);
