@@ -88,6 +88,8 @@ export async function repairLog(options: RepairOptions): Promise<RepairReport> {
     movedTo: null,
   };
 
+  // A running server may write meanwhile. A mark that is read first is never ahead of the other files.
+  const mark = await readEndMark(disk, root);
   const directory = logDirectory(root);
   const segments = await LogSegments.open(disk, directory, size);
   if (segments === Errno.ENOENT) return intact;
@@ -101,7 +103,6 @@ export async function repairLog(options: RepairOptions): Promise<RepairReport> {
 
     const mixed = await MixedLog.read(disk, root, segments, noteFile.slots);
     const isMixed = mixed.isMixed || (await hadConcurrentOwners(disk, root, noteFile.slots));
-    const mark = await readEndMark(disk, root);
     const damage = isMixed ? TWO_OWNERS : (options.knownDamage ?? (await damageOf(disk, segments, found, mark)));
     if (damage === null) return intact;
 
