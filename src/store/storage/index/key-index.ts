@@ -319,14 +319,11 @@ export class KeyIndex {
 
   private startWriting(): void {
     if (this.writing !== null || this.failure !== null) return;
-    this.writing = this.write().then(
-      () => this.done(),
-      (error: unknown) => {
-        this.failure = error;
-        this.done();
-        this.failed(error);
-      },
-    );
+    this.writing = this.write().catch((error: unknown) => {
+      this.failure = error;
+      this.done();
+      this.failed(error);
+    });
   }
 
   private done(): void {
@@ -367,6 +364,9 @@ export class KeyIndex {
       this.roundsDone++;
       this.wake();
     }
+
+    // No await may separate this from the check above: a row that arrived in between would start no round.
+    this.done();
   }
 
   private async writeRound(): Promise<void> {
