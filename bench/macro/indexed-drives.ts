@@ -3,6 +3,8 @@
  * Startup and listings do not notice that; reads and heals would.
  */
 
+import { CachedReads } from "#base/codec/cached-reads.ts";
+import { loadCodec } from "#base/codec/native.ts";
 import { SqliteTables } from "#base/sys/sqlite-tables.ts";
 import { indexRow } from "#store/storage/index/index-row.ts";
 import { KeyIndex } from "#store/storage/index/key-index.ts";
@@ -49,7 +51,7 @@ export async function writeIndexes(
   metaSys: ReadonlyMap<string, Uint8Array> = new Map(),
   prefixes = PREFIXES,
 ): Promise<void> {
-  const tables = new SqliteTables();
+  const tables = new SqliteTables(new CachedReads(loadCodec()));
   const failed = (error: unknown): never => {
     throw error;
   };

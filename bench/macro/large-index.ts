@@ -12,6 +12,7 @@ import { Database } from "bun:sqlite";
 import { existsSync, mkdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { renewIndexChecksums } from "../../test/support/index-checksums.ts";
 import { ServerProcess } from "../../test/support/server-process.ts";
 import { PUBLIC_METRICS, TURN_MS_MAX, WatchedNode } from "./watched-node.ts";
 
@@ -51,7 +52,7 @@ async function prepare(): Promise<void> {
   await server.client.put("/written/0", BODY);
   await server.stop();
 
-  using index = new Database(`${OWN}/index.db`);
+  const index = new Database(`${OWN}/index.db`);
   index.run("pragma journal_mode = off");
   index.run(
     `with recursive numbers (n) as (select 1 union all select n + 1 from numbers where n < ?1)
@@ -59,6 +60,10 @@ async function prepare(): Promise<void> {
      from numbers cross join (select * from rows limit 1)`,
     [ROWS],
   );
+  index.run("pragma journal_mode = wal");
+  index.close();
+
+  renewIndexChecksums(`${OWN}/index.db`);
   writeFileSync(`${FOLDER}/prepared`, "");
 }
 

@@ -19,6 +19,11 @@ export class CachedReads {
     return new TextDecoder().decode(name.subarray(0, name.indexOf(0)));
   }
 
+  /** The name of the VFS for other threads. It has the same page checksums, and its reads wait for the drive. */
+  get writerLayer(): string {
+    return `${this.layer}-writer`;
+  }
+
   /** Until `stop`, a read that would wait for the drive fails. */
   start(): void {
     this.codec.symbols.sherd_only_cached(1);

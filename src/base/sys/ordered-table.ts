@@ -3,6 +3,9 @@
  * is meant for caches: a crash of the machine can lose the last batches, but tears none. Reads run on the
  * JavaScript thread and must be short. Writes are transactions and run elsewhere. `sqlite-tables.ts` implements it
  * with SQLite, the simulator in memory.
+ *
+ * Damage to the files never changes the result of a read. Either the table is as it was after some batch, or `open` or
+ * the read reports the damage. The caller must check that this batch is recent enough.
  */
 import { OperatingError } from "#base/core/errors.ts";
 

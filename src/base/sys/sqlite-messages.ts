@@ -7,7 +7,7 @@ import { pathToFileURL } from "node:url";
 import type { Written } from "./ordered-table.ts";
 
 export type WriterCommand =
-  | { readonly op: "open"; readonly path: string; readonly fresh: boolean }
+  | { readonly op: "open"; readonly path: string; readonly fresh: boolean; readonly layer: string }
   | { readonly op: "write"; readonly batch: string }
   | { readonly op: "fetch"; readonly missed: MissedRead }
   | { readonly op: "sync" | "check" | "close" };
@@ -35,7 +35,7 @@ export interface Reply {
  * Opens a database that only this process uses. SQLite then keeps its shared state in memory. Otherwise it would map a
  * file of the drive, and a hung drive would block the JavaScript thread in the middle of a read.
  */
-export function openDatabase(path: string, mode: "read" | "write" | "create", layer = "unix-excl"): Database {
+export function openDatabase(path: string, mode: "read" | "write" | "create", layer: string): Database {
   const { SQLITE_OPEN_READONLY, SQLITE_OPEN_READWRITE, SQLITE_OPEN_CREATE, SQLITE_OPEN_URI } = constants;
   const access = mode === "read" ? SQLITE_OPEN_READONLY : SQLITE_OPEN_READWRITE;
   const flags = access | SQLITE_OPEN_URI | (mode === "create" ? SQLITE_OPEN_CREATE : 0);
@@ -43,8 +43,10 @@ export function openDatabase(path: string, mode: "read" | "write" | "create", la
 }
 
 /** Version of LAYOUT. Change both together. */
-export const LAYOUT_VERSION = 2;
+export const LAYOUT_VERSION = 3;
+/** The table `label` must come first: it reserves the second page for `sqlite-checkpoints.ts`. */
 export const LAYOUT = `
+create table label (unused);
 create table rows (grp text not null, key text not null, value text not null, own text not null, counts text not null,
   extra text, secondary text, primary key (grp, key)) without rowid;
 create table secondary_rows (grp text not null, key text not null, amount real not null,
@@ -54,6 +56,9 @@ create table sums (grp text not null, id integer not null, amount real not null,
 create table notes (name text primary key, value text not null) without rowid;
 pragma user_version = ${LAYOUT_VERSION};
 `;
+
+/** The row of `notes` that belongs to `sqlite-checkpoints.ts`. */
+export const TRANSACTION_NOTE = ".transaction";
 
 const DAMAGE = /SQLITE_(CORRUPT|NOTADB|MISMATCH|FORMAT|SCHEMA|ERROR)/;
 

@@ -1,4 +1,7 @@
-/** Reads a table's file without a server, as of its last checkpoint. It takes no lock and writes nothing. */
+/**
+ * Reads a table's file without a server, as of its last checkpoint. It takes no lock and writes nothing. It does not
+ * verify checksums, so use the results only as estimates.
+ */
 import { constants, Database, SQLiteError } from "bun:sqlite";
 import { statSync } from "node:fs";
 import { pathToFileURL } from "node:url";

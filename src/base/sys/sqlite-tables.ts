@@ -22,6 +22,7 @@ import {
   type MissedRead,
   openDatabase,
   type Reply,
+  TRANSACTION_NOTE,
   type WriterCommand,
   type WriterRequest,
 } from "./sqlite-messages.ts";
@@ -35,11 +36,12 @@ const CACHE_KIB = 4096;
 /** After this many attempts, a read may block on the drive. A drive that has responded this often is not hung. */
 const TRIES_MAX = 1_000;
 
-/** Makes SQLite on this thread read from the page cache only (`codec/cached-reads.ts`). */
+/** Gives pages checksums, and makes SQLite on this thread read from the page cache only (`codec/cached-reads.ts`). */
 export interface CachedReadLayer {
   /** The SQLite extension that must be loaded first. */
   readonly extension: { readonly library: string; readonly entryPoint: string };
   readonly layer: string;
+  readonly writerLayer: string;
   /** From `start` to `stop`, a read that would wait for the drive fails. */
   start(): void;
   stop(): void;
@@ -56,13 +58,11 @@ export class SqliteTables implements Tables {
   /** The page cache of each table. */
   private readonly cacheKib: number;
   private readonly writers = new Map<string, TableWriter>();
-  private readonly cached: CachedReadLayer | null;
+  private readonly cached: CachedReadLayer;
 
-  /** Without `cached`, reads block the thread until the drive responds. `cached` has an effect on Linux only. */
-  constructor(cached: CachedReadLayer | null = null, cacheBytes = Number.POSITIVE_INFINITY) {
+  constructor(cached: CachedReadLayer, cacheBytes = Number.POSITIVE_INFINITY) {
     this.cacheKib = Math.min(CACHE_KIB, Math.ceil(cacheBytes / 1024));
-    this.cached = process.platform === "linux" ? cached : null;
-    if (this.cached === null) return;
+    this.cached = cached;
 
     const any = new Database(":memory:");
     any.loadExtension(this.cached.extension.library, this.cached.extension.entryPoint);
@@ -89,7 +89,7 @@ export class SqliteTables implements Tables {
     const writer = this.writers.get(path) ?? new TableWriter(path);
     this.writers.set(path, writer);
 
-    const { result } = await writer.send({ op: "open", path, fresh });
+    const { result } = await writer.send({ op: "open", path, fresh, layer: this.cached.writerLayer });
     if (result === "absent" || result === "damaged") return result;
 
     try {
@@ -172,10 +172,10 @@ class SqliteTable implements OrderedTable {
   constructor(
     private readonly path: string,
     private readonly writer: TableWriter,
-    private readonly cached: CachedReadLayer | null,
+    private readonly cached: CachedReadLayer,
     cacheKib: number,
   ) {
-    this.db = openDatabase(path, "read", cached?.layer);
+    this.db = openDatabase(path, "read", cached.layer);
     this.db.run(`pragma cache_size = -${cacheKib}`);
 
     this.begin = this.db.prepare("begin");
@@ -253,7 +253,7 @@ class SqliteTable implements OrderedTable {
 
   notes(): ReadonlyMap<string, string> {
     return this.guarded(() => {
-      const rows = this.db.query("select name, value from notes").all();
+      const rows = this.db.query("select name, value from notes where name <> ?1").all(TRANSACTION_NOTE);
       return new Map((rows as { name: string; value: string }[]).map(({ name, value }) => [name, value]));
     });
   }

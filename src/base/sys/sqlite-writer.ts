@@ -1,12 +1,13 @@
 /**
  * The worker that writes a table of `sqlite-tables.ts`, so that the JavaScript thread does not wait for transactions.
- * It is an entry point of its own and imports only the messages.
+ * It is an entry point of its own and imports only the messages and the checkpoints.
  *
  * Writes and cold reads of the table wait for whatever runs here. So no request may take longer as the table grows.
  */
-import type { Database, Statement } from "bun:sqlite";
-import { existsSync, readSync, rmSync } from "node:fs";
+import { constants, type Database, type Statement } from "bun:sqlite";
+import { closeSync, existsSync, openSync, readSync, rmSync } from "node:fs";
 import type { SecondaryRow, TableBatch, TableChange, Written } from "./ordered-table.ts";
+import { CHECKSUM_BYTES, Checkpoints, PAGE_BYTES, withFileWrites } from "./sqlite-checkpoints.ts";
 import {
   isCorruption,
   LAYOUT,
@@ -22,6 +23,8 @@ import {
 const DROPPED_AT_ONCE = 64;
 /** A hard disk reads this many scattered pages in a few seconds. */
 const CHECKED_PAGES_MAX = 512;
+/** A byte offset in the header of a database (sqlite.org/fileformat.html). */
+const USER_VERSION_AT = 60;
 
 type RowValues = [string, string, string, string, string, string | null, string | null];
 
@@ -77,7 +80,10 @@ class Writer {
   private readonly add: Statement<unknown, [string, number, number]>;
   private readonly note: Statement<unknown, [string, string]>;
 
-  constructor(readonly db: Database) {
+  constructor(
+    readonly db: Database,
+    readonly checkpoints: Checkpoints,
+  ) {
     this.counts = db.prepare("select counts, secondary from rows where grp = ?1 and key = ?2");
     this.insert = db.prepare("insert into rows values (?1, ?2, ?3, ?4, ?5, ?6, ?7) on conflict do nothing");
     this.replace = db.prepare(
@@ -92,7 +98,10 @@ class Writer {
 
   close(): void {
     try {
-      this.db.run("pragma wal_checkpoint(truncate)");
+      this.checkpoints.sync();
+    } catch (error) {
+      // A damaged table is closed in order to replace it, and an error here would delay the rebuild.
+      if (!isCorruption(error)) throw error;
     } finally {
       this.abandon();
     }
@@ -103,9 +112,12 @@ class Writer {
     const statements = [this.counts, this.insert, this.replace, this.remove, this.add, this.note];
     for (const statement of statements) statement.finalize();
     this.db.close();
+    this.checkpoints.close();
   }
 
   write(batch: TableBatch): Written {
+    this.checkpoints.recordTransaction();
+
     const untilMs = performance.now() + (batch.forMs ?? Number.POSITIVE_INFINITY);
     for (const group of batch.dropped) {
       while (this.dropSome(group)) {
@@ -179,31 +191,67 @@ function tally(sum: Map<number, number>, counts: readonly number[], sign: number
   }
 }
 
-function open(path: string, fresh: boolean): Writer | "absent" | "damaged" {
+function open(path: string, fresh: boolean, layer: string): Writer | "absent" | "damaged" {
   if (fresh) {
     for (const suffix of ["", "-wal", "-shm"]) rmSync(path + suffix, { force: true });
-  } else if (!existsSync(path)) {
-    return "absent";
-  }
+  } else {
+    if (!existsSync(path)) return "absent";
 
-  const db = openDatabase(path, fresh ? "create" : "write");
-  try {
-    db.run("pragma journal_mode = wal");
-    db.run("pragma synchronous = normal");
-    if (fresh) db.run(LAYOUT);
-
-    const { user_version: found } = db.query("pragma user_version").get() as { user_version: number };
-    if (found === LAYOUT_VERSION) return new Writer(db);
-    if (found !== 0)
+    const found = layoutVersionOf(path);
+    if (found === 0) return "damaged";
+    if (found !== LAYOUT_VERSION)
       throw new Error(`it has version ${found} and is rebuilt in this release's version ${LAYOUT_VERSION}`);
-
-    db.close();
-    return "damaged";
-  } catch (error) {
-    db.close();
-    if (isCorruption(error)) return "damaged";
-    throw error;
   }
+
+  const db = openDatabase(path, fresh ? "create" : "write", layer);
+  let checkpoints: Checkpoints | null = null;
+  let writer: Writer | null = null;
+  try {
+    checkpoints = new Checkpoints(db, path);
+    if (fresh) createLayout(db, checkpoints);
+
+    db.run("pragma synchronous = normal");
+    db.run("pragma wal_autocheckpoint = 0");
+    if (checkpoints.load()) writer = new Writer(db, checkpoints);
+  } catch (error) {
+    if (!isCorruption(error)) throw error;
+  } finally {
+    if (writer === null) {
+      db.close();
+      checkpoints?.close();
+    }
+  }
+  return writer ?? "damaged";
+}
+
+/** Writes the layout directly into the file, because the page of the label must never be in the WAL. */
+function createLayout(db: Database, checkpoints: Checkpoints): void {
+  withFileWrites(db, () => {
+    db.run(`pragma page_size = ${PAGE_BYTES}`);
+    db.fileControl(constants.SQLITE_FCNTL_RESERVE_BYTES, CHECKSUM_BYTES);
+    db.run("pragma journal_mode = off");
+    db.run("pragma synchronous = off");
+
+    db.run(LAYOUT);
+    checkpoints.recordTransaction();
+    db.run("pragma journal_mode = wal");
+  });
+  checkpoints.initialize();
+}
+
+/**
+ * Returns the `user_version` in a database's header, or 0 if the file is no database. SQLite is not asked, because
+ * another layout may have other page checksums.
+ */
+function layoutVersionOf(path: string): number {
+  const header = Buffer.alloc(USER_VERSION_AT + 4);
+  const descriptor = openSync(path, "r");
+  try {
+    readSync(descriptor, header, 0, header.length, 0);
+  } finally {
+    closeSync(descriptor);
+  }
+  return header.toString("latin1").startsWith("SQLite format 3") ? header.readUInt32BE(USER_VERSION_AT) : 0;
 }
 
 /** Unit of a read, aligned to its size. Pages next to a missed one are likely to be needed soon. */
@@ -224,7 +272,7 @@ function server(): (request: WriterCommand) => Reply["result"] {
     if (request.op === "open") {
       writer?.abandon();
       writer = null;
-      const opened = open(request.path, request.fresh);
+      const opened = open(request.path, request.fresh, request.layer);
       if (typeof opened === "string") return opened;
       writer = opened;
       return "opened";
@@ -243,17 +291,20 @@ function server(): (request: WriterCommand) => Reply["result"] {
       const { page_count: pages } = db.query("pragma page_count").get() as { page_count: number };
       if (pages > CHECKED_PAGES_MAX) return "fine";
 
+      db.run("pragma shrink_memory"); // pages in SQLite's cache would not be verified
       const { quick_check: verdict } = db.query("pragma quick_check(1)").get() as { quick_check: string };
       return verdict === "ok" ? "fine" : "damaged";
     }
 
     if (request.op === "write") {
       const writeAtomically = db.transaction((batch: TableBatch) => table.write(batch));
-      return writeAtomically(JSON.parse(request.batch));
+      const written = writeAtomically(JSON.parse(request.batch));
+      table.checkpoints.runIfDue();
+      return written;
     }
 
     if (request.op === "sync") {
-      db.run("pragma wal_checkpoint(truncate)");
+      table.checkpoints.sync();
     } else {
       writer = null;
       table.close();

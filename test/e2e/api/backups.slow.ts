@@ -5,6 +5,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { AdminClient } from "../../support/admin-client.ts";
+import { renewIndexChecksums } from "../../support/index-checksums.ts";
 import { PROGRAM } from "../../support/program.ts";
 import { KEYS, type S3Server, startServer, texts } from "../../support/server.ts";
 import { waitFor } from "../../support/wait-for.ts";
@@ -114,6 +115,7 @@ test("the scanner corrects a name that has changed in the key index", async () =
   const stored = readFileSync(index, "latin1");
   expect(stored).toContain("flipped-b");
   writeFileSync(index, stored.replaceAll("flipped-b", "flipped-c"), "latin1");
+  renewIndexChecksums(index); // as if the name had changed in memory
 
   await s3.restart(undefined, { SHERD_SCANNER_SPEED: "fastest", SHERD_SCANNER_INTERVAL: "1s" });
   await waitFor("the true listing", async () => (await listed(s3)).join() === "first,flipped-b,last");

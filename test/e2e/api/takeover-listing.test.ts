@@ -8,6 +8,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { layoutPools } from "#app/config/endpoints.ts";
+import { CachedReads } from "#base/codec/cached-reads.ts";
 import { loadCodec } from "#base/codec/native.ts";
 import { NativePool } from "#base/codec/pool.ts";
 import { type Clock, realClock } from "#base/sys/clock.ts";
@@ -23,7 +24,7 @@ import { IS_LONG } from "../../support/long-form.ts";
 const signal = new AbortController().signal;
 const codec = loadCodec();
 const native = new NativePool(codec, { threads: 2, threadsMax: 16 });
-const tables = new SqliteTables();
+const tables = new SqliteTables(new CachedReads(codec));
 const [rng, clock] = [realRng(), { ...realClock(), sleep: () => Promise.resolve() } satisfies Clock];
 afterAll(() => tables.close());
 

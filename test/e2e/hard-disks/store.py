@@ -250,8 +250,11 @@ def multiply(drive, count):
         os.link(f"{key(0)}/xl.meta", f"{name}/xl.meta", src_dir_fd=bucket, dst_dir_fd=bucket)
     os.close(bucket)
 
-    with contextlib.closing(sqlite3.connect(f"{drive}/.minio.sys/sherd/index.db")) as index, index:
+    path = f"{drive}/.minio.sys/sherd/index.db"
+    with contextlib.closing(sqlite3.connect(path)) as index, index:
         index.execute("pragma cache_size = -400000")
         group, _, *rest = index.execute("select * from rows").fetchone()
         index.executemany(f"insert into rows values (?, ?{', ?' * len(rest)})", ((group, name, *rest) for name in names))
         index.execute("update sums set amount = amount * ?", [count])
+        index.execute("delete from notes where name = 'folders'")  # or the changed folder would cause a rebuild
+    run("bun", os.path.join(os.path.dirname(__file__), "../../support/index-checksums.ts"), path)

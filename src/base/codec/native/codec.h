@@ -129,7 +129,8 @@ SHERD_API int64_t sherd_pread_cached(int32_t fd, uint8_t *into, uint64_t bytes, 
  * with the entry point sherd_sqlite_cached. sherd_cached_vfs writes the NUL-terminated VFS name, which is empty
  * before the extension is loaded. Only one thread uses the VFS. Between SQLite calls, sherd_only_cached restricts
  * reads to the page cache; a statement that needs more fails with SQLITE_INTERRUPT. sherd_cached_missed then returns
- * the descriptor and writes the offset and length of the missing range, or returns -1 if nothing was missing. */
+ * the descriptor and writes the offset and length of the missing range, or returns -1 if nothing was missing.
+ * Other threads use a second VFS, whose name has the suffix "-writer". Both VFSes verify a checksum in each page. */
 SHERD_API int sherd_sqlite_cached(void *db, char **error, const void *api);
 SHERD_API void sherd_cached_vfs(uint8_t *name32);
 SHERD_API void sherd_only_cached(uint32_t is_on);

@@ -1,7 +1,7 @@
 /** The contract of OrderedTable, on SQLite files and on the simulator's memory. */
 import { afterAll, expect, test } from "bun:test";
 import { spawnSync } from "node:child_process";
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CachedReads } from "#base/codec/cached-reads.ts";
@@ -11,7 +11,8 @@ import { SqliteTables } from "#base/sys/sqlite-tables.ts";
 import { MemoryTables } from "../../../sim/memory-tables.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "sherd-table-"));
-const sqlite = new SqliteTables(new CachedReads(loadCodec()));
+const reads = new CachedReads(loadCodec());
+const sqlite = new SqliteTables(reads);
 afterAll(async () => {
   await sqlite.close();
   rmSync(folder, { recursive: true, force: true });
@@ -140,6 +141,57 @@ test("a foreign file, an empty one and torn pages count as damaged", async () =>
   await opened.close();
 });
 
+function flipBitIn(path: string, text: string): void {
+  const bytes = readFileSync(path);
+  const at = bytes.lastIndexOf(text);
+  bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at);
+  writeFileSync(path, bytes);
+}
+
+test.each(["", "-wal"])("a bit that flips in an overflow page of open.db%s fails the read", async (suffix) => {
+  const path = join(folder, "open.db");
+  const table = await sqlite.create(path);
+  await write(table, [{ ...row("b", "k", `${"v".repeat(9_000)}victim${"v".repeat(9_000)}`), extra: null }]);
+  if (suffix === "") await table.sync();
+  expect(await table.check()).toBe(true);
+
+  flipBitIn(path + suffix, "victim");
+  expect(() => keys(table, "b")).toThrow("malformed");
+  expect(await table.check()).toBe(false);
+  await table.close();
+});
+
+test("the WAL stays short, and a copy of the files between two batches has every row", async () => {
+  const [path, copy] = [join(folder, "busy.db"), join(folder, "busy-copy.db")];
+  const table = await sqlite.create(path);
+
+  for (let batch = 1; batch <= 9; batch++) {
+    await write(table, [row("b", `k${batch}`, "v".repeat(512 * 1024))]);
+    for (const suffix of ["", "-wal"]) writeFileSync(copy + suffix, readFileSync(path + suffix));
+
+    const copied = (await sqlite.open(copy)) as OrderedTable;
+    expect(keys(copied, "b").length).toBe(batch);
+    await copied.close();
+  }
+
+  expect(statSync(`${path}-wal`).size).toBeLessThan(6 * 1024 * 1024);
+  await table.close();
+});
+
+test("opening a database beside a stale WAL does not change the database", async () => {
+  const path = join(folder, "stale.db");
+  const table = await sqlite.create(path);
+  await write(table, [row("b", "early", "1")]);
+  const wal = readFileSync(`${path}-wal`);
+  await write(table, [row("b", "late", "1")]);
+  await table.close();
+
+  const before = readFileSync(path);
+  writeFileSync(`${path}-wal`, wal);
+  expect(await sqlite.open(path)).toBe("damaged");
+  expect(readFileSync(path).equals(before)).toBe(true);
+});
+
 /** Makes the kernel forget what it has of a file in memory. */
 function forget(path: string): void {
   spawnSync("dd", [`of=${path}`, "oflag=nocache", "conv=notrunc,fdatasync", "count=0", "if=/dev/null"]);
@@ -198,7 +250,7 @@ test.skipIf(process.platform !== "linux")(
 test("a read that always misses waits for the drive in the end", async () => {
   const descriptor = openSync("/dev/null", "r");
   const cached = {
-    ...{ extension: new CachedReads(loadCodec()).extension, layer: "unix-excl", isOn: false },
+    ...{ extension: reads.extension, layer: reads.layer, writerLayer: reads.writerLayer, isOn: false },
     start: (): void => void (cached.isOn = true),
     stop: (): void => void (cached.isOn = false),
     missed: () => (cached.isOn ? { descriptor, offset: 0, bytes: 1 } : null),

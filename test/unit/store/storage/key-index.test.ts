@@ -2,6 +2,8 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { CachedReads } from "#base/codec/cached-reads.ts";
+import { loadCodec } from "#base/codec/native.ts";
 import type { TableChange, TableError } from "#base/sys/ordered-table.ts";
 import { SqliteTables } from "#base/sys/sqlite-tables.ts";
 import type { PutChange } from "#store/storage/drive/drive.ts";
@@ -20,7 +22,7 @@ import { put } from "../../drive-contract/changes.ts";
 import { type ModelKey, metaOf, naiveListing, pathOf, randomKey } from "./index-model.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "sherd-index-"));
-const sqlite = new SqliteTables();
+const sqlite = new SqliteTables(new CachedReads(loadCodec()));
 afterAll(async () => {
   await sqlite.close();
   rmSync(folder, { recursive: true, force: true });
@@ -260,6 +262,18 @@ test("writers wait while too many rows are in memory", async () => {
   expect(index.isBehind).toBe(false);
   expect((await index.usage("b"))?.objects).toBe(20_000);
   await index.close();
+});
+
+test("a flush writes a change that arrives just as the writing ends", async () => {
+  for (let ticks = 0; ticks < 20; ticks++) {
+    const index = await KeyIndex.create(new MemoryTables(), "ending", failed);
+    index.note([], 1n);
+    for (let i = 0; i < ticks; i++) await Promise.resolve();
+
+    index.note([], 2n);
+    await index.flushed();
+    expect(index.position(), `after ${ticks} ticks`).toBe(2n);
+  }
 });
 
 test("the check reads the queues of a large table page by page, and finds damage in them", async () => {
