@@ -28,8 +28,10 @@ const RETRY_MS = 30_000;
 export const COMPLETE = "complete";
 const BUILT_TO = "built-to";
 const IDENTITY = "identity";
-/** The hash of the buckets' folders at the last clean stop, and the position of the index then. */
+/** The hash of the buckets' folders at the last clean stop. */
 const FOLDERS = "folders";
+/** The number of clean stops. It tells copies apart that have the same position, since corrections have no sequence. */
+const STOPS = "stops";
 /**
  * The kinds of keys that have rows, as a number in the note. A version that knows other kinds does not use the index.
  * "2": escaped keys are included. "3": rows list their replication queue entries. "4": versions have their tags.
@@ -90,8 +92,7 @@ export class DriveIndex implements CommitSink {
   }
 
   /**
-   * Opens the index if the note allows it. After a crash the index is valid if the changes that it missed will be
-   * replayed.
+   * Opens the index if the note allows it. The index is valid only if the changes that it missed will be replayed.
    */
   async replayFrom(first: number | null): Promise<void> {
     this.index = await this.openNoted(this.note, first).catch((error: unknown) => this.unusable(error));
@@ -108,8 +109,11 @@ export class DriveIndex implements CommitSink {
     if (!this.isComplete) this.startBuilding();
   }
 
-  /** Flushes the buffered rows, and writes the note that lets the next start use the index. */
-  async close(): Promise<void> {
+  /**
+   * Flushes the buffered rows, and writes the note that lets the next start use the index. `logEnd` is the last durable
+   * sequence of the commit log, whose final records may have changed no key.
+   */
+  async close(logEnd = 0): Promise<void> {
     this.stopping.abort(new Error("the drive is closed"));
     await this.building;
 
@@ -118,7 +122,10 @@ export class DriveIndex implements CommitSink {
     try {
       await this.closeLost();
       if (index === null) return;
-      index.setNote(FOLDERS, `${index.position()} ${(await this.options.foldersHash?.()) ?? ""}`);
+
+      index.note([], BigInt(Math.max(this.lastSequence, logEnd)));
+      index.setNote(FOLDERS, (await this.options.foldersHash?.()) ?? "");
+      index.setNote(STOPS, String(Number(index.getNote(STOPS) ?? 0) + 1));
       await index.sync();
       await this.writeNoteOf(index, "clean");
       await index.close();
@@ -312,11 +319,11 @@ export class DriveIndex implements CommitSink {
       return null;
     }
 
-    const identity = opened.getNote(IDENTITY);
-    if (note === `${identity} clean ${ROWS}` && (await this.hasSameFolders(opened))) return opened;
-
-    const isNotedOpen = note === `${identity} open ${ROWS}`;
-    if (isNotedOpen && replayFrom !== null && opened.position() + 1n >= BigInt(replayFrom)) return opened;
+    const lacksChanges = replayFrom !== null && opened.position() + 1n < BigInt(replayFrom);
+    if (!lacksChanges) {
+      if (note === noteOf(opened, "clean") && (await this.hasSameFolders(opened))) return opened;
+      if (note === noteOf(opened, "open") && replayFrom !== null) return opened;
+    }
 
     const rows = note.split(" ")[2] ?? ROWS;
     if (rows !== ROWS) {
@@ -330,9 +337,8 @@ export class DriveIndex implements CommitSink {
 
   /** True unless the buckets' folders are known to have changed since the clean stop. */
   private async hasSameFolders(index: KeyIndex): Promise<boolean> {
-    const [position, before = ""] = (index.getNote(FOLDERS) ?? "").split(" ");
-    // A release without this note may have used the index since.
-    if (before === "" || position !== String(index.position())) return true;
+    const before = index.getNote(FOLDERS) ?? "";
+    if (before === "") return true;
 
     const now = (await this.options.foldersHash?.()) ?? before;
     if (now !== before)
@@ -347,7 +353,7 @@ export class DriveIndex implements CommitSink {
   }
 
   private async writeNoteOf(index: KeyIndex, state: "open" | "clean"): Promise<void> {
-    const text = new TextEncoder().encode(`${index.getNote(IDENTITY)} ${state} ${ROWS}`);
+    const text = new TextEncoder().encode(noteOf(index, state));
     const { error } = await this.options.disk.run([
       step.unlink(this.notePath, Ignore.enoent),
       step.writeFile(this.notePath, text, { exclusive: true, sync: true }),
@@ -468,4 +474,10 @@ export class DriveIndex implements CommitSink {
       if (!this.stopping.signal.aborted) throw error;
     }
   }
+}
+
+/** The text of the note in `.minio.sys/tmp`. A clean note fits only the index as it was at that stop. */
+function noteOf(index: KeyIndex, state: "open" | "clean"): string {
+  const text = `${index.getNote(IDENTITY)} ${state} ${ROWS}`;
+  return state === "open" ? text : `${text} ${index.position()} ${index.getNote(STOPS)}`;
 }

@@ -7,6 +7,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { CachedReads } from "#base/codec/cached-reads.ts";
 import { loadCodec } from "#base/codec/native.ts";
 import { good } from "#base/core/fan-out.ts";
 import { type Clock, realClock } from "#base/sys/clock.ts";
@@ -19,13 +20,13 @@ import { seededRng } from "../../../support/seeded.ts";
 import { metaOf, pathOf } from "./index-model.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "sherd-drive-index-"));
-const tables = new SqliteTables();
+const codec = loadCodec();
+const tables = new SqliteTables(new CachedReads(codec));
 afterAll(async () => {
   await tables.close();
   rmSync(folder, { recursive: true, force: true });
 });
 const clock: Clock = { ...realClock(), sleep: () => Promise.resolve() };
-const codec = loadCodec();
 const VERSION = { versionId: "null", isDeleteMarker: false, sizeBytes: 7, modTime: 9_000_000n };
 
 interface TestDrive {
@@ -162,8 +163,20 @@ test("after a crash an index is used only if the changes that it missed are repo
   await late.close();
 });
 
+test("a clean stop keeps the index although the last records of the log have changed no key", async () => {
+  const place = await newPlace("last records", ["a"]);
+  const first = await begun(place);
+  await first.settled();
+  put(place, first, 1, "b");
+  await first.close(3);
+
+  const again = await begun(place, 4);
+  expect({ keys: await keysOf(again), after: again.after }).toEqual({ keys: ["a", "b"], after: 3 });
+  await again.close();
+});
+
 test.each([
-  ["layout", "has version 9 and is rebuilt in this release's version 2"],
+  ["layout", "has version 9 and is rebuilt in this release's version 3"],
   ["rows", "has rows of version 9 and is rebuilt in this release's version 4"],
 ])("an index with another version of its %s is rebuilt, and is not called damaged", async (part, words) => {
   const place = await newPlace(`version-${part}`, ["a"]);
