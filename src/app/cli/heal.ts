@@ -1,16 +1,19 @@
 /**
  * `sherd heal`: replays the writes that drives missed, then verifies and heals every key. Exits with 1 if a key could
- * not be healed. A dry run only verifies, and exits with 1 if anything needs healing.
+ * not be healed. Also rebuilds damaged key indexes. A dry run only verifies the keys, and exits with 1 if any key needs
+ * healing.
  */
 
 import { isOn } from "#app/client/flags.ts";
 import type { ServerOptions } from "#app/config/options.ts";
 import { openStore } from "#app/node/store/open-store.ts";
-import { usageOfBuckets } from "#store/erasure/list/bucket-usage.ts";
+import { bucketNames, usageOfBuckets } from "#store/erasure/list/bucket-usage.ts";
+import { checkIndexes } from "#store/heal/check-indexes.ts";
 import { checkDrives } from "#store/heal/drives/check-drives.ts";
 import { type HealProgress, healDrives, RebuildLog } from "#store/heal/drives/drive-healer.ts";
 import { HealJobs } from "#store/heal/heal-jobs.ts";
 import { JobTable } from "#store/jobs/job-table.ts";
+import { waitForIndexes } from "#store/jobs/walk-keys.ts";
 import { type CommandRuntime, type RunCommand, refuseNodes } from "./command.ts";
 
 export const heal: RunCommand = async ({ options, endpoints, flags }, runtime) => {
@@ -36,9 +39,18 @@ export const heal: RunCommand = async ({ options, endpoints, flags }, runtime) =
   // A set that fails here fails in the walk below too, which reports it.
   for (const runner of [replay, comparison]) await Promise.allSettled([runner.round(signal)]);
 
+  // A damaged key index is rebuilt in the background while the keys are healed.
+  const buckets = (await bucketNames(pools)) ?? [];
+  let checkedRows = 0;
+  const onRows = (rows: number): void => {
+    checkedRows += rows;
+    if (!options.json) progress.show({ done: checkedRows, total: null, unit: "index rows" });
+  };
+  for (const set of pools.activeSets) await checkIndexes(set, { buckets, signal, onRows });
+
   // Complete key indexes give the object count for the progress bar.
   const usage = await usageOfBuckets(pools);
-  const isCounted = usage.length > 0 && usage.length === (await pools.listBuckets()).length;
+  const isCounted = usage.length > 0 && usage.length === buckets.length;
   const total = isCounted ? usage.reduce((sum, { objects }) => sum + objects, 0) : null;
 
   progress.restart();
@@ -48,6 +60,7 @@ export const heal: RunCommand = async ({ options, endpoints, flags }, runtime) =
     else progress.show({ done: at.keys, total, unit: "objects" });
   };
   const done = await healDrives(pools, { deep: true, signal, log, onProgress });
+  for (const set of pools.activeSets) await waitForIndexes(set, signal, "all");
   progress.end();
   lines.end(done);
 

@@ -15,6 +15,7 @@ import { bucketsOfSet } from "#store/jobs/set-buckets.ts";
 import type { Drive, ObjectPath } from "#store/storage/drive/drive.ts";
 import { decodeKey, ESCAPED, encodeKey, fromStored, isEscaped, pathOf } from "#store/storage/drive/key-path.ts";
 import { SYSTEM_BUCKET, SYSTEM_PATHS } from "#store/storage/drive/paths.ts";
+import { checkIndexes } from "./check-indexes.ts";
 import type { HealStore } from "./drives/drive-healer.ts";
 import { forgetLost } from "./lost-records.ts";
 import { repairKey } from "./repair-key.ts";
@@ -65,12 +66,15 @@ export async function healPath(store: HealStore, order: HealPathRequest, deps: P
     throw new Error(`the bucket ${order.bucket} does not exist`);
   }
 
-  for (const bucket of known) {
-    if (order.bucket !== "" && order.bucket !== bucket) continue;
+  const buckets = known.filter((bucket) => order.bucket === "" || order.bucket === bucket);
+  for (const bucket of buckets) {
     await deps.emit(await run.bucket(bucket));
     if (order.prefix === "") await run.keys(SYSTEM_BUCKET, `${SYSTEM_PATHS.buckets}/${bucket}/`);
     await run.keys(bucket, order.prefix);
   }
+
+  if (order.isDryRun || !order.isRecursive || order.prefix !== "") return;
+  for (const set of order.sets) await checkIndexes(set, { buckets, signal: deps.signal });
 }
 
 /** The store lists the buckets of its first pool. Without that pool, each set that has a quorum names its own. */
