@@ -20,3 +20,8 @@ plugin({
     });
   },
 });
+
+// A worker loads its own modules, so the worker needs this loader too.
+globalThis.Worker = new Proxy(Worker, {
+  construct: (plain, [url, options]) => Reflect.construct(plain, [url, { ...options, preload: [import.meta.path] }]),
+});

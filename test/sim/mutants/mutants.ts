@@ -7,6 +7,7 @@
 
 import { CLUSTER_MUTANTS } from "./cluster-mutants.ts";
 import { DISK_MUTANTS } from "./disk-mutants.ts";
+import { INDEX_MUTANTS } from "./index-mutants.ts";
 import { SCRIPT_MUTANTS } from "./script-mutants.ts";
 import { SITE_MUTANTS } from "./site-mutants.ts";
 import { SPACE_MUTANTS } from "./space-mutants.ts";
@@ -516,6 +517,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   ...CLUSTER_MUTANTS,
   ...DISK_MUTANTS,
+  ...INDEX_MUTANTS,
   ...SCRIPT_MUTANTS,
   ...SITE_MUTANTS,
   ...SPACE_MUTANTS,

@@ -38,7 +38,7 @@ export interface ModelVersion {
 /** Newest first. */
 export type ModelKey = readonly ModelVersion[];
 
-export function metaOf(versions: ModelKey): XlMeta {
+export function metaOf(versions: ModelKey, metaSys: ReadonlyMap<string, Uint8Array> = new Map()): XlMeta {
   const meta = XlMeta.empty();
   for (const { versionId, isDeleteMarker, sizeBytes, modTime } of [...versions].reverse())
     meta.setVersion(
@@ -60,7 +60,7 @@ export function metaOf(versions: ModelKey): XlMeta {
             partIndices: null,
             sizeBytes,
             modTime,
-            metaSys: new Map(),
+            metaSys,
             metaUsr: new Map([["etag", `e${sizeBytes}`]]),
           },
     );
