@@ -161,7 +161,7 @@ test.each(["", "-wal"])("a bit that flips in an overflow page of open.db%s fails
   await table.close();
 });
 
-test("the WAL stays short, and a copy of the files between two batches has every row", async () => {
+test("the WAL stays short, and a copy of the files between two batches has every row [slow]", async () => {
   const [path, copy] = [join(folder, "busy.db"), join(folder, "busy-copy.db")];
   const table = await sqlite.create(path);
 
@@ -230,6 +230,7 @@ test.skipIf(process.platform !== "linux")(
     let runs = 0;
     const found = await table.read(() => {
       runs++;
+      table.sums("b"); // the sums are in the WAL, whose pages can be missed too
       return [...some, late.key].map(
         (from) => table.range({ group: "b", from, inclusive: true, before: null, limit: 1, withExtra: false })[0],
       );
