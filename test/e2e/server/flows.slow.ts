@@ -35,8 +35,8 @@ const LONG = Buffer.concat(Array.from({ length: 6 }, () => DATA));
 const ENV = { MINIO_PROMETHEUS_AUTH_TYPE: "public", SHERD_PROCESSES: "1" };
 const RESETS = 6;
 const RETRIES_MAX = 3;
-/** A node that dies during a call counts as too slow, because the call's outcome is unknown. */
-const SLOW_AND_KILLED = /1 too slow, 1 offline|1 offline, 1 too slow|2 too slow/;
+/** A node that dies during a call counts as not responding, because the call's outcome is unknown. */
+const SLOW_AND_KILLED = /1 not responding, 1 offline|1 offline, 1 not responding|2 not responding/;
 
 const top = mkdtempSync(join(tmpdir(), "sherd-flows-"));
 afterAll(() => rmSync(top, { recursive: true, force: true }));

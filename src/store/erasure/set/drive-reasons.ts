@@ -8,7 +8,8 @@ const DESCRIPTIONS: Readonly<Record<DriveErrorCode, string>> = {
   Io: "failing",
   NoSpace: "full",
   ReadOnly: "read-only",
-  Timeout: "too slow",
+  // A call to a node that has died ends with Timeout too, so the description must not suggest a cause.
+  Timeout: "not responding",
   Faulty: "offline",
   NotFound: "missing the bucket or upload data",
   Corrupt: "corrupt",

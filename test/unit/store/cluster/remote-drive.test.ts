@@ -14,6 +14,7 @@ import { PLAIN_CALLS, type PlainCallName } from "#store/cluster/wire/call-shapes
 import { DATA_CALL, WINDOW_BYTES } from "#store/cluster/wire/data-calls.ts";
 import { FRAME } from "#store/cluster/wire/frame.ts";
 import { FrameWriter } from "#store/cluster/wire/frame-writer.ts";
+import { reasonsOf } from "#store/erasure/set/drive-reasons.ts";
 import { type Drive, DriveError, type DriveOutcome, whenBuffersFreed } from "#store/storage/drive/drive.ts";
 import { DRIVE_CALLS } from "#store/storage/drive/drive-calls.ts";
 import { SimulatedClock } from "../../../support/seeded.ts";
@@ -239,6 +240,20 @@ test("the drives of an unresponsive node count as hung after a moment, and as of
   expect(drive.state).toBe("suspect");
   await clock.pass(2_000);
   expect([drive.state, codeOf(await asked)]).toEqual(["faulty", "Timeout"]);
+});
+
+test.each(["closes", "falls silent"])("a 503 does not call a node slow whose connection %s", async (fate) => {
+  const { drive, node, clock, calls } = await connected({ settle: never });
+  const sent = drive.settle(KEY, 1n);
+  await turnsOver();
+
+  if (fate === "closes") node.calls?.close();
+  else calls.freeze();
+  await clock.pass(5_000);
+
+  const outcomes = [await sent, await drive.settle(KEY, 2n)];
+  const errors = outcomes.flatMap((outcome) => (outcome.ok ? [] : [outcome.error]));
+  expect(reasonsOf(errors).explanation).toBe(": 1 not responding, 1 offline");
 });
 
 test.each([100, 900, 1_700])("a node that freezes %d ms after an idle ping is noticed without a call", async (ms) => {
