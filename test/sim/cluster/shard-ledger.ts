@@ -2,8 +2,9 @@
  * ShardLedger: which drives have accepted which version. It watches the drives themselves, so it checks the invariant
  * "spare shards at the acknowledgement" without trusting the coordinator's count.
  */
+import type { PoolLayout } from "#app/config/endpoints.ts";
 import { present } from "#base/core/assert.ts";
-import type { Change, Drive, LocalAccess, ObjectPath } from "#store/storage/drive/drive.ts";
+import type { Change, CommitResponse, Drive, LocalAccess, ObjectPath } from "#store/storage/drive/drive.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { headerOf } from "#store/storage/xl-meta/xl-meta-header.ts";
 import { decodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
@@ -20,6 +21,19 @@ interface Coding {
   readonly holders: Set<string>;
 }
 
+/** The votes for one change other than a heal. The sets contain drive ids. */
+interface Votes {
+  readonly isPut: boolean;
+  readonly quorum: number;
+  /** The drives that have accepted the change and have not rolled it back. */
+  readonly holders: Set<string>;
+  /** The drives that count for a removal because they lack its version. */
+  readonly absent: Set<string>;
+  isSettled: boolean;
+}
+
+type Pool = Pick<PoolLayout, "endpoints" | "setSize">;
+
 export class ShardLedger {
   /** Keys of which no client removes a version. A drive may drop one only after it was copied with a spare shard. */
   readonly kept = new Set<string>();
@@ -27,10 +41,10 @@ export class ShardLedger {
   readonly problems: string[] = [];
   /** By key, and by the stamp of the put. */
   private readonly codings = new Map<string, Map<bigint, Coding>>();
-  /** By key: the stamps of all changes but heals that any drive has accepted. */
-  private readonly stamps = new Map<string, Set<bigint>>();
+  /** By key, and by the stamp of the change. */
+  private readonly votes = new Map<string, Map<bigint, Votes>>();
 
-  constructor(private readonly poolOf: (endpoint: string) => number) {}
+  constructor(private readonly pools: () => readonly Pool[]) {}
 
   /** Records from now on what the guard of a drive accepts. */
   watch(guard: Drive): void {
@@ -42,13 +56,13 @@ export class ShardLedger {
     ];
     drive.commit = async (key, change, terms) => {
       const answer = await commit(key, change, terms);
-      if (answer.ok && answer.value.accepted) this.note(drive, key, change, terms.stamp);
+      if (answer.ok) this.noteResponse(drive, key, { change, stamp: terms.stamp }, answer.value);
       return answer;
     };
     drive.commitNow = (key, change, terms, waiter) =>
       commitNow(key, change, terms, {
         onResponded: (answer) => {
-          if (answer.ok && answer.value.accepted) this.note(drive, key, change, terms.stamp);
+          if (answer.ok) this.noteResponse(drive, key, { change, stamp: terms.stamp }, answer.value);
           waiter.onResponded(answer);
         },
       });
@@ -57,13 +71,65 @@ export class ShardLedger {
       if (answer.ok && answer.value) this.note(drive, key, change, stamp);
       return answer;
     };
+    this.watchDecisions(drive);
+  }
+
+  /** The wrappers return the drive's own promises, so that they do not change the order of a seed's events. */
+  private watchDecisions(drive: Drive): void {
+    const rollBack = drive.rollBack.bind(drive);
+    const settle = drive.settle.bind(drive);
+
+    drive.rollBack = (key, fence, stamp) => {
+      const response = rollBack(key, fence, stamp);
+      void response.then((answer) => {
+        if (answer.ok && answer.value) this.votes.get(key.path)?.get(stamp)?.holders.delete(drive.id);
+      });
+      return response;
+    };
+    drive.settle = (key, stamp, isResolved) => {
+      const votes = this.votes.get(key.path)?.get(stamp);
+      if (votes?.holders.has(drive.id)) votes.isSettled = true;
+      return settle(key, stamp, isResolved);
+    };
+  }
+
+  private poolOf(endpoint: string): number {
+    return this.pools().findIndex(({ endpoints }) => endpoints.includes(endpoint));
+  }
+
+  private votesFor(drive: Drive, path: string, change: Change, stamp: bigint): Votes {
+    const { setSize } = present(this.pools()[this.poolOf(drive.endpoint)], "the drive's pool");
+    const ofKey = this.votes.get(path) ?? new Map<bigint, Votes>();
+    const votes = ofKey.get(stamp) ?? {
+      isPut: change.kind === "put",
+      quorum: writeQuorumOf(change, setSize),
+      holders: new Set(),
+      absent: new Set(),
+      isSettled: false,
+    };
+    this.votes.set(path, ofKey.set(stamp, votes));
+    return votes;
+  }
+
+  private noteResponse(
+    drive: Drive,
+    key: ObjectPath,
+    { change, stamp }: { readonly change: Change; readonly stamp: bigint },
+    response: CommitResponse,
+  ): void {
+    const isRemoval = change.kind === "delete-version" || change.kind === "delete-versions";
+    if (response.accepted) {
+      this.note(drive, key, change, stamp);
+    } else if (isRemoval && response.reason === "missing" && key.bucket === "bucket") {
+      this.votesFor(drive, key.path, change, stamp).absent.add(drive.id);
+    }
   }
 
   private note(drive: Drive, { bucket, path }: ObjectPath, change: Change, stamp: bigint): void {
     if (bucket !== "bucket") return;
     if (change.kind === "delete-version") this.checkDrop(drive, path, [change.versionId]);
     if (change.kind === "delete-versions") this.checkDrop(drive, path, change.versionIds);
-    if (change.kind !== "replace") this.stamps.set(path, new Set(this.stamps.get(path)).add(stamp));
+    if (change.kind !== "replace") this.votesFor(drive, path, change, stamp).holders.add(drive.id);
     const healed = change.kind === "replace" ? XlMeta.decode(change.meta).versions : [];
     for (const { body } of change.kind === "put" ? [change] : healed) {
       const version = decodeVersion(body);
@@ -107,9 +173,25 @@ export class ShardLedger {
 
     // The put takes effect, another replaces it, and only the drives that missed that one accept a re-encoding.
     const [writeStamp] = own.findLast(([, { holders, dataShards }]) => holders.size >= dataShards) ?? [lastStamp];
-    const others = [...(this.stamps.get(key) ?? [])].filter((stamp) => own.every(([ownStamp]) => ownStamp !== stamp));
-    const isReplaced = others.some((stamp) => stamp > writeStamp);
+    const others = [...(this.votes.get(key) ?? [])].filter(([stamp]) => own.every(([ownStamp]) => ownStamp !== stamp));
+    const isReplaced = others.some(([stamp, votes]) => stamp > writeStamp && hasQuorum(votes));
     if (isReplaced || last.drives < 4 || last.holders.size > last.dataShards) return null;
     return `content ${content} of ${key} was acknowledged with ${last.holders.size} shards, and needs ${last.dataShards + 1}`;
   }
+}
+
+/** W of docs/internals/protocol.md. The ledger computes W itself, so that it does not share a bug of the store. */
+function writeQuorumOf(change: Change, drives: number): number {
+  const majority = Math.floor(drives / 2) + 1;
+  if (change.kind === "put") return Math.max(majority, headerOf(decodeVersion(change.body)).ecM);
+  return drives >= 4 ? Math.ceil(drives / 2) + 1 : majority;
+}
+
+/**
+ * True if W drives count for the change. For a patch or removal, a resolver also counts drives that never got the
+ * change (steps S5 and S7). The ledger cannot see those votes, so it accepts the SETTLE that follows them.
+ */
+function hasQuorum({ isPut, quorum, holders, absent, isSettled }: Votes): boolean {
+  if (isSettled && !isPut) return true;
+  return holders.size > 0 && holders.union(absent).size >= quorum;
 }

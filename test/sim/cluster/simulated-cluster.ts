@@ -307,7 +307,7 @@ export class SimulatedNode {
 
 export class SimulatedCluster {
   readonly time: SimulatedTime;
-  readonly ledger = new ShardLedger((endpoint) => this.layouts.findIndex((pool) => pool.endpoints.includes(endpoint)));
+  readonly ledger = new ShardLedger(() => this.layouts);
   readonly rng: Rng;
   readonly network: SimulatedNetwork;
   /** A resize may remove the last ones. */
