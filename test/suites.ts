@@ -238,7 +238,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: "spec-long",
     tier: "nightly",
-    minutes: 15,
+    minutes: 20,
     purpose: "the model checker on the commit protocol, with all bounds",
     files: glob("protocol/spec/main.ts"),
     needs: ["spin"],

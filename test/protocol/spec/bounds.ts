@@ -5,7 +5,7 @@ const KINDS = ["put", "put-if", "patch", "remove-if", "remove"];
 const SLOW = ["none", "fence", "read"];
 const PROMPT = ["first", "second", "none"];
 const FENCES_MAX = 4;
-const NUMBERS = ["F", "fences", "idle", "late", "forgets", "crashes", "replaces", "slot"];
+const NUMBERS = ["F", "fences", "idle", "late", "forgets", "crashes", "replaces", "rebuilding", "hints", "slot"];
 const WORDS = ["first", "second", "prompt", "slow", "without", "form"];
 
 /** The rules that a run can take out, by name. */
@@ -61,6 +61,8 @@ function runsOf(text: string, given: ReadonlyMap<string, string>, k: number, m: 
     Number(given.get("forgets") ?? 0),
     Number(given.get("crashes") ?? 0),
     Number(given.get("replaces") ?? 0),
+    Number(given.get("rebuilding") ?? 0),
+    Number(given.get("hints") ?? 0),
     RULES.get(without ?? "") ?? 0,
   ];
 

@@ -12,10 +12,13 @@ export const SOUND: readonly string[] = [
   "2+1 fences=1 late=1 prompt=second slow=read",
   "2+1 fences=1 idle=1 prompt=second forgets=1",
   "2+1 fences=2 late=1 prompt=second crashes=1",
+  "2+1 fences=1 late=0 prompt=second hints=1",
 
-  // F > W: a write that a majority has accepted can still be rolled back.
+  // F > W: a put that a majority has accepted can still be rolled back.
   "2+1 F=3 fences=1",
   "2+1 F=3 fences=2 prompt=second",
+  "2+1 F=3 fences=1 late=1 prompt=second crashes=1",
+  "2+1 F=3 fences=2 late=1 prompt=second crashes=1 first=put,put-if",
 
   // Four drives: half of them can answer a read, and cannot decide.
   "2+2 fences=1 late=1",
@@ -27,9 +30,14 @@ export const SOUND: readonly string[] = [
   "2+2 replaces=1 fences=1 late=0 prompt=second",
   "2+2 replaces=1 fences=2 late=0 forgets=1 prompt=second first=patch second=put slot=3",
 
-  // Six drives, with one resolver and no late message.
+  // Two of four drives are being rebuilt, so a removal has F > W.
+  "2+2 rebuilding=2 fences=1 late=0 prompt=second first=put,patch,remove second=put,remove",
+  "2+2 rebuilding=2 fences=1 late=0 forgets=2 prompt=second first=remove second=patch slot=2",
+
+  // Six drives, with no late message. Two fences for all pairs of writes would take many hours: see README.md.
   "3+3 fences=1 late=0 prompt=second",
   "4+2 F=5 fences=1 late=0 prompt=second",
+  "3+3 fences=2 late=0 prompt=second first=put second=remove-if slot=1",
 ];
 
 /** What CI checks of every commit. */
@@ -68,5 +76,8 @@ export const FAULTY: readonly string[] = [
   "2+2 without=patch_waits_for_rebuild replaces=1 fences=1 late=0 prompt=first first=put second=patch slot=1",
   "2+2 without=stand_in_is_no_witness replaces=1 fences=2 late=0 forgets=1 prompt=second first=patch second=put slot=3",
   "2+2 without=spare_witness replaces=1 fences=2 late=0 forgets=1 prompt=second first=patch second=put slot=3",
+  "2+2 without=removal_quorum_grows rebuilding=2 late=0 forgets=2 prompt=second first=remove second=patch slot=2",
+  "2+1 without=hint_spares_later_put hints=1 fences=0 first=remove second=put",
+  "2+1 without=data_outlasts_doubt fences=1 prompt=second crashes=1 first=put second=put",
   "2+1 without=abort_voters_remember form=paxos fences=2 forgets=1 prompt=second first=patch second=put slot=3",
 ];

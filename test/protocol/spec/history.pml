@@ -46,12 +46,22 @@ inline recordSlowRead() {
   keepOrders(found)
 }
 
+/* The writer records a hint for each drive that has not confirmed its COMMIT. */
+inline recordHints() {
+  for (i : 0 .. N - 1) { drives[i].missed = drives[i].missed | ((drives[i].commits[w].fate < ACCEPTED) << w) }
+}
+
 /* The writer answers its client. */
 inline tell(outcome) {
   printf("  the outcome of write %d is %d (2: committed, 3: gone)\n", WRITE.stamp, outcome);
   extendOrders();
   own = (outcome == COMMITTED -> ORDERS_WITH(w) : 31 - ORDERS_WITH(w));
   keepOrders(own);
+
+  if
+  :: hints && outcome == COMMITTED -> recordHints()
+  :: else
+  fi;
 
   WRITE.phase = outcome;
   WRITE.hasMissed = false;

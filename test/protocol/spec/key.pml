@@ -40,6 +40,8 @@ typedef Write {
   byte stamp;
   byte phase;
   byte basis;      /* the xl.meta that it has read */
+  unsigned extraVotes : 2; /* F - W of a removal (W3) */
+  bit sawDifference; /* it is a removal, and the drives differed when it read them (R3) */
   bit hasBegun;    /* a drive has seen it */
   bit hasMissed;   /* its writer has left the fast path */
   bit isOrphan;    /* its writer has given up */
@@ -54,7 +56,7 @@ Write writes[2];
 /* After the loss of a drive, half still have a chosen patch or removal. In an even set a majority does that. */
 #define SPARE_MAJORITY (N >= 4 && RULE(quorum_has_spare) -> HALF + 1 : MAJORITY)
 #define QUORUM (IS_PUT -> W : SPARE_MAJORITY)
-#define FAST_QUORUM (IS_PUT -> fastQuorum : (fastQuorum > W -> HALF + 1 : SPARE_MAJORITY))
+#define FAST_QUORUM (IS_PUT -> fastQuorum : SPARE_MAJORITY + WRITE.extraVotes)
 
 /* The stamp of the put that made the version. Two patches in a row lead back to OLD. */
 #define IS_PATCH(meta) ((meta) > OLD && writes[WRITE_OF(meta)].kind == PATCH)
@@ -72,7 +74,7 @@ typedef KeyState {
   byte stamp;
   byte meta;
   unsigned doubt : 2;
-  bit isRestored;  /* a resolver has rolled it back */
+  bit isRestored;  /* it may show an older state than before (R3) */
   bit isIncomplete; /* the drive has replaced another, and its rebuild has not ended */
   byte prevStamp;
   byte prevMeta;
@@ -128,7 +130,9 @@ typedef Drive {
   byte last;
   byte forgotten;
   byte past[2];
+  byte directories;      /* the versions whose data directories it has */
   unsigned unsynced : 2; /* the doubt that a crash would bring back, because its SETTLE is not durable yet */
+  unsigned missed : 2;   /* the acknowledged writes whose writers have a hint for it */
   unsigned aborts : 2;   /* paxos.pml only: the writes for whose abort it has voted */
 
   bit isSlow;            /* calls to it may arrive after later rounds have begun */
@@ -143,11 +147,20 @@ Drive drives[N];
 #define S drives[d].state
 #define C drives[d].commits[w]
 
-/* A record is durable, and so is every SETTLE before it. */
+/* D8 data directories. A put brings one, and a patch keeps that of its version. */
+#define DIRECTORY(meta) ((meta != 0) << (VERSION(meta) / 2))
+
+/* R3: the mark matters only to a read that is in progress. */
+inline markRestored(applies) {
+  S.isRestored = S.isRestored || (slowRound == READ && (applies))
+}
+
+/* A record is durable, and so is every SETTLE before it. Only then are unused data directories removed (D8). */
 inline sync() {
   D.unsynced = 0;
   S.prevStamp = (S.doubt -> S.prevStamp : 0);
-  S.prevMeta = (S.doubt -> S.prevMeta : 0)
+  S.prevMeta = (S.doubt -> S.prevMeta : 0);
+  D.directories = D.directories & (DIRECTORY(S.meta) | DIRECTORY(S.prevMeta))
 }
 
 inline promise() {
@@ -163,6 +176,7 @@ inline apply(how) {
   S.stamp = WRITE.stamp;
   S.meta = (IS_REMOVAL -> 0 : S.stamp);
   S.doubt = how;
+  D.directories = D.directories | (IS_PUT -> DIRECTORY(S.meta) : 0);
 
   D.past[w] = HELD;
   D.last = MAX(D.last, S.stamp);
@@ -189,7 +203,10 @@ inline commit() {
   :: else ->
     if
     :: LACKS_VERSION -> C.fate = (IS_REMOVAL -> MISSING : REFUSED)
-    :: else -> C.fate = ACCEPTED; apply(FROM_WRITER)
+    :: else ->
+      C.fate = ACCEPTED;
+      apply(FROM_WRITER);
+      markRestored(WRITE.sawDifference && RULE(second_look_at_behind))
     fi
   fi;
 
@@ -199,6 +216,10 @@ inline commit() {
 
 /* D2 settle. It is not durable until the next record is. */
 inline settle() {
+  /* Until the writer knows the outcome, a SETTLE can come only from a resolver or with another write. */
+  markRestored(S.meta == 0 && writes[WRITE_OF(S.stamp)].phase != COMMITTED && RULE(second_look_at_resolved));
+  D.directories = (RULE(data_outlasts_doubt) -> D.directories : D.directories & DIRECTORY(S.meta));
+
   D.unsynced = S.doubt;
   S.doubt = 0;
   if

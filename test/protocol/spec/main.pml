@@ -1,7 +1,9 @@
 /* The commit protocol for one key, in every order of its steps. README.md says how to read and run this. */
 
 /* The bounds of a run, which README.md explains. `hidden` variables are no part of the state. */
-hidden byte fastQuorum, first, second, secondSlot, fences, idle, late, prompt, slow, forgets, crashes, replaces, without;
+hidden byte fastQuorum, first, second, secondSlot, fences, idle, late, prompt, slow, forgets, crashes;
+hidden byte replaces, rebuilding, hints, without;
+#define HAS_REPLACED_DRIVES (replaces || rebuilding)
 #define SLOW_FENCE 1
 #define SLOW_READ 2
 
@@ -36,7 +38,6 @@ byte rebuild;
 
 /* In every state, every large enough subset of the drives is read, and the answers join the history. */
 inline readEverySubset() {
-  extendOrders();
   f = 0;
   for (some : 1 .. ALL) {
     answer = NO_ANSWER;
@@ -50,12 +51,28 @@ inline readEverySubset() {
     :: else
     fi
   }
+}
+
+inline checkState() {
+  extendOrders();
+
+  /* The reader has the hints of both writes, of either, and finally of none. */
+  knownHints = (hints -> 4 : 1);
+  do
+  :: knownHints > 0 -> knownHints--; readEverySubset()
+  :: else -> break
+  od;
   ordersOfSlowRead = (slowRound == READ -> ordersOfSlowRead | orders : 0);
 
-  /* The last subset was all drives. With nothing in doubt the key can be read, and its version has k shards. */
-  found = false;
+  /*
+   * The last subset was all drives. With nothing in doubt the key can be read, and its version has k shards.
+   * While several drives are being rebuilt, a read may have to wait for them.
+   */
+  found = answer == NO_ANSWER && incomplete + blank > 1;
   for (d : 0 .. N - 1) { found = found || S.doubt }
-  assert(found || (answer != NO_ANSWER && (answer == 0 || copies >= K)))
+  assert(found || (answer != NO_ANSWER && (answer == 0 || copies >= K)));
+
+  for (d : 0 .. N - 1) { assert(S.meta == 0 || (D.directories & DIRECTORY(S.meta))) }
 }
 
 inline printDrives() {
@@ -71,6 +88,8 @@ inline start() {
     S.meta = (d >= chosen -> OLD : 0);
     S.stamp = S.meta;
     S.promised = S.meta;
+    S.isIncomplete = d >= N - rebuilding;
+    D.directories = DIRECTORY(S.meta);
     D.isSlow = d >= offered && d < offered + late
   }
 
@@ -84,7 +103,7 @@ inline start() {
   slowLeft = slow != 0;
   forgetsLeft = forgets;
   crashesLeft = crashes;
-  rebuild = (replaces -> BEFORE_LOSS : NO_REBUILD);
+  rebuild = (replaces -> BEFORE_LOSS : (rebuilding -> PAST_KEY : NO_REBUILD));
   offered = 0;
   chosen = 0
 }
@@ -92,8 +111,9 @@ inline start() {
 init {
   atomic {
     c_code {
-      sscanf(getenv("BOUNDS"), "%hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu", &fastQuorum, &first,
-        &second, &secondSlot, &fences, &idle, &late, &prompt, &slow, &forgets, &crashes, &replaces, &without);
+      sscanf(getenv("BOUNDS"), "%hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu %hhu",
+        &fastQuorum, &first, &second, &secondSlot, &fences, &idle, &late, &prompt, &slow, &forgets, &crashes,
+        &replaces, &rebuilding, &hints, &without);
     };
     if
     :: initial = OLD; select(chosen : 0 .. N - W)
@@ -106,7 +126,7 @@ init {
   do
   :: atomic {
     orders != 0;
-    d_step { findTwins(); readEverySubset(); offerSteps(); skip };
+    d_step { findTwins(); checkState(); offerSteps(); skip };
     do
     :: chosen + 1 < offered -> chosen++
     :: break

@@ -55,6 +55,7 @@ inline clearRound() {
 
   ROUND.needed = (ROUND.needed > holders -> 0 : ROUND.needed);
   ROUND.precommits = (ROUND.needed > 0 -> ROUND.precommits : 0);
+  ROUND.survivors = (ROUND.needed > 0 -> ROUND.survivors : 0);
   ROUND.isOfWriter = ROUND.isOfWriter && (ROUND.needed > 0 || slowRound == slot);
   ROUND.call = (holders > 0 -> ROUND.call : 0);
   ROUND.write = ROUND.write && copies > 0

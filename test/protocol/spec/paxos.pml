@@ -74,7 +74,7 @@ inline decide() {
   :: isGone -> concludeAbort()
   :: isShort -> own = MAJORITY; send(ABORT, ALL, own)
   :: verdict == OPEN && CAN_COMMIT && agreeing >= HALF -> sendForward()
-  :: verdict == SHORT || ALL_HAVE_VOTED -> send(ROLL_BACK, ALL, 0)
+  :: verdict == SHORT || (HAS_HEARD_ALL && holders < QUORUM) -> send(ROLL_BACK, ALL, 0)
   :: else
   fi;
   assertProgress()

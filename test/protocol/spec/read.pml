@@ -75,6 +75,8 @@ inline tally() {
 /* The drives' states without the writes that the reader disregards. */
 hidden KeyState view[N];
 hidden byte answer, disregarded, copies, holders, responded, unheard, version, isUndecided, hasRemnants;
+/* Of the drives under rebuild: how many have responded with a version, and how many without. */
+hidden byte incomplete, blank;
 #define V view[i]
 
 inline judgeDoubt() {
@@ -113,6 +115,59 @@ inline judgeDoubts() {
   }
 }
 
+/* R4 hints. A node knows only the hints of its own writes. `knownHints` is a set of writes, and `behind` of drives. */
+hidden byte knownHints, behind;
+#define HAS_HINT(w) HAS(drives[i].missed & knownHints, w)
+#define MISSED_REMOVAL(w) (HAS_HINT(w) && writes[w].kind >= REMOVE_IF && \
+  (VERSION(V.meta) < writes[w].stamp || !RULE(hint_spares_later_put)))
+
+/* A drive never votes for a version whose removal it has missed. It is behind only if a better drive may exist. */
+inline applyHints() {
+  found = false;
+  for (i : 0 .. N - 1) {
+    V.meta = (MISSED_REMOVAL(0) || MISSED_REMOVAL(1) -> 0 : V.meta);
+    behind = behind | ((HAS_HINT(0) || HAS_HINT(1)) << i);
+    found = found || !(HAS(behind, i) || drives[i].state.isIncomplete)
+  }
+  behind = (found && responded < N -> behind : 0)
+}
+
+#define HOLDS_VERSION (V.meta != 0 && VERSION(V.meta) == version)
+
+/* R5 lost versions: replaced drives may have had the other copies, and no drive shows a later change. isLeftByLoss. */
+#define MAY_BE_LOST (copies > 0 && responded + blank == N && copies + blank > K)
+inline judgeLoss() {
+  found = true;
+  for (i : 0 .. N - 1) {
+    if
+    :: seen[i].isThere && !HOLDS_VERSION && !HAS(behind, i) && RULE(leftover_is_not_lost) ->
+      found = found && (R.isIncomplete -> R.stamp : MAX(R.stamp, R.promised)) <= version
+    :: else
+    fi
+  }
+}
+
+/* The numbers of `copies` on drives that are not behind, and on drives that are not being rebuilt. */
+hidden byte trusted, complete;
+#define IS_DISTRUSTED (trusted == 0 && (copies < HALF || blank == 0 || responded + blank < N))
+#define IS_STALE (complete == 0 && responded - incomplete >= HALF)
+
+/* Sets `own` to the last metadata of `version`. */
+inline countCopies() {
+  copies = 0; trusted = 0; complete = 0; own = 0;
+  for (i : 0 .. N - 1) {
+    if
+    :: HOLDS_VERSION ->
+      copies++;
+      trusted = trusted + !HAS(behind, i);
+      complete = complete + !R.isIncomplete;
+      own = MAX(own, V.meta)
+    :: else
+    fi
+  }
+  unheard = N - responded + incomplete - (copies - complete)
+}
+
 /* R2 versions: the newest that half of the drives have, with its last metadata. No newer one may be hidden. */
 inline mergeVersions() {
   hasRemnants = false;
@@ -122,44 +177,48 @@ inline mergeVersions() {
     version = (j == 2 -> OLD : writes[1 - j].stamp);
     if
     :: answer == 0 ->
-      copies = 0;
-      own = 0;
-      unheard = N - responded;
-      for (i : 0 .. N - 1) {
-        found = V.meta != 0 && VERSION(V.meta) == version;
-        unheard = unheard + (seen[i].isThere && R.isIncomplete && !found);
-        copies = copies + found;
-        own = (found -> MAX(own, V.meta) : own)
-      }
+      countCopies();
+      if
+      :: copies < HALF && MAY_BE_LOST -> judgeLoss()
+      :: else -> found = copies >= HALF
+      fi;
+      found = found && !IS_DISTRUSTED;
 
-      answer = (copies >= HALF -> own : 0);
+      answer = (found && !IS_STALE -> own : 0);
       hasRemnants = hasRemnants || (copies > 0 && copies < K);
-      isUndecided = isUndecided || (copies > 0 && copies < HALF && copies + unheard >= W)
+      isUndecided = isUndecided || (copies > 0 && !found && copies + unheard >= W)
     :: else
     fi
   }
 
   /* A replaced drive has lost its copy of a newer version, whatever it has been given since. */
-  found = false;
-  for (i : 0 .. N - 1) { found = found || (seen[i].isThere && R.isIncomplete) }
-  isUndecided = isUndecided || (found && responded - 1 < HALF);
+  isUndecided = isUndecided || (incomplete > 0 && responded + blank < N && responded - incomplete < HALF);
 
   answer = (isUndecided || (answer == 0 && N - responded >= HALF) -> NO_ANSWER : answer)
 }
 
-/* Sets `answer` to the key's xl.meta. A replaced drive that has nothing of the key is not heard. */
+/* Sets `answer` to the key's xl.meta. A drive under rebuild that has no version is not heard. */
 inline reconcile() {
-  responded = 0;
+  responded = 0; incomplete = 0; blank = 0;
   for (i : 0 .. N - 1) {
-    seen[i].isThere = seen[i].isThere && !(R.isIncomplete && R.meta == 0 && !R.doubt);
+    found = seen[i].isThere && R.isIncomplete && R.meta == 0;
+    blank = blank + found;
+    seen[i].isThere = seen[i].isThere && !found;
     if
-    :: seen[i].isThere -> responded++; copyState(V, R)
+    :: seen[i].isThere -> responded++; incomplete = incomplete + R.isIncomplete; copyState(V, R)
     :: else -> V.stamp = 0; V.meta = 0; V.doubt = 0
     fi
   }
 
   answer = 0;
   judgeDoubts();
+
+  behind = 0;
+  if
+  :: knownHints != 0 -> applyHints()
+  :: else
+  fi;
+
   if
   :: answer != NO_ANSWER -> mergeVersions()
   :: else
@@ -167,6 +226,7 @@ inline reconcile() {
 }
 
 /* R3 second look: responses from before and after a change, or a rollback, may add up to a state that never was. */
+hidden byte isNewestDifferent;
 inline dropIfChanging() {
   version = 0;
   for (i : 0 .. N - 1) { version = (seen[i].isThere -> MAX(version, R.stamp) : version) }
@@ -175,9 +235,11 @@ inline dropIfChanging() {
   holders = 0;
   agreeing = 0;
   own = false;
+  isNewestDifferent = false;
   for (i : 0 .. N - 1) {
     own = own || (seen[i].isThere && R.isRestored);
     found = found + (seen[i].isThere && R.stamp == version);
+    isNewestDifferent = isNewestDifferent || (seen[i].isThere && R.stamp == version && V.meta != answer);
     holders = holders + (V.meta == answer);
     agreeing = agreeing + (seen[i].isThere && !R.doubt && R.meta == answer)
   }
@@ -186,6 +248,7 @@ inline dropIfChanging() {
   :: own && RULE(second_look_at_restored) -> answer = NO_ANSWER
   :: agreeing == responded && responded >= (answer == 0 -> N : K) -> skip
   :: RULE(second_look) && (hasRemnants || found < HALF || (answer != 0 && holders < MAJORITY)) -> answer = NO_ANSWER
+  :: RULE(second_look) && RULE(second_look_at_newest) && isNewestDifferent && found < responded -> answer = NO_ANSWER
   :: RULE(second_look_at_disregarded) && disregarded != 0 -> answer = NO_ANSWER
   :: else
   fi

@@ -44,7 +44,10 @@ inline heal() {
   for (d : 0 .. N - 1) { own = (HAS(some, d) && S.meta != answer -> MAX(own, S.promised) : own) }
   for (d : 0 .. N - 1) {
     if
-    :: HAS(some, d) && answer != 0 && S.meta != answer -> S.meta = answer; S.stamp = f; S.promised = f; D.last = f; sync()
+    :: HAS(some, d) && answer != 0 && S.meta != answer ->
+      S.meta = answer; S.stamp = f; S.promised = f; D.last = f;
+      D.directories = DIRECTORY(answer);
+      sync()
     :: HAS(some, d) && answer != 0 && S.meta == answer && S.promised < own -> fence()
     :: else
     fi
@@ -52,6 +55,7 @@ inline heal() {
 }
 
 inline endRebuild() {
-  for (d : 0 .. N - 1) { S.isIncomplete = false }
-  rebuild = NO_REBUILD
+  S.isIncomplete = false;
+  rebuild = NO_REBUILD;
+  for (d : 0 .. N - 1) { rebuild = (S.isIncomplete -> PAST_KEY : rebuild) }
 }

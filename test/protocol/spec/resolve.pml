@@ -1,6 +1,8 @@
 /* The one resolver: resolve-doubt.ts in the code. It has fenced the drives in `seen`, and decides the write w. */
 
-hidden byte targets, isAble, lost, overlap, isOtherStuck;
+hidden byte targets, isAble, lost, isOtherStuck;
+/* Without the drives under rebuild: the holders, and the holders together with the targets. */
+hidden byte survivors, overlap;
 
 /* S2 rivals: a put in doubt on a drive without the version may depend on that version, so it is decided first. */
 #define HAS_RIVAL (IS_REMOVAL && R.doubt && R.prevMeta == 0 && R.meta != 0 && RULE(rival_first))
@@ -42,22 +44,32 @@ inline evaluate() {
   holders = taken + absent;
 
   for (i : 0 .. N - 1) {
-    mayRollForward();
-    targets = targets & ~(!isAble << i)
+    if
+    :: HAS(targets, i) -> mayRollForward(); targets = targets & ~(!isAble << i)
+    :: else
+    fi
   }
 
+  survivors = holders;
   overlap = holders + SIZE(targets);
   for (i : 0 .. N - 1) {
-    overlap = overlap - (seen[i].isFenced && R.isIncomplete && (HAS_IN_DOUBT(R) || HAS(targets, i)))
+    found = seen[i].isFenced && R.isIncomplete;
+    survivors = survivors - (found && HAS_IN_DOUBT(R));
+    overlap = overlap - (found && (HAS_IN_DOUBT(R) || HAS(targets, i)))
   }
 }
 
-/* A replaced drive has forgotten what it took before, so it must not be the only overlap with another write. */
 #define HAS_HEARD_ALL (holders + lacking + SIZE(lost) == N)
-#define OVERLAPS (overlap >= HALF || (HAS_HEARD_ALL && verdict == OPEN) || !RULE(replaced_is_no_overlap))
+
+/*
+ * S5 survivors: a replaced drive has forgotten what it took before, so it must not be the only overlap with another
+ * write. It also keeps no evidence of a removal, so S7 must later find enough other holders. survivorsNeeded.
+ */
+#define MAY_MISS_RIVAL ((!HAS_HEARD_ALL || verdict != OPEN) && RULE(replaced_is_no_overlap))
+#define SURVIVORS_NEEDED (MAY_MISS_RIVAL -> HALF : (IS_REMOVAL && RULE(removal_needs_survivors) -> QUORUM - 1 : 0))
+#define OVERLAPS (overlap >= SURVIVORS_NEEDED)
 
 #define CAN_COMMIT (replaced == 0 && holders >= SOURCES && holders + SIZE(targets) >= QUORUM && OVERLAPS)
-#define ALL_HAVE_VOTED (HAS_HEARD_ALL && holders < QUORUM)
 
 /*
  * S5 precommit: W drives record the write under this fence. Drives without the version count for its removal, but not
@@ -75,10 +87,25 @@ inline sendPrecommit() {
   fi
 }
 
+/* A precommit from a drive under rebuild counts only if it leaves room for the survivors that are still needed. */
+inline countSurvivor() {
+  if
+  :: S.isIncomplete -> isDone = ROUND.needed > ROUND.survivors
+  :: else -> ROUND.survivors--
+  fi
+}
+
 /* The writer gives the write to every drive that can take it, and others to as many as it needs. */
 inline sendForward() {
   ROUND.precommits = (absent < QUORUM -> QUORUM - absent : 0);
-  own = (holders < QUORUM -> QUORUM - holders : 0);
+
+  /* Survivors are counted only if W precommits can include too few. Otherwise the count would only add states. */
+  own = 0;
+  for (i : 0 .. N - 1) { own = own + drives[i].state.isIncomplete }
+  ROUND.survivors = (QUORUM - own < SURVIVORS_NEEDED -> MAX(0, SURVIVORS_NEEDED - absent) : 0);
+
+  own = MAX(0, QUORUM - holders);
+  own = MAX(own, SURVIVORS_NEEDED - survivors);
   ROUND.precommits = (own > 0 && absent > 0 && RULE(fence_after_forward) -> NEEDS_FENCE : ROUND.precommits);
   targets = (own > 0 || ROUND.isOfWriter -> targets : 0);
   send(ROLL_FORWARD, targets, own);
@@ -97,6 +124,9 @@ inline judgeOther() {
   w = 1 - w
 }
 
+/* S7: half of the drives exclude a rival. Drives under rebuild do not count for a removal. excludesRivals. */
+#define EXCLUDES_RIVALS ((IS_REMOVAL && RULE(survivors_exclude_rivals) -> survivors : holders) >= SPARE_MAJORITY - 1)
+
 /*
  * S7 after a loss: the write is open only because of a replaced drive. That counts for it if it lacks the version.
  * Otherwise it must take the write, and if it never can, the write is rolled back. A patch that the drive does not take
@@ -104,14 +134,14 @@ inline judgeOther() {
  */
 inline decideAfterLoss() {
   targets = 0;
-  own = QUORUM - holders;
-  isAble = holders >= MAX(SOURCES_MIN, SPARE_MAJORITY - 1);
+  own = MAX(0, QUORUM - holders);
+  isAble = holders >= SOURCES_MIN && EXCLUDES_RIVALS;
   for (i : 0 .. N - 1) {
     found = IS_REMOVAL && SETTLED_META(R) != 0 && VERSION(SETTLED_META(R)) < WRITE.stamp;
     isAble = isAble && !(found && SETTLED_META(R) > WRITE.stamp);
 
     found = (LACKS(R.meta) && LACKS(SETTLED_META(R)) && RULE(replaced_stands_in)) || !RULE(replaced_takes_it);
-    own = own - (HAS(lost, i) && found);
+    own = own - (own > 0 && HAS(lost, i) && found);
     found = !found && !LACKS(R.meta) && SETTLED_STAMP(R) < WRITE.stamp && !(R.doubt && isOtherStuck);
     targets = targets | ((HAS(lost, i) && found) << i)
   }
@@ -131,5 +161,6 @@ inline assertProgress() {
   for (i : 0 .. N - 1) { responded = responded + (seen[i].isFenced && (IS_PUT || SETTLED_META(R) != 0)) }
 
   found = writes[1 - w].phase == IDLE && slot == 1 + (secondSlot == 1) && !WRITE.hasMissed && !WRITE.isSettling;
-  assert(isUseful || replaces || !found || taken == 0 || responded < N - 1 || (IS_PUT && fastQuorum == K))
+  found = found && !HAS_REPLACED_DRIVES;
+  assert(isUseful || !found || taken == 0 || responded < N - 1 || (IS_PUT && fastQuorum == K))
 }

@@ -11,6 +11,7 @@ typedef Round {
   bit isOfWriter;
   unsigned call : 3;
   unsigned needed : 3;     /* the confirmations that it still waits for */
+  unsigned survivors : 3;  /* the precommits that must still come from drives that are not being rebuilt (S5) */
   unsigned precommits : 3  /* those that it will need when it has rolled forward */
 }
 Round rounds[SLOTS_MAX];
@@ -50,7 +51,7 @@ inline rollBack() {
 
   if
   :: isDone && HAS_IN_DOUBT(S) ->
-    S.isRestored = S.isRestored || (f != S.stamp && slowRound == READ); /* it matters to no other reader */
+    markRestored(f != S.stamp);
     found = f != S.stamp && RULE(undone_is_remembered);
     D.past[w] = (found -> UNDONE : NEVER);
     found = found && S.doubt == PRECOMMITTED && RULE(undone_precommit_is_unknown);

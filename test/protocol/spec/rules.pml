@@ -52,4 +52,14 @@
 #define spare_witness 40              /* W7 */
 #define quorum_has_spare 41           /* S7 */
 
-#define abort_voters_remember 42      /* paxos.pml only */
+#define removal_quorum_grows 42       /* W3 */
+#define removal_needs_survivors 43    /* S5 */
+#define survivors_exclude_rivals 44   /* S7 */
+#define second_look_at_newest 45      /* R3 */
+#define second_look_at_resolved 46    /* R3 */
+#define second_look_at_behind 47      /* R3 */
+#define hint_spares_later_put 48      /* R4 */
+#define leftover_is_not_lost 49       /* R5 */
+#define data_outlasts_doubt 50        /* D8 */
+
+#define abort_voters_remember 51      /* paxos.pml only */

@@ -22,13 +22,17 @@ inline proceed() {
 
 /* S6 the writer as resolver: it also knows which drives have refused. It may prefer to commit a short write. */
 inline resolve() {
-  judgeOther();
+  if
+  :: HAS_REPLACED_DRIVES -> judgeOther()
+  :: else
+  fi;
+
   evaluate();
   if
   :: verdict == COMMITTED -> conclude()
   :: CAN_COMMIT && (verdict == OPEN || !knowsVotes) -> sendForward()
   :: verdict == SHORT || isShort -> send(ROLL_BACK, ALL, 0)
-  :: ALL_HAVE_VOTED -> decideAfterLoss()
+  :: HAS_HEARD_ALL -> decideAfterLoss()
   :: else
   fi
 }

@@ -228,6 +228,11 @@ inline takeCall() {
   D.calls = D.calls & ~(1 << slot);
 
   if
+  :: isDone && ROUND.call == PRECOMMIT && ROUND.survivors > 0 -> countSurvivor()
+  :: else
+  fi;
+
+  if
   :: isDone && ROUND.needed == 1 -> ROUND.needed = 0; proceed()
   :: isDone && ROUND.needed > 1 -> ROUND.needed--
   :: else

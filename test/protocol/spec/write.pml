@@ -24,6 +24,12 @@ inline mayWrite() {
   isAble = isAble && (answer == 0 || agreeing == responded || holders >= HALF || !RULE(guards))
 }
 
+/* W3: a drive under rebuild keeps no evidence of a removal, so F grows by all such drives but one. quorumsOfRemoval. */
+inline planRemoval() {
+  WRITE.extraVotes = (incomplete > 1 && RULE(removal_quorum_grows) -> incomplete - 1 : 0);
+  WRITE.sawDifference = slow == SLOW_READ && agreeing < responded
+}
+
 /* `seen` has what the writer has read. Its COMMIT also settles what that shows to be committed. */
 inline sendCommit() {
   writer = w;
@@ -39,6 +45,11 @@ inline sendCommit() {
     printf("  write %d has read %d\n", WRITE.stamp, answer);
     WRITE.phase = SENT;
     WRITE.basis = answer;
+    if
+    :: IS_REMOVAL -> planRemoval()
+    :: else
+    fi;
+
     for (d : 0 .. N - 1) {
       C.fate = (seen[d].isThere -> ON_ITS_WAY : REFUSED);
       C.prior = view[d].stamp;
@@ -99,7 +110,7 @@ inline distrustStandIns() {
   found = false;
   for (i : 0 .. N - 1) { found = found || (seen[i].isThere && seen[i].past == UNKNOWN && !R.isIncomplete) }
   for (i : 0 .. N - 1) {
-    own = found && replaces && WRITE.kind == PATCH && seen[i].past != HELD && RULE(stand_in_is_no_witness);
+    own = found && WRITE.kind == PATCH && seen[i].past != HELD && RULE(stand_in_is_no_witness);
     seen[i].past = (own -> UNKNOWN : seen[i].past)
   }
 }
