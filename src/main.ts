@@ -13,6 +13,7 @@ import { EndpointsError } from "#app/config/endpoints.ts";
 import { isUrl } from "#app/config/node-endpoints.ts";
 import type { ServerOptions } from "#app/config/options.ts";
 import { StorageClassError } from "#app/config/storage-class.ts";
+import { StoredSettingError } from "#app/config/stored-options.ts";
 import { BUILD } from "#app/config/version.ts";
 import { bannerText, hasBanner } from "#app/node/banner/banner.ts";
 import { InitProgram } from "#app/node/init-program.ts";
@@ -319,7 +320,7 @@ function exitCodeOf(error: unknown): number {
   if (error instanceof OwnerError) return { Stopped: 0, InUse: 3, SameDriveTwice: 2 }[error.code];
 
   // The KMS is not contacted before the server is running, so a KmsError here is a configuration error.
-  const ofSettings = [EndpointsError, StorageClassError, IdentitySettingError, KmsError];
+  const ofSettings = [EndpointsError, StorageClassError, IdentitySettingError, StoredSettingError, KmsError];
   return ofSettings.some((kind) => error instanceof kind) ? 2 : 1;
 }
 

@@ -19,14 +19,18 @@ export function needsEverything(call: AdminCall): Confirm {
 }
 
 /**
- * Decrypts a configuration change. Configuring an identity provider can grant any permission to anyone, so that
- * requires all permissions.
+ * Decrypts a configuration change. Configuring an identity provider can grant any permission to anyone, and so can
+ * turning root on, which a reset of the whole sub-system `api` does too. These changes require all permissions.
  */
 export async function openedChange(call: AdminCall): Promise<[text: string, confirm: Confirm]> {
   const text = Buffer.from(await call.opened()).toString("utf8");
-  const confirm = text.toLowerCase().includes("identity_") ? needsEverything(call) : () => call.confirm();
+  const confirm = controlsSignIn(text) ? needsEverything(call) : () => call.confirm();
   confirm();
   return [text, confirm];
+}
+
+function controlsSignIn(text: string): boolean {
+  return /identity_|root_access/i.test(text) || text.split("\n").some((line) => /^api(?::_)?$/.test(line.trim()));
 }
 
 /** Makes the response to a change. Clients restart the server, or ask the user to, if the header is missing. */
@@ -58,7 +62,7 @@ export async function exportConfig(call: AdminCall): Promise<AdminReply> {
 
 export async function importConfig(call: AdminCall): Promise<AdminReply> {
   const [text, confirm] = await openedChange(call);
-  await call.context.config.set(text, confirm, false);
+  await call.context.config.import(text, confirm);
   return emptyReply();
 }
 

@@ -5,6 +5,7 @@ import { isUrl } from "#app/config/node-endpoints.ts";
 import type { ServerOptions } from "#app/config/options.ts";
 import { type PlannedShape, shapeLines } from "#app/config/resize-plan-text.ts";
 import { checkStorageClasses } from "#app/config/storage-class.ts";
+import { givenClassesOf } from "#app/config/stored-options.ts";
 import {
   type AskedResize,
   type Assessment,
@@ -80,6 +81,17 @@ export async function planResize(
   return newPlan(endpoints, found, old.isGuess ? [GUESS_NOTE] : []);
 }
 
+/** Returns the paths of the formatted drives on this machine, including the old drives of a resize. */
+export async function formattedDrivesOf(
+  options: ServerOptions,
+  endpoints: readonly string[],
+  runtime: Pick<Runtime, "absolute" | "clock" | "cores">,
+): Promise<readonly string[]> {
+  const disk = new NativePool(loadCodec(), { threads: runtime.cores, threadsMax: STAT_THREADS_MAX });
+  const { view } = await readNode(options, endpoints, runtime, disk);
+  return formattedSlots(view);
+}
+
 /** Without `--node` any host may be this one. */
 async function readNode(
   options: ServerOptions,
@@ -127,7 +139,7 @@ function ownHostOf({ shape, view }: Planned): string {
 function newPlan(endpoints: readonly string[], planned: Planned, notes: readonly string[]): ResizePlan {
   const { shape } = planned;
   const { options } = planned.view;
-  checkStorageClasses(wantedPools(shape.layouts), { standard: options.standardClass, reduced: options.reducedClass });
+  checkStorageClasses(wantedPools(shape.layouts), givenClassesOf(options));
 
   // The command is for every node.
   const givenFlags = new Map([...options.givenFlags].filter(([name]) => name !== "node"));

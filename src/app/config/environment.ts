@@ -5,6 +5,8 @@
  */
 
 import { nearestOrHelp } from "#base/core/formats/nearest-name.ts";
+import { variableOf } from "#features/settings/config-text.ts";
+import { assessSettings, settingsOfVariables } from "#features/settings/setting-effects.ts";
 import { type Environment, FILE_VARIABLES, isSetByImage, looksLikeCredentials } from "./environment-files.ts";
 import { UsageError } from "./usage-error.ts";
 
@@ -61,7 +63,10 @@ const OF_OTHERS: readonly RegExp[] = [
   /^MINIO_SERVER_ROOT_|_OLD$/,
 ];
 
-/** Variables that some release of MinIO obeys, with the reason why sherd must not start without obeying them. */
+/**
+ * Variables that some release of MinIO obeys, with the reason why sherd must not start without obeying them. Variables
+ * that stand for a stored setting are in `setting-effects.ts`.
+ */
 const UNSUPPORTED: readonly (readonly [RegExp, string])[] = [
   [/^MINIO_CONFIG$/, "YAML configuration is not supported; pass its settings as flags and variables"],
   [
@@ -71,15 +76,10 @@ const UNSUPPORTED: readonly (readonly [RegExp, string])[] = [
   [/^MINIO_(?:KMS|SSE)_MASTER_KEY(?:_FILE)?$/, "this form of a master key is not supported; see SHERD_KMS_SECRET_KEY"],
   [/^MINIO_(?:SSE_VAULT|KMS_VAULT_(?:APPROLE|NAMESPACE))(?:_|$)/, "Vault is reached with a token, and no namespace"],
   [
-    /^MINIO_(?:POLICY|IAM)_(?:PLUGIN|OPA)_URL$/,
+    /^MINIO_IAM_(?:PLUGIN|OPA)_URL$/,
     "external policy engines are not supported, and ignoring them would allow more access",
   ],
-  [/^MINIO_IDENTITY_PLUGIN_URL$/, "identity plug-ins are not supported; OpenID, LDAP and client certificates are"],
   [/^MINIO_IDENTITY_(?:OPENID|LDAP|TLS)_.*_FILE$/, "this variable cannot be read from a file"],
-  [
-    /^MINIO_ETCD_ENDPOINTS$/,
-    "users and policies in etcd are not supported, and those on the drives may be out of date",
-  ],
 ];
 
 /**
@@ -87,7 +87,7 @@ const UNSUPPORTED: readonly (readonly [RegExp, string])[] = [
  * the names that options read. Throws UsageError for a variable that must not be ignored.
  */
 export function unreadVariables(env: Environment, known: readonly string[]): string[] {
-  const unread: string[] = [];
+  const variables = new Map<string, string>();
   for (const name of Object.keys(env).sort()) {
     const value = env[name] ?? "";
     if (value === "" || !/^MINIO_/i.test(name) || known.includes(name) || HARMLESS.has(name)) continue;
@@ -95,19 +95,28 @@ export function unreadVariables(env: Environment, known: readonly string[]): str
     const isServiceLink = SERVICE_LINK.test(name) || (name.endsWith("_PORT") && value.includes("://"));
     if (isServiceLink || isSetByImage(name, value)) continue;
 
-    refuseUnsupported(name, value);
-    if (![IDENTITY_VARIABLE, TARGET_VARIABLE, BROWSER_VARIABLE].some((read) => read.test(name))) unread.push(name);
+    const reason = UNSUPPORTED.find(([pattern]) => pattern.test(name))?.[1];
+    if (reason !== undefined) throw new UsageError(`${name}: ${reason}`);
+    variables.set(name, value);
   }
-  return unread;
+
+  const unsupported = unsupportedSettings(variables);
+  const isRead = (name: string): boolean =>
+    [IDENTITY_VARIABLE, TARGET_VARIABLE, BROWSER_VARIABLE].some((read) => read.test(name));
+  return [...variables.keys()].filter((name) => !isRead(name) || unsupported.includes(name));
 }
 
-function refuseUnsupported(name: string, value: string): void {
-  const reason = UNSUPPORTED.find(([pattern]) => pattern.test(name))?.[1];
-  if (reason !== undefined) throw new UsageError(`${name}: ${reason}`);
-
-  if (name === "MINIO_API_ROOT_ACCESS" && /^(?:off|false|f|0|disabled?)$/i.test(value)) {
-    throw new UsageError("MINIO_API_ROOT_ACCESS: sherd cannot turn root off, so root would stay usable");
+/** Returns the variables of settings that sherd lacks. Throws UsageError if such a setting is a protection. */
+function unsupportedSettings(variables: ReadonlyMap<string, string>): string[] {
+  const names: string[] = [];
+  for (const { subSystem, key, target, effect } of assessSettings(settingsOfVariables(variables))) {
+    const name = variableOf(subSystem, key, target);
+    if (effect.kind === "protection") {
+      throw new UsageError(`${name}: ${effect.reason}. To start without this protection, remove the variable`);
+    }
+    if (effect.kind === "unsupported") names.push(name);
   }
+  return names;
 }
 
 /**

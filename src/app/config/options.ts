@@ -1,7 +1,7 @@
 /**
  * The table of all options. Precedence is: flag, `SHERD_*` variable, its `MINIO_*` alias, default. An empty variable
  * counts as unset. Unknown flags and `SHERD_*` variables are errors. Other `MINIO_*` variables are logged, with the
- * exceptions in `environment.ts`.
+ * exceptions in `environment.ts`. A stored setting can replace a default: see `stored-options.ts`.
  */
 import { z } from "zod";
 import { CLUSTER_OPTIONS } from "./cluster-options.ts";
@@ -39,6 +39,7 @@ import {
   storageClassText,
   timeoutMs,
   waitMs,
+  wordList,
 } from "./option-values.ts";
 import { PROTECTION_OPTIONS } from "./protection-options.ts";
 import { SFTP_OPTIONS } from "./sftp-options.ts";
@@ -119,6 +120,24 @@ const OPTIONS = {
     value: "SECRET",
     help: "secret key of the administrator",
     secret: true,
+  }),
+  rootAccess: row({
+    flag: null,
+    env: "API_ROOT_ACCESS",
+    schema: onOff,
+    fallback: "on",
+    ifInvalid: "off",
+    value: "on|off",
+    help: "whether root, root's access keys and root's sessions can sign in",
+  }),
+  ignoredProtections: row({
+    flag: null,
+    env: "IGNORE_PROTECTIONS",
+    isOurs: true,
+    schema: wordList,
+    fallback: "",
+    value: "SUB-SYSTEM,…",
+    help: "start although MinIO has stored these protections, which sherd lacks; for example policy_plugin",
   }),
   stsDurationMs: row({
     flag: null,
@@ -440,6 +459,8 @@ export type ServerOptions = {
   readonly ignoredFlags: readonly string[];
   /** The flags as they were given, for command lines that messages suggest. */
   readonly givenFlags: GivenFlags["flags"];
+  /** The options that a flag or variable sets: `SHERD_…` name → the name that was used, such as `MINIO_REGION`. */
+  readonly givenAs: ReadonlyMap<string, string>;
   /** `MINIO_IDENTITY_…` variables, which take precedence over the stored configuration. */
   readonly identityEnvironment: ReadonlyMap<string, string>;
   /** `MINIO_NOTIFY_…`, `MINIO_AUDIT_…` and `MINIO_LOGGER_…` variables, and those of alerts and of `browser`. */
@@ -477,16 +498,22 @@ function sourceOf(
   return { from: variable, text: env[variable] ?? "" };
 }
 
+/**
+ * Parses a value that was written for MinIO. An invalid value is replaced by the row's `ifInvalid`, if there is one.
+ */
+export function parseMinioValue({ schema, ifInvalid }: OptionRow, text: string): z.ZodSafeParseResult<unknown> {
+  const parsed = schema.safeParse(text);
+  if (parsed.success || ifInvalid === undefined) return parsed;
+  return schema.safeParse(typeof ifInvalid === "string" ? ifInvalid : ifInvalid(text));
+}
+
 /** `wasInvalid`: the value is the one that MinIO would take in place of the text. */
 function parsedValue(name: OptionName, { from, text }: ReturnType<typeof sourceOf>) {
   const option: OptionRow = OPTIONS[name];
-  const { schema, ifInvalid } = option;
-  let parsed = schema.safeParse(text);
+  let parsed = option.schema.safeParse(text);
 
   const wasInvalid = !parsed.success;
-  if (wasInvalid && ifInvalid !== undefined && !/^(?:--|SHERD_)/.test(from)) {
-    parsed = schema.safeParse(typeof ifInvalid === "string" ? ifInvalid : ifInvalid(text));
-  }
+  if (wasInvalid && !/^(?:--|SHERD_)/.test(from)) parsed = parseMinioValue(option, text);
   if (parsed.success) return { value: parsed.data, wasInvalid };
 
   const shown = option.secret === true ? "" : ` "${text}"`;
@@ -509,19 +536,19 @@ export function readOptions(given: GivenFlags, environment: Environment): Server
   const env = withoutOldCredentials(environment);
 
   const values: Record<string, unknown> = {};
-  const sources = new Map<OptionName, string>();
+  const givenAs = new Map<string, string>();
   const invalid: string[] = [];
-  for (const [name] of OPTION_ROWS) {
+  for (const [name, option] of OPTION_ROWS) {
     const source = sourceOf(name, given, env);
     const { value, wasInvalid } = parsedValue(name, source);
 
     values[name] = value;
-    sources.set(name, source.from);
+    if (source.from !== "default") givenAs.set(`SHERD_${option.env}`, source.from);
     if (wasInvalid) invalid.push(source.from);
   }
 
-  const userGiven = sources.get("rootUser") !== "default";
-  const passwordGiven = sources.get("rootPassword") !== "default";
+  const userGiven = givenAs.has("SHERD_ROOT_USER");
+  const passwordGiven = givenAs.has("SHERD_ROOT_PASSWORD");
   if (userGiven !== passwordGiven) {
     const have = userGiven ? "user" : "password";
     const lack = userGiven ? "password" : "user";
@@ -543,6 +570,7 @@ export function readOptions(given: GivenFlags, environment: Environment): Server
   values["invalidEnvironment"] = invalid;
   values["ignoredFlags"] = given.ignored;
   values["givenFlags"] = given.flags;
+  values["givenAs"] = givenAs;
 
   const matching = (pattern: RegExp) =>
     new Map(Object.entries(env).filter(([name, value]) => pattern.test(name) && (value ?? "") !== ""));

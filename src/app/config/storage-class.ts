@@ -43,7 +43,10 @@ export interface StorageClassTexts {
 export function storageClassesOf(setSize: number, texts: StorageClassTexts): StorageClasses {
   const { standardParity, reducedParity } = wantedClassesOf(setSize, texts);
   const most = parityMaxOf(setSize);
-  return { standardParity: Math.min(standardParity, most), reducedParity: Math.min(reducedParity, most) };
+  const standard = Math.min(standardParity, most);
+
+  // MinIO of 2021 stored `rrs=EC:2` by default, which can exceed the standard class of a variable.
+  return { standardParity: standard, reducedParity: Math.min(reducedParity, standard > 0 ? standard : most) };
 }
 
 /** True if sets of this size get less parity than the operator has configured. */

@@ -22,6 +22,7 @@ import { openPorts } from "./ports/open-ports.ts";
 import type { StopReason } from "./runtime/messages.ts";
 import { isFirstProcess, type Runtime } from "./runtime/runtime.ts";
 import type { ServedStore } from "./runtime/served-store.ts";
+import { applyStoredSettings } from "./takeover/stored-settings.ts";
 import { startTakeoverNotice } from "./takeover/takeover-notice.ts";
 
 export interface RunningSherd {
@@ -77,7 +78,8 @@ async function start(
 
   const servers = new HttpServers(options, facilities);
   const { joined, listener } = await joinStore(options, endpoints, facilities, servers);
-  const node = buildNode(options, facilities, joined);
+  const settings = await applyStoredSettings(options, facilities, joined.store);
+  const node = buildNode(settings.options, facilities, joined);
 
   const features = await openFeatures(node);
   const { identities, config, tiers } = features;
@@ -95,7 +97,7 @@ async function start(
   return {
     url: node.url,
     consoleUrl: ports.consoleUrl,
-    serviceRequested: Promise.race([requested.promise, identities.wantsRestart, mustStop(node)]),
+    serviceRequested: Promise.race([requested.promise, identities.wantsRestart, settings.wantsRestart, mustStop(node)]),
     inspectCertificates: ports.inspectCertificates,
     describe: () => servedStoreOf(node.store, node.peerNodes, node.clock),
     async stop() {

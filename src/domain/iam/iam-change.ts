@@ -225,6 +225,8 @@ export interface IamOptions {
   readonly documents: ConfigDocuments;
   readonly register: ChangeRegister;
   readonly root: RootCredentials;
+  /** Decides whether root, or a key or session of root, may sign in. Default: all may. */
+  readonly admitsRootKey?: (accessKey: string) => boolean;
   readonly clock: Clock;
   readonly rng: Rng;
   readonly log: Log;

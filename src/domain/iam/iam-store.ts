@@ -43,7 +43,7 @@ import {
 } from "./iam-state.ts";
 import { KeyUse } from "./key-use.ts";
 import { SealError } from "./password-envelope.ts";
-import type { Account, FoundIdentity, Identities } from "./principal.ts";
+import { type Account, type FoundIdentity, type Identities, ROOT_ACCOUNT_ID } from "./principal.ts";
 import { Principals } from "./principals.ts";
 import type { Author } from "./revocation.ts";
 
@@ -119,6 +119,9 @@ export class IamStore implements Identities, IamWriter {
     }
 
     const found = this.principals.find(accessKey);
+    if (found?.principal.canonicalId === ROOT_ACCOUNT_ID && this.options.admitsRootKey?.(accessKey) === false)
+      return null;
+
     if (found?.principal.kind === "service-account") this.keyUse.note(accessKey);
     return found;
   }

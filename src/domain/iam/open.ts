@@ -68,13 +68,26 @@ export async function openIdentities(
   node: IamNode,
   options: SessionLimits & { readonly rootUser: string; readonly rootPassword: string; readonly readOnly: boolean },
   readSettings: () => Promise<ProviderSettings>,
+  admitsRootKey: (accessKey: string) => boolean,
 ): Promise<OpenedIdentities> {
   const { documents, register, peers, clock, rng, log, loops, trust } = node;
   const providers = await openProviders(node, readSettings);
 
   const root = { accessKey: options.rootUser, secretKey: options.rootPassword };
   const { roles } = providers.openId;
-  const iam = new IamStore({ documents, register, peers, root, clock, rng, log, loops, roles, sessionLimits: options });
+  const iam = new IamStore({
+    documents,
+    register,
+    peers,
+    root,
+    admitsRootKey,
+    clock,
+    rng,
+    log,
+    loops,
+    roles,
+    sessionLimits: options,
+  });
   addIdentityMetrics(node.metrics, iam.reloads, clock);
   addLdapReview(node.jobs, iam, providers.ldap, log);
   node.stops.add("services", () => iam.stop());

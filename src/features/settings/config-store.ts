@@ -20,11 +20,17 @@ import {
   variableOf,
   withoutSecrets,
 } from "./config-text.ts";
-import { asSwitch, checkedValue, requireComplete, requireEffect } from "./config-values.ts";
+import { asSwitch, checkedValue, isValidValue, requireComplete, withPossibleParity } from "./config-values.ts";
 import { SettingsError } from "./errors.ts";
-import { ignoredConfiguration } from "./ignored-settings.ts";
+import {
+  type AssessedSetting,
+  assessSettings,
+  effectOf,
+  type Settings,
+  settingsOfVariables,
+} from "./setting-effects.ts";
 
-const PATH = "config/config.json";
+export const CONFIG_PATH = "config/config.json";
 const HISTORY = "config/history/";
 const HISTORY_SUFFIX = ".kv";
 const IS_ENABLED_BY_SETTING = /^(?:notify|audit|logger)_/;
@@ -37,6 +43,8 @@ export interface ConfigStoreOptions {
   readonly rng: Rng;
   /** `MINIO_…` variables that can override keys. */
   readonly environment: ReadonlyMap<string, string>;
+  /** The server options that flags or variables set: `SHERD_…` name → the name that was used. Default: none. */
+  readonly givenAs?: ReadonlyMap<string, string>;
   /** The highest parity that is possible in any set. */
   readonly parityMax: number;
   /** What targets and providers may name. Default: anything. */
@@ -50,6 +58,9 @@ export interface ConfigStoreOptions {
 
 type Values = ReadonlyMap<string, string>;
 
+/** How a line arrives: alone or among others in `set`, or in `import`. */
+type Source = "line" | "lines" | "import";
+
 /** Checks the effective values of a target before a change of them is stored. Throws SettingsError. */
 export type Validator = (subSystem: string, target: string, values: Values) => Promise<void>;
 
@@ -60,10 +71,12 @@ export class ConfigStore {
   /** Emits when any node may have changed the configuration. */
   readonly changes = new Emitter();
   readonly validators: Validator[] = [];
+  private readonly ofVariables: Settings;
 
   constructor(private readonly options: ConfigStoreOptions) {
+    this.ofVariables = settingsOfVariables(options.environment);
     options.register?.listen((paths) => {
-      if (paths === null || paths.includes(PATH)) this.changes.emit();
+      if (paths === null || paths.includes(CONFIG_PATH)) this.changes.emit();
     });
   }
 
@@ -88,21 +101,16 @@ export class ConfigStore {
     return (subSystem) => this.effectiveOf(new Map(), subSystem);
   }
 
-  /** Names the stored settings that have no effect here. */
-  async ignored(): Promise<readonly string[]> {
-    const bytes = await this.options.documents.read(PATH);
-    return bytes === null ? [] : ignoredConfiguration(parsedDocument(bytes));
+  /** Returns the stored values, without defaults and variables. */
+  async stored(): Promise<Settings> {
+    return await this.load();
   }
 
   private effectiveOf(all: Stored, subSystem: string): ReadonlyMap<string, ReadonlyMap<string, string>> {
     const stored = all.get(subSystem) ?? new Map<string, Map<string, string>>();
-    const { keys, hasTargets } = subSystemNamed(subSystem);
+    const { keys } = subSystemNamed(subSystem);
 
-    const targets = new Set([
-      DEFAULT_TARGET,
-      ...stored.keys(),
-      ...(hasTargets ? this.targetsOfEnvironment(subSystem) : []),
-    ]);
+    const targets = new Set([DEFAULT_TARGET, ...stored.keys(), ...(this.ofVariables.get(subSystem)?.keys() ?? [])]);
 
     const found = [...targets].map((target): [string, ReadonlyMap<string, string>] => {
       const own = stored.get(target);
@@ -113,20 +121,6 @@ export class ConfigStore {
       return [target, new Map(Object.entries(keys).map(([key, fallback]) => [key, value(key, fallback)]))];
     });
     return new Map(found);
-  }
-
-  private targetsOfEnvironment(subSystem: string): string[] {
-    const { keys } = subSystemNamed(subSystem);
-    const known = new Set(Object.keys(keys).map((key) => variableOf(subSystem, key, DEFAULT_TARGET)));
-    const prefixes = [...known].map((variable) => `${variable}_`);
-
-    const targets: string[] = [];
-    for (const name of this.options.environment.keys()) {
-      if (known.has(name)) continue;
-      const longest = prefixes.filter((prefix) => name.startsWith(prefix)).sort((a, b) => b.length - a.length)[0];
-      if (longest !== undefined) targets.push(name.slice(longest.length));
-    }
-    return targets;
   }
 
   /**
@@ -161,17 +155,45 @@ export class ConfigStore {
     return comments.join("") + formatLine(subSystem, target, values);
   }
 
-  /** Returns the lines of all stored targets, with their secrets. */
+  /** Returns the lines of all stored targets, with their secrets. Values that `import` refuses become comments. */
   async exported(): Promise<string> {
     const stored = await this.load();
     const parts: string[] = [];
 
+    for (const { subSystem, target, key, name, effect } of assessSettings(stored)) {
+      if (effect.kind !== "protection") continue;
+      parts.push(`# ${name} is left out: ${effect.reason}\n`);
+      stored.get(subSystem)?.get(target)?.delete(key);
+    }
+
     for (const name of SUB_SYSTEMS.keys()) {
       const defaults = isOwnSubSystem(name) ? [] : [DEFAULT_TARGET];
       const targets = new Set([...defaults, ...(stored.get(name)?.keys() ?? [])]);
-      for (const target of targets) parts.push(this.lineOf(stored, name, target, () => false));
+      for (const target of targets) {
+        parts.push(...removeInvalid(name, stored.get(name)?.get(target) ?? new Map()));
+        parts.push(this.lineOf(stored, name, target, () => false));
+      }
     }
     return parts.join("");
+  }
+
+  /**
+   * Restores an export. Like a takeover, and unlike `set`, an import accepts settings without effect, and targets that
+   * are offline or that variables complete. Throws SettingsError for a protection that sherd lacks.
+   */
+  async import(text: string, confirm: Confirm): Promise<void> {
+    const lines = parseConfigText(text);
+
+    await this.change(confirm, (stored) => {
+      const valuesOf = ({ subSystem, target }: ConfigLine): Values =>
+        this.effectiveOf(stored, subSystem).get(target) ?? new Map();
+
+      for (const line of lines) {
+        const before = valuesOf(line);
+        this.apply(stored, line, "import");
+        if (!Bun.deepEquals(before, valuesOf(line))) this.requireDestinations(valuesOf(line));
+      }
+    });
   }
 
   /** Applies lines of configuration. Returns whether all changes take effect without a restart. */
@@ -184,10 +206,10 @@ export class ConfigStore {
         this.effectiveOf(stored, subSystem).get(target) ?? new Map();
 
       const before = lines.map(valuesOf);
-      for (const line of lines) this.apply(stored, line, lines.length > 1);
+      for (const line of lines) this.apply(stored, line, lines.length > 1 ? "lines" : "line");
       for (const line of lines) requireComplete(line.subSystem, line.target, valuesOf(line));
 
-      // An import repeats the unchanged targets, and must not fail because one of them is down.
+      // Several lines may repeat unchanged targets, and must not fail because such a target is down.
       const changed = lines.filter((one, i) => lines.length === 1 || !Bun.deepEquals(before[i], valuesOf(one)));
       for (const line of changed) {
         this.requireDestinations(valuesOf(line));
@@ -205,7 +227,7 @@ export class ConfigStore {
   async preview(line: ConfigLine): Promise<Values> {
     const { subSystem, target } = line;
     const stored = await this.load();
-    if (line.values.size > 0) this.apply(stored, line, false);
+    if (line.values.size > 0) this.apply(stored, line, "line");
 
     const effective = this.effectiveOf(stored, subSystem).get(target);
     if (effective === undefined) {
@@ -222,7 +244,7 @@ export class ConfigStore {
     if (this.options.destinations !== undefined) requireDestinations(this.options.destinations, values);
   }
 
-  private apply(stored: Stored, { subSystem, target, values, keys }: ConfigLine, isImport: boolean): void {
+  private apply(stored: Stored, { subSystem, target, values, keys }: ConfigLine, source: Source): void {
     const [bare] = keys;
     if (bare !== undefined) throw new SettingsError("XMinioConfigError", `key '${bare}', cannot have empty value`);
     if (values.size === 0) throw new SettingsError("XMinioConfigError", `sub-system '${subSystem}' needs keys`);
@@ -232,26 +254,38 @@ export class ConfigStore {
     const own = targets.get(target) ?? new Map<string, string>();
     targets.set(target, own);
 
-    // An export also has MinIO's values, and those of keys that variables override. Importing them changes nothing.
+    const before = assessSettings(stored);
     const defaults = subSystemNamed(subSystem).keys;
-    for (const [key, value] of values) {
-      const checked = checkedValue(subSystem, key, value, this.options.parityMax);
-      if (!isImport || value !== (own.get(key) ?? defaults[key])) {
-        this.requireFree(subSystem, key, target);
-        requireEffect(subSystem, key, checked);
-      }
+    const { parityMax } = this.options;
+
+    for (const [key, given] of values) {
+      const mayLower = source === "import" && given !== defaults[key];
+      const value = mayLower ? withPossibleParity(subSystem, given, parityMax) : given;
+      const checked = checkedValue(subSystem, key, value, parityMax);
+
+      // An export also has the keys that variables override. Restoring or repeating such a key changes nothing.
+      const isRestored = source === "import" && !own.has(key);
+      const isRepeated = source !== "line" && given === (own.get(key) ?? defaults[key]);
+      if (!isRestored && !isRepeated) this.requireFree(subSystem, key, target);
       own.set(key, checked);
     }
 
     // As in MinIO, setting a target enables it.
     if (IS_ENABLED_BY_SETTING.test(subSystem) && !values.has("enable")) own.set("enable", "on");
+
+    for (const setting of assessSettings(stored)) {
+      const isNew = !before.some(({ name, value }) => name === setting.name && value === setting.value);
+      if (isNew) requireEffect(setting, source);
+    }
   }
 
   private requireFree(subSystem: string, key: string, target: string): void {
+    const effect = effectOf(subSystem, key);
+    const ofOption = effect.kind === "option" ? this.options.givenAs?.get(effect.variable) : undefined;
     const variable = variableOf(subSystem, key, target);
-    if (!this.isFixed(variable)) return;
+    if (ofOption === undefined && !this.isFixed(variable)) return;
 
-    const message = `${variable} is set in the environment and takes precedence.`;
+    const message = `${ofOption ?? variable} is set in the environment and takes precedence.`;
     throw new SettingsError("XMinioAdminConfigEnvOverridden", message);
   }
 
@@ -321,12 +355,12 @@ export class ConfigStore {
   // ---- the document
 
   private async load(): Promise<Stored> {
-    return storedIn(await this.options.documents.read(PATH));
+    return storedIn(await this.options.documents.read(CONFIG_PATH));
   }
 
   /** `work` changes what is stored. It may be called several times, and may throw. */
   private async change(confirm: Confirm, work: (stored: Stored) => Promise<void> | void): Promise<void> {
-    await this.options.documents.change(PATH, async (bytes) => {
+    await this.options.documents.change(CONFIG_PATH, async (bytes) => {
       confirm();
       const stored = storedIn(bytes);
       await work(stored);
@@ -334,11 +368,25 @@ export class ConfigStore {
     });
 
     this.changes.emit();
-    await this.options.register?.announce([PATH]);
+    await this.options.register?.announce([CONFIG_PATH]);
   }
 }
 
-function storedIn(bytes: Uint8Array | null): Stored {
+function requireEffect({ subSystem, key, effect }: AssessedSetting, source: Source): void {
+  if (effect.kind === "protection" || (effect.kind === "unsupported" && source !== "import")) {
+    throw new SettingsError("XMinioConfigError", `${subSystem}: '${key}' would have no effect: ${effect.reason}`);
+  }
+}
+
+/** Removes the values that MinIO has accepted and sherd would refuse. Returns a comment line for each value. */
+function removeInvalid(subSystem: string, values: Map<string, string>): string[] {
+  const invalid = [...values].filter(([key, value]) => !isValidValue(subSystem, key, value));
+  for (const [key] of invalid) values.delete(key);
+  return invalid.map(([key]) => `# ${subSystem} ${key} is left out: the stored value is invalid\n`);
+}
+
+/** Parses the decrypted `config/config.json`. Null stands for no document. Throws SettingsError if it is damaged. */
+export function storedIn(bytes: Uint8Array | null): Stored {
   const stored: Stored = new Map();
   if (bytes === null) return stored;
 
@@ -371,7 +419,12 @@ function parsedDocument(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(Buffer.from(bytes).toString("utf8"));
   } catch (cause) {
-    throw new SettingsError("XMinioConfigError", `${PATH} on the drives is damaged: it is not JSON`, {}, { cause });
+    throw new SettingsError(
+      "XMinioConfigError",
+      `${CONFIG_PATH} on the drives is damaged: it is not JSON`,
+      {},
+      { cause },
+    );
   }
 }
 

@@ -1,7 +1,7 @@
 /**
  * The sub-systems of the server's configuration with their keys and defaults, named as in MinIO. Unknown names are
- * refused. `identity_*` takes effect after a restart, event targets at once. Those that have no effect state that in
- * their description; they are kept because MinIO reads the same document, and refuse changes that matter.
+ * refused. `setting-effects.ts` decides what each key does. Sub-systems without effect say so in their description,
+ * and are kept because MinIO reads the same document.
  * Source: docs/admin.md §4.
  */
 import { redactWebhook } from "#base/core/formats/url-secrets.ts";
@@ -28,6 +28,11 @@ function keysFrom(text: string): Readonly<Record<string, string>> {
 
 function kept(description: string, keys: string, hasTargets = false): SubSystem {
   return { description: description + KEPT, keys: keysFrom(keys), isDynamic: true, hasTargets };
+}
+
+/** A sub-system with keys that stand for options of the server. */
+function ofOptions(description: string, keys: string): SubSystem {
+  return { description, keys: keysFrom(keys), isDynamic: false, hasTargets: false };
 }
 
 function eventTarget(description: string, keys: string): SubSystem {
@@ -62,10 +67,11 @@ export const SUB_SYSTEMS: ReadonlyMap<string, SubSystem> = new Map([
     ),
   ],
   ["identity_tls", identity("temporary credentials for client certificates", "enable=off skip_verify=off")],
-  ["site", kept("name and region of the deployment", "name region")],
+  ["site", ofOptions("name and region of the deployment", "name region")],
+  ["region", ofOptions("the older form of the site's region", "name")],
   [
     "api",
-    kept(
+    ofOptions(
       "the S3 API",
       "requests_max=0 cluster_deadline=10s cors_allow_origin=* remote_transport_deadline=2h list_quorum=strict " +
         "replication_priority=auto replication_max_workers=500 replication_max_lrg_workers=10 " +
@@ -74,16 +80,16 @@ export const SUB_SYSTEMS: ReadonlyMap<string, SubSystem> = new Map([
         "object_max_versions=9223372036854775807",
     ),
   ],
-  ["storage_class", kept("parity of storage classes", "standard rrs=EC:1 optimize=availability inline_block")],
+  ["storage_class", ofOptions("parity of storage classes", "standard rrs=EC:1 optimize=availability inline_block")],
   [
     "compression",
-    kept(
+    ofOptions(
       "compression of objects",
       "enable=off allow_encryption=off extensions=.txt,.log,.csv,.json,.tar,.xml,.bin " +
         "mime_types=text/*,application/json,application/xml,binary/octet-stream",
     ),
   ],
-  ["scanner", kept("the scanner", "speed=default alert_excess_versions=100 alert_excess_folders=50000")],
+  ["scanner", ofOptions("the scanner", "speed=default alert_excess_versions=100 alert_excess_folders=50000")],
   ["heal", kept("healing", "bitrotscan=off max_sleep=250ms max_io=100 drive_workers")],
   ["drive", kept("drives", "max_timeout=30s")],
   [
@@ -105,6 +111,7 @@ export const SUB_SYSTEMS: ReadonlyMap<string, SubSystem> = new Map([
   ["etcd", kept("etcd", "endpoints path_prefix coredns_path=/skydns client_cert client_cert_key")],
   ["identity_plugin", kept("identity plug-in", "url auth_token role_policy role_id")],
   ["policy_plugin", kept("authorization plug-in", "url auth_token enable_http2=off")],
+  ["policy_opa", kept("the older form of the authorization plug-in", "url auth_token")],
   [
     "logger_webhook",
     eventTarget(
@@ -188,21 +195,6 @@ export const SUB_SYSTEMS: ReadonlyMap<string, SubSystem> = new Map([
     eventTarget("events to Elasticsearch", `enable=off url format=namespace index username password ${QUEUE}`),
   ],
 ]);
-
-/** Keys without effect that only tune MinIO's own work. A target of NSQ is refused when it is connected. */
-const HARMLESS =
-  /^(?:scanner|batch|ilm|drive|subnet|notify_nsq) |^heal (?:max_|drive_)|^callhome frequency$|^api (?:replication_|transition_|.*_(?:deadline|interval)$|list_quorum$|odirect$|sync_events$)/;
-/** Keys that decide who gets in, and that sherd lacks in sub-systems that it uses. */
-const UNSUPPORTED = /^identity_(?:openid (?:vendor|keycloak_)|ldap srv_record_name$|tls skip_verify$)/;
-
-/** Whether a value other than the default would change access, durability or what clients see, but has no effect. */
-export function isIneffective(subSystem: string, key: string): boolean {
-  if (key === COMMENT_KEY) return false;
-
-  const name = `${subSystem} ${key}`;
-  const isKept = SUB_SYSTEMS.get(subSystem)?.description.endsWith(KEPT) === true;
-  return isKept ? !HARMLESS.test(name) : UNSUPPORTED.test(name);
-}
 
 export const COMMENT_KEY = "comment";
 export const DEFAULT_TARGET = "_";

@@ -4,7 +4,7 @@
  * never contains the value, because it may be a secret. Source: docs/admin.md §4.
  */
 
-import { DEFAULT_TARGET, isIneffective, SUB_SYSTEMS } from "./config-table.ts";
+import { DEFAULT_TARGET, SUB_SYSTEMS } from "./config-table.ts";
 import { SettingsError } from "./errors.ts";
 
 interface Kind {
@@ -13,8 +13,8 @@ interface Kind {
   readonly takes: (value: string) => boolean;
 }
 
-const ON = new Set(["on", "true", "1", "t"]);
-const OFF = new Set(["off", "false", "0", "f"]);
+const ON = new Set(["on", "true", "1", "t", "enabled"]);
+const OFF = new Set(["off", "false", "0", "f", "disabled"]);
 const SWITCH: Kind = {
   what: "on or off",
   takes: (value) => ON.has(value.toLowerCase()) || OFF.has(value.toLowerCase()),
@@ -34,6 +34,10 @@ const HOST: Kind = { what: "a host with its port", takes: (value) => isHost(valu
 const HOSTS: Kind = {
   what: "hosts with their ports, separated by commas",
   takes: (value) => value.split(",").every((host) => isHost(host.trim(), true)),
+};
+const REGION: Kind = {
+  what: "letters, digits, - and _, starting with a letter",
+  takes: (value) => /^[A-Za-z][A-Za-z0-9_-]{1,63}$/.test(value),
 };
 const MAIL_ADDRESS: Kind = {
   what: "a mail address",
@@ -66,6 +70,10 @@ function isHost(text: string, needsPort: boolean): boolean {
   return match !== null && (match[2] === undefined ? !needsPort : Number(match[2]) > 0 && Number(match[2]) < 65_536);
 }
 
+function isOrigin(text: string): boolean {
+  return /^[!-~]+$/.test(text) && text.split("*").length <= 2;
+}
+
 const CLASS = /^EC:(\d{1,2})$/;
 function storageClass(parityMax: number): Kind {
   return {
@@ -91,8 +99,8 @@ const KINDS: Readonly<Record<string, Kind>> = {
   compression_codec: oneOf("none", "gzip", "snappy", "lz4", "zstd"),
   compression_level: { what: "a whole number", takes: (value) => /^-?\d{1,5}$/.test(value) },
   "api.cors_allow_origin": {
-    what: "origins, separated by commas",
-    takes: (value) => TEXT.takes(value) && value.split(",").every((origin) => origin.trim() !== ""),
+    what: "origins, separated by commas, each with one * at most",
+    takes: (value) => TEXT.takes(value) && value.split(",").every((origin) => isOrigin(origin.trim())),
   },
   "api.list_quorum": oneOf("strict", "optimal", "reduced", "disk", "auto"),
   "api.replication_priority": oneOf("auto", "fast", "slow"),
@@ -123,10 +131,8 @@ const KINDS: Readonly<Record<string, Kind>> = {
     "strict-origin-when-cross-origin",
     "unsafe-url",
   ),
-  "site.region": {
-    what: "letters, digits, - and _, starting with a letter",
-    takes: (value) => /^[A-Za-z][A-Za-z0-9_-]{1,63}$/.test(value),
-  },
+  "site.region": REGION,
+  "region.name": REGION,
   "site.name": {
     what: "lower-case letters, digits and -, starting with a letter",
     takes: (value) => /^[a-z][a-z0-9-]{1,63}$/.test(value),
@@ -189,6 +195,12 @@ function kindOf(subSystem: string, key: string, parityMax: number): Kind {
   return /^\d+(?:ms|s|m|h)$/.test(fallback) ? DURATION : TEXT;
 }
 
+/** Whether `checkedValue` accepts the value on sets that are large enough for any parity. */
+export function isValidValue(subSystem: string, key: string, value: string): boolean {
+  if (value === "" || value === SUB_SYSTEMS.get(subSystem)?.keys[key]) return true;
+  return kindOf(subSystem, key, Number.POSITIVE_INFINITY).takes(value);
+}
+
 /**
  * Checks a value and returns it as it is stored. An empty value means the default. `parityMax` is the highest
  * parity that is possible in any set.
@@ -204,39 +216,20 @@ export function checkedValue(subSystem: string, key: string, value: string, pari
   return kind === SWITCH ? asSwitch(value) : value;
 }
 
-/** The variables that do here what these keys do on MinIO. */
-const VARIABLES: Readonly<Record<string, string>> = {
-  "site.name": "SHERD_SITE_NAME",
-  "site.region": "SHERD_REGION",
-  "api.cors_allow_origin": "SHERD_API_CORS_ALLOW_ORIGIN",
-  "api.stale_uploads_expiry": "SHERD_API_STALE_UPLOADS_EXPIRY",
-  "api.requests_max": "SHERD_CONNECTIONS_MAX",
-  "storage_class.standard": "SHERD_STORAGE_CLASS_STANDARD",
-  "storage_class.rrs": "SHERD_STORAGE_CLASS_RRS",
-  "storage_class.optimize": "SHERD_STORAGE_CLASS_OPTIMIZE",
-  "storage_class.inline_block": "SHERD_STORAGE_CLASS_INLINE_BLOCK",
-  "compression.enable": "SHERD_COMPRESSION_ENABLE",
-  "compression.allow_encryption": "SHERD_COMPRESSION_ALLOW_ENCRYPTION",
-  "compression.extensions": "SHERD_COMPRESSION_EXTENSIONS",
-  "compression.mime_types": "SHERD_COMPRESSION_MIME_TYPES",
-  "heal.bitrotscan": "SHERD_SCRUB_DAYS",
-};
+/** Lowers the parity in a value of `storage_class` to what the sets allow. Returns other values unchanged. */
+export function withPossibleParity(subSystem: string, value: string, parityMax: number): string {
+  const parity = subSystem === "storage_class" ? Number(CLASS.exec(value)?.[1] ?? 0) : 0;
+  if (parity <= parityMax) return value;
 
-/** Throws unless this checked value takes effect, is the default, or does not matter. */
-export function requireEffect(subSystem: string, key: string, value: string): void {
-  const isDefault = value === "" || value === SUB_SYSTEMS.get(subSystem)?.keys[key];
-  if (isDefault || !isIneffective(subSystem, key)) return;
-
-  const variable = VARIABLES[`${subSystem}.${key}`];
-  const advice = variable === undefined ? "sherd has no such setting" : `start the server with ${variable}`;
-  throw new SettingsError("XMinioConfigError", `${subSystem}: '${key}' would have no effect: ${advice}`);
+  // A stored EC:0 would still apply after a resize to several drives.
+  return parityMax === 0 ? "" : `EC:${parityMax}`;
 }
 
 /** Returns "on" or "off" for any spelling of them, and other text as it is. */
 export function asSwitch(value: string): string {
   const word = value.toLowerCase();
-  if (ON.has(word) || word === "enabled") return "on";
-  return OFF.has(word) || word === "disabled" ? "off" : value;
+  if (ON.has(word)) return "on";
+  return OFF.has(word) ? "off" : value;
 }
 
 /** Checks the effective values of a target together. Called after a change. */

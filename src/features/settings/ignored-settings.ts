@@ -1,5 +1,5 @@
 /**
- * Lists the settings stored by MinIO that have no effect in this release. Both `sherd plan` and startup report them,
+ * Lists the bucket settings stored by MinIO that have no effect here. Both `sherd plan` and startup report them,
  * and docs/internals/format.md §7.8 lists every field. Only names are returned, never values, which may be secrets.
  */
 
@@ -18,45 +18,8 @@ import {
 } from "#domain/bucket/metadata-format.ts";
 import { quotaOf } from "#domain/bucket/quota.ts";
 import { parseStoredVersioning } from "#domain/bucket/versioning.ts";
-import { isObject } from "#domain/iam/documents.ts";
 import { parsePolicy } from "#domain/iam/policy/policy.ts";
 import { PolicyError } from "#domain/iam/policy/policy-error.ts";
-import { isOwnSubSystem, SUB_SYSTEMS } from "./config-table.ts";
-
-/** Keys that change durability, access or what clients see. They are named unless they have their default. */
-const SIGNIFICANT_KEYS: Readonly<Record<string, readonly string[]>> = {
-  storage_class: ["standard", "rrs", "optimize"],
-  site: ["region"],
-  region: ["name"],
-  api: ["root_access", "cors_allow_origin", "stale_uploads_expiry", "object_max_versions", "requests_max"],
-};
-const HONOURED = ["identity_openid", "identity_ldap", "identity_tls", "audit_webhook", "audit_kafka", "logger_webhook"];
-/** A sub-system without `enable` is on if one of these keys has a value. */
-const ADDRESS_KEYS = ["endpoint", "endpoints", "url", "drives", "license", "api_key"];
-
-/** `config`: the parsed `config/config.json`. Returns names of sub-systems, and of keys as "sub-system key". */
-export function ignoredConfiguration(config: unknown): string[] {
-  const ignored = new Set<string>();
-  for (const [name, targets] of Object.entries(isObject(config) ? config : {})) {
-    if (HONOURED.includes(name) || (name.startsWith("notify_") && name !== "notify_nsq")) continue;
-    if (isOwnSubSystem(name)) continue;
-
-    for (const pairs of Object.values(isObject(targets) ? targets : {})) {
-      const values = new Map<unknown, unknown>(
-        (Array.isArray(pairs) ? pairs : []).filter(isObject).map((pair) => [pair["key"], pair["value"]]),
-      );
-      const isSet = (key: string): boolean =>
-        ![undefined, "", SUB_SYSTEMS.get(name)?.keys[key]].includes(values.get(key) as string);
-
-      const enable = values.get("enable");
-      if (enable === "on" || (enable !== "off" && ADDRESS_KEYS.some(isSet))) ignored.add(name);
-
-      const significant = Object.hasOwn(SIGNIFICANT_KEYS, name) ? (SIGNIFICANT_KEYS[name] ?? []) : [];
-      for (const key of significant.filter(isSet)) ignored.add(`${name} ${key}`);
-    }
-  }
-  return [...ignored];
-}
 
 /** Settings in files of their own, from before June 2020. Any later MinIO moves them into `.metadata.bin`. */
 const OLD_FILES = [

@@ -9,6 +9,7 @@ import { DEFAULT_TARGET } from "./config-table.ts";
 export interface SettingVariables {
   readonly identityEnvironment: ReadonlyMap<string, string>;
   readonly targetEnvironment: ReadonlyMap<string, string>;
+  readonly givenAs: ReadonlyMap<string, string>;
 }
 
 export function openSettings(
@@ -21,6 +22,7 @@ export function openSettings(
     register,
     destinations,
     environment: new Map([...variables.identityEnvironment, ...variables.targetEnvironment]),
+    givenAs: variables.givenAs,
     parityMax: Math.max(...pools.activeSets.map((set) => set.drives.length >> 1)),
   });
 }

@@ -53,12 +53,13 @@ test("configuration is set, shown, kept in a history and restored, and unknown k
   const set = (text: string): ReturnType<AdminClient["call"]> => root.call("PUT", "set-config-kv", { sealed: text });
   expect(await get("scanner")).toBe("scanner speed=default alert_excess_versions=100 alert_excess_folders=50000 \n");
   const done = await set("scanner speed=slow");
-  expect([done.status, done.headers.get("x-minio-config-applied")]).toEqual([200, "true"]);
+  expect([done.status, done.headers.get("x-minio-config-applied")]).toEqual([200, undefined]); // needs a restart
   expect(await get("scanner")).toStartWith("scanner speed=slow ");
   expect((await set("scanner nokey=1")).json.Code).toBe("XMinioConfigError");
   expect((await set("nothing speed=slow")).json.Code).toBe("XMinioConfigError");
   expect((await set("")).json.Code).toBe("XMinioConfigError");
-  await set('notify_webhook:one endpoint="http://127.0.0.1:1/a b" enable=off');
+  const dynamic = await set('notify_webhook:one endpoint="http://127.0.0.1:1/a b" enable=off');
+  expect(dynamic.headers.get("x-minio-config-applied")).toBe("true");
   expect(await get("notify_webhook:one")).toContain('endpoint="http://127.0.0.1:1/a b"');
   const history = (await root.call("GET", "list-config-history-kv", { query: "count=10" })).json;
   expect(history.map(({ data }: { data: string }) => data)[0]).toBe("scanner speed=slow");

@@ -35,7 +35,7 @@ const CONFIG = {
       { key: "rrs", value: "EC:1" },
     ],
   },
-  api: { _: [{ key: "root_access", value: "off" }] },
+  api: { _: [{ key: "requests_max", value: "1600" }] },
   notify_nsq: { _: [{ key: "enable", value: "off" }], one: [{ key: "endpoint", value: "http://secret" }] },
 };
 
@@ -107,8 +107,8 @@ beforeAll(async () => {
 afterAll(() => s3.stop());
 
 test("the start names the stored settings that have no effect", async () => {
-  const settings = async (): Promise<unknown> => JSON.parse(await s3.logged(/stored settings/)).settings;
-  expect(await settings()).toBe("storage_class standard, api root_access, notify_nsq");
+  const settings = async (): Promise<unknown> => JSON.parse(await s3.logged(/stored settings have no effect/)).settings;
+  expect(await settings()).toMatch(/^api requests_max \(.*\), notify_nsq:one endpoint \([a-z ]+\)$/);
   expect(await settings()).toBe('lifecycle rule "odd" (A filter has no condition Colour.)');
   expect(await settings()).toBe("invalid CORS rules (no origin is allowed)");
 });

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseCommandLine } from "#app/cli/command-line.ts";
 import { planAdvice } from "#app/node/takeover/plan-advice.ts";
+import { planSettings } from "#app/node/takeover/plan-settings.ts";
 import { loadCodec } from "#base/codec/native.ts";
 import { NativePool } from "#base/codec/pool.ts";
 import { type DriveDisk, Op } from "#base/sys/disk.ts";
@@ -98,7 +99,8 @@ test("`sherd plan` reports both and changes nothing", async () => {
     ...inspections,
     options: command.options,
   };
-  const { text } = await planAdvice([{ argument: "./d", drives: [path], setSize: 1 }], deps);
+  const settings = await planSettings([path], deps);
+  const { text } = await planAdvice([{ argument: "./d", drives: [path], setSize: 1 }], { ...deps, settings });
   expect(text).toContain(`can read keys and passwords in .minio.sys on ${path}: startup will restrict access`);
   expect(text).toContain(`chmod o-rwx ${path}`);
   expect([path, join(path, ".minio.sys"), join(path, "bucket")].map(permissions)).toEqual([0o755, 0o755, 0o755]);

@@ -29,7 +29,7 @@ test.each([
 test("the check of the stored settings goes on when a lost quorum is back", async () => {
   const { time, nodes, warnings } = await WiredCluster.start(loadCodec(), 4);
   const [first, ...peers] = nodes as [WiredNode, ...WiredNode[]];
-  const config = { ignored: () => Promise.resolve([]) } as unknown as ConfigStore;
+  const config = { stored: () => Promise.resolve(new Map()) } as unknown as ConfigStore;
 
   const report = startTakeoverNotice(first.running?.node as BuiltNode, config, () => {
     for (const peer of peers) peer.freeze();

@@ -6,10 +6,11 @@
 import { EndpointsError, type PoolLayout } from "#app/config/endpoints.ts";
 import { isUrl } from "#app/config/node-endpoints.ts";
 import type { ServerOptions } from "#app/config/options.ts";
-import { checkStorageClasses } from "#app/config/storage-class.ts";
+import { checkStorageClasses, isParityLowered, storageClassesOf } from "#app/config/storage-class.ts";
 import { CachedReads } from "#base/codec/cached-reads.ts";
 import { type Codec, loadCodec } from "#base/codec/native.ts";
 import { NativePool } from "#base/codec/pool.ts";
+import type { Log } from "#base/observe/log.ts";
 import { namedWaits } from "#base/observe/long-turns.ts";
 import { Loops } from "#base/observe/loops.ts";
 import type { SharedDisk } from "#base/sys/disk.ts";
@@ -214,15 +215,42 @@ function settingsOf(options: ServerOptions, layouts: readonly PoolLayout[], budg
 
   return {
     classes,
-    reducedCoversNode: options.reducedClass === "",
-    inlineBytesMax: options.inlineBlockBytes ?? INLINE_BYTES_DEFAULT,
-    parityGrows: options.storageClassOptimize === "availability",
+    ...classRulesOf(options),
     writeBytesMax: budget.writeBytes,
     readBytesMax: budget.readBytes,
     gatheringBytes: budget.gatheringBytes,
     spareBytes: budget.spareBytes,
     queueBudget: budget.queues,
   };
+}
+
+function classRulesOf(
+  options: ServerOptions,
+): Pick<StoreSettings, "reducedCoversNode" | "inlineBytesMax" | "parityGrows"> {
+  return {
+    reducedCoversNode: options.reducedClass === "",
+    inlineBytesMax: options.inlineBlockBytes ?? INLINE_BYTES_DEFAULT,
+    parityGrows: options.storageClassOptimize === "availability",
+  };
+}
+
+/**
+ * Gives an open store the storage classes of `options`. Stored classes can only be read from an open store, so the
+ * store opens with the classes of the variables. Call this function before the node serves clients.
+ */
+export function applyStorageClasses({ pools, resources }: AssembledStore, options: ServerOptions, log: Log): void {
+  const classes = { standard: options.standardClass, reduced: options.reducedClass };
+  Object.assign(resources, classRulesOf(options));
+
+  for (const pool of pools.options.pools) {
+    const setSize = pool.sets[0]?.size ?? 0;
+    const { standardParity, reducedParity } = storageClassesOf(setSize, classes);
+    for (const set of pool.sets) set.setParities(standardParity, reducedParity);
+
+    if (pool.isParityLowered === true || !isParityLowered(setSize, classes)) continue;
+    pool.isParityLowered = true;
+    log.warn("a pool has less parity than configured", { pool: pool.argument, setSize, parity: standardParity });
+  }
 }
 
 interface StoreParts {

@@ -13,6 +13,7 @@ import { PasswordEnvelope } from "#domain/iam/password-envelope.ts";
 import { type KmsOptions, openKms } from "#domain/kms/open-kms.ts";
 import type { ReadOnlyFiles } from "#store/erasure/read/peek-document.ts";
 import { peekFormats } from "#store/erasure/read/peek-formats.ts";
+import type { PlannedSettings } from "./plan-settings.ts";
 import { type Advice, adviseTakeover } from "./takeover-advice.ts";
 
 export interface PlannedPool {
@@ -31,6 +32,7 @@ export interface PlanDeps {
   readonly inspect: (path: string) => FoundDrive;
   /** Returns why startup would not format these unformatted drives, or null if it would. */
   readonly whyNotFormatted: (drives: readonly string[]) => Promise<string | null>;
+  readonly settings: PlannedSettings;
   readonly onProgress?: (done: number, total: number) => void;
   readonly options: KmsOptions & { readonly rootUser: string; readonly rootPassword: string };
 }
@@ -68,7 +70,7 @@ export async function planAdvice(pools: readonly PlannedPool[], deps: PlanDeps):
 
 /** Opens the keys that the settings name, and reads the deployment with them. */
 async function adviseOnDeployment(pools: readonly PlannedPool[], deps: PlanDeps): Promise<Advice> {
-  const { codec, rng, trust, files, options, onProgress = () => undefined } = deps;
+  const { codec, rng, trust, files, options, settings, onProgress = () => undefined } = deps;
   const { rootUser, rootPassword } = options;
   const kms = await openKms(options, { codec, rng, trust });
   const seal = new ConfigSeal({ codec, rng, kms, envelope: new PasswordEnvelope(codec, rng), rootUser, rootPassword });
@@ -77,7 +79,7 @@ async function adviseOnDeployment(pools: readonly PlannedPool[], deps: PlanDeps)
     Array.from({ length: drives.length / setSize }, (_, i) => drives.slice(i * setSize, (i + 1) * setSize)),
   );
   const poolArguments = pools.map(({ argument }) => argument);
-  return await adviseTakeover({ codec, files, sets, kms, seal, rootUser, poolArguments, onProgress });
+  return await adviseTakeover({ codec, files, sets, kms, seal, rootUser, settings, poolArguments, onProgress });
 }
 
 /** Returns a note on the drives that startup would create on the root file system, where a mount may be missing. */

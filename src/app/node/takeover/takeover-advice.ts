@@ -4,22 +4,21 @@
  */
 
 import type { Codec } from "#base/codec/native.ts";
-import { messageOf } from "#base/core/message-of.ts";
 import { accessSettings } from "#domain/bucket/access-settings.ts";
 import { type BucketMetadataFile, decodeBucketMetadata } from "#domain/bucket/metadata-format.ts";
 import { ownDocumentsIn, ownDocumentsPath } from "#domain/bucket/own-documents.ts";
 import type { ConfigSeal } from "#domain/iam/config-seal.ts";
-import { SealError } from "#domain/iam/password-envelope.ts";
 import { bucketPolicyGivesMore } from "#domain/iam/policy/lost-rights.ts";
 import type { Kms } from "#domain/kms/kms.ts";
 import { ObjectError } from "#domain/object/context/errors.ts";
 import { isBucketName } from "#domain/object/context/names.ts";
 import { openObjectKey } from "#domain/object/context/object-key.ts";
-import { ignoredBucketSettings, ignoredConfiguration } from "#features/settings/ignored-settings.ts";
+import { ignoredBucketSettings } from "#features/settings/ignored-settings.ts";
 import { MINIO_SITE_KEY, MINIO_STATE_PATH, minioPeersIn } from "#features/sites/minio-state.ts";
 import { REBALANCE_PATH } from "#store/erasure/layout/minio-rebalance.ts";
 import { decodePoolMeta, omittedPools, POOL_META_PATH, type PoolStatus } from "#store/erasure/layout/pool-meta.ts";
 import { peekDocument, type ReadOnlyFiles } from "#store/erasure/read/peek-document.ts";
+import type { PlannedSettings } from "./plan-settings.ts";
 import { advisePools, adviseRebalance } from "./pool-advice.ts";
 import { adviseIdentities } from "./takeover-identities.ts";
 import { type Sample, sampleOf } from "./takeover-sample.ts";
@@ -33,6 +32,7 @@ export interface Takeover {
   readonly kms: Kms | null;
   readonly seal: ConfigSeal;
   readonly rootUser: string;
+  readonly settings: PlannedSettings;
   /** The arguments of the pools, as they were given. */
   readonly poolArguments: readonly string[];
   /** Called after each bucket whose objects were sampled. */
@@ -45,24 +45,17 @@ export interface Advice {
   readonly obstacles: readonly string[];
 }
 
-/** Settings that, if ignored, would give access to different callers than MinIO did. */
-const OBSTACLES: ReadonlyMap<string, string> = new Map([
-  ["policy_plugin", "authorization uses a policy plug-in (policy_plugin); ignoring it would allow more access"],
-  ["policy_opa", "authorization uses an OPA server (policy_opa); ignoring it would allow more access"],
-  ["etcd", "users and policies are kept in etcd, where this release does not read them"],
-]);
-
 /** The newest MinIO release whose drives have been tested. */
 const TRIED_MS = Date.parse("2025-10-16T00:00:00Z");
 
 export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
   const notes: string[] = [];
   const obstacles: string[] = [];
-  const { files, sets, seal, rootUser, poolArguments } = takeover;
+  const { files, sets, seal, rootUser, poolArguments, settings } = takeover;
 
-  const config = await configurationOf(takeover, obstacles);
+  if (settings.failure !== null) obstacles.push(settings.failure);
   obstacles.push(...(await tierObstacles(takeover)));
-  if (config.length > 0) notes.push(`stored but not applied by sherd: ${config.join(", ")}`);
+  notes.push(...settings.notes);
   notes.push(...adviseSites(takeover));
 
   const reports = sets.flatMap((drives) => documentOf({ ...takeover, sets: [drives] }, POOL_META_PATH) ?? []);
@@ -91,7 +84,7 @@ export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
 
   const sample = sampleOf(takeover, buckets, takeover.onProgress ?? (() => undefined));
   await adviseObjects(takeover, sample, { notes, obstacles });
-  return { notes, obstacles };
+  return { notes, obstacles: [...obstacles, ...settings.refusals] };
 }
 
 function adviseSites(takeover: Takeover): string[] {
@@ -147,33 +140,6 @@ async function adviseObjects(
 function poolsOf(takeover: Takeover): readonly PoolStatus[] {
   const stored = documentOf(takeover, POOL_META_PATH);
   return stored === null ? [] : decodePoolMeta(stored);
-}
-
-/**
- * Returns the enabled sub-systems that have no effect here. A document that the given keys cannot decrypt is added to
- * `obstacles`.
- */
-async function configurationOf({ codec, files, sets, seal }: Takeover, obstacles: string[]): Promise<string[]> {
-  const path = "config/config.json";
-  const stored = documentOf({ codec, files, sets }, path);
-  if (stored === null) return [];
-
-  let config: unknown;
-  try {
-    config = JSON.parse(new TextDecoder().decode(await seal.open(path, stored)));
-  } catch (error) {
-    const why = messageOf(error).replace(/(?<![.\s])[.\s]+$/, "");
-    const isReported = error instanceof SealError && error.code === "NoKey";
-    const more = isReported
-      ? ""
-      : ". Decrypting them needs the MINIO_KMS_… variables and the root credentials that MinIO had";
-    obstacles.push(`users and settings cannot be read: ${why}${more}`);
-    return [];
-  }
-
-  const ignored = ignoredConfiguration(config);
-  for (const [name, why] of OBSTACLES) if (ignored.includes(name)) obstacles.push(why);
-  return ignored.filter((name) => !OBSTACLES.has(name));
 }
 
 function documentOf(

@@ -3,6 +3,7 @@
  * concurrently with the first requests and reads one bucket at a time.
  */
 
+import { withStoredSettings } from "#app/config/stored-options.ts";
 import { messageOf } from "#base/core/message-of.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import type { TakeoverReport } from "#base/responses/settings.ts";
@@ -115,7 +116,7 @@ async function logIgnoredSettings(
     lines++;
   };
 
-  await check({}, () => config.ignored());
+  await check({}, async () => withStoredSettings(node.options, await config.stored()).ignored);
   await check({}, async () => {
     const peers = minioPeersIn(await store.readDocument(MINIO_STATE_PATH));
     return peers.length === 0 ? [] : ["site replication of identities and buckets, until the sites are joined again"];

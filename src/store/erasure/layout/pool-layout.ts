@@ -12,7 +12,7 @@ export interface Pool extends PoolName {
   readonly sets: readonly ErasureSet[];
   readonly placement: PlacementAlgorithm;
   /** Its sets are too small for a storage class that the operator has configured. */
-  readonly isParityLowered?: boolean;
+  isParityLowered?: boolean;
 }
 
 export interface PoolsOptions {

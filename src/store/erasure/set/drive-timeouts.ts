@@ -37,7 +37,7 @@ export class DriveTimeouts {
    */
   constructor(
     size: number,
-    private readonly parity: number,
+    public parity: number,
     private readonly clock: Clock,
     limitMs: number,
     private readonly isUnresponsive: ((position: number) => boolean) | null = null,

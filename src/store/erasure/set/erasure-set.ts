@@ -149,8 +149,8 @@ export class ErasureSet {
     readonly setIndex: number,
     /** null = no drive at this position now. */
     readonly drives: readonly (Drive | null)[],
-    readonly standardParity: number,
-    readonly reducedParity: number,
+    public standardParity: number,
+    public reducedParity: number,
     readonly resources: SetResources,
     private readonly hooks: SetHooks,
   ) {
@@ -177,6 +177,15 @@ export class ErasureSet {
     assert(standardParity * 2 <= drives.length, "parity is at most half of the set");
     this.contended = hooks.contendedOf(this);
     this.hints = hooks.hintsOf(this);
+  }
+
+  /** Changes the parities of new versions. Only startup may call this method, before clients are served. */
+  setParities(standardParity: number, reducedParity: number): void {
+    assert(standardParity * 2 <= this.size, "parity is at most half of the set");
+
+    this.standardParity = standardParity;
+    this.reducedParity = reducedParity;
+    for (const timeouts of [this.readTimeout, this.writeTimeout, this.stepTimeout]) timeouts.parity = standardParity;
   }
 
   get size(): number {

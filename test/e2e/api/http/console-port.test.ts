@@ -313,14 +313,18 @@ test("a console without administration lets even root manage only its own accoun
 test("after a start, administrators are told which stored settings have no effect [slow]", async () => {
   const options = { cwd: folder, endpoints: ["./restarted"] };
   await using first = await ServerProcess.start(options);
-  expect((await adminOf(first).call("PUT", "set-config-kv", { sealed: "subnet license=of-minio" })).status).toBe(200);
+  expect((await adminOf(first).call("PUT", "config", { sealed: "api gzip_objects=on" })).status).toBe(200);
   await first.stop();
   await using second = await ServerProcess.start(options);
   const report = await waitFor("the complete report", async () => {
     const { json } = await adminOf(second).call("GET", "sherd/takeover");
     return json.isComplete === true && json;
   });
-  expect(report).toEqual({ isComplete: true, isFromMinio: false, ignored: [{ settings: "subnet" }] });
+  expect(report).toEqual({
+    isComplete: true,
+    isFromMinio: false,
+    ignored: [{ settings: expect.stringMatching(/^api gzip_objects /) }],
+  });
 });
 
 test("accountinfo can be limited to one bucket, or to none", async () => {

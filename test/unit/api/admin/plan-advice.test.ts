@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseCommandLine } from "#app/cli/command-line.ts";
 import { planAdvice } from "#app/node/takeover/plan-advice.ts";
+import { planSettings } from "#app/node/takeover/plan-settings.ts";
 import { returnAdvice } from "#app/node/takeover/pool-advice.ts";
 import { loadCodec } from "#base/codec/native.ts";
 import { driveFiles, inspectDrive } from "#base/sys/drive-facts.ts";
@@ -35,7 +36,8 @@ async function plan(
     ...inspections,
     options: command.options,
   };
-  return await planAdvice([{ argument, drives, setSize: drives.length }], deps);
+  const settings = await planSettings(drives, deps);
+  return await planAdvice([{ argument, drives, setSize: drives.length }], { ...deps, settings });
 }
 
 /** Drives of a fixture, without the ones that are not wanted. */

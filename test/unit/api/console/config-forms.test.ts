@@ -5,6 +5,7 @@ import { CONFIG_FORMS, type ConfigForm } from "#api/console/web/pages/settings/c
 import { problemOfChange } from "#api/console/web/pages/settings/config-problems.ts";
 import { SUB_SYSTEMS } from "#features/settings/config-table.ts";
 import { checkedValue, requireComplete } from "#features/settings/config-values.ts";
+import { effectOf } from "#features/settings/setting-effects.ts";
 
 const SOURCES: Readonly<Record<string, readonly string[]>> = {
   notify_postgres: ["base/sys/targets/postgres", "base/sys/targets/sql-table"],
@@ -27,8 +28,10 @@ function sourceOf(subSystem: string): string {
   return files.map((file) => readFileSync(`${import.meta.dir}/../../../../src/${file}.ts`, "utf8")).join();
 }
 
-test("each sub-system that the server uses has a form, with exactly the keys that it reads", () => {
-  const used = [...SUB_SYSTEMS].filter(([, { description }]) => !description.includes("not used by sherd"));
+test("each sub-system that a feature reads has a form, with exactly the keys that it reads", () => {
+  const used = [...SUB_SYSTEMS].filter(([name, { keys }]) =>
+    Object.keys(keys).some((key) => effectOf(name, key).kind === "read"),
+  );
   const others = used.filter(([name]) => !WITH_OWN_PAGE.includes(name));
   expect(Object.keys(CONFIG_FORMS).sort()).toEqual(others.map(([name]) => name).sort());
 

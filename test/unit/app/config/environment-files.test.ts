@@ -221,8 +221,10 @@ describe("credentials in variables", () => {
   });
 
   test("a request to turn root off is not ignored", () => {
-    expect(refusal({ MINIO_API_ROOT_ACCESS: "off" })).toContain("cannot turn root off");
-    expect(options({ MINIO_API_ROOT_ACCESS: "on" }).ignoredEnvironment).toEqual(["MINIO_API_ROOT_ACCESS"]);
+    for (const value of ["off", "false", "0", "disabled", "of"]) {
+      expect(options({ MINIO_API_ROOT_ACCESS: value }).rootAccess).toBe(false);
+    }
+    expect(options({ MINIO_API_ROOT_ACCESS: "on" })).toMatchObject({ rootAccess: true, ignoredEnvironment: [] });
   });
 
   test("the server starts with secrets for other servers, container links and variables set twice by images", () => {

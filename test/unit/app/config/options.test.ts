@@ -186,6 +186,8 @@ describe("values", () => {
       acceptKeyLoss: false,
       rootUser: "minioadmin",
       rootPassword: "minioadmin",
+      rootAccess: true,
+      ignoredProtections: [],
       leadingSlashes: "keep",
       domains: [],
       websiteDomains: [],
@@ -248,6 +250,7 @@ describe("values", () => {
       invalidEnvironment: [],
       ignoredFlags: [],
       givenFlags: new Map(),
+      givenAs: new Map(),
       identityEnvironment: new Map(),
       targetEnvironment: new Map(),
     });

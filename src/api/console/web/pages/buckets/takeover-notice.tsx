@@ -51,7 +51,7 @@ function Differences({ report: { ignored }, onClose }: { report: TakeoverReport;
     <Dialog title="What is different from MinIO" onClose={onClose}>
       <ul className="points soft">
         <li>Nothing was copied or converted. Objects, versions, users, policies and access keys are the same.</li>
-        <li>Parity, compression, the region and limits come from flags or variables, not from stored settings.</li>
+        <li>Stored settings for parity, compression and the region apply, unless a variable overrides them.</li>
         <li>Batch jobs that MinIO had not finished must be started again.</li>
         <li>Charts begin with the first start of sherd.</li>
       </ul>
