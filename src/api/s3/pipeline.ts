@@ -18,7 +18,7 @@ import { rescueContext } from "#domain/object/context/rescue.ts";
 import type { VersionInfo } from "#domain/object/context/types.ts";
 import { type AuthOptions, authenticate, forAnyRegion, type Identity } from "./auth/authenticate.ts";
 import type { Call, PostedForm } from "./call/call.ts";
-import { withoutLeadingSlashes } from "./call/headers.ts";
+import { keyAsOnMinio, withoutLeadingSlashes } from "./call/headers.ts";
 import type { Operation, OperationTarget } from "./call/operation.ts";
 import { isReplicated } from "./call/replica.ts";
 import { type CallDeps, type CallFacts, RequestCall } from "./call/request-call.ts";
@@ -386,9 +386,14 @@ function withSlashesDropped(place: RequestAddress, { headers }: HttpRequest): Re
   if (!place.key.startsWith("/")) return place;
 
   if (isReplicated(headers) || headers.has("x-minio-source-proxy-request")) {
-    throw invalidArgument("This server drops leading slashes, so it would take the key for another one.", "key");
+    const advice = "Rename the object at the source, or start this server with SHERD_LEADING_SLASHES=keep.";
+    throw invalidArgument(`This server drops leading slashes, so two keys could be merged. ${advice}`, "key");
   }
-  return { ...place, key: withoutLeadingSlashes(place.key) };
+
+  // Without a key, DeleteObject would turn into DeleteBucket.
+  const key = keyAsOnMinio(place.key);
+  if (key === "") throw invalidArgument("This server drops leading slashes, so the key would be empty.", "key");
+  return { ...place, key };
 }
 
 function targetOf({ bucket, key }: RequestAddress): OperationTarget {

@@ -225,7 +225,7 @@ const OPTIONS = {
     env: "LEADING_SLASHES",
     isOurs: true,
     schema: oneOf(["keep", "drop"]),
-    fallback: "keep",
+    fallback: "drop",
     value: "keep|drop",
     help: "leading slashes of keys: keep them as AWS does, or drop them as MinIO does",
   }),

@@ -68,7 +68,7 @@ def _():
         assert get(key) == key.encode(), key
     page = s3.list_objects_v2(Bucket=BUCKET, Prefix="odd/")
     assert [item["Key"] for item in page["Contents"]] == keys, page
-    assert [item["Key"] for item in s3.list_objects_v2(Bucket=BUCKET, Prefix="/")["Contents"]] == ["/odd"]
+    assert get("odd") == b"/odd"  # a leading slash is dropped by default
     s3.copy_object(Bucket=BUCKET, Key="odd//copy", CopySource={"Bucket": BUCKET, "Key": "odd//a"})
     assert get("odd//copy") == b"odd//a"
     gone = [{"Key": key} for key in keys + ["/odd", "odd//copy"]]

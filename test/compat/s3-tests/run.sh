@@ -39,7 +39,7 @@ openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 
 
 # Users are accounts of their own there, as ceph's and AWS's are.
 export SHERD_ROOT_USER=s3-tests-root SHERD_ROOT_PASSWORD=s3-tests-root-secret
-export SHERD_OBJECT_OWNERSHIP=ObjectWriter SHERD_REGION=us-east-1
+export SHERD_OBJECT_OWNERSHIP=ObjectWriter SHERD_REGION=us-east-1 SHERD_LEADING_SLASHES=keep
 export SHERD_KMS_SECRET_KEY="key1:MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="
 export PYTHONDONTWRITEBYTECODE=1 PYTHONPATH="$here"
 

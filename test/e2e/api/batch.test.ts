@@ -15,6 +15,7 @@ const notified = Promise.withResolvers<[string | null, unknown]>();
 
 beforeAll(async () => {
   s3 = await startServer({
+    SHERD_LEADING_SLASHES: "keep",
     SHERD_PROMETHEUS_AUTH_TYPE: "public",
     MINIO_KMS_SECRET_KEY: `master:${Buffer.alloc(32, 7).toString("base64")}`,
   });
@@ -208,7 +209,7 @@ test("replicate pushes all versions, pulls the latest, resumes after a restart, 
 });
 
 test("replicate fails a key that the target would take for another [slow]", async () => {
-  const dropping = await startServer({ SHERD_LEADING_SLASHES: "drop" });
+  const dropping = await startServer();
   await dropping.call("PUT", "/drops");
   for (const bucket of ["slashes", "at-minio", "keeps"]) await s3.call("PUT", `/${bucket}`);
   for (const key of ["/k", "k"]) await s3.call("PUT", `/slashes/${key}`, { body: key });

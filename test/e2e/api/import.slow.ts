@@ -37,6 +37,7 @@ const ODD_KEYS = [
   "dir/a",
   ...(IS_MINIO ? [] : ["..", "../plain/x", "a//b", "/a"]),
 ];
+const WITH_ANY_KEY = { ...SETTINGS, SHERD_LEADING_SLASHES: "keep" };
 const WITH_LOCK = { "x-amz-bucket-object-lock-enabled": "true" };
 const LONG_AGO = "2020-01-01T00:00:00Z";
 const FAR_AHEAD = "2090-01-01T00:00:00Z";
@@ -135,8 +136,8 @@ async function locksOf(path: string): Promise<string> {
 
 beforeAll(async () => {
   [from, to] = await Promise.all([
-    IS_MINIO ? startMinio({ env: SETTINGS }) : startServer(SETTINGS),
-    startServer(SETTINGS),
+    IS_MINIO ? startMinio({ env: SETTINGS }) : startServer(WITH_ANY_KEY),
+    startServer(WITH_ANY_KEY),
   ]);
 });
 afterAll(() => Promise.all([from.stop(), to.stop()]));
@@ -465,7 +466,7 @@ test("an import reaches the second site, and --final keeps what clients wrote th
     accessKey: KEYS.user,
     secretKey: KEYS.secret,
   });
-  const second = await startServer(SETTINGS);
+  const second = await startServer(WITH_ANY_KEY);
   await using _ = { [Symbol.asyncDispose]: () => second.stop() };
   for (const server of [from, to, second]) await makeVersionedBucket(siteOf(server), "twice");
   await replicateBucket(siteOf(to), siteOf(second), "twice");

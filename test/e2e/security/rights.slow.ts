@@ -218,7 +218,7 @@ test("conditions see the copy source and the version that are read, however they
   const copier = await user(
     "copier",
     "readwrite",
-    deny({ StringLike: { "s3:x-amz-copy-source": "secret/*" } }, "s3:PutObject"),
+    deny({ StringLike: { "s3:x-amz-copy-source": "secret/k*" } }, "s3:PutObject"),
     deny({ StringEquals: { "s3:VersionId": version } }, "s3:DeleteObjectVersion"),
   );
   const copy = (source: string) => copier.s3("PUT", "/mine/copy", { headers: { "x-amz-copy-source": source } });
@@ -226,6 +226,7 @@ test("conditions see the copy source and the version that are read, however they
     "secret/k",
     "/secret/k",
     "//secret/k",
+    "secret//k",
     "/%73ecret/k",
     "secret%2Fk",
     "%2Fsecret%2Fk",

@@ -25,7 +25,7 @@ import { type Check, type PermitDeps, RequestPermit } from "../auth/request-perm
 import { RequestValues } from "../auth/request-values.ts";
 import { type Call, type HeaderValues, type PostedForm, reply } from "./call.ts";
 import { EarlyResponse } from "./early-response.ts";
-import { withoutLeadingSlashes } from "./headers.ts";
+import { keyAsOnMinio } from "./headers.ts";
 import type { Operation } from "./operation.ts";
 
 /** Bounds what a client can add to an event. */
@@ -254,7 +254,7 @@ export class RequestCall implements Call, PermitDeps, Revocable {
   }
 
   keyOf(text: string): string {
-    return this.deps.dropsLeadingSlashes ? withoutLeadingSlashes(text) : text;
+    return this.deps.dropsLeadingSlashes ? keyAsOnMinio(text) : text;
   }
 
   parameter(name: string): string | undefined {

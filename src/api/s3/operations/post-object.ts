@@ -16,9 +16,9 @@ import {
   checkTags,
   conditionsFrom,
   encodeTags,
+  keyAsOnMinio,
   newMetadata,
   quoted,
-  withoutLeadingSlashes,
 } from "../call/headers.ts";
 import { declaredChecksum, requestBody } from "../call/request-body.ts";
 import type { CallDeps } from "../call/request-call.ts";
@@ -70,12 +70,13 @@ export async function asPut(
   const form = await openForm(body, boundary);
   body.part = "measured file";
 
-  const key = keyOf(form, dropsLeadingSlashes);
+  const { name, key } = keyOf(form, dropsLeadingSlashes);
   if ((form.fields.get("bucket") ?? bucket) !== bucket) {
     throw new WireError("AccessDenied", "The form is for another bucket.");
   }
 
-  const fields = new Map([...form.fields, ["key", key], ["bucket", bucket]]);
+  // The form's policy was written for the key as the application spells it.
+  const fields = new Map([...form.fields, ["key", name], ["bucket", bucket]]);
   await request.signal.turnToParse?.(form.bytesBefore); // the signature, the policy and the tags come next
   const identity = authenticateForm(fields, auth);
   if (request.needsSignedForm === true && identity.found === null) {
@@ -92,13 +93,13 @@ export async function asPut(
   return { request: requestOf(request, headers, file), key, fields, identity, file };
 }
 
-/** Returns the key that the form names, with the file's name in place of `${filename}`. */
-function keyOf(form: Form, dropsLeadingSlashes: boolean): string {
+/** Returns the form's name for the object, with `${filename}` replaced, and the key under which it is stored. */
+function keyOf(form: Form, dropsLeadingSlashes: boolean): { readonly name: string; readonly key: string } {
   const named = form.fields.get("key") ?? "";
   if (named.length > KEY_FIELD_MAX) throw new WireError("KeyTooLongError", S3_ERRORS.KeyTooLongError.message);
 
   const name = named.replace(/\$\{filename\}/g, () => form.fileName);
-  const key = dropsLeadingSlashes ? withoutLeadingSlashes(name) : name;
+  const key = dropsLeadingSlashes ? keyAsOnMinio(name) : name;
   if (key === "") {
     throw invalidArgument(
       "Bucket POST must contain a field named 'key'.  If it is specified, please check the order of the fields.",
@@ -109,7 +110,7 @@ function keyOf(form: Form, dropsLeadingSlashes: boolean): string {
 
   // Such a key satisfies a policy's prefix, but a client that mirrors the prefix would write it outside its directory.
   if (key.split("/").includes("..")) throw invalidArgument("The key of a form must not contain '..'.", "key", key);
-  return key;
+  return { name, key };
 }
 
 /** The body of a form. It needs no authentication, so its memory and parsing are charged to the client's shares. */

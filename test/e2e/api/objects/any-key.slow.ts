@@ -18,7 +18,7 @@ import { filesBelow } from "../drive-files.ts";
 
 let s3: S3Server;
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await startServer({ SHERD_LEADING_SLASHES: "keep" });
   await s3.call("PUT", "/bucket");
   await s3.call("PUT", "/versioned");
   await enableVersioning(s3, "versioned");
@@ -230,7 +230,7 @@ test("a presigned URL opens exactly the signed key", async () => {
 });
 
 test("where leading slashes are dropped, as in MinIO, every operation drops them", async () => {
-  const other = await startServer({ SHERD_LEADING_SLASHES: "drop" });
+  const other = await startServer();
   await other.call("PUT", "/bucket");
   expect((await other.call("PUT", "/bucket//a", { body: "x" })).status).toBe(200);
   expect((await other.call("PUT", "/bucket//copy", { headers: { "x-amz-copy-source": "/bucket//a" } })).status).toBe(
@@ -240,6 +240,10 @@ test("where leading slashes are dropped, as in MinIO, every operation drops them
   const document = "<Delete><Object><Key>//a</Key></Object></Delete>";
   await other.call("POST", "/bucket", { query: "delete", body: document, headers: md5Header(document) });
   expect(texts((await other.call("GET", "/bucket")).text, "Key")).toEqual(["copy"]);
+
+  await other.call("PUT", "/empty");
+  expect((await other.call("DELETE", "/empty//")).status).toBe(400);
+  expect((await other.call("HEAD", "/empty")).status).toBe(200);
 
   // Another server means the key with its slash.
   for (const kind of ["replication", "proxy"]) {

@@ -96,7 +96,7 @@ test("keys of a source are decoded, a slash before its bucket is dropped", async
       status: (await copy("/bucket/odd", from)).status,
       text: (await s3.call("GET", "/bucket/odd")).text,
     }).toEqual({ from, status: 200, text: content });
-  expect((await copy("/bucket/odd", "/bucket//a%20%2B%25%C3%BC")).code).toBe("NoSuchKey"); // another key
+  expect((await copy("/bucket/odd", "/bucket//a%20%2B%25%C3%BC")).status).toBe(200); // so is one before its key
 });
 
 test("a failed condition on source or target is a 412", async () => {

@@ -188,7 +188,7 @@ describe("values", () => {
       rootPassword: "minioadmin",
       rootAccess: true,
       ignoredProtections: [],
-      leadingSlashes: "keep",
+      leadingSlashes: "drop",
       domains: [],
       websiteDomains: [],
       region: "",
