@@ -552,6 +552,14 @@ export const SUITES: readonly Suite[] = [
     ...compatScripts([...CLIENTS, "arrow"]),
   },
   {
+    name: "minio-java",
+    tier: "nightly",
+    minutes: 1,
+    purpose: "two releases of MinIO's Java SDK",
+    needs: ["maven"],
+    ...compatScripts(["minio-java"]),
+  },
+  {
     name: "takeover",
     tier: "nightly",
     minutes: 3,

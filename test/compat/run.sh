@@ -34,7 +34,7 @@ command_of() {
     minio-js) echo "$node $here/clients/minio-js.mjs" ;;
     arrow | pages | takeover | executable | entrypoint | image | libc | chart | kubernetes) echo "sh $here/$1.sh" ;;
     deb | rpm) echo "sh $here/service.sh $1" ;;
-    aws | minio-go | rclone | s3cmd | restic | mc) echo "sh $here/clients/$1.sh" ;;
+    aws | minio-go | minio-java | rclone | s3cmd | restic | mc) echo "sh $here/clients/$1.sh" ;;
     *) echo "compat: there is no script $1" >&2 && echo false ;;
   esac
 }

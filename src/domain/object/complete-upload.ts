@@ -98,6 +98,11 @@ function isMadeOf(version: StoredVersion, { parts, objectSizeBytes, replica }: C
   );
 }
 
+/** Whether the client knows checksums. minio-java fails to parse a result with a checksum that it did not ask for. */
+function mentionsChecksum({ checksum, checksumType, parts }: CompleteUploadRequest): boolean {
+  return checksum !== null || checksumType !== null || parts.some((part) => part.checksum !== null);
+}
+
 /** Whether the request states a checksum that the object, or one of its parts, does not have. */
 function hasOtherChecksums({ checksum, partChecksums }: VersionInfo, request: CompleteUploadRequest): boolean {
   const differs = (given: CompleteUploadRequest["checksum"], stored: string | undefined): boolean =>
@@ -134,11 +139,15 @@ async function repeatedResponse(
     ]);
   }
 
+  // The upload is gone, so only the algorithm tells whether the client had declared a checksum.
+  const checksum = opened?.info.checksum ?? null;
+  const isShown = checksum?.algorithm !== ctx.defaultChecksum || mentionsChecksum(request);
+
   return {
     etag: version.metaUsr.get("etag") ?? "",
     ...acceptedAs(version),
     modTimeNs,
-    checksum: opened?.info.checksum ?? null,
+    checksum: isShown ? checksum : null,
     expiry: expiryOfVersion(ctx, bucket, key, version),
   };
 }
@@ -214,7 +223,8 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
   const { after } = await liftingExpiry(ctx, bucket, request, () => displacingNull(ctx, bucket, request, commit));
 
   const { modTimeNs } = after;
-  const checksum = record === null ? null : shownChecksum(record);
+  const isShown = declared !== null || mentionsChecksum(request);
+  const checksum = record !== null && isShown ? shownChecksum(record) : null;
   const tagging = metaUsr.get(TAGGING_KEY) ?? "";
   const expiry = expiryOfNew(bucket, request.key, { sizeBytes, tagging, modTimeNs });
   return { etag, versionId, modTimeNs, checksum, encryption, expiry };

@@ -8,6 +8,7 @@ const PROBES = {
   fuse: "test -w /dev/fuse",
   go: "command -v go",
   "loop devices": "test -w /dev/loop-control",
+  maven: "command -v mvn && command -v javac",
   // Midnight Commander has the same name as MinIO's client.
   mc: '"${SHERD_COMPAT_MC:-mc}" --version | grep -q MinIO',
   minio: 'command -v "${MINIO:-minio}"',

@@ -396,8 +396,11 @@ test("an upload without a checksum gets a CRC64NVME: a single one and one of par
     s3.call("POST", "/bucket/default-parts", { query: `uploadId=${id}`, body: completeDocument(list) });
   expect((await completed(parts)).code).toBe("EntityTooSmall");
   const whole = sumOf(name, Buffer.concat([FIRST, LAST]));
-  const done = await completed(parts.slice(0, 2));
-  expect([texts(done.text, `Checksum${name}`), texts(done.text, "ChecksumType")]).toEqual([[whole], ["FULL_OBJECT"]]);
+  // minio-java cannot parse a checksum in the result.
+  for (const attempt of ["first", "retry"]) {
+    const { status, text } = await completed(parts.slice(0, 2));
+    expect([attempt, status, text.includes("<Checksum")]).toEqual([attempt, 200, false]);
+  }
   const shown = await s3.call("HEAD", "/bucket/default-parts", { headers: SHOW });
   expect(shown.headers.get(header(name))).toBe(whole);
 });
