@@ -82,7 +82,7 @@ const REFUSED: readonly KnownDifference[] = [
     ],
   },
   {
-    when: "an `x-amz-*` header that the signature does not cover",
+    when: "an `x-amz-*` header that the signature does not cover, except tracing headers such as `x-amz-cf-id`",
     sherd: "403",
     minio: "obeys it",
     why: "anyone who sees a signed request could add to it",

@@ -563,6 +563,13 @@ function identityOfKey(accessKey: string, options: AuthOptions): FoundIdentity {
   return found;
 }
 
+/**
+ * Headers that proxies and SDKs add after signing, for tracing and retries. sherd never reads these headers. They are
+ * listed by name, so that the header of a future feature needs a signature by default.
+ */
+const INERT_HEADER =
+  /^x-amz-(?:(?:cf|apigw|trace)-.+|sdk-(?:invocation-id|request|retry)|user-agent|api-version|request-(?:id|payer)|id-2|te)$/;
+
 /** Whether a header can change what a request does: AWS's, MinIO's and sherd's own. */
 function mustBeSigned(name: string): boolean {
   if (!name.startsWith("x-")) return false;
@@ -575,6 +582,7 @@ function requireSigned(request: HttpRequest, signedHeaders: readonly string[]): 
   for (const name of request.headers.keys()) {
     if (!mustBeSigned(name) || signedHeaders.includes(name)) continue;
     if (name === "x-amz-content-sha256" || name === "x-amz-date") continue; // the signature contains both in any case
+    if (INERT_HEADER.test(name)) continue;
     missing += missing === "" ? name : `, ${name}`;
   }
 

@@ -114,7 +114,30 @@ test("a presigned URL is valid only for its method, path and query", async () =>
     expect((await s3.raw(`GET /bucket/k?${query}${rest} HTTP/1.1\r\nhost: ${host}\r\n\r\n`)).code).toBe(code);
 });
 
-test("every x-amz header must be signed", async () => {
+test("the tracing headers of proxies and SDKs need no signature", async () => {
+  for (const name of ["cf-id", "cf-pop", "apigw-id", "user-agent", "request-id", "sdk-invocation-id"]) {
+    for (const options of [{}, { presignSeconds: 60 }]) {
+      const { status } = await s3.call("GET", "/bucket/k", { ...options, unsignedHeaders: { [`x-amz-${name}`]: "1" } });
+      expect([name, status]).toEqual([name, 200]);
+    }
+  }
+});
+
+test("every x-amz header that the S3 API names must be signed", async () => {
+  const files = new Bun.Glob("**/*.ts").scanSync({ cwd: `${import.meta.dir}/../../../../src/api/s3`, absolute: true });
+  const sources = await Promise.all([...files].map((path) => Bun.file(path).text()));
+  const ofResponses = ["x-amz-request-id", "x-amz-id-2"];
+  const alwaysSigned = ["x-amz-date", "x-amz-content-sha256"];
+
+  const named = new Set(sources.join().match(/x-amz-[a-z0-9-]+/g));
+  expect(named.size).toBeGreaterThan(50);
+  for (const name of named.difference(new Set([...ofResponses, ...alwaysSigned]))) {
+    const { status } = await s3.call("GET", "/bucket/k", { unsignedHeaders: { [name]: "1" } });
+    expect([name, status]).toEqual([name, 403]);
+  }
+});
+
+test("every other x-amz header must be signed", async () => {
   for (const options of [{}, { presignSeconds: 60 }]) {
     const answer = await s3.call("PUT", "/bucket/unsigned", {
       ...options,
