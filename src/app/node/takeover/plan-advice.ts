@@ -102,7 +102,8 @@ function ownersOf(drives: readonly FoundDrive[]): string[] {
   const owners = [...new Set(drives.flatMap(({ owner }) => (owner === null ? [] : [owner])))];
   if (owners.length === 0) return [];
   const us = processOwner();
-  const other = owners.includes(us) ? "" : `: run the server as this user, and not as ${us}`;
+  const userOf = (owner: string): string | undefined => owner.split(":")[0];
+  const other = owners.map(userOf).includes(userOf(us)) ? "" : `: run the server as this user, and not as ${us}`;
   return [`the drives belong to ${owners.join(" and ")} (user:group)${other}`];
 }
 
@@ -112,7 +113,7 @@ function openOf(drives: readonly (FoundDrive & { readonly path: string })[]): st
   const buckets = drives.filter((drive) => drive.hasOpenBuckets).map(({ path }) => path);
   const closed =
     `other users of this machine can read keys and passwords in .minio.sys on ${shortPaths(keys)}: ` +
-    "startup will restrict access";
+    "startup will restrict access. New objects will be private too, so run file backups as the server's user or as root";
   return [...(keys.length > 0 ? [closed] : []), ...(buckets.length > 0 ? [openDrivesText(buckets)] : [])];
 }
 

@@ -8,7 +8,7 @@ import { accessSettings } from "#domain/bucket/access-settings.ts";
 import { type BucketMetadataFile, decodeBucketMetadata } from "#domain/bucket/metadata-format.ts";
 import { ownDocumentsIn, ownDocumentsPath } from "#domain/bucket/own-documents.ts";
 import type { ConfigSeal } from "#domain/iam/config-seal.ts";
-import { bucketPolicyGivesMore } from "#domain/iam/policy/lost-rights.ts";
+import { bucketPolicyGivesLess, bucketPolicyGivesMore } from "#domain/iam/policy/lost-rights.ts";
 import type { Kms } from "#domain/kms/kms.ts";
 import { ObjectError } from "#domain/object/context/errors.ts";
 import { isBucketName } from "#domain/object/context/names.ts";
@@ -101,7 +101,7 @@ function adviseSites(takeover: Takeover): string[] {
 
 async function adviseObjects(
   { kms, codec }: Takeover,
-  { encrypted, moved, unreadable, releaseMs }: Sample,
+  { encrypted, moved, nested, unreadable, releaseMs }: Sample,
   { notes, obstacles }: { readonly notes: string[]; readonly obstacles: string[] },
 ): Promise<void> {
   if (encrypted.size === 0) {
@@ -125,6 +125,7 @@ async function adviseObjects(
     }
   }
 
+  if (nested !== null) notes.push(`listings will also show objects below another object (such as ${nested})`);
   if (moved !== null) notes.push(`objects were moved to a tier (such as ${moved}): check it with sherd tier verify`);
   if (unreadable !== null) {
     obstacles.push(`some objects are in a form that this release cannot read, or are damaged (such as ${unreadable})`);
@@ -173,7 +174,10 @@ function adviseBucket(takeover: Takeover, bucket: string): string[] {
   const unused = ignoredBucketSettings(metadata, names);
   if (unused.length > 0) notes.push(`bucket ${bucket}: ${unused.join(", ")} stored but not applied by sherd`);
 
-  if (metadata !== null && bucketPolicyGivesMore(Buffer.from(metadata.documents.policy).toString())) {
+  const policy = Buffer.from(metadata?.documents.policy ?? []).toString();
+  notes.push(...bucketPolicyGivesLess(policy).map((text) => `bucket ${bucket}: its policy ${text}`));
+
+  if (bucketPolicyGivesMore(policy)) {
     notes.push(
       `bucket ${bucket}: its policy may allow more than on MinIO, because it names users, or has conditions that are ` +
         "judged as AWS does. Check it before the start",

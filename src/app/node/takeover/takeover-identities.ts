@@ -4,9 +4,10 @@
  */
 import { counted } from "#base/core/formats/counted.ts";
 import { messageOf } from "#base/core/message-of.ts";
+import { CANNED_POLICIES } from "#domain/iam/canned-policies.ts";
 import type { ConfigSeal } from "#domain/iam/config-seal.ts";
-import { claimsOf, decodeIdentity, decodePolicy, type JsonObject } from "#domain/iam/documents.ts";
-import { differingConditions, missingBucketArns } from "#domain/iam/policy/lost-rights.ts";
+import { claimsOf, decodeIdentity, decodeMapping, decodePolicy, type JsonObject } from "#domain/iam/documents.ts";
+import { differingConditions, missingBucketArns, stricterRequests } from "#domain/iam/policy/lost-rights.ts";
 import { unreadByMinio } from "#domain/iam/policy/minio-policy.ts";
 import { compiledOrDenied, inlineDocument } from "#domain/iam/principals.ts";
 
@@ -66,7 +67,38 @@ export async function adviseIdentities(
   }
 
   for (const name of policies) notes.push(...(await notesOnPolicy(by, name)));
+  notes.push(...(await notesOnBuiltinPolicies(by, policies)));
   return { notes, obstacle: null };
+}
+
+/** Built-in policies have no document, so they are found through the users and groups that have them. */
+async function notesOnBuiltinPolicies(by: IdentityFiles, storedNames: readonly string[]): Promise<string[]> {
+  const folders = ["users", "groups", "sts-users"].map((kind) => `${FOLDER}/policydb/${kind}`);
+  const paths = folders.flatMap((folder) =>
+    by
+      .names(folder)
+      .slice(0, OPENED_MAX)
+      .map((name) => `${folder}/${name}`),
+  );
+
+  const notes: string[] = [];
+  const attached = new Set<string>();
+  for (const path of paths) {
+    const stored = by.document(path);
+    if (stored === null) continue;
+
+    try {
+      for (const name of decodeMapping(await by.seal.open(path, stored)).policies) attached.add(name);
+    } catch (error) {
+      notes.push(`${path} cannot be read: ${messageOf(error)}`);
+    }
+  }
+
+  for (const [name, document] of CANNED_POLICIES) {
+    if (!attached.has(name) || storedNames.includes(name)) continue;
+    notes.push(...stricterRequests(compiledOrDenied(document)).map((text) => `policy ${name} ${text}`));
+  }
+  return notes;
 }
 
 async function notesOnPolicy(by: IdentityFiles, name: string): Promise<string[]> {
@@ -95,6 +127,7 @@ function lostRights(by: IdentityFiles, policy: string, document: JsonObject | nu
     `${policy} may allow more than on MinIO: its conditions on ${keys.join(", ")} are judged as AWS does ` +
     "if a request has no such value, or several. Check it before the start";
   const notes = [...(arns.length > 0 ? [lost] : []), ...(keys.length > 0 ? [gained] : [])];
+  notes.push(...stricterRequests(compiled).map((text) => `${policy} ${text}`));
 
   const unread = by.hasSherdRun ? unreadByMinio(document, compiled) : null;
   if (unread === null) return notes;

@@ -16,6 +16,8 @@ export interface Sample {
   readonly encrypted: ReadonlyMap<string, EncryptedObject>;
   /** An object whose data were moved to a tier, as "bucket/key". Null if the sample has none. */
   readonly moved: string | null;
+  /** An object directly below another object, which MinIO does not list. Null if the sample has none. */
+  readonly nested: string | null;
   /** An object that no drive of its set can show, and why. Null if the sample has none. */
   readonly unreadable: string | null;
   /** Time of the newest MinIO release that wrote an object, in ms since 1970. Null if no object says it. */
@@ -25,6 +27,7 @@ export interface Sample {
 /** Limits on the directories that are examined, because a deployment may have millions. */
 const DIRECTORIES_MAX = 5000;
 const DIRECTORIES_PER_BUCKET = 500;
+const NAMES_PER_OBJECT = 4;
 
 /** `sets`: paths of the drives, by erasure set. `onProgress` is called after each bucket. */
 export function sampleOf(
@@ -43,6 +46,7 @@ export function sampleOf(
 class Sampler implements Sample {
   readonly encrypted = new Map<string, EncryptedObject>();
   moved: string | null = null;
+  nested: string | null = null;
   unreadable: string | null = null;
   releaseMs: number | null = null;
   private visits = 0;
@@ -62,7 +66,15 @@ class Sampler implements Sample {
       const isObject = names.includes("xl.meta") || names.includes("xl.json");
       if (isObject) this.note(bucket, folder.slice(bucket.length + 1), drives);
       else waiting.push(...names.slice(0, DIRECTORIES_PER_BUCKET).map((name) => `${folder}/${name}`));
+
+      if (isObject) this.nested ??= this.objectIn(`${drive}`, folder, names);
     }
+  }
+
+  private objectIn(drive: string, folder: string, names: readonly string[]): string | null {
+    const candidates = names.filter((name) => !name.startsWith("xl.")).slice(0, NAMES_PER_OBJECT);
+    const found = candidates.find((name) => this.files.names(`${drive}/${folder}/${name}`).includes("xl.meta"));
+    return found === undefined ? null : `${folder}/${found}`;
   }
 
   private note(bucket: string, path: string, drives: readonly string[]): void {

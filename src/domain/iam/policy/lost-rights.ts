@@ -1,5 +1,5 @@
 /** Finds where a policy gives other rights here than on MinIO, for `sherd plan`. Source: docs/s3.md §4.15. */
-import { evaluate, type Policy, parsePolicy } from "./policy.ts";
+import { allowsSome, evaluate, type Policy, parsePolicy } from "./policy.ts";
 import { PolicyError } from "./policy-error.ts";
 import { BELOW_BUCKET } from "./policy-lint.ts";
 import { BUCKET_ACTIONS } from "./s3-actions.ts";
@@ -33,14 +33,65 @@ export function differingConditions({ statements }: Policy): string[] {
 
 /** Whether a bucket policy may allow more here. MinIO applies it to anonymous callers only, and to no named user. */
 export function bucketPolicyGivesMore(text: string): boolean {
-  let policy: Policy;
-  try {
-    policy = parsePolicy(text, "resource");
-  } catch (error) {
-    if (error instanceof PolicyError) return false; // it denies everything, or there is none
-    throw error;
-  }
+  const policy = bucketPolicyOf(text);
+  if (policy === null) return false;
 
   const allowed = policy.statements.flatMap(({ effect, principals }) => (effect === "Allow" ? principals?.list : []));
   return allowed.some((name) => name !== "*") || differingConditions(policy).length > 0;
+}
+
+/** Returns null if there is no policy, or if the policy is unreadable and therefore denies everything. */
+function bucketPolicyOf(text: string): Policy | null {
+  try {
+    return parsePolicy(text, "resource");
+  } catch (error) {
+    if (error instanceof PolicyError) return null;
+    throw error;
+  }
+}
+
+/** Describes the requests that work on MinIO and that a bucket policy refuses here. Each text follows "its policy". */
+export function bucketPolicyGivesLess(text: string): string[] {
+  const policy = bucketPolicyOf(text);
+  if (policy === null) return [];
+
+  const denials = policy.statements.flatMap(({ effect, actions, actionNames }, index) => {
+    if (effect !== "Deny") return [];
+
+    const denied = `${actions.negated ? "everything except " : ""}${actionNames.join(", ")}`;
+    return [
+      `denies ${denied} in statement ${index + 1}. MinIO applied that to anonymous callers only, but sherd also ` +
+        "applies it to users. If users need this access, remove the statement, and check that no Allow makes it public",
+    ];
+  });
+  return [...denials, ...stricterRequests(policy)];
+}
+
+/** The permissions with which MinIO lets an administrator grant any other permission. */
+const GRANTING = [
+  "admin:CreatePolicy",
+  "admin:AttachUserOrGroupPolicy",
+  "admin:UpdatePolicyAssociation",
+  "admin:AddUserToGroup",
+  "admin:ImportIAM",
+];
+
+/**
+ * Describes the requests that the policy allows on MinIO, and that need a second permission here. Each text follows
+ * the policy's name. Resources, conditions and the holder's other policies are not considered.
+ */
+export function stricterRequests(policy: Policy): string[] {
+  const allows = (action: string): boolean => allowsSome(policy, [action]);
+  const texts: string[] = [];
+
+  if (allows("s3:GetObject") && !allows("s3:ListBucket")) {
+    texts.push("allows s3:GetObject without s3:ListBucket, so a missing key returns 403 instead of 404");
+  }
+  if (allows("s3:PutObject") && !allows("s3:PutObjectTagging")) {
+    texts.push("allows s3:PutObject without s3:PutObjectTagging, so an upload with tags returns 403");
+  }
+  if (GRANTING.some(allows) && !(allows("s3:*") && allows("admin:*"))) {
+    texts.push("allows granting permissions, but its holders can now grant only the permissions that they have");
+  }
+  return texts;
 }

@@ -3,7 +3,7 @@
  * drives, which are real ones.
  */
 import { afterAll, describe, expect, test } from "bun:test";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseCommandLine } from "#app/cli/command-line.ts";
@@ -25,10 +25,11 @@ async function plan(
   env: Readonly<Record<string, string>> = {},
   unmounted: string | null = null,
   argument = "./d",
+  inspect = inspectDrive,
 ) {
   const command = parseCommandLine(["plan", "./d"], env);
   if (command.name !== "plan") throw new Error(JSON.stringify(command));
-  const inspections = { files: driveFiles, inspect: inspectDrive, whyNotFormatted: () => Promise.resolve(unmounted) };
+  const inspections = { files: driveFiles, inspect, whyNotFormatted: () => Promise.resolve(unmounted) };
   const deps = {
     codec,
     rng: realRng(),
@@ -123,6 +124,23 @@ test("a drive in file system mode, a file and new drives are distinguished", asy
 test("drives that are not mounted would be created on the root file system", async () => {
   const { text } = await plan(["/sherd-unmounted/disk1", "/sherd-unmounted/disk2"]);
   expect(text).toContain("/sherd-unmounted/disk{1..2} would be created on the root file system");
+});
+
+test("only another user is a reason to change the server's user, and another group is not", async () => {
+  const uid = process.getuid?.() ?? 0;
+  const planFor = (owner: string) =>
+    plan([join(root, "new")], {}, null, "./d", (path) => ({ ...inspectDrive(path), owner }));
+
+  expect((await planFor(`${uid}:54321`)).text).not.toContain("run the server as");
+  expect((await planFor(`${uid + 1}:54321`)).text).toContain("run the server as");
+});
+
+test("an object below another object is named, because MinIO does not list it", async () => {
+  const [drive = ""] = drivesOf("single");
+  const [meta = ""] = new Bun.Glob("plain/**/xl.meta").scanSync({ cwd: drive, absolute: true });
+  for (const key of ["x", "x/y"]) cpSync(meta, join(drive, "a-bucket", key, "xl.meta"));
+
+  expect((await plan([drive])).text).toContain("below another object (such as a-bucket/x/y)");
 });
 
 test("a pool without an ellipsis allows a return to MinIO only if it is the only one", () => {

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { adviseIdentities } from "#app/node/takeover/takeover-identities.ts";
 import type { ConfigSeal } from "#domain/iam/config-seal.ts";
+import { bucketPolicyGivesLess } from "#domain/iam/policy/lost-rights.ts";
 
 const policyOn = (...names: string[]) => ({
   Version: "2012-10-17",
@@ -11,7 +12,9 @@ const policyOn = (...names: string[]) => ({
 async function notesOn(documents: Record<string, object>, hasSherdRun: boolean): Promise<string[]> {
   const { notes } = await adviseIdentities({
     names: (folder) =>
-      Object.keys(documents).flatMap((path) => (path.startsWith(folder) ? path.split("/").slice(3, 4) : [])),
+      Object.keys(documents).flatMap((path) =>
+        path.startsWith(folder) ? path.slice(folder.length).split("/").slice(1, 2) : [],
+      ),
     document: (path) => Buffer.from(JSON.stringify(documents[path])),
     seal: { open: (_: string, bytes: Uint8Array) => Promise.resolve(bytes) } as ConfigSeal,
     rootUser: "root",
@@ -51,4 +54,35 @@ test.each([
   const named = element === null ? [] : [expect.stringContaining(`rewrite policy deny: it has ${element},`)];
   expect(await notesOn(documents, true)).toEqual(named);
   expect(await notesOn(documents, false)).toEqual([]);
+});
+
+test.each([
+  [["s3:GetObject"], ["403 instead of 404"]],
+  [["s3:GetObject", "s3:List*"], []],
+  [["s3:PutObject"], ["upload with tags"]],
+  [["s3:PutObject*"], []],
+  [["admin:*"], ["grant only"]],
+  [["admin:*", "s3:*"], []],
+  [["admin:ServerInfo"], []],
+])("a policy that allows %j gets the warnings %j", async (Action, warnings) => {
+  const Policy = { Version: "2012-10-17", Statement: [{ Effect: "Allow", Action, Resource: ["arn:aws:s3:::*"] }] };
+  const notes = await notesOn({ "config/iam/policies/app/policy.json": { Version: 1, Policy } }, false);
+  expect(notes).toEqual(warnings.map((text) => expect.stringContaining(text)));
+});
+
+test("a built-in policy is named only if somebody has it", async () => {
+  const mapping = { version: 1, policy: "writeonly,readwrite,consoleAdmin" };
+  const notes = await notesOn({ "config/iam/policydb/users/anna.json": mapping }, false);
+  expect(notes).toEqual([expect.stringMatching(/^policy writeonly .* upload with tags/)]);
+});
+
+test("each Deny of a bucket policy is named, because it now applies to users", () => {
+  const everyone = { Principal: "*", Resource: ["arn:aws:s3:::a", "arn:aws:s3:::a/*"] };
+  const allow = { ...everyone, Effect: "Allow", Action: ["s3:GetObject", "s3:ListBucket"] };
+  const deny = { ...everyone, Effect: "Deny", Action: ["s3:ListBucket"] };
+  const notesFor = (...Statement: object[]) =>
+    bucketPolicyGivesLess(JSON.stringify({ Version: "2012-10-17", Statement }));
+
+  expect(notesFor(allow, deny)).toEqual([expect.stringContaining("denies s3:ListBucket in statement 2")]);
+  expect([...notesFor(allow), ...bucketPolicyGivesLess("")]).toEqual([]);
 });
