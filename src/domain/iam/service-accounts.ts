@@ -37,6 +37,8 @@ export interface NewServiceAccount {
   readonly madeBy?: string;
   /** Whether the account is the one with which another site signs. */
   readonly isForSite?: boolean;
+  /** Whether the account comes from an export. It may then have any expiration, and any characters in its name. */
+  readonly isImported?: boolean;
 }
 
 /** Creates a service account and returns it with its keys. Throws IamError, for example NameInUse. */
@@ -55,8 +57,8 @@ export async function addServiceAccount(iam: IamWriter, wanted: NewServiceAccoun
   requireAccessKey(accessKey);
   if (wanted.isForSite !== true) requireNoSiteKey(accessKey);
   requireSecretKey(secretKey);
-  requireWords(wanted.name, wanted.description);
-  requireExpiry(wanted.expiresNs, clock.nowMs());
+  requireWords(wanted);
+  if (wanted.isImported !== true) requireExpiry(wanted.expiresNs, clock.nowMs());
   if (accessKey === wanted.parent || accessKey === root.accessKey) {
     throw new IamError("ActionNotAllowed", "A service account cannot have the access key of its parent or of root.");
   }
@@ -99,6 +101,8 @@ export interface ServiceAccountChange {
   readonly name?: string;
   readonly description?: string;
   readonly expiresNs?: bigint | null;
+  /** See NewServiceAccount. */
+  readonly isImported?: boolean;
 }
 
 /** Changes the given fields of a service account. Throws IamError, for example NoSuchAccessKey. */
@@ -110,8 +114,8 @@ export async function updateServiceAccount(
   const { clock } = iam.options;
   requireNoSiteKey(accessKey);
   if (wanted.secretKey !== undefined) requireSecretKey(wanted.secretKey);
-  requireWords(wanted.name ?? "", wanted.description ?? "");
-  if (wanted.expiresNs !== undefined) requireExpiry(wanted.expiresNs, clock.nowMs());
+  requireWords(wanted);
+  if (wanted.isImported !== true) requireExpiry(wanted.expiresNs ?? null, clock.nowMs());
 
   await iam.change(async (change) => {
     const { state } = change;
@@ -174,8 +178,9 @@ function policyClaims(document: JsonObject | null): JsonObject {
   return { "sa-policy": "embedded-policy", sessionPolicy: Buffer.from(text).toString("base64") };
 }
 
-function requireWords(name: string, description: string): void {
-  if (name !== "" && (name.length > NAME_MAX || !/^[A-Za-z][A-Za-z0-9_ -]*$/.test(name))) {
+function requireWords({ name = "", description = "", isImported = false }: ServiceAccountChange): void {
+  const isWellFormed = isImported || name === "" || /^[A-Za-z][A-Za-z0-9_ -]*$/.test(name);
+  if (name.length > NAME_MAX || !isWellFormed) {
     throw new IamError(
       "InvalidArgument",
       `A name has up to ${NAME_MAX} ASCII letters, digits, blanks, "_" and "-", and begins with a letter.`,

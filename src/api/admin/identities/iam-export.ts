@@ -16,7 +16,7 @@ import { policyDocument, putAttached, requirePolicies } from "#domain/iam/polici
 import { inlineDocument } from "#domain/iam/principals.ts";
 import { isOfOldSecret } from "#domain/iam/secret-binding.ts";
 import { addServiceAccount, inlinePolicy, updateServiceAccount } from "#domain/iam/service-accounts.ts";
-import { addMembers, putUser, removeKeysOfOldSecrets, setGroupStatus } from "#domain/iam/users.ts";
+import { addMembers, isSiteKey, putUser, removeKeysOfOldSecrets, setGroupStatus } from "#domain/iam/users.ts";
 import { MINIO_SITE_KEY } from "#features/sites/minio-state.ts";
 import { type AdminCall, type AdminReply, emptyReply, fieldsIn, jsonReply, textField, textsField } from "../call.ts";
 import { AdminError } from "../errors.ts";
@@ -47,7 +47,7 @@ const MAPPING_FILES: readonly (readonly [file: string, kind: MappingKind, result
 /** Exports all identities. The archive contains the secret keys of all users, so the caller needs all permissions. */
 export async function exportIam(call: AdminCall): Promise<AdminReply> {
   requireEverything(call);
-  const { state } = call.context.iam;
+  const { state, options } = call.context.iam;
 
   // Snapshot all entries synchronously, so that the files are consistent. Serializing them may then yield.
   const writers = new Map<string, () => Promise<string>>();
@@ -73,10 +73,11 @@ export async function exportIam(call: AdminCall): Promise<AdminReply> {
     updatedAt: formatRfc3339(group.updatedNs),
   }));
 
-  // An import would revive ended links. The key of MinIO's site replication belongs to this deployment.
-  const accounts = [...state.identities.service].filter(
-    ([name, key]) => name !== MINIO_SITE_KEY && !isOfOldSecret(state, key),
-  );
+  // An import would revive ended links and the keys of removed users. The keys of sites belong to this deployment.
+  const accounts = [...state.identities.service].filter(([name, key]) => {
+    const isOrphan = key.parentUser !== options.root.accessKey && state.isOrphan(key);
+    return name !== MINIO_SITE_KEY && !isSiteKey(name) && !isOrphan && !isOfOldSecret(state, key);
+  });
   put("svcaccts.json", accounts, (account) => {
     const claims = claimsOf(account);
     return {
@@ -93,11 +94,13 @@ export async function exportIam(call: AdminCall): Promise<AdminReply> {
     };
   });
 
+  // MinIO can leave the name of a removed policy in a mapping. An import would refuse the whole mapping.
+  const policyNamesNow = new Set(state.policies.keys());
   for (const [file, kind] of MAPPING_FILES) {
     const mappings = [...state.mappings[kind]].filter(([name]) => state.mappingOf(kind, name) !== undefined);
     put(file, mappings, ({ policies, updatedNs }) => ({
       version: 1,
-      policy: policies.join(","),
+      policy: policies.filter((name) => policyNamesNow.has(name)).join(","),
       updatedAt: formatRfc3339(updatedNs),
     }));
   }
@@ -237,6 +240,7 @@ async function importServiceAccount(
     description: text("description"),
     inlinePolicy: inlinePolicy(value["sessionPolicy"] ?? claimedPolicy(given)),
     expiresNs: expiryFrom(text("expiration")),
+    isImported: true,
   };
 
   if (known !== undefined && known.parentUser === parent) {
