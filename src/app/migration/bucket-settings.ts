@@ -1,5 +1,6 @@
 /** Creates a bucket at the target of an import and copies its settings, each by its own S3 operation. */
 import { createHash } from "node:crypto";
+import { z } from "zod";
 import type { RemoteRequest } from "#base/remote/client.ts";
 import { fetchBody, hasBucket, type RemotePrefix } from "#base/remote/copy/server.ts";
 import { isRefusal, RemoteError } from "#base/remote/errors.ts";
@@ -25,6 +26,8 @@ interface BucketSetting {
 const VERSIONING: BucketSetting = { name: "versioning", stage: "early", isSet: /<Status>/ };
 const OBJECT_LOCK: BucketSetting = { name: "object-lock", stage: "early", isSet: /<ObjectLockEnabled>/ };
 const POLICY: BucketSetting = { name: "policy", stage: "early", isSet: /"Statement"/ };
+const LIFECYCLE: BucketSetting = { name: "lifecycle", stage: "late", isSet: /<Rule>/ };
+const NOTIFICATION: BucketSetting = { name: "notification", stage: "late", isSet: /<Event>/ };
 const REPLICATION: BucketSetting = { name: "replication", stage: "late", isSet: /<Rule>/ };
 
 /** Those that are copied, in the order in which they are applied: object lock needs versioning. */
@@ -36,9 +39,9 @@ const SETTINGS: readonly BucketSetting[] = [
   { name: "cors", stage: "early", isSet: /<CORSRule>/ },
   { name: "website", stage: "early", isSet: /<(?:IndexDocument|RedirectAllRequestsTo)>/ },
   POLICY,
-  { name: "lifecycle", stage: "late", isSet: /<Rule>/ },
+  LIFECYCLE,
   { name: "quota", stage: "late", isSet: /"(?:quota|size)":\s*[1-9]/ },
-  { name: "notification", stage: "late", isSet: /<Event>/ },
+  NOTIFICATION,
 ];
 
 /** Creates the bucket unless it exists, and returns whether it did. Throws RemoteError. */
@@ -86,6 +89,53 @@ export async function copyBucketSettings(
   if (stage !== "late") return;
   const rules = await read(from, REPLICATION).catch(nullIfPermanent);
   if (rules !== null) tally.note(`replication of bucket ${from.bucket}`, "its rules are not copied: set them up again");
+}
+
+/** What late settings refer to, and how an admin operation of the target lists those names. */
+const PREREQUISITES = [
+  {
+    setting: LIFECYCLE,
+    reference: /<StorageClass>([^<]+)</g,
+    what: "tier",
+    command: "mc ilm tier add",
+    operation: "tier",
+    names: z.array(z.object({ Name: z.string() }).transform(({ Name }) => Name)),
+  },
+  {
+    setting: NOTIFICATION,
+    reference: /<Queue>arn:minio:sqs:[^:<]*:([^<]+)</g,
+    what: "event target",
+    command: "mc admin config set",
+    operation: "info",
+    names: z
+      .object({ sqsARN: z.array(z.string()).default([]) })
+      .transform(({ sqsARN }) => sqsARN.map((arn) => arn.split(":").slice(4).join(":"))),
+  },
+];
+
+/**
+ * Notes the tiers and event targets that a bucket's rules need and the target lacks. The rules are copied only in the
+ * final pass, where a failure would prolong the downtime. Throws RemoteError if a server is offline.
+ */
+export async function noteMissingPrerequisites(
+  from: RemotePrefix,
+  to: RemotePrefix,
+  tally: ImportTally,
+): Promise<void> {
+  for (const { setting, reference, what, command, operation, names } of PREREQUISITES) {
+    const document = (await read(from, setting).catch(nullIfPermanent)) ?? "";
+    const needed = new Set(Array.from(document.matchAll(reference), ([, name = ""]) => name));
+    if (needed.size === 0) continue;
+
+    const listing = await fetchBody(to, { method: "GET", path: `/minio/admin/v3/${operation}` }).catch(nullIfPermanent);
+    const present = listing === null ? [] : names.parse(JSON.parse(listing.toString()));
+    const lacks = listing === null ? "may lack" : "lacks";
+
+    for (const name of needed.difference(new Set(present))) {
+      const reason = `${to.name} ${lacks} the ${what} ${name}. Add it with \`${command}\` before the final pass`;
+      tally.note(`${setting.name} of bucket ${from.bucket}`, reason);
+    }
+  }
 }
 
 /**

@@ -8,7 +8,13 @@ import { z } from "zod";
 import { hasBucket, listBuckets, type RemotePrefix } from "#base/remote/copy/server.ts";
 import { uploadSlots } from "#base/remote/copy/version-copy.ts";
 import { isRefusal, RemoteError } from "#base/remote/errors.ts";
-import { copyBucketSettings, copyObjectLock, createBucket, removeRevokedPolicy } from "./bucket-settings.ts";
+import {
+  copyBucketSettings,
+  copyObjectLock,
+  createBucket,
+  noteMissingPrerequisites,
+  removeRevokedPolicy,
+} from "./bucket-settings.ts";
 import { BucketSync, type SyncRules } from "./bucket-sync.ts";
 import { ChangeFeed } from "./change-feed.ts";
 import { MigrationError } from "./errors.ts";
@@ -173,6 +179,8 @@ export class Import {
     if (copiesSettings || (isNew && from.kind !== "s3")) {
       await copyBucketSettings(from, to, { stage: "early", isInUse }, tally);
     }
+
+    if (copiesSettings && !this.buckets.has(name)) await noteMissingPrerequisites(from, to, tally);
 
     const sync = this.buckets.get(name) ?? new BucketSync(from, to, this.rules);
     this.buckets.set(name, sync);
