@@ -40,7 +40,7 @@ function entriesIn(archive: Uint8Array): string[][] {
 }
 
 test.each([
-  ["set4", {}],
+  ["set4", { MINIO_NOTIFY_WEBHOOK_ENABLE_T1: "on", MINIO_NOTIFY_WEBHOOK_ENDPOINT_T1: "http://127.0.0.1:1" }],
   ["repl", {}],
   ["s2", { MINIO_KMS_SECRET_KEY: "s2-key:RU0/rMXQ0l5gC/sybQyUw9RGenIdAD1FmkeW4mbFC+w=" }],
 ])("the exports of MinIO's drive set %s are restored", async (name, env) => {

@@ -18,7 +18,10 @@ const ODD = [
 ];
 
 test("odd keys, prefixes, markers and ids, and empty parts, are served without a failure", async () => {
-  await using cluster = await TestCluster.start({ drivesEach: 1, env: { SHERD_LEADING_SLASHES: "keep" } });
+  await using cluster = await TestCluster.start({
+    drivesEach: 1,
+    options: () => ({ env: { SHERD_LEADING_SLASHES: "keep" } }),
+  });
   const failures: string[] = [];
   const call = async (method: string, path: string, query = "", body?: string) => {
     const answer = await cluster.insist(2, method, path, { query, ...(body === undefined ? {} : { body }) });

@@ -88,7 +88,7 @@ function refusalOf(work: Promise<unknown>): Promise<string> {
 }
 
 const VALUES =
-  `on off 2 7s EC:2 http://host host:1 /path 1.2 a@b amqp://host tcp://host access gzip optimal fast capacity
+  `on off 2 3 7s EC:2 http://host host:1 /path 1.2 a@b amqp://host tcp://host access gzip optimal fast capacity
   tls origin word`.split(/\s+/);
 
 /** Returns a valid value that is not the default. */
