@@ -39,7 +39,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   sys: ["core"],
   http: ["core", "sys"],
   codec: ["core"],
-  config: ["core"],
+  config: ["core", "settings"],
   observe: ["core", "sys", "http"],
   storage: ["core", "sys", "observe", "codec"],
   cluster: ["core", "sys", "http", "observe", "storage"],
