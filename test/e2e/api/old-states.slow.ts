@@ -77,6 +77,21 @@ test("a bucket that is empty but for the files of a NAS names one of them", asyn
   expect((await s3.call("DELETE", "/bucket")).status).toBe(204);
 });
 
+test("desktop files do not keep a bucket, but objects with their names do", async () => {
+  await startOn("./data");
+  mkdirSync(at("data/bucket/photos"));
+  for (const name of [".DS_Store", "._key", "key/.DS_Store", "photos/Thumbs.db", "photos/desktop.ini"]) {
+    writeFileSync(at(`data/bucket/${name}`), "");
+  }
+  await s3.restart();
+  await s3.call("DELETE", "/bucket/key");
+  await s3.call("PUT", "/bucket/Thumbs.db", { body: "an object" });
+  expect((await s3.call("DELETE", "/bucket")).status).toBe(409);
+
+  await s3.call("DELETE", "/bucket/Thumbs.db");
+  expect((await s3.call("DELETE", "/bucket")).status).toBe(204);
+});
+
 test("a server on old copies of half of a set exits when the current drives come", async () => {
   await startOn("./d{1...2}");
   cpSync(at("d1"), at("copy"), { recursive: true });
