@@ -1,15 +1,28 @@
-/** Finds the file systems that cannot hold keys as folders (docs/operations/drives.md). Writes nothing. */
+/** Finds the file systems that need special care (docs/operations/drives.md). Writes nothing. */
+import { readProcFile } from "#base/observe/metrics/kernel-counters.ts";
 import { step } from "#base/sys/disk.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
-import type { SlotFolder } from "./drive-root.ts";
+import { mountOf, type SlotFolder } from "./drive-root.ts";
 
-/** Why the drive must not be written; null = nothing is known against it. Its system folder must exist. */
-export async function fileSystemRefusal({ disk, path }: Pick<SlotFolder, "disk" | "path">): Promise<string | null> {
+type Folder = Pick<SlotFolder, "disk" | "path">;
+
+/** Why a store of several drives cannot use a case-insensitive drive. */
+export const CASE_REFUSAL =
+  "its file system ignores the case of names, which only a store of one drive supports, and not during a resize. " +
+  "Use ext4, XFS, Btrfs or ZFS, or a named volume in a container. You can copy the drive's files there, or read " +
+  "them with --read-only";
+
+/** Whether the drive is on a case-insensitive file system. The drive's system folder must exist. */
+export async function ignoresCase({ disk, path }: Folder): Promise<boolean> {
   const { error } = await disk.run([step.stat(`${path}/${SYSTEM_BUCKET.toUpperCase()}`)]);
-  if (error !== 0) return null;
+  return error === 0;
+}
 
-  return (
-    "its file system ignores the case of names, as exFAT, FAT and most SMB shares do, so the keys Readme and README " +
-    "would overwrite each other: use ext4, XFS, Btrfs or ZFS. Data on it can be copied there as files, or read with --read-only"
-  );
+/** Returns the type of the folder's file system, such as "ext4" or "fuse.sshfs", or "" if the type is unknown. */
+export async function fileSystemType({ disk, path }: Folder): Promise<string> {
+  const id = await mountOf(disk, path);
+  if (id === "") return "";
+
+  const mounts = await readProcFile(disk, "/proc/self/mountinfo");
+  return new RegExp(`^${id} .*? - (\\S+)`, "m").exec(mounts)?.[1] ?? "";
 }

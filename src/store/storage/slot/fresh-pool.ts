@@ -9,7 +9,7 @@ import { Ignore, step } from "#base/sys/disk.ts";
 import { isBucketDirectory, SYSTEM_BUCKET } from "../drive/paths.ts";
 import { whileResponsive } from "../files/while-responsive.ts";
 import { namesIn, outerRefusal, preparedFormats, type Root, whyNot } from "./drive-root.ts";
-import { fileSystemRefusal } from "./file-system.ts";
+import { CASE_REFUSAL, ignoresCase } from "./file-system.ts";
 import { classifyDrive, type DriveFormat, freshFormats } from "./format.ts";
 import type { MountNotes } from "./mount-notes.ts";
 import { missingMountPoint } from "./mount-points.ts";
@@ -202,7 +202,7 @@ async function prepareSerially(options: NewPool, some: readonly Fresh[]): Promis
 
 /** Creates the directory and writes the temporary format file. Returns the reason for a failure, or null. */
 export async function prepare(
-  { clock }: Pick<DriveDeps, "clock">,
+  { clock, isOnlyDrive }: Pick<DriveDeps, "clock" | "isOnlyDrive">,
   { root, format, tmp }: Fresh,
 ): Promise<string | null> {
   if (root.remote != null) return await root.remote.prepareFormat(format);
@@ -214,7 +214,8 @@ export async function prepare(
   const writing = root.disk.run([...make, ...prepareFormat(root.path, tmp, format), ...syncFormat(root.path)]);
   const written = await whileResponsive(root.disk, clock, writing);
   if (written === null) return "it is not responding";
-  return written.error === 0 ? await fileSystemRefusal(root) : await whyNot(root, written.error);
+  if (written.error !== 0) return await whyNot(root, written.error);
+  return (await ignoresCase(root)) && isOnlyDrive !== true ? CASE_REFUSAL : null;
 }
 
 async function undoPrepare({ root, tmp }: Fresh): Promise<void> {

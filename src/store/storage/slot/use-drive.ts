@@ -14,6 +14,8 @@ import { type CommitLogSettings, LOG_DEFAULTS } from "../commit/drive-log.ts";
 import type { DriveOutcome } from "../drive/drive.ts";
 import { risingSlotOf, SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { GroupSyncs } from "../files/group-syncs.ts";
+import { layeredDisk } from "../files/layered-disk.ts";
+import { Spellings } from "../files/spellings.ts";
 import type { IndexOptions } from "../index/drive-index.ts";
 import { driveLevelRefusal, type FoundLevel, readLevel } from "../local/drive-level.ts";
 import { LocalDrive, type LocalDriveOptions } from "../local/local-drive.ts";
@@ -27,7 +29,7 @@ import { closeSystemFolder, hasOpenBuckets } from "./drive-modes.ts";
 import { type DriveOwners, inUse } from "./drive-owners.ts";
 import { inspectRoot, outerRefusal, type RemoteSlot, type Root, type SlotFolder, whyNot } from "./drive-root.ts";
 import { emptyFault, type Fault, mountAgain, type Permissions, type SlotFacts } from "./empty-slot.ts";
-import { fileSystemRefusal } from "./file-system.ts";
+import { CASE_REFUSAL, fileSystemType, ignoresCase } from "./file-system.ts";
 import { type DriveFormat, type DriveVerdict, serializeFormat } from "./format.ts";
 import type { MountNotes } from "./mount-notes.ts";
 
@@ -37,6 +39,8 @@ export interface DriveDeps extends Permissions {
   readonly syncs: GroupSyncs;
   /** The drives are only read, with their commit logs replayed in memory. Default: false. */
   readonly isReadOnly?: boolean | undefined;
+  /** The store has a single drive, which may therefore be case-insensitive. Default: false. */
+  readonly isOnlyDrive?: boolean | undefined;
   /** null = no other process can reach the drives. */
   readonly owners: DriveOwners | null;
   /** Finds out what a drive is on. Default: that stays unknown, and each drive counts as a disk of its own. */
@@ -256,10 +260,17 @@ export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isR
   const unknown = await unknownInLog(root.disk, root.path, commitLog ?? LOG_DEFAULTS);
   if (unknown !== null) return unused({ reason: unknown, advice: NEWER_LOG_ADVICE, isNewer: true });
 
+  const isCaseless = await ignoresCase(root);
+  if (isCaseless && !isReadOnly && deps.isOnlyDrive !== true) return unused(CASE_REFUSAL);
+
   const guard = isReadOnly ? [] : await prepareForWrites(deps, root);
   if (typeof guard === "string") return unused(guard);
 
   const identity = deps.identify === undefined ? null : await deps.identify(root.disk, root.path);
+  const isLayered = identity !== null && (await fileSystemType(root)).includes("overlay");
+  const disk = isLayered ? layeredDisk(root.disk, root.path) : root.disk;
+  const spellings = isCaseless ? new Spellings(disk, root.path, rng) : null;
+
   const isAlone = format.sets[0]?.length === 1;
   const drive = await openRepaired({
     guard,
@@ -268,7 +279,8 @@ export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isR
     id: format.driveId,
     root: root.path,
     endpoint: root.endpoint,
-    disk: root.disk,
+    disk: spellings?.disk ?? disk,
+    spellings,
     rng,
     clock,
     groupSync: syncs.of(root.device),
@@ -334,9 +346,6 @@ async function needsRebuild({ disk, path }: Root, isAlone: boolean): Promise<boo
 
 /** Returns the steps that guard each write against another owner, or why the drive cannot be written. */
 async function prepareForWrites({ owners, commitLog, warn }: DriveDeps, root: Root): Promise<readonly Step[] | string> {
-  const unfit = await fileSystemRefusal(root);
-  if (unfit !== null) return unfit;
-
   await root.disk.run([step.unrelatedChildren(root.path)]); // makes the file system place buckets apart from each other
   if (commitLog?.reservesSpace === true) await releaseStartSpace(root.disk, root.path);
   const guard = (await owners?.mark(root.path)) ?? [];
