@@ -8,8 +8,11 @@ import { randomBytes } from "node:crypto";
 import { chmodSync, chownSync, cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { AdminClient } from "../../support/admin-client.ts";
 import { MountedDrive, mountRefusal } from "../../support/mounted-drive.ts";
 import { PROGRAM } from "../../support/program.ts";
+import { seededRng } from "../../support/seeded.ts";
+import { callAt, texts } from "../../support/server.ts";
 import { SECRET, ServerProcess, type StartOptions, USER } from "../../support/server-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { admin, logged, run } from "../resize/stores.ts";
@@ -73,8 +76,8 @@ async function expectFilled({ client }: ServerProcess): Promise<void> {
   expect((await client.get("/bucket", "list-type=2")).text.match(/(?<=<Key>)[^<]*/g)).toEqual(["large", "small"]);
 }
 
-test.skipIf(!hasExfat)("exFAT is refused, but a copy on it can be read (needs mounts, exfat-fuse)", async () => {
-  const cwd = newFolder();
+/** Mounts an empty exFAT file system at `stick`. */
+function mountExfat(cwd: string): Disposable {
   using cleanUp = new DisposableStack();
   must("truncate", "-s", "256M", `${cwd}/image`);
   must("mkfs.exfat", `${cwd}/image`);
@@ -83,17 +86,150 @@ test.skipIf(!hasExfat)("exFAT is refused, but a copy on it can be read (needs mo
   mkdirSync(`${cwd}/stick`);
   must("mount.exfat-fuse", device, `${cwd}/stick`);
   cleanUp.defer(() => must("umount", "-l", `${cwd}/stick`));
+  return cleanUp.move();
+}
 
+test.skipIf(!hasExfat)("several drives on exFAT are refused, but can be read (needs mounts, exfat-fuse)", async () => {
+  const cwd = newFolder();
+  using _stick = mountExfat(cwd);
   for (const _ of ["first", "again"]) {
-    expect(await refusalOf({ cwd, endpoints: ["stick/new"] })).toContain("ignores the case of names");
+    expect(await refusalOf({ cwd, endpoints: ["stick/new{1...2}"] })).toMatch(
+      /ignores the case of names.*named volume/,
+    );
   }
 
-  await fillAndEnd({ cwd, endpoints: ["data"] }, "stop");
-  must("cp", "-r", `${cwd}/data`, `${cwd}/stick/copy`);
-  expect(await refusalOf({ cwd, endpoints: ["stick/copy"] })).toContain("ignores the case of names");
-  await using server = await ServerProcess.start({ cwd, endpoints: ["stick/copy"], flags: ["--read-only"] });
+  await fillAndEnd({ cwd, endpoints: ["d{1...2}"] }, "stop");
+  must("cp", "-r", `${cwd}/d1`, `${cwd}/d2`, `${cwd}/stick`);
+  expect(await refusalOf({ cwd, endpoints: ["stick/d{1...2}"] })).toContain("ignores the case of names");
+  await using server = await ServerProcess.start({ cwd, endpoints: ["stick/d{1...2}"], flags: ["--read-only"] });
   await expectFilled(server);
 });
+
+/**
+ * Whether exFAT would keep the two keys, or two of their prefixes, in one folder although they are spelled differently.
+ */
+function collide(one: string, other: string): boolean {
+  const [names, others] = [one.split("/"), other.split("/")];
+  const at = names.findIndex((name, i) => name !== others[i]);
+  return at >= 0 && names[at]?.toUpperCase() === others[at]?.toUpperCase();
+}
+
+test.skipIf(!hasExfat)("random requests on exFAT never reach another spelling (needs mounts, exfat-fuse)", async () => {
+  const cwd = newFolder();
+  using _stick = mountExfat(cwd);
+  const keys = ["a", "A", "a/b", "a/B", "A/b", "dir/x", "Dir/y", "\u00e9", "\u00c9", "e\u0301"];
+  const rng = seededRng(1);
+  const stored = new Map<string, string>();
+
+  for (const end of ["kill", "stop"] as const) {
+    await using server = await ServerProcess.start({ cwd, endpoints: ["stick/data"] });
+    const { client } = server;
+    await client.put("/bucket", "");
+
+    for (let i = 0; i < 60; i++) {
+      for (const key of i % 5 === 0 ? keys : []) {
+        const { status, text } = await client.get(`/bucket/${encodeURI(key)}`);
+        expect([key, status === 404 ? undefined : text.trim()]).toEqual([key, stored.get(key)]);
+      }
+
+      const key = keys[Math.floor(rng.next() * keys.length)] as string;
+      const path = `/bucket/${encodeURI(key)}`;
+      if (rng.next() < 0.5) {
+        expect((await client.delete(path)).status).toBe(204);
+        stored.delete(key);
+        continue;
+      }
+
+      const content = rng.uuid();
+      const isTaken = [...stored.keys()].some((other) => collide(key, other));
+      const { status } = await client.put(path, content.padEnd(rng.next() < 0.3 ? 200_000 : 0));
+      expect([key, status]).toEqual([key, isTaken ? 400 : 200]);
+      if (!isTaken) stored.set(key, content);
+    }
+
+    expect(texts((await client.get("/bucket")).text, "Key")).toEqual([...stored.keys()].sort());
+    await server[end]();
+  }
+});
+
+test.skipIf(!hasExfat)("exFAT: races, uploads, buckets and impossible names (needs mounts, exfat-fuse)", async () => {
+  const cwd = newFolder();
+  using _stick = mountExfat(cwd);
+  await fillAndEnd({ cwd, endpoints: ["stick/data"] }, "stop");
+  await using server = await ServerProcess.start({ cwd, endpoints: ["stick/data"] });
+  const { client } = server;
+
+  for (const key of ["12%3A30", "small/XL.META", "LARGE"]) {
+    expect([key, (await client.put(`/bucket/${key}`, "x")).status]).toEqual([key, 400]);
+    expect((await client.call("POST", `/bucket/${key}`, { query: "uploads" })).status).toBe(400);
+    expect((await client.get(`/bucket/${key}`)).status).toBe(404);
+    expect((await client.delete(`/bucket/${key}`)).status).toBe(204);
+  }
+  expect((await client.delete("/BUCKET/small")).status).toBeWithin(400, 405);
+  await expectFilled(server);
+
+  const race = await Promise.all(["ab", "aB", "Ab", "AB"].map((key) => client.put(`/bucket/${key}`, key)));
+  expect(race.map(({ status }) => status).sort()).toEqual([200, 400, 400, 400]);
+
+  const [late, alone] = [await uploadOnePart(server, "/bucket/late"), await uploadOnePart(server, "/bucket/alone")];
+  expect((await client.put("/bucket/LATE", "first")).status).toBe(200);
+  expect((await client.call("POST", "/bucket/late", late)).text).toContain("another spelling");
+  await client.call("POST", "/bucket/alone", alone);
+  expect((await client.get("/bucket/alone")).text).toBe("part");
+
+  const policy = {
+    Version: "2012-10-17",
+    Statement: [{ Effect: "Allow", Action: "s3:*", Resource: "arn:aws:s3:::*" }],
+  };
+  const at = { host: "127.0.0.1", port: Number(new URL(server.url).port) };
+  const asRoot = new AdminClient({ call: (method, path, more = {}) => callAt(at, method, path, more) }, USER, SECRET);
+  const addPolicy = (name: string) =>
+    asRoot.call("PUT", "add-canned-policy", { query: `name=${name}`, body: JSON.stringify(policy) });
+  expect((await addPolicy("team")).text).toBe("");
+  expect(await addPolicy("Team")).toMatchObject({ status: 400, text: expect.stringContaining("another spelling") });
+});
+
+/** Returns the query and the body that complete the upload. */
+async function uploadOnePart({ client }: ServerProcess, path: string): Promise<{ query: string; body: string }> {
+  const query = `uploadId=${texts((await client.call("POST", path, { query: "uploads" })).text, "UploadId")[0]}`;
+  await client.call("PUT", path, { query: `partNumber=1&${query}`, body: "part" });
+
+  const part = `<Part><PartNumber>1</PartNumber><ETag>${Bun.MD5.hash("part", "hex")}</ETag></Part>`;
+  return { query, body: `<CompleteMultipartUpload>${part}</CompleteMultipartUpload>` };
+}
+
+test.skipIf(!canMount).each(["stop", "kill"] as const)(
+  "a store that was baked into an image after a %s can be read and changed (needs mounts)",
+  async (end) => {
+    const cwd = newFolder();
+    using _layers = mountDrives(cwd, ["layers"], 256 * MIB);
+    for (const name of ["layers/lower", "layers/upper", "layers/work", "merged"]) mkdirSync(`${cwd}/${name}`);
+
+    const image = { cwd, endpoints: ["layers/lower/data"], env: { HOME: cwd } };
+    await fillAndEnd(image, end);
+    await using builder = await ServerProcess.start(image);
+    const completed = await uploadOnePart(builder, "/bucket/completed");
+    const { query } = await uploadOnePart(builder, "/bucket/aborted");
+    await builder[end]();
+
+    using mounts = new DisposableStack();
+    const layers = ["lower", "upper", "work"].map((name) => `${name}dir=${cwd}/layers/${name}`);
+    must("mount", "-t", "overlay", "overlay", "-o", `${layers.join()},redirect_dir=off`, `${cwd}/merged`);
+    mounts.defer(() => must("umount", "-l", `${cwd}/merged`));
+
+    await using server = await ServerProcess.start({ ...image, endpoints: ["merged/data"] });
+    const { client } = server;
+    await expectFilled(server);
+    await client.call("POST", "/bucket/completed", completed);
+    expect((await client.get("/bucket/completed")).text).toBe("part");
+    expect((await client.call("DELETE", "/bucket/aborted", { query })).status).toBe(204);
+
+    for (const path of ["/small", "/large", "/completed", ""]) {
+      expect((await client.delete(`/bucket${path}`)).status).toBe(204);
+    }
+    expect(await server.stopForWarnings()).toEqual([]);
+  },
+);
 
 test.skipIf(!canMount)("a folder of root keeps its key in the log, and stops no other (needs mounts)", async () => {
   const cwd = newFolder();

@@ -43,6 +43,7 @@ import type { DriveDeps, OtherNodes } from "#store/storage/slot/use-drive.ts";
 import { memoryBudget, type QueueBudget } from "../limits/memory-budget.ts";
 import { type OpenedPools, openPools, whenPossible } from "./open-pools.ts";
 import { ResizeKeeper, saveNotes, wantedResizeOf } from "./resize-keeper.ts";
+import { guardSpellings } from "./spelling-guard.ts";
 import type { StoreDeps, StoreSettings } from "./store-deps.ts";
 
 /** The store over the drives, without a network in front. */
@@ -93,7 +94,7 @@ export async function assembleStore(
   const healQueue = new HealQueue(deps.clockOf?.("repair") ?? clock, log, queueBudget.healBytes);
   const resources = resourcesOf(deps, settings, deps.damage ?? healQueue, background);
   const syncs = new GroupSyncs(disk);
-  const driveDeps = driveDepsOf(deps, syncs);
+  const driveDeps = driveDepsOf(layouts, deps, syncs);
 
   const reconnects = new Emitter();
   const peers = deps.peers ?? NO_PEERS;
@@ -111,6 +112,7 @@ export async function assembleStore(
   const slots = sets.flatMap((one) => one.slots);
   const drives = (): LocalDrive[] => slots.flatMap(({ drive }) => (drive === null ? [] : [drive]));
   for (const drive of drives()) takeUp(drive, resources);
+  guardSpellings(pools, slots, deps);
 
   const { register, layoutStore, membership, resize, keeper } = await startMembership(layouts, opened, deps, nodesOf);
   const level = await startLevel(opened, { layoutStore, membership }, deps);
@@ -288,7 +290,7 @@ function warnAboutUnflushed(slots: readonly DriveSlot[], log: Log): void {
   }
 }
 
-function driveDepsOf(deps: StoreDeps, syncs: GroupSyncs): DriveDeps {
+function driveDepsOf(layouts: readonly PoolLayout[], deps: StoreDeps, syncs: GroupSyncs): DriveDeps {
   const { resizeNote: note } = deps;
   const makePlain: DriveDeps["makePlain"] = async ({ disk, path }) => {
     if (note == null || note.drained.length === 0 || driveOf(path) !== path) return null;
@@ -297,6 +299,7 @@ function driveDepsOf(deps: StoreDeps, syncs: GroupSyncs): DriveDeps {
 
   return {
     makePlain,
+    isOnlyDrive: layouts.flatMap(({ endpoints }) => endpoints).length === 1,
     rng: deps.rng,
     clock: deps.clock,
     syncs,

@@ -96,6 +96,7 @@ import { bucketDirectoryTime, listBucketDirectories } from "./bucket-directories
 import { CommitAttempts } from "./commit-attempts.ts";
 import { changed, decideOn } from "./confirm-reading.ts";
 import { type DocumentFallback, Documents, fallBack } from "./documents.ts";
+import type { KeyGate } from "./key-gate.ts";
 import { markKey, withMark } from "./mark-key.ts";
 import { openKey, openVersion } from "./open-readers.ts";
 import { removeWithoutRead } from "./optimistic-removal.ts";
@@ -129,6 +130,7 @@ export class Pools implements Store {
   readonly chooser: PoolChooser;
   private readonly documents = new Documents(this);
   private fallback: DocumentFallback | null = null;
+  private gate: KeyGate | null = null;
   readonly locator = new KeyLocator(() => this.markEra);
   readonly uploads: Uploads;
   /** The pools that are not drained. */
@@ -151,6 +153,11 @@ export class Pools implements Store {
   useRemovalReplay(replay: NonNullable<Pools["removalReplay"]>): void {
     assert(this.removalReplay === null, "one replay serves the pools");
     this.removalReplay = replay;
+  }
+
+  /** From now on, every commit and every new upload must pass the gate. */
+  useGate(gate: KeyGate): void {
+    this.gate = gate;
   }
 
   /** A drained pool is permanently empty, so requests that still read it and those that do not see the same. */
@@ -445,6 +452,14 @@ export class Pools implements Store {
     const request = withTrueDate(given, (this.configuredSets[0] as ErasureSet).resources);
     const place = placeOf(this, request.bucket, request.key);
     const path = place instanceof Promise ? await place : place;
+
+    using admission = this.gate === null ? null : await this.gate.admit(path);
+    if (admission?.refusal != null) {
+      // A request that leaves an absent key absent, such as a delete, still succeeds.
+      if (decisionOf(request, null) === null) return null;
+      throw admission.refusal;
+    }
+
     const name = nameOf(path);
     const lock = this.locks.take(name) ?? (await this.locks.acquire(name));
 
@@ -560,8 +575,12 @@ export class Pools implements Store {
 
   // ---- uploads: uploads.ts
 
-  createUpload(request: Parameters<Store["createUpload"]>[0]): Promise<UploadState> {
-    return this.uploads.create(request);
+  async createUpload(request: Parameters<Store["createUpload"]>[0]): Promise<UploadState> {
+    if (this.gate !== null) {
+      using admission = await this.gate.admit(await placeOf(this, request.bucket, request.key));
+      if (admission.refusal !== null) throw admission.refusal;
+    }
+    return await this.uploads.create(request);
   }
 
   openUpload(bucket: string, key: string, uploadId: string): Promise<UploadState | null> {
