@@ -29,6 +29,8 @@ export type Alert = z.infer<typeof ALERT>;
 export type HealthVerdict = Pick<StatusSummary, "state" | "headline" | "problems"> & {
   /** The drives that are not in order. */
   readonly drives: readonly Pick<StatusSummary["drives"][number], "endpoint" | "state">[];
+  /** The result of `problemKinds`. Default: none. */
+  readonly kinds?: readonly string[];
 };
 
 const LABELS: Readonly<Record<StoreState, string>> = {
@@ -50,8 +52,10 @@ export function describedVerdict({ state, headline, problems }: HealthVerdict) {
 }
 
 /** For example "[DEGRADED] sherd at paris: …". */
-export function subjectOf({ type, state, site, node, headline }: Alert): string {
-  return `[${type === "test" ? "TEST" : LABELS[state]}] sherd at ${site || node}: ${headline}`;
+export function subjectOf({ type, state, site, node, headline, problems }: Alert): string {
+  const [problem] = state === "safe" ? problems : [];
+  const label = problem === undefined ? LABELS[state] : "ATTENTION";
+  return `[${type === "test" ? "TEST" : label}] sherd at ${site || node}: ${problem?.text ?? headline}`;
 }
 
 /** Returns the whole alert as lines for people. */
@@ -62,7 +66,11 @@ export function textOf(alert: Alert): string {
   for (const { text, action } of problems) lines.push(`- ${text} ${action}`);
   if (omittedProblems > 0) lines.push(`- ${omittedProblems} more: sherd status lists them.`);
 
-  const origin = type === "test" ? "This is only a test." : `The state before was ${LABELS[previousState]}.`;
+  const change =
+    previousState === alert.state
+      ? "The list of problems has changed."
+      : `The state before was ${LABELS[previousState]}.`;
+  const origin = type === "test" ? "This is only a test." : change;
   lines.push(`${origin} Seen by ${node} at ${time.slice(0, 19).replace("T", " ")} UTC.`);
   return lines.join("\n");
 }

@@ -19,6 +19,8 @@ export interface Announced {
   /** When the state last became better, in ms since 1970. 0 if it never has. */
   readonly recoveredMs: number;
   readonly relapses: number;
+  /** The kinds of problems, as in HealthVerdict. Default: none. */
+  readonly kinds?: string[] | undefined;
 }
 
 export const NOTHING_ANNOUNCED: Announced = { state: "safe", recoveredMs: 0, relapses: 0 };
@@ -33,7 +35,8 @@ export interface VerdictSample {
 export class Damper {
   /**
    * For how long each drive has been part of a state that is worse than the announced one. A drive that flaps adds up
-   * to an alert, while in a rolling restart the drives of each node begin at zero.
+   * to an alert, while in a rolling restart the drives of each node begin at zero. A kind of problem that has not
+   * been announced is counted in the same way.
    */
   private readonly causes = new Map<string, { badMs: number; goodMs: number }>();
   /** For how long the state has been better than the announced one. Catching up only interrupts the count. */
@@ -46,26 +49,34 @@ export class Damper {
 
   /** Returns what is announced from now on, or null if no alert is due. */
   observe(announced: Announced, { verdict, spanMs, nowMs }: VerdictSample): Announced | null {
-    const { state } = verdict;
+    const { state, kinds = [] } = verdict;
     const change = STORE_STATES.indexOf(state) - STORE_STATES.indexOf(announced.state);
     const causes = causesOf(verdict);
     const isHealing = state === "degraded" && causes.size === 0;
 
-    const longestBadMs = this.tally(change > 0 ? causes : new Set(), spanMs);
+    // Without a quorum some problems cannot be seen, which does not mean that they are solved.
+    const known = announced.kinds ?? [];
+    const isBlind = state === "no-read" || state === "no-write";
+    const remaining = known.filter((kind) => isBlind || kinds.includes(kind));
+    const added = kinds.filter((kind) => !known.includes(kind));
+    const isBetter = change < 0 || (change === 0 && remaining.length < known.length);
+
+    const longestBadMs = this.tally(new Set(change > 0 ? [...causes, ...added] : added), spanMs);
     this.healingMs = isHealing ? this.healingMs + spanMs : 0;
-    if (change < 0) this.betterMs += spanMs;
+    if (isBetter) this.betterMs += spanMs;
     else if (!isHealing) this.betterMs = 0;
 
     // The first sample shows only that the state has begun, so it takes more than the delay.
-    if (change > 0 && (longestBadMs > this.delayMs || this.healingMs > HEALING_FACTOR * this.delayMs)) {
+    if (longestBadMs > this.delayMs || (change > 0 && this.healingMs > HEALING_FACTOR * this.delayMs)) {
       this.causes.clear();
-      return { state, recoveredMs: announced.recoveredMs, relapses: relapsesAfter(announced, nowMs) };
+      const relapses = relapsesAfter(announced, nowMs);
+      return { state, recoveredMs: announced.recoveredMs, relapses, kinds: [...remaining, ...added] };
     }
 
     const calmMs = Math.min(RELAPSE_MS, this.delayMs * RELAPSE_FACTOR ** announced.relapses);
-    if (change < 0 && this.betterMs > calmMs) {
+    if (isBetter && this.betterMs > calmMs) {
       this.betterMs = 0;
-      return { state, recoveredMs: nowMs, relapses: announced.relapses };
+      return { state, recoveredMs: nowMs, relapses: announced.relapses, kinds: [...remaining, ...added] };
     }
     return null;
   }

@@ -15,7 +15,12 @@ export const ENTRIES = z.array(
   z.object({
     /** The name of the receiver. */
     name: z.string(),
-    announced: z.object({ state: z.enum(STORE_STATES), recoveredMs: z.number(), relapses: z.number() }),
+    announced: z.object({
+      state: z.enum(STORE_STATES),
+      recoveredMs: z.number(),
+      relapses: z.number(),
+      kinds: z.array(z.string()).optional(),
+    }),
     /** Oldest first. */
     pending: z.array(ALERT),
     /** Why the last attempt failed. Null after one that succeeded. */

@@ -365,3 +365,25 @@ test.skipIf(!canMount).each([
   for (let i = 0; i < count; i++) expect((await server.client.get(`/bucket/${i}`)).bytes.equals(body)).toBe(true);
   expect((await server.client.put("/bucket/more", body)).status).toBe(200);
 });
+
+test.skipIf(!canMount)("a full disk sends an alert, and another when it has room again (needs mounts)", async () => {
+  const alerts: string[] = [];
+  const receive = async (request: Request): Promise<Response> => {
+    alerts.push(await request.text());
+    return new Response();
+  };
+  await using hook = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: receive });
+
+  const cwd = newFolder();
+  using _drives = mountDrives(cwd, ["data"]);
+  const env = { HOME: cwd, SHERD_ALERT_WEBHOOK_ENDPOINT: hook.url.href, SHERD_ALERT_WEBHOOK_DELAY: "1s" };
+  await using server = await ServerProcess.start({ cwd, endpoints: ["data"], env });
+  await server.client.put("/bucket", "");
+
+  let count = 0;
+  while ((await server.client.put(`/bucket/${count}`, LARGE)).status === 200) count++;
+  await waitFor("the alert", () => alerts.some((text) => /(ATTENTION|DEGRADED).*are free/.test(text)));
+
+  for (let i = 0; i < count; i++) await server.client.delete(`/bucket/${i}`);
+  await waitFor("the all-clear", () => alerts.at(-1)?.includes("[HEALTHY]") === true);
+});

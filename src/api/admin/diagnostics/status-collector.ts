@@ -12,7 +12,7 @@ import { SharedResult } from "#base/core/shared-result.ts";
 import { sum } from "#base/core/sum.ts";
 import { partsOfQueues, type QueueFacts } from "#base/observe/status/queues.ts";
 import type { StatusFacts, StatusSummary } from "#base/observe/status/status-summary.ts";
-import { evaluateStatus } from "#base/observe/status/status-verdict.ts";
+import { evaluateStatus, problemKinds } from "#base/observe/status/status-verdict.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import type { HealthVerdict } from "#features/alerts/alert.ts";
 import type { Replicator } from "#features/replication/replicator.ts";
@@ -83,8 +83,16 @@ export class StatusCollector {
   async verdict(): Promise<HealthVerdict> {
     const summary = await this.summary(0);
     const findings = summary.findings?.map((one) => ({ ...one, text: one.headline, action: "Run sherd status." }));
-    return { ...evaluateStatus({ ...summary, stuckQueues: [], stuckLoops: [], findings }), drives: summary.drives };
+    const stuckQueues = summary.stuckQueues.map(withoutFailure);
+    const stuckLoops = summary.stuckLoops.map(withoutFailure);
+
+    const verdict = evaluateStatus({ ...summary, stuckQueues, stuckLoops, findings });
+    return { ...verdict, drives: summary.drives, kinds: problemKinds(summary, verdict.state) };
   }
+}
+
+function withoutFailure<T extends { readonly failure: string | null }>(stuck: T): T {
+  return stuck.failure === null ? stuck : { ...stuck, failure: "see sherd status." };
 }
 
 async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<StatusSummary> {

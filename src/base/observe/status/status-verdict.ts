@@ -64,6 +64,28 @@ export function evaluateStatus(facts: StatusFacts): Pick<StatusSummary, "state" 
   return { state, headline, notes: [...marginNotes(facts), ...diskNotes(facts), ...buildNotes(facts)], problems };
 }
 
+/**
+ * Names the kinds of the problems that need not change the state. Unlike the text of a problem, its kind stays the same
+ * while the problem lasts, so alerts can tell a new problem from a known one.
+ */
+export function problemKinds(facts: StatusFacts, state: StoreState): string[] {
+  const byKind = {
+    space: spaceProblems(facts),
+    full: facts.drives.filter((drive) => drive.state === "full"),
+    // An offline node changes the state, unless the node has no drive in use.
+    nodes: state === "safe" ? facts.nodes.offline : [],
+    resize: resizeProblems(facts),
+    moves: backgroundProblems({ ...facts, replication: [] }),
+    replication: backgroundProblems({ ...facts, moves: [] }),
+    loops: loopProblems(facts, state),
+  };
+
+  const kinds = Object.entries(byKind).flatMap(([kind, problems]) => (problems.length > 0 ? [kind] : []));
+  const queues = facts.stuckQueues.map(({ kind }) => `${kind} queue`);
+  const findings = (facts.findings ?? []).map(({ headline }) => headline.replace(/\d/g, ""));
+  return [...new Set([...kinds, ...queues, ...findings])];
+}
+
 /** Names a set as `sherd pool status` and `mc admin info` count: from 1. */
 export function setName({ pool, set }: Pick<SetRow, "pool" | "set">): string {
   return `pool ${pool + 1}, set ${set + 1}`;
@@ -89,6 +111,7 @@ function stateOf(facts: StatusFacts): [StoreState, string] {
   if (lostVersions > 0) return ["data-lost", `${counted(lostVersions, "object version")} cannot be read any more.`];
   if (withoutMargin(sets) !== null) return ["at-risk", `All data is readable. ${troubleText(facts)}`];
   if (drives.some(({ state }) => state !== "full")) return ["degraded", `All data is readable. ${troubleText(facts)}`];
+  if (drives.length > 0) return ["degraded", "All data is readable, but uploads may fail because a drive is full."];
   if (belowFullRedundancy !== 0) return ["degraded", "All data is readable, but some objects may still need healing."];
 
   if (sets.every(({ parity }) => parity === 0)) return ["safe", "All drives are online, but the data has no parity."];

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { exitCodeOf, statusText } from "#app/cli/remote/status.ts";
 import type { StatusFacts, StatusSummary } from "#base/observe/status/status-summary.ts";
-import { evaluateStatus } from "#base/observe/status/status-verdict.ts";
+import { evaluateStatus, problemKinds } from "#base/observe/status/status-verdict.ts";
 
 const SET = { pool: 0, set: 0, drives: 8, parity: 4, online: 8, rebuilding: 0, writeTolerance: 3, readTolerance: 4 };
 const DRIVE: StatusFacts["drives"][number] = {
@@ -48,7 +48,12 @@ function summaryOf(facts: Partial<StatusFacts>): StatusSummary {
     stuckLoops: [],
     ...facts,
   };
-  return { ...all, ...evaluateStatus(all) };
+  const summary = { ...all, ...evaluateStatus(all) };
+
+  // In every case of this file, an alert is due exactly if `sherd status` fails.
+  const isAlerted = summary.state !== "safe" || problemKinds(all, summary.state).length > 0;
+  expect(isAlerted).toBe(exitCodeOf(summary) !== 0);
+  return summary;
 }
 
 /** A second set that lacks `count` drives. */

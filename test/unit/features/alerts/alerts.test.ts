@@ -42,6 +42,13 @@ test("each state that lasts is announced, up and down", () => {
   expect(announcedIn(10, (second) => verdictOf(states[Math.floor(second / 60)] ?? "safe"))).toEqual(states);
 });
 
+test("each kind of problem is announced once when it appears and once when it ends, if the change lasts", () => {
+  const byMinute = [["space"], ["space"], ["space", "replication"], ["space"]];
+  const lasting = (second: number) => ({ ...verdictOf("safe"), kinds: byMinute[Math.floor(second / 60)] ?? [] });
+  expect(announcedIn(10, lasting)).toEqual(["safe", "safe", "safe", "safe"]);
+  expect(announcedIn(10, (second) => ({ ...verdictOf("safe"), kinds: second < 20 ? ["space"] : [] }))).toEqual([]);
+});
+
 test("a rolling restart is not announced, even without a healthy moment in it", () => {
   const restarting = (second: number) => verdictOf(second < 400 ? "at-risk" : "safe", `${Math.floor(second / 25)}`);
   expect(announcedIn(10, restarting)).toEqual([]);
