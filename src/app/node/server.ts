@@ -84,7 +84,7 @@ async function start(
   const features = await openFeatures(node);
   const { identities, config, tiers } = features;
   if (sftp !== null) openSftp(node, sftp, identities);
-  await node.copyGuard.check(node.objects);
+  await node.copyGuard.check(node.objects, node.log);
   if (!options.readOnly) await makeInitialBuckets(node.objects, options.initialBuckets, node.log);
   const history = openHistory(node, identities.iam.keyUse);
   const takeover = startTakeoverNotice(node, config, () => tiers.registry.detect());

@@ -10,6 +10,8 @@ export type RemoteErrorCode =
   | "Refused"
   /** The response is a success, but not the one that the request must have. */
   | "BadResponse"
+  /** This server holds the request back for now. Nothing was sent, and the other server is not at fault. */
+  | "HeldBack"
   /** The request cannot be expressed in HTTP. Nothing was sent. */
   | "Unsendable";
 
@@ -52,7 +54,7 @@ export class RemoteError extends OperatingError<RemoteErrorCode> {
 
   /** Whether the same request may succeed later. If not, the server objects to this very request. */
   get isRetryable(): boolean {
-    if (this.code !== "Refused") return this.code === "Unreachable" || this.code === "Timeout";
+    if (this.code !== "Refused") return ["Unreachable", "Timeout", "HeldBack"].includes(this.code);
     const { status } = this;
     return status === 408 || status === 429 || (status >= 500 && status !== 501) || TRANSIENT_CODES.has(this.s3Code);
   }

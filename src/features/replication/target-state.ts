@@ -165,6 +165,7 @@ export class TargetState {
   async isTransient(error: RemoteError, key: string, isFirstAttempt: boolean): Promise<boolean> {
     this.history.lastError = error.message;
     if (error.code === "Unsendable") return false;
+    if (error.code === "HeldBack") return true;
 
     // sherd asks for a minute with every 503, also if only this key has no quorum. Streak and probe judge those.
     if (error.status === 429 && error.retryAfterMs !== null) this.pause(error.retryAfterMs);

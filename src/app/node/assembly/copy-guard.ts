@@ -6,18 +6,25 @@
  * and a snapshot beside the original has other paths. A store that was only moved looks the same, so it is taken for a
  * copy only if it has something outside to delete in, and it is held back only from deleting.
  */
+import { REPLICATION_CHECK } from "#api/s3/call/replica.ts";
 import type { ServerOptions } from "#app/config/options.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
+import type { Log } from "#base/observe/log.ts";
 import type { Finding } from "#base/observe/status/status-summary.ts";
+import { RemoteError } from "#base/remote/errors.ts";
 import { stat } from "#base/sys/disk-queries.ts";
-import type { Transport } from "#base/sys/net/transport.ts";
+import type { Transport, TransportRequest } from "#base/sys/net/transport.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
 import { driveOf, SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
 import type { DriveSlot } from "#store/storage/slot/drive-slot.ts";
+import { fileSystemType } from "#store/storage/slot/file-system.ts";
 
 const NOTE = "place";
 const READS: readonly string[] = ["GET", "HEAD"];
 const CONFIRM = "If it replaces the original, start it once with --accept-copy";
+const HELD_BACK = "These drives were copied or moved, so deletes in tiers, targets and other sites are held back.";
+/** These file systems may number their inodes anew at each mount. They include the shared folders of Docker Desktop. */
+const UNSTABLE_INODES = /^(?:fuse|virtiofs|fakeowner|9p|vboxsf|cifs|smb|vfat|exfat)/;
 
 export class CopyGuard {
   private isCopy = false;
@@ -28,23 +35,22 @@ export class CopyGuard {
     private readonly slots: readonly DriveSlot[],
   ) {}
 
-  /** A refused request fails like one to a server that is offline, so its queue keeps it. */
+  /** A refused request fails with a retryable error, so its queue keeps it. */
   guard(transport: Transport): Transport {
     return (request) => {
-      const refusal = this.refusal(request.method);
-      return refusal === null ? transport(request) : Promise.reject(new Error(refusal));
+      const refusal = this.refusal(request);
+      return refusal === null ? transport(request) : Promise.reject(refusal);
     };
   }
 
-  private refusal(method: string): string | null {
-    if (this.options.readOnly) return READS.includes(method) ? null : "this server is read-only";
-    return this.isCopy && method === "DELETE"
-      ? `this store is a copy, and deletes nothing elsewhere. ${CONFIRM}`
-      : null;
+  private refusal(request: TransportRequest): Error | null {
+    if (this.options.readOnly) return READS.includes(request.method) ? null : new Error("this server is read-only");
+    if (!this.isCopy || !deletesData(request)) return null;
+    return new RemoteError("HeldBack", `this store is a copy, and deletes nothing elsewhere. ${CONFIRM}`);
   }
 
   /** Call it when the features are open, and before they work. */
-  async check(objects: ObjectContext): Promise<void> {
+  async check(objects: ObjectContext, log: Log): Promise<void> {
     if (this.options.readOnly) return;
 
     const places = await Promise.all(this.slots.map(placeOf));
@@ -53,7 +59,10 @@ export class CopyGuard {
     const hasMoved = noted.length > 0 && noted.every(({ before, now }) => before !== now);
 
     this.isCopy = hasMoved && !this.options.acceptCopy && (await reachesOutside(objects));
-    if (this.isCopy) return;
+    if (this.isCopy) {
+      log.warn("remote deletes held back", { message: `${HELD_BACK} New objects are still sent. ${CONFIRM}` });
+      return;
+    }
 
     const changed = known.filter(({ slot, before, now }) => slot.remote === null && before !== now);
     await Promise.all(changed.map(({ slot, now }) => slot.guard.maintenance.writeNote(NOTE, Buffer.from(now), true)));
@@ -62,9 +71,15 @@ export class CopyGuard {
   findings(): Finding[] {
     if (!this.isCopy) return [];
 
-    const headline = "These drives are a copy, so deletes in tiers, targets and other sites are held back.";
-    return [{ state: "safe", headline, text: headline, action: `${CONFIRM}. To try a copy, use --read-only.` }];
+    return [
+      { state: "safe", headline: HELD_BACK, text: HELD_BACK, action: `${CONFIRM}. To try a copy, use --read-only.` },
+    ];
   }
+}
+
+/** The probe of a replication target and the abort of an upload also use DELETE, but remove no object. */
+function deletesData({ method, target, headers }: TransportRequest): boolean {
+  return method === "DELETE" && headers[REPLICATION_CHECK] === undefined && !/[?&]uploadId=/.test(target);
 }
 
 /** Null: the drive cannot be read. */
@@ -76,7 +91,8 @@ async function placeOf(slot: DriveSlot): Promise<{ slot: DriveSlot; before: stri
   if (error !== 0) return null;
 
   const before = note.value === null ? null : Buffer.from(note.value).toString();
-  return { slot, before, now: `${inode} ${driveOf(slot.path)}\n` };
+  const stableInode = UNSTABLE_INODES.test(await fileSystemType(slot)) ? 0 : inode;
+  return { slot, before, now: `${stableInode} ${driveOf(slot.path)}\n` };
 }
 
 /** True also if that cannot be read. */
