@@ -85,6 +85,7 @@ async function start(
   const { identities, config, tiers } = features;
   if (sftp !== null) openSftp(node, sftp, identities);
   await node.copyGuard.check(node.objects, node.log);
+  if (!options.readOnly) await node.clockAlarm.start();
   if (!options.readOnly) await makeInitialBuckets(node.objects, options.initialBuckets, node.log);
   const history = openHistory(node, identities.iam.keyUse);
   const takeover = startTakeoverNotice(node, config, () => tiers.registry.detect());

@@ -1,13 +1,15 @@
 /**
  * CautiousTime is the wall-clock time used by everything that hides or deletes data (ADR 0064). It follows the system
- * clock, except across a forward jump of more than 72 hours. After such a jump it runs at twice real speed until it
- * catches up. A wrong clock is indistinguishable from a long shutdown, so this errs on the side of keeping data. After
- * such a jump back, it gives new versions their dates. After a smaller step back, it lags by that step.
+ * clock, except across a jump of more than 72 hours. A wrong clock is indistinguishable from a long shutdown, so after
+ * such a jump it continues from the last trusted time. After a smaller step back, it lags by that step. In both cases
+ * it trusts the clock again when the clock has advanced by 72 hours, whether or not the server was running.
  */
 import { z } from "zod";
 
 const HOUR_MS = 3_600_000;
 const JUMP_MS_MAX = 72 * HOUR_MS;
+/** How long an operator has to correct a wrong clock. */
+const DOUBT_MS = 72 * HOUR_MS;
 /** S3 allows the clocks of clients and servers to differ by this much. A smaller step back is ignored. */
 export const S3_SKEW_MS_MAX = 15 * 60_000;
 /** A store is rarely shut down for longer. Below this gap, stamps follow the clock, which is probably right. */
@@ -21,7 +23,17 @@ const LAG_MS_MIN = 60_000;
 /** Times are in ms since the Unix epoch. */
 export const CLOCK_FACTS = z.object({ clockMs: z.number(), believedMs: z.number(), isBelieved: z.boolean() });
 
+/** A period in which the clock is not trusted. Both times are readings of that clock, in ms since the Unix epoch. */
+export interface ClockDoubt {
+  readonly sinceMs: number;
+  readonly lastSeenMs: number;
+}
+
 export class CautiousTime {
+  /** Counts the calls of `accept`. A time that was recorded in an earlier era is void. */
+  era = 0;
+  /** Null while the clock is trusted. As of the last `nowMs`. */
+  doubt: ClockDoubt | null = null;
   /** The latest trusted time, in ms since the Unix epoch. Only `accept` lowers it. Null if no time is known yet. */
   reachedMs: number | null = null;
   /**
@@ -29,15 +41,17 @@ export class CautiousTime {
    * clock's date meanwhile, and so may be this much younger than they seem.
    */
   marginMs = 0;
-  /** What catching up with a jump has added to `reachedMs`. A correction of the clock voids it. Not stored. */
-  private gainedMs = 0;
   /** At the last `nowMs`, the clock was more than 72 hours before `reachedMs`. */
   private isClockBehind = false;
   private lastElapsedMs: number;
   /** Stamps up to this value need no check, which saves most of them a clock read. */
   private stampLimitNs = 0n;
 
-  constructor(private readonly clock: { nowMs(): number; elapsedMs(): number }) {
+  /** While `isContradicted` returns true, the clock is known to be wrong, and no doubt ends by itself. */
+  constructor(
+    private readonly clock: { nowMs(): number; elapsedMs(): number },
+    private readonly isContradicted = (): boolean => false,
+  ) {
     this.lastElapsedMs = clock.elapsedMs();
   }
 
@@ -49,11 +63,12 @@ export class CautiousTime {
     this.reachedMs = Math.max(this.reachedMs ?? ms, ms);
   }
 
-  /** The operator has confirmed that this is the time, in ms since the Unix epoch. */
+  /** Trusts this time, in ms since the Unix epoch, and begins a new era. */
   accept(ms: number): void {
-    this.nowMs();
+    this.era++;
+    this.lastElapsedMs = this.clock.elapsedMs();
     this.reachedMs = ms;
-    this.gainedMs = 0;
+    this.isClockBehind = false;
     this.marginMs = 0;
     this.stampLimitNs = 0n;
   }
@@ -75,15 +90,42 @@ export class CautiousTime {
     const wasSet = this.reachedMs >= EARLIEST_MS;
     const expectedMs = this.reachedMs + passedMs;
     const behindMs = expectedMs - wallMs;
-    const isAhead = wasSet && wallMs > expectedMs + this.gainedMs + JUMP_MS_MAX;
+    const isAhead = wasSet && wallMs > expectedMs + JUMP_MS_MAX;
     this.isClockBehind = behindMs > JUMP_MS_MAX;
 
     const hasSteppedBack = wasSet && !this.isClockBehind && behindMs > S3_SKEW_MS_MAX;
     if (hasSteppedBack) this.marginMs = Math.max(this.marginMs, Math.ceil(behindMs));
 
-    this.gainedMs = isAhead ? this.gainedMs + passedMs : 0;
     this.reachedMs = isAhead || this.isClockBehind ? expectedMs : Math.max(this.reachedMs, wallMs);
-    return Math.floor(Math.min(wallMs, this.reachedMs + this.gainedMs)) - this.marginMs;
+    if (isAhead || this.isClockBehind || this.marginMs > 0) this.reviewDoubt(wallMs, passedMs);
+    else this.doubt = null;
+
+    return Math.floor(Math.min(wallMs, this.reachedMs)) - this.marginMs;
+  }
+
+  /** When the clock will be trusted again, by its own reading in ms since the Unix epoch. Null if it is trusted. */
+  get doubtEndMs(): number | null {
+    return this.doubt === null ? null : this.doubt.sinceMs + DOUBT_MS;
+  }
+
+  /** Begins, continues or ends the doubt. `passedMs` is the running time since the last reading of the clock. */
+  private reviewDoubt(wallMs: number, passedMs: number): void {
+    const { doubt } = this;
+    this.doubt = { sinceMs: wallMs, lastSeenMs: wallMs };
+    if (doubt === null || wallMs < EARLIEST_MS || this.isContradicted()) return;
+
+    const expectedMs = doubt.lastSeenMs + passedMs;
+    if (wallMs < expectedMs - S3_SKEW_MS_MAX) return;
+
+    if (wallMs > expectedMs + JUMP_MS_MAX) {
+      // Only the new jump is doubted. Otherwise a store that runs once a week would fall behind for ever.
+      this.accept(Math.max(expectedMs, this.reachedMs ?? 0));
+    } else if (wallMs < doubt.sinceMs + DOUBT_MS) {
+      this.doubt = { sinceMs: doubt.sinceMs, lastSeenMs: wallMs };
+    } else {
+      this.accept(wallMs);
+      this.doubt = null;
+    }
   }
 
   facts(): z.infer<typeof CLOCK_FACTS> {

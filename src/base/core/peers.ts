@@ -110,7 +110,7 @@ export interface Peers {
   /** All other processes of all nodes, including offline ones. It changes when a node restarts with more or fewer. */
   readonly others: readonly Peer[];
   /** The time source for stamps, which is never far ahead of the majority of nodes. Default: this node's clock. */
-  readonly time?: { nowNs(): bigint; nowMs(): number };
+  readonly time?: { nowNs(): bigint; nowMs(): number; refusal?(): string | null };
   /** For the next minute, a peer that freezes is noticed within five seconds even if nothing calls it. */
   watch?(): void;
   /** Registers the handler for a topic. Each topic has one handler. If it throws, the request fails. */

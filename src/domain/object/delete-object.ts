@@ -136,7 +136,7 @@ function damagedKeyPolicyOf({ conditions }: DeleteObjectRequest, bucket: Bucket)
 
 /** Throws if the version is under retention or legal hold. */
 function requireUnlocked(ctx: ObjectContext, request: DeleteObjectRequest, current: StoredVersion): void {
-  if (isProtected(current.metaUsr, ctx.time.nowMs(), request.bypassGovernance)) throw locked(current);
+  if (isProtected(current.metaUsr, ctx.time.nowMs(), request.bypassGovernance)) throw locked(ctx, current);
 }
 
 /**

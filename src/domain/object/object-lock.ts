@@ -63,12 +63,15 @@ export function readsForWrite(bucket: Bucket, versionId: string, conditions: Con
 /** Throws if the write would replace a locked null version. No permission allows that. */
 export function requireReplaceable(ctx: ObjectContext, versionId: string, versionOf: VersionLookup): void {
   const replaced = versionId === NULL_VERSION ? versionOf(versionId) : null;
-  if (replaced !== null && isProtected(replaced.metaUsr, ctx.time.nowMs(), false)) throw locked(replaced);
+  if (replaced !== null && isProtected(replaced.metaUsr, ctx.time.nowMs(), false)) throw locked(ctx, replaced);
 }
 
-export function locked(version: StoredVersion): ObjectError {
-  return new ObjectError("ObjectLocked", "Access Denied because object protected by object lock.", {
-    versionId: version.versionId,
+/** Returns the error for a change that object lock forbids. The error says so if only a doubted clock is the cause. */
+export function locked({ time, clock }: ObjectContext, { versionId, metaUsr }: StoredVersion): ObjectError {
+  const isDelayed = isProtected(metaUsr, time.nowMs(), false) && !isProtected(metaUsr, clock.nowMs(), false);
+  const cause = isDelayed ? " The server does not trust its clock yet: see sherd clock." : "";
+  return new ObjectError("ObjectLocked", `Access Denied because object protected by object lock.${cause}`, {
+    versionId,
   });
 }
 
@@ -106,7 +109,7 @@ export async function putRetention(
   return await patch(ctx, request, change, (current) => {
     const now = ctx.time.nowMs();
     if (!mayChangeRetention(retentionOf(current.metaUsr), retention, now, request.bypassGovernance)) {
-      throw locked(current);
+      throw locked(ctx, current);
     }
 
     // One that is under COMPLIANCE in a tier already, as MinIO may have left it, can only gain by a later date.

@@ -157,3 +157,24 @@ test("a clock that is ten years ahead is not followed", async () => {
   await call("PUT", "/plain/after", { body: "x" });
   expect(await daysAhead("/plain")).toEqual([0, 3650, 0]);
 });
+
+test("a long weekend raises an alarm only with rules or locks, and delays retention for three days", async () => {
+  const summary = async (): Promise<string> => (await call("GET", "/minio/admin/v3/sherd/summary")).text;
+  await call("PUT", "/plain");
+  await restart(4);
+  expect(await summary()).not.toContain("sherd clock");
+
+  await call("PUT", "/bucket", { headers: { "x-amz-bucket-object-lock-enabled": "true" } });
+  const until = new Date(Date.now() + 5 * DAY_MS).toISOString();
+  const headers = { "x-amz-object-lock-mode": "COMPLIANCE", "x-amz-object-lock-retain-until-date": until };
+  const held = await call("PUT", "/bucket/held", { body: "x", headers });
+  const query = `versionId=${held.headers.get("x-amz-version-id")}`;
+
+  await restart(6);
+  expect(await summary()).toContain("sherd clock");
+  expect((await call("DELETE", "/bucket/held", { query })).text).toContain("does not trust its clock");
+
+  await restart(7);
+  expect(await summary()).not.toContain("sherd clock");
+  expect((await call("DELETE", "/bucket/held", { query })).status).toBe(204);
+});

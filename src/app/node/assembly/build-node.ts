@@ -24,6 +24,7 @@ import { isOfThisNode } from "../store/assemble-store.ts";
 import type { OpenedStore } from "../store/open-store.ts";
 import type { PeerNodes } from "../store/peer-nodes.ts";
 import { startStandby } from "../store/start-standby.ts";
+import { ClockAlarm } from "./clock-alarm.ts";
 import { CopyGuard } from "./copy-guard.ts";
 import { Maintenance } from "./maintenance.ts";
 import { openMetrics } from "./node-metrics.ts";
@@ -45,6 +46,7 @@ export interface BuiltNode extends Node {
   readonly peerNodes: PeerNodes | null;
   readonly maintenance: Maintenance;
   readonly copyGuard: CopyGuard;
+  readonly clockAlarm: ClockAlarm;
 }
 
 export function buildNode(options: ServerOptions, facilities: Facilities, joined: JoinedStore): BuiltNode {
@@ -118,6 +120,7 @@ export function buildNode(options: ServerOptions, facilities: Facilities, joined
     peerNodes,
     maintenance,
     copyGuard,
+    clockAlarm: new ClockAlarm(store.timeKeeper.time, { objects, log, loops: store.loops, stops, endpoint }),
   };
 }
 

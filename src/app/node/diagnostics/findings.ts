@@ -14,7 +14,7 @@ export function findingsOf(node: BuiltNode, iam: IamStore): Finding[] {
     ...overdueDrives(node),
     ...stuckKeys(node),
     ...unreadableKeys(node),
-    ...doubtedClock(node),
+    ...node.clockAlarm.findings(),
     ...sealedIdentities(iam),
   ];
 }
@@ -75,23 +75,6 @@ function unreadableKeys({ store }: BuiltNode): Finding[] {
     text: `Drive ${text}.`,
     action: "Give the bucket's folders and files to the server's user with chown -R, and read that key again.",
   }));
-}
-
-function doubtedClock({ store, endpoint }: BuiltNode): Finding[] {
-  const { time } = store.timeKeeper;
-  const { clockMs, believedMs, isBelieved } = time.facts();
-  if (isBelieved) return [];
-
-  const minuteOf = (ms: number): string => `${new Date(ms).toISOString().slice(0, 16).replace("T", " ")} UTC`;
-  const change = time.marginMs > 0 ? "was once set back, and says" : "has jumped to";
-  return [
-    {
-      state: "safe",
-      headline: "The clock is not believed, so expiry is delayed.",
-      text: `The clock of ${endpoint} ${change} ${minuteOf(clockMs)}. The store goes by ${minuteOf(believedMs)}.`,
-      action: "If the clock is wrong, correct it. If it is right, sherd clock shows what would expire, and accepts it.",
-    },
-  ];
 }
 
 function sealedIdentities({ sealFailure }: IamStore): Finding[] {

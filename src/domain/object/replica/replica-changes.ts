@@ -159,7 +159,7 @@ export async function receivePurge(ctx: ObjectContext, request: PurgeRequest): P
     if (held !== null && request.by.sender?.kind === "rule" && keptUntilMs(held, ctx.time.nowMs()) !== null) {
       return null;
     }
-    if (held?.isPurged === false && resistsPurge(held, holdEndNs, ctx.time.nowMs())) throw locked(held);
+    if (held?.isPurged === false && resistsPurge(held, holdEndNs, ctx.time.nowMs())) throw locked(ctx, held);
 
     isMarker = held?.isDeleteMarker === true && !held.isPurged;
     // Such a bucket has no replication rules. Its only sender is an import, whose requests do not overtake each other.

@@ -5,9 +5,9 @@ import { CautiousTime } from "#base/core/cautious-time.ts";
 const DAY = 86_400_000;
 const START = Date.UTC(2026, 0);
 
-function scene(startMs = START) {
+function scene(startMs = START, isContradicted = false) {
   const at = { wall: startMs, elapsed: 0 };
-  const time = new CautiousTime({ nowMs: () => at.wall, elapsedMs: () => at.elapsed });
+  const time = new CautiousTime({ nowMs: () => at.wall, elapsedMs: () => at.elapsed }, () => isContradicted);
   time.observe(startMs);
   const pass = (ms: number): void => {
     at.wall += ms;
@@ -24,14 +24,13 @@ test("it follows a clock that runs, and one that jumps by less than three days",
   expect(time.nowMs()).toBe(at.wall);
 });
 
-test("after a larger jump it runs at twice the speed until it meets the clock, and stamps follow the clock", () => {
+test("after a larger jump it ignores the clock for three days, and stamps follow the clock", () => {
   const { at, time, pass, stampMs } = scene();
   at.wall += 10 * DAY;
   expect([time.nowMs(), stampMs()]).toEqual([START, at.wall]);
   pass(DAY);
-  expect(time.nowMs()).toBe(START + 2 * DAY);
-  pass(7 * DAY);
-  time.nowMs();
+  expect(time.nowMs()).toBe(START + DAY);
+  pass(2 * DAY);
   expect(time.nowMs()).toBe(at.wall);
 });
 
@@ -39,7 +38,7 @@ test("stamps do not follow a jump of years, and all is as before when the clock 
   const { at, time, pass, stampMs } = scene();
   at.wall += 3650 * DAY;
   pass(1000);
-  expect(stampMs()).toBe(START + 2000);
+  expect(stampMs()).toBe(START + 1000);
   at.wall -= 3650 * DAY;
   expect([time.nowMs(), stampMs()]).toEqual([at.wall, at.wall]);
 });
@@ -63,10 +62,10 @@ test.each([DAY / 24, 2 * DAY])(
     expect(dateMs).toBe(at.wall);
 
     at.wall += ms;
-    pass(10 * DAY);
-    expect([time.nowMs() - dateMs, time.facts().isBelieved]).toEqual([10 * DAY, false]);
+    pass(DAY / 2);
+    expect([time.nowMs() - dateMs, time.facts().isBelieved]).toEqual([DAY / 2, false]);
 
-    time.accept(at.wall);
+    pass(3 * DAY);
     expect(time.nowMs()).toBe(at.wall);
   },
 );
@@ -74,9 +73,26 @@ test.each([DAY / 24, 2 * DAY])(
 test("a clock that is corrected after days is believed at once, and dates new versions", () => {
   const { at, time, pass } = scene();
   at.wall += 3650 * DAY;
-  pass(5 * DAY);
+  time.nowMs();
+  pass(2 * DAY);
   time.nowMs();
 
   at.wall -= 3650 * DAY;
   expect([time.nowMs(), time.earliestDateMs]).toEqual([at.wall, 0]);
+});
+
+test.each([
+  ["far ahead", START + 3650 * DAY, false, true],
+  ["far behind", START - 40 * DAY, false, true],
+  ["not set", 0, false, false],
+  ["contradicted by the other nodes", START + 3650 * DAY, true, false],
+])("whether a clock that is %s is trusted after three days", (_, wallMs, isContradicted, isTrusted) => {
+  const { at, time, pass } = scene(START, isContradicted);
+  at.wall = wallMs;
+  time.nowMs();
+
+  pass(3 * DAY - 1);
+  expect(time.facts().isBelieved).toBe(false);
+  pass(1);
+  expect(time.facts().isBelieved).toBe(isTrusted);
 });
