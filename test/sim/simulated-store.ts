@@ -108,6 +108,7 @@ export async function simulatedStore(
     owners: null,
     allowRootDrive: true,
     acceptLoss: true,
+    acceptLaterLoss: true,
     ...shape.drives,
     commitLog: shape.commitLog ?? { segmentBytes: 65_536, totalBytes: 262_144, retryMs: 0 },
     index: index ?? null,

@@ -294,10 +294,16 @@ test.skipIf(!canMount)("old folders below disks that are not mounted are not ser
 
   const isOnRoot = must("stat", "-c", "%m", cwd) === "/";
   if (!isOnRoot) return;
-  expect(await refusalOf(options)).toContain("an older copy on the root file system");
+  const refusal = await refusalOf({ ...options, flags: ["--allow-root-drive"] });
+  expect(refusal).toContain("an older copy on the root file system");
+  expect(refusal).toContain(`remove the file ${cwd}/.sherd/mounted/`);
 
   await using reader = await ServerProcess.start({ ...options, flags: ["--read-only"] });
   expect(JSON.stringify(await reader.stopForWarnings())).toContain("is served, but it is an older copy");
+
+  rmSync(`${cwd}/.sherd/mounted`, { recursive: true });
+  await using moved = await ServerProcess.start(options);
+  await expectFilled(moved);
 });
 
 test.skipIf(!canMount)("a drive behind a link is not formatted without its disk (needs mounts)", async () => {

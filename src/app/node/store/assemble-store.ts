@@ -314,6 +314,7 @@ function driveDepsOf(layouts: readonly PoolLayout[], deps: StoreDeps, syncs: Gro
     spans: deps.spans,
     allowRootDrive: deps.allowRootDrive,
     acceptLoss: deps.acceptLoss,
+    acceptLaterLoss: deps.acceptLaterLoss,
     isReadOnly: deps.isReadOnly,
     warn: (message) => deps.log.warn("drive", { message }),
   };

@@ -30,8 +30,10 @@ export interface SlotFacts {
 
 export interface Permissions {
   readonly allowRootDrive: boolean;
-  /** Accepts an empty drive even if the others cannot rebuild it. */
+  /** At startup, accepts an empty drive even if the others cannot rebuild it. */
   readonly acceptLoss?: boolean | undefined;
+  /** The same for a drive that is emptied later. Only simulations set it. */
+  readonly acceptLaterLoss?: boolean | undefined;
 }
 
 const REBUILT = "It is rebuilt from the other drives, without a restart.";
@@ -45,7 +47,8 @@ export function faultText(endpoint: string, { reason, advice }: Fault): string {
 
 /** Why an unformatted or missing directory is not made a drive; null = it may be. Writes nothing. */
 export async function emptyFault(permissions: Permissions, root: Root, slot: SlotFacts): Promise<Fault | null> {
-  const mayRebuild = slot.canRebuild || permissions.acceptLoss === true;
+  const isAccepted = slot.isStarting ? permissions.acceptLoss : permissions.acceptLaterLoss;
+  const mayRebuild = slot.canRebuild || isAccepted === true;
   const mayBeOnRoot = permissions.allowRootDrive || slot.belongsOnRoot === true;
 
   const isMissing = root.mount !== "mounted" && root.mount !== "root";

@@ -12,7 +12,7 @@ import { namesIn, parentOf, type SlotFolder } from "./drive-root.ts";
 const NOTE_BYTES_MAX = 8192;
 
 export class MountNotes {
-  private readonly folder: string;
+  readonly folder: string;
 
   /** `home`: the user's home folder. */
   constructor(private readonly home: string) {

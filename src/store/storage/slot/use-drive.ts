@@ -145,10 +145,11 @@ async function unmountedFault(
   format: DriveFormat,
   pool: PoolOfSlot,
 ): Promise<Fault | null> {
-  if (deps.allowRootDrive || deps.identify === undefined) return null;
+  if (deps.identify === undefined) return null;
 
   const mountPoint = (await deps.mountNotes?.recall(root, format.driveId)) ?? null;
-  const ifNoted = `Mount its disk at ${mountPoint} again. If the drive was moved here, start once with --allow-root-drive.`;
+  const note = `${deps.mountNotes?.folder}/${format.driveId}`;
+  const ifNoted = `Mount its disk at ${mountPoint} again. If the drive was moved here, remove the file ${note} and restart.`;
   const advice = mountAgain(pool) ?? (mountPoint === null ? null : ifNoted);
   if (advice === null) return null;
 
