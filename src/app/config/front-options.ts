@@ -47,7 +47,7 @@ export const FRONT_OPTIONS = {
     schema: onOff,
     fallback: "off",
     value: null,
-    help: "trust the clock at this startup, even if it is more than 72 hours ahead of the last run",
+    help: "for one start: trust the clock, even if it is more than 72 hours ahead of the last run",
   }),
   readOnly: row({
     flag: "read-only",
@@ -65,7 +65,7 @@ export const FRONT_OPTIONS = {
     schema: onOff,
     fallback: "off",
     value: null,
-    help: "these drives were copied or moved and replace the original, so they may delete in its tiers, targets and sites",
+    help: "for one start: these copied or moved drives replace the original, and may delete in its tiers and targets",
   }),
   acceptLoss: row({
     flag: "accept-loss",
@@ -74,6 +74,6 @@ export const FRONT_OPTIONS = {
     schema: onOff,
     fallback: "off",
     value: null,
-    help: "start even though drives are permanently lost, and give up the data that only they had",
+    help: "for one start: accept that drives are permanently lost, and give up the data that only they had",
   }),
 } as const;

@@ -19,6 +19,7 @@ import { makeInitialBuckets } from "./initial-buckets.ts";
 import { checkDescriptorLimit } from "./limits/descriptors.ts";
 import { frontOf } from "./ports/front.ts";
 import { openPorts } from "./ports/open-ports.ts";
+import { recordOverrides } from "./preflight/overrides.ts";
 import type { StopReason } from "./runtime/messages.ts";
 import { isFirstProcess, type Runtime } from "./runtime/runtime.ts";
 import type { ServedStore } from "./runtime/served-store.ts";
@@ -77,8 +78,8 @@ async function start(
   if (isFirstProcess(runtime)) checkDescriptorLimit(options, facilities.log);
 
   const servers = new HttpServers(options, facilities);
-  const { joined, listener } = await joinStore(options, endpoints, facilities, servers);
-  const settings = await applyStoredSettings(options, facilities, joined.store);
+  const { joined, listener, inEffect } = await joinStore(options, endpoints, facilities, servers);
+  const settings = await applyStoredSettings(inEffect, facilities, joined.store);
   const node = buildNode(settings.options, facilities, joined);
 
   const features = await openFeatures(node);
@@ -87,6 +88,7 @@ async function start(
   await node.copyGuard.check(node.objects, node.log);
   if (!options.readOnly) await node.clockAlarm.start();
   if (!options.readOnly) await makeInitialBuckets(node.objects, options.initialBuckets, node.log);
+  await recordOverrides(options, node.store);
   const history = openHistory(node, identities.iam.keyUse);
   const takeover = startTakeoverNotice(node, config, () => tiers.registry.detect());
 

@@ -5,6 +5,7 @@ import { Emitter } from "#base/core/emitter.ts";
 import { type StopCause, Stops } from "#base/core/stops.ts";
 import { type Facilities, openFacilities } from "../facilities/facilities.ts";
 import { checkArguments } from "../preflight/check-arguments.ts";
+import { withoutUsedOverrides } from "../preflight/overrides.ts";
 import { freePort } from "../runtime/free-port.ts";
 import type { Runtime } from "../runtime/runtime.ts";
 import { isOfCluster, lockDrives, type OpenedStore, openLocked, shapeOfNode } from "../store/open-store.ts";
@@ -15,13 +16,16 @@ import type { HttpServers } from "./http-servers.ts";
 import { adoptRetiredHints } from "./retired-hints.ts";
 import { type ServerListener, serverListenerOf } from "./server-listener.ts";
 
-/** Throws an OperatingError for locked or unusable drives, or an address that cannot be bound. */
+/**
+ * Opens the store. `inEffect` in the result is `options` without the overrides that an earlier start has used. Throws
+ * an OperatingError for locked or unusable drives, or an address that cannot be bound.
+ */
 export async function joinStore(
   options: ServerOptions,
   endpoints: readonly string[],
   facilities: Facilities,
   servers: HttpServers,
-): Promise<{ readonly joined: JoinedStore; readonly listener: ServerListener }> {
+): Promise<{ readonly joined: JoinedStore; readonly listener: ServerListener; readonly inEffect: ServerOptions }> {
   const { runtime, threads, stops } = facilities;
 
   const shape = await shapeOfNode(options, endpoints, runtime, threads.native);
@@ -46,13 +50,14 @@ export async function joinStore(
   await checkArguments(options, endpoints, drives, runtime);
   const port = listener.bind();
 
-  const store = await openLocked(options, drives, runtime);
+  const inEffect = await withoutUsedOverrides(options, drives, runtime);
+  const store = await openLocked(inEffect, drives, runtime);
   stops.add("store", (cause) => closeStore(store, runtime, cause));
   reconnects.listen(() => store.reconnects.emit());
   await adoptRetiredHints(store);
 
   const scheme = facilities.certificates === null ? "http" : "https";
-  return { joined: { store, peerNodes, scheme, port }, listener };
+  return { joined: { store, peerNodes, scheme, port }, listener, inEffect };
 }
 
 function addClusterStops({ cluster }: PeerNodes, stops: Stops): void {
@@ -87,7 +92,8 @@ export async function checkStore(
     await checkArguments(options, endpoints, drives, runtime);
     await freePort(options.address, threads.codec, runtime.clock);
 
-    const store = await openLocked(options, drives, runtime);
+    const inEffect = await withoutUsedOverrides(options, drives, runtime);
+    const store = await openLocked(inEffect, drives, runtime);
     stops.add("store", () => store.close());
   } finally {
     await stops.run("shutdown");
