@@ -39,6 +39,8 @@ export interface DriveDeps extends Permissions {
   readonly syncs: GroupSyncs;
   /** The drives are only read, with their commit logs replayed in memory. Default: false. */
   readonly isReadOnly?: boolean | undefined;
+  /** With `isReadOnly`: the checks of a writable start apply all the same. Default: false. */
+  readonly isRehearsal?: boolean | undefined;
   /** The store has a single drive, which may therefore be case-insensitive. Default: false. */
   readonly isOnlyDrive?: boolean | undefined;
   /** null = no other process can reach the drives. */
@@ -61,6 +63,11 @@ export interface DriveDeps extends Permissions {
   readonly spans?: SpanSink | undefined;
   /** Does the last renames of a resize, if a returning drive has missed them. Returns why they fail, or null. */
   readonly makePlain?: ((place: SlotFolder) => Promise<string | null>) | undefined;
+}
+
+/** Whether the start serves whatever is left of the store, as `--read-only` does. */
+export function isLenient({ isReadOnly, isRehearsal }: Pick<DriveDeps, "isReadOnly" | "isRehearsal">): boolean {
+  return isReadOnly === true && isRehearsal !== true;
 }
 
 /** The peers that hold the cluster's other drives. */
@@ -105,7 +112,7 @@ export async function useDrive(deps: DriveDeps, root: Root, verdict: DriveVerdic
   switch (verdict.kind) {
     case "accepted": {
       const fault = await unmountedFault(deps, root, verdict.format, pool);
-      if (fault !== null && deps.isReadOnly !== true) return unused(fault);
+      if (fault !== null && !isLenient(deps)) return unused(fault);
 
       // An old copy may be just what the operator wants to read.
       if (fault !== null) deps.warn(`${root.endpoint} is served, but ${fault.reason}. ${fault.advice}`);
