@@ -2,7 +2,7 @@
 import type { RunCommand } from "./command.ts";
 import { flush } from "./flush.ts";
 import { heal } from "./heal.ts";
-import { plan } from "./plan.ts";
+import { planStart } from "./plan-start.ts";
 import { quarantine } from "./quarantine.ts";
 import { clock } from "./remote/clock.ts";
 import { flushServer } from "./remote/flush-server.ts";
@@ -71,7 +71,7 @@ export const COMMANDS = {
     ],
     failure:
       "the drives cannot be served in their current state, or the resize would be refused; the last lines give the reason",
-    onDrives: plan,
+    onDrives: planStart,
   },
   heal: {
     purpose: "rebuild missing or corrupt data on these drives while the server is stopped",

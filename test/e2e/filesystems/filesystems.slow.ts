@@ -101,6 +101,11 @@ test.skipIf(!hasExfat)("several drives on exFAT are refused, but can be read (ne
   await fillAndEnd({ cwd, endpoints: ["d{1...2}"] }, "stop");
   must("cp", "-r", `${cwd}/d1`, `${cwd}/d2`, `${cwd}/stick`);
   expect(await refusalOf({ cwd, endpoints: ["stick/d{1...2}"] })).toContain("ignores the case of names");
+  for (const drives of ["stick/d{1...2}", "stick/new{1...2}"]) {
+    expect(await run(cwd, "plan", drives)).toEqual({ code: 1, text: expect.stringContaining("ignores the case") });
+  }
+  expect((await run(cwd, "plan", "stick/one")).code).toBe(0);
+
   await using server = await ServerProcess.start({ cwd, endpoints: ["stick/d{1...2}"], flags: ["--read-only"] });
   await expectFilled(server);
 });

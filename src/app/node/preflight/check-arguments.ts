@@ -65,7 +65,7 @@ function whyChanged(endpoints: readonly string[], shape: StoreShape, view: NodeV
 }
 
 /** For the old arguments of a resize that has ended, such as those of a unit file that was rolled back. */
-function whyFreed({ drives }: NodeView): string[] | null {
+export function whyFreed({ drives }: NodeView): string[] | null {
   const all = [...drives.values()];
   const freed = all.filter(({ isFreed }) => isFreed).map(({ root }) => root.path);
   if (freed.length === 0 || all.some(({ format }) => format !== null)) return null;

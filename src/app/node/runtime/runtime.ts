@@ -27,6 +27,8 @@ export interface Runtime {
   readonly driveWaitMs: number;
   /** Whether drives without a deployment are refused, and not formatted. Only the server formats drives. */
   readonly refusesNew: boolean;
+  /** Set by `sherd plan`: the read-only store takes no locks, and refuses what a writable store would. */
+  readonly isRehearsal?: boolean;
   /** Ends the wait for locked drives. */
   readonly stop?: AbortSignal;
   /** Measures event loop stalls. Set only in the server. */

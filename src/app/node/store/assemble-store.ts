@@ -316,6 +316,7 @@ function driveDepsOf(layouts: readonly PoolLayout[], deps: StoreDeps, syncs: Gro
     acceptLoss: deps.acceptLoss,
     acceptLaterLoss: deps.acceptLaterLoss,
     isReadOnly: deps.isReadOnly,
+    isRehearsal: deps.isRehearsal,
     warn: (message) => deps.log.warn("drive", { message }),
   };
 }

@@ -34,7 +34,7 @@ import {
   StartError,
   type UnseenPool,
 } from "#store/storage/slot/open-pool.ts";
-import type { DriveDeps, OtherNodes } from "#store/storage/slot/use-drive.ts";
+import { type DriveDeps, isLenient, type OtherNodes } from "#store/storage/slot/use-drive.ts";
 import {
   entryFor,
   type KnownStore,
@@ -156,7 +156,7 @@ class PoolOpener {
 
     const reports = await this.readReports();
     if (absent.length > 0) await open(absent.map((one) => this.givenUp(one, reports)));
-    if (deps.acceptLoss !== true && deps.isReadOnly !== true)
+    if (deps.acceptLoss !== true && !isLenient(deps))
       refuseWithout(missingPools(reports, this.pools), reports, this.layouts);
     await open(seen.slice(formatted.length));
     return this.result(this.pools, new KnownLayout(reports.layout ?? undefined), reports);
@@ -427,7 +427,7 @@ class PoolOpener {
     const reports = await read(this.opened);
     this.refuseLevel(reports);
     if (reports.failure === null || reports.pools.length > 0) return reports;
-    if (this.layouts.length === 1 || deps.isReadOnly === true) {
+    if (this.layouts.length === 1 || isLenient(deps)) {
       // A single pool cannot be drained, so a lost set need not stop the start.
       deps.log.warn("pool.bin cannot be read", { message: reports.failure.message });
       return reports;

@@ -287,7 +287,7 @@ function depsOf(
 
     absolute: (endpoint) => peerNodes?.pathOf(endpoint) ?? runtime.absolute(endpoint),
     resizeNote: note,
-    owners,
+    owners: runtime.isRehearsal === true ? null : owners,
     async identify(lane, path) {
       const identity = await identifyDrive(lane, path);
 
@@ -305,6 +305,7 @@ function depsOf(
 
     allowRootDrive: options.allowRootDrive,
     isReadOnly: options.readOnly,
+    isRehearsal: runtime.isRehearsal,
     refusesNew: runtime.refusesNew || options.readOnly,
     acceptLoss: options.acceptLoss,
     commitLog: {
