@@ -3,6 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { cpSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { makeVersionedBucket, replicateBucket } from "../../../scripts/replicate-bucket.ts";
 import { AdminClient } from "../../support/admin-client.ts";
 import { callAt, texts } from "../../support/server.ts";
 import { SECRET, ServerProcess, USER } from "../../support/server-process.ts";
@@ -54,4 +55,48 @@ test("a process without a drive deletes nothing in the tier of the original", as
     copy.log().some((line) => line["process"] === 2 && JSON.stringify(line).includes("this store is a copy"));
   await waitFor("a delete in the tier", async () => hasRefused() || (await inTier()) < PATHS.length);
   expect(await inTier()).toBe(PATHS.length);
+});
+
+test("a moved store keeps replicating, and holds back deletes until that move is accepted", async () => {
+  const siteOf = ({ url }: ServerProcess) => ({ url, accessKey: USER, secretKey: SECRET });
+  const hasWarned = (server: ServerProcess) => server.log().some(({ event }) => event === "remote deletes held back");
+  const startOn = (drive: string, ...flags: string[]) => ServerProcess.start({ cwd: root, endpoints: [drive], flags });
+  const move = (from: string, to: string) => cpSync(join(root, from), join(root, to), { recursive: true });
+
+  await using target = await startOn("target");
+  const replicas = async (): Promise<string[]> => texts((await target.client.get("/bucket")).text, "Key");
+
+  await using empty = await startOn("disk0");
+  await empty.stop();
+  move("disk0", "disk1");
+
+  await using source = await startOn("disk1");
+  expect(hasWarned(source)).toBe(false); // it has no target yet
+  for (const server of [source, target]) await makeVersionedBucket(siteOf(server), "bucket");
+  await replicateBucket(siteOf(source), siteOf(target), "bucket");
+  await source.client.put("/bucket/old", "x");
+  await waitFor("the first replica", async () => (await replicas()).includes("old"));
+  await source.stop();
+  move("disk1", "disk2");
+
+  await using moved = await startOn("disk2");
+  expect(hasWarned(moved)).toBe(true);
+  await moved.client.delete("/bucket/old");
+  await moved.until((line) => JSON.stringify(line).includes("this store is a copy"));
+  await moved.client.put("/bucket/new", "x");
+  await waitFor("the second replica", async () => (await replicas()).includes("new"));
+  expect(await replicas()).toEqual(["new", "old"]);
+  await moved.stop();
+
+  await using accepted = await startOn("disk2", "--accept-copy");
+  await waitFor("the delete", async () => !(await replicas()).includes("old"));
+  await accepted.stop();
+
+  await using restarted = await startOn("disk2", "--accept-copy");
+  expect(hasWarned(restarted)).toBe(false);
+  await restarted.stop();
+  move("disk2", "disk3");
+
+  await using nextCopy = await startOn("disk3", "--accept-copy");
+  expect(hasWarned(nextCopy)).toBe(true);
 });
