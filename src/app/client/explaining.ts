@@ -31,15 +31,20 @@ export function explaining(transport: Transport, expectation: Expectation): Tran
     // A proxy responds with 5xx while the server behind it restarts.
     if (isRecognized || response.status >= 500) return response;
 
-    const { host, protocol } = new URL(request.origin);
-    const s3 = await s3AddressOfConsole(transport, request);
+    const { host, hostname, protocol } = new URL(request.origin);
+    const hello = await helloText(transport, request);
+    const s3 = s3AddressOfConsole(hello, hostname);
     if (s3 !== null) throw new RemoteError("BadResponse", `${host} is the web console; give the S3 address, ${s3}`);
 
+    // A TLS port explains its refusal in the body, which the response to a HEAD lacks.
+    const isPlainRefused = response.status === 400 && protocol === "http:";
+    const asksForTls = isPlainRefused && /https|tls/i.test(hello);
+
     // A proxy may have removed the request id, and other S3 servers need not send one.
-    isRecognized = expected !== "sherd" || /json|xml|octet-stream/.test(type);
+    isRecognized = (expected !== "sherd" && !asksForTls) || /json|xml|octet-stream/.test(type);
     if (isRecognized) return response;
 
-    if (response.status === 400 && protocol === "http:") {
+    if (isPlainRefused) {
       throw new RemoteError("BadResponse", `${host} refuses plain HTTP; if it uses TLS, give https://${host}`);
     }
 
@@ -62,14 +67,22 @@ function unreachableText(origin: string, cause: unknown, { expected, authorities
   return `cannot reach ${host}: ${text}`;
 }
 
-/** Returns where the console at the request's origin has its S3 port, or null if no console is there. */
-async function s3AddressOfConsole(transport: Transport, request: TransportRequest): Promise<string | null> {
-  const { host, hostname } = new URL(request.origin);
-  const headers = { host, [CONSOLE_HEADER]: "1" };
+/** Requests the console's greeting from the request's origin. Returns the response body, or "" after a failure. */
+async function helloText(transport: Transport, request: TransportRequest): Promise<string> {
+  const headers = { host: new URL(request.origin).host, [CONSOLE_HEADER]: "1" };
 
   try {
     const { body } = await transport({ ...request, method: "GET", target: "/-/hello", headers, body: null });
-    const { s3Scheme, s3Port } = JSON.parse(String(await readWhole(body, HELLO_BYTES_MAX))) as Record<string, unknown>;
+    return String((await readWhole(body, HELLO_BYTES_MAX)) ?? "");
+  } catch {
+    return "";
+  }
+}
+
+/** Returns the S3 address that a console's greeting names, or null if `hello` is not such a greeting. */
+function s3AddressOfConsole(hello: string, hostname: string): string | null {
+  try {
+    const { s3Scheme, s3Port } = JSON.parse(hello) as Record<string, unknown>;
     const isConsole = (s3Scheme === "http" || s3Scheme === "https") && Number.isInteger(s3Port);
     return isConsole ? `${s3Scheme}://${hostname}:${s3Port}` : null;
   } catch {

@@ -128,6 +128,14 @@ test("an alias for the console's port is refused with that reason", async () => 
   );
 });
 
+test.each(["ls fake", "stat fake/bucket/key", "rm fake/bucket/key", "mb fake/bucket", "admin info fake"])(
+  "%s suggests https if the port uses TLS",
+  async (line) => {
+    respond = () => new Response("This port expects HTTPS.", { status: 400 });
+    await refused(line, `give https://127.0.0.1:${fake.port}`);
+  },
+);
+
 test("a list of buckets is followed to its last page", async () => {
   respond = (_, { searchParams }) => {
     const isFirst = !searchParams.has("continuation-token");
