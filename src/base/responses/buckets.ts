@@ -95,7 +95,13 @@ export const FAILED_VERSION = z.object({ key: text, versionId: text, kind: text,
 export const QUEUED = z.object({ queued: z.number() });
 
 export type Job = Record<"id" | "type" | "user" | "started", string>;
-type JobCounts = { objects?: number; objectsFailed?: number };
+type JobCounts = {
+  objects?: number;
+  objectsFailed?: number;
+  deleteMarkers?: number;
+  deleteMarkersFailed?: number;
+  bytesTransferred?: number;
+};
 
 /** One of the sections has the counts, by the type of the job. */
 export interface JobMetric extends Partial<Record<"replicate" | "rotation" | "expired", JobCounts>> {

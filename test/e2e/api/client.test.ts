@@ -460,6 +460,20 @@ test("a job is not started again if the server may have started it", async () =>
   expect(starts).toBe(1);
 });
 
+test("batch status redraws one line of progress, and prints only the result", async () => {
+  let polls = 0;
+  respond = () => {
+    polls++;
+    const replicate = { objects: 1000 * polls, objectsFailed: 0, bytesTransferred: 1024 * polls };
+    return Response.json({ LastMetric: { complete: polls === 3, failed: false, replicate } });
+  };
+
+  const clock = { ...realClock(), sleep: () => Promise.resolve(), elapsedMs: () => 1000 * polls };
+  const { out, error } = await mc("batch status fake id", { columns: 80, clock });
+  expect(error).toContain("\rin-progress: 2,000 objects, 2.0 KiB");
+  expect(out).toBe("complete: 3,000 objects, 3.0 KiB\n");
+});
+
 test("a shared link is signed for the server's region, and an export keeps the earlier one", async () => {
   await ok("mb s/shared");
   await ok("pipe s/shared/a+b", "content");

@@ -1,4 +1,6 @@
 /** The commands `batch …`. */
+import { bytesText } from "#base/core/formats/bytes-text.ts";
+import { counted } from "#base/core/formats/counted.ts";
 import type { Job, JobMetric } from "#base/responses/buckets.ts";
 import { AdminApi, adminRequest, parsed } from "../admin-api.ts";
 import { type Call, ClientError } from "../call.ts";
@@ -41,14 +43,29 @@ export async function status(call: Call): Promise<void> {
 
   for (;;) {
     const metric = await metricOf(api, call.operand(1));
-    const counts = Object.entries(metric.replicate ?? metric.rotation ?? metric.expired ?? {});
-    const numbers = counts.flatMap(([name, value]) => (typeof value === "number" ? [`${name} ${value}`] : []));
-    await call.say(`${stateOf(metric)}: ${numbers.join(", ")}`, { status: stateOf(metric), metric });
+    const text = progressLine(metric);
+    const hasEnded = metric.complete || metric.failed;
+
+    if (hasEnded || call.has("json")) await call.say(text, { status: stateOf(metric), metric });
+    else if (!call.has("quiet")) call.progress.show({ done: 0, total: null, unit: "objects", text });
 
     if (metric.failed) throw new ClientError(`the job has failed: ${metric.failure || "see the server's log"}`);
     if (metric.complete) return;
     await call.shell.clock.sleep(POLL_MS, call.shell.signal);
   }
+}
+
+/** Returns, for example, "in-progress: 1,200 objects, 3.0 MiB, 2 failures". */
+function progressLine(metric: JobMetric): string {
+  const counts = metric.replicate ?? metric.rotation ?? metric.expired ?? {};
+  const { objects = 0, deleteMarkers = 0, bytesTransferred = 0, objectsFailed = 0, deleteMarkersFailed = 0 } = counts;
+  const failures = objectsFailed + deleteMarkersFailed;
+
+  const parts = [counted(objects, "object")];
+  if (deleteMarkers > 0) parts.push(counted(deleteMarkers, "delete marker"));
+  if (bytesTransferred > 0) parts.push(bytesText(bytesTransferred));
+  if (failures > 0) parts.push(counted(failures, "failure"));
+  return `${stateOf(metric)}: ${parts.join(", ")}`;
 }
 
 export async function cancel(call: Call): Promise<void> {
