@@ -6,6 +6,7 @@ import { posix } from "node:path";
 import { allChildren, firstChild, textOf } from "#base/core/formats/xml.ts";
 import { encodeS3 } from "#base/core/sigv4.ts";
 import type { RemoteClient } from "#base/remote/client.ts";
+import { encryptionHeadersOf } from "#base/remote/encryption-headers.ts";
 import { isRefusal } from "#base/remote/errors.ts";
 import type { RemoteListRequest } from "#base/remote/list-page.ts";
 import { RemoteBucket } from "#base/remote/remote-bucket.ts";
@@ -26,6 +27,8 @@ export interface TreeEntry {
 
 export interface File extends TreeEntry {
   readonly etag: string;
+  /** The request headers that encrypt a copy in the same way. */
+  readonly encryption: Readonly<Record<string, string>>;
 }
 
 /** Resolves a client's path. Relative ones begin at the root. */
@@ -46,7 +49,8 @@ export class ObjectTree {
 
     const sizeBytes = Number(headers.get("content-length"));
     const modTimeMs = Date.parse(headers.get("last-modified") ?? "");
-    return { name: path.key, isDirectory: false, sizeBytes, modTimeMs, etag: headers.get("etag") ?? "" };
+    const etag = headers.get("etag") ?? "";
+    return { name: path.key, isDirectory: false, sizeBytes, modTimeMs, etag, encryption: encryptionHeadersOf(headers) };
   }
 
   /** An object hides a directory of the same name. */
@@ -107,13 +111,14 @@ export class ObjectTree {
 
   /** Copies, then deletes. A crash in between leaves both names, and an object that was replaced meanwhile stays. */
   async rename(from: Path, to: Path): Promise<void> {
-    const { etag } = await this.requireFile(from);
+    const { etag, encryption } = await this.requireFile(from);
     if (to.key === "") throw new SftpError("failure", "A file must be inside a bucket.");
     if (from.bucket === to.bucket && from.key === to.key) return;
 
     const headers = {
       "x-amz-copy-source": encodeS3(`${from.bucket}/${from.key}`, true),
       "x-amz-copy-source-if-match": etag,
+      ...encryption,
     };
     await this.client.callXml({ method: "PUT", ...to, headers }, "CopyObjectResult");
     await this.bucketOf(from).delete(from.key, { headers: { "if-match": etag } });

@@ -68,6 +68,7 @@ describe.if(HAS_CLIENT)(`SFTP${HAS_CLIENT ? "" : " (skipped: OpenSSH's client is
     const environment = {
       SHERD_SFTP: "address=127.0.0.1:0;ssh-private-key=host;trusted-user-ca-key=authority.pub",
       SHERD_PROMETHEUS_AUTH_TYPE: "public",
+      MINIO_KMS_SECRET_KEY: `key:${btoa("k".repeat(32))}`,
       MINIO_IDENTITY_LDAP_SERVER_ADDR: ldap.address,
       MINIO_IDENTITY_LDAP_SERVER_INSECURE: "on",
       MINIO_IDENTITY_LDAP_LOOKUP_BIND_DN: "cn=lookup,dc=example",
@@ -92,6 +93,16 @@ describe.if(HAS_CLIENT)(`SFTP${HAS_CLIENT ? "" : " (skipped: OpenSSH's client is
     expect(await keysOf("files")).toEqual(["a dir/", "a dir/fü+x", "small.txt"]);
     expect(md5(readFileSync(join(cwd, "back")))).toEqual(md5(large));
     expect(md5((await s3.call("GET", "/files/a%20dir/f%C3%BC%2Bx")).body)).toEqual(md5(large));
+  });
+
+  test("a renamed file stays encrypted", async () => {
+    await s3.call("PUT", "/sealed");
+    await s3.call("PUT", "/sealed/old", { body: "secret", headers: { "x-amz-server-side-encryption": "aws:kms" } });
+
+    await sftp(ROOT, "rename sealed/old sealed/new");
+    expect((await s3.call("HEAD", "/sealed/new")).headers.get("x-amz-server-side-encryption")).toBe("aws:kms");
+
+    for (const path of ["/sealed/new", "/sealed"]) await s3.call("DELETE", path);
   });
 
   test("a resumed upload is refused and changes nothing, and scp replaces a longer file", async () => {
