@@ -5,6 +5,7 @@ import { parseGoDuration } from "#base/core/formats/go-time.ts";
 import { sizeOf } from "#base/core/formats/sizes.ts";
 import { parseStrictJson, RepeatedNameError } from "#base/core/formats/strict-json.ts";
 import { withEscapedControls, withVisibleControls } from "#base/core/formats/visible-name.ts";
+import { Generations } from "#base/core/generations.ts";
 import { messageOf } from "#base/core/message-of.ts";
 import { Progress } from "#base/observe/progress.ts";
 import { RemoteError } from "#base/remote/errors.ts";
@@ -15,6 +16,7 @@ import { type FlagName, type GivenFlags, isOn } from "./flags.ts";
 
 const DAY_MS = 86_400_000;
 const INPUT_BYTES_MAX = 1024 * 1024;
+const REMEMBERED_WARNINGS = 10_000;
 const SWITCH_VARIABLES: Partial<Record<FlagName, string>> = {
   json: "MC_JSON",
   quiet: "MC_QUIET",
@@ -29,6 +31,7 @@ export type Fields = Readonly<Record<string, unknown>>;
 export class Call {
   readonly progress: Progress;
   private failures = 0;
+  private readonly warnings = new Generations<true>(REMEMBERED_WARNINGS);
 
   constructor(
     /** "mc", "mcli", "sherd client", or "sherd" for a command such as `sherd status`. */
@@ -156,6 +159,14 @@ export class Call {
   warn(message: string): void {
     this.progress.end();
     this.shell.writeError(`${this.program}: ${withVisibleControls(message)}\n`);
+  }
+
+  /** Like `warn`, but does not repeat a recent warning. */
+  warnOnce(message: string): void {
+    if (this.warnings.peek(message)) return;
+
+    this.warnings.set(message, true);
+    this.warn(message);
   }
 
   /** Reports a failure, and makes the exit code 1. `subject` is what has failed, or empty. */

@@ -70,14 +70,14 @@ export async function openObject({ server, bucket, key, versionId }: RemotePath)
 
 /**
  * Stores an object, a large one in parts. After a failure or an interruption the key is as it was, and the parts are
- * removed. `onSent` gets the size of each part that the server has taken.
+ * removed. `onSent` gets the size of each part that the server has taken. Returns the headers of the last response.
  */
 export async function upload(
   { server, bucket, key }: RemotePath,
   content: Content,
   headers: Headers,
   onSent: (bytes: number) => void,
-): Promise<void> {
+): Promise<ReadonlyMap<string, string>> {
   const { signal } = server.shell;
   const parts = partsOf(content);
 
@@ -85,8 +85,9 @@ export async function upload(
     const first = (await parts.next()).value as Part;
     if (first.isLast) {
       const options = { headers: { ...headers, ...md5Header(first.bytes) }, signal };
-      await server.retry(() => server.bucket(bucket).put(key, bodyOf(first.bytes), options));
-      return onSent(first.bytes.length);
+      const response = await server.retry(() => server.bucket(bucket).put(key, bodyOf(first.bytes), options));
+      onSent(first.bytes.length);
+      return response.headers;
     }
 
     // Not interrupted: an upload whose id never arrives could not be removed.
@@ -100,7 +101,8 @@ export async function upload(
 
     try {
       await forEachLimit(startingWith(first, parts), PARTS_AT_ONCE, send);
-      await server.retry(() => begun.complete(sent, { signal }));
+      const response = await server.retry(() => begun.complete(sent, { signal }));
+      return response.headers;
     } catch (error) {
       // If this fails too, the server removes the upload when it is stale.
       await Promise.allSettled([begun.abort({ timeoutMs: ABORT_TIMEOUT_MS })]);

@@ -6,12 +6,15 @@ import { counted } from "#base/core/formats/counted.ts";
 import { encodeS3 } from "#base/core/sigv4.ts";
 import { durationText } from "#base/observe/progress.ts";
 import { headerValue } from "#base/remote/client.ts";
+import { ENCRYPTION_HEADER, encryptionHeadersOf } from "#base/remote/encryption-headers.ts";
+import { isRefusal } from "#base/remote/errors.ts";
 import { mediaTypeOf } from "#base/sys/media-type.ts";
 import { readPieces, replaceFile, setAttributes, statOf } from "#base/sys/user-files.ts";
 import { type Call, ClientError } from "./call.ts";
 import { tagsOf } from "./commands/bucket-settings.ts";
+import { headOf } from "./commands/list.ts";
 import { type Headers, openObject, upload } from "./content.ts";
-import { type LocalPath, nameOf, type PathOperand, type RemotePath } from "./places.ts";
+import { isSameServer, type LocalPath, nameOf, type PathOperand, type RemotePath } from "./places.ts";
 
 export const FILES_AT_ONCE = 4;
 /** S3's limit for CopyObject. */
@@ -51,6 +54,8 @@ export class Copier {
     if (to.kind === "remote" && to.key === "") {
       throw new ClientError(`${nameOf(to)} would be a bucket; the target must be ALIAS/BUCKET/KEY`);
     }
+    if (!this.changesHeaders && (await isCurrentVersionOf(from, to))) return this.advance(size ?? 0);
+
     if (!call.has("dry-run")) await this.transfer(from, to, size);
 
     this.count++;
@@ -93,26 +98,65 @@ export class Copier {
     await setAttributes(to.path, mode, Number(seconds) * 1000 + Number(nanoseconds) / 1e6);
   }
 
-  private async copyObject(from: RemotePath, to: RemotePath, size: number): Promise<void> {
-    const { versionId } = from;
-    const isPlain = Object.keys(this.headers).length === 0;
+  private get changesHeaders(): boolean {
+    return Object.keys(this.headers).length > 0;
+  }
 
-    if (from.server.name === to.server.name && isPlain && size <= SERVER_COPY_BYTES_MAX) {
-      const version = versionId === undefined ? "" : `?versionId=${encodeS3(versionId, false)}`;
-      const headers = { "x-amz-copy-source": `/${encodeS3(`${from.bucket}/${from.key}`, true)}${version}` };
-      const { bucket, key } = to;
-      await to.server.xml(
-        { method: "PUT", bucket, key, headers, timeoutMs: SERVER_COPY_TIMEOUT_MS },
-        "CopyObjectResult",
-      );
-      return this.advance(size);
-    }
+  private copyObject(from: RemotePath, to: RemotePath, size: number): Promise<void> {
+    const isForServer = from.server.name === to.server.name && !this.changesHeaders && size <= SERVER_COPY_BYTES_MAX;
+    return isForServer ? this.copyOnServer(from, to, size) : this.copyThroughClient(from, to);
+  }
 
+  /** The server copies the metadata and the tags by itself. */
+  private async copyOnServer(from: RemotePath, to: RemotePath, size: number): Promise<void> {
+    // The listing has chosen the version already.
+    const source = await headOf({ ...from, atMs: undefined });
+    if (source === null) throw new ClientError("the object does not exist");
+
+    const version = from.versionId === undefined ? "" : `?versionId=${encodeS3(from.versionId, false)}`;
+    const headers = {
+      "x-amz-copy-source": `/${encodeS3(`${from.bucket}/${from.key}`, true)}${version}`,
+      ...(await this.keptEncryption(from, to, source.headers)),
+    };
+
+    const { bucket, key } = to;
+    await to.server.xml({ method: "PUT", bucket, key, headers, timeoutMs: SERVER_COPY_TIMEOUT_MS }, "CopyObjectResult");
+    this.advance(size);
+  }
+
+  private async copyThroughClient(from: RemotePath, to: RemotePath): Promise<void> {
     using object = await openObject(from);
     const stored = Object.fromEntries([...object.headers].filter(([name]) => STORED_HEADER.test(name)));
-    const hasTags = this.call.has("preserve") && object.headers.has("x-amz-tagging-count");
+    const encryption = await this.keptEncryption(from, to, object.headers);
+
+    const keepsTags = this.call.has("preserve") || isSameServer(from, to);
+    const hasTags = keepsTags && object.headers.has("x-amz-tagging-count") && !("x-amz-tagging" in this.headers);
     const tags = hasTags ? { "x-amz-tagging": new URLSearchParams(await tagsOf(from)).toString() } : {};
-    await upload(to, object, { ...stored, ...tags, ...this.headers }, this.advance);
+
+    const written = await upload(to, object, { ...stored, ...encryption, ...tags, ...this.headers }, this.advance);
+
+    const isDecrypted =
+      !isSameServer(from, to) && object.headers.has(ENCRYPTION_HEADER) && !written.has(ENCRYPTION_HEADER);
+    if (isDecrypted) {
+      const bucket = nameOf({ ...to, key: "" });
+      this.call.warnOnce(`encrypted objects are stored unencrypted in ${bucket}; see "mc encrypt set --help"`);
+    }
+  }
+
+  /** Returns the headers that encrypt the copy like its source. Another server does not have the source's keys. */
+  private async keptEncryption(
+    from: RemotePath,
+    to: RemotePath,
+    source: ReadonlyMap<string, string>,
+  ): Promise<Headers> {
+    if (!source.has(ENCRYPTION_HEADER) || !isSameServer(from, to) || ENCRYPTION_HEADER in this.headers) return {};
+
+    // The headers would override the key that the owner of the target bucket has chosen. Copying the current version
+    // onto itself is the usual way to apply that key to an existing object.
+    const prefersDefault = from.bucket !== to.bucket || (from.key === to.key && from.versionId === undefined);
+    if (prefersDefault && (await hasDefaultEncryption(to))) return {};
+
+    return encryptionHeadersOf(source);
   }
 
   private async *counting(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
@@ -140,6 +184,32 @@ export class Copier {
   /** In bytes per second. */
   private rate(): number {
     return (this.doneBytes * 1000) / this.elapsedMs();
+  }
+}
+
+/** Whether `version` is the current version of `object`, so that restoring the version would only store it twice. */
+async function isCurrentVersionOf(version: PathOperand, object: PathOperand): Promise<boolean> {
+  if (version.kind === "local" || object.kind === "local" || version.versionId === undefined) return false;
+  if (!isSameServer(version, object) || version.bucket !== object.bucket || version.key !== object.key) return false;
+
+  try {
+    const current = await headOf(object);
+    return current !== null && (current.headers.get("x-amz-version-id") ?? "null") === version.versionId;
+  } catch (error) {
+    // A current version that cannot be read, for example because of SSE-C, must not prevent the restore.
+    if (isRefusal(error, 400, 403)) return false;
+    throw error;
+  }
+}
+
+/** Also returns false if the caller lacks the permission to read the setting. */
+async function hasDefaultEncryption({ server, bucket }: RemotePath): Promise<boolean> {
+  try {
+    await server.setting(bucket, "encryption", "ServerSideEncryptionConfiguration");
+    return true;
+  } catch (error) {
+    if (isRefusal(error, 403, 404, 501)) return false;
+    throw error;
   }
 }
 

@@ -76,12 +76,17 @@ export function nameOf(place: PathOperand): string {
   return [place.server.name, place.bucket, place.key].filter((part) => part !== "").join("/");
 }
 
+/** Whether both aliases have the same URL. Different URLs may lead to one server nevertheless. */
+export function isSameServer(a: RemotePath, b: RemotePath): boolean {
+  return a.server.alias.url === b.server.alias.url;
+}
+
 /** Whether `inner` is the folder `outer` or lies in it, also under another alias of the same URL. */
 export function isInside(inner: PathOperand, outer: PathOperand): boolean {
   if (inner.kind === "local" || outer.kind === "local") return false;
 
   const pathOf = ({ bucket, key }: RemotePath): string => folderPrefix(bucket) + folderPrefix(key);
-  return inner.server.alias.url === outer.server.alias.url && pathOf(inner).startsWith(pathOf(outer));
+  return isSameServer(inner, outer) && pathOf(inner).startsWith(pathOf(outer));
 }
 
 /** The prefix of the keys in the folder that this key names. */

@@ -21,6 +21,7 @@ import { Interrupted, type Shell } from "#base/sys/shell.ts";
 import { startLdapServer } from "../../support/ldap-server.ts";
 import { PROGRAM } from "../../support/program.ts";
 import { KEYS, type S3Server, startServer } from "../../support/server.ts";
+import { waitFor } from "../../support/wait-for.ts";
 
 const home = mkdtempSync(join(tmpdir(), "sherd-client-"));
 let server: S3Server;
@@ -28,7 +29,7 @@ let respond: (request: Request, url: URL) => Response | Promise<Response>;
 const fake = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: (request) => respond(request, new URL(request.url)) });
 
 beforeAll(async () => {
-  server = await startServer({ MINIO_REGION: "eu-west-1" });
+  server = await startServer({ MINIO_REGION: "eu-west-1", MINIO_KMS_SECRET_KEY: `key:${btoa("k".repeat(32))}` });
 });
 afterAll(async () => {
   await fake.stop(true);
@@ -39,6 +40,9 @@ afterAll(async () => {
 function environment(): Record<string, string> {
   return {
     MC_HOST_s: `http://${KEYS.user}:${KEYS.secret}@127.0.0.1:${server.port}`,
+    MC_HOST_twin: `http://${KEYS.user}:${KEYS.secret}@127.0.0.1:${server.port}`,
+    // The client cannot tell that this URL leads to the same server.
+    MC_HOST_other: `http://${KEYS.user}:${KEYS.secret}@localhost:${server.port}`,
     MC_HOST_anyone: `http://127.0.0.1:${server.port}`,
     MC_HOST_fake: `http://key:fake-secret@127.0.0.1:${fake.port}`,
   };
@@ -522,4 +526,52 @@ test("a user of LDAP gets a policy and an access key [slow]", async () => {
   } finally {
     await Promise.all([other.stop(), ldap.stop()]);
   }
+});
+
+describe.each(["AES256", "aws:kms"])("an object with tags and the encryption %s", (algorithm) => {
+  const bucket = algorithm === "AES256" ? "sse-s3" : "sse-kms";
+  const source = `s/${bucket}/f/secret`;
+
+  beforeAll(async () => {
+    await ok(`mb --with-versioning s/${bucket} s/${bucket}-plain s/${bucket}-default`);
+    await ok(`pipe --tags a=b --attr x-amz-server-side-encryption=${algorithm} ${source}`, "secret");
+  });
+
+  async function expectKept(object: string): Promise<void> {
+    const { metadata } = JSON.parse(await ok(`stat --json ${object}`));
+    expect(metadata).toMatchObject({ "X-Amz-Server-Side-Encryption": algorithm, "X-Amz-Tagging-Count": "1" });
+  }
+
+  test.each([
+    ["cp -r", `s/${bucket}/on-server`],
+    ["cp -r", `s/${bucket}-plain/on-server`],
+    ["cp -r", `twin/${bucket}/through-client`],
+    ["cp -r --attr colour=red", `s/${bucket}/new-metadata`],
+    ["mirror", `s/${bucket}/mirrored`],
+  ])("keeps both after %s to %s", async (command, target) => {
+    await ok(`${command} s/${bucket}/f/ ${target}`);
+    await expectKept(`${target}/secret`);
+  });
+
+  test("keeps both when its folder is restored, and its unchanged neighbour is not stored again", async () => {
+    await ok(`pipe s/${bucket}/f/untouched`);
+    const { lastModified } = JSON.parse(await ok(`ls --json s/${bucket}/f/untouched`));
+    await waitFor("a later time", () => Date.now() > Date.parse(lastModified) + 1);
+    await ok(`rm ${source}`);
+
+    await ok(`cp -r --rewind ${lastModified} s/${bucket}/f/ s/${bucket}/f`);
+    await expectKept(source);
+    expect(await keysIn(`--versions s/${bucket}/f/`)).toEqual(["secret", "secret", "secret", "untouched"]);
+  });
+
+  test("gets the default encryption of another bucket, or a warning if another server has no default", async () => {
+    await ok(`encrypt set sse-s3 s/${bucket}-default`);
+    for (const alias of ["s", "other"]) {
+      await ok(`cp ${source} ${alias}/${bucket}-default`);
+      expect(await ok(`stat s/${bucket}-default/secret`)).toContain("AES256");
+    }
+
+    const warned = { code: 0, error: expect.stringContaining("stored unencrypted") };
+    expect(await mc(`cp ${source} other/${bucket}-plain`)).toMatchObject(warned);
+  });
 });
