@@ -47,6 +47,14 @@ export class Call {
     return this.failures > 0;
   }
 
+  get failureCount(): number {
+    return this.failures;
+  }
+
+  get showsProgress(): boolean {
+    return this.shell.columns !== null && !this.has("quiet") && !this.has("json");
+  }
+
   /** Empty if an optional operand is missing. */
   operand(index: number): string {
     return this.operands[index] ?? "";
@@ -197,7 +205,7 @@ export class Call {
    * may lead to a disk that is not mounted.
    */
   async leaveOut(subject: string, problem: Error): Promise<void> {
-    if (problem instanceof BrokenLink && !this.has("remove")) this.warn(`${subject}: ${problem.message}`);
+    if (problem instanceof BrokenLink && !this.has("remove")) this.warnOnce(`${subject}: ${problem.message}`);
     else await this.fail(subject, problem);
   }
 

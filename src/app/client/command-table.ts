@@ -17,12 +17,14 @@ import * as settings from "./commands/bucket-settings.ts";
 import { makeBuckets, removeBuckets, setVersioning, versioningInfo } from "./commands/buckets.ts";
 import * as config from "./commands/config.ts";
 import { cat, copy, pipe } from "./commands/copy.ts";
+import { diskUsage } from "./commands/disk-usage.ts";
 import { addEvent, listEvents, removeEvents } from "./commands/events.ts";
 import { ping, ready, serverInfo, service, speedTest, topLocks } from "./commands/health.ts";
 import { addRule, exportRules, importRules, listRules, removeRules } from "./commands/lifecycle.ts";
 import { list, stat } from "./commands/list.ts";
 import { logs, trace, watch } from "./commands/live.ts";
 import { mirror } from "./commands/mirror.ts";
+import { move } from "./commands/move.ts";
 import * as policies from "./commands/policies.ts";
 import { scrapeConfig } from "./commands/prometheus.ts";
 import { remove } from "./commands/remove.ts";
@@ -31,6 +33,7 @@ import { find, sql } from "./commands/search.ts";
 import { shareDownload, shareUpload } from "./commands/share.ts";
 import * as sites from "./commands/sites.ts";
 import * as tiers from "./commands/tiers.ts";
+import { undo } from "./commands/undo.ts";
 import * as users from "./commands/users.ts";
 import type { FlagName } from "./flags.ts";
 
@@ -105,12 +108,26 @@ export const COMMAND_TABLE: ReadonlyMap<string, ClientCommand> = new Map([
 
   row("mb TARGET…", "make buckets", makeBuckets, ["ignore-existing", "region", "with-lock", "with-versioning"]),
   row("rb TARGET…", "remove buckets", removeBuckets, ["force", "dangerous"]),
-  row("ls [TARGET…]", "list buckets, objects or files", list, ["recursive", "versions", "rewind", "summarize"]),
+  row("ls [TARGET…]", "list buckets, objects or files", list, [
+    "recursive",
+    "versions",
+    "rewind",
+    "summarize",
+    "incomplete",
+  ]),
+  row("du TARGET…", "add up the sizes in a bucket or folder", diskUsage, [
+    "depth",
+    "each-folder",
+    "versions",
+    "rewind",
+  ]),
   row("stat TARGET…", "show the metadata of objects or buckets", stat, VERSION),
   row("cp SOURCE… TARGET", "copy files and objects", copy, COPY),
+  row("mv SOURCE… TARGET", "move files and objects", move, ["recursive", "preserve", ...AGE, ...NEW_OBJECT]),
   row("cat TARGET…", "print objects", cat, VERSION),
   row("pipe TARGET", "store standard input as an object", pipe, NEW_OBJECT),
   row("mirror SOURCE TARGET", "copy what a folder lacks", mirror, [
+    "keep-mirroring",
     "overwrite",
     "remove",
     "exclude",
@@ -124,8 +141,16 @@ export const COMMAND_TABLE: ReadonlyMap<string, ClientCommand> = new Map([
     "dangerous",
     "versions",
     "version-id",
+    "incomplete",
     "dry-run",
     ...AGE,
+  ]),
+  row("undo TARGET", "revert the last upload or delete in a versioned bucket", undo, [
+    "recursive",
+    "force",
+    "last-changes",
+    "action",
+    "dry-run",
   ]),
 
   row("find TARGET", "list what is below a folder and matches", find, SEARCH),

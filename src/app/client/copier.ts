@@ -1,4 +1,4 @@
-/** Copier copies single files and objects for `cp` and `mirror`, and reports them and their progress. */
+/** Copier copies single files and objects for `cp`, `mv`, `mirror` and `undo`, and reports them and their progress. */
 
 import { UsageError } from "#app/config/usage-error.ts";
 import { bytesText } from "#base/core/formats/bytes-text.ts";
@@ -33,14 +33,13 @@ export class Copier {
   private knownBytes = 0;
   private doneBytes = 0;
 
-  constructor(private readonly call: Call) {
+  /** `carriesTags`: whether tags are also copied to another server. */
+  constructor(
+    private readonly call: Call,
+    private readonly carriesTags = call.has("preserve"),
+  ) {
     this.headers = headersOfFlags(call);
     this.startedMs = call.shell.clock.elapsedMs();
-  }
-
-  get showsProgress(): boolean {
-    const { call } = this;
-    return call.shell.columns !== null && !call.has("quiet") && !call.has("json");
   }
 
   /** Adds to the total of the progress bar. */
@@ -73,7 +72,7 @@ export class Copier {
     const text = `${counted(this.count, "file")}, ${bytesText(doneBytes)}, ${bytesText(Math.round(this.rate()))}/s`;
     const duration = Math.round(this.elapsedMs() * 1e6);
     const fields = { total: doneBytes, transferred: doneBytes, duration, speed: this.rate() };
-    await this.call.say(this.showsProgress ? text : [], fields);
+    await this.call.say(this.call.showsProgress ? text : [], fields);
   }
 
   private async transfer(from: PathOperand, to: PathOperand, size: number | null): Promise<void> {
@@ -102,7 +101,8 @@ export class Copier {
     return Object.keys(this.headers).length > 0;
   }
 
-  private copyObject(from: RemotePath, to: RemotePath, size: number): Promise<void> {
+  /** Copies an object or a version without printing a result. */
+  copyObject(from: RemotePath, to: RemotePath, size: number): Promise<void> {
     const isForServer = from.server.name === to.server.name && !this.changesHeaders && size <= SERVER_COPY_BYTES_MAX;
     return isForServer ? this.copyOnServer(from, to, size) : this.copyThroughClient(from, to);
   }
@@ -129,7 +129,7 @@ export class Copier {
     const stored = Object.fromEntries([...object.headers].filter(([name]) => STORED_HEADER.test(name)));
     const encryption = await this.keptEncryption(from, to, object.headers);
 
-    const keepsTags = this.call.has("preserve") || isSameServer(from, to);
+    const keepsTags = this.carriesTags || isSameServer(from, to);
     const hasTags = keepsTags && object.headers.has("x-amz-tagging-count") && !("x-amz-tagging" in this.headers);
     const tags = hasTags ? { "x-amz-tagging": new URLSearchParams(await tagsOf(from)).toString() } : {};
 
@@ -168,7 +168,7 @@ export class Copier {
 
   private readonly advance = (bytes: number): void => {
     this.doneBytes += bytes;
-    if (!this.showsProgress || this.doneBytes === 0) return;
+    if (!this.call.showsProgress || this.doneBytes === 0) return;
 
     const done = this.doneBytes;
     const total = Math.max(done, this.knownBytes);

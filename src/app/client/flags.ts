@@ -46,6 +46,12 @@ export const FLAGS = {
   overwrite: { help: "replace what has another size, or is older than the source" },
   remove: { help: "remove what the source does not have" },
   exclude: { value: "PATTERN", help: "leave these keys alone; may be repeated" },
+  "keep-mirroring": { spelled: "watch", also: ["w"], help: "keep copying changes until interrupted" },
+  incomplete: { also: ["I"], help: "unfinished multipart uploads instead of objects" },
+  depth: { also: ["d"], value: "N", help: "print totals for N levels of folders; default 1" },
+  "each-folder": { spelled: "recursive", also: ["r"], help: "print a total for every folder" },
+  "last-changes": { spelled: "last", value: "N", help: "revert the last N changes of each object; default 1" },
+  action: { value: "PUT|DELETE", help: "only objects whose last change is of this kind" },
 
   id: { value: "ID", help: "the name of the rule" },
   all: { help: "all of them" },

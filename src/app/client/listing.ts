@@ -1,7 +1,14 @@
 /** Lists what is at a place, page by page. A listing that ends without an error is complete. */
-import { textOf } from "#base/core/formats/xml.ts";
+import { allChildren, textOf } from "#base/core/formats/xml.ts";
 import { bucketElements } from "#base/remote/copy/server.ts";
-import type { ListEntry, ListPosition, RemoteListRequest, RemotePage } from "#base/remote/list-page.ts";
+import {
+  keyReaderOf,
+  type ListEntry,
+  type ListPosition,
+  type ListScope,
+  type RemoteListRequest,
+  type RemotePage,
+} from "#base/remote/list-page.ts";
 import { type FileEntry, type FolderLinks, filesBelow, statOf } from "#base/sys/user-files.ts";
 import { ClientError } from "./call.ts";
 import type { Connection } from "./connection.ts";
@@ -90,18 +97,55 @@ export async function isFolder(place: PathOperand): Promise<boolean> {
 }
 
 /** Yields the files or objects below a folder, with keys relative to it. Keys that end with a slash are left out. */
-export async function* walk(folder: PathOperand, links: FolderLinks): AsyncGenerator<Entry> {
+export async function* walk(
+  folder: PathOperand,
+  links: FolderLinks,
+  scope: ListScope = "current",
+): AsyncGenerator<Entry> {
   if (folder.kind === "local") return yield* filesBelow(folder.path, links);
 
   const prefix = folderPrefix(folder.key);
   for (const place of await eachBucket(folder)) {
     const above = folder.bucket === "" ? `${place.bucket}/` : "";
 
-    for await (const { entries } of pagesOf(place, { scope: "current", prefix })) {
+    for await (const { entries } of pagesOf(place, { scope, prefix })) {
       for (const entry of entries) {
         if (!entry.key.endsWith("/")) yield { ...entry, key: above + entry.key.slice(prefix.length) };
       }
     }
+  }
+}
+
+/** An unfinished multipart upload. Its time is when it began, and its size is 0 because listings do not tell it. */
+export interface UploadEntry extends Entry {
+  /** Empty for a folder. */
+  readonly uploadId: string;
+}
+
+/** Yields the unfinished uploads whose keys begin with the place's key. With a delimiter it also yields folders. */
+export async function* uploadsAt(
+  { server, bucket, key: prefix }: RemotePath,
+  delimiter?: string,
+): AsyncGenerator<UploadEntry> {
+  let position: ListPosition = {};
+
+  for (;;) {
+    const query = { uploads: "", prefix, delimiter, "encoding-type": "url", ...position };
+    const xml = await server.xml({ method: "GET", bucket, query }, "ListMultipartUploadsResult");
+    const keyIn = keyReaderOf(xml);
+
+    for (const upload of allChildren(xml, "Upload")) {
+      const modTimeMs = Date.parse(textOf(upload, "Initiated") ?? "");
+      yield { key: keyIn(upload, "Key"), size: 0, modTimeMs, uploadId: textOf(upload, "UploadId") ?? "" };
+    }
+    for (const folder of allChildren(xml, "CommonPrefixes")) {
+      yield { key: keyIn(folder, "Prefix"), size: 0, modTimeMs: server.shell.clock.nowMs(), uploadId: "" };
+    }
+    if (textOf(xml, "IsTruncated") !== "true") return;
+
+    const next = { "key-marker": keyIn(xml, "NextKeyMarker"), "upload-id-marker": textOf(xml, "NextUploadIdMarker") };
+    if (Bun.deepEquals(next, position)) throw new ClientError(`the listing of ${bucket} breaks off`);
+    position = next;
   }
 }
 

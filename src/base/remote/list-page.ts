@@ -65,13 +65,7 @@ export function listQuery(request: RemoteListRequest): Record<string, string | u
 
 /** Reads the root element of a response of `bytes`. Throws RemoteError if a key cannot be decoded. */
 export function listPageIn(xml: XmlElement, bytes: number): RemotePage {
-  const isEncoded = textOf(xml, "EncodingType") === "url";
-  const keyIn = (parent: XmlElement, name: string): string => {
-    // Not `textOf`: a key may begin or end with white space.
-    const text = firstChild(parent, name)?.text ?? "";
-    return isEncoded ? decodeKey(text) : text;
-  };
-
+  const keyIn = keyReaderOf(xml);
   const elements = xml.children.filter(({ name }) => ENTRY_NAMES.includes(name));
   return {
     entries: elements.map((element) => entryOf(element, keyIn(element, "Key"))),
@@ -79,6 +73,17 @@ export function listPageIn(xml: XmlElement, bytes: number): RemotePage {
     isTruncated: textOf(xml, "IsTruncated") === "true",
     next: xml.name === "ListBucketResult" ? nextToken(xml) : nextMarkers(xml, keyIn(xml, "NextKeyMarker")),
     bytes,
+  };
+}
+
+/** Returns a function that reads a key from the child `name` of an element of this listing, and decodes the key. */
+export function keyReaderOf(listing: XmlElement): (parent: XmlElement, name: string) => string {
+  const isEncoded = textOf(listing, "EncodingType") === "url";
+
+  return (parent, name) => {
+    // Not `textOf`: a key may begin or end with white space.
+    const text = firstChild(parent, name)?.text ?? "";
+    return isEncoded ? decodeKey(text) : text;
   };
 }
 

@@ -106,7 +106,7 @@ export async function replaceFile(
   { rng, mode }: { readonly rng: Rng; readonly mode?: number },
 ): Promise<void> {
   const before = await statOf(path);
-  if (before !== null && (!before.isFile() || /^\/dev\/(?:std|fd\/)/.test(path))) {
+  if (before !== null && !isRegularFile(path, before)) {
     await using device = await open(path, "a");
     for await (const piece of pieces) await device.writeFile(piece);
     return;
@@ -122,6 +122,24 @@ export async function replaceFile(
   } catch (error) {
     await rm(temporary, { force: true });
     throw error;
+  }
+}
+
+/** Returns false for a folder, a device or a pipe, and for /dev/stdout even if that is redirected to a file. */
+export function isRegularFile(path: string, found: Stats): boolean {
+  return found.isFile() && !/^\/dev\/(?:std|fd\/)/.test(path);
+}
+
+/** Syncs all folders above an absolute path, so that a new file and its new folders survive a power loss. */
+export async function syncFoldersAbove(path: string): Promise<void> {
+  for (let child = path; child !== dirname(child); child = dirname(child)) {
+    try {
+      await using folder = await open(dirname(child), "r");
+      await folder.sync();
+    } catch (error) {
+      // The user may not be allowed to read an outer folder, and some file systems cannot sync folders.
+      if (!["EACCES", "EINVAL", "EROFS"].includes(codeOf(error) ?? "")) throw error;
+    }
   }
 }
 

@@ -9,6 +9,7 @@ import {
   rmSync,
   statSync,
   symlinkSync,
+  utimesSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -23,6 +24,7 @@ import { PROGRAM } from "../../support/program.ts";
 import { KEYS, type S3Server, startServer } from "../../support/server.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
+const SIGNER = { ...KEYS, region: "eu-west-1" };
 const home = mkdtempSync(join(tmpdir(), "sherd-client-"));
 let server: S3Server;
 let respond: (request: Request, url: URL) => Response | Promise<Response>;
@@ -105,7 +107,7 @@ function page(keys: readonly string[], rest = ""): Response {
 
 test("what the table does not name is refused by name, and no secret is repeated", async () => {
   await refused("admin heal s", '"admin heal"');
-  await refused("mirror --watch a s/b", "--watch");
+  await refused("mirror --active-active a s/b", "--active-active");
   await refused("mb", "usage: mb");
   await refused("mb typo/bucket", 'no alias "typo"');
   await refused("cp ~ typo/bucket", "alias");
@@ -564,6 +566,14 @@ describe.each(["AES256", "aws:kms"])("an object with tags and the encryption %s"
     expect(await keysIn(`--versions s/${bucket}/f/`)).toEqual(["secret", "secret", "secret", "untouched"]);
   });
 
+  test("keeps both after mv and undo", async () => {
+    await ok(`cp ${source} s/${bucket}/old`);
+    await ok(`mv s/${bucket}/old s/${bucket}/new`);
+    await ok(`pipe s/${bucket}/new`, "mistake");
+    await ok(`undo s/${bucket}/new`);
+    await expectKept(`s/${bucket}/new`);
+  });
+
   test("gets the default encryption of another bucket, or a warning if another server has no default", async () => {
     await ok(`encrypt set sse-s3 s/${bucket}-default`);
     for (const alias of ["s", "other"]) {
@@ -573,5 +583,203 @@ describe.each(["AES256", "aws:kms"])("an object with tags and the encryption %s"
 
     const warned = { code: 0, error: expect.stringContaining("stored unencrypted") };
     expect(await mc(`cp ${source} other/${bucket}-plain`)).toMatchObject(warned);
+  });
+});
+
+describe("mv", () => {
+  const KEYS_BEFORE = ["a/a/x", "a/x", "b/x"];
+  let buckets = 0;
+
+  test.each([
+    "s/B/a/x s/B/a/x",
+    "--attr a=b s/B/a/x s/B/a/",
+    "s/B/a/x twin/B/a/x",
+    "s/B/a/x other/B/a/x",
+    "-r s/B/a twin/B",
+    "-r s/B other/B",
+    "-r s/B/a/ s/B",
+    "s/B/a/x s/B/b/x s/B/c/",
+    "s/B/a/x s/B/b/x s/B/b/",
+    "-r s/B/a/ s/B/b/ s/B/c",
+    "s/B/a/x s/missing/",
+    "s/B/a/x anyone/B/c",
+    "s/B/a/x /dev/null",
+  ])("%s fails, and loses no content [slow]", async (operands) => {
+    const bucket = `move-${++buckets}`;
+    await ok(`mb s/${bucket}`);
+    await Promise.all(KEYS_BEFORE.map((key) => ok(`pipe s/${bucket}/${key}`, key)));
+
+    expect((await mc(`mv ${operands.replaceAll("B", bucket)}`)).code).toBe(1);
+
+    const contents = await Promise.all((await keysIn(`s/${bucket}`)).map((key) => ok(`cat s/${bucket}/${key}`)));
+    expect(contents.sort()).toEqual(KEYS_BEFORE);
+  });
+
+  test("keeps a file or an object that changes during the copy", async () => {
+    write({ "busy/file": "old" });
+    await ok("mb s/busy");
+    await ok("pipe s/busy/object", "old");
+
+    const changes = {
+      "~/busy/file": async () => write({ "busy/file": "newer" }),
+      "s/busy/object": () => ok("pipe s/busy/object", "newer"),
+    };
+    for (const [source, change] of Object.entries(changes)) {
+      respond = () => change().then(() => new Response());
+      await refused(`mv ${source} fake/bucket/`, "was not removed");
+      expect(await ok(`cat ${source}`)).toBe("newer");
+    }
+  });
+
+  test("moves an object with its tags to the same key on another server", async () => {
+    await ok("mb s/leaving");
+    await ok("pipe --tags a=b s/leaving/key");
+
+    const tags: unknown[] = [];
+    respond = ({ method, headers }) => {
+      if (method === "PUT") tags.push(headers.get("x-amz-tagging"));
+      return new Response(null, { status: method === "PUT" ? 200 : 404 });
+    };
+    await ok("mv s/leaving/key fake/leaving/");
+    expect([tags, await keysIn("s/leaving")]).toEqual([["a=b"], []]);
+  });
+
+  test("removes no file behind a link, and never moves two keys to one file", async () => {
+    write({ "moved/a/x": "small", "moved/A/x": "capital", "beyond/file": "1", "folded/a/old": "1" });
+    symlinkSync(join(home, "beyond"), join(home, "moved/link"));
+    await ok("mb s/folded");
+
+    await ok("mv -r ~/moved/ s/folded");
+    expect(await keysIn("~/moved")).toEqual(["link/file"]);
+
+    // The link imitates a file system that ignores case.
+    symlinkSync("a", join(home, "folded/A"));
+    await refused("mv -r s/folded ~/folded", "was written during this command");
+    const [left] = await keysIn("s/folded");
+    expect([read("folded/a/x"), await ok(`cat s/folded/${left}`)].sort()).toEqual(["capital", "small"]);
+  });
+});
+
+describe("undo", () => {
+  // Each key spells its own history: P is an upload, and D a delete.
+  const HISTORIES = ["P", "PD", "PP", "PDD", "PDP", "PPD", "PPP"];
+
+  test.each([1, 2])(
+    "--last %d restores the earlier content, and keeps every uploaded version [slow]",
+    async (count) => {
+      const bucket = `undo-${count}`;
+      await ok(`mb --with-versioning s/${bucket}`);
+      const replay = async (key: string): Promise<void> => {
+        for (const [at, change] of [...key].entries()) {
+          await server.call(change === "P" ? "PUT" : "DELETE", `/${bucket}/${key}`, { keys: SIGNER, body: `${at}` });
+        }
+      };
+      await Promise.all(HISTORIES.map(replay));
+
+      const uploads = async () => (await ok(`ls --versions s/${bucket}`)).match(/\S+(?= v\d+ PUT)/g) ?? [];
+      const before = await uploads();
+      await ok(`undo -r --force --dry-run s/${bucket}`);
+      await ok(`undo -r --force --last ${count} s/${bucket}`);
+
+      expect(await uploads()).toEqual(expect.arrayContaining(before));
+      for (const key of HISTORIES) {
+        const at = key.length - count - 1;
+        expect([key, (await mc(`cat s/${bucket}/${key}`)).out]).toEqual([key, key[at] === "P" ? `${at}` : ""]);
+      }
+    },
+  );
+
+  test.each([
+    "<Status>Suspended</Status>",
+    "<Status>Enabled</Status><ExcludedPrefixes><Prefix>t*p/</Prefix></ExcludedPrefixes>",
+  ])("is refused with %s, where it would destroy the object", async (setting) => {
+    const body = `<VersioningConfiguration>${setting}</VersioningConfiguration>`;
+    await ok("mb -p s/undo-refused");
+    await server.call("PUT", "/undo-refused", { keys: SIGNER, query: "versioning", body });
+    await ok("pipe s/undo-refused/tmp/key", "only copy");
+
+    await refused("undo s/undo-refused/tmp/key", "versioning");
+    expect(await ok("cat s/undo-refused/tmp/key")).toBe("only copy");
+  });
+});
+
+test("--incomplete lists and removes only the uploads that are named, and no object", async () => {
+  await ok("mb s/unfinished");
+  await ok("pipe s/unfinished/logs/a");
+  for (const key of ["logs/a", "logs/a", "logs/a%2B", "logs-old"]) {
+    await server.call("POST", `/unfinished/${key}`, { keys: SIGNER, query: "uploads" });
+  }
+
+  for (const flag of ["--dry-run", "--older-than 1d"]) await ok(`rm -I -r --force ${flag} s/unfinished`);
+  expect(await keysIn("-I s/unfinished/logs")).toEqual(["a", "a", "a+"]);
+
+  await ok("rm -I s/unfinished/logs/a");
+  await refused("rm -I s/unfinished/logs/a", "no unfinished upload");
+  expect(await keysIn("-I s/unfinished")).toEqual(["logs-old", "logs/a+"]);
+
+  await ok("rm -I -r --force s/unfinished/logs");
+  expect([await keysIn("-I s/unfinished"), await keysIn("s/unfinished")]).toEqual([["logs-old"], ["logs/a"]]);
+});
+
+test("a list of uploads is followed to its last page", async () => {
+  respond = (_, { searchParams }) => {
+    const isFirst = searchParams.get("upload-id-marker") !== "u";
+    const upload = `<Upload><Key>${isFirst ? "a" : "b"}</Key></Upload>`;
+    const next = `<IsTruncated>${isFirst}</IsTruncated><NextUploadIdMarker>u</NextUploadIdMarker>`;
+    return new Response(`<ListMultipartUploadsResult>${upload}${next}</ListMultipartUploadsResult>`);
+  };
+  expect(await keysIn("-I fake/bucket")).toEqual(["a", "b"]);
+});
+
+describe("mirror --watch", () => {
+  /** Runs one step in each pause between two passes, and interrupts the command after the last pass. */
+  async function watch(operands: string, steps: (() => unknown)[]) {
+    const controller = new AbortController();
+    const nowMs = Date.now();
+    const sleep = async (): Promise<void> => {
+      if (steps.length === 0) controller.abort(new Interrupted("SIGINT"));
+      await steps.shift()?.();
+    };
+
+    const clock = { ...realClock(), nowMs: () => nowMs, sleep };
+    const result = await mc(`mirror --watch ${operands}`, { signal: controller.signal, clock });
+    expect(result).toMatchObject({ code: 130 });
+    return result;
+  }
+
+  function writeAt(path: string, content: string, time: string): void {
+    write({ [path]: content });
+    utimesSync(join(home, path), new Date(time), new Date(time));
+  }
+
+  test("copies each change once whatever its time is, and resumes after a failure", async () => {
+    await ok("mb --with-versioning s/watched");
+    writeAt("watched/a", "1", "2037-01-01");
+
+    const { error } = await watch("--overwrite --remove ~/watched s/watched", [
+      () => write({ "watched/b": "1" }),
+      () => writeAt("watched/a", "2", "2001-01-01"),
+      () => rmSync(join(home, "watched"), { recursive: true }),
+      () => writeAt("watched/a", "2", "2001-01-01"),
+    ]);
+
+    expect(error).toContain("is gone");
+    expect([await keysIn("s/watched"), await ok("cat s/watched/a")]).toEqual([["a"], "2"]);
+    expect(await keysIn("--versions s/watched")).toEqual(["a", "a", "b", "b"]);
+  });
+
+  test("without flags it waits for a file that is being written, and neither replaces nor removes", async () => {
+    await ok("mb s/growing");
+    write({ "growing/a": "half" });
+
+    const { error } = await watch("~/growing s/growing", [
+      () => writeAt("growing/a", "complete", "2001-01-01"),
+      () => writeAt("growing/a", "changed", "2002-01-01"),
+      () => undefined,
+      () => rmSync(join(home, "growing/a")),
+    ]);
+
+    expect(await ok("cat s/growing/a")).toBe("complete");
+    expect(error.match(/--overwrite/g)).toHaveLength(1);
   });
 });

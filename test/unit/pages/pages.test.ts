@@ -124,7 +124,7 @@ test("the client has every command and flag of `mc` that a guide uses", () => {
 
 test.each([
   "Run `mc admin\nheal one`.",
-  "`sherd client mirror --watch`",
+  "`sherd client mirror --active-active`",
   "```bash\nid=$(mc batch start one job.yaml \\\n  --nothing | cat)\n```",
   "```sh\nmc mb one/a && mc rb\n```",
 ])("that check finds the fault in %j", (page) => {

@@ -4,7 +4,7 @@ import { UsageError } from "#app/config/usage-error.ts";
 import { forEachLimit } from "#base/core/map-limit.ts";
 import { isRefusal } from "#base/remote/errors.ts";
 import { mediaTypeOf } from "#base/sys/media-type.ts";
-import { readPieces, statOf } from "#base/sys/user-files.ts";
+import { type FolderLinks, readPieces, statOf } from "#base/sys/user-files.ts";
 import { type Call, ClientError } from "../call.ts";
 import { openObject, upload } from "../content.ts";
 import { Copier, FILES_AT_ONCE, headersOfFlags } from "../copier.ts";
@@ -13,7 +13,7 @@ import { asAsked, below, folderPrefix, isInside, nameOf, type PathOperand, place
 import { headOf } from "./list.ts";
 
 /** One file or object to copy. */
-interface Source {
+export interface Source {
   readonly place: PathOperand;
   /** Its name below a target that is a folder. */
   readonly key: string;
@@ -23,7 +23,21 @@ interface Source {
   readonly problem?: Error | undefined;
 }
 
+/** The ways in which `cp` and `mv` differ. */
+export interface Transfer {
+  readonly copier: Copier;
+  readonly links: FolderLinks;
+  /** Transfers one file or object, which was found under `operand`. */
+  run(source: Source, to: PathOperand, operand: string): Promise<void>;
+}
+
 export async function copy(call: Call): Promise<void> {
+  const copier = new Copier(call);
+  await transferAll(call, { copier, links: "follow", run: ({ place, size }, to) => copier.copy(place, to, size) });
+}
+
+/** Finds the sources and the targets that the operands name, and transfers each source. */
+export async function transferAll(call: Call, transfer: Transfer): Promise<void> {
   const operands = call.operands.slice(0, -1);
   const typedTarget = call.operand(operands.length);
   const target = placeOf(call, typedTarget);
@@ -37,21 +51,22 @@ export async function copy(call: Call): Promise<void> {
   const isIntoFolder = call.has("recursive") || typedTarget.endsWith("/") || (await isTargetFolder(target));
   if (operands.length > 1 && !isIntoFolder) throw new UsageError("the target of several sources must end with /");
 
-  const copier = new Copier(call);
+  const { copier, links } = transfer;
   const isOfAge = call.ageFilter();
-  async function* sources(): AsyncGenerator<Source> {
+  async function* sources(): AsyncGenerator<Source & { readonly operand: string }> {
     for (const operand of operands) {
-      for await (const source of sourcesOf(call, operand)) {
-        if (source.problem !== undefined || isOfAge(source)) yield source;
+      for await (const source of sourcesOf(call, operand, links)) {
+        if (source.problem !== undefined || isOfAge(source)) yield { ...source, operand };
       }
     }
   }
 
-  if (copier.showsProgress) for await (const { size } of sources()) copier.expect(size ?? 0);
+  if (call.showsProgress) for await (const { size } of sources()) copier.expect(size ?? 0);
 
-  await forEachLimit(sources(), FILES_AT_ONCE, ({ place, key, size, problem }) => {
+  await forEachLimit(sources(), FILES_AT_ONCE, (source) => {
+    const { place, key, problem, operand } = source;
     if (problem !== undefined) return call.leaveOut(nameOf(place), problem);
-    return call.attempt(nameOf(place), () => copier.copy(place, isIntoFolder ? below(target, key) : target, size));
+    return call.attempt(nameOf(place), () => transfer.run(source, isIntoFolder ? below(target, key) : target, operand));
   });
   await copier.finish();
 }
@@ -77,7 +92,7 @@ async function isTargetFolder(target: PathOperand): Promise<boolean> {
 }
 
 /** A folder is copied with its name, and only its content if the operand ends with a slash. */
-async function* sourcesOf(call: Call, operand: string): AsyncGenerator<Source> {
+async function* sourcesOf(call: Call, operand: string, links: FolderLinks): AsyncGenerator<Source> {
   const place = asAsked(call, placeOf(call, operand));
   const single = await singleSource(place);
   if (single !== null) yield single;
@@ -92,7 +107,7 @@ async function* sourcesOf(call: Call, operand: string): AsyncGenerator<Source> {
   const isContent = operand.endsWith("/") || (place.kind === "remote" && place.key === "");
   const above = isContent ? "" : `${basename(nameOf(place))}/`;
   let isEmpty = single === null;
-  for await (const { key, versionId, size, modTimeMs, problem } of walk(place, "follow")) {
+  for await (const { key, versionId, size, modTimeMs, problem } of walk(place, links)) {
     isEmpty = false;
 
     // A folder that cannot be read has a slash at its end.

@@ -12,6 +12,7 @@ import {
   pagesOf,
   pastObject,
   plainEtag,
+  uploadsAt,
   walk,
 } from "../listing.ts";
 import { asAsked, folderPrefix, type LocalPath, placeInBucket, placeOf, type RemotePath } from "../places.ts";
@@ -27,11 +28,15 @@ export async function list(call: Call): Promise<void> {
 
 async function listPlace(call: Call, operand: string): Promise<void> {
   const place = asAsked(call, placeOf(call, operand));
-  const scope = call.has("versions") ? "versions" : "current";
+  if (call.has("incomplete") && (place.kind === "local" || place.atMs !== undefined || call.has("versions"))) {
+    throw new ClientError("--incomplete needs an alias, and excludes --versions and --rewind");
+  }
 
   // A name that is a folder means its content. Any other is the beginning of keys.
   const isNamedFolder =
-    place.kind === "remote" && place.key !== folderPrefix(place.key) && (await hasKeys(place, `${place.key}/`, scope));
+    place.kind === "remote" &&
+    place.key !== folderPrefix(place.key) &&
+    (await hasEntries(call, place, `${place.key}/`));
   const listed = isNamedFolder ? { ...place, key: `${place.key}/` } : place;
   const entries = listed.kind === "local" ? localEntries(call, listed) : remoteEntries(call, listed);
   const url = listed.kind === "local" ? listed.path : urlOf(listed);
@@ -54,6 +59,13 @@ async function listPlace(call: Call, operand: string): Promise<void> {
   if (!call.has("summarize")) return;
   const lines = ["", `Total Size: ${bytesText(totalSize)}`, `Total Objects: ${totalObjects}`];
   await call.print(call.has("json") ? [JSON.stringify({ totalObjects, totalSize })] : lines);
+}
+
+async function hasEntries(call: Call, place: RemotePath, prefix: string): Promise<boolean> {
+  if (!call.has("incomplete")) return await hasKeys(place, prefix, call.has("versions") ? "versions" : "current");
+
+  const first = await uploadsAt({ ...place, key: prefix }).next();
+  return first.done !== true;
 }
 
 function urlOf({ server, bucket, key }: RemotePath): string {
@@ -82,6 +94,11 @@ async function* remoteEntries(call: Call, named: RemotePath): AsyncGenerator<Ent
   for (const place of await eachBucket(named)) {
     const above = named.bucket === "" ? `${place.bucket}/` : "";
     const relative = (key: string): string => above + (key.slice(named.key.lastIndexOf("/") + 1) || "/");
+
+    if (call.has("incomplete")) {
+      for await (const upload of uploadsAt(place, request.delimiter)) yield { ...upload, key: relative(upload.key) };
+      continue;
+    }
 
     for await (const { entries, folders } of pagesOf(place, request)) {
       for (const entry of entries) yield { ...entry, key: relative(entry.key), size: entry.size || 0 };
@@ -121,7 +138,7 @@ async function show(call: Call, entry: Entry, url: string, versionOrdinal: numbe
 }
 
 /** One word, such as `1.5KiB` or `67MiB`, because scripts count the columns. */
-function sizeText(bytes: number): string {
+export function sizeText(bytes: number): string {
   const [number = "", unit] = bytesText(bytes).split(" ");
   return `${Number(number) < 10 ? number : Math.round(Number(number))}${unit}`;
 }

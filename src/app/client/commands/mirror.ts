@@ -1,5 +1,7 @@
-/** The command `mirror`. It merges two listings in the order of keys, and holds only the keys that it will remove. */
+/** The command `mirror`. It merges two listings in the order of keys, without holding either listing in memory. */
+import { delayAfter } from "#base/core/backoff.ts";
 import { Glob } from "#base/core/formats/glob.ts";
+import { Generations } from "#base/core/generations.ts";
 import { compareKeys } from "#base/core/key-order.ts";
 import { forEachLimit } from "#base/core/map-limit.ts";
 import { removeFile, statOf } from "#base/sys/user-files.ts";
@@ -10,6 +12,14 @@ import { below, folderPrefix, nameOf, type PathOperand, placeOf } from "../place
 import { checkSides } from "./copy.ts";
 import { removeAll } from "./remove.ts";
 
+/** The pause between two passes of --watch. It grows while passes fail. */
+const PAUSE = { firstMs: 1_000, maxMs: 30_000 };
+/** The pause is at least this multiple of the time that listing takes, so a large folder cannot keep a server busy. */
+const PAUSE_FACTOR = 4;
+/** A file that has not changed for this long counts as complete. */
+const SETTLE_MS = 2_000;
+const REMEMBERED_COPIES = 50_000;
+
 /** A key, with what each side has of it. */
 interface Pair {
   readonly key: string;
@@ -18,6 +28,8 @@ interface Pair {
 }
 
 export async function mirror(call: Call): Promise<void> {
+  if (call.has("keep-mirroring") && call.has("dry-run")) throw new ClientError("--watch excludes --dry-run");
+
   const from = placeOf(call, call.operand(0));
   const to = placeOf(call, call.operand(1));
   checkSides(from, to, true);
@@ -28,29 +40,128 @@ export async function mirror(call: Call): Promise<void> {
   }
   if (!(await isFolder(from))) throw new ClientError(`${call.operand(0)} is not a folder`);
 
-  const copier = new Copier(call);
-  if (copier.showsProgress) {
-    for await (const pair of pairsOf(call, from, to)) if (isDue(call, pair)) copier.expect(pair.source?.size ?? 0);
+  const job = new Mirror(call, from, to);
+  await (call.has("keep-mirroring") ? job.watch() : job.runOnce());
+}
+
+class Mirror {
+  private readonly copier: Copier;
+  /** With --watch, the state that each recently copied source had before its copy. */
+  private readonly copied = new Generations<string>(REMEMBERED_COPIES);
+
+  constructor(
+    private readonly call: Call,
+    private readonly from: PathOperand,
+    private readonly to: PathOperand,
+  ) {
+    this.copier = new Copier(call);
   }
 
-  const extra: string[] = [];
-  await forEachLimit(pairsOf(call, from, to), FILES_AT_ONCE, async (pair) => {
-    const { key, source, target } = pair;
-    if (source === undefined) {
-      if (call.has("remove") && target?.problem === undefined) extra.push(key);
-    } else if (source.problem !== undefined) {
-      await call.leaveOut(key, source.problem);
-    } else if (isDue(call, pair)) {
-      await call.attempt(key, () => copier.copy(below(from, key), below(to, key), source.size));
-    } else if (target !== undefined && target.size !== source.size && !call.has("overwrite")) {
-      call.warn(`${key} has another size at the target, and is not replaced without --overwrite`);
-    }
-  });
+  async runOnce(): Promise<void> {
+    await this.firstPass();
+    await this.copier.finish();
+  }
 
-  // Both listings were complete. After a failed copy, an extra key may be all that is left of a renamed file.
-  if (!call.hasFailed) await removeExtra(call, to, extra);
-  else if (extra.length > 0) call.warn("nothing was removed, because a copy has failed");
-  await copier.finish();
+  /** Repeats the comparison until the command is interrupted. Unlike events, listings miss nothing during an outage. */
+  async watch(): Promise<never> {
+    const { call, from } = this;
+    const { clock, signal } = call.shell;
+    const device = await deviceOf(from);
+    let idlePassMs = 0;
+    let failedPasses = 0;
+
+    await this.firstPass();
+
+    for (;;) {
+      call.progress.end();
+      await clock.sleep(Math.max(delayAfter(PAUSE, failedPasses + 1), PAUSE_FACTOR * idlePassMs), signal);
+
+      const failuresBefore = call.failureCount;
+      await call.attempt("", async () => {
+        // An unmounted disk leaves an empty folder behind, and --remove would then empty the target.
+        if (call.has("remove") && (await deviceOf(from)) !== device) {
+          throw new ClientError(`${nameOf(from)} is gone or on another file system; mount it, or restart this command`);
+        }
+
+        const startedMs = clock.elapsedMs();
+        const changes = await this.pass();
+        if (changes === 0) idlePassMs = clock.elapsedMs() - startedMs;
+      });
+      failedPasses = call.failureCount > failuresBefore ? failedPasses + 1 : 0;
+    }
+  }
+
+  private async firstPass(): Promise<void> {
+    if (this.call.showsProgress) {
+      for await (const pair of pairsOf(this.call, this.from, this.to)) {
+        if (this.needsCopy(pair)) this.copier.expect(pair.source?.size ?? 0);
+      }
+    }
+    await this.pass();
+  }
+
+  /** Compares both sides once. Returns the number of keys that needed a copy or a removal. */
+  private async pass(): Promise<number> {
+    const { call, from, to } = this;
+    const failuresBefore = call.failureCount;
+    const extra: string[] = [];
+    let copies = 0;
+
+    await forEachLimit(pairsOf(call, from, to), FILES_AT_ONCE, async (pair) => {
+      const { key, source, target } = pair;
+      if (source === undefined) {
+        if (call.has("remove") && target?.problem === undefined) extra.push(key);
+      } else if (source.problem !== undefined) {
+        await call.leaveOut(key, source.problem);
+      } else if (this.needsCopy(pair)) {
+        copies++;
+        await call.attempt(key, () => this.copy(source));
+      } else if (target !== undefined && target.size !== source.size && !call.has("overwrite")) {
+        call.warnOnce(`${key} has another size at the target, and is not replaced without --overwrite`);
+      }
+    });
+
+    // Both listings were complete. After a failed copy, an extra key may be all that is left of a renamed file.
+    if (call.failureCount === failuresBefore) await removeExtra(call, to, extra);
+    else if (extra.length > 0) call.warn("nothing was removed, because a copy has failed");
+    return copies + extra.length;
+  }
+
+  private async copy(source: Entry): Promise<void> {
+    const { key, size } = source;
+    await this.copier.copy(below(this.from, key), below(this.to, key), size);
+    if (this.call.has("keep-mirroring")) this.copied.set(digestOf(key), stateOf(source));
+  }
+
+  private needsCopy(pair: Pair): boolean {
+    const { call } = this;
+    const { key, source, target } = pair;
+    if (!call.has("keep-mirroring") || source === undefined) return isDue(call, pair);
+
+    if (!call.has("overwrite")) {
+      // The copy of a half-written file would never be replaced.
+      const isInUse = this.from.kind === "local" && Math.abs(call.shell.clock.nowMs() - source.modTimeMs) < SETTLE_MS;
+      return !isInUse && isDue(call, pair);
+    }
+
+    // Comparing times would miss a change during the copy, and would copy a file from the future in every pass.
+    const copiedState = this.copied.peek(digestOf(key));
+    if (copiedState === undefined || target?.size !== source.size) return isDue(call, pair);
+    return copiedState !== stateOf(source) && call.ageFilter()(source);
+  }
+}
+
+/** Remembering the key itself would keep the text of its whole listing page in memory. */
+function digestOf(key: string): string {
+  return Bun.hash(key).toString(36);
+}
+
+function stateOf({ size, modTimeMs, etag }: Entry): string {
+  return [size, modTimeMs, etag].join();
+}
+
+async function deviceOf(place: PathOperand): Promise<number | undefined> {
+  return place.kind === "local" ? (await statOf(place.path))?.dev : undefined;
 }
 
 function isDue(call: Call, { source, target }: Pair): boolean {

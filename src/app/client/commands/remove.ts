@@ -1,10 +1,11 @@
 /** The command `rm`. */
 import { UsageError } from "#app/config/usage-error.ts";
-import { mapLimit } from "#base/core/map-limit.ts";
+import { forEachLimit, mapLimit } from "#base/core/map-limit.ts";
 import { isRefusal } from "#base/remote/errors.ts";
 import type { ListScope } from "#base/remote/list-page.ts";
 import { type Call, ClientError, type Fields } from "../call.ts";
-import { type Entry, eachBucket, hasKeys, pagesOf } from "../listing.ts";
+import { unless } from "../connection.ts";
+import { type Entry, eachBucket, hasKeys, pagesOf, uploadsAt } from "../listing.ts";
 import { folderPrefix, nameOf, type RemotePath, remotePlaceOf } from "../places.ts";
 import { headOf } from "./list.ts";
 
@@ -19,15 +20,51 @@ export async function remove(call: Call): Promise<void> {
   if (isMany && !call.has("force")) throw new UsageError("--recursive and --versions need --force");
   if (isMany && call.text("version-id") !== undefined) throw new UsageError("--version-id is for one version");
   if (call.text("version-id") === "") throw new UsageError("--version-id is empty");
+  if (call.has("incomplete") && (call.has("versions") || call.text("version-id") !== undefined)) {
+    throw new UsageError("--incomplete excludes --versions and --version-id");
+  }
 
   await call.forEachOperand(async (operand) => {
     const named = remotePlaceOf(call, operand);
     if (named.key === "" && !call.has("recursive")) throw new UsageError("name an object, or give --recursive");
     if (named.bucket === "" && !call.has("dangerous")) throw new UsageError("emptying all buckets needs --dangerous");
 
-    if (!isMany) return await removeObject(call, named);
-    for (const place of await eachBucket(named)) await removeListed(call, place);
+    for (const place of await eachBucket(named)) {
+      if (call.has("incomplete")) await abortUploads(call, place);
+      else if (isMany) await removeListed(call, place);
+      else await removeObject(call, place);
+    }
   });
+}
+
+/** Aborts the unfinished uploads of exactly this key, and with --recursive the uploads in the folder of this name. */
+async function abortUploads(call: Call, place: RemotePath): Promise<void> {
+  const isRecursive = call.has("recursive");
+  const isOfAge = call.ageFilter();
+  let isFound = false;
+
+  await forEachLimit(uploadsAt(place), REMOVALS_AT_ONCE, async (upload) => {
+    const isMeant = upload.key === place.key || (isRecursive && upload.key.startsWith(folderPrefix(place.key)));
+    isFound ||= isMeant;
+    if (!isMeant || !isOfAge(upload)) return;
+
+    const object = { ...place, key: upload.key };
+    await call.attempt(nameOf(object), () => abortUpload(call, object, upload.uploadId));
+  });
+
+  if (!isFound && !isRecursive) throw new ClientError("this key has no unfinished upload; a folder needs --recursive");
+}
+
+async function abortUpload(call: Call, place: RemotePath, uploadId: string): Promise<void> {
+  // Without an id, a server could take the request for a delete of the object.
+  if (uploadId === "") throw new ClientError("the server has listed an upload without an id");
+
+  const { server, bucket, key } = place;
+  const dryRun = call.has("dry-run");
+  if (!dryRun) await unless("NoSuchUpload", server.call({ method: "DELETE", bucket, key, query: { uploadId } }));
+
+  const line = `${dryRun ? "Would remove" : "Removed"} an unfinished upload of \`${nameOf(place)}\`.`;
+  await call.say(line, { key: nameOf(place), deleteMarker: false, versionID: "", modTime: null, dryRun });
 }
 
 async function removeObject(call: Call, place: RemotePath): Promise<void> {
