@@ -153,7 +153,7 @@ function newPlan(endpoints: readonly string[], planned: Planned, notes: readonly
     [`resize from ${old.join(" ")}`, `         to ${endpoints.join(" ")}`],
     shapeLines(shapesOf(resize.before, resize), shapesOf(resize.after, resize), view.places),
     estimateLines(assessment, bandwidthOf(view)),
-    waitLines(assessment),
+    waitLines(assessment, options.staleUploadMs),
     [...(host === "" ? [] : [nodeNote(host, options)]), ...takeoverNote(old, view), ...notes],
   ];
 
@@ -215,14 +215,15 @@ function estimateLines({ obstacles, moved, room }: Assessment, bandwidth: number
 }
 
 /** What the resize would wait for, and only the operator can end. */
-function waitLines({ obstacles, moved, deleteBytes }: Assessment): string[] {
+function waitLines({ obstacles, moved, deleteBytes }: Assessment, staleUploadMs: number): string[] {
   const { uploads, quarantined } = holdUpsOn((moved ?? []).flatMap(({ sets }) => sets));
   const isFull = obstacles.length === 0 && deleteBytes !== null && deleteBytes > 0;
   const waits = [
     isFull && `room: it begins once you have deleted about ${bytesText(deleteBytes)} of objects`,
     uploads > 0 &&
-      `${counted(uploads, "open upload")}: an abandoned one expires a day after its last part. ` +
-        "`mc ls --recursive --incomplete` lists them, and `mc rm --incomplete` ends one",
+      `${counted(uploads, "open upload")}: an idle upload expires after ${durationText(staleUploadMs / 1000)} ` +
+        "(SHERD_API_STALE_UPLOADS_EXPIRY). `mc ls --recursive --incomplete ALIAS` lists uploads, except those begun " +
+        "on MinIO, and `mc rm --incomplete ALIAS/BUCKET/KEY` aborts an upload",
     quarantined.length > 0 &&
       `${counted(quarantined.length, "version")} in quarantine, such as ${quarantined[0]}: ` +
         "restore or drop them with `sherd quarantine`",

@@ -25,6 +25,8 @@ const MOVE_RECORD = z.object({
   /** The open uploads that the last pass found, and the keys of some of them. */
   uploads: count,
   uploadKeys: z.array(z.string()).default(() => []),
+  /** When any of these uploads last began or got a part; 0 = not known. */
+  uploadActiveMs: count,
   /** Why a pool without keys is not drained yet; "" = no reason is known. */
   obstacle: z.string().default(""),
   /** Why the mover waits for room, and since when; null = it does not. */

@@ -11,6 +11,7 @@ import type { Pool } from "#store/erasure/layout/pool-layout.ts";
 import { type MoveControl, moveKey } from "#store/erasure/move/move-key.ts";
 import { bucketDirectoryTime } from "#store/erasure/pools/bucket-directories.ts";
 import { usableSpaceOf } from "#store/erasure/pools/set-space.ts";
+import { lastUploadActivityNs } from "#store/erasure/repair/orphans.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { majorityOf, readQuorum } from "#store/erasure/set/quorum.ts";
 import type { Entry, Job, Pass } from "#store/jobs/job.ts";
@@ -79,6 +80,7 @@ export class MoveJob implements Job {
   private commits = 0;
   private uploads: string[] = [];
   private uploadCount = 0;
+  private uploadActiveMs = 0;
   /** The failures from before this pass. A visit replaces or removes a key's entry. */
   private earlierFailures: ReadonlySet<FailedKey> = new Set();
   private record: MoveRecord | null = null;
@@ -146,6 +148,7 @@ export class MoveJob implements Job {
     this.commits = 0;
     this.uploads = [];
     this.uploadCount = 0;
+    this.uploadActiveMs = 0;
     this.lastBucket = null;
     this.filled = new Set();
     this.earlierFailures = new Set(status.bucket === "" ? status.failed : []);
@@ -356,6 +359,9 @@ export class MoveJob implements Job {
   }
 
   private async noteUpload(path: string): Promise<void> {
+    const activeNs = (await lastUploadActivityNs(this.set, path)) ?? 0n;
+    this.uploadActiveMs = Math.max(this.uploadActiveMs, Number(activeNs / 1_000_000n));
+
     this.uploadCount++;
     if (this.uploadCount > UPLOAD_KEYS_MAX) return;
 
@@ -377,6 +383,7 @@ export class MoveJob implements Job {
     }
     record.uploads = this.uploadCount;
     record.uploadKeys = this.uploads;
+    record.uploadActiveMs = this.uploadActiveMs;
     record.hasListed = true;
 
     this.isNextPassDue = this.commits > 0 && !this.isRebalanceSource;

@@ -60,7 +60,7 @@ const ID_LENGTH = 22;
 export interface PoolMovesDeps {
   readonly pools: Pools;
   readonly layoutStore: LayoutStore;
-  readonly settings: MoveSettings;
+  readonly settings: MoveSettings & { readonly staleUploadMs: number; readonly scanGraceMs: number };
   /** The resize that this node was started for. */
   readonly resize: WantedResize | null;
   readonly clock: Clock;
@@ -79,7 +79,11 @@ export interface Operator {
 const THE_RESIZE: Operator = { user: "--resize-from", confirm: () => undefined };
 
 export class PoolMoves {
-  constructor(private readonly deps: PoolMovesDeps) {}
+  private readonly createdMs: number;
+
+  constructor(private readonly deps: PoolMovesDeps) {
+    this.createdMs = deps.clock.nowMs();
+  }
 
   /** Bytes per second for each set; 0 = no limit. */
   get bandwidth(): number {
@@ -343,6 +347,15 @@ export class PoolMoves {
     return hasPassed(ESTIMATE_AFTER_MS, startedMs, this.deps.clock.nowMs()) ? secondsLeft(progress) : null;
   }
 
+  /** Estimates when SweepJob may remove the last open upload. After a start, that job lets clients resume first. */
+  private uploadsExpireMs(records: readonly MoveRecord[]): number | undefined {
+    const activeMs = Math.max(0, ...records.map(({ uploadActiveMs }) => uploadActiveMs));
+    if (activeMs === 0) return undefined;
+
+    const { staleUploadMs, scanGraceMs } = this.deps.settings;
+    return Math.max(activeMs + staleUploadMs, this.createdMs + Math.min(scanGraceMs, staleUploadMs));
+  }
+
   private async progressOf(pool: Pool, id: string): Promise<Progress> {
     const { sets } = pool;
     const leavesQuarantine = entryOf(this.deps.layoutStore.current, pool)?.drain?.leavesQuarantine === true;
@@ -374,6 +387,7 @@ export class PoolMoves {
       key: decodeKey(at?.path ?? ""),
       uploads: sum(records, (one) => one.uploads),
       uploadKeys: records.flatMap(({ uploadKeys }) => uploadKeys).slice(0, NAMED_MAX),
+      uploadsExpireMs: this.uploadsExpireMs(records),
       failedKeys: failures.length + sum(statuses, (one) => one.dropped),
       failures: failures
         .slice(0, NAMED_MAX)

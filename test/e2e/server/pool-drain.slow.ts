@@ -114,7 +114,10 @@ test("a drain moves every kind of version and waits for an upload; then the pool
     const { pools } = await json(admin(both, "GET", "pools/moves"));
     return pools[0].drain.uploads !== 0;
   });
-  expect((await pool(both, "status"))[1]).toContain('waits for 1 open upload: "bucket/upload"');
+  const [, waiting] = await pool(both, "status");
+  expect(waiting).toContain('waits for 1 open upload: "bucket/upload"');
+  const expiresMs = Date.parse(/expires at (.* UTC).*SHERD_API_STALE_UPLOADS_EXPIRY/.exec(waiting)?.[1] ?? "");
+  expect(Math.round((expiresMs - Date.now()) / 86_400_000)).toBe(1);
   const last = await both.client.call("PUT", "/bucket/upload", { query: `partNumber=2&${upload}`, body: "2" });
   const complete = (client: S3Client) =>
     client.call("POST", "/bucket/upload", { query: upload, body: completion([part, last]) });

@@ -8,7 +8,7 @@ import { returnAdvice } from "#app/node/takeover/pool-advice.ts";
 import { OperatingError } from "#base/core/errors.ts";
 import { bytesText } from "#base/core/formats/bytes-text.ts";
 import { counted } from "#base/core/formats/counted.ts";
-import { numberText, progressLine, shareOf, sumOf } from "#base/observe/status/move-progress.ts";
+import { numberText, progressLine, shareOf, sumOf, uploadExpiryText } from "#base/observe/status/move-progress.ts";
 import type { MoveFacts, PoolMoveFacts } from "#base/observe/status/pool-facts.ts";
 import { resizeLines } from "#base/observe/status/resize-facts.ts";
 import { RemoteError } from "#base/remote/errors.ts";
@@ -157,13 +157,13 @@ function statusLines({ pools, bandwidth, resize }: Status): string[] {
   ];
 }
 
-/** The lines of the resize have the progress. These name the keys that hold it up. */
+/** The lines of the resize have the progress and the expiry of uploads. These name the keys that hold it up. */
 function resizedPoolLines(facts: PoolMoveFacts): string[] {
   const { index, argument, state, drain } = facts;
   const head = `pool ${index + 1}  ${argument}  ${state}`;
   if (state === "open") return [`${head}, ${spaceText(facts)}`];
 
-  const obstacles = drain === null ? [] : obstacleLines(drain);
+  const obstacles = drain === null ? [] : obstacleLines({ ...drain, uploadsExpireMs: undefined });
   return [head, ...obstacles.map((line) => `  ${line}`)];
 }
 
@@ -190,12 +190,14 @@ function spaceText({ state, totalBytes, freeBytes }: PoolMoveFacts): string {
 }
 
 /** Names are quoted, because a key may have control characters. */
-function obstacleLines({ uploads, uploadKeys, failedKeys, failures, obstacle }: MoveFacts): string[] {
+function obstacleLines({ uploads, uploadKeys, uploadsExpireMs, failedKeys, failures, obstacle }: MoveFacts): string[] {
   const lines: string[] = [];
   if (uploads > 0) {
     const names = uploadKeys.map((name) => JSON.stringify(name)).join(", ");
     lines.push(`waits for ${counted(uploads, "open upload")}${names === "" ? "" : `: ${names}`}`);
   }
+  if (uploads > uploadKeys.length) lines.push("not all uploads are named; those begun on MinIO do not record a key");
+  if (uploadsExpireMs !== undefined) lines.push(uploadExpiryText(uploadsExpireMs));
 
   for (const { bucket, key, message } of failures) {
     lines.push(`cannot move ${JSON.stringify(`${bucket}/${key}`)}: ${message}`);

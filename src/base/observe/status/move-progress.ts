@@ -42,6 +42,12 @@ export function progressLine(counts: Omit<Counts, "versionsPerSecond">): string 
   ].join(", ");
 }
 
+/** Says when the open uploads stop holding up a drain, and how to shorten the wait. `expireMs` is since 1970. */
+export function uploadExpiryText(expireMs: number): string {
+  const time = `${new Date(expireMs).toISOString().slice(0, 16).replace("T", " ")} UTC`;
+  return `the last upload expires at ${time} if it stays idle; SHERD_API_STALE_UPLOADS_EXPIRY shortens this wait`;
+}
+
 export function numberText(value: number): string {
   return value.toLocaleString("en-US");
 }

@@ -23,6 +23,8 @@ const MOVE_FACTS = z.object({
   /** Open uploads that a drain waits for, and the keys of some of them. */
   uploads: count,
   uploadKeys: z.array(text).readonly(),
+  /** When the last of these uploads expires unless it gets another part. Absent if that is not known. */
+  uploadsExpireMs: count.optional(),
   /** Keys that could not be moved and are retried, and some of them with the reason. */
   failedKeys: count,
   failures: z.array(z.object({ bucket: text, key: text, message: text })).readonly(),

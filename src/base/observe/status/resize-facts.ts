@@ -1,7 +1,7 @@
 /** A resize as `sherd status`, `sherd pool`, the banner, the console and the metrics show it. Pure. */
 import { z } from "zod";
 import { counted } from "#base/core/formats/counted.ts";
-import { progressLine, shareOf, sumOf } from "./move-progress.ts";
+import { progressLine, shareOf, sumOf, uploadExpiryText } from "./move-progress.ts";
 import type { MoveFacts, PoolMoveFacts } from "./pool-facts.ts";
 
 /** The proof that the old shape is empty comes after the last byte. */
@@ -73,9 +73,10 @@ function progressOf(drains: readonly MoveFacts[]): ResizeFacts["progress"] {
   return { share, versions, versionsLeft, bytes, bytesLeft, bytesPerSecond, secondsLeft };
 }
 
-function delaysOf({ uploads, failedKeys, obstacle }: MoveFacts): string[] {
+function delaysOf({ uploads, uploadsExpireMs, failedKeys, obstacle }: MoveFacts): string[] {
   const delays: string[] = [];
   if (uploads > 0) delays.push(`${counted(uploads, "open upload")} must end first`);
+  if (uploadsExpireMs !== undefined) delays.push(uploadExpiryText(uploadsExpireMs));
   if (failedKeys > 0) delays.push(`${counted(failedKeys, "key")} could not be moved yet`);
   if (obstacle !== "") delays.push(obstacle.replace(/".*"/s, "…"));
   return delays;

@@ -100,9 +100,17 @@ export async function removeStaleUploads(
 
 /** True if a majority of drives respond, and none shows activity in the upload since the limit. */
 async function isStale(set: ErasureSet, path: string, beforeNs: bigint): Promise<boolean> {
+  const activeNs = await lastUploadActivityNs(set, path);
+  return activeNs !== null && activeNs < beforeNs;
+}
+
+/** Returns when an upload began or got its last part, in ns since 1970. Null if no majority of drives responds. */
+export async function lastUploadActivityNs(set: ErasureSet, path: string): Promise<bigint | null> {
   const newest = await Promise.all(set.drives.map((drive) => (drive === null ? null : lastActivity(drive, path))));
   const responses = newest.filter((ns) => ns !== null);
-  return responses.length >= majorityOf(set.size) && responses.every((ns) => ns < beforeNs);
+  if (responses.length < majorityOf(set.size)) return null;
+
+  return responses.reduce((latest, ns) => (ns > latest ? ns : latest));
 }
 
 /**

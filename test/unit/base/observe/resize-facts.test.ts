@@ -66,6 +66,11 @@ test("what holds it up is shown without the names of keys", () => {
   ]);
 });
 
+test("a wait for uploads says when it ends, and which setting shortens it", () => {
+  const lines = shown([source("draining", { uploads: 1, uploadsExpireMs: Date.parse("2030-01-02T03:04Z") })]);
+  expect(lines.at(-1)).toMatch(/2030-01-02 03:04 UTC.*SHERD_API_STALE_UPLOADS_EXPIRY/);
+});
+
 test("it is done when its sources are drained, also one that was given up before it joined", () => {
   const facts = resizeFacts({ ...CHANGE, isTurnedBack: true }, [source("drained", null)], null);
 

@@ -132,6 +132,7 @@ function UnfinishedUploads({ bucket, uploads }: { bucket: string; uploads: Count
           These are the largest {largest.length} of {formatCount(total.count)}.
         </p>
       )}
+      <p className="quiet">Uploads that were begun on MinIO cannot be listed here. They expire by themselves.</p>
       {dialog}
     </Card>
   );

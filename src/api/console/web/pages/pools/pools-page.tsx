@@ -196,6 +196,7 @@ function Move({ label, move }: { label: string; move: MoveFacts }) {
           Speed: formatRate(move.bytesPerSecond),
           Started: <Time ms={move.startedMs} />,
           "Open uploads to wait for": uploads > 0 && formatCount(uploads),
+          "Idle uploads expire": move.uploadsExpireMs !== undefined && new Date(move.uploadsExpireMs).toLocaleString(),
           "Objects to retry": failedKeys > 0 && formatCount(failedKeys),
           Delay: obstacle || null,
         }}
