@@ -333,7 +333,7 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
     "POST",
     "speedtest/site",
     "OBDInfo",
-    "The links between sites are not tested. mc replicate status shows their rate.",
+    "The links between sites are not tested. sherd replicate status shows their rate.",
   ),
   refused(
     "POST",

@@ -199,7 +199,7 @@ function readCommand(argv: readonly string[], ofProcess: Environment, read: Read
       return completionCommand(operands[0]);
     case "client":
       // start.ts runs the client if this is the first argument.
-      throw new UsageError("the flags of sherd client follow the word client");
+      throw new UsageError("put the flags after `sherd client`");
   }
 }
 

@@ -222,7 +222,7 @@ export class TargetState {
     const { target, deps } = this;
     if (target.endpoint.credentials.secretKey === REDACTED) {
       return this.wentOffline(
-        "the target was imported without its secret key: set it with `mc replicate update --remote-bucket`",
+        "the target was imported without its secret key: set it with `mc replicate update --remote-bucket URL`",
       );
     }
 

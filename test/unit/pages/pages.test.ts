@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { parseCommandLine } from "#app/cli/command-line.ts";
 import { readArguments } from "#app/client/arguments.ts";
 import { RETRIED_EVENTS } from "#base/observe/retry-log.ts";
-import type { SourceFile } from "../tidy/source-text.ts";
+import { commentsOf, type SourceFile } from "../tidy/source-text.ts";
 import { logEventsOf } from "./log-events.ts";
 import { ROOT, referencePages } from "./reference.ts";
 
@@ -129,6 +129,32 @@ test.each([
   "```sh\nmc mb one/a && mc rb\n```",
 ])("that check finds the fault in %j", (page) => {
   expect(clientRefusalsIn(page)).toHaveLength(1);
+});
+
+/** Returns why the client refuses the commands that a source file names outside of its comments. */
+function clientRefusalsInMessages(file: SourceFile): string[] {
+  if (!/\b(?:mc|sherd client)\s/.test(file.text)) return [];
+
+  const comments = commentsOf(file);
+  const code = file.text.replace(/\S/g, (character, at: number) => (comments[at] === character ? " " : character));
+  const joined = code.replace(/["`] \+\s*["`]/g, "").replace(/\$\{[^{}]*\}/g, "VALUE");
+
+  // Prose that follows a command counts as its operands.
+  const commands = joined.match(/(?<![\w./-])(?:mc|sherd client) [a-z][\w /=-]*/g) ?? [];
+  return commands.flatMap((command) => clientRefusalsIn(`\`${command}\``));
+}
+
+test("the client has every command and flag of `mc` that a message recommends", () => {
+  const files = [...sources, ...filesOf("src/**/*.tsx")];
+  expect(files.flatMap((file) => clientRefusalsInMessages(file).map((why) => `${file.path}: ${why}`))).toEqual([]);
+});
+
+test.each([
+  'fail("Run mc admin heal first."); // unlike mc nothing',
+  'fail("Run `mc ls " +\n  "--nothing`.");',
+  "const hint = <code>mc rm --nothing</code>;",
+])("that check finds the fault in the source %j", (text) => {
+  expect(clientRefusalsInMessages({ path: "a.tsx", text })).toHaveLength(1);
 });
 
 test("links lead to pages that are there", () => {
