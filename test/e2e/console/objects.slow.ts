@@ -144,6 +144,43 @@ test("a folder is restored as it was", async () => {
   expect((await web.s3("GET", "/ransomed/a")).text).toBe("good");
 });
 
+test("a deleted folder is marked, and is restored from its menu", async () => {
+  await bucketWith("tidied", { "gone/a": "good", "kept/a": "good" }, { versions: true });
+  const secondMs = Math.ceil(Date.now() / 1000) * 1000;
+  await waitFor("a later second than that of the good versions", () => Date.now() > secondMs);
+  await web.s3("DELETE", "/tidied/gone/a");
+
+  const page = await web.open("/buckets/tidied/?deleted=1");
+  await sees(page.locator(".rows tr", { hasText: "gone/" }), "Deleted");
+  await inspect(page, "deleted-folder");
+
+  await act(page, "gone/", "Restore as of…");
+  const local = await page.evaluate<string>(
+    `new Date(${secondMs}).toLocaleString("sv").replace(" ", "T").replace(/:00$/, "")`,
+  );
+  await page.getByLabel("As it was at").fill(local);
+  await sees(page, "1 file was changed or deleted");
+  await accepts(page, "restore-folder", async () => (await keysIn("tidied")).includes("gone/a"));
+  await rowIsGone(page, "Deleted");
+});
+
+test("a phone shows the whole name of a public file", async () => {
+  const name = "invoice-000123-january.pdf";
+  const Statement = [{ Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource: "arn:aws:s3:::bills/*" }];
+  await bucketWith("bills", { [name]: "text" });
+  await web.s3("PUT", "/bills", { query: "policy", body: JSON.stringify({ Version: "2012-10-17", Statement }) });
+
+  const page = await web.open("/buckets/bills/");
+  await sees(page.getByRole("grid"), "Public");
+  await inspect(page, "public-names");
+
+  await page.setViewportSize({ width: 390, height: 800 });
+  await page.getByRole("grid").getByText("Public").waitFor({ state: "hidden" });
+  const isCut = await page.evaluate<boolean>(`[...document.querySelectorAll(".rows .name a")].some(
+    (a) => a.scrollWidth > a.clientWidth || a.scrollHeight > a.clientHeight)`);
+  expect(isCut).toBe(false);
+});
+
 test("without versions, a move keeps encryption and replaces nothing, and a deletion asks first", async () => {
   await bucketWith("plain", { "old/1": "1", "old/deep/2": "2", "a.txt": "a", "b.txt": "b", "odd%01%26": "odd" });
   await web.s3("PUT", "/plain/old/1", { body: "1", headers: { "x-amz-server-side-encryption": "aws:kms" } });

@@ -14,7 +14,7 @@ import {
   Tag,
   Trash2,
 } from "lucide-react";
-import { useRights } from "../../api/account.ts";
+import { useBucketDetails, useRights } from "../../api/account.ts";
 import { background } from "../../api/background.ts";
 import { type Entry, keepsVersions, splitKey, undelete } from "../../api/objects.ts";
 import { queueDelete } from "../../tasks/bulk.ts";
@@ -27,7 +27,14 @@ import { notify } from "../../ui/toasts.tsx";
 import { urlOf } from "./addresses.tsx";
 import { downloadMany, downloadObject } from "./download.ts";
 import { EditDialog, mayBeText } from "./edit-dialog.tsx";
-import { DeleteDialog, MANY, RenameDialog, type Subject, TransferDialog } from "./object-dialogs.tsx";
+import {
+  DeleteDialog,
+  MANY,
+  RenameDialog,
+  RestoreFolderDialog,
+  type Subject,
+  TransferDialog,
+} from "./object-dialogs.tsx";
 import { ShareDialog, UploadLinkDialog } from "./share-dialog.tsx";
 import { SizeDialog } from "./space.tsx";
 import { TagDialog } from "./tags.tsx";
@@ -56,6 +63,7 @@ interface Context {
   readonly subject: Subject;
   /** The only entry, if there is just one. */
   readonly one: Entry | undefined;
+  readonly hasVersions: boolean;
   readonly open: OpenDialog;
   readonly denied: (action: string) => string | undefined;
 }
@@ -63,6 +71,7 @@ interface Context {
 /** Returns the open dialog, and the actions for entries of a folder. `onStarted` is called when a change begins. */
 export function useObjectActions(bucket: string, prefix: string, onStarted: () => void) {
   const rights = useRights();
+  const hasVersions = useBucketDetails(bucket)?.versioning === true;
   const [dialog, open] = useDialog();
 
   const actionsOf: ActionsOf = (chosen, targetPrefix = prefix) => {
@@ -72,6 +81,7 @@ export function useObjectActions(bucket: string, prefix: string, onStarted: () =
     const context: Context = {
       subject: { bucket, prefix, entries, what: describeEntries(bucket, prefix, entries), onStarted },
       one: entries.length === 1 ? entries[0] : undefined,
+      hasVersions,
       open,
       denied: (action) => rights.denied(action, `${bucket}/${chosen[0]?.key}`),
     };
@@ -130,13 +140,24 @@ function usingActions({ subject, one, open, denied }: Context) {
   };
 }
 
-function changingActions({ subject, one, open, denied }: Context, markers: readonly Entry[], targetPrefix: string) {
+function changingActions(
+  { subject, one, hasVersions, open, denied }: Context,
+  markers: readonly Entry[],
+  targetPrefix: string,
+) {
   const hasEntries = subject.entries.length > 0;
+  const canRewind = hasVersions && one?.kind === "folder";
   const deleteDenied = denied("s3:DeleteObject");
   const transfer = (isMove: boolean) => () =>
     open((close) => <TransferDialog {...subject} isMove={isMove} targetPrefix={targetPrefix} onClose={close} />);
 
   return {
+    restoreFolder: canRewind && {
+      label: "Restore as of…",
+      icon: History,
+      denied: denied("s3:PutObject"),
+      run: () => open((close) => <RestoreFolderDialog bucket={subject.bucket} prefix={one.key} onClose={close} />),
+    },
     rename: one !== undefined && {
       label: "Rename",
       icon: Pencil,

@@ -1,8 +1,9 @@
 /** The Files tab: the entries of one folder, and the panel of the open file. */
 
+import { useQuery } from "@tanstack/react-query";
 import { Folder, FolderOpen, RefreshCw, SearchX, Upload } from "lucide-react";
 import { ApiError } from "../../api/errors.ts";
-import { type BucketFolder, type Entry, splitKey } from "../../api/objects.ts";
+import { type BucketFolder, type Entry, listPage, splitKey } from "../../api/objects.ts";
 import { Button, Chip, IconButton, Name, SearchBox, Time } from "../../ui/controls.tsx";
 import type { Column } from "../../ui/data-table.tsx";
 import { formatBytes, formatCount, plural } from "../../ui/format.ts";
@@ -258,9 +259,21 @@ function EntryName({ view, entry, isPublic }: { view: ListingView; entry: Entry;
         <Name>{entry.key.slice(view.prefix.length) || "/"}</Name>
       </a>
       {entry.kind === "marker" && <span className="tag red">Deleted</span>}
-      {isPublic && <span className="tag gold">Public</span>}
+      {entry.kind === "folder" && view.showsDeleted && <DeletedFolderTag bucket={view.bucket} prefix={entry.key} />}
+      {isPublic && <span className="tag gold optional">Public</span>}
     </span>
   );
+}
+
+/** Marks a folder that has no current files. A listing of versions does not tell that, so each visible row asks. */
+function DeletedFolderTag({ bucket, prefix }: BucketFolder) {
+  const { data: page } = useQuery({
+    queryKey: ["first file", bucket, prefix],
+    queryFn: ({ signal }) => listPage(bucket, { prefix, isDeep: true, max: 1 }, {}, signal),
+    refetchOnWindowFocus: false,
+  });
+
+  return page?.entries.length === 0 && page.next === null && <span className="tag red">Deleted</span>;
 }
 
 function EntryActions({ entry, actionsOf }: { entry: Entry; actionsOf: ActionsOf }) {
