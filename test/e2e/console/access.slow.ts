@@ -5,7 +5,7 @@ import { accepts, form, refuses } from "./forms.ts";
 import { button, inspect, link, sees, useConsole } from "./harness.ts";
 import { createUser, fill, menuItem } from "./operations.ts";
 
-const web = useConsole();
+const web = useConsole({ env: { SHERD_WEBSITE_DOMAIN: "web.test" } });
 
 beforeAll(async () => {
   for (const bucket of ["logs", "media"]) await web.s3("PUT", `/${bucket}`);
@@ -154,4 +154,34 @@ test("the public access block and the bucket's policy refuse what contradicts th
   await web.s3("DELETE", "/logs/a");
   await web.s3("DELETE", "/logs");
   await refuses(page, "public-access-block", "bucket does not exist");
+});
+
+test("a bucket becomes a website, keeps its redirects, and stops being a website", async () => {
+  const visit = (path: string) => web.s3("GET", path, { anonymous: true, host: "blog.web.test" });
+  await web.s3("PUT", "/blog");
+  for (const key of ["index.html", "404.html"]) await web.s3("PUT", `/blog/${key}`, { body: key });
+
+  const page = await web.open("/buckets/blog/?tab=access");
+  await page.getByLabel("Serve as a website").check();
+  await fill(page, { "Index page": "a/b" });
+  await refuses(page, "website", "without a slash");
+  await fill(page, { "Index page": "index.html" });
+  await accepts(page, "website", async () => (await visit("/")).status === 403);
+  await inspect(page, "website");
+
+  await button(page, "Make public").click();
+  await accepts(page, "make-public", async () => (await visit("/")).text === "index.html");
+
+  const body = `<WebsiteConfiguration><IndexDocument><Suffix>index.html</Suffix></IndexDocument>
+    <RoutingRules><RoutingRule><Condition><KeyPrefixEquals>old</KeyPrefixEquals></Condition>
+    <Redirect><HostName>example.com</HostName></Redirect></RoutingRule></RoutingRules></WebsiteConfiguration>`;
+  await web.s3("PUT", "/blog", { query: "website", body });
+  await page.getByRole("dialog").waitFor({ state: "detached" });
+  await fill(page, { "Error page": "404.html" });
+  await accepts(page, "website", async () => (await visit("/missing")).text === "404.html");
+  expect((await visit("/old")).status).toBe(301);
+
+  await sees(page, /^Saved$/);
+  await page.getByLabel("Serve as a website").uncheck();
+  await accepts(page, "website", async () => (await visit("/")).status === 404);
 });

@@ -21,6 +21,7 @@ import { readPolicy, readSetting, useSetting, writeSetting } from "./documents.t
 import { publicAccessOf, withPublic } from "./public-folders.ts";
 import { Scope } from "./rule-list.tsx";
 import { SettingCard } from "./setting-card.tsx";
+import { WebsiteCard } from "./website-card.tsx";
 
 const BLOCKS = ["BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"];
 const BLOCK_ALL = element(
@@ -66,6 +67,7 @@ export function AccessTab({ bucket }: { bucket: string }) {
           )}
         </SettingCard>
         <CorsCard bucket={bucket} />
+        <WebsiteCard bucket={bucket} />
       </div>
     </div>
   );
