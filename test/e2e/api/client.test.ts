@@ -558,7 +558,10 @@ describe.each(["AES256", "aws:kms"])("an object with tags and the encryption %s"
   test("keeps both when its folder is restored, and its unchanged neighbour is not stored again", async () => {
     await ok(`pipe s/${bucket}/f/untouched`);
     const { lastModified } = JSON.parse(await ok(`ls --json s/${bucket}/f/untouched`));
-    await waitFor("a later time", () => Date.now() > Date.parse(lastModified) + 1);
+    await waitFor("a write to get a later time", async () => {
+      await ok(`pipe s/${bucket}/probe`);
+      return JSON.parse(await ok(`ls --json s/${bucket}/probe`)).lastModified > lastModified;
+    });
     await ok(`rm ${source}`);
 
     await ok(`cp -r --rewind ${lastModified} s/${bucket}/f/ s/${bucket}/f`);
