@@ -146,8 +146,10 @@ test("a folder is restored as it was", async () => {
 
 test("a deleted folder is marked, and is restored from its menu", async () => {
   await bucketWith("tidied", { "gone/a": "good", "kept/a": "good" }, { versions: true });
-  const secondMs = Math.ceil(Date.now() / 1000) * 1000;
-  await waitFor("a later second than that of the good versions", () => Date.now() > secondMs);
+  const { headers } = await web.s3("HEAD", "/tidied/gone/a");
+  const secondMs = Date.parse(headers.get("last-modified") ?? "") + 1000;
+  const serverMs = async () => Date.parse((await web.s3("HEAD", "/tidied")).headers.get("date") ?? "");
+  await waitFor("a later second than that of the good version", async () => (await serverMs()) > secondMs);
   await web.s3("DELETE", "/tidied/gone/a");
 
   const page = await web.open("/buckets/tidied/?deleted=1");
