@@ -110,7 +110,7 @@ export async function lastUploadActivityNs(set: ErasureSet, path: string): Promi
   const responses = newest.filter((ns) => ns !== null);
   if (responses.length < majorityOf(set.size)) return null;
 
-  return responses.reduce((latest, ns) => (ns > latest ? ns : latest));
+  return responses.sort((a, b) => Number(a - b)).at(-1) ?? null;
 }
 
 /**
