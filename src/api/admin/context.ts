@@ -3,6 +3,7 @@
 import type { CautiousTime } from "#base/core/cautious-time.ts";
 import type { Activity } from "#base/observe/history/activity.ts";
 import type { MetricHistory } from "#base/observe/history/metric-history.ts";
+import type { KeyScanProgress, KeyUsage } from "#base/observe/status/key-usage.ts";
 import type { TakeoverReport } from "#base/responses/settings.ts";
 import type { IamStore } from "#domain/iam/iam-store.ts";
 import type { Principal, RequestOrigin } from "#domain/iam/principal.ts";
@@ -42,6 +43,7 @@ export interface AdminContext {
 
   readonly tiers: Tiers;
   readonly batch: BatchJobs;
+  readonly keyScans: KeyScans;
   readonly notifier: Notifier;
   readonly replicator: Replicator;
   readonly sites: SiteReplication;
@@ -60,6 +62,19 @@ export interface AdminContext {
   readonly history: { readonly metrics: MetricHistory; readonly activity: Activity };
   readonly takeover: TakeoverReport;
   readonly speedTests: SpeedTests;
+}
+
+/** Scans of the whole store for the uses of master keys. Both methods need a KMS. */
+export interface KeyScans {
+  usage(signal: AbortSignal): RunningKeyScan;
+  /** Moves what uses the named key to the default key, and reports the uses that remain. */
+  retire(name: string, signal: AbortSignal): RunningKeyScan;
+}
+
+export interface RunningKeyScan {
+  /** Changes while the scan runs. */
+  readonly progress: KeyScanProgress;
+  readonly result: Promise<readonly KeyUsage[]>;
 }
 
 /** Facts that do not change while the server runs. */

@@ -5,13 +5,18 @@
 
 import { GlobBuilder } from "#base/core/formats/glob.ts";
 import { redactUrls } from "#base/core/formats/url-secrets.ts";
-import { type Kms, KmsError } from "#domain/kms/kms.ts";
-import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "./call.ts";
+import { withTimeout } from "#base/core/timeout.ts";
+import type { KeyScanLine } from "#base/observe/status/key-usage.ts";
+import { isUnrestricted } from "#domain/iam/principal.ts";
+import { hasMasterKey, type Kms, KmsError } from "#domain/kms/kms.ts";
+import { type AdminCall, type AdminReply, emptyReply, jsonReply, linesReply } from "./call.ts";
+import type { RunningKeyScan } from "./context.ts";
 import { AdminError } from "./errors.ts";
 
 const KEY_NAME = /^[A-Za-z0-9_-]{1,80}$/;
 const NAMES = { builtin: "SecretKey", kes: "MinIO KES", vault: "Vault" } as const;
 const NEVER = "0001-01-01T00:00:00Z";
+const PROGRESS_MS = 1_000;
 
 function kmsOf({ context }: AdminCall): Kms {
   const { kms } = context.node.objects.transforms;
@@ -108,6 +113,56 @@ export async function kmsKeyStatus(call: AdminCall): Promise<AdminReply<"GET /mi
   if (isSame) return jsonReply({ "key-id": keyId });
   const error = "error" in opened ? opened.error : "The generated and the decrypted data key do not match.";
   return jsonReply({ "key-id": keyId, "decryption-error": error });
+}
+
+/** Scans the store, and reports what needs each master key. */
+export function keyUsage(call: AdminCall): Promise<AdminReply<"POST sherd/key-usage">> {
+  kmsOf(call); // throws without a KMS
+
+  const lines = scanLines(call, (signal) => call.context.keyScans.usage(signal));
+  return Promise.resolve(linesReply(lines, "application/x-ndjson"));
+}
+
+/** Moves everything from one master key to the default key, and then reports like `keyUsage`. */
+export async function retireKey(call: AdminCall): Promise<AdminReply<"POST sherd/retire-key">> {
+  // The move changes objects and settings in every bucket, whatever their policies say.
+  if (!isUnrestricted(call.principal)) throw new AdminError("AccessDenied", "Only root can retire a master key.");
+
+  const kms = kmsOf(call);
+  const name = call.parameter("key-id");
+  if (name === kms.defaultKeyId) {
+    const advice = "Make another key the default key, and restart the server.";
+    throw new AdminError("InvalidArgument", `The default key ${name} cannot be retired. ${advice}`);
+  }
+  if (!(await translated(() => hasMasterKey(kms, name)))) {
+    throw new AdminError("KMS.NotFoundException", `The server does not have the master key ${name}.`);
+  }
+
+  const lines = scanLines(call, (signal) => call.context.keyScans.retire(name, signal));
+  return linesReply(lines, "application/x-ndjson");
+}
+
+/** Yields the progress every second, and then the result. The scan stops if the client leaves or loses permission. */
+async function* scanLines(
+  call: AdminCall,
+  start: (signal: AbortSignal) => RunningKeyScan,
+): AsyncGenerator<KeyScanLine> {
+  const abort = new AbortController();
+  const { progress, result } = start(abort.signal);
+
+  try {
+    for (;;) {
+      const keys = await withTimeout(call.node.clock, PROGRESS_MS, result);
+      call.request.signal.throwIfAborted();
+      call.confirm();
+
+      const line = { ...progress, lastFailure: isUnrestricted(call.principal) ? progress.lastFailure : "" };
+      yield keys === null ? line : { ...line, keys };
+      if (keys !== null) return;
+    }
+  } finally {
+    abort.abort();
+  }
 }
 
 /** Returns the KMS's error as a value. Only a missing key is thrown. */

@@ -84,7 +84,15 @@ import {
   listUsers,
   updateGroupMembers,
 } from "./identities/users.ts";
-import { createKmsKey, kmsKeyStatus, kmsStatus, kmsVersion, listKmsKeys } from "./kms-operations.ts";
+import {
+  createKmsKey,
+  keyUsage,
+  kmsKeyStatus,
+  kmsStatus,
+  kmsVersion,
+  listKmsKeys,
+  retireKey,
+} from "./kms-operations.ts";
 import { lifecycleStatus, previewRules, startRules } from "./lifecycle-operations.ts";
 import { followLog, trace } from "./live-operations.ts";
 import { topLocks } from "./lock-operations.ts";
@@ -368,6 +376,8 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("POST", "kms/status", "KMSKeyStatus", kmsStatus),
   op("POST", "kms/key/create", "KMSCreateKey", createKmsKey),
   op("GET", "kms/key/status", "KMSKeyStatus", kmsKeyStatus),
+  op("POST", "sherd/key-usage", "KMSKeyStatus", keyUsage),
+  op("POST", "sherd/retire-key", "KMSCreateKey", retireKey),
 ];
 
 /** Operations of the KMS API, below `/minio/kms/v1/`. */

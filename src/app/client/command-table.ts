@@ -23,6 +23,7 @@ import { ping, ready, serverInfo, service, speedTest, topLocks } from "./command
 import { addRule, exportRules, importRules, listRules, removeRules } from "./commands/lifecycle.ts";
 import { list, stat } from "./commands/list.ts";
 import { logs, trace, watch } from "./commands/live.ts";
+import { keyUsage, retireKey } from "./commands/master-keys.ts";
 import { mirror } from "./commands/mirror.ts";
 import { move } from "./commands/move.ts";
 import * as policies from "./commands/policies.ts";
@@ -249,6 +250,8 @@ export const COMMAND_TABLE: ReadonlyMap<string, ClientCommand> = new Map([
   row("admin trace ALIAS", "show requests as they end", trace, TRACE),
   row("admin logs ALIAS [NODE]", "show the log, and follow it", logs, ["last"]),
   row("admin kms key status ALIAS [KEY]", "test a key of the KMS", config.kmsKeyStatus),
+  row("admin kms key usage ALIAS [KEY]", "show what needs each master key; fail if KEY is needed", keyUsage),
+  row("admin kms key retire ALIAS KEY", "move everything from a master key to the default key", retireKey),
   row("support top locks ALIAS", "list the oldest locks between nodes", topLocks, ["count", "dev"]),
   row("support perf drive ALIAS", "measure the drives", withVerb(speedTest, "drive"), ["filesize", "serial", "dev"]),
   row("support perf net ALIAS", "measure the network between the nodes", withVerb(speedTest, "net"), [

@@ -22,7 +22,7 @@ export const PROTECTION_OPTIONS = {
     schema: onOff,
     fallback: "off",
     value: null,
-    help: "start with a new master key because the old one is lost, and set aside the users and settings that it sealed",
+    help: "start with a new master key because the old one is lost, and set aside the users and settings that it sealed; ignored if the previous start had it too",
   }),
   kmsAutoEncryption: row({
     flag: null,

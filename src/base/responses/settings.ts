@@ -1,5 +1,7 @@
 /** The responses of the admin API about the server's settings and master keys. Source: docs/admin.md §3. */
 
+import type { KeyScanLine } from "#base/observe/status/key-usage.ts";
+
 type Values = Readonly<Record<string, string>>;
 
 export interface SettingResponses {
@@ -9,6 +11,8 @@ export interface SettingResponses {
   "GET sherd/target-buckets": TargetBuckets;
   "GET sherd/alerts": AlertReceiver[];
   "GET sherd/takeover": TakeoverReport;
+  "POST sherd/key-usage": KeyScanLine;
+  "POST sherd/retire-key": KeyScanLine;
 
   "GET /minio/kms/v1/status": { name: string; "default-key-id": string; state: { KeyStoreReachable: boolean } };
   "GET /minio/kms/v1/key/list": { name: string }[];

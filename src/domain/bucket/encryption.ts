@@ -62,6 +62,18 @@ export function withoutDefaultKey(document: Uint8Array): Uint8Array {
   return Buffer.from(Buffer.from(document).toString().replace(DEFAULT_KEY, ""));
 }
 
+const KEY_ID = /(?<=<KMSMasterKeyID>)[^<]*/;
+
+/** Returns the stored document with another master key, or null if the document does not name `oldKeyId`. */
+export function withReplacedKey(document: Uint8Array, oldKeyId: string, newKeyId: string): Uint8Array | null {
+  const text = Buffer.from(document).toString();
+  const named = KEY_ID.exec(text)?.[0].trim();
+  if (named === undefined || withoutArn(named) !== escapeXml(oldKeyId)) return null;
+
+  const prefix = named.startsWith(ARN) ? ARN : "";
+  return Buffer.from(text.replace(KEY_ID, () => prefix + escapeXml(newKeyId)));
+}
+
 /** On AWS a bucket key only saves calls of the KMS. It is stored because tools wait until they read it back. */
 function bucketKeyOf(rule: XmlElement): XmlContent | null {
   const isEnabled = textOf(rule, "BucketKeyEnabled")?.toLowerCase();

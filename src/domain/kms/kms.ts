@@ -49,6 +49,20 @@ export interface Kms {
   status(): Promise<KmsStatus>;
 }
 
+/** Whether a KMS has a master key. Throws KmsError if the KMS does not say. */
+export async function hasMasterKey(kms: Kms | null, keyId: string): Promise<boolean> {
+  if (kms === null) return false;
+
+  try {
+    const { plaintext } = await kms.generateKey(keyId, new Map([["sherd", "probe"]]));
+    plaintext.fill(0);
+    return true;
+  } catch (error) {
+    if (error instanceof KmsError && error.code === "KeyNotFound") return false;
+    throw error;
+  }
+}
+
 /** Returns the canonical text of a context: a JSON object with names sorted by bytes and escaped as MinIO does. */
 export function contextText(context: KmsContext): string {
   const sorted = [...context].sort(([a], [b]) => Buffer.compare(Buffer.from(a), Buffer.from(b)));

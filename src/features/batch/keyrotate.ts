@@ -3,7 +3,13 @@
  * object key stays, so the content is not rewritten, and the change is one patch of the version's metadata.
  */
 import { QuorumError } from "#base/core/quorum-error.ts";
-import { encryptionKind, hasSameSeal, KMS_KEY_ID, resealObjectKey } from "#domain/object/context/object-key.ts";
+import {
+  encryptionKind,
+  hasSameSeal,
+  KMS_KEY_ID,
+  resealObjectKey,
+  underDefaultKey,
+} from "#domain/object/context/object-key.ts";
 import { textOf } from "#domain/object/context/replication-meta.ts";
 import type { Encryption } from "#domain/object/context/types.ts";
 import type { RequestHeaders } from "#domain/object/context/user-rights.ts";
@@ -35,11 +41,21 @@ export function encryptionOf({ encryption: { type, key, context } }: KeyrotateDe
   return type === "sse-s3" ? { kind: "SSE-S3" } : { kind: "SSE-KMS", keyId: bareKeyId(key) || null, context };
 }
 
+/** A version keeps its kind of encryption, because the ETag that clients see depends on the kind. */
+function newEncryptionOf(version: StoredVersion, definition: KeyrotateDefinition): Encryption {
+  const own = underDefaultKey(version.metaSys);
+  const wanted = encryptionOf(definition);
+  if (own.kind !== "SSE-KMS" || wanted.kind !== "SSE-KMS") return own;
+
+  return { ...wanted, context: wanted.context || own.context };
+}
+
 /** The headers by which a client asks for this encryption. */
 function headersOf(encryption: Encryption, definition: KeyrotateDefinition): RequestHeaders {
   if (encryption.kind !== "SSE-KMS") return { [SSE]: "AES256" };
 
-  const { key, context } = definition.encryption;
+  const { key } = definition.encryption;
+  const { context } = encryption;
   return { [SSE]: "aws:kms", [`${SSE}-aws-kms-key-id`]: key || undefined, [`${SSE}-context`]: context || undefined };
 }
 
@@ -49,11 +65,14 @@ function bareKeyId(id: string): string {
 
 function isSelected({ record }: TaskContext, { encryption, flags }: KeyrotateDefinition, version: StoredVersion) {
   const { filter } = flags;
+  const keyId = bareKeyId(filter.kmskey || filter.kmskeyid);
+
+  // A job that selects a master key must leave no version under that key, whatever the job's type.
+  const includesKms = encryption.type === "sse-kms" || keyId !== "";
   const kind = encryptionKind(version.metaSys);
-  const isRotatable = kind === "SSE-S3" || (kind === "SSE-KMS" && encryption.type !== "sse-s3");
+  const isRotatable = kind === "SSE-S3" || (kind === "SSE-KMS" && includesKms);
   if (version.isPurged || !isRotatable) return false;
 
-  const keyId = bareKeyId(filter.kmskey || filter.kmskeyid);
   if (keyId !== "" && keyId !== bareKeyId(textOf(version.metaSys, KMS_KEY_ID))) return false;
   return isInTime(filter, record, modTimeMs(version));
 }
@@ -68,9 +87,7 @@ async function rotateKey(context: TaskContext, definition: KeyrotateDefinition, 
 
     const { versionId, modTimeNs } = version;
     await outcome.attempt(versionId, OBJECT, async () => {
-      // A version keeps its kind of encryption, because the ETag that clients see depends on it.
-      const encryption: Encryption =
-        encryptionKind(version.metaSys) === "SSE-S3" ? { kind: "SSE-S3" } : encryptionOf(definition);
+      const encryption = newEncryptionOf(version, definition);
       const metaSys = await resealObjectKey(objects.transforms, place, version.metaSys, encryption);
 
       // A null version that was overwritten meanwhile has another object key. This patch would destroy it.

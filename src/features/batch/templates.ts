@@ -39,9 +39,9 @@ ${ENDING.replace(/^/gm, "  ")}
   bucket: BUCKET
   prefix: "PREFIX"                # optional; may be a list
   encryption:
-    type: sse-s3                  # or sse-kms
-    # key: KEY-NAME               # only for sse-kms
-    # context: BASE64-OF-JSON     # only for sse-kms
+    type: sse-kms                 # SSE-KMS and SSE-S3 versions; each version keeps its kind
+    # key: KEY-NAME               # for SSE-KMS versions; without it, they get the default key
+    # context: BASE64-OF-JSON     # for SSE-KMS versions; without it, they keep their context
 ${FLAGS}
       # kmskey: OLD-KEY-NAME
 ${ENDING.replace(/^/gm, "    ")}

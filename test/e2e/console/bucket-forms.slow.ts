@@ -246,4 +246,7 @@ test("a master key is created at KES", async () => {
   await isMarked(page, "Name");
   await fill(page, { Name: "third" });
   await accepts(page, "create-master-key", () => keys.names.has("third"));
+
+  await button(page, "Check which keys are needed").click();
+  await sees(page, /^needed by new data/);
 });

@@ -133,12 +133,12 @@ describe("admin operations", () => {
     "PUT tier": { sealed: {}, isInvalid: true },
     "POST tier/*": { path: "tier/COLD", sealed: { access: "a", secret: "s" }, isInvalid: true },
   });
-  const ROOT_ONLY = ["PUT site-replication/add", "POST site-replication/sherd/*"];
+  const ROOT_ONLY = ["POST sherd/retire-key", "PUT site-replication/add", "POST site-replication/sherd/*"];
   const WITHOUT_BODY = `POST service, POST background-heal/status, PUT restore-config-history-kv,
     DELETE clear-config-history-kv, DELETE idp-config/*/*, DELETE remove-user, PUT set-user-status, PUT set-group-status,
     DELETE remove-canned-policy, PUT set-user-or-group-policy, DELETE delete-service-account, POST revoke-tokens/*,
     DELETE remove-remote-target, POST kms/status, POST kms/key/create, POST key/create,
-    POST sherd/upgrade/finish, POST sherd/clock/accept, POST sherd/flush,
+    POST sherd/upgrade/finish, POST sherd/clock/accept, POST sherd/flush, POST sherd/key-usage,
     POST pools/bandwidth, POST lifecycle/start, POST replication/diff, POST replication/retry, DELETE tier/*,
     POST speedtest, POST speedtest/object, POST speedtest/drive, POST speedtest/client/devnull/extratime,
     DELETE cancel-job, POST tier/*/verify, POST tier/*/recall, POST idp-config/*/*/test, POST sherd/alerts/test`.split(

@@ -25,11 +25,13 @@ import type { Tiers } from "#features/tiers/tiers.ts";
 import type { BuiltNode } from "../assembly/build-node.ts";
 import { findingsOf } from "../diagnostics/findings.ts";
 import { openStatus } from "../diagnostics/status.ts";
+import { KeyRotation } from "./key-rotation.ts";
 import { MasterKeys } from "./master-keys.ts";
 
 /** The features that the APIs call. */
 export interface Features {
   readonly tiers: Tiers;
+  readonly keyRotation: KeyRotation;
   readonly config: ConfigStore;
   readonly identities: OpenedIdentities;
   readonly notifier: Notifier;
@@ -48,7 +50,8 @@ export async function openFeatures(node: BuiltNode, targetTypes = TARGET_TYPES):
 
   const masterKeys = await MasterKeys.open(node);
   const tiers = await openTiers(node, budget);
-  masterKeys.start(tiers);
+  const keyRotation = new KeyRotation(node, tiers);
+  masterKeys.start(keyRotation);
 
   const config = openSettings(node, options);
   // The keys of peer sites belong to root, but replication must continue while root is turned off.
@@ -69,5 +72,5 @@ export async function openFeatures(node: BuiltNode, targetTypes = TARGET_TYPES):
   const status = openStatus(node, replicator, () => [...findingsOf(node, iam), ...masterKeys.findings()]);
   const alerts = openAlerts(node, config, options.siteName ?? "", () => status.verdict());
 
-  return { tiers, config, identities, notifier, replicator, sites, access, batch, status, alerts };
+  return { tiers, keyRotation, config, identities, notifier, replicator, sites, access, batch, status, alerts };
 }

@@ -1,36 +1,30 @@
 /**
  * Keeps the built-in KMS's keys and the drives in step (docs/encryption.md). The drives have a check value for each key
  * name, so that a start with another key is refused. While several keys are given, what the server has sealed for
- * itself moves to the first one.
+ * itself moves to the first one. A start without a key that the store still needs is reported.
  */
-import { z } from "zod";
 import { OperatingError } from "#base/core/errors.ts";
-import { documentType } from "#base/core/formats/document-type.ts";
 import { messageOf } from "#base/core/message-of.ts";
-import { nullIfUnavailable, QuorumError } from "#base/core/quorum-error.ts";
+import { nodeOfPeer } from "#base/core/peers.ts";
+import { nullIfUnavailable } from "#base/core/quorum-error.ts";
 import { withTimeout } from "#base/core/timeout.ts";
-import { type Loop, UNTIL_WOKEN } from "#base/observe/loops.ts";
+import { UNTIL_WOKEN } from "#base/observe/loops.ts";
 import type { Finding } from "#base/observe/status/status-summary.ts";
 import { FORMAT_PATH } from "#domain/iam/iam-state.ts";
 import { type Kms, KmsError } from "#domain/kms/kms.ts";
 import { masterKeyOf } from "#domain/kms/sealed-document.ts";
 import { keyMetadataDocument, sealTargets } from "#domain/object/coding/sealed-targets.ts";
 import { ObjectError } from "#domain/object/context/errors.ts";
-import { type KeyBinding, KMS_KEY_ID, openObjectKey } from "#domain/object/context/object-key.ts";
-import { changeStoredTargets, storedTargetsOf } from "#features/replication/stored-targets.ts";
+import { type KeyBinding, masterKeyIn, openObjectKey } from "#domain/object/context/object-key.ts";
+import { storedTargetsOf } from "#features/replication/stored-targets.ts";
 import { CONFIG_PLACE, readTiers } from "#features/tiers/tier-config.ts";
-import type { Tiers } from "#features/tiers/tiers.ts";
 import type { BuiltNode } from "../assembly/build-node.ts";
 import { isFirstProcess } from "../runtime/runtime.ts";
+import { DroppedKeys, RESTORE_KEY } from "./dropped-keys.ts";
+import { changeKeyRecord, type KeyRecord, keyRecordsOf } from "./key-records.ts";
+import type { KeyRotation } from "./key-rotation.ts";
+import { sealedDocuments, unreadableSettings } from "./key-scan.ts";
 
-const PATH = "config/sherd-master-keys.json";
-/** A check value is a data key that the master key has sealed, in base64. It reveals nothing of the master key. */
-export const DOCUMENT = documentType({
-  name: PATH,
-  version: 1,
-  schema: z.object({ keys: z.array(z.object({ name: z.string(), check: z.string() })) }),
-  ifDamaged: "empty",
-});
 const CONTEXT = new Map([["sherd", "check value"]]);
 /** MinIO seals these at its first start with a KMS, so they stand in for a check value. */
 const WITNESSES = ["config/config.json", FORMAT_PATH];
@@ -44,21 +38,27 @@ const FIRST_KEYS = {
   allVersions: false,
 };
 const RETRY = { firstMs: 1_000, maxMs: 60_000 };
-
-type Check = { readonly name: string; readonly check: string };
+/** Each retry reads the metadata of the whole store. */
+const SCAN_RETRY = { firstMs: 1_000, maxMs: 3_600_000 };
+/** How long the startup waits for the verdict on dropped keys. A larger store is scanned while it serves. */
+const SCAN_WAIT_MS = 5_000;
 
 export class MasterKeys {
   /** Why the keys have not been compared with the drives; null = they have. */
   private unchecked: string | null = null;
   private isMoving = false;
-  private loop: Loop | null = null;
+  private readonly dropped: DroppedKeys;
+  /** The names of the master keys on the documents and objects that were sampled. */
+  private readonly sampledNames = new Set<string>();
 
   private constructor(
     private readonly node: BuiltNode,
     private readonly kms: Kms | null,
     /** Of the built-in KMS. A server guards its own keys, and is not contacted at the start. */
     private readonly names: readonly string[],
-  ) {}
+  ) {
+    this.dropped = new DroppedKeys(node);
+  }
 
   /** Call it before anything is sealed. Throws KmsError if a key is not the one that the drives know. */
   static async open(node: BuiltNode): Promise<MasterKeys> {
@@ -66,25 +66,33 @@ export class MasterKeys {
     const keys = new MasterKeys(node, kms, kms?.kind === "builtin" ? await kms.listKeys("") : []);
 
     await keys.check().catch(nullIfUnavailable);
-    if (node.options.acceptKeyLoss) await keys.setAside();
+    if (keys.dropped.isPending) await keys.checkDroppedBriefly();
     if (node.facilities.kms !== null) node.facilities.kms.missingKey = null;
     return keys;
   }
 
-  /** Finishes in the background what is left: a check that lacked a quorum, and the move to the first key. */
-  start(tiers: Tiers): void {
+  /** Finishes in the background: a check that lacked a quorum, the scan for dropped keys, and the move of settings. */
+  start(rotation: KeyRotation): void {
     const { loops, stops, facilities, options } = this.node;
-    if (this.names.length === 0) return;
+    if (this.names.length === 0 && !this.dropped.isPending) return;
+
+    const once = { name: "master-keys", everyMs: UNTIL_WOKEN, hasLongRounds: true };
+    const scanning = loops.add({ ...once, retry: SCAN_RETRY, round: (signal) => this.dropped.check(signal) });
 
     this.isMoving = this.names.length > 1 && !options.readOnly && isFirstProcess(facilities.runtime);
     const round = async (signal: AbortSignal): Promise<void> => {
-      if (this.unchecked !== null) await this.check();
-      if (this.isMoving) await this.move(tiers, signal);
+      if (this.unchecked !== null) {
+        await this.check();
+        scanning.wake();
+      }
+      if (this.isMoving) await rotation.moveSettings(this.names, signal);
+      this.isMoving = false;
     };
 
-    this.loop = loops.add({ name: "master-keys", everyMs: UNTIL_WOKEN, retry: RETRY, hasLongRounds: true, round });
-    this.node.working.listen(() => this.loop?.start());
-    stops.add("jobs", () => this.loop?.stop());
+    for (const loop of [scanning, loops.add({ ...once, retry: RETRY, round })]) {
+      this.node.serving.listen(() => loop.start());
+      stops.add("jobs", () => loop.stop());
+    }
   }
 
   findings(): Finding[] {
@@ -93,12 +101,13 @@ export class MasterKeys {
       return [{ state: "degraded", headline: "The master key may be wrong.", text, action: "The check is retried." }];
     }
 
+    const ofDropped = this.dropped.findings();
+    if (ofDropped.length > 0) return ofDropped;
+
     const missing = this.names.length > 0 ? (this.node.facilities.kms?.missingKey ?? null) : null;
     if (missing !== null) {
       const text = `A read has needed the master key ${missing}, which this server was not given.`;
-      const action =
-        "Give that key after the current one, and keep it until a keyrotate job has ended for every bucket.";
-      return [{ state: "degraded", headline: "Some encrypted data cannot be read.", text, action }];
+      return [{ state: "degraded", headline: "Some encrypted data cannot be read.", text, action: RESTORE_KEY }];
     }
     if (!this.isMoving) return [];
 
@@ -106,50 +115,124 @@ export class MasterKeys {
     return [{ state: "safe", headline: text, text, action: "Keep the other keys until this has ended." }];
   }
 
+  private async checkDroppedBriefly(): Promise<void> {
+    const abort = new AbortController();
+    await withTimeout(this.node.clock, SCAN_WAIT_MS, this.dropped.check(abort.signal)).catch(nullIfUnreadable);
+    abort.abort();
+
+    this.dropped.warnOfPending();
+  }
+
   private async check(): Promise<void> {
     try {
-      if (this.names.length > 0) await this.compareAndRecord(this.kms as Kms);
+      await this.checkRecords();
       this.unchecked = null;
     } catch (error) {
-      this.unchecked = messageOf(error);
+      if (this.names.length > 0) this.unchecked = messageOf(error);
       throw error;
     }
   }
 
-  private async compareAndRecord(kms: Kms): Promise<void> {
-    const { pools, options } = this.node;
-    const document = DOCUMENT.at(pools, PATH);
-    const known = (await document.read())?.keys ?? [];
+  private async checkRecords(): Promise<void> {
+    const { pools, options, log } = this.node;
+    const stored = await keyRecordsOf(pools).read();
+    let records = stored?.keys ?? [];
 
-    const mayBeForeign = options.acceptKeyLoss || options.acceptLoss || known.length === 0;
+    // The flag counts only at the first of consecutive starts, so a forgotten setting cannot accept a later loss.
+    const hadFlag = stored?.lossAcceptedBy?.includes(this.nodeNumber) === true;
+    const acceptsLoss = options.acceptKeyLoss && !hadFlag;
+    if (hadFlag && options.acceptKeyLoss) log.info("--accept-key-loss has been used already, and is ignored");
+    if (hadFlag && !options.acceptKeyLoss) await this.forgetAcceptedLoss();
+
+    if (this.names.length > 0) records = await this.compareAndRecord(records, acceptsLoss);
+
+    if (acceptsLoss) await this.acceptLoss();
+    else this.dropped.expect(records.filter(({ name }) => !this.names.includes(name)));
+  }
+
+  private get nodeNumber(): number {
+    return nodeOfPeer(this.node.peers.place.number);
+  }
+
+  /** Gives up the keys that this start lacks. The flag is recorded last, so an interrupted start can be repeated. */
+  private async acceptLoss(): Promise<void> {
+    if (this.node.options.readOnly) return;
+
+    await this.setAside();
+    await keyRecordsOf(this.node.pools).change((stored) => ({
+      keys: (stored?.keys ?? []).filter(({ name }) => this.names.includes(name)),
+      lossAcceptedBy: [...new Set(stored?.lossAcceptedBy).add(this.nodeNumber)],
+    }));
+  }
+
+  private async forgetAcceptedLoss(): Promise<void> {
+    if (this.node.options.readOnly) return;
+
+    await keyRecordsOf(this.node.pools).change((stored) => {
+      if (stored === null) return "keep";
+      return { ...stored, lossAcceptedBy: stored.lossAcceptedBy?.filter((number) => number !== this.nodeNumber) };
+    });
+  }
+
+  /** Checks the given keys against the `known` records, and records new keys. Returns all records. */
+  private async compareAndRecord(known: KeyRecord[], acceptsLoss: boolean): Promise<KeyRecord[]> {
+    const kms = this.kms as Kms;
+
+    const mayBeForeign = acceptsLoss || known.length === 0;
     if (!mayBeForeign && !known.some(({ name }) => this.names.includes(name))) throw foreignKeys(known);
 
-    const fresh: Check[] = [];
+    const fresh: KeyRecord[] = [];
     for (const name of this.names) {
-      const stored = known.find((one) => one.name === name);
+      const stored = known.find((one) => one.name === name && one.check !== "");
       const isRight = stored === undefined ? await this.suitsWitnesses(name) : await opens(kms, stored);
-      if (!isRight && !options.acceptKeyLoss) throw otherKey(name);
+      if (!isRight && !acceptsLoss) throw otherKey(name);
       if (!isRight || stored === undefined) fresh.push(await checkOf(kms, name));
     }
-    if (fresh.length === 0 || options.readOnly) return;
 
-    const isOutdated = (one: Check): boolean =>
+    // MinIO keeps no records, so only its data can show that it had another key.
+    const inherited = known.length === 0 ? this.sampledNames.difference(new Set(this.names)) : [];
+    for (const name of inherited) fresh.push({ name, check: "" });
+    if (this.node.options.readOnly) return [...known, ...fresh];
+
+    await this.reinstate(known);
+    return fresh.length === 0 ? known : await this.record(fresh, known);
+  }
+
+  /** A key that is given again can get new data, so earlier scans no longer count. */
+  private async reinstate(known: readonly KeyRecord[]): Promise<void> {
+    for (const { name, isRetired, droppedBy } of known) {
+      const isBack = droppedBy !== undefined && this.names.includes(name);
+      const isDefaultAgain = isRetired === true && name === this.kms?.defaultKeyId;
+      if (isBack || isDefaultAgain) await changeKeyRecord(this.node.pools, name, ({ check }) => ({ name, check }));
+    }
+  }
+
+  /** Stores `fresh` records in place of the `known` records with the same names. Returns all records. */
+  private async record(fresh: readonly KeyRecord[], known: readonly KeyRecord[]): Promise<KeyRecord[]> {
+    const document = keyRecordsOf(this.node.pools);
+
+    const isOutdated = (one: KeyRecord): boolean =>
       fresh.some(({ name }) => name === one.name) && known.some(({ check }) => check === one.check);
     await document.change((current) => {
       const kept = (current?.keys ?? []).filter((one) => !isOutdated(one));
-      return { keys: [...kept, ...fresh.filter(({ name }) => !kept.some((one) => one.name === name))] };
+      return { ...current, keys: [...kept, ...fresh.filter(({ name }) => !kept.some((one) => one.name === name))] };
     });
 
     // Another node may have recorded its key first.
-    for (const stored of (await document.read())?.keys ?? []) {
-      if (this.names.includes(stored.name) && !(await opens(kms, stored))) throw otherKey(stored.name);
+    const records = (await document.read())?.keys ?? [];
+    for (const stored of records) {
+      const isComparable = this.names.includes(stored.name) && stored.check !== "";
+      if (isComparable && !(await opens(this.kms as Kms, stored))) throw otherKey(stored.name);
     }
+    return records;
   }
 
   private async suitsWitnesses(name: string): Promise<boolean> {
     for (const path of WITNESSES) {
       const stored = await this.node.pools.readDocument(path);
-      if (stored !== null && masterKeyOf(stored) === name) return await this.canOpen(path);
+      const keyName = stored === null ? null : masterKeyOf(stored);
+      if (keyName !== null) this.sampledNames.add(keyName);
+      if (keyName === name) return await this.canOpen(path);
     }
     return await this.suitsObjects(name);
   }
@@ -188,7 +271,11 @@ export class MasterKeys {
   private async opensObject(name: string, place: KeyBinding): Promise<boolean | null> {
     const { pools, objects } = this.node;
     const metaSys = (await pools.readVersion(place.bucket, place.key).catch(nullIfUnreadable))?.metaSys;
-    if (metaSys === undefined || Buffer.from(metaSys.get(KMS_KEY_ID) ?? []).toString() !== name) return null;
+    if (metaSys === undefined) return null;
+
+    const keyName = masterKeyIn(metaSys);
+    if (keyName !== null) this.sampledNames.add(keyName);
+    if (keyName !== name) return null;
 
     return await isUnsealed(openObjectKey(objects.transforms, place, metaSys, null).then((key) => key.fill(0)));
   }
@@ -204,16 +291,6 @@ export class MasterKeys {
     }
   }
 
-  /** Yields the documents that a master key has sealed, with its name. */
-  private async *sealedDocuments(): AsyncGenerator<{ path: string; stored: Uint8Array; keyName: string }> {
-    const { pools } = this.node;
-    for (const path of await pools.listDocuments("config/")) {
-      const stored = await pools.readDocument(path);
-      const keyName = stored === null ? null : masterKeyOf(stored);
-      if (stored !== null && keyName !== null) yield { path, stored, keyName };
-    }
-  }
-
   /** Moves the documents of a lost key out of the way. They stay on the drives, in case the key is found. */
   private async setAside(): Promise<void> {
     const { log, clock } = this.node;
@@ -221,7 +298,7 @@ export class MasterKeys {
 
     const folder = `sherd-lost-key/${new Date(clock.nowMs()).toISOString().replaceAll(":", "-")}`;
     let documents = 0;
-    for await (const { path, stored } of this.sealedDocuments()) {
+    for await (const { path, stored } of sealedDocuments(this.node.pools)) {
       if (await this.canOpen(path)) continue;
       await this.moveAside(folder, path, stored);
       documents++;
@@ -276,46 +353,6 @@ export class MasterKeys {
       Promise.resolve(now !== null && Buffer.compare(now, stored) === 0 ? null : now),
     );
   }
-
-  private async move(tiers: Tiers, signal: AbortSignal): Promise<void> {
-    const { objects, log } = this.node;
-    const documents = await this.moveDocuments(signal);
-
-    for await (const { name, settings } of objects.buckets.list()) {
-      signal.throwIfAborted();
-      if (settings === null) throw unreadableSettings(name);
-      if (settings.metadata.documents.targetsMeta.length === 0) continue;
-      await changeStoredTargets(objects, settings, (targets) => Promise.resolve(targets));
-    }
-
-    if ((await tiers.registry.all()).size > 0)
-      await tiers.registry.change(
-        () => Promise.resolve(),
-        () => undefined,
-      );
-
-    this.isMoving = false;
-    log.info("users and settings are under the first master key", { key: this.kms?.defaultKeyId, documents });
-  }
-
-  /** Returns how many it has sealed again. */
-  private async moveDocuments(signal: AbortSignal): Promise<number> {
-    const { documents } = this.node;
-
-    const old: { readonly path: string; readonly writtenNs: bigint }[] = [];
-    for await (const { path, keyName } of this.sealedDocuments()) {
-      signal.throwIfAborted();
-      if (keyName === this.kms?.defaultKeyId || !this.names.includes(keyName)) continue;
-      old.push({ path, writtenNs: (await documents.writtenNs(path)) ?? 0n });
-    }
-
-    // The history of settings is ordered by the times of its documents.
-    for (const { path } of old.sort((a, b) => Number(a.writtenNs - b.writtenNs))) {
-      signal.throwIfAborted();
-      await documents.change(path, (plain) => Promise.resolve(plain));
-    }
-    return old.length;
-  }
 }
 
 function nullIfUnreadable(error: unknown): null {
@@ -334,12 +371,12 @@ async function isUnsealed(opening: Promise<unknown>): Promise<boolean> {
   }
 }
 
-async function checkOf(kms: Kms, name: string): Promise<Check> {
+async function checkOf(kms: Kms, name: string): Promise<KeyRecord> {
   const { ciphertext } = await kms.generateKey(name, CONTEXT);
   return { name, check: Buffer.from(ciphertext).toString("base64") };
 }
 
-async function opens(kms: Kms, { name, check }: Check): Promise<boolean> {
+async function opens(kms: Kms, { name, check }: KeyRecord): Promise<boolean> {
   try {
     await kms.decryptKey(name, Buffer.from(check, "base64"), CONTEXT);
     return true;
@@ -351,11 +388,7 @@ async function opens(kms: Kms, { name, check }: Check): Promise<boolean> {
 
 const ADVICE =
   "Start with the right key. To replace it, give a key with a new name first, and the old one after it. " +
-  "If it is lost for good, start once with --accept-key-loss";
-
-function unreadableSettings(bucket: string): QuorumError {
-  return new QuorumError("ReadQuorum", `the settings of the bucket ${bucket} cannot be read`);
-}
+  "If it is lost for good, start once with --accept-key-loss. That flag is ignored if the previous start had it too";
 
 function otherKey(name: string): KmsError {
   return new KmsError(
@@ -364,7 +397,7 @@ function otherKey(name: string): KmsError {
   );
 }
 
-function foreignKeys(known: readonly Check[]): KmsError {
+function foreignKeys(known: readonly KeyRecord[]): KmsError {
   const names = known.map(({ name }) => name).join(", ");
   return new KmsError("KeyNotFound", `none of the master keys that these drives know is given: ${names}. ${ADVICE}`);
 }

@@ -154,6 +154,7 @@ function adminContextOf(node: BuiltNode, features: Features, extras: AdminExtras
 
     tiers: features.tiers,
     batch: features.batch,
+    keyScans: features.keyRotation,
     notifier: features.notifier,
     replicator: features.replicator,
     sites: features.sites,

@@ -7,7 +7,7 @@
 import { openStream, sealStream } from "#base/codec/dare.ts";
 import type { BucketDocument } from "#domain/bucket/metadata-format.ts";
 import { ObjectError } from "../context/errors.ts";
-import { type KeyBinding, newObjectKey, openObjectKey } from "../context/object-key.ts";
+import { type KeyBinding, masterKeyIn, newObjectKey, openObjectKey } from "../context/object-key.ts";
 import type { Transforms } from "../context/transforms.ts";
 
 const NONCE_BYTES = 12;
@@ -32,6 +32,11 @@ export async function openTargets(
   key.fill(0);
   if (plain === null) throw damaged();
   return plain;
+}
+
+/** Returns the name of the master key that the targets need, or null if the targets are not encrypted. */
+export function targetsMasterKey({ targets, targetsMeta }: TargetDocuments): string | null {
+  return targetsMeta.length === 0 || targets.length === 0 ? null : masterKeyIn(metadataOf(targetsMeta));
 }
 
 /** Returns the documents to store. An empty `json` removes them. */

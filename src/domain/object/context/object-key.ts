@@ -46,6 +46,18 @@ export function encryptionKind(metaSys: MetaSys): EncryptionKind | null {
   return metaSys.has(SEALED_KEY["SSE-C"]) ? "SSE-C" : null;
 }
 
+/** Returns the name of the master key that a version needs, or null if the version needs none. */
+export function masterKeyIn(metaSys: MetaSys): string | null {
+  const kind = encryptionKind(metaSys);
+  return kind === "SSE-S3" || kind === "SSE-KMS" ? text(metaSys, KMS_KEY_ID) : null;
+}
+
+/** Returns the encryption of an SSE-S3 or SSE-KMS version, with the default master key in place of its own. */
+export function underDefaultKey(metaSys: MetaSys): Encryption {
+  if (encryptionKind(metaSys) === "SSE-S3") return { kind: "SSE-S3" };
+  return { kind: "SSE-KMS", keyId: null, context: text(metaSys, KMS_CONTEXT) };
+}
+
 function text(metaSys: MetaSys, name: string): string {
   return Buffer.from(metaSys.get(name) ?? new Uint8Array(0)).toString("utf8");
 }

@@ -600,6 +600,11 @@ export class Pools implements Store {
     return this.uploads.list(bucket, prefix, pause, skips);
   }
 
+  /** See Uploads.metadata. */
+  uploadMetadata(): AsyncIterable<StoredVersion["metaSys"]> {
+    return this.uploads.metadata();
+  }
+
   putPart(ref: UploadRef, staged: Staged, part: Omit<UploadPart, "modTimeNs">): Promise<UploadPart> {
     return this.uploads.putPart(ref, staged, part);
   }

@@ -40,7 +40,7 @@ import {
   type UploadLocation,
   verifyUnchanged,
 } from "../repair/upload-parts.ts";
-import { namesInTime } from "../set/directory-names.ts";
+import { namesInTime, namesOnQuorum } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { isOnline } from "../set/health.ts";
 import { takeUntil } from "../set/overdue-calls.ts";
@@ -257,6 +257,23 @@ export class Uploads {
       const found = this.ended.peek(path) ? undefined : await findListedUpload(set, systemKey(path));
       const state = found === undefined ? null : stateOf(found, { bucket, key, uploadId, path });
       if (state !== null) yield state;
+    }
+  }
+
+  /** Yields the MetaSys of every open upload, including MinIO's uploads, which `list` misses. Throws QuorumError. */
+  async *metadata(): AsyncGenerator<StoredVersion["metaSys"]> {
+    for (const set of this.pools.activeSets) {
+      for await (const parent of namesOnQuorum(set, SYSTEM_BUCKET, "multipart")) yield* this.metadataIn(set, parent);
+    }
+  }
+
+  private async *metadataIn(set: ErasureSet, parent: string): AsyncGenerator<StoredVersion["metaSys"]> {
+    for await (const uploadDir of namesOnQuorum(set, SYSTEM_BUCKET, `multipart/${parent}`)) {
+      const path = `multipart/${parent}/${uploadDir}`;
+      const found = this.ended.peek(path) ? undefined : await findListedUpload(set, systemKey(path));
+      if (found === undefined) continue;
+
+      yield storedVersion(found.reading, found.merged, { isLatest: true, versionCount: 1 }).metaSys;
     }
   }
 

@@ -2,15 +2,18 @@
 
 import { useQuery } from "@tanstack/react-query";
 import { Plus } from "lucide-react";
-import { useState } from "react";
-import { admin } from "../../api/admin.ts";
+import { useEffect, useState } from "react";
+import { type KeyScanLine, usageText } from "#base/observe/status/key-usage.ts";
+import { admin, adminLines } from "../../api/admin.ts";
+import { background } from "../../api/background.ts";
 import { base64Of } from "../../api/encoding.ts";
 import { orElse } from "../../api/errors.ts";
 import { Card, Facts, OnlineTag } from "../../ui/card.tsx";
 import { Button, Snippet } from "../../ui/controls.tsx";
 import { FormDialog, useDialog } from "../../ui/dialog.tsx";
 import { Field } from "../../ui/fields.tsx";
-import { Loaded } from "../../ui/states.tsx";
+import { plural } from "../../ui/format.ts";
+import { Failure, Loaded } from "../../ui/states.tsx";
 import { refusedAt } from "../bucket/refusals.ts";
 
 const API = "/minio/kms/v1";
@@ -45,19 +48,66 @@ export function MasterKeys() {
           kms === null ? (
             <FirstKey />
           ) : (
-            <Facts
-              of={{
-                Service: kms.name === "SecretKey" ? "Built in" : kms.name,
-                State: <OnlineTag isOnline={kms.state.KeyStoreReachable} />,
-                "Default key": kms["default-key-id"],
-                Keys: kms.names.join(", "),
-              }}
-            />
+            <div className="stack">
+              <Facts
+                of={{
+                  Service: kms.name === "SecretKey" ? "Built in" : kms.name,
+                  State: <OnlineTag isOnline={kms.state.KeyStoreReachable} />,
+                  "Default key": kms["default-key-id"],
+                  Keys: kms.names.join(", "),
+                }}
+              />
+              <KeyUsage />
+            </div>
           )
         }
       </Loaded>
       {dialog}
     </Card>
+  );
+}
+
+/** The scan reads the metadata of every object, so the scan starts only on request. */
+function KeyUsage() {
+  const [scans, setScans] = useState(0);
+
+  return (
+    <>
+      <div>
+        <Button onClick={() => setScans(scans + 1)}>Check which keys are needed</Button>
+      </div>
+      {scans > 0 && <KeyScan key={scans} />}
+    </>
+  );
+}
+
+/** Runs one scan. Leaving the page cancels the scan. */
+function KeyScan() {
+  const [line, setLine] = useState<KeyScanLine | null>(null);
+  const [error, setError] = useState<unknown>(null);
+
+  useEffect(() => {
+    const abort = new AbortController();
+    const run = async () => {
+      for await (const next of adminLines("POST", "sherd/key-usage", { signal: abort.signal })) setLine(next);
+    };
+
+    background(run().catch(setError));
+    return () => abort.abort();
+  }, []);
+
+  if (error !== null) return <Failure error={error} />;
+  if (line?.keys === undefined) return <p role="status">Checked {plural(line?.objects ?? 0, "file")} so far.</p>;
+
+  return (
+    <>
+      <Facts of={Object.fromEntries(line.keys.map((key) => [key.name, usageText(key)]))} />
+      {line.failures > 0 && <p className="bad">The check is incomplete, so keep all keys. {line.lastFailure}</p>}
+      <p className="quiet">
+        To move everything from an old key to the default key, run{" "}
+        <code>sherd client admin kms key retire ALIAS KEY</code>.
+      </p>
+    </>
   );
 }
 
