@@ -35,7 +35,7 @@ export function checkJoin(sites: readonly JoiningSite[]): string[] {
     const [one, other] = pair.flatMap(drifting);
     return one === undefined || other === undefined ? [] : driftBetween(one, other);
   });
-  return [...acceptedDrift(drifts), ...absentPeers(sites)];
+  return [...acceptedDrift(drifts), ...absentPeers(sites), ...versioningNotes(sites)];
 }
 
 /** The groups from which a site may have identities. */
@@ -166,6 +166,19 @@ function absentPeers(sites: readonly JoiningSite[]): string[] {
   if (absent.length === 0) return [];
 
   return [`MinIO's access key for sites stays valid until these have joined or are removed: ${listed(absent)}.`];
+}
+
+function versioningNotes(sites: readonly JoiningSite[]): string[] {
+  const buckets = sites.flatMap(({ unversioned = [] }) => unversioned);
+  if (buckets.length === 0) return [];
+
+  const bucket = buckets.length === 1 ? buckets[0] : "BUCKET";
+  const commands = sites.map(({ name }) => `mc ilm rule add --noncurrent-expire-days 7 ${name}/${bucket}`);
+  return [
+    `Site replication enables versioning for these buckets: ${listed(buckets)}.`,
+    "Deletes, overwrites and expiry rules no longer free space there.",
+    `To remove old versions after a week, add a rule on every site: ${commands.join("; ")}`,
+  ];
 }
 
 function listed(texts: readonly string[]): string {

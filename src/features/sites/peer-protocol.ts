@@ -40,6 +40,8 @@ export const PEER_CALLS = {
       /** A hash of the secret that it shares with each peer, by the peer's token. */
       secretHashes: z.record(z.string(), z.string()),
       buckets: z.array(z.string()),
+      /** The buckets for which a join enables versioning. */
+      unversioned: z.array(z.string()).optional(),
       hasKms: z.boolean(),
       /** A hash of the settings of identity providers. */
       providers: z.string(),

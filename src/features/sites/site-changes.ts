@@ -61,12 +61,18 @@ export async function describeSite(sites: SiteReplication, providers: string): P
   const identities = await records.fingerprints();
   const peers = sites.group?.peers.map(({ site }) => site) ?? [];
 
+  const unversioned: string[] = [];
+  for await (const { name, settings } of objects.buckets.list()) {
+    if (settings?.versioning.status !== "Enabled") unversioned.push(name);
+  }
+
   return {
     site: id,
     region: objects.region,
     membership: sites.group?.membership ?? null,
     secretHashes: Object.fromEntries(peers.map(({ token, secretKey }) => [token, hashOf(secretKey)])),
     buckets: (await objects.store.listBuckets()).map(({ name }) => name),
+    unversioned,
     hasKms: objects.transforms.kms !== null,
     providers,
     identities,

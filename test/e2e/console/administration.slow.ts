@@ -117,6 +117,7 @@ test("another server is added as a site, removed, and added as a tier", async ()
   await refuses(page, "add-site", 'The site "berlin" cannot be added: the secret key is wrong.');
   await isMarked(page, "Root password of this site");
   await fill(page, { "Root password of this site": SECRET });
+  await sees(page, /^Joining turns on versioning/);
   await accepts(page, "add-site", isClosed(page));
   await sees(page.getByRole("table", { name: "Sites" }), oslo.url);
   await inspect(page, "sites");

@@ -211,7 +211,9 @@ test("unrelated stores join with their buckets, unless a name stands for differe
   await b.call("DELETE", "");
   await removeUser(b, "twin");
   await removeUser(a, "app");
-  expect(await join(a, b)).toBe("The sites replicate to each other now.");
+  expect(await join(a, b)).toStartWith(
+    "The sites replicate to each other now. Site replication enables versioning for these buckets: other.",
+  );
   await world.time.pass(RECOVERED_MS);
   expect((await b.list())?.map(({ key }) => key)).toEqual(["k"]);
   expect((await a.call("GET", "", { bucket: "other" })).body.toString()).toContain("<Key>k</Key>");

@@ -42,7 +42,10 @@ export async function addSiteReplication(call: AdminCall): Promise<AdminReply<"P
   const replicatesExpiry = call.optional("replicateILMExpiry") === "true";
   const { notes, failures } = await addSites(call.context.sites, addresses, { replicatesExpiry });
   if (failures.length > 0) {
-    throw refused(`Not all sites have joined. Run the same command again. ${failures.join("; ")}`);
+    // The notes are included, because a second attempt no longer sees what the first attempt has changed.
+    throw refused(
+      [`Not all sites have joined. Run the same command again. ${failures.join("; ")}.`, ...notes].join(" "),
+    );
   }
   return jsonReply({ success: true, status: ["The sites replicate to each other now.", ...notes].join(" ") });
 }

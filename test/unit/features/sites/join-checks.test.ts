@@ -9,6 +9,18 @@ function site(name: string, hasKms: boolean): JoiningSite {
   return { ...empty, ...alone, name, site: name, hasKms, region: "", nowMs: 0, providers: "", rootUser: "root" };
 }
 
+test("the buckets that get versioning are named, with a rule for every site", () => {
+  const [one, two] = [site("one", false), site("two", false)];
+  expect(checkJoin([one, two])).toEqual([]);
+
+  const notes = checkJoin([
+    { ...one, unversioned: ["logs"] },
+    { ...two, unversioned: ["cache"] },
+  ]).join(" ");
+  expect(notes).toContain("logs; cache");
+  for (const { name } of [one, two]) expect(notes).toContain(`--noncurrent-expire-days 7 ${name}/BUCKET`);
+});
+
 test("the site that lacks a master key is named, with what to set there", () => {
   const sites = [site("one", false), site("two", true)];
   const reason = /^The site "two" has a master key, and the site "one" has none.* Set SHERD_KMS_SECRET_KEY there/;

@@ -2,7 +2,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import type { Site } from "#base/responses/sites.ts";
-import { useRights } from "../../api/account.ts";
+import { useAccount, useRights } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
 import { s3Endpoint } from "../../api/server.ts";
 import { ConfirmDialog, FormDialog } from "../../ui/dialog.tsx";
@@ -11,6 +11,8 @@ import { notify } from "../../ui/toasts.tsx";
 import { refusedAt } from "../bucket/refusals.ts";
 import { BandwidthField, bandwidthOf, bandwidthText } from "./bandwidth-field.tsx";
 import { addressProblem, useRemoteFields } from "./remote-fields.tsx";
+
+const BUCKETS_NAMED_MAX = 20;
 
 /** `name` is that of this site. */
 function readSiteInfo() {
@@ -80,7 +82,22 @@ export function AddSite({ sites, onClose }: { sites: readonly Site[]; onClose: (
           <NewPasswordField label={`Root password of ${site.name || "this site"}`} {...bind(i, "secretKey")} />
         </div>
       ))}
+      <VersioningWarning />
     </FormDialog>
+  );
+}
+
+function VersioningWarning() {
+  const buckets = useAccount().data?.Buckets ?? [];
+  const names = buckets.filter(({ details }) => details?.versioning === false).map(({ name }) => name);
+  const more = names.length > BUCKETS_NAMED_MAX ? ` and ${names.length - BUCKETS_NAMED_MAX} more` : "";
+
+  return (
+    <p className="mending">
+      Joining turns on versioning for every bucket, so deletes, overwrites and expiry rules no longer free space. To
+      free the space, give each bucket a lifecycle rule for old versions, on every site.
+      {names.length > 0 && ` On this site, that affects ${names.slice(0, BUCKETS_NAMED_MAX).join(", ")}${more}.`}
+    </p>
   );
 }
 
