@@ -50,6 +50,8 @@ export interface BucketTargetFacts {
   readonly uploads: readonly { readonly count: number; readonly ms: number }[];
   /** Null if this node has not contacted the target yet. */
   readonly isOnline: boolean | null;
+  /** See TargetHealth. */
+  readonly isBeingSetUp?: boolean;
   /** Why this node's last request failed; "" after a success. */
   readonly lastError: string;
   readonly downtimeMs: number;

@@ -39,6 +39,7 @@ function targetRow(
   return {
     host,
     isOnline,
+    isBeingSetUp: isOnline && targets.some((target) => target.isBeingSetUp),
     pendingBytes,
     buckets: new Set(targets.map(({ bucket }) => bucket)).size,
     pending: sum(({ pending }) => pending.count),

@@ -50,8 +50,10 @@ export interface TargetStateDeps extends RemoteDeps {
 }
 
 export interface TargetHealth {
-  /** Null until the first probe has ended. */
+  /** Null until the first probe has ended, and while the target is being set up. */
   readonly isOnline: boolean | null;
+  /** The target is a site that responds, but has not yet received a new bucket or this site's access key. */
+  readonly isBeingSetUp: boolean;
   /** Why the last request failed; "" after a success. */
   readonly lastError: string;
   /** In ms since 1970; 0 means never. */
@@ -79,6 +81,7 @@ export class TargetState {
   private probedMs = Number.NEGATIVE_INFINITY;
   private pausedUntilMs = 0;
   private offlineSinceMs: number | null = null;
+  private isBeingSetUp = false;
   private streak = { keys: new Set<string>(), sinceMs: 0 };
   private readonly tokens: TokenBucket;
   private readonly history = { lastError: "", lastOnlineMs: 0, downtimeMs: 0, outages: 0 };
@@ -129,6 +132,7 @@ export class TargetState {
     return {
       ...history,
       isOnline: this.isOnline,
+      isBeingSetUp: this.isBeingSetUp,
       downtimeMs: history.downtimeMs + outageMs,
       outageMs,
       latencyMs: { last: latency.last, average: latency.sum / Math.max(1, latency.probes), max: latency.max },
@@ -136,6 +140,7 @@ export class TargetState {
   }
 
   private get isOnline(): boolean | null {
+    if (this.isBeingSetUp) return null;
     if (this.offlineSinceMs !== null) return false;
     return this.latency.probes > 0 ? true : null;
   }
@@ -235,9 +240,9 @@ export class TargetState {
 
     this.probedMs = deps.clock.elapsedMs();
     if (outcome instanceof RemoteError) {
-      this.wentOffline(outcome.message);
+      this.wentOffline(outcome.message, outcome.status === 403 || outcome.status === 404);
     } else if (!outcome.isVersioned) {
-      this.wentOffline(`versioning is not enabled on the target bucket ${target.bucket}`);
+      this.wentOffline(`versioning is not enabled on the target bucket ${target.bucket}`, true);
     } else if (outcome.kind === "s3" && (target.kind ?? "s3") !== "s3") {
       this.wentOffline("the target no longer accepts replicas with their version ids");
     } else {
@@ -249,6 +254,7 @@ export class TargetState {
     const { clock, log } = this.deps;
     const { latency, history } = this;
     this.facts = facts;
+    this.isBeingSetUp = false;
     history.lastOnlineMs = clock.nowMs();
 
     latency.last = facts.latencyMs;
@@ -265,13 +271,18 @@ export class TargetState {
     log.info("replication target online", { bucket: this.bucket, target: this.target.arn });
   }
 
-  private wentOffline(message: string): void {
+  /** `mayBeNew`: the target has responded like a site that is still being set up. */
+  private wentOffline(message: string, mayBeNew = false): void {
     const nowMs = this.deps.clock.elapsedMs();
     this.facts = null;
     this.history.lastError = message;
 
-    if (this.offlineSinceMs === null) {
-      this.offlineSinceMs = nowMs;
+    const wasOffline = this.isOnline === false;
+    const isNew = this.latency.probes === 0 && this.deps.clock.nowMs() < (this.target.setUpByMs ?? 0);
+    this.isBeingSetUp = mayBeNew && isNew;
+    this.offlineSinceMs ??= nowMs;
+
+    if (!wasOffline && !this.isBeingSetUp) {
       this.history.outages++;
       this.deps.log.warn("replication target offline", { bucket: this.bucket, target: this.target.arn, message });
     }

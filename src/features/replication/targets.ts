@@ -16,6 +16,8 @@ export interface RemoteTarget {
   /** The kind of server detected at set-up. Null if it was not recorded. */
   readonly kind: TargetKind | null;
   readonly allowsReadThrough: boolean;
+  /** Only for a site: the time by which the site should have created the bucket, in ms since 1970. */
+  readonly setUpByMs?: number;
 }
 
 /** The field of a stored target that records its kind. MinIO ignores it. */

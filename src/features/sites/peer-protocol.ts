@@ -71,7 +71,12 @@ export const PEER_CALLS = {
   /** For each bucket with changes that wait to be sent to the caller: the age of the oldest. */
   backlog: {
     request: z.object({}),
-    response: z.object({ isComplete: z.boolean(), agesMs: z.array(z.tuple([z.string(), z.number()])) }),
+    response: z.object({
+      isComplete: z.boolean(),
+      agesMs: z.array(z.tuple([z.string(), z.number()])),
+      /** How many of the callee's versions its comparisons found missing or different at the caller. */
+      differences: z.number().default(0),
+    }),
   },
   /** What the callee has of a bucket that is being removed. */
   bucket: {

@@ -3,10 +3,12 @@
  * it runs a SiteGroup for buckets and identities, and supplies the rules by which the Replicator sends the objects.
  */
 
+import { counted } from "#base/core/formats/counted.ts";
 import { messageOf } from "#base/core/message-of.ts";
 import { processLocks } from "#base/core/process-locks.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import type { Loop } from "#base/observe/loops.ts";
+import type { Finding } from "#base/observe/status/status-summary.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import type { RuleSet, RuleSource } from "#features/replication/rule-cache.ts";
 import type { RemoteTarget } from "#features/replication/targets.ts";
@@ -186,6 +188,22 @@ export class SiteReplication implements RuleSource, GroupHost {
 
   keepsRemovals(): boolean {
     return this.minio.mayHavePeers;
+  }
+
+  /** Reports what other sites have found missing here. This site's own comparisons cover only the other direction. */
+  findings(): Finding[] {
+    if (this.current == null) return [];
+
+    const { own, peers } = this.current;
+    const differing = peers.filter(({ backlog }) => backlog.differences > 0);
+    return differing.map(({ site, backlog }) => ({
+      state: "safe",
+      headline: "Another site has versions that are missing or different here.",
+      text: `The site ${site.name} has found ${counted(backlog.differences, "version")} missing or different here.`,
+      action:
+        `sherd replicate status ${site.name} names them. ` +
+        `If this site has lost data, run: mc admin replicate resync start ${site.name} ${own.name}`,
+    }));
   }
 
   /** For the metrics. */

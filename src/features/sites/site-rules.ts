@@ -11,6 +11,8 @@ import { accessKeyOf } from "./site-keys.ts";
 
 const ARN_PREFIX = "arn:minio:replication::site-";
 const CACHED_BUCKETS = 4096;
+/** How long a peer may take to create a bucket after the join, or after the bucket was created here. */
+const SET_UP_MS = 300_000;
 
 /** The ARN under which a bucket's versions are queued for a site. */
 export function arnOf({ token, minioArns }: PeerSite, bucket: string): string {
@@ -60,7 +62,7 @@ export class SiteRules {
     return rules;
   }
 
-  targetsOf({ name }: Bucket): readonly RemoteTarget[] {
+  targetsOf({ name, createdNs }: Bucket): readonly RemoteTarget[] {
     return this.peers.map((peer) => ({
       arn: arnOf(peer, name),
       endpoint: endpointOf(this.own, peer),
@@ -69,6 +71,7 @@ export class SiteRules {
       storageClass: "",
       kind: "sherd",
       allowsReadThrough: true,
+      setUpByMs: Math.max(this.sinceMs, Number(createdNs / 1_000_000n)) + SET_UP_MS,
     }));
   }
 }

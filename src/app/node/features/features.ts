@@ -69,7 +69,8 @@ export async function openFeatures(node: BuiltNode, targetTypes = TARGET_TYPES):
   openLifecycle(node, budget);
   const batch = openBatch(node, iam, access.rightsOf);
 
-  const status = openStatus(node, replicator, () => [...findingsOf(node, iam), ...masterKeys.findings()]);
+  const findings = () => [...findingsOf(node, iam), ...masterKeys.findings(), ...sites.findings()];
+  const status = openStatus(node, replicator, findings);
   const alerts = openAlerts(node, config, options.siteName ?? "", () => status.verdict());
 
   return { tiers, keyRotation, config, identities, notifier, replicator, sites, access, batch, status, alerts };

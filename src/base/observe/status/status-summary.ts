@@ -105,6 +105,8 @@ const TARGET = z.object({
   host: text,
   buckets: count,
   isOnline: z.boolean(),
+  /** The target is a site that has yet to create new buckets. */
+  isBeingSetUp: z.boolean().optional(),
   pending: count,
   pendingBytes: count,
   failed: count,

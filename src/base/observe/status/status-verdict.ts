@@ -61,7 +61,8 @@ export function evaluateStatus(facts: StatusFacts): Pick<StatusSummary, "state" 
     ...facts.stuckQueues.map(queueProblem),
     ...loopProblems(facts, state),
   ];
-  return { state, headline, notes: [...marginNotes(facts), ...diskNotes(facts), ...buildNotes(facts)], problems };
+  const notes = [...marginNotes(facts), ...diskNotes(facts), ...buildNotes(facts), ...siteNotes(facts)];
+  return { state, headline, notes, problems };
 }
 
 /**
@@ -181,6 +182,11 @@ function buildNotes({ builds = [] }: StatusFacts): string[] {
   return builds.length < 2 ? [] : [`The nodes run ${builds.length} different builds, as they do during an upgrade.`];
 }
 
+function siteNotes({ replication }: StatusFacts): string[] {
+  const sites = replication.filter(({ isBeingSetUp }) => isBeingSetUp);
+  return sites.map(({ host }) => `The site at ${host} is being set up. Objects are sent once it has their buckets.`);
+}
+
 function nodeProblem(node: string, { drives, incompatible = [] }: StatusFacts): Problem {
   const reason = incompatible.find((one) => one.node === node)?.reason;
   if (reason !== undefined) {
@@ -274,7 +280,9 @@ function backgroundProblems({ moves, replication }: StatusFacts): Problem[] {
     if (comparison.state === "differs") {
       problems.push({
         text: `Replication target ${host} differs in ${counted(comparison.differences, "version")}.`,
-        action: "sherd replicate status names them.",
+        action:
+          "sherd replicate status names them. If the target has lost data, start a resync. " +
+          "For a site, run: mc admin replicate resync start THIS_SITE OTHER_SITE",
       });
     }
   }

@@ -185,7 +185,7 @@ class ComparisonJob implements TaskJob {
       const isUnanswered = error instanceof RemoteError && (error.code === "Unreachable" || error.code === "Timeout");
       if (isUnanswered) this.deps.servers.unreachable(state.target, clock.elapsedMs() - beganMs);
 
-      return error.message;
+      return state.health.isBeingSetUp ? "the site is being set up" : error.message;
     }
   }
 
