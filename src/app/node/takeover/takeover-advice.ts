@@ -14,6 +14,7 @@ import { ObjectError } from "#domain/object/context/errors.ts";
 import { isBucketName } from "#domain/object/context/names.ts";
 import { openObjectKey } from "#domain/object/context/object-key.ts";
 import { ignoredBucketSettings } from "#features/settings/ignored-settings.ts";
+import { MEMBERSHIP_PATH } from "#features/sites/membership.ts";
 import { MINIO_SITE_KEY, MINIO_STATE_PATH, minioPeersIn } from "#features/sites/minio-state.ts";
 import { REBALANCE_PATH } from "#store/erasure/layout/minio-rebalance.ts";
 import { decodePoolMeta, omittedPools, POOL_META_PATH, type PoolStatus } from "#store/erasure/layout/pool-meta.ts";
@@ -23,6 +24,7 @@ import { advisePools, adviseRebalance } from "./pool-advice.ts";
 import { adviseIdentities } from "./takeover-identities.ts";
 import { type Sample, sampleOf } from "./takeover-sample.ts";
 import { tierObstacles } from "./takeover-tiers.ts";
+import { adviseWayBack } from "./way-back.ts";
 
 export interface Takeover {
   readonly codec: Codec;
@@ -77,6 +79,8 @@ export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
     notes.push(...identities.notes);
     if (identities.obstacle !== null) obstacles.push(identities.obstacle);
   }
+
+  notes.push(...(await adviseWayBack(takeover.kms, documentOf(takeover, MEMBERSHIP_PATH) !== null)));
 
   const buckets = bucketsOf(takeover);
   notes.push(`${buckets.length} bucket${buckets.length === 1 ? "" : "s"}`);
