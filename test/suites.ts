@@ -233,6 +233,15 @@ export const SUITES: readonly Suite[] = [
     purpose: "MinIO on drives that sherd wrote, with one drive and with four",
     ...minioScript("both-ways.py", "one:rollback four:rollback settings"),
   },
+  {
+    name: "minio-story",
+    tier: "ci",
+    minutes: 2,
+    purpose: "one store from MinIO through the guides and back, with one drive and with four",
+    files: glob("compat/story/*.slow.ts"),
+    needs: ["minio"],
+    programs: ["server"],
+  },
 
   // The tier `nightly`: models, simulators and fuzzers.
   {
