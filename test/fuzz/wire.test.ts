@@ -1,4 +1,5 @@
 /** Damaged requests: each parser gives a value or a WireError, and no damaged request passes as signed. */
+
 import { expect } from "bun:test";
 import { type AuthOptions, authenticate, type ChunkSigner } from "#api/s3/auth/authenticate.ts";
 import {
@@ -31,6 +32,7 @@ import { child, childText, parseXml, type XmlElement, type XmlNode, xmlDocument 
 import { loadCodec } from "#base/codec/native.ts";
 import { EMPTY_SHA256, hmacHex, sha256Hex, UNSIGNED_PAYLOAD } from "#base/core/sigv4.ts";
 import { type ByteSource, sourceOf } from "#base/core/streams/byte-stream.ts";
+import { DIRECT_WITHOUT_TLS } from "#base/http/forwarded.ts";
 import type { HttpRequest } from "#base/http/server.ts";
 import { type Chance, fuzz, latin1, samplesOf } from "./fuzz.ts";
 import { rootOnly } from "./root-only.ts";
@@ -74,6 +76,7 @@ function requestOf(text: string): Parsed {
     rawQuery,
     headers,
     remoteAddress: "127.0.0.1",
+    clientConnection: DIRECT_WITHOUT_TLS,
     isTls: false,
     clientCertificate: null,
     body: sourceOf(new Uint8Array(0)),

@@ -74,6 +74,7 @@ function innerRequest(outer: HttpRequest): HttpRequest {
     headers,
     remoteAddress: outer.remoteAddress,
     isTls: outer.isTls,
+    clientConnection: outer.clientConnection,
     clientCertificate: null,
     frontEnd: "console",
     sentHost: outer.headers.get("host"),

@@ -266,6 +266,7 @@ function signer({ request, body, options }: StsCall): { signer: FoundIdentity; v
     rawQuery,
     remoteAddress,
     isTls,
+    clientConnection: request.clientConnection,
     headers,
     clientCertificate: null,
     body: request.body,
@@ -277,11 +278,10 @@ function signer({ request, body, options }: StsCall): { signer: FoundIdentity; v
   const identity = authenticate(hashed, parseQuery(rawQuery), { ...forAnyRegion(options.auth), isSts: true });
   if (identity.found === null) throw new StsError("AccessDenied", "Access Denied");
 
-  const { region, nowMs } = options.auth;
   const parameter = (name: string): string | undefined => request.headers.get(name);
   return {
     signer: identity.found,
-    values: new RequestValues({ request, query: new Map(), identity, region, nowMs, parameter }),
+    values: new RequestValues({ request, query: new Map(), identity, server: options.auth, parameter }),
   };
 }
 

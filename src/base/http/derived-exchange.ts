@@ -13,7 +13,7 @@ export function derivedExchange(
   const kept = { method, rawPath, rawQuery, headers, remoteAddress, isTls, frontEnd, body, signal };
 
   return {
-    request: { ...kept, clientCertificate: null, ...changes },
+    request: { ...kept, clientConnection: outer.request.clientConnection, clientCertificate: null, ...changes },
     response,
     signedBy: (user, accessKey) => outer.signedBy(user, accessKey),
     named: (operation) => outer.named(operation),

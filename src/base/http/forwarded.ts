@@ -15,16 +15,43 @@ export interface Proxies {
   readonly proxyHeader: ProxyHeader;
 }
 
+/** What this server knows about the client's own connection. Policies must not mistake a proxy for its client. */
+export interface ClientConnection {
+  /** False if the request was forwarded, and its `remoteAddress` may therefore be the address of a proxy. */
+  readonly isAddressKnown: boolean;
+  /** False if the request has arrived over TLS, but an untrusted proxy reports that the client did not use TLS. */
+  readonly isSchemeKnown: boolean;
+  /** For example "1.3". It is "" without TLS, and null if a proxy has terminated the client's TLS session. */
+  readonly tlsVersion: string | null;
+}
+
+export const DIRECT_WITHOUT_TLS: ClientConnection = { isAddressKnown: true, isSchemeKnown: true, tlsVersion: "" };
+
 /**
  * A gateway is a part of this server that sends requests for a client: SFTP, or a batch job. It proves itself by a
  * token, not by its address. `isEncrypted` is about the client's own connection.
  */
-export function gatewayHeaders(token: string, client: string, isEncrypted = true): Record<string, string> {
-  const headers = { "x-sherd-gateway-token": token, "x-sherd-gateway-client": client };
+export function gatewayHeaders(
+  token: string,
+  client: string,
+  isEncrypted = true,
+  connection = DIRECT_WITHOUT_TLS,
+): Record<string, string> {
+  const headers = {
+    "x-sherd-gateway-token": token,
+    "x-sherd-gateway-client": client,
+    [GATEWAY_CONNECTION]: JSON.stringify(connection),
+  };
   return isEncrypted ? headers : { ...headers, [GATEWAY_PLAINTEXT]: "true" };
 }
 
 export const GATEWAY_PLAINTEXT = "x-sherd-gateway-plaintext";
+const GATEWAY_CONNECTION = "x-sherd-gateway-connection";
+
+/** Returns the connection of a gateway's client. Call it only after `gatewayClient` has accepted the token. */
+export function gatewayConnection(headers: Headers): ClientConnection {
+  return JSON.parse(headers.get(GATEWAY_CONNECTION) ?? "") as ClientConnection;
+}
 
 /** The address of a gateway's client. Null if the request is not from a gateway. */
 export function gatewayClient(headers: Headers, token: string | undefined): string | null {
@@ -50,8 +77,7 @@ export function clientAddress(peer: string, headers: Headers, proxies: Proxies):
   const entries = (headers.get(proxies.proxyHeader) ?? "").split(",");
   let client = peer;
   while (isTrustedProxy(client, proxies)) {
-    const entry = entries.pop() ?? "";
-    const before = addressIn(proxies.proxyHeader === "forwarded" ? parameterOf(entry, "for") : entry);
+    const before = addressOfEntry(entries.pop() ?? "", proxies);
     if (!isIpAddress(before)) break;
     client = before;
   }
@@ -61,11 +87,45 @@ export function clientAddress(peer: string, headers: Headers, proxies: Proxies):
 /** Whether the client used TLS towards the proxy. Null if `peer` is not a trusted proxy or does not say. */
 export function clientSpokeTls(peer: string, headers: Headers, proxies: Proxies): boolean | null {
   if (!isTrustedProxy(peer, proxies)) return null;
+  return reportsTls(headers, proxies.proxyHeader === "forwarded" ? "forwarded" : "x-forwarded-proto");
+}
 
-  const isStandard = proxies.proxyHeader === "forwarded";
-  const value = headers.get(isStandard ? "forwarded" : "x-forwarded-proto") ?? "";
-  const last = value.slice(value.lastIndexOf(",") + 1);
-  const scheme = (isStandard ? parameterOf(last, "proto") : last).trim().toLowerCase();
+/**
+ * Describes the connection of the client behind `peer`. `tlsVersion` is that of the peer's own connection, or "".
+ * A forwarding header that is not trusted never supplies a value, but it shows that the peer may be a proxy.
+ */
+export function clientConnection(
+  peer: string,
+  tlsVersion: string,
+  headers: Headers,
+  proxies: Proxies,
+): ClientConnection {
+  const isForwarded = PROXY_HEADERS.some((name) => headers.has(name));
+  const reportedTls = reportsTls(headers, "x-forwarded-proto") ?? reportsTls(headers, "forwarded");
+  if (!isForwarded && reportedTls === null) return { isAddressKnown: true, isSchemeKnown: true, tlsVersion };
+
+  const named = addressOfEntry(lastEntry(headers, proxies.proxyHeader), proxies);
+  const trustedTls = clientSpokeTls(peer, headers, proxies);
+  return {
+    isAddressKnown: !isForwarded || (isTrustedProxy(peer, proxies) && isIpAddress(named)),
+    isSchemeKnown: trustedTls !== null || tlsVersion === "" || reportedTls !== false,
+    tlsVersion: trustedTls === false ? "" : null,
+  };
+}
+
+function lastEntry(headers: Headers, name: string): string {
+  const value = headers.get(name) ?? "";
+  return value.slice(value.lastIndexOf(",") + 1);
+}
+
+function addressOfEntry(entry: string, { proxyHeader }: Proxies): string {
+  return addressIn(proxyHeader === "forwarded" ? parameterOf(entry, "for") : entry);
+}
+
+/** Returns null if the header names no scheme. */
+function reportsTls(headers: Headers, name: "forwarded" | "x-forwarded-proto"): boolean | null {
+  const last = lastEntry(headers, name);
+  const scheme = (name === "forwarded" ? parameterOf(last, "proto") : last).trim().toLowerCase();
   if (scheme !== "https" && scheme !== "http") return null;
   return scheme === "https";
 }

@@ -23,10 +23,13 @@ import { type BulkSender, NO_BULK_SENDER } from "./bulk-sender.ts";
 import { type ConnectionOwner, type ConnectionRules, HttpConnection } from "./connection.ts";
 import { HttpError } from "./error.ts";
 import {
+  type ClientConnection,
   clientAddress,
+  clientConnection,
   clientSpokeTls,
   GATEWAY_PLAINTEXT,
   gatewayClient,
+  gatewayConnection,
   isTrustedProxy,
   type ProxyHeader,
 } from "./forwarded.ts";
@@ -90,6 +93,7 @@ export interface HttpRequest {
   readonly remoteAddress: string;
   /** Whether the client used TLS. If the connection comes from a trusted proxy, its headers decide. */
   readonly isTls: boolean;
+  readonly clientConnection: ClientConnection;
   /** The client's TLS certificate, or null if it has none or was not asked for one. */
   readonly clientCertificate: ClientCertificate | null;
   /**
@@ -487,6 +491,11 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
     if (gatewayClient(this.headers, this.options.gatewayToken) !== null) return !this.headers.has(GATEWAY_PLAINTEXT);
     const reported = this.connection.isOfProxy ? clientSpokeTls(this.peer, this.headers, this.options) : null;
     return reported ?? this.options.tls !== null;
+  }
+
+  get clientConnection(): ClientConnection {
+    if (this.frontEnd === "loopback") return gatewayConnection(this.headers);
+    return clientConnection(this.peer, this.connection.socket.tls?.version ?? "", this.headers, this.options);
   }
 
   private get peer(): string {

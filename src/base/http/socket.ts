@@ -35,6 +35,8 @@ export interface SocketEvents {
 }
 
 export interface TlsSession {
+  /** The protocol version, such as "1.3". */
+  readonly version: string;
   /** Null if the client has none, or was not asked for one. */
   clientCertificate(): ClientCertificate | null;
   /** A secret that only the two ends of this session know (RFC 5705). */

@@ -87,6 +87,7 @@ export class StreamSocket implements Socket {
 
 function sessionOf(stream: TLSSocket): TlsSession {
   return {
+    version: (stream.getProtocol() ?? "").replace("TLSv", ""),
     clientCertificate: () => clientCertificateOf(stream),
     keyingMaterial: (bytes, label) => stream.exportKeyingMaterial(bytes, label, Buffer.alloc(0)),
   };

@@ -3,6 +3,7 @@
  * memory, so that no request waits for drives to identify its caller.
  */
 import { createHash } from "node:crypto";
+import type { ClientConnection } from "#base/http/forwarded.ts";
 import type { Policy } from "./policy/policy.ts";
 import type { ShortLink } from "./shared-link.ts";
 
@@ -34,6 +35,7 @@ export interface Principal {
 export interface RequestOrigin {
   readonly address: string;
   readonly isTls: boolean;
+  readonly connection: ClientConnection;
   /** "" if the client names none. */
   readonly userAgent: string;
 }

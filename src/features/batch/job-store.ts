@@ -19,6 +19,10 @@ export const COUNTS = z.object({
   bytesTransferred: count,
   bytesFailed: count,
 });
+
+const CONNECTION = z
+  .object({ isAddressKnown: z.boolean(), isSchemeKnown: z.boolean(), tlsVersion: z.string().nullable() })
+  .default({ isAddressKnown: false, isSchemeKnown: false, tlsVersion: null });
 export type JobCounts = z.infer<typeof COUNTS>;
 
 const RECORD = z.object({
@@ -36,8 +40,8 @@ const RECORD = z.object({
   secretDigest: z.string().nullable().default(null),
   /** Of the request that started the job. One of an earlier release has none, which satisfies no condition. */
   origin: z
-    .object({ address: z.string(), isTls: z.boolean(), userAgent: z.string() })
-    .default({ address: "", isTls: false, userAgent: "" }),
+    .object({ address: z.string(), isTls: z.boolean(), connection: CONNECTION, userAgent: z.string() })
+    .prefault({ address: "", isTls: false, userAgent: "" }),
   /** Later versions are left alone. In ms since 1970, like the other times. */
   startedMs: z.number(),
   /** The start by the cautious clock. Ages count back from it. */

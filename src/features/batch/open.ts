@@ -21,7 +21,7 @@ export function openBatch(node: Node, iam: IamStore, rightsOf: OwnerDeps["rights
     own: {
       origin: node.url,
       transport: fetchTransport("own port"),
-      headersFor: ({ address, isTls }) => gatewayHeaders(node.gatewayToken, address, isTls),
+      headersFor: ({ address, isTls, connection }) => gatewayHeaders(node.gatewayToken, address, isTls, connection),
     },
     findOwner: (accessKey) => iam.find(accessKey ?? iam.options.root.accessKey),
     rightsOf,

@@ -1,7 +1,9 @@
 /** An expire job on four simulated nodes with two pools outlives its node, and spares what is written meanwhile. */
+
 import { expect, test } from "bun:test";
 import { Maintenance } from "#app/node/assembly/maintenance.ts";
 import { loadCodec } from "#base/codec/native.ts";
+import { DIRECT_WITHOUT_TLS } from "#base/http/forwarded.ts";
 import { createLog } from "#base/observe/log.ts";
 import { ConfigDocuments } from "#domain/iam/config-documents.ts";
 import { rootPrincipal } from "#domain/iam/principal.ts";
@@ -19,7 +21,12 @@ const SETTINGS = { ...SCAN, scrubDays: 0, scrubBytesPerSecond: null, moveBytesPe
 const UNSEALED = { open: (_: string, bytes: Uint8Array) => bytes, seal: (_: string, bytes: Uint8Array) => bytes };
 const ONLY_ROOT = { options: { root: { accessKey: "root" } }, find: () => ({ principal: rootPrincipal("root") }) };
 const ROOT_RIGHTS = { mayEverything: true, verdictOn: () => "allow" };
-const OWNER = { user: "root", accessKey: null, secretKey: "", origin: { address: "::1", isTls: false, userAgent: "" } };
+const OWNER = {
+  user: "root",
+  accessKey: null,
+  secretKey: "",
+  origin: { address: "::1", isTls: false, connection: DIRECT_WITHOUT_TLS, userAgent: "" },
+};
 const { signal } = new AbortController();
 
 test("a job whose node dies in its first commit is finished by another, beside a job of a later release", async () => {

@@ -1,5 +1,7 @@
 /** Serves one request with an HTTP handler, without a socket. */
+
 import { sourceOf } from "#base/core/streams/byte-stream.ts";
+import { DIRECT_WITHOUT_TLS } from "#base/http/forwarded.ts";
 import type { HeaderList, HttpResponder } from "#base/http/response.ts";
 import type { HttpHandler } from "#base/http/server.ts";
 import type { TransportRequest } from "#base/sys/net/transport.ts";
@@ -53,6 +55,7 @@ export async function serve(
   const [rawPath = "", rawQuery = ""] = target.split("?");
   const request = {
     ...{ method, rawPath, rawQuery, remoteAddress: "192.0.2.1", isTls: true, clientCertificate: null },
+    clientConnection: DIRECT_WITHOUT_TLS,
     headers: new Map(Object.entries({ ...headers, "content-length": String(body.length) })),
     body: sourceOf(new Uint8Array(body)),
     signal: NEVER_ABORTED,

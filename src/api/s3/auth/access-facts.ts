@@ -66,7 +66,7 @@ export class AccessFacts {
   /** Whether a request that names a version needs the action for versions, as on AWS. */
   readonly needsVersionActions: boolean;
   readonly replicationWildcard: ReplicationWildcard;
-  private readonly ignoredLists: LogLimiter;
+  private readonly warnings: LogLimiter;
 
   constructor(
     private readonly objects: ObjectContext,
@@ -81,7 +81,7 @@ export class AccessFacts {
     this.replicationWildcard = replicationWildcard;
     this.hasAccounts = defaultOwnership === "ObjectWriter";
     this.accounts = this.hasAccounts ? identities : NO_OTHER_ACCOUNTS;
-    this.ignoredLists = new LogLimiter(objects.clock, ONCE);
+    this.warnings = new LogLimiter(objects.clock, ONCE);
   }
 
   /** Returns the account of a canonical id, as it is stored or shown. */
@@ -89,7 +89,7 @@ export class AccessFacts {
 
   /** Logs a warning, once per process, when a client sends a canned ACL for a bucket without ACLs. */
   listIgnored(bucket: string, canned: string): void {
-    if (!this.ignoredLists.shouldLog()) return;
+    if (!this.warnings.shouldLog()) return;
 
     this.log.warn("x-amz-acl ignored: ACLs are disabled for this bucket", {
       bucket,
@@ -97,6 +97,17 @@ export class AccessFacts {
       hint: "a bucket policy opens a bucket to everybody; ownership controls of a bucket turn its lists on. Told once.",
     });
   }
+
+  /** Logs a warning, once per process and condition key, when a policy needs a value that a proxy hides. */
+  onUnknownValue = (key: string, address: string): void => {
+    if (!this.warnings.shouldLog(key)) return;
+
+    const hint =
+      key === "s3:tlsversion"
+        ? "set the minimum TLS version in the proxy, and remove the condition"
+        : "if this address is your proxy, list it in --trusted-proxies, and check --proxy-header";
+    this.log.warn("policy condition cannot be checked behind a proxy", { condition: key, address, hint });
+  };
 
   /** Resolves when other requests have had their turn. */
   yieldNow(): Promise<void> {

@@ -49,6 +49,8 @@ export interface AuthOptions {
    * Whether this is a request to STS. Only then are signatures for the service `sts` accepted besides those for `s3`.
    */
   readonly isSts?: boolean;
+  /** Called when a policy reads a condition key whose value is hidden by the proxy at `address`. */
+  readonly onUnknownValue?: (key: string, address: string) => void;
 }
 
 /** Returns options that accept signatures for any region, for clients that do not know the region. */

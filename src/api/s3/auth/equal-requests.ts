@@ -3,8 +3,7 @@ import type { Principal, RequestOrigin } from "#domain/iam/principal.ts";
 import type { EqualRequest, UserRights } from "#domain/object/context/user-rights.ts";
 import { Access, actionsOn, type WantedAccess } from "./access.ts";
 import type { AccessFacts } from "./access-facts.ts";
-import type { AuthOptions } from "./authenticate.ts";
-import { RequestValues } from "./request-values.ts";
+import { RequestValues, type ServerFacts } from "./request-values.ts";
 
 /** Stands for the id of every version. Conditions on the id do not see it. */
 const ANY_ID = "*";
@@ -26,17 +25,16 @@ export function rightsOf(access: Access): UserRights {
 /** Returns the rights that a principal would have in a signed request from `origin`, sent now. */
 export function rightsFrom(
   facts: AccessFacts,
-  { region, nowMs }: Pick<AuthOptions, "region" | "nowMs">,
+  server: ServerFacts,
   principal: Principal,
   origin: RequestOrigin,
 ): UserRights {
   const headers = new Map(origin.userAgent === "" ? [] : [["user-agent", origin.userAgent]]);
   const values = new RequestValues({
-    request: { remoteAddress: origin.address, isTls: origin.isTls, headers },
+    request: { remoteAddress: origin.address, isTls: origin.isTls, clientConnection: origin.connection, headers },
     query: new Map(),
-    identity: { principal, authType: "REST-HEADER", signatureVersion: "AWS4-HMAC-SHA256", signedAtMs: nowMs() },
-    region,
-    nowMs,
+    identity: { principal, authType: "REST-HEADER", signatureVersion: "AWS4-HMAC-SHA256", signedAtMs: server.nowMs() },
+    server,
     parameter: () => undefined,
   });
 

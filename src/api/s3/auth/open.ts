@@ -19,6 +19,6 @@ export function openAccess(
   isPeerKey: (accessKey: string) => boolean,
 ): OpenedAccess {
   const facts = new AccessFacts(objects, identities, options, log, isPeerKey);
-  const server = { region: objects.region, nowMs: () => objects.clock.nowMs() };
+  const server = { region: objects.region, nowMs: () => objects.clock.nowMs(), onUnknownValue: facts.onUnknownValue };
   return { facts, rightsOf: (principal, origin) => rightsFrom(facts, server, principal, origin) };
 }

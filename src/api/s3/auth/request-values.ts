@@ -4,18 +4,19 @@
  */
 
 import type { HttpRequest } from "#base/http/server.ts";
-import type { ConditionValues } from "#domain/iam/policy/policy-text.ts";
+import { type ConditionValues, UNKNOWN } from "#domain/iam/policy/policy-text.ts";
 import type { Principal } from "#domain/iam/principal.ts";
 import type { RequestHeaders } from "#domain/object/context/user-rights.ts";
 import { decodeTags, tagsOfHeader } from "../wire/header-text.ts";
-import type { Identity } from "./authenticate.ts";
+import type { AuthOptions, Identity } from "./authenticate.ts";
+
+export type ServerFacts = Pick<AuthOptions, "region" | "nowMs" | "onUnknownValue">;
 
 export interface RequestFacts {
-  readonly request: Pick<HttpRequest, "headers" | "remoteAddress" | "isTls">;
+  readonly request: Pick<HttpRequest, "headers" | "remoteAddress" | "isTls" | "clientConnection">;
   readonly query: ReadonlyMap<string, string>;
   readonly identity: Pick<Identity, "principal" | "authType" | "signatureVersion" | "signedAtMs">;
-  readonly region: string;
-  readonly nowMs: () => number;
+  readonly server: ServerFacts;
   /** Returns a header's value. Presigned URLs can have it in the query. */
   readonly parameter: (name: string) => string | undefined;
 }
@@ -119,6 +120,7 @@ export class RequestValues implements ConditionValues {
     if (this.found.has(key)) return this.found.get(key);
 
     const values = this.find(key);
+    if (values === UNKNOWN) this.facts.server.onUnknownValue?.(key, this.facts.request.remoteAddress);
     this.found.set(key, values);
     return values;
   }
@@ -134,7 +136,8 @@ export class RequestValues implements ConditionValues {
   }
 
   private global(name: string): Values {
-    const { request, identity, region, nowMs } = this.facts;
+    const { request, identity } = this.facts;
+    const { region, nowMs } = this.facts.server;
     const { principal } = identity;
     const user = principal.parentUser === "" ? principal.userName : principal.parentUser;
 
@@ -151,9 +154,9 @@ export class RequestValues implements ConditionValues {
       case "principalaccount":
         return one(principal.canonicalId === "" ? undefined : principal.canonicalId);
       case "sourceip":
-        return [request.remoteAddress];
+        return request.clientConnection.isAddressKnown ? [request.remoteAddress] : UNKNOWN;
       case "securetransport":
-        return [String(request.isTls)];
+        return request.clientConnection.isSchemeKnown ? [String(request.isTls)] : UNKNOWN;
       case "useragent":
         return one(request.headers.get("user-agent"));
       case "referer":
@@ -170,7 +173,8 @@ export class RequestValues implements ConditionValues {
   }
 
   private ofS3(name: string): Values {
-    const { query, identity, region, nowMs, parameter } = this.facts;
+    const { query, identity, parameter } = this.facts;
+    const { region, nowMs } = this.facts.server;
     switch (name) {
       case "prefix":
       case "delimiter":
@@ -222,6 +226,12 @@ export class RequestValues implements ConditionValues {
     this.requestTags ??= new Map(tagsOfHeader(this.facts.parameter("x-amz-tagging") ?? ""));
     return this.requestTags;
   }
+}
+
+/** Returns the values of a request that proves its caller by a token instead of a signature. */
+export function unsignedValues(request: HttpRequest, principal: Principal, server: ServerFacts): RequestValues {
+  const identity = { principal, authType: "", signatureVersion: "", signedAtMs: null } as const;
+  return new RequestValues({ request, query: new Map(), identity, server, parameter: () => undefined });
 }
 
 const PRINCIPAL_TYPES: Readonly<Record<Principal["kind"], string>> = {

@@ -51,7 +51,7 @@ export function signedCall(request: HttpRequest, options: AuthOptions): SignedCa
   }
 
   const { sha256 } = payload;
-  const { region, nowMs } = options;
+  const { nowMs } = options;
   const named = new Map(query);
   const parameter = (name: string): string | undefined => request.headers.get(name);
 
@@ -61,13 +61,14 @@ export function signedCall(request: HttpRequest, options: AuthOptions): SignedCa
     origin: {
       address: request.remoteAddress,
       isTls: request.isTls,
+      connection: request.clientConnection,
       userAgent: request.headers.get("user-agent") ?? "",
     },
     wantsPbkdf2: request.headers.get("x-sherd-envelope") === "2",
     signal: request.signal,
     query,
     valuesFor: (principal) =>
-      new RequestValues({ request, query: named, identity: { ...identity, principal }, region, nowMs, parameter }),
+      new RequestValues({ request, query: named, identity: { ...identity, principal }, server: options, parameter }),
     async discardBody(isWanted) {
       while (isWanted()) {
         if ((await request.body.next()) === null) return;

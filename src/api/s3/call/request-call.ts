@@ -240,8 +240,8 @@ export class RequestCall implements Call, PermitDeps, Revocable {
 
   private values(): RequestValues {
     const { request, query, identity } = this;
-    const { region, nowMs } = this.deps.auth;
-    return new RequestValues({ request, query, identity, region, nowMs, parameter: (name) => this.parameter(name) });
+    const server = this.deps.auth;
+    return new RequestValues({ request, query, identity, server, parameter: (name) => this.parameter(name) });
   }
 
   get usableSpace(): Call["usableSpace"] {

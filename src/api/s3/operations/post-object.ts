@@ -223,6 +223,7 @@ function requestOf(own: HttpRequest, headers: ReadonlyMap<string, string>, body:
     rawPath: own.rawPath,
     rawQuery: own.rawQuery,
     isTls: own.isTls,
+    clientConnection: own.clientConnection,
     headers,
     body,
     get remoteAddress() {

@@ -6,6 +6,7 @@ import { type AdminOptions, adminApiOf, isAdminPath, serveAdmin } from "#api/adm
 import { handleServiceRequests } from "#api/admin/service-operations.ts";
 import { type LinkOptions, serveLink } from "#api/links/handler.ts";
 import type { AuthOptions } from "#api/s3/auth/authenticate.ts";
+import { unsignedValues } from "#api/s3/auth/request-values.ts";
 import { signedCall } from "#api/s3/auth/signed-call.ts";
 import { SigningKeys } from "#api/s3/auth/sigv4.ts";
 import { globalCors } from "#api/s3/operations/cors.ts";
@@ -16,7 +17,6 @@ import { errorCodeOf, errorMessageOf, errorStatusOf } from "#api/s3/wire/error-r
 import type { HttpHandler, HttpRequest } from "#base/http/server.ts";
 import { requestIds } from "#base/observe/request-ids.ts";
 import type { ServingDeps } from "#base/observe/served-request.ts";
-import type { IamStore } from "#domain/iam/iam-store.ts";
 import { LoginLimiter } from "#domain/iam/login-limiter.ts";
 import { LINK_PATH } from "#domain/iam/shared-link.ts";
 import { BucketReplicationApi } from "#features/replication/bucket-api.ts";
@@ -47,6 +47,7 @@ export function frontOf(node: BuiltNode, features: Features, extras: AdminExtras
     nowMs: () => clock.nowMs(),
     signingKeys: new SigningKeys(),
     signatureV2: options.signatureV2,
+    onUnknownValue: features.access.facts.onUnknownValue,
   };
   const newRequestId = requestIds(node.rng);
   const countedIn = (counts: ServingDeps["counts"]): Intake => ({
@@ -60,7 +61,7 @@ export function frontOf(node: BuiltNode, features: Features, extras: AdminExtras
     metricsRoute({
       metrics,
       isPublic: options.metricsAuth === "public",
-      secretOf: (accessKey) => metricsSecretOf(iam, accessKey),
+      secretOf: (accessKey, request) => metricsSecretOf(features, auth, accessKey, request),
       nowMs: () => clock.nowMs(),
     }),
     adminRoute(node, adminContextOf(node, features, extras), countedIn(metrics.adminRequests)),
@@ -102,12 +103,18 @@ function healthRouteOf({ pools, objects, maintenance, facilities }: BuiltNode): 
 }
 
 /** Returns the secret key of a user who may read the metrics. */
-function metricsSecretOf(iam: IamStore, accessKey: string): string | undefined {
+function metricsSecretOf(
+  features: Features,
+  auth: AuthOptions,
+  accessKey: string,
+  request: HttpRequest,
+): string | undefined {
+  const { iam } = features.identities;
   const canBeFound = iam.isLoaded || accessKey === iam.options.root.accessKey;
   const found = canBeFound ? iam.find(accessKey) : null;
   if (found === null || found.sessionToken !== null) return undefined;
 
-  const values = { get: () => undefined };
+  const values = unsignedValues(request, found.principal, auth);
   return mayDo(found.principal, { action: "admin:Prometheus", resource: "", values }) ? found.secretKey : undefined;
 }
 

@@ -25,7 +25,7 @@ export interface MetricsDeps {
   readonly metrics: Metrics;
   /** True: no bearer token is required. */
   readonly isPublic: boolean;
-  readonly secretOf: (accessKey: string) => string | undefined;
+  readonly secretOf: (accessKey: string, request: HttpRequest) => string | undefined;
   readonly nowMs: () => number;
 }
 
@@ -64,10 +64,11 @@ export function metricsRoute(deps: MetricsDeps): Route {
 }
 
 async function metricsResponse(
-  { rawPath, rawQuery, headers }: HttpRequest,
+  request: HttpRequest,
   { metrics, isPublic, secretOf, nowMs }: MetricsDeps,
 ): Promise<{ status: number; type: string; body: string }> {
-  if (!isPublic && !bearerIsValid(headers.get("authorization"), secretOf, nowMs())) {
+  const { rawPath, rawQuery, headers } = request;
+  if (!isPublic && !bearerIsValid(headers.get("authorization"), (accessKey) => secretOf(accessKey, request), nowMs())) {
     const body = JSON.stringify({ Code: "AccessDenied", Message: "Access Denied." });
     return { status: 403, type: "application/json", body };
   }

@@ -8,7 +8,12 @@ import { accessSettings } from "#domain/bucket/access-settings.ts";
 import { type BucketMetadataFile, decodeBucketMetadata } from "#domain/bucket/metadata-format.ts";
 import { ownDocumentsIn, ownDocumentsPath } from "#domain/bucket/own-documents.ts";
 import type { ConfigSeal } from "#domain/iam/config-seal.ts";
-import { bucketPolicyGivesLess, bucketPolicyGivesMore } from "#domain/iam/policy/lost-rights.ts";
+import {
+  bucketPolicyGivesLess,
+  bucketPolicyGivesMore,
+  bucketPolicyIn,
+  proxyNotes,
+} from "#domain/iam/policy/lost-rights.ts";
 import type { Kms } from "#domain/kms/kms.ts";
 import { ObjectError } from "#domain/object/context/errors.ts";
 import { isBucketName } from "#domain/object/context/names.ts";
@@ -179,6 +184,7 @@ function adviseBucket(takeover: Takeover, bucket: string): string[] {
   if (unused.length > 0) notes.push(`bucket ${bucket}: ${unused.join(", ")} stored but not applied by sherd`);
 
   const policy = Buffer.from(metadata?.documents.policy ?? []).toString();
+  notes.push(...proxyNotes(`bucket ${bucket}: its policy`, bucketPolicyIn(policy)));
   notes.push(...bucketPolicyGivesLess(policy).map((text) => `bucket ${bucket}: its policy ${text}`));
 
   if (bucketPolicyGivesMore(policy)) {

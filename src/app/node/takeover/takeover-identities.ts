@@ -7,7 +7,7 @@ import { messageOf } from "#base/core/message-of.ts";
 import { CANNED_POLICIES } from "#domain/iam/canned-policies.ts";
 import type { ConfigSeal } from "#domain/iam/config-seal.ts";
 import { claimsOf, decodeIdentity, decodeMapping, decodePolicy, type JsonObject } from "#domain/iam/documents.ts";
-import { differingConditions, missingBucketArns, stricterRequests } from "#domain/iam/policy/lost-rights.ts";
+import { differingConditions, missingBucketArns, proxyNotes, stricterRequests } from "#domain/iam/policy/lost-rights.ts";
 import { unreadByMinio } from "#domain/iam/policy/minio-policy.ts";
 import { compiledOrDenied, inlineDocument } from "#domain/iam/principals.ts";
 
@@ -128,6 +128,7 @@ function lostRights(by: IdentityFiles, policy: string, document: JsonObject | nu
     "if a request has no such value, or several. Check it before the start";
   const notes = [...(arns.length > 0 ? [lost] : []), ...(keys.length > 0 ? [gained] : [])];
   notes.push(...stricterRequests(compiled).map((text) => `${policy} ${text}`));
+  notes.push(...proxyNotes(policy, compiled));
 
   const unread = by.hasSherdRun ? unreadByMinio(document, compiled) : null;
   if (unread === null) return notes;

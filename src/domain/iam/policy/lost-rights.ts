@@ -33,15 +33,15 @@ export function differingConditions({ statements }: Policy): string[] {
 
 /** Whether a bucket policy may allow more here. MinIO applies it to anonymous callers only, and to no named user. */
 export function bucketPolicyGivesMore(text: string): boolean {
-  const policy = bucketPolicyOf(text);
+  const policy = bucketPolicyIn(text);
   if (policy === null) return false;
 
   const allowed = policy.statements.flatMap(({ effect, principals }) => (effect === "Allow" ? principals?.list : []));
   return allowed.some((name) => name !== "*") || differingConditions(policy).length > 0;
 }
 
-/** Returns null if there is no policy, or if the policy is unreadable and therefore denies everything. */
-function bucketPolicyOf(text: string): Policy | null {
+/** Returns null if the bucket has no policy, or a policy that cannot be parsed and therefore denies everything. */
+export function bucketPolicyIn(text: string): Policy | null {
   try {
     return parsePolicy(text, "resource");
   } catch (error) {
@@ -52,7 +52,7 @@ function bucketPolicyOf(text: string): Policy | null {
 
 /** Describes the requests that work on MinIO and that a bucket policy refuses here. Each text follows "its policy". */
 export function bucketPolicyGivesLess(text: string): string[] {
-  const policy = bucketPolicyOf(text);
+  const policy = bucketPolicyIn(text);
   if (policy === null) return [];
 
   const denials = policy.statements.flatMap(({ effect, actions, actionNames }, index) => {
@@ -94,4 +94,13 @@ export function stricterRequests(policy: Policy): string[] {
     texts.push("allows granting permissions, but its holders can now grant only the permissions that they have");
   }
   return texts;
+}
+
+/** Returns a note if the policy depends on the client's address, which MinIO takes from anybody's headers. */
+export function proxyNotes(subject: string, policy: Policy | null): string[] {
+  if (policy?.needs("aws:sourceip") !== true) return [];
+  return [
+    `${subject} depends on aws:SourceIp. If clients connect through a proxy, list the proxy in --trusted-proxies, ` +
+      "or the policy will deny their requests",
+  ];
 }

@@ -11,6 +11,16 @@ export interface ConditionValues {
   get(key: string): readonly string[] | undefined;
 }
 
+/**
+ * The value of a key that the request has, but that this server cannot determine, such as the address of a client
+ * behind an untrusted proxy. Unlike an absent key, it satisfies every condition of a Deny and none of an Allow.
+ * Compare it by identity.
+ */
+export const UNKNOWN: readonly string[] = [];
+
+/** Thrown by a match that needs a variable whose value is UNKNOWN. */
+export class UnknownVariable extends Error {}
+
 interface Variable {
   readonly key: string;
   readonly otherwise: string | null;
@@ -106,6 +116,7 @@ export class PolicyText {
 
 function valueOfVariable(variable: Variable, values: ConditionValues | null): string | null {
   const found = values?.get(variable.key);
+  if (found === UNKNOWN) throw new UnknownVariable();
   return found?.length === 1 ? (found[0] as string) : variable.otherwise;
 }
 

@@ -10,7 +10,7 @@ import { parseStrictJson, RepeatedNameError } from "#base/core/formats/strict-js
 import { Budget } from "./budget.ts";
 import { type Condition, parseConditions } from "./condition.ts";
 import { malformed, PolicyError } from "./policy-error.ts";
-import { type ConditionValues, PolicyText } from "./policy-text.ts";
+import { type ConditionValues, PolicyText, UNKNOWN, UnknownVariable } from "./policy-text.ts";
 import { GIVEN_WITH_OBJECTS } from "./s3-actions.ts";
 
 export const POLICY_BYTES_MAX = 20 * 1024;
@@ -102,7 +102,7 @@ function verdictOf(policies: readonly Policy[], question: Question): PolicyVerdi
   for (const { statements } of policies) {
     for (const statement of statements) {
       if (statement.effect === "Allow" && verdict === "allow") continue;
-      if (!applies(statement, question)) continue;
+      if (!mayApply(statement, question)) continue;
       if (statement.effect === "Deny") return "deny";
       verdict = "allow";
     }
@@ -117,6 +117,16 @@ export function allowsSome({ statements }: Policy, actionNames: readonly string[
     ({ effect, actions }) =>
       effect === "Allow" && names.some((name) => actions.list.some((glob) => glob.matches(name)) !== actions.negated),
   );
+}
+
+/** Like `applies`. A variable with an unknown value counts against the caller. */
+function mayApply(statement: Statement, question: Question): boolean {
+  try {
+    return applies(statement, question);
+  } catch (error) {
+    if (error instanceof UnknownVariable) return statement.effect === "Deny";
+    throw error;
+  }
 }
 
 function applies(statement: Statement, question: Question): boolean {
@@ -138,7 +148,11 @@ function applies(statement: Statement, question: Question): boolean {
     if (isNamed(statement, resources, question) === resources.negated) return false;
   }
 
-  return conditions.every((condition) => condition.holds(question.values, budget));
+  return conditions.every((condition) => holds(condition, statement.effect, question));
+}
+
+function holds(condition: Condition, effect: Statement["effect"], { values, budget }: Question): boolean {
+  return values.get(condition.key) === UNKNOWN ? effect === "Deny" : condition.holds(values, budget);
 }
 
 /**
@@ -182,7 +196,7 @@ function appliesToMany({ effect, resources, conditions }: Statement, question: Q
   }
 
   return conditions.every((condition) =>
-    condition.needs.some(isOfVersion) ? isDeny : condition.holds(values, budget),
+    condition.needs.some(isOfVersion) ? isDeny : holds(condition, effect, question),
   );
 }
 

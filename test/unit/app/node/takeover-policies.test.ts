@@ -86,3 +86,11 @@ test("each Deny of a bucket policy is named, because it now applies to users", (
   expect(notesFor(allow, deny)).toEqual([expect.stringContaining("denies s3:ListBucket in statement 2")]);
   expect([...notesFor(allow), ...bucketPolicyGivesLess("")]).toEqual([]);
 });
+
+test("a policy that depends on the client's address is named with the setting that it needs", async () => {
+  const Condition = { IpAddress: { "aws:SourceIp": "10.0.0.0/8" } };
+  const Policy = { Statement: [{ ...policyOn("app", "app/*").Statement[0], Condition }] };
+
+  const notes = await notesOn({ "config/iam/policies/office/policy.json": { Version: 1, Policy } }, false);
+  expect(notes).toEqual([expect.stringMatching(/^policy office .*--trusted-proxies/)]);
+});
