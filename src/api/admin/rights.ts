@@ -3,14 +3,16 @@
  * that the caller has them (`iam/grants.ts`). Every operation that changes users, keys, groups or policies calls these
  * functions inside its change, so that they see the state being changed.
  */
+
 import { Pace } from "#base/core/pace.ts";
 import { CANNED_POLICIES, CONSOLE_ADMIN } from "#domain/iam/canned-policies.ts";
 import { claimsOf, type JsonObject, policyNames, type StoredIdentity } from "#domain/iam/documents.ts";
 import { isOfCaller, mayGrant, type Right } from "#domain/iam/grants.ts";
+import { ACCOUNT_NUMBER } from "#domain/iam/policy/account.ts";
 import { Budget } from "#domain/iam/policy/budget.ts";
 import { parsePolicy, type Statement } from "#domain/iam/policy/policy.ts";
 import { PolicyError } from "#domain/iam/policy/policy-error.ts";
-import { ACCOUNT_NUMBER, canonicalIdOf } from "#domain/iam/principal.ts";
+import { canonicalIdOf } from "#domain/iam/principal.ts";
 import type { AdminCall } from "./call.ts";
 import { AdminError } from "./errors.ts";
 
@@ -160,7 +162,7 @@ function isChosenByCondition(
   const known = new Map<string, readonly string[]>([
     ["aws:username", [user]],
     ["aws:userid", [user]],
-    ["aws:principalarn", [`arn:aws:iam:::user/${user}`]],
+    ["aws:principalarn", [`arn:aws:iam::${ACCOUNT_NUMBER}:user/${user}`]],
     ["aws:groups", groups],
   ]);
 

@@ -136,6 +136,7 @@ function op(
   run: Operation["run"],
   columns: Columns = {},
 ): Operation {
+  const { action = `s3:${name}` } = columns;
   return {
     ...operationNamed(name),
     method,
@@ -143,13 +144,14 @@ function op(
     run,
     query: [],
     header: null,
-    action: `s3:${name}`,
+    action,
     rights: byAction,
     needsBucket: target !== "service",
     rescue: null,
     source: null,
     event: undefined,
     makesVersion: false,
+    createsObject: action === "s3:PutObject" ? true : undefined,
     readsObject: false,
     streams: false,
     isLive: false,
@@ -397,6 +399,7 @@ export const OPERATIONS: readonly Operation[] = [
     action: "s3:PutObject",
     source: copySourceOf,
     counts: "writes",
+    createsObject: false,
     minioName: "CopyObjectPart",
   }),
   op("UploadPart", "PUT", "object", uploadPart, {
@@ -404,6 +407,7 @@ export const OPERATIONS: readonly Operation[] = [
     action: "s3:PutObject",
     streams: true,
     counts: "writes",
+    createsObject: false,
     minioName: "PutObjectPart",
   }),
   op("ListParts", "GET", "object", listParts, {
@@ -420,6 +424,7 @@ export const OPERATIONS: readonly Operation[] = [
     query: ["uploads"],
     action: "s3:PutObject",
     makesVersion: true,
+    createsObject: false,
     minioName: "NewMultipartUpload",
   }),
   op("AbortMultipartUpload", "DELETE", "object", abortMultipartUpload, { query: ["uploadId"] }),
@@ -505,9 +510,13 @@ function rowsOf(target: OperationTarget): Map<string, Operation[]> {
 
 /** Requests in which another server replicates an object. They take precedence over OPERATIONS. */
 const REPLICATED: readonly Operation[] = [
-  replica("ReplicatePart", "PUT", replicatePart, { query: ["partNumber", "uploadId"], streams: true }),
+  replica("ReplicatePart", "PUT", replicatePart, {
+    query: ["partNumber", "uploadId"],
+    streams: true,
+    createsObject: false,
+  }),
   replica("CompleteReplica", "POST", completeReplica, { query: ["uploadId"] }),
-  replica("ReplicateUpload", "POST", replicateUpload, { query: ["uploads"] }),
+  replica("ReplicateUpload", "POST", replicateUpload, { query: ["uploads"], createsObject: false }),
   replica("ReplicateSettings", "PUT", replicateSettings, { header: "x-amz-copy-source" }),
   replica("ReplicateObject", "PUT", replicateObject, { streams: true }),
   replica("ReplicateDelete", "DELETE", replicateDelete, { action: "s3:ReplicateDelete" }),

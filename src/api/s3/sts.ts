@@ -1,6 +1,7 @@
 /**
  * Serves the security token service (STS): a form sent by POST to `/`, answered in XML. Source: docs/s3.md §6.3.
  */
+
 import { excerptOf } from "#base/core/formats/excerpt.ts";
 import { messageOf } from "#base/core/message-of.ts";
 import type { HeaderList } from "#base/http/response.ts";
@@ -9,7 +10,8 @@ import { operationNamed } from "#base/observe/served-operation.ts";
 import { type ErrorResponse, ServedRequest, type ServingDeps, type Surface } from "#base/observe/served-request.ts";
 import type { StoredIdentity } from "#domain/iam/documents.ts";
 import { IamError, type IamErrorCode } from "#domain/iam/iam-error.ts";
-import { ACCOUNT_NUMBER, type FoundIdentity, type Principal, ROOT_ACCOUNT_ID } from "#domain/iam/principal.ts";
+import { ACCOUNT_NUMBER } from "#domain/iam/policy/account.ts";
+import { ANONYMOUS, arnOf, type FoundIdentity, type Principal, ROOT_ACCOUNT_ID } from "#domain/iam/principal.ts";
 import { clientTokenOf } from "#domain/iam/session-token.ts";
 import {
   assumeRole,
@@ -22,7 +24,7 @@ import {
   type StsErrorCode,
 } from "#domain/iam/sts.ts";
 import { type AuthOptions, authenticate, forAnyRegion } from "./auth/authenticate.ts";
-import { RequestValues } from "./auth/request-values.ts";
+import { RequestValues, unsignedValues } from "./auth/request-values.ts";
 import { wholeBody } from "./auth/signed-call.ts";
 import { errorCodeOf, errorMessageOf, errorStatusOf } from "./wire/error-reply.ts";
 import { requireShortHeaders } from "./wire/header-bound.ts";
@@ -216,6 +218,7 @@ async function runAction(action: string, call: StsCall): Promise<readonly (XmlNo
         token: text("Token") || text("WebIdentityToken"),
         accessToken: text("WebIdentityAccessToken"),
         roleArn: text("RoleArn"),
+        values: unsignedValues(request, ANONYMOUS, options.auth),
       };
       const { identity, subject } = await assumeRoleWithWebIdentity(options, from, session);
       const field = action === "AssumeRoleWithWebIdentity" ? "SubjectFromWebIdentityToken" : "SubjectFromToken";
@@ -286,11 +289,12 @@ function signer({ request, body, options }: StsCall): { signer: FoundIdentity; v
 }
 
 /** Access keys and temporary credentials name their user. */
-function callerIdentityOf({ canonicalId, userName, parentUser }: Principal): XmlNode[] {
+function callerIdentityOf(principal: Principal): XmlNode[] {
+  const { canonicalId, userName, parentUser } = principal;
   const user = parentUser === "" ? userName : parentUser;
   const isRoot = canonicalId === ROOT_ACCOUNT_ID;
   return [
-    ["Arn", `arn:aws:iam::${ACCOUNT_NUMBER}:${isRoot ? "root" : `user/${user}`}`],
+    ["Arn", arnOf(principal)],
     ["UserId", isRoot ? ACCOUNT_NUMBER : user],
     ["Account", ACCOUNT_NUMBER],
   ];

@@ -138,7 +138,7 @@ function deniesSome({ actions, actionNames, resources }: Statement, piece: Piece
 
 /** Whether the value of a condition key depends on the caller's identity. */
 export function isOfCaller(key: string): boolean {
-  return /^(?:aws:(?:user(?:name|id)$|groups$|principal)|jwt:|ldap:)/.test(key);
+  return /^(?:aws:(?:user(?:name|id)$|groups$|principal|federated|multifactor|tokenissue)|jwt:|ldap:)/.test(key);
 }
 
 /**

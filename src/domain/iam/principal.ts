@@ -2,8 +2,10 @@
  * Principal: the caller of a request, with all that determines its permissions. Identities looks principals up in
  * memory, so that no request waits for drives to identify its caller.
  */
+
 import { createHash } from "node:crypto";
 import type { ClientConnection } from "#base/http/forwarded.ts";
+import { ACCOUNT_NUMBER } from "./policy/account.ts";
 import type { Policy } from "./policy/policy.ts";
 import type { ShortLink } from "./shared-link.ts";
 
@@ -29,6 +31,8 @@ export interface Principal {
    * callers.
    */
   readonly canonicalId: string;
+  /** When a session was issued, in ms since 1970. Undefined for other callers. */
+  readonly issuedMs?: number | undefined;
 }
 
 /** Where a request comes from, as far as the conditions of policies can see it. */
@@ -91,13 +95,17 @@ export interface Identities extends Accounts {
 export const NO_OTHER_ACCOUNTS: Accounts = { accountById: () => null, accountByName: () => null };
 
 export const ROOT_ACCOUNT_ID = "02d6176db174dc93cb1b899f7c6078f08654445fe8cf1b6ce98d8855f66bdbf4";
-/** The deployment's account as tools for AWS expect one, with twelve digits. No policy that MinIO stored names it. */
-export const ACCOUNT_NUMBER = "743730000001";
 export const ROOT_DISPLAY_NAME = "minio";
 
 /** Returns the canonical id of a user's account: 64 hexadecimal digits that depend on the name only. */
 export function canonicalIdOf(userName: string): string {
   return createHash("sha256").update(`sherd account\0${userName}`).digest("hex");
+}
+
+/** Returns the ARN of a signed request's user. Access keys and temporary credentials have the ARN of their user. */
+export function arnOf({ canonicalId, userName, parentUser }: Principal): string {
+  const name = canonicalId === ROOT_ACCOUNT_ID ? "root" : `user/${parentUser || userName}`;
+  return `arn:aws:iam::${ACCOUNT_NUMBER}:${name}`;
 }
 
 export const ANONYMOUS: Principal = {

@@ -15,6 +15,7 @@ import type { DocumentName, IamState, IdentityKind } from "./iam-state.ts";
 import { withCurrentGrants } from "./policy/grant-policy.ts";
 import { type Policy, parsePolicy } from "./policy/policy.ts";
 import { PolicyError } from "./policy/policy-error.ts";
+import { conditionKey } from "./policy/policy-text.ts";
 import {
   type Account,
   ANONYMOUS,
@@ -252,6 +253,7 @@ export class Principals implements Identities {
       sessionPolicy: names === null ? DENY_ALL : restriction,
       claims: conditionClaims(claims, identity.groups),
       canonicalId: isRoots ? ROOT_ACCOUNT_ID : canonicalIdOf(parent),
+      issuedMs: kind === "sts" ? Number(identity.updatedNs / 1_000_000n) : undefined,
     };
   }
 
@@ -334,11 +336,18 @@ function sessionPolicy(claims: JsonObject): Policy | null {
 const LDAP_CLAIMS: Readonly<Record<string, string>> = { ldapUser: "ldap:user", ldapUsername: "ldap:username" };
 
 /** Converts a token's claims to condition keys and values. */
-function conditionClaims(claims: JsonObject, groups: readonly string[]): Map<string, string | readonly string[]> {
+export function conditionClaims(
+  claims: JsonObject,
+  groups: readonly string[],
+): Map<string, string | readonly string[]> {
   const isText = (entry: unknown): entry is string => typeof entry === "string";
   const found = new Map<string, string | readonly string[]>();
   for (const [name, value] of Object.entries(claims)) {
-    const key = LDAP_CLAIMS[name] ?? `jwt:${name}`;
+    const key = LDAP_CLAIMS[name] ?? conditionKey(`jwt:${name}`);
+
+    // Condition keys ignore case, but a claim "Sub" must not replace the claim "sub".
+    if (found.has(key) && key !== `jwt:${name}`) continue;
+
     if (typeof value === "string") found.set(key, value);
     else if (typeof value === "number" || typeof value === "boolean") found.set(key, String(value));
     else if (Array.isArray(value)) found.set(key, value.filter(isText));

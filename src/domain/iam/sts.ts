@@ -10,9 +10,10 @@ import { type StoredIdentity, TOKEN_POLICIES_CLAIM } from "./documents.ts";
 import type { IamStore } from "./iam-store.ts";
 import type { LoginLimiter, Try } from "./login-limiter.ts";
 import { claimedPolicies, type OpenIdProviders, ProviderError, type VerifiedToken } from "./openid.ts";
-import { evaluate, type Statement } from "./policy/policy.ts";
+import { evaluate, type Policy, type Statement } from "./policy/policy.ts";
 import type { ConditionValues } from "./policy/policy-text.ts";
 import { type FoundIdentity, findAgain, type Principal } from "./principal.ts";
+import { conditionClaims } from "./principals.ts";
 import { addSession, foreignClaims, SESSION_SECONDS, sessionEnd } from "./sessions.ts";
 
 export type StsErrorCode =
@@ -85,11 +86,17 @@ export async function assumeRole(
  * AssumeRole needs no Allow. Only a Deny that names actions of STS counts: one of "*" on a bucket is about that bucket.
  */
 function deniesAssumeRole({ policies }: Principal, given: ConditionValues, request: SessionRequest): boolean {
-  const isAboutSts = ({ actions, actionNames }: Statement): boolean =>
-    !actions.negated && actionNames.some((name) => name.toLowerCase().startsWith("sts:"));
-  const about = policies.map((policy) => ({ ...policy, statements: policy.statements.filter(isAboutSts) }));
+  const about = withStatements(policies, isAboutSts);
   const values = { get: (key: string) => durationValue(key, request) ?? given.get(key) };
   return evaluate(about, { action: "sts:AssumeRole", resource: "", principalNames: [], values }) === "deny";
+}
+
+function isAboutSts({ actions, actionNames }: Statement): boolean {
+  return !actions.negated && actionNames.some((name) => name.toLowerCase().startsWith("sts:"));
+}
+
+function withStatements(policies: readonly Policy[], isKept: (statement: Statement) => boolean): Policy[] {
+  return policies.map((policy) => ({ ...policy, statements: policy.statements.filter(isKept) }));
 }
 
 function durationValue(key: string, { duration }: SessionRequest): readonly string[] | undefined {
@@ -101,7 +108,13 @@ function durationValue(key: string, { duration }: SessionRequest): readonly stri
 /** Issues temporary credentials for an OpenID token, and returns its subject. Throws StsError. */
 export async function assumeRoleWithWebIdentity(
   { iam, providers }: StsDeps,
-  from: { readonly action: string; readonly token: string; readonly accessToken: string; readonly roleArn: string },
+  from: {
+    readonly action: string;
+    readonly token: string;
+    readonly accessToken: string;
+    readonly roleArn: string;
+    readonly values: ConditionValues;
+  },
   request: SessionRequest,
 ): Promise<{ readonly identity: StoredIdentity; readonly subject: string }> {
   if (providers.openId.isEmpty) throw unsupported(from.action);
@@ -129,7 +142,12 @@ export async function assumeRoleWithWebIdentity(
   const names = policies.join(",");
   const ours = role === null ? { [claimName]: names, [TOKEN_POLICIES_CLAIM]: { names } } : { roleArn: role.arn };
 
-  requireNotDenied(iam, policies, request);
+  const claims = conditionClaims(verifiedToken.claims, []);
+  const values = {
+    get: (key: string) => (key.startsWith("jwt:") ? [claims.get(key) ?? []].flat() : from.values.get(key)),
+  };
+  requireNotDenied(iam.known.policiesNamed(policies), values, request);
+
   const identity = await addSession(iam, {
     ...request,
     parent: verifiedToken.parent,
@@ -160,11 +178,18 @@ async function verified(
   }
 }
 
-/** Throws if a policy denies a session of this duration. */
-function requireNotDenied(iam: IamStore, names: readonly string[], request: SessionRequest): void {
-  const values = { get: (key: string) => durationValue(key, request) };
-  const question = { action: "sts:AssumeRoleWithWebIdentity", resource: "", principalNames: [], values };
-  if (evaluate(iam.known.policiesNamed(names), question) === "deny") {
+/**
+ * Throws if a policy denies the session. A statement that does not name an action of STS sees only the duration, as on
+ * MinIO. Otherwise a Deny of "*" that requires TLS for one bucket would also prevent signing in.
+ */
+function requireNotDenied(policies: readonly Policy[], given: ConditionValues, request: SessionRequest): void {
+  const denies = (isSelected: (statement: Statement) => boolean, others: ConditionValues): boolean => {
+    const values = { get: (key: string) => durationValue(key, request) ?? others.get(key) };
+    const question = { action: "sts:AssumeRoleWithWebIdentity", resource: "", principalNames: [], values };
+    return evaluate(withStatements(policies, isSelected), question) === "deny";
+  };
+
+  if (denies(isAboutSts, given) || denies((statement) => !isAboutSts(statement), new Map())) {
     throw new StsError("AccessDenied", "this user does not have enough permission");
   }
 }

@@ -13,6 +13,7 @@
 import type { AccessSettings, Ownership } from "#domain/bucket/access-settings.ts";
 import { type Acl, allows, type Permission } from "#domain/bucket/acl.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
+import { ACCOUNT_NUMBER } from "#domain/iam/policy/account.ts";
 import { Budget, EVALUATION_STEPS_MAX } from "#domain/iam/policy/budget.ts";
 import {
   type AccessRequest,
@@ -23,14 +24,7 @@ import {
   type Reach,
 } from "#domain/iam/policy/policy.ts";
 import { isPublicPolicy } from "#domain/iam/policy/public-policy.ts";
-import {
-  ACCOUNT_NUMBER,
-  type Accounts,
-  ANONYMOUS,
-  isUnrestricted,
-  type Principal,
-  ROOT_ACCOUNT_ID,
-} from "#domain/iam/principal.ts";
+import { type Accounts, ANONYMOUS, isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "#domain/iam/principal.ts";
 import { ObjectError } from "#domain/object/context/errors.ts";
 import type { VersionCheck } from "#domain/object/context/types.ts";
 import type { RequestHeaders } from "#domain/object/context/user-rights.ts";
@@ -370,7 +364,8 @@ export class Access {
   private subjectOf(wanted: WantedAccess, bucket: Bucket | null, version: VersionAccess | null): Subject {
     const { facts } = this;
     const attached = bucket === null ? [] : facts.policyOf(bucket);
-    const values = this.valuesFor(wanted, attached, version);
+    let values = this.valuesFor(wanted, attached, version);
+    if (facts.hasAccounts) values = values.withOwner(bucket === null ? this.account : facts.settings(bucket).owner);
     if (bucket === null) return { settings: null, attached, values, acl: null, owner: "" };
 
     const settings = facts.settings(bucket);
@@ -390,7 +385,7 @@ export class Access {
 
   private valuesFor(wanted: WantedAccess, attached: readonly Policy[], version: VersionAccess | null): RequestValues {
     const { headers, prefix, versionId } = wanted;
-    let values = headers === undefined ? this.values : this.values.withHeaders(headers);
+    let values = headers === undefined ? this.values : this.values.withHeaders(headers, wanted.anyOf[0]);
     if (prefix !== undefined) values = values.withPrefix(prefix);
 
     const isNeeded = (key: string): boolean => this.applicablePolicies(attached).some((policy) => policy.needs(key));

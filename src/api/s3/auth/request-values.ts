@@ -4,8 +4,9 @@
  */
 
 import type { HttpRequest } from "#base/http/server.ts";
+import { ACCOUNT_NUMBER } from "#domain/iam/policy/account.ts";
 import { type ConditionValues, UNKNOWN } from "#domain/iam/policy/policy-text.ts";
-import type { Principal } from "#domain/iam/principal.ts";
+import { arnOf, type Principal, ROOT_ACCOUNT_ID } from "#domain/iam/principal.ts";
 import type { RequestHeaders } from "#domain/object/context/user-rights.ts";
 import { decodeTags, tagsOfHeader } from "../wire/header-text.ts";
 import type { AuthOptions, Identity } from "./authenticate.ts";
@@ -17,6 +18,8 @@ export interface RequestFacts {
   readonly query: ReadonlyMap<string, string>;
   readonly identity: Pick<Identity, "principal" | "authType" | "signatureVersion" | "signedAtMs">;
   readonly server: ServerFacts;
+  /** See `Operation.createsObject`. */
+  readonly createsObject?: boolean | undefined;
   /** Returns a header's value. Presigned URLs can have it in the query. */
   readonly parameter: (name: string) => string | undefined;
 }
@@ -24,6 +27,7 @@ export interface RequestFacts {
 type Values = readonly string[] | undefined;
 
 const PAYLOAD_HASH = "x-amz-content-sha256";
+const DEFAULT_REGION = "us-east-1";
 const DAY_MS = 86_400_000;
 const EXISTING_TAG = "s3:existingobjecttag/";
 const REQUEST_TAG = "s3:requestobjecttag/";
@@ -42,8 +46,17 @@ export class RequestValues implements ConditionValues {
   private versionId: string | undefined = undefined;
   /** The headers of an equal request, which replace those of the real one. */
   private headers: RequestHeaders | null = null;
+  /** The canonical id of the resource's owner. Null if all users belong to one account. */
+  private owner: string | null = null;
 
   constructor(private readonly facts: RequestFacts) {}
+
+  /** Returns values for the same request and a resource of this owner, on a server where each user is an account. */
+  withOwner(owner: string): RequestValues {
+    const values = this.again(this.facts);
+    values.owner = owner;
+    return values;
+  }
 
   /** Returns values for the same request and an object with these tags. */
   withExistingTags(tagging: string): RequestValues {
@@ -68,11 +81,12 @@ export class RequestValues implements ConditionValues {
    * Returns values for another request of the same client, which has these headers and no query. What a client adds to
    * a request on many objects has no effect on each of them, so it must not satisfy a condition either.
    */
-  withHeaders(headers: RequestHeaders): RequestValues {
+  withHeaders(headers: RequestHeaders, action: string): RequestValues {
     const parameter = (name: string): string | undefined =>
       name === PAYLOAD_HASH ? this.facts.parameter(name) : headers[name];
 
-    const values = new RequestValues({ ...this.facts, query: new Map(), parameter });
+    const createsObject = action === "s3:PutObject" ? (this.facts.createsObject ?? true) : undefined;
+    const values = new RequestValues({ ...this.facts, query: new Map(), parameter, createsObject });
     values.headers = headers;
     values.copySource = headers["x-amz-copy-source"];
     return values;
@@ -91,6 +105,7 @@ export class RequestValues implements ConditionValues {
     values.lock = this.lock;
     values.versionId = this.versionId;
     values.headers = this.headers;
+    values.owner = this.owner;
     return values;
   }
 
@@ -136,23 +151,10 @@ export class RequestValues implements ConditionValues {
   }
 
   private global(name: string): Values {
-    const { request, identity } = this.facts;
+    const { request } = this.facts;
     const { region, nowMs } = this.facts.server;
-    const { principal } = identity;
-    const user = principal.parentUser === "" ? principal.userName : principal.parentUser;
 
     switch (name) {
-      case "username":
-      case "userid":
-        return one(user === "" ? undefined : user);
-      case "groups":
-        return principal.groups.length === 0 ? undefined : principal.groups;
-      case "principaltype":
-        return [PRINCIPAL_TYPES[principal.kind]];
-      case "principalarn":
-        return one(user === "" ? undefined : `arn:aws:iam:::user/${user}`);
-      case "principalaccount":
-        return one(principal.canonicalId === "" ? undefined : principal.canonicalId);
       case "sourceip":
         return request.clientConnection.isAddressKnown ? [request.remoteAddress] : UNKNOWN;
       case "securetransport":
@@ -166,10 +168,46 @@ export class RequestValues implements ConditionValues {
       case "epochtime":
         return [String(Math.floor(nowMs() / 1000))];
       case "requestedregion":
-        return one(region === "" ? undefined : region);
+        return [region || DEFAULT_REGION];
+      case "resourceaccount":
+        return [this.accountOf(this.owner ?? ROOT_ACCOUNT_ID)];
+      case "viaawsservice":
+        return ["false"];
+      default:
+        return this.ofCaller(name);
+    }
+  }
+
+  private ofCaller(name: string): Values {
+    const { principal } = this.facts.identity;
+    if (name === "principaltype") return [PRINCIPAL_TYPES[principal.kind]];
+    if (principal.kind === "anonymous") return name === "principalaccount" ? ["anonymous"] : undefined;
+
+    switch (name) {
+      case "username":
+      case "userid":
+        return [principal.parentUser || principal.userName];
+      case "groups":
+        return principal.groups.length === 0 ? undefined : principal.groups;
+      case "principalarn":
+        return [arnOf(principal)];
+      case "principalaccount":
+        return [this.accountOf(principal.canonicalId)];
+      case "principalisawsservice":
+        return ["false"];
+      case "multifactorauthpresent":
+        return principal.kind === "sts" ? ["false"] : undefined;
+      case "tokenissuetime":
+        return principal.issuedMs === undefined ? undefined : [new Date(principal.issuedMs).toISOString()];
+      case "federatedprovider":
+        return providerOf(principal);
       default:
         return undefined;
     }
+  }
+
+  private accountOf(canonicalId: string): string {
+    return this.owner === null || canonicalId === ROOT_ACCOUNT_ID ? ACCOUNT_NUMBER : canonicalId;
   }
 
   private ofS3(name: string): Values {
@@ -201,6 +239,14 @@ export class RequestValues implements ConditionValues {
         return daysUntil(this.lockValue("x-amz-object-lock-retain-until-date"), nowMs());
       case "locationconstraint":
         return one(region === "" ? undefined : region); // buckets are made in no other
+      case "resourceaccount":
+        return this.global(name);
+      case "tlsversion": {
+        const { tlsVersion } = this.facts.request.clientConnection;
+        return tlsVersion === null ? UNKNOWN : one(tlsVersion || undefined);
+      }
+      case "objectcreationoperation":
+        return one(this.facts.createsObject?.toString());
       case "if-match":
         return one(this.header(name));
       case "if-none-match":
@@ -244,6 +290,13 @@ const PRINCIPAL_TYPES: Readonly<Record<Principal["kind"], string>> = {
 
 function one(value: string | undefined): Values {
   return value === undefined ? undefined : [value];
+}
+
+/** Returns the ARN that AWS would give to the caller's OpenID provider. */
+function providerOf({ claims }: Principal): Values {
+  const issuer = claims.get("jwt:iss");
+  if (typeof issuer !== "string") return undefined;
+  return [`arn:aws:iam::${ACCOUNT_NUMBER}:oidc-provider/${issuer.replace(/^https?:\/\//, "")}`];
 }
 
 function daysUntil(date: string | undefined, nowMs: number): Values {

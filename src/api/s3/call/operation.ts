@@ -37,6 +37,11 @@ export interface Operation extends ServedOperation {
    */
   readonly makesVersion: boolean;
   /**
+   * The condition key `s3:ObjectCreationOperation`. It is true if the operation commits an object, false if it only
+   * begins a multipart upload or adds a part, and undefined if it writes no content.
+   */
+  readonly createsObject?: boolean | undefined;
+  /**
    * Whether the operation reads an object. Then only callers who may list the bucket learn that a key does not exist.
    */
   readonly readsObject: boolean;

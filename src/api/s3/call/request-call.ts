@@ -82,7 +82,7 @@ export class RequestCall implements Call, PermitDeps, Revocable {
   sending: WantedAccess | null = null;
 
   constructor(
-    private readonly operation: Pick<Operation, "name" | "event">,
+    private readonly operation: Pick<Operation, "name" | "event" | "createsObject">,
     private readonly deps: CallDeps,
     readonly request: HttpRequest,
     facts: CallFacts,
@@ -240,8 +240,9 @@ export class RequestCall implements Call, PermitDeps, Revocable {
 
   private values(): RequestValues {
     const { request, query, identity } = this;
-    const server = this.deps.auth;
-    return new RequestValues({ request, query, identity, server, parameter: (name) => this.parameter(name) });
+    const { createsObject } = this.operation;
+    const parameter = (name: string): string | undefined => this.parameter(name);
+    return new RequestValues({ request, query, identity, server: this.deps.auth, createsObject, parameter });
   }
 
   get usableSpace(): Call["usableSpace"] {

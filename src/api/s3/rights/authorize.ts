@@ -6,7 +6,8 @@
  */
 
 import type { ListedBucket } from "#domain/bucket/catalog.ts";
-import { ACCOUNT_NUMBER, isUnrestricted } from "#domain/iam/principal.ts";
+import { ACCOUNT_NUMBER } from "#domain/iam/policy/account.ts";
+import { isUnrestricted } from "#domain/iam/principal.ts";
 import type { VersionCheck } from "#domain/object/context/types.ts";
 import { TAGGING_KEY } from "#domain/object/context/version-info.ts";
 import { actionsOn, denied, versionCheck, type WantedAccess } from "../auth/access.ts";

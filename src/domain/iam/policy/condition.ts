@@ -4,6 +4,7 @@
  * `IfExists` or `ForAllValues:`. Throws PolicyError for an unknown operator and for a value of the wrong kind.
  */
 import { parseIpRange } from "#base/core/formats/ip-range.ts";
+import { ACCOUNT_NUMBER } from "./account.ts";
 import type { Budget } from "./budget.ts";
 import { malformed } from "./policy-error.ts";
 import { type ConditionValues, conditionKey, PolicyText } from "./policy-text.ts";
@@ -224,9 +225,7 @@ function conditionOf(name: string, keyName: string, wanted: readonly string[], h
   const found = OPERATORS.get(operator);
   if (found === undefined) throw malformed(`Condition operator ${JSON.stringify(name.slice(0, 128))} is not known.`);
 
-  // The header may begin with a slash, and the request's value never does.
-  const compared = key === "s3:x-amz-copy-source" ? wanted.map((value) => value.replace(/^\//, "")) : wanted;
-  const tests = compared.map((value) => found.test(value, hasVariables));
+  const tests = wanted.map((value) => found.test(normalValue(key, value), hasVariables));
   const { negated, ignoresCase = false, steps = stepsToParse } = found;
   const agrees: Test = (actual, values, budget) => {
     budget.spend(tests.length * steps(actual.length) + (ignoresCase ? actual.length : 0));
@@ -247,6 +246,13 @@ function conditionOf(name: string, keyName: string, wanted: readonly string[], h
       return all ? actual.every((v) => agrees(v, values, budget)) : actual.some((v) => agrees(v, values, budget));
     },
   };
+}
+
+/** Converts a value that policies may spell in two ways to the spelling that requests have. */
+function normalValue(key: string, value: string): string {
+  if (key === "s3:x-amz-copy-source") return value.replace(/^\//, "");
+  if (key === "aws:principalarn") return value.replace(/^arn:aws:iam:::/, `arn:aws:iam::${ACCOUNT_NUMBER}:`);
+  return value;
 }
 
 /** MinIO negates after it has applied the qualifier, compares no absent number, and takes some absent texts for "". */

@@ -39,33 +39,30 @@ const OTHER_ACTIONS: readonly string[] = [
 export const ACTION_NAMES: readonly string[] = [...S3_ACTION_NAMES, ...OTHER_ACTIONS];
 
 /**
- * Includes AWS keys that requests to sherd never have. A condition on one behaves as it does on AWS when the key is
- * absent.
+ * The condition keys that requests can have, in lower case. AWS's keys for VPCs, organizations, services, access points
+ * and tags of principals are left out, because sherd cannot know their values.
  */
-const CONDITION_KEYS: ReadonlySet<string> = new Set(
+export const CONDITION_KEYS: ReadonlySet<string> = new Set(
   [
     ...named(
       "aws",
-      `CalledVia CalledViaFirst CalledViaLast CurrentTime EpochTime FederatedProvider groups MultiFactorAuthAge
-    MultiFactorAuthPresent PrincipalAccount PrincipalArn PrincipalIsAWSService PrincipalOrgID PrincipalOrgPaths
-    PrincipalServiceName PrincipalServiceNamesList PrincipalTag PrincipalType Referer RequestedRegion RequestTag
-    ResourceAccount ResourceOrgID ResourceOrgPaths ResourceTag SecureTransport SourceAccount SourceArn SourceIdentity
-    SourceIp SourceOrgID SourceOrgPaths SourceOwner SourceVpc SourceVpce TagKeys TokenIssueTime UserAgent userid
-    username ViaAWSService VpcSourceIp`,
+      `CurrentTime EpochTime FederatedProvider groups MultiFactorAuthPresent PrincipalAccount PrincipalArn
+      PrincipalIsAWSService PrincipalType Referer RequestedRegion ResourceAccount SecureTransport SourceIp
+      TokenIssueTime UserAgent userid username ViaAWSService`,
     ),
     ...named(
       "s3",
-      `AccessPointNetworkOrigin authType DataAccessPointAccount DataAccessPointArn delimiter ExistingObjectTag if-match
-    if-none-match LocationConstraint max-keys object-lock-legal-hold object-lock-mode
-    object-lock-remaining-retention-days object-lock-retain-until-date ObjectCreationOperation prefix RequestObjectTag
-    RequestObjectTagKeys ResourceAccount signatureAge signatureversion TlsVersion versionid`,
+      `authType delimiter if-match if-none-match LocationConstraint max-keys object-lock-legal-hold object-lock-mode
+      object-lock-remaining-retention-days object-lock-retain-until-date ObjectCreationOperation prefix
+      RequestObjectTagKeys ResourceAccount signatureAge signatureversion TlsVersion versionid`,
     ),
     ...named("ldap", "groups user username"),
     "sts:durationseconds",
     "svc:durationseconds",
   ].map((key) => key.toLowerCase()),
 );
-const OPEN_KEYS = /^(?:jwt:|s3:x-amz-)/;
+/** The prefixes of condition keys that end with the name of a claim, a header or a tag. */
+export const CONDITION_KEY_PREFIXES = ["jwt:", "s3:x-amz-", "s3:existingobjecttag/", "s3:requestobjecttag/"];
 /** A resource that stands for all objects of a bucket. The group is the bucket's own. */
 export const BELOW_BUCKET = /^([^/]*)\/\**$/;
 const RESOURCE_STARTS = ["arn:aws:s3:::", "arn:minio:kms:::"];
@@ -98,8 +95,9 @@ function requireResource(source: string): void {
 }
 
 function requireKey(key: string): void {
-  if (!OPEN_KEYS.test(key) && !CONDITION_KEYS.has(key.split("/", 1)[0] as string)) {
-    throw malformed(`Policy has an invalid condition key ${quoted(key)}`);
+  const hasPrefix = CONDITION_KEY_PREFIXES.some((prefix) => key.startsWith(prefix) && key !== prefix);
+  if (!hasPrefix && !CONDITION_KEYS.has(key)) {
+    throw malformed(`Policy has an invalid condition key ${quoted(key)}: no request to sherd has a value for it`);
   }
 }
 
