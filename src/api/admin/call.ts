@@ -16,6 +16,7 @@ import type { IamChange, IamWriter } from "#domain/iam/iam-change.ts";
 import { SealError } from "#domain/iam/password-envelope.ts";
 import { evaluate } from "#domain/iam/policy/policy.ts";
 import type { ConditionValues } from "#domain/iam/policy/policy-text.ts";
+import type { PolicyTurns } from "#domain/iam/policy/policy-turns.ts";
 import {
   type FoundIdentity,
   findAgain,
@@ -149,7 +150,7 @@ export class AdminCall {
     unlessDenied = false,
     values: ConditionValues = this.values,
   ): boolean {
-    return mayDo(this.principal, { ...what, values }, unlessDenied);
+    return mayDo(this.context.policyTurns, this.principal, { ...what, values }, unlessDenied);
   }
 
   /** Throws AccessDenied unless the caller `may` do the action now. */
@@ -161,7 +162,9 @@ export class AdminCall {
   requireNotDenied(action: string): void {
     const { policies, sessionPolicy } = this.principal;
     const question = { action: `admin:${action}`, resource: "", principalNames: [], values: this.values };
-    if (evaluate(sessionPolicy === null ? policies : [...policies, sessionPolicy], question) === "deny") {
+    const all = sessionPolicy === null ? policies : [...policies, sessionPolicy];
+    const turns = this.context.policyTurns;
+    if (turns.decide(() => evaluate(all, question, turns.budget), "deny") === "deny") {
       throw new AdminError("AccessDenied", "Access Denied.");
     }
   }
@@ -212,7 +215,7 @@ export class AdminCall {
 
     try {
       const bucket = isBucketName(name) ? await this.node.objects.buckets.get(name) : null;
-      return mayListVersions(this.rights, bucket ?? name, prefix);
+      return await this.rights.inTurn(() => mayListVersions(this.rights, bucket ?? name, prefix));
     } catch (error) {
       if (error instanceof OperatingError) return false;
       throw error;
@@ -327,6 +330,7 @@ export class AdminCall {
 
 /** Evaluates the policies of the caller and its session. Bucket policies do not apply to the admin API. */
 export function mayDo(
+  turns: PolicyTurns,
   principal: Principal,
   what: { readonly action: AdminAction; readonly resource: string; readonly values: ConditionValues },
   unlessDenied = false,
@@ -337,11 +341,13 @@ export function mayDo(
   if (!isRoots && principal.policies.length === 0) return false;
 
   const question = { ...what, principalNames: [] };
-  const verdict = isRoots ? "allow" : evaluate(principal.policies, question);
+  const verdictOf = (policies: Principal["policies"]) =>
+    turns.decide(() => evaluate(policies, question, turns.budget), "deny");
+  const verdict = isRoots ? "allow" : verdictOf(principal.policies);
   if (verdict === "deny") return false;
 
   // A restricted key needs an Allow of its session policy even for actions on its own account.
-  if (principal.sessionPolicy !== null && evaluate([principal.sessionPolicy], question) !== "allow") return false;
+  if (principal.sessionPolicy !== null && verdictOf([principal.sessionPolicy]) !== "allow") return false;
   return unlessDenied || verdict === "allow";
 }
 

@@ -356,8 +356,10 @@ export async function accountInfo(call: AdminCall): Promise<AdminReply<"GET acco
 
     const settings = bucket.settings ?? bucket.name;
     const mayBucket = (action: EqualRequest["action"]): boolean => isAllowed(rights, { action, bucket: settings });
-    const read = mayBucket("s3:ListBucket") || mayBucket("s3:GetBucketLocation");
-    const write = isAllowed(rights, { action: "s3:PutObject", bucket: settings, object: NEW_OBJECT });
+    const read = await rights.inTurn(() => mayBucket("s3:ListBucket") || mayBucket("s3:GetBucketLocation"));
+    const write = await rights.inTurn(() =>
+      isAllowed(rights, { action: "s3:PutObject", bucket: settings, object: NEW_OBJECT }),
+    );
     if (!read && !write) continue;
 
     const usage = await context.node.pools.usage(bucket.name);

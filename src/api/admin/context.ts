@@ -6,6 +6,7 @@ import type { MetricHistory } from "#base/observe/history/metric-history.ts";
 import type { KeyScanProgress, KeyUsage } from "#base/observe/status/key-usage.ts";
 import type { TakeoverReport } from "#base/responses/settings.ts";
 import type { IamStore } from "#domain/iam/iam-store.ts";
+import type { PolicyTurns } from "#domain/iam/policy/policy-turns.ts";
 import type { Principal, RequestOrigin } from "#domain/iam/principal.ts";
 import type { TestProvider } from "#domain/iam/provider-test.ts";
 import type { StsProviders } from "#domain/iam/sts.ts";
@@ -39,6 +40,7 @@ export interface AdminContext {
   readonly providers: StsProviders;
   readonly testProvider: TestProvider;
   readonly rightsOf: (principal: Principal, origin: RequestOrigin) => UserRights;
+  readonly policyTurns: PolicyTurns;
   readonly config: ConfigStore;
 
   readonly tiers: Tiers;

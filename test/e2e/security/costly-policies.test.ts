@@ -1,11 +1,14 @@
 /** Policies that are costly with long or many values deny, and ordinary ones stay far from that. Steps are counted. */
+
 import { expect, test } from "bun:test";
+import { mayDo } from "#api/admin/call.ts";
 import { Access } from "#api/s3/auth/access.ts";
-import type { AccessFacts } from "#api/s3/auth/access-facts.ts";
-import type { RequestValues } from "#api/s3/auth/request-values.ts";
+import { AccessFacts } from "#api/s3/auth/access-facts.ts";
+import { unsignedValues } from "#api/s3/auth/request-values.ts";
 import { Budget, EVALUATION_STEPS_MAX } from "#domain/iam/policy/budget.ts";
 import { evaluate, type Policy, parsePolicy } from "#domain/iam/policy/policy.ts";
-import { ANONYMOUS } from "#domain/iam/principal.ts";
+import { CHEAP_STEPS, TURN_STEPS, TURN_STEPS_MAX, WAITING_MAX } from "#domain/iam/policy/policy-turns.ts";
+import { ANONYMOUS, type Principal } from "#domain/iam/principal.ts";
 
 const many = <T>(count: number, make: (at: number) => T): T[] => Array.from({ length: count }, (_, at) => make(at));
 const variable = (key: string): string => `\${${key}}`;
@@ -136,18 +139,101 @@ test.each([
   expect(steps).toBeLessThan(EVALUATION_STEPS_MAX / 4);
 });
 
-test("concurrent decisions of one request let other requests run between them", async () => {
-  let turns = 0;
-  const yieldNow = (): Promise<void> => {
-    turns++;
-    return new Promise((resolve) => {
-      setImmediate(resolve);
-    });
-  };
-  const facts = { bucket: () => Promise.resolve(null), yieldNow } as unknown as AccessFacts;
-  const policies = [policyOf({ ...ALL, ...COSTLY["variables beside ?"] })];
-  const access = new Access(facts, { ...ANONYMOUS, kind: "user", policies }, VALUES as unknown as RequestValues);
+/** A process whose turns end only when the test says so. */
+function newProcess() {
+  let turn = Promise.withResolvers<void>();
+  const objects = { clock: { yieldNow: () => turn.promise }, buckets: { get: () => null } };
+  const options = { objectOwnership: "BucketOwnerEnforced", versionActions: "either" } as const;
+  const facts = new AccessFacts(objects as never, {} as never, options, {} as never);
 
-  await Promise.all(many(8, (at) => access.may({ anyOf: ["s3:DeleteObject"], bucket: "b", key: `k${at}` })));
-  expect(turns).toBe(7);
+  /** Each of the patterns costs 12,000 steps. */
+  const userWith = (userName: string, patterns: number): (() => Access) => {
+    const agents = when("StringLike", "aws:UserAgent", ["none", ...many(patterns, (at) => `*a?${at}*`)]);
+    const policies = [policyOf({ ...ALL, Action: "*" }), denying({ ...agents, Action: "*" })];
+    const principal: Principal = { ...ANONYMOUS, kind: "user", userName, policies };
+    const request = { remoteAddress: "192.0.2.1", headers: new Map([["user-agent", "a".repeat(4000)]]) };
+    return () => new Access(facts, principal, unsignedValues(request as never, principal, {} as never));
+  };
+
+  const nextTurn = async (): Promise<void> => {
+    const ended = turn;
+    turn = Promise.withResolvers();
+    ended.resolve();
+    await settled();
+  };
+  return { turns: facts.turns, userWith, nextTurn };
+}
+
+const settled = (): Promise<void> => new Promise((resolve) => void setImmediate(resolve));
+const DELETION = { anyOf: ["s3:DeleteObject"], bucket: "b", key: "k" } as const;
+
+test.each(["one request", "many requests"])("concurrent costly decisions of %s take a turn each", async (kind) => {
+  const { userWith, nextTurn } = newProcess();
+  const newRequest = userWith("mallory", 20);
+  const request = newRequest();
+
+  const verdicts: boolean[] = [];
+  many(8, async () => verdicts.push(await (kind === "one request" ? request : newRequest()).may(DELETION)));
+  await settled();
+
+  for (let turn = 1; turn <= 8; turn++) {
+    expect(verdicts).toEqual(many(turn, () => true));
+    await nextTurn();
+  }
+});
+
+test("during a flood, a cheap decision does not wait, and another user's costly decision waits one round", async () => {
+  const { turns, userWith, nextTurn } = newProcess();
+  const flooding = userWith("mallory", 75);
+  many(400, () => flooding().may(DELETION));
+  await settled();
+  expect(turns.budget.spentSteps).toBeLessThan(TURN_STEPS + EVALUATION_STEPS_MAX + 400 * CHEAP_STEPS);
+  expect(await userWith("anna", 0)().may(DELETION)).toBe(true);
+
+  const costly = userWith("berta", 1)().may(DELETION);
+  await settled();
+  await nextTurn();
+  await nextTurn();
+  expect(await Promise.race([costly, "waiting"])).toBe(true);
+});
+
+test("a user who has filled the queue is told to retry, and leaves room for others", async () => {
+  const { userWith, nextTurn } = newProcess();
+  const flooding = userWith("mallory", 20);
+  many(1 + WAITING_MAX, () => flooding().may(DELETION));
+  expect(
+    await flooding()
+      .may(DELETION)
+      .catch((error) => error.code),
+  ).toBe("SlowDownRead");
+
+  const costly = userWith("berta", 1)().may(DELETION);
+  await settled();
+  await nextTurn();
+  await nextTurn();
+  expect(await costly).toBe(true);
+});
+
+test.each(["S3", "admin"])("costly %s decisions that cannot wait are refused for the rest of a turn", async (api) => {
+  const { turns, userWith, nextTurn } = newProcess();
+  const isAllowed = (access: Access): boolean => {
+    if (api === "S3") return access.decide(DELETION, null, null) === "allow";
+    return mayDo(turns, access.principal, { action: "admin:ServerInfo", resource: "", values: access.values });
+  };
+
+  const flooding = userWith("mallory", 75);
+  expect(() => many(10, () => isAllowed(flooding()))).toThrow("Reduce your request rate");
+  expect(turns.budget.spentSteps).toBeLessThan(TURN_STEPS_MAX + EVALUATION_STEPS_MAX);
+  expect(isAllowed(userWith("anna", 0)())).toBe(true);
+
+  await nextTurn();
+  expect(isAllowed(flooding())).toBe(true);
+});
+
+test("all actions of one decision share one budget", () => {
+  const { turns, userWith } = newProcess();
+  const reading = { ...DELETION, anyOf: ["s3:GetObject", "s3:GetObjectVersion"] } as const;
+
+  expect(userWith("mallory", 75)().decide(reading, null, null)).toBe("deny");
+  expect(turns.budget.spentSteps).toBe(EVALUATION_STEPS_MAX);
 });

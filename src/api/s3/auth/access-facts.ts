@@ -13,10 +13,12 @@ import type { Bucket } from "#domain/bucket/catalog.ts";
 import type { BucketMetadataFile } from "#domain/bucket/metadata-format.ts";
 import { type Policy, parsePolicy } from "#domain/iam/policy/policy.ts";
 import { PolicyError } from "#domain/iam/policy/policy-error.ts";
+import { PolicyTurns } from "#domain/iam/policy/policy-turns.ts";
 import { type Accounts, type Identities, NO_OTHER_ACCOUNTS, ROOT_ACCOUNT_ID } from "#domain/iam/principal.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
 import type { VersionInfo } from "#domain/object/context/types.ts";
 import { TAGGING_KEY } from "#domain/object/context/version-info.ts";
+import { WireError } from "../wire/wire-error.ts";
 
 const DENY_ALL = '{"Statement":[{"Effect":"Deny","Principal":"*","Action":"*","Resource":"*"}]}';
 const NO_POLICIES: readonly Policy[] = [];
@@ -66,6 +68,10 @@ export class AccessFacts {
   /** Whether a request that names a version needs the action for versions, as on AWS. */
   readonly needsVersionActions: boolean;
   readonly replicationWildcard: ReplicationWildcard;
+  readonly turns = new PolicyTurns({
+    yieldNow: () => this.objects.clock.yieldNow(),
+    busyError: () => new WireError("SlowDownRead", "Too many requests with costly policies. Reduce your request rate."),
+  });
   private readonly warnings: LogLimiter;
 
   constructor(
@@ -108,11 +114,6 @@ export class AccessFacts {
         : "if this address is your proxy, list it in --trusted-proxies, and check --proxy-header";
     this.log.warn("policy condition cannot be checked behind a proxy", { condition: key, address, hint });
   };
-
-  /** Resolves when other requests have had their turn. */
-  yieldNow(): Promise<void> {
-    return this.objects.clock.yieldNow();
-  }
 
   async bucket(name: string): Promise<Bucket | null> {
     return await this.objects.buckets.get(name);

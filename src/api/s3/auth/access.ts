@@ -11,10 +11,9 @@
  */
 
 import type { AccessSettings, Ownership } from "#domain/bucket/access-settings.ts";
-import { type Acl, allows, type Permission } from "#domain/bucket/acl.ts";
+import { ACL_KEY, type Acl, allows, type Permission } from "#domain/bucket/acl.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import { ACCOUNT_NUMBER } from "#domain/iam/policy/account.ts";
-import { Budget, EVALUATION_STEPS_MAX } from "#domain/iam/policy/budget.ts";
 import {
   type AccessRequest,
   allowsSome,
@@ -107,15 +106,9 @@ interface Subject {
   readonly owner: string;
 }
 
-const TURN_STEPS = EVALUATION_STEPS_MAX / 2;
-
 export class Access {
   /** Whether a decision depended on the tags or the ACL of a version. */
   hasReadVersion = false;
-  private readonly budget = new Budget();
-  /** When the budget has spent this much, the request lets others run before its next decision. */
-  private turnEndSteps = TURN_STEPS;
-  private nextTurn: Promise<void> | null = null;
 
   constructor(
     private readonly facts: AccessFacts,
@@ -187,40 +180,45 @@ export class Access {
     if (bucket === null || !this.dependsOnVersion(wanted, bucket)) return this.decideInTurn(wanted, bucket, null);
 
     this.hasReadVersion = true;
-    const verdict = await this.decideInTurn(wanted, bucket, await this.facts.version(wanted));
-    if (verdict === "allow") checks?.push(this.checkOf(wanted, bucket));
+    const version = await this.facts.version(wanted);
+    const verdict = await this.decideInTurn(wanted, bucket, version);
+    if (verdict === "allow") checks?.push(this.checkOf(wanted, bucket, version));
     return verdict;
   }
 
-  /**
-   * Like `decide`, but waits if the request has used up its turn. A Pace in the caller does not suffice: keys that are
-   * worked on concurrently all pass it before the first of them is decided.
-   */
+  /** Runs a few decisions. If they are costly, they wait for the caller's turn. `work` must have no side effects. */
+  inTurn<T>(work: () => T): T | Promise<T> {
+    return this.facts.turns.inTurn(this.values, work);
+  }
+
   private decideInTurn(
     wanted: WantedAccess,
     bucket: Bucket | null,
     version: VersionAccess | null,
   ): PolicyVerdict | Promise<PolicyVerdict> {
-    if (this.budget.spentSteps < this.turnEndSteps) return this.decide(wanted, bucket, version);
-
-    this.nextTurn ??= this.facts.yieldNow().then(() => {
-      this.turnEndSteps = this.budget.spentSteps + TURN_STEPS;
-      this.nextTurn = null;
-    });
-    return this.nextTurn.then(() => this.decideInTurn(wanted, bucket, version));
+    return this.inTurn(() => this.decide(wanted, bucket, version));
   }
 
-  private checkOf(wanted: WantedAccess, bucket: Bucket): VersionCheck {
-    return versionCheck(wanted, (version) => this.decide(wanted, bucket, version) === "allow");
+  /** The check cannot wait for a turn, so it evaluates the policies again only if they would see a difference. */
+  private checkOf(wanted: WantedAccess, bucket: Bucket, allowed: VersionAccess | null): VersionCheck {
+    const seen = tagsAndAclOf(allowed);
+    return versionCheck(
+      wanted,
+      (version) => tagsAndAclOf(version) === seen || this.decide(wanted, bucket, version) === "allow",
+    );
   }
 
   /**
    * The one function that decides rights on buckets and objects. It reads nothing, so it can run under a key's lock.
-   * `bucket` and `version` are null if they do not exist.
+   * `bucket` and `version` are null if they do not exist. Throws SlowDownRead if the process is overloaded with costly
+   * policies (`PolicyTurns`).
    */
   decide(wanted: WantedAccess, bucket: Bucket | null, version: VersionAccess | null): PolicyVerdict {
     if (this.mayEverything || this.isSitePeer) return "allow";
+    return this.facts.turns.decide(() => this.combinedVerdict(wanted, bucket, version), "deny");
+  }
 
+  private combinedVerdict(wanted: WantedAccess, bucket: Bucket | null, version: VersionAccess | null): PolicyVerdict {
     const subject = this.subjectOf(wanted, bucket, version);
     if (wanted.implies !== undefined && this.verdictOn(wanted.implies, wanted, subject) === "deny") return "deny";
 
@@ -397,7 +395,8 @@ export class Access {
   }
 
   private verdictOn(action: string, wanted: WantedAccess, subject: Subject): PolicyVerdict {
-    const { principal, budget } = this;
+    const { principal } = this;
+    const { budget } = this.facts.turns;
     const question = questionOf(action, wanted, { principal, values: subject.values });
     const byIdentity =
       principal.canonicalId === ROOT_ACCOUNT_ID ? "allow" : evaluate(principal.policies, question, budget);
@@ -466,6 +465,12 @@ const OBJECT_PERMISSIONS: ReadonlyMap<string, Permission> = new Map([
 function isOfObject({ key, reach, isForOwner, anyOf }: WantedAccess): boolean {
   const isBucket = key === "" && reach === undefined;
   return !isBucket && isForOwner !== true && anyOf.some((action) => OBJECT_PERMISSIONS.has(action));
+}
+
+/** Returns all that a decision reads of a version, as a text that can be compared. */
+function tagsAndAclOf(version: VersionAccess | null): string | null {
+  if (version === null) return null;
+  return `${version.metaSys.get(ACL_KEY)?.toBase64() ?? "-"} ${version.metaUsr.get(TAGGING_KEY) ?? ""}`;
 }
 
 function questionOf(

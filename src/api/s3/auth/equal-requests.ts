@@ -14,6 +14,7 @@ export function rightsOf(access: Access): UserRights {
   return {
     mayEverything: access.mayEverything,
     isAdministrator: () => access.decide(TO_ADMINISTER, null, null) === "allow",
+    inTurn: (work) => access.inTurn(work),
     verdictOn(request) {
       const { bucket, object } = request;
       const version = object?.kind === "version" ? object.version : null;

@@ -3,6 +3,8 @@
  * policy asks for them. Keys: docs/s3.md §4.15.
  */
 
+import type { Client } from "#base/core/client-queue.ts";
+import { networkOf } from "#base/core/formats/network-of.ts";
 import type { HttpRequest } from "#base/http/server.ts";
 import { ACCOUNT_NUMBER } from "#domain/iam/policy/account.ts";
 import { type ConditionValues, UNKNOWN } from "#domain/iam/policy/policy-text.ts";
@@ -50,6 +52,13 @@ export class RequestValues implements ConditionValues {
   private owner: string | null = null;
 
   constructor(private readonly facts: RequestFacts) {}
+
+  /** The caller, as queues that are fair between users see it. */
+  get client(): Client {
+    const { parentUser, userName, accessKey } = this.facts.identity.principal;
+    const address = this.facts.request.remoteAddress;
+    return { user: parentUser || userName || networkOf(address), key: accessKey, address };
+  }
 
   /** Returns values for the same request and a resource of this owner, on a server where each user is an account. */
   withOwner(owner: string): RequestValues {

@@ -212,7 +212,10 @@ async function maySee({ access }: Call, { name, settings }: ListedBucket): Promi
   for (const action of ["s3:ListBucket", "s3:GetBucketLocation"]) {
     // A public bucket is open to whoever knows its name, which is not told to every user.
     const wanted = { anyOf: [action], bucket: name, key: "", settings } as const;
-    if ((await access.may(wanted)) && !access.isOnlyPublic(wanted, settings)) return true;
+    if (!(await access.may(wanted))) continue;
+
+    const isOnlyPublic = await access.inTurn(() => access.isOnlyPublic(wanted, settings));
+    if (!isOnlyPublic) return true;
   }
   return false;
 }

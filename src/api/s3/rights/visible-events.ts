@@ -43,10 +43,14 @@ export async function visibleEvents(call: Call, lines: string): Promise<string> 
 
 async function visibleEvent(call: Call, line: string): Promise<string> {
   const event = JSON.parse(line) as EventLine;
-  const { bucket: named, object } = event.Records[0].s3;
-  const bucket = await bucketNamed(call, named.name);
+  const bucket = await bucketNamed(call, event.Records[0].s3.bucket.name);
   if (bucket === null) return "";
 
+  return await call.access.inTurn(() => visiblePart(call, bucket, event, line));
+}
+
+function visiblePart(call: Call, bucket: Bucket | string, event: EventLine, line: string): string {
+  const { object } = event.Records[0].s3;
   const rights = rightsOf(call.access);
   if (call.bucket === "" && !mayListen(rights, bucket)) return "";
   if (object.key === "") return `${line}\n`; // a bucket was created or removed

@@ -115,7 +115,16 @@ function metricsSecretOf(
   if (found === null || found.sessionToken !== null) return undefined;
 
   const values = unsignedValues(request, found.principal, auth);
-  return mayDo(found.principal, { action: "admin:Prometheus", resource: "", values }) ? found.secretKey : undefined;
+  const { turns } = features.access.facts;
+  try {
+    return mayDo(turns, found.principal, { action: "admin:Prometheus", resource: "", values })
+      ? found.secretKey
+      : undefined;
+  } catch (error) {
+    // The token is not verified yet, so a 503 for a costly policy would reveal that the key exists.
+    if (errorCodeOf(error) === "SlowDownRead") return undefined;
+    throw error;
+  }
 }
 
 function adminRoute(node: BuiltNode, context: AdminContext, { auth, serving }: Intake): Route {
@@ -157,6 +166,7 @@ function adminContextOf(node: BuiltNode, features: Features, extras: AdminExtras
     providers: features.identities.providers,
     testProvider: features.identities.testProvider,
     rightsOf: features.access.rightsOf,
+    policyTurns: features.access.facts.turns,
     config: features.config,
 
     tiers: features.tiers,

@@ -3,31 +3,41 @@
  * patterns × values of the request × their lengths × the lengths of variables. A step takes a few nanoseconds.
  */
 
-/** For one evaluation. `test/e2e/security/costly-policies.test.ts` shows how far ordinary policies stay below it. */
+/** For one decision. `test/e2e/security/costly-policies.test.ts` shows how far ordinary policies stay below it. */
 export const EVALUATION_STEPS_MAX = 1_000_000;
 
 class BudgetSpent extends Error {}
 
 export class Budget {
-  /** The sum over all evaluations. */
+  /** The sum over all evaluations. It may be reset between evaluations. */
   spentSteps = 0;
-  private limitSteps = 0;
+  private limitSteps = Number.POSITIVE_INFINITY;
 
-  /** Runs one evaluation, which spends from this budget. Returns `otherwise` if it needs too many steps. */
-  run<T>(evaluation: () => T, otherwise: T): T {
-    this.limitSteps = this.spentSteps + EVALUATION_STEPS_MAX;
+  /**
+   * Runs one evaluation, which spends from this budget. Returns `otherwise` if it needs more than `stepsMax` steps.
+   * Calls may be nested. If the limit of an outer call is reached first, that call returns its `otherwise`.
+   */
+  run<T>(evaluation: () => T, otherwise: T, stepsMax = EVALUATION_STEPS_MAX): T {
+    const outerLimit = this.limitSteps;
+    if (outerLimit <= this.spentSteps + stepsMax) return evaluation();
 
+    this.limitSteps = this.spentSteps + stepsMax;
     try {
       return evaluation();
     } catch (error) {
       if (error instanceof BudgetSpent) return otherwise;
       throw error;
+    } finally {
+      this.limitSteps = outerLimit;
     }
   }
 
   /** Called within `run`, before the work that it pays for. */
   spend(steps: number): void {
     this.spentSteps += steps;
-    if (this.spentSteps > this.limitSteps) throw new BudgetSpent();
+    if (this.spentSteps <= this.limitSteps) return;
+
+    this.spentSteps = this.limitSteps; // the work beyond the limit is never done
+    throw new BudgetSpent();
   }
 }

@@ -38,6 +38,8 @@ export interface UserRights {
   isAdministrator(): boolean;
   /** Decides in memory, so it can be called under a key's lock. "none" means that nothing allows or denies it. */
   verdictOn(request: EqualRequest): "allow" | "deny" | "none";
+  /** Runs a few calls of `verdictOn` in the user's turn. Use it in loops. `work` must have no side effects. */
+  inTurn<T>(work: () => T): T | Promise<T>;
 }
 
 export function isAllowed(rights: UserRights, request: EqualRequest): boolean {
