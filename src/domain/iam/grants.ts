@@ -10,6 +10,7 @@
  */
 import type { Condition } from "./policy/condition.ts";
 import type { Statement } from "./policy/policy.ts";
+import { RELATED_ACTIONS } from "./policy/related-actions.ts";
 import { BUCKET_ACTIONS, GIVEN_WITH_OBJECTS } from "./policy/s3-actions.ts";
 import { isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "./principal.ts";
 
@@ -19,6 +20,8 @@ export type Right = "root" | readonly Statement[];
 const STEPS_MAX = 300_000;
 const ALL_BUCKETS = "arn:aws:s3:::*";
 const SERVICES = ["s3:", "kms:", "admin:"] as const;
+/** A policy that spells out one of these actions allows more than a wildcard does (`WantedAccess.needsName`). */
+const STRONGER_BY_NAME = ["s3:replicateobject", "s3:replicatedelete", "s3:getobjectversion"];
 
 /** An action pattern in lower case on a resource pattern. The resource is "" for admin actions. */
 interface Piece {
@@ -96,10 +99,30 @@ function* piecesOf(statement: Statement): Generator<Piece> {
 }
 
 function has(layer: readonly Statement[], piece: Piece, steps: Steps): boolean {
-  return (
-    layer.some((statement) => statement.effect === "Allow" && allowsAll(statement, piece, steps)) &&
-    !layer.some((statement) => statement.effect === "Deny" && deniesSome(statement, piece, steps))
-  );
+  if (!layer.some((statement) => statement.effect === "Allow" && allowsAll(statement, piece, steps))) return false;
+
+  const denials = layer.filter(({ effect }) => effect === "Deny");
+  if (denials.length === 0) return true;
+
+  const pieces = [piece, ...relatedPieces(piece, steps)];
+  return !denials.some((statement) => pieces.some((one) => deniesSome(statement, one, steps)));
+}
+
+/** Returns the permissions whose Deny stops some of the requests that `piece` allows. */
+function relatedPieces(piece: Piece, steps: Steps): Piece[] {
+  const isPattern = /[*?]/.test(piece.action);
+  const isGranted = (action: string): boolean =>
+    isPattern ? covers(piece.action, action, steps) : piece.action === action;
+  const [bucket = "", path] = piece.resource.split("/");
+
+  return RELATED_ACTIONS.filter(({ allowed }) => isGranted(allowed)).flatMap(({ allowed, denied }) => {
+    const isOnBucket = BUCKET_ACTIONS.includes(allowed);
+    if (isOnBucket === BUCKET_ACTIONS.includes(denied)) return isGranted(denied) ? [] : { ...piece, action: denied };
+    if (isOnBucket) return path === undefined ? { ...piece, action: denied, resource: `${bucket}/*` } : [];
+
+    // A wildcard before the first slash can also match a part of the key.
+    return { ...piece, action: denied, resource: bucket.replace(/[*?].*/s, "*") };
+  });
 }
 
 function allowsAll(statement: Statement, piece: Piece, steps: Steps): boolean {
@@ -109,13 +132,28 @@ function allowsAll(statement: Statement, piece: Piece, steps: Steps): boolean {
 
   const isAction = actionNames.some((name) => {
     const isOnlyForBuckets = isAdmin && name === "*" && administersBy !== "any action";
-    return !isOnlyForBuckets && covers(name.toLowerCase(), piece.action, steps);
+    return !isOnlyForBuckets && coversAction(name.toLowerCase(), piece.action, steps);
   });
   if (!isAction || !conditions.every((wanted) => piece.conditions.some((given) => isSame(wanted, given)))) return false;
 
   if (isAdmin || resources === null) return true;
   if (resources.negated) return false;
-  return resources.list.some(({ source }) => !source.includes("${") && covers(source, piece.resource, steps));
+
+  const sources = resources.list.map(({ source }) => source).filter((source) => !source.includes("${"));
+  const isCovered = (resource: string): boolean => sources.some((source) => covers(source, resource, steps));
+  if (!isCovered(piece.resource)) return false;
+
+  // A pattern such as `*-logs` names a bucket only together with `*-logs/*`, whereas the bucket's own name suffices.
+  const isBucket = piece.action.startsWith("s3:") && !piece.resource.includes("/");
+  return !isBucket || sources.includes(piece.resource) || isCovered(`${piece.resource}/`);
+}
+
+function coversAction(pattern: string, action: string, steps: Steps): boolean {
+  if (!covers(pattern, action, steps)) return false;
+  if (pattern === action || !STRONGER_BY_NAME.includes(action)) return true;
+
+  // What the name adds here is the permission to read the latest version.
+  return action === "s3:getobjectversion" && covers(pattern, "s3:getobject", steps);
 }
 
 function deniesSome({ actions, actionNames, resources }: Statement, piece: Piece, steps: Steps): boolean {

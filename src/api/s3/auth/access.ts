@@ -23,6 +23,7 @@ import {
   type Reach,
 } from "#domain/iam/policy/policy.ts";
 import { isPublicPolicy } from "#domain/iam/policy/public-policy.ts";
+import { VERSION_ACTIONS } from "#domain/iam/policy/related-actions.ts";
 import { type Accounts, ANONYMOUS, isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "#domain/iam/principal.ts";
 import { ObjectError } from "#domain/object/context/errors.ts";
 import type { VersionCheck } from "#domain/object/context/types.ts";
@@ -67,21 +68,6 @@ export interface WantedAccess {
   /** The bucket's settings, if the caller has them already. */
   readonly settings?: Bucket;
 }
-
-/**
- * Actions with their counterparts for requests that name a version. AWS requires the counterpart and MinIO the plain
- * action. By default either can allow, and either can deny. SHERD_VERSION_ACTIONS=aws selects AWS's rule.
- */
-const VERSION_ACTIONS: ReadonlyMap<string, string> = new Map([
-  ["s3:GetObject", "s3:GetObjectVersion"],
-  ["s3:GetObjectAcl", "s3:GetObjectVersionAcl"],
-  ["s3:GetObjectAttributes", "s3:GetObjectVersionAttributes"],
-  ["s3:GetObjectTagging", "s3:GetObjectVersionTagging"],
-  ["s3:PutObjectAcl", "s3:PutObjectVersionAcl"],
-  ["s3:PutObjectTagging", "s3:PutObjectVersionTagging"],
-  ["s3:DeleteObject", "s3:DeleteObjectVersion"],
-  ["s3:DeleteObjectTagging", "s3:DeleteObjectVersionTagging"],
-]);
 
 /** Returns the actions that decide a request with this version id. */
 export function actionsOn(
