@@ -18,8 +18,9 @@ import { storedReplication, targetArns } from "#domain/bucket/replication.ts";
 import { storedTagging } from "#domain/bucket/tagging.ts";
 import { parseVersioning } from "#domain/bucket/versioning.ts";
 import { storedWebsite } from "#domain/bucket/website.ts";
-import { newBucketPolicy } from "#domain/iam/policy/bucket-policy.ts";
+import { closingPolicy, importedBucketPolicy } from "#domain/iam/policy/bucket-policy.ts";
 import { minioReads } from "#domain/iam/policy/minio-policy.ts";
+import type { Policy } from "#domain/iam/policy/policy.ts";
 import { PolicyError } from "#domain/iam/policy/policy-error.ts";
 import { isPublicPolicy } from "#domain/iam/policy/public-policy.ts";
 import { ROOT_ACCOUNT_ID } from "#domain/iam/principal.ts";
@@ -155,7 +156,7 @@ const IMPORTS: readonly Import[] = [
     result: "policy",
     action: "s3:PutBucketPolicy",
     async set({ objects }, bucket, content) {
-      const policy = newBucketPolicy(content, bucket);
+      const policy = await parseOrClose(objects, bucket, content);
       const { block } = accessSettings((await bucketOf(objects, bucket)).metadata, ROOT_ACCOUNT_ID);
       if (isPublicPolicy(policy) && block?.BlockPublicPolicy === true) {
         throw new AdminError("AccessDenied", "Access Denied: the bucket blocks public policies.");
@@ -187,6 +188,19 @@ const IMPORTS: readonly Import[] = [
     },
   },
 ];
+
+/** A policy that cannot be imported may contain a Deny, so the bucket is closed before the error is thrown. */
+async function parseOrClose(objects: ObjectContext, bucket: string, content: Uint8Array): Promise<Policy> {
+  try {
+    return importedBucketPolicy(content, bucket);
+  } catch (cause) {
+    if (!(cause instanceof PolicyError)) throw cause;
+
+    await setBucketPolicy(objects, bucket, closingPolicy(bucket), true);
+    const message = `Only root can use the bucket until you replace its policy: ${cause.message}`;
+    throw new PolicyError(cause.code, message, {}, { cause });
+  }
+}
 
 const NOTICE_BYTES_MAX = 256;
 

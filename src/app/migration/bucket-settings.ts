@@ -1,5 +1,7 @@
 /** Creates a bucket at the target of an import and copies its settings, each by its own S3 operation. */
+
 import { createHash } from "node:crypto";
+import { zipSync } from "fflate";
 import { z } from "zod";
 import type { RemoteRequest } from "#base/remote/client.ts";
 import { fetchBody, hasBucket, type RemotePrefix } from "#base/remote/copy/server.ts";
@@ -26,6 +28,7 @@ interface BucketSetting {
 const VERSIONING: BucketSetting = { name: "versioning", stage: "early", isSet: /<Status>/ };
 const OBJECT_LOCK: BucketSetting = { name: "object-lock", stage: "early", isSet: /<ObjectLockEnabled>/ };
 const POLICY: BucketSetting = { name: "policy", stage: "early", isSet: /"Statement"/ };
+const PUBLIC_ACCESS_BLOCK: BucketSetting = { name: "publicAccessBlock", stage: "early", isSet: />true</ };
 const LIFECYCLE: BucketSetting = { name: "lifecycle", stage: "late", isSet: /<Rule>/ };
 const NOTIFICATION: BucketSetting = { name: "notification", stage: "late", isSet: /<Event>/ };
 const REPLICATION: BucketSetting = { name: "replication", stage: "late", isSet: /<Rule>/ };
@@ -39,6 +42,7 @@ const SETTINGS: readonly BucketSetting[] = [
   { name: "cors", stage: "early", isSet: /<CORSRule>/ },
   { name: "website", stage: "early", isSet: /<(?:IndexDocument|RedirectAllRequestsTo)>/ },
   POLICY,
+  PUBLIC_ACCESS_BLOCK,
   LIFECYCLE,
   { name: "quota", stage: "late", isSet: /"(?:quota|size)":\s*[1-9]/ },
   NOTIFICATION,
@@ -67,6 +71,8 @@ export async function copyBucketSettings(
   tally: ImportTally,
 ): Promise<void> {
   for (const setting of SETTINGS.filter((one) => one.stage === stage)) {
+    if (setting === PUBLIC_ACCESS_BLOCK && from.kind !== "sherd") continue; // MinIO does not have this setting
+
     const subject = `${setting.name} of bucket ${from.bucket}`;
     try {
       const [wanted, present] = await Promise.all([read(from, setting), read(to, setting)]);
@@ -78,8 +84,10 @@ export async function copyBucketSettings(
       const mayWrite = !isInUse || (stage === "late" && present === null && !mayMisfire);
       const mayBeRevoked = isInUse && setting === POLICY;
       if (wanted === null && !mayBeRevoked) tally.note(subject, `only ${to.name} has this setting`);
-      else if (wanted !== null && mayWrite) await write(to, setting, wanted);
-      else tally.problem(subject, `it differs at ${from.name}; ${to.name} keeps its own`);
+      else if (wanted === null || !mayWrite)
+        tally.problem(subject, `it differs at ${from.name}; ${to.name} keeps its own`);
+      else if (setting === POLICY) await copyPolicy(from, to, wanted, tally);
+      else await write(to, setting, wanted);
     } catch (error) {
       if (!isPermanent(error)) throw error;
       tally.problem(subject, error.message);
@@ -136,6 +144,29 @@ export async function noteMissingPrerequisites(
       tally.note(`${setting.name} of bucket ${from.bucket}`, reason);
     }
   }
+}
+
+const IMPORTED = z.object({
+  buckets: z.record(z.string(), z.object({ policy: z.object({ error: z.string().optional() }) })),
+});
+
+/**
+ * Copies a bucket policy. If the target refuses it as a new policy, it is sent to the admin API's import, which either
+ * accepts the policy or closes the bucket. Otherwise the objects would arrive without the policy's restrictions.
+ */
+async function copyPolicy(from: RemotePrefix, to: RemotePrefix, text: string, tally: ImportTally): Promise<void> {
+  try {
+    return await write(to, POLICY, text);
+  } catch (error) {
+    // A policy never fits a bucket that is renamed. That is no reason to close the bucket if the policy only allows.
+    const isHarmless = from.bucket !== to.bucket && !text.includes('"Deny"');
+    if (!isRefusal(error, 400) || isHarmless) throw error;
+  }
+
+  const body = zipSync({ [`${to.bucket}/policy.json`]: Buffer.from(text) }, { level: 0 });
+  const response = await fetchBody(to, { method: "PUT", path: "/minio/admin/v3/import-bucket-metadata", body });
+  const error = IMPORTED.parse(JSON.parse(response.toString())).buckets[to.bucket]?.policy.error;
+  if (error !== undefined) tally.problem(`policy of bucket ${from.bucket}`, error);
 }
 
 /**

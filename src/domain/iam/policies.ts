@@ -9,8 +9,11 @@ import { PolicyError } from "./policy/policy-error.ts";
 import { lintPolicy } from "./policy/policy-lint.ts";
 import { isPlainName, requireGroup, requireUser } from "./users.ts";
 
-/** Parses a policy document from a client. */
-export function policyDocument(bytes: Uint8Array | string): JsonObject {
+/** An imported policy is already in force elsewhere, so it is accepted even if a part of it can match nothing. */
+export type PolicyOrigin = "new" | "imported";
+
+/** Parses a policy document from a client. Throws IamError. */
+export function policyDocument(bytes: Uint8Array | string, origin: PolicyOrigin = "new"): JsonObject {
   if (bytes.length > POLICY_BYTES_MAX) {
     throw new IamError("PolicyTooLarge", `The policy exceeds the maximum of ${POLICY_BYTES_MAX} bytes.`);
   }
@@ -19,7 +22,7 @@ export function policyDocument(bytes: Uint8Array | string): JsonObject {
     const policy = parsePolicy(bytes);
     const text = typeof bytes === "string" ? bytes : new TextDecoder("utf-8", { fatal: true }).decode(bytes);
     const document: unknown = JSON.parse(text);
-    lintPolicy(policy);
+    if (origin === "new") lintPolicy(policy);
     if (isObject(document)) return normalized(document);
   } catch (cause) {
     if (!(cause instanceof PolicyError)) throw cause;
@@ -46,9 +49,14 @@ function normalized(document: JsonObject): JsonObject {
   return { ...document, Statement };
 }
 
+/** Whether a policy can be stored under this name. */
+export function isPolicyName(name: string): boolean {
+  return isPlainName(name) && !/[\s,]/.test(name);
+}
+
 /** Creates or replaces a named policy. Throws IamError if the name or the document is invalid. */
 export async function putPolicy(iam: IamWriter, name: string, document: JsonObject): Promise<void> {
-  if (!isPlainName(name) || /[\s,]/.test(name)) {
+  if (!isPolicyName(name)) {
     throw new IamError(
       "InvalidPolicyName",
       "A policy's name must not contain spaces, commas, slashes or control characters.",

@@ -8,7 +8,7 @@ import type { IamWriter } from "./iam-change.ts";
 import { IamError } from "./iam-error.ts";
 import type { IamState } from "./iam-state.ts";
 import { newAccessKey, newSecretKey } from "./key-text.ts";
-import { policyDocument } from "./policies.ts";
+import { type PolicyOrigin, policyDocument } from "./policies.ts";
 import { isEmptyPolicy } from "./principals.ts";
 import { isLinkKey, makerClaims, secretTagOf } from "./secret-binding.ts";
 import { requireAccessKey, requireNoSiteKey, requireSecretKey, userIdForKey } from "./users.ts";
@@ -163,9 +163,9 @@ export function requireServiceAccount(state: IamState, accessKey: string): Store
 }
 
 /** Parses an inline policy from a request. Returns null if there is none or if it is empty. Throws IamError. */
-export function inlinePolicy(value: unknown): JsonObject | null {
+export function inlinePolicy(value: unknown, origin: PolicyOrigin = "new"): JsonObject | null {
   if (value === undefined || value === null || isEmptyPolicy(value)) return null;
-  return policyDocument(JSON.stringify(value));
+  return policyDocument(JSON.stringify(value), origin);
 }
 
 function policyClaims(document: JsonObject | null): JsonObject {

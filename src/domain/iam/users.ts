@@ -65,6 +65,11 @@ export function isPlainName(name: string): boolean {
   return name !== "." && name !== ".." && Buffer.byteLength(name) <= NAME_BYTES_MAX && name.isWellFormed();
 }
 
+/** Whether a group can have this name. Only the groups of an LDAP server have "=" or ",". */
+export function isGroupName(name: string): boolean {
+  return isPlainName(name) && !/[=,]/.test(name);
+}
+
 export interface UserChange {
   readonly secretKey: string;
   /** If not given, a user keeps its status, and a new one is enabled. */
@@ -205,7 +210,7 @@ export async function setUserStatus(iam: IamWriter, accessKey: string, isEnabled
 
 /** Adds members to a group, which is created if it does not exist. */
 export async function addMembers(iam: IamWriter, group: string, members: readonly string[]): Promise<void> {
-  if (!isPlainName(group) || /[=,]/.test(group)) {
+  if (!isGroupName(group)) {
     throw new IamError("InvalidGroupName", "The group's name is empty or holds characters that a name cannot have.");
   }
 

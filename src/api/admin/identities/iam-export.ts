@@ -1,6 +1,7 @@
 /**
  * Admin API: exports all identities to a zip archive and imports them, to move them between deployments. Identities
- * that cannot be imported are reported by name, and the others are imported. Source: docs/admin.md §3.3.
+ * that cannot be imported are reported by name, and the others are imported. An entry that fails may have held a
+ * restriction, so the import then locks out the identities that the entry applies to. Source: docs/admin.md §3.3.
  */
 
 import { normalDn } from "#base/core/formats/dn.ts";
@@ -12,11 +13,19 @@ import { claimsOf, isObject, type JsonObject, policyNames } from "#domain/iam/do
 import type { IamChange } from "#domain/iam/iam-change.ts";
 import { IamError } from "#domain/iam/iam-error.ts";
 import type { MappingKind } from "#domain/iam/iam-state.ts";
-import { policyDocument, putAttached, requirePolicies } from "#domain/iam/policies.ts";
+import { isPolicyName, policyDocument, putAttached, putPolicy } from "#domain/iam/policies.ts";
 import { inlineDocument } from "#domain/iam/principals.ts";
 import { isOfOldSecret } from "#domain/iam/secret-binding.ts";
 import { addServiceAccount, inlinePolicy, updateServiceAccount } from "#domain/iam/service-accounts.ts";
-import { addMembers, isSiteKey, putUser, removeKeysOfOldSecrets, setGroupStatus } from "#domain/iam/users.ts";
+import {
+  addMembers,
+  isGroupName,
+  isSiteKey,
+  putUser,
+  removeKeysOfOldSecrets,
+  setGroupStatus,
+  setUserStatus,
+} from "#domain/iam/users.ts";
 import { MINIO_SITE_KEY } from "#features/sites/minio-state.ts";
 import { type AdminCall, type AdminReply, emptyReply, fieldsIn, jsonReply, textField, textsField } from "../call.ts";
 import { AdminError } from "../errors.ts";
@@ -27,6 +36,7 @@ import {
   holderOf,
   requireEverything,
   requireGroupRights,
+  requireRightsInDocument,
   requireRightsInPolicies,
   requireRightsToActAs,
 } from "../rights.ts";
@@ -38,6 +48,18 @@ import { isEnabledFrom } from "./users.ts";
 const FOLDER = "iam-assets/";
 const DERIVED: ReadonlySet<string> = new Set(["accessKey", "parent", "exp", "sa-policy", "sessionPolicy"]);
 const RESTRICTIONS = ["sessionPolicy", "expiration", "status"];
+const POLICY_VERSION = "2012-10-17";
+/** Replaces a policy that cannot be imported. MinIO understands this document too. */
+const DENY_ALL: JsonObject = {
+  Version: POLICY_VERSION,
+  Statement: [
+    { Effect: "Deny", Action: ["s3:*"], Resource: ["arn:aws:s3:::*"] },
+    { Effect: "Deny", Action: ["admin:*"] },
+    { Effect: "Deny", Action: ["kms:*"] },
+  ],
+};
+/** The name under which DENY_ALL replaces a policy whose own name is invalid. */
+const DENY_ALL_NAME = "denied-by-import";
 const MAPPING_FILES: readonly (readonly [file: string, kind: MappingKind, result: string])[] = [
   ["user_mappings.json", "user", "userPolicies"],
   ["group_mappings.json", "group", "groupPolicies"],
@@ -148,9 +170,7 @@ async function imported(call: AdminCall): Promise<ImportedIdentities> {
   };
 
   const granted = await bucketStatements(call);
-  await each("policies.json", "policies", (name, value) =>
-    storePolicy(call, name, policyDocument(JSON.stringify(value))),
-  );
+  await each("policies.json", "policies", (name, value) => importPolicy(call, name, value));
 
   await each("users.json", "users", async (name, value) => {
     const isKnown = call.context.iam.state.identities.user.has(name);
@@ -175,12 +195,8 @@ async function imported(call: AdminCall): Promise<ImportedIdentities> {
         const name = change.state.normalName(kind, spelling);
         const listed = policyNames(textField(fieldsIn(value), "policy"));
         const policies = [...new Set([...(taken.get(name) ?? []), ...listed])];
-        requireAttachingNotDenied(call);
-        requireRightsInPolicies(call, [...policies, ...change.state.mapped(kind, name)]);
-
-        requirePolicies(change.state, policies);
-        await putAttached(change, { kind, name }, policies);
         taken.set(name, policies);
+        await importMapping({ call, change, granted }, kind, name, policies);
       }),
     );
   }
@@ -192,6 +208,56 @@ interface Importing {
   readonly call: AdminCall;
   readonly change: IamChange;
   readonly granted: BucketStatements;
+}
+
+async function importPolicy(call: AdminCall, name: string, value: unknown): Promise<void> {
+  let document: JsonObject;
+  try {
+    document = policyDocument(JSON.stringify(value), "imported");
+  } catch (cause) {
+    if (!(cause instanceof IamError)) throw cause;
+
+    await storePolicy(call, name, DENY_ALL);
+    throw new IamError(
+      cause.code,
+      `The policy denies everything until you replace it: ${cause.message}`,
+      {},
+      { cause },
+    );
+  }
+
+  // Old releases of MinIO stored policies without a version.
+  await storePolicy(call, name, { ...document, Version: document["Version"] || POLICY_VERSION });
+}
+
+/** Attaches the policies that exist, because they may contain a Deny. Then throws IamError if any others were named. */
+async function importMapping(
+  { call, change }: Importing,
+  kind: MappingKind,
+  name: string,
+  policies: readonly string[],
+): Promise<void> {
+  const { state } = change;
+  requireAttachingNotDenied(call);
+  requireRightsInPolicies(call, [...policies, ...state.mapped(kind, name)]);
+
+  const { found = [], missing = [] } = Object.groupBy(policies, (one) =>
+    state.policies.has(one) ? "found" : "missing",
+  );
+  const invalid = missing.find((one) => !isPolicyName(one));
+  if (invalid !== undefined) {
+    call.requireNotDenied("CreatePolicy");
+    requireRightsInDocument(call, DENY_ALL);
+    await putPolicy(change, DENY_ALL_NAME, DENY_ALL);
+    await putAttached(change, { kind, name }, [...found, DENY_ALL_NAME]);
+    throw new IamError(
+      "InvalidPolicyName",
+      `"${invalid}" is not a valid name, so ${DENY_ALL_NAME} is attached instead.`,
+    );
+  }
+
+  await putAttached(change, { kind, name }, found);
+  if (missing.length > 0) throw new IamError("NoSuchPolicy", `The policy ${missing[0]} does not exist.`);
 }
 
 async function importUser({ call, change, granted }: Importing, name: string, value: JsonObject): Promise<void> {
@@ -213,8 +279,17 @@ async function importGroup({ call, change, granted }: Importing, name: string, v
   if (isDisabled) call.requireNotDenied("DisableGroup");
   requireGroupRights(call, name, [...members, ...(change.state.groups.get(name)?.members ?? [])], granted);
 
-  await addMembers(change, name, members);
+  const users = change.state.identities.user;
+  const { found = [], missing = [] } = Object.groupBy(members, (one) => (users.has(one) ? "found" : "missing"));
+  if (!isGroupName(name)) {
+    call.requireNotDenied("DisableUser");
+    for (const member of found) await setUserStatus(change, member, false);
+    throw new IamError("InvalidGroupName", "The name of the group is not valid, so its members are disabled.");
+  }
+
+  await addMembers(change, name, found);
   if (isDisabled) await setGroupStatus(change, name, false);
+  if (missing.length > 0) throw new IamError("NoSuchUser", `The member ${missing[0]} does not exist.`);
 }
 
 async function importServiceAccount(
@@ -234,24 +309,31 @@ async function importServiceAccount(
   call.requireNotDenied(known === undefined ? "CreateServiceAccount" : "UpdateServiceAccount");
   if (known !== undefined) requireRightsToActAs(call, holderOf(known), granted);
 
-  const fields = {
+  const parseFields = () => ({
     secretKey: text("secretKey"),
     name: text("name"),
     description: text("description"),
-    inlinePolicy: inlinePolicy(value["sessionPolicy"] ?? claimedPolicy(given)),
+    inlinePolicy: inlinePolicy(value["sessionPolicy"] ?? claimedPolicy(given), "imported"),
     expiresNs: expiryFrom(text("expiration")),
     isImported: true,
-  };
+  });
 
   if (known !== undefined && known.parentUser === parent) {
-    await updateServiceAccount(change, accessKey, { ...fields, isEnabled });
-    return;
+    try {
+      return await updateServiceAccount(change, accessKey, { ...parseFields(), isEnabled });
+    } catch (cause) {
+      if (!(cause instanceof IamError)) throw cause;
+
+      // The key would otherwise keep the secret, the policy and the lifetime that the source has replaced.
+      await updateServiceAccount(change, accessKey, { isEnabled: false });
+      throw new IamError(cause.code, `The key is disabled: ${cause.message}`, {}, { cause });
+    }
   }
 
   if (parent === "") throw new IamError("InvalidArgument", "A service account needs a parent.");
   const claims = Object.fromEntries(Object.entries(given).filter(([name]) => !DERIVED.has(name)));
   if (isOfLdap) claims["ldapUser"] = parent;
-  await addServiceAccount(change, { ...fields, parent, groups, claims, accessKey });
+  await addServiceAccount(change, { ...parseFields(), parent, groups, claims, accessKey });
   if (!isEnabled) await updateServiceAccount(change, accessKey, { isEnabled: false });
 }
 

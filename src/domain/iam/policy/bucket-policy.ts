@@ -1,4 +1,4 @@
-/** Checks a new bucket policy, by whichever way it arrives. Source: docs/s3.md §4.15. */
+/** Checks new and imported bucket policies. Source: docs/s3.md §4.15. */
 import { type Policy, parsePolicy, type Statement } from "./policy.ts";
 import { malformed } from "./policy-error.ts";
 import { lintPolicy } from "./policy-lint.ts";
@@ -6,21 +6,41 @@ import { reachOf } from "./s3-actions.ts";
 
 /** Compiles a new policy for this bucket. Throws PolicyError. */
 export function newBucketPolicy(document: Uint8Array, bucket: string): Policy {
-  const policy = parsePolicy(document, "resource");
-  for (const statement of policy.statements) requireOwnResources(statement, bucket);
+  const policy = importedBucketPolicy(document, bucket);
+  for (const statement of policy.statements) requireFittingActions(statement, bucket);
   lintPolicy(policy);
   return policy;
 }
 
-/** Throws MalformedPolicy unless every resource is in this bucket and every action applies to one of the resources. */
-function requireOwnResources({ resources, actionNames, actions }: Statement, bucket: string): void {
+/** Compiles a policy that is already in force elsewhere, even if a part of it can match nothing. Throws PolicyError. */
+export function importedBucketPolicy(document: Uint8Array, bucket: string): Policy {
+  const policy = parsePolicy(document, "resource");
+  for (const statement of policy.statements) requireOwnResources(statement, bucket);
+  return policy;
+}
+
+/** Returns a policy that closes the bucket to everyone but root. */
+export function closingPolicy(bucket: string): Uint8Array {
+  const Resource = [`arn:aws:s3:::${bucket}`, `arn:aws:s3:::${bucket}/*`];
+  const Statement = [{ Effect: "Deny", Principal: { AWS: ["*"] }, Action: ["s3:*"], Resource }];
+  return new TextEncoder().encode(JSON.stringify({ Version: "2012-10-17", Statement }));
+}
+
+/** Throws MalformedPolicy unless every resource is in this bucket. */
+function requireOwnResources({ resources }: Statement, bucket: string): void {
   const sources = (resources?.list ?? []).map(({ source }) => source);
   const whole = `arn:aws:s3:::${bucket}`;
   if (!sources.every((source) => source === whole || source.startsWith(`${whole}/`) || reaches(source, whole))) {
     throw malformed("Policy has invalid resource");
   }
+}
 
+/** Throws MalformedPolicy unless every action applies to one of the resources. */
+function requireFittingActions({ resources, actionNames, actions }: Statement, bucket: string): void {
   if (actions.negated || resources?.negated === true) return;
+
+  const sources = (resources?.list ?? []).map(({ source }) => source);
+  const whole = `arn:aws:s3:::${bucket}`;
   const hasObjects = sources.some((source) => source.startsWith(`${whole}/`) || source.endsWith("*"));
   const hasBucket = sources.some((source) => !source.startsWith(`${whole}/`));
 

@@ -99,6 +99,9 @@ function readsStatement({ principals, actionNames, actions, resources, condition
   if (!sources.every((source) => (source === arn || isObjects(source)) && !source.includes("${"))) return false;
   if (actionNames.some((name) => reachOf(name).objects) && !sources.some(isObjects)) return false;
 
+  const hasBucket = sources.some((source) => source === arn || isAll(source));
+  if (actionNames.some((name) => !reachOf(name).objects) && !hasBucket) return false;
+
   const lists = actionNames.every((name) => name === "s3:ListBucket");
   return conditions.every(
     ({ key, differsOnMinio }) => !differsOnMinio && (GLOBAL_KEYS.has(key) || (lists && LISTING_KEYS.has(key))),

@@ -44,6 +44,7 @@ test.each([
   [{ Resource: "arn:aws:s3:::b*x" }, false],
   [{ Action: "s3:*", Resource: "arn:aws:s3:::bucket" }, false],
   [{ Principal: { AWS: "**" } }, false],
+  [{ Action: "s3:ListBucket" }, false],
   [{ Sid: 1 }, false],
   [{ Condition: {} }, false],
   [{ Condition: { StringLike: {} } }, false],
