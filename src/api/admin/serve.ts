@@ -9,6 +9,7 @@ import type { HttpExchange, HttpRequest } from "#base/http/server.ts";
 import { operationNamed } from "#base/observe/served-operation.ts";
 import { type ErrorResponse, ServedRequest, type ServingDeps, type Surface } from "#base/observe/served-request.ts";
 import { IamError } from "#domain/iam/iam-error.ts";
+import { isSuspended } from "#domain/iam/principals.ts";
 import { SettingsError } from "#features/settings/errors.ts";
 import { SiteError } from "#features/sites/errors.ts";
 import { AdminCall, type AdminReply, type AdminRequest, type AdminScope } from "./call.ts";
@@ -142,6 +143,7 @@ async function run(served: ServedRequest, options: AdminOptions, scope: AdminSco
   const call = new AdminCall(options.context, options.authenticate(request), names, api === "kms", scope);
   served.exchange.signedBy(call.ownUser, call.request.signer.principal.accessKey);
   served.caller = call.request.signer.principal;
+  if (isSuspended(call.request.signer.principal)) throw new AdminError("AccessDenied", "Access Denied.");
   if (operation.action !== null) call.require(operation.action);
 
   try {

@@ -12,6 +12,7 @@ import type { StoredIdentity } from "#domain/iam/documents.ts";
 import { IamError, type IamErrorCode } from "#domain/iam/iam-error.ts";
 import { ACCOUNT_NUMBER } from "#domain/iam/policy/account.ts";
 import { ANONYMOUS, arnOf, type FoundIdentity, type Principal, ROOT_ACCOUNT_ID } from "#domain/iam/principal.ts";
+import { isSuspended } from "#domain/iam/principals.ts";
 import { clientTokenOf } from "#domain/iam/session-token.ts";
 import {
   assumeRole,
@@ -279,7 +280,7 @@ function signer({ request, body, options }: StsCall): { signer: FoundIdentity; v
   };
 
   const identity = authenticate(hashed, parseQuery(rawQuery), { ...forAnyRegion(options.auth), isSts: true });
-  if (identity.found === null) throw new StsError("AccessDenied", "Access Denied");
+  if (identity.found === null || isSuspended(identity.principal)) throw new StsError("AccessDenied", "Access Denied");
 
   const parameter = (name: string): string | undefined => request.headers.get(name);
   return {

@@ -336,15 +336,17 @@ function requireRightsToRemove(call: AdminCall, accessKey: string): void {
 
 export async function listAccessKeys(call: AdminCall): Promise<AdminReply<"GET list-access-keys-bulk">> {
   const { state, options } = call.context.iam;
-  const users = call.all("users");
+  // Users choose the names of their keys, so the caller's key never stands for another user of the same name.
+  const users = call.all("users").map((user) => (user === call.principal.accessKey ? call.ownUser : user));
   const isAll = call.optional("all") === "true";
   if (isAll && users.length > 0) throw new AdminError("InvalidRequest", "Request either all users or named ones.");
 
-  const isSelf = !isAll && users.every((user) => user === call.principal.accessKey || user === call.ownUser);
+  const isSelf = !isAll && users.every((user) => user === call.ownUser);
   if (isAll) call.requireNow("ListUsers");
   call.requireNow("ListServiceAccounts", isSelf);
 
-  const known = (user: string): boolean => user === options.root.accessKey || state.find(user) !== null;
+  const known = (user: string): boolean =>
+    user === call.ownUser || user === options.root.accessKey || state.find(user) !== null;
   const named = users.length === 0 ? [call.ownUser] : users.filter(known);
   const requested = isAll ? [...state.identities.user.keys(), options.root.accessKey] : named;
   const type = listTypeOf(call.optional("listType"));
@@ -385,7 +387,7 @@ export function keysByType(call: AdminCall, user: string, type: ListType): KeysO
 
 /** Revokes the temporary keys of `user`: all, or those of the request's type. */
 export async function revokeTokens(call: AdminCall, user: string): Promise<AdminReply> {
-  const isOwn = user === call.principal.accessKey || user === call.ownUser;
+  const isOwn = user === call.ownUser;
   call.requireNow("RemoveServiceAccount", isOwn);
 
   const type = call.optional("tokenRevokeType");
