@@ -108,6 +108,7 @@ import {
   putBucketRequestPayment,
   putBucketWebsite,
 } from "./operations/setting-operations.ts";
+import { toAppend } from "./rights/append-rights.ts";
 import {
   byAction,
   orElse,
@@ -486,6 +487,7 @@ export const OPERATIONS: readonly Operation[] = [
   op("AppendObject", "PUT", "object", appendObject, {
     header: WRITE_OFFSET,
     action: "s3:PutObject",
+    rights: toAppend,
     makesVersion: true,
     streams: true,
     counts: "writes",

@@ -44,6 +44,7 @@ export async function appendObject(ctx: ObjectContext, request: AppendObjectRequ
   const bucket = await bucketOf(ctx, request.bucket);
   await using base = await openBase(ctx, bucket, request);
   if (request.offset !== base.sizeBytes) throw wrongOffset(base.sizeBytes);
+  if (base.content !== null) await request.authorizeKept(base.content.info);
 
   await using body = new AppendedBody(ctx, base, request.body, request.by.signal.client);
   const { content } = base;

@@ -16,7 +16,7 @@ import {
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import type { StoredVersion, UploadPart } from "#store/erasure/store.ts";
 import { encryptionInfo } from "./coding/content.ts";
-import { completionCoding, isCiphertextUpload, shownPartEtags } from "./coding/upload-coding.ts";
+import { completionCoding, isCiphertextUpload, maySeeChecksums, shownPartEtags } from "./coding/upload-coding.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { checksumOfParts } from "./context/default-checksum.ts";
 import { ObjectError } from "./context/errors.ts";
@@ -163,13 +163,19 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
   const declared = uploadChecksum(state);
   requireType(request, declared);
 
+  // A comparison would confirm a guess of the plaintext. The ETags suffice to identify the parts.
+  const seesChecksums = await maySeeChecksums(ctx, state, request.customerKey);
+  if (!seesChecksums && declared !== null && request.checksum !== null) {
+    throw new ObjectError("InvalidRequest", "The checksum of an upload with SSE-C can only be verified with its key.");
+  }
+
   const { versionId, encryption } = acceptedAs(state);
   request.onAccepted?.({ versionId, encryption });
 
   const stored = await ctx.transforms.partReads.during(1, request.by.signal, () => ctx.store.listParts(state.ref));
   const shown = await shownPartEtags(ctx, state, stored);
   const asShown = stored.map((part, i) => ({ ...part, etag: shown[i] as string }));
-  const parts = pickParts(request, asShown, declared);
+  const parts = pickParts(request, asShown, declared, seesChecksums);
 
   const sizeBytes = parts.reduce((sum, p) => sum + p.actualBytes, 0);
   requireSize(request, sizeBytes);
@@ -223,7 +229,7 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
   const { after } = await liftingExpiry(ctx, bucket, request, () => displacingNull(ctx, bucket, request, commit));
 
   const { modTimeNs } = after;
-  const isShown = declared !== null || mentionsChecksum(request);
+  const isShown = seesChecksums && (declared !== null || mentionsChecksum(request));
   const checksum = record !== null && isShown ? shownChecksum(record) : null;
   const tagging = metaUsr.get(TAGGING_KEY) ?? "";
   const expiry = expiryOfNew(bucket, request.key, { sizeBytes, tagging, modTimeNs });
@@ -250,6 +256,7 @@ function pickParts(
   request: CompleteUploadRequest,
   stored: readonly UploadPart[],
   declared: DeclaredChecksum | null,
+  comparesChecksums: boolean,
 ): UploadPart[] {
   if (request.parts.length === 0) throw new ObjectError("InvalidRequest", "You must specify at least one part");
 
@@ -269,7 +276,7 @@ function pickParts(
     const part = byNumber.get(requested.partNumber);
     // A part lacks the listed checksum if it was sent to a presigned URL, whose query had it.
     const known = requested.checksum === null ? undefined : part?.checksums.get(requested.checksum.algorithm);
-    const isRight = known === undefined || known === requested.checksum?.value;
+    const isRight = !comparesChecksums || known === undefined || known === requested.checksum?.value;
     if (part === undefined || part.etag !== requested.etag || !isRight) {
       throw new ObjectError(
         "InvalidPart",

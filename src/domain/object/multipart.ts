@@ -17,7 +17,13 @@ import { modeOf } from "#domain/bucket/versioning.ts";
 import type { UploadPart, UploadState } from "#store/erasure/store.ts";
 import { CopiedBody } from "./coding/copied-body.ts";
 import { newCoding, stageContent, type VersionCoding } from "./coding/new-coding.ts";
-import { isCiphertextUpload, sealedPlainSize, shownPartEtags, uploadCoding } from "./coding/upload-coding.ts";
+import {
+  isCiphertextUpload,
+  maySeeChecksums,
+  sealedPlainSize,
+  shownPartEtags,
+  uploadCoding,
+} from "./coding/upload-coding.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { partChecksums, withChecksum } from "./context/default-checksum.ts";
 import { ObjectError } from "./context/errors.ts";
@@ -353,9 +359,10 @@ export async function listParts(ctx: ObjectContext, request: ListPartsRequest): 
   const page = after.slice(0, request.maxParts);
 
   const declared = uploadChecksum(state);
+  const shownChecksum = (await maySeeChecksums(ctx, state, request.customerKey)) ? declared : null;
   const shown = await shownPartEtags(ctx, state, page);
   return {
-    parts: page.map((part, i) => ({ ...partInfo(part, declared?.algorithm ?? null), etag: shown[i] as string })),
+    parts: page.map((part, i) => ({ ...partInfo(part, shownChecksum?.algorithm ?? null), etag: shown[i] as string })),
     isTruncated: after.length > page.length,
     nextPartNumberMarker: page.at(-1)?.number ?? 0,
     storageClass: state.metaUsr.get("x-amz-storage-class") ?? "STANDARD",

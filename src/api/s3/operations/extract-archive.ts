@@ -27,7 +27,7 @@ import {
   withoutLeadingSlashes,
 } from "../call/headers.ts";
 import { requestBody } from "../call/request-body.ts";
-import { onObject } from "../rights/authorize.ts";
+import { comparesEtag, onObject, requireToSeeEtag } from "../rights/authorize.ts";
 import { type TarMember, TarReader } from "../wire/tar.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { aclOfNewVersion } from "./acl-operations.ts";
@@ -161,6 +161,7 @@ async function store(call: Call, member: TarMember, options: Options): Promise<v
   const key = keyOf(member, options.prefix);
   checkKey(key);
   const by = await call.callerFor(() => call.access.require(onObject("s3:PutObject", call.bucket, key, "")));
+  if (comparesEtag(call)) await requireToSeeEtag(call, key);
 
   const fields = new Map(
     [...member.records]

@@ -174,6 +174,7 @@ export async function listParts(call: Call): Promise<S3Reply> {
     uploadId: uploadIdOf(call),
     partNumberMarker: marker,
     maxParts,
+    customerKey: customerKeyFrom(call),
   });
 
   const owner = ownerOf(page.internal, await bucketOwner(call));

@@ -62,6 +62,7 @@ import { lockFrom } from "../call/lock-headers.ts";
 import { refuseChosenVersion } from "../call/replica.ts";
 import { readXmlRequest, requestBody } from "../call/request-body.ts";
 import { isVeeamDocument, veeamDocument } from "../call/veeam-documents.ts";
+import { requireKept } from "../rights/append-rights.ts";
 import { isBypassRequested, onObject, requireDeletion } from "../rights/authorize.ts";
 import { errorCodeOf, errorMessageOf } from "../wire/error-reply.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";
@@ -94,7 +95,8 @@ export async function appendObject(call: Call): Promise<S3Reply> {
   }
 
   const internal = await aclOfNewVersion(call);
-  const result = await append(call.objects, { ...newObject(call, metadata, internal), offset });
+  const authorizeKept = (current: VersionInfo): Promise<void> => requireKept(call, current);
+  const result = await append(call.objects, { ...newObject(call, metadata, internal), offset, authorizeKept });
   return reply(200, { ...putHeaders(result), "x-amz-object-size": String(result.sizeBytes) });
 }
 

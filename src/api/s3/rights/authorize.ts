@@ -40,7 +40,28 @@ export async function authorize(operation: Operation, call: Call): Promise<reado
     // The key is missing, the request goes on to say so, and a PUT comes before its read.
     checks.push(versionCheck(wanted, isNone));
   }
+
+  const changesKey = operation.createsObject === true || operation.method === "DELETE";
+  if (changesKey && call.key !== "" && comparesEtag(call)) await requireToSeeEtag(call, call.key);
   return checks;
+}
+
+/** Whether If-Match or If-None-Match names an ETag. */
+export function comparesEtag(call: Call): boolean {
+  return isEtag(call.parameter("if-match")) || isEtag(call.parameter("if-none-match"));
+}
+
+function isEtag(condition: string | undefined): boolean {
+  return condition !== undefined && !/^"?\*?"?$/.test(condition);
+}
+
+/**
+ * Throws AccessDenied unless the caller may read or list the key. An ETag is usually the MD5 of the content, so a
+ * conditional write or delete would let other callers test guesses of the content.
+ */
+export async function requireToSeeEtag(call: Call, key: string): Promise<void> {
+  const reading = onObject("s3:GetObject", call.bucket, key, "");
+  if (!(await call.access.may(reading)) && !(await mayList(call, key))) throw denied(reading);
 }
 
 function isNone(version: unknown): boolean {
@@ -156,15 +177,17 @@ export function onBypass(call: Call, key: string): WantedAccess[] {
 }
 
 /** Throws unless the caller may delete this key, as one of several in a request. `etag` is the deletion's condition. */
-export function requireDeletion(
+export async function requireDeletion(
   call: Call,
   key: string,
   versionId: string | undefined,
   etag?: string,
 ): Promise<readonly VersionCheck[]> {
+  if (isEtag(etag)) await requireToSeeEtag(call, key);
+
   const headers = { "if-match": etag };
   const all = [onObject("s3:DeleteObject", call.bucket, key, versionId), ...onBypass(call, key)];
-  return call.access.require(...all.map((wanted) => ({ ...wanted, versionId, headers })));
+  return await call.access.require(...all.map((wanted) => ({ ...wanted, versionId, headers })));
 }
 
 /** Authorizes PutObjectTagging after the body is read, because policies can have conditions on its tags. */

@@ -59,6 +59,22 @@ export async function completionCoding(
   return await uploadCoding(ctx, state, customerKey);
 }
 
+/**
+ * Whether the client may learn checksums of the upload's plaintext. With SSE-C that requires the key. Throws
+ * ObjectError if the key is wrong.
+ */
+export async function maySeeChecksums(
+  ctx: ObjectContext,
+  state: UploadState,
+  customerKey: Uint8Array | undefined,
+): Promise<boolean> {
+  if (encryptionKind(state.metaSys) !== "SSE-C" || isCiphertextUpload(state)) return true;
+  if (customerKey === undefined) return false;
+
+  using _ = await uploadCoding(ctx, state, customerKey);
+  return true;
+}
+
 /** Returns the parts' ETags as clients know them, in the order of `parts`. */
 export async function shownPartEtags(
   ctx: ObjectContext,

@@ -252,6 +252,8 @@ export interface AppendObjectRequest extends ObjectTarget, NewMetadata {
   readonly offset: number;
   readonly body: ObjectBody;
   readonly conditions: Conditions;
+  /** Throws unless the caller may write a version with the tags, ACL, storage class and encryption of `current`. */
+  readonly authorizeKept: (current: VersionInfo) => Promise<void>;
 }
 
 export interface AppendObjectResult extends PutObjectResult {
@@ -431,6 +433,8 @@ export interface ListPartsRequest extends ObjectTarget {
   readonly uploadId: string;
   readonly partNumberMarker: number;
   readonly maxParts: number;
+  /** The key of an upload with SSE-C. Without the key, the parts are listed without checksums. */
+  readonly customerKey?: Uint8Array | undefined;
 }
 
 export interface ListPartsResult {
