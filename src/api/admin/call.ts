@@ -181,6 +181,11 @@ export class AdminCall {
     for (const action of this.required) this.requireNow(action);
   }
 
+  /** Throws under `--read-only`. Operations call it if their writes bypass the store, which refuses all others. */
+  requireWritable(): void {
+    if (this.context.server.isReadOnly) throw new AdminError("ServiceUnavailable", "The server is read-only.");
+  }
+
   /** Throws unless the operator lets callers name this server. */
   requireDestination(url: string): void {
     if (!this.node.destinations.allows(url)) throw new AdminError("AccessDenied", notAllowed(url));

@@ -89,4 +89,5 @@ export interface ServerFacts {
   readonly version: string;
   readonly startedMs: number;
   readonly cores: number;
+  readonly isReadOnly: boolean;
 }

@@ -74,6 +74,7 @@ export function kmsVersion(call: AdminCall): Promise<AdminReply> {
 export async function createKmsKey(call: AdminCall): Promise<AdminReply> {
   const keyId = call.parameter("key-id");
   requireKmsAction(call, "CreateKey", keyId);
+  call.requireWritable();
   if (!KEY_NAME.test(keyId)) {
     throw new AdminError("InvalidArgument", "A key's name has up to 80 letters, digits, hyphens and underscores.");
   }

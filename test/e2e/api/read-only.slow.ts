@@ -1,8 +1,10 @@
 /** `--read-only` and `sherd heal --dry-run` read drives without changing a byte. A copy deletes nothing elsewhere. */
+
 import { afterEach, expect, test } from "bun:test";
 import { cpSync, lstatSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { ADMIN_OPERATIONS } from "#api/admin/operations.ts";
 import { AdminClient } from "../../support/admin-client.ts";
 import { PROGRAM } from "../../support/program.ts";
 import { KEYS, type S3Server, startServer, texts } from "../../support/server.ts";
@@ -141,4 +143,23 @@ test("a copy deletes nothing in the tier of its original until it is accepted", 
 
   await s3.restart(undefined, { SHERD_ACCEPT_COPY: "on" });
   await waitFor("the delete in the tier", async () => (await listed(cold)).length === 0);
+});
+
+test("no admin operation writes to the drives, and an ignored audit target is logged", async () => {
+  const s3 = await start();
+  await s3.halt();
+  const before = stateOf(s3.root);
+  const audit = { MINIO_AUDIT_WEBHOOK_ENABLE: "on", MINIO_AUDIT_WEBHOOK_ENDPOINT: "http://127.0.0.1:1" };
+  await s3.restart(undefined, { ...READ_ONLY, ...audit });
+  const root = new AdminClient(s3);
+
+  const query = "blocksize=4096&filesize=4096&size=1&key-id=new";
+  for (const { method, path } of ADMIN_OPERATIONS.filter(({ method }) => method !== "GET")) {
+    await root.call(method, path.join("/").replace(/\*+/g, "bucket"), { query, plain: {} });
+  }
+  expect((await root.call("POST", "kms/key/create", { query })).text).toContain("read-only");
+
+  await s3.halt();
+  expect(stateOf(s3.root)).toEqual(before);
+  await s3.logged(/audit targets are ignored/);
 });

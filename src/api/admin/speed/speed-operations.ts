@@ -21,6 +21,8 @@ const KEYS_EACH_MAX = 1_000;
 const FREE_SHARE_MAX = 0.25;
 
 export function driveSpeed(call: AdminCall): Promise<AdminReply<"POST speedtest/drive">> {
+  call.requireWritable();
+
   const blockBytes = numberOf(call, "blocksize", { fallback: 4 * MIB, min: 4 * KIB, max: 64 * MIB });
   const fileBytes = numberOf(call, "filesize", { min: blockBytes, max: 1024 * GIB });
   if (blockBytes % (4 * KIB) !== 0) throw new AdminError("InvalidArgument", "blocksize must be a multiple of 4 KiB.");

@@ -2,7 +2,7 @@
 
 import type { StatusCollector } from "#api/admin/diagnostics/status-collector.ts";
 import { type OpenedAccess, openAccess } from "#api/s3/auth/open.ts";
-import { openLogTargets } from "#base/observe/targets/open.ts";
+import { openLogTargets, warnIfUnaudited } from "#base/observe/targets/open.ts";
 import { TARGET_TYPES } from "#base/sys/targets/target-types.ts";
 import { type OpenedIdentities, openIdentities } from "#domain/iam/open.ts";
 import { isSiteKey } from "#domain/iam/users.ts";
@@ -59,7 +59,8 @@ export async function openFeatures(node: BuiltNode, targetTypes = TARGET_TYPES):
   const identities = await openIdentities(node, options, () => providerSettingsOf(config), admitsRootKey);
   const { iam } = identities;
 
-  if (!options.readOnly) await openLogTargets(node, config, budget);
+  if (options.readOnly) await warnIfUnaudited(node, config);
+  else await openLogTargets(node, config, budget);
   const notifier = await openEvents(node, config, budget, options.readOnly ? [] : targetTypes);
 
   const replicator = openReplication(node);

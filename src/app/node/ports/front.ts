@@ -158,6 +158,7 @@ function adminContextOf(node: BuiltNode, features: Features, extras: AdminExtras
       version: node.version,
       startedMs: node.clock.nowMs(),
       cores: node.facilities.runtime.cores,
+      isReadOnly: node.options.readOnly,
     },
     nodes: node.peerNodes,
     control: extras.control,

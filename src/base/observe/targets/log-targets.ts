@@ -39,6 +39,13 @@ export function streamOf(subSystem: string): Stream | undefined {
   return SUB_SYSTEMS.find((kind) => kind.subSystem === subSystem)?.stream;
 }
 
+/** Whether these settings enable an audit target. */
+export function hasAuditTarget(targetsOf: Settings): boolean {
+  const kinds = SUB_SYSTEMS.filter(({ stream }) => stream === "audit");
+  const targets = kinds.flatMap(({ subSystem }) => [...targetsOf(subSystem).values()]);
+  return targets.some((values) => values.get("enable") === "on");
+}
+
 export interface LogTargetsOptions {
   readonly settings: () => Promise<Settings>;
   /** In force until `settings` has succeeded once. */

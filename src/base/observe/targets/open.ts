@@ -5,7 +5,7 @@ import type { Stops } from "#base/core/stops.ts";
 import type { Observers } from "../live/observers.ts";
 import type { Metrics } from "../metrics/metrics.ts";
 import type { Queues } from "../status/queues.ts";
-import { LogTargets, type LogTargetsOptions } from "./log-targets.ts";
+import { hasAuditTarget, LogTargets, type LogTargetsOptions } from "./log-targets.ts";
 import { addLogTargetMetrics, targetName } from "./metrics.ts";
 
 /** The part of `feature/node.ts` that log targets need. This layer lies below it. */
@@ -58,4 +58,11 @@ export async function openLogTargets(
   targets.reload();
   await targets.reloaded;
   node.observers.sendTo(targets);
+}
+
+/** Replaces `openLogTargets` on a read-only server, which must not touch the queues of the original server. */
+export async function warnIfUnaudited({ log }: LogTargetsNode, config: Configuration): Promise<void> {
+  // The stored settings may be on a lost set, which must not prevent the start.
+  const settings = await config.effectiveOfAll().catch(() => config.effectiveOfEnvironment());
+  if (hasAuditTarget(settings)) log.warn("audit targets are ignored with --read-only");
 }
