@@ -33,11 +33,14 @@ configs:
       mc ilm rule import local/uploads <<'END'
       {"Rules": [{"ID": "tmp", "Status": "Enabled", "Filter": {"Prefix": "tmp/"}, "Expiration": {"Days": 7}}]}
       END
-      mc admin policy create local uploads - <<'END'
+      # Only for a new user, so that a restart does not restore a revoked secret or permission.
+      if ! mc admin user info local app > /dev/null 2>&1; then
+        mc admin policy create local uploads - <<'END'
       {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:*", "Resource": "arn:aws:s3:::uploads/*"}]}
       END
-      mc admin user add local app "$$APP_SECRET"
-      mc admin policy attach local uploads --user app
+        mc admin user add local app "$$APP_SECRET"
+        mc admin policy attach local uploads --user app
+      fi
 volumes:
   drive1:
   drive2:

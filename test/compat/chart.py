@@ -241,6 +241,13 @@ def job_runs(chart):
             if done.returncode or wanted not in done.stdout:
                 yield f"mc {command}: no {wanted} in {done.stdout}"
 
+        users = ("mc", "--config-dir", f"{folder}/tmp/mc", "--json", "admin", "user")
+        revoked = yaml.safe_load(JOB)["users"][0]["accessKey"]
+        run(*users, "disable", "myminio", revoked)
+        run("/bin/sh", f"{folder}/config/run.sh")
+        if "disabled" not in run(*users, "info", "myminio", revoked).stdout:
+            yield "an upgrade has enabled a disabled user"
+
 
 def make_pod_files(folder, config):
     """Makes the pod's /config, /tmp and mc below `folder`."""

@@ -43,7 +43,8 @@ stringData:
     mc admin policy create myminio {{ .name }} /config/policy-{{ .name }}.json
     {{- end }}
     {{- range $i, $user := .Values.users }}
-    mc admin user add myminio {{ $user.accessKey | squote }} "$USER_{{ $i }}"
+    mc admin user info myminio {{ $user.accessKey | squote }} > /dev/null 2>&1 ||
+      mc admin user add myminio {{ $user.accessKey | squote }} "$USER_{{ $i }}"
     {{- with $user.policy }}
     mc admin policy attach myminio {{ . | squote }} --user {{ $user.accessKey | squote }}
     {{- end }}
