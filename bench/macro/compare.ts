@@ -2,13 +2,17 @@
  * Compares builds of sherd: server CPU for requests of 4 KiB. All builds run at once and take turns in short bursts,
  * so a machine whose speed drifts slows them alike. Differences of a few percent show, which separate runs hide.
  * `bun bench/macro/compare.ts [--nodes 4] [--drives 4] [--rounds 20] [--where DIR] OLD NEW…`.
+ * `--as-user` sends the requests as a user with a policy, instead of as root.
  * `--profile DIR` has the first node of each build write a CPU profile there.
  */
+
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { ENGINE_OPTIONS } from "#base/sys/process-life.ts";
+import { AdminClient } from "../../test/support/admin-client.ts";
 import { S3Client } from "../../test/support/s3-client.ts";
+import { callAt } from "../../test/support/server.ts";
 import { freePort } from "./server-process.ts";
 
 const { values, positionals: binaries } = parseArgs({
@@ -18,6 +22,7 @@ const { values, positionals: binaries } = parseArgs({
     drives: { type: "string", default: "4" },
     rounds: { type: "string", default: "20" },
     where: { type: "string", default: "/var/tmp" },
+    "as-user": { type: "boolean", default: false },
     profile: { type: "string" },
   },
 });
@@ -30,6 +35,14 @@ const CLIENTS = 16;
 const METHODS = ["PUT", "GET", "HEAD", "DELETE"] as const;
 const BODY = crypto.getRandomValues(new Uint8Array(4096));
 const [USER, PASSWORD] = ["bench-user", "bench-password"];
+const FROM_LOOPBACK = { IpAddress: { "aws:SourceIp": "127.0.0.0/8" } };
+const POLICY = {
+  Version: "2012-10-17",
+  Statement: [
+    { Effect: "Allow", Action: "s3:*", Resource: "arn:aws:s3:::bucket/*", Condition: FROM_LOOPBACK },
+    { Effect: "Deny", Action: "s3:*", Resource: "arn:aws:s3:::bucket/private/*" },
+  ],
+};
 
 /** The CPU time of all threads, from the scheduler: the ticks of /proc/PID/stat are too coarse for one burst. */
 function cpuSecondsOf(pid: number): number {
@@ -71,6 +84,18 @@ class Build {
     }
     for (const client of this.clients) while ((await client.get("/")).status !== 200) await Bun.sleep(100);
     await this.clients[0]?.put("/bucket", "");
+    if (values["as-user"]) await this.switchToUser({ host: "127.0.1.1", port });
+  }
+
+  private async switchToUser(at: { host: string; port: number }): Promise<void> {
+    const root = new AdminClient(
+      { call: (method, path, options = {}) => callAt(at, method, path, options) },
+      USER,
+      PASSWORD,
+    );
+    await root.call("PUT", "add-canned-policy", { query: "name=app", plain: POLICY });
+    await root.call("PUT", "add-user", { query: "accessKey=app", sealed: { secretKey: PASSWORD, policy: "app" } });
+    for (const [i, { endpoint }] of this.clients.entries()) this.clients[i] = new S3Client(endpoint, "app", PASSWORD);
   }
 
   async burst(method: string, round: number): Promise<void> {
