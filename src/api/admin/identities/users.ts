@@ -97,7 +97,7 @@ function userInfo(state: IamState, user: StoredIdentity) {
 
 export function getUserInfo(call: AdminCall): Promise<AdminReply<"GET user-info">> {
   const accessKey = call.parameter("accessKey");
-  call.requireNow("GetUser", call.principal.kind === "user" && accessKey === call.ownUser);
+  call.requireNow("GetUser", accessKey === call.principal.accessKey);
 
   const { iam } = call.context;
   return Promise.resolve(jsonReply(userInfo(iam.state, requireUser(iam, iam.state, accessKey))));
