@@ -38,6 +38,7 @@ import {
   requireGroupRights,
   requireRightsInDocument,
   requireRightsInPolicies,
+  requireRightsOf,
   requireRightsToActAs,
 } from "../rights.ts";
 import { ARCHIVE_BYTES_MAX, unzipped, zipped } from "../zip-archive.ts";
@@ -178,9 +179,10 @@ async function imported(call: AdminCall): Promise<ImportedIdentities> {
     if (isKnown) await removeKeysOfOldSecrets(call.writer, name);
   });
 
-  await each("groups.json", "groups", (name, value) =>
-    call.change((change) => importGroup({ call, change, granted }, name, fieldsIn(value))),
-  );
+  await each("groups.json", "groups", async (name, value) => {
+    if (!isGroupName(name)) await refuseGroup(call, textsField(fieldsIn(value), "members"));
+    await call.change((change) => importGroup({ call, change, granted }, name, fieldsIn(value)));
+  });
 
   await each("svcaccts.json", "serviceAccounts", (name, value) =>
     call.change((change) => importServiceAccount({ call, change, granted }, name, fieldsIn(value, RESTRICTIONS))),
@@ -281,15 +283,22 @@ async function importGroup({ call, change, granted }: Importing, name: string, v
 
   const users = change.state.identities.user;
   const { found = [], missing = [] } = Object.groupBy(members, (one) => (users.has(one) ? "found" : "missing"));
-  if (!isGroupName(name)) {
-    call.requireNotDenied("DisableUser");
-    for (const member of found) await setUserStatus(change, member, false);
-    throw new IamError("InvalidGroupName", "The name of the group is not valid, so its members are disabled.");
-  }
-
   await addMembers(change, name, found);
   if (isDisabled) await setGroupStatus(change, name, false);
   if (missing.length > 0) throw new IamError("NoSuchUser", `The member ${missing[0]} does not exist.`);
+}
+
+/** Disables the members of a group that cannot be stored, because its policies may contain a Deny. Throws IamError. */
+async function refuseGroup(call: AdminCall, members: readonly string[]): Promise<never> {
+  const users = members.filter((member) => call.context.iam.state.identities.user.has(member));
+  for (const user of new Set(users)) {
+    await call.change(async (change) => {
+      call.requireNotDenied("DisableUser");
+      requireRightsOf(call, { user });
+      await setUserStatus(change, user, false);
+    });
+  }
+  throw new IamError("InvalidGroupName", "The name of the group is not valid, so its members are disabled.");
 }
 
 async function importServiceAccount(
