@@ -93,7 +93,7 @@ export function namedWaits(clock: Clock, watch: TurnWatch, job?: string): Clock 
     nowMs: () => clock.nowMs(),
     nowNs: () => clock.nowNs(),
     elapsedMs: () => clock.elapsedMs(),
-    yieldNow: () => named(clock.yieldNow()),
+    yieldNow: (client) => named(clock.yieldNow(client)),
     sleep: (ms, signal) => named(clock.sleep(ms, signal)),
     after(ms, run) {
       const operation = job ?? watch.working;

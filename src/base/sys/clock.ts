@@ -1,5 +1,7 @@
 /** Clock: time of day, elapsed time and timers. Times are in milliseconds unless a name says ns. */
+
 import { assert } from "#base/core/assert.ts";
+import type { Client } from "#base/core/client-queue.ts";
 
 export interface Clock {
   /** Milliseconds since 1970. */
@@ -9,8 +11,11 @@ export interface Clock {
   /** Monotonic milliseconds from an arbitrary start. */
   elapsedMs(): number;
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
-  /** Lets other ready work run first. Unlike `sleep(0)` it returns at once if there is none. */
-  yieldNow(): Promise<void>;
+  /**
+   * Lets other ready work run first. Unlike `sleep(0)` it returns at once if there is none. A clock with shared turns
+   * serves each `client` round-robin.
+   */
+  yieldNow(client?: Client): Promise<void>;
   /** Calls `run` after `ms`. The returned function cancels the call. */
   after(ms: number, run: () => void): () => void;
 }

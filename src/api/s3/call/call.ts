@@ -100,7 +100,8 @@ export interface PostedForm {
  * long, and throws if the client has disconnected. Most calls only read the clock.
  */
 export function pausesOf({ objects, request }: Pick<Call, "objects" | "request">): () => Promise<void> {
-  const pace = new Pace(objects.clock);
+  const { clock } = objects;
+  const pace = new Pace({ elapsedMs: () => clock.elapsedMs(), yieldNow: () => clock.yieldNow(request.signal.client) });
   return async () => {
     await pace.pause();
     request.signal.throwIfAborted();

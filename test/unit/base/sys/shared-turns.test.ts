@@ -24,3 +24,12 @@ test.each([
   await Promise.all(jobs);
   expect(most).toBe(expected);
 });
+
+test("a user's slice does not wait for all slices of another user", async () => {
+  const clock = withSharedTurns(realClock());
+  const users = [...Array<string>(100).fill("mallory"), "anna"];
+
+  const order: string[] = [];
+  await Promise.all(users.map((user) => clock.yieldNow({ user, address: "" }).then(() => order.push(user))));
+  expect(order.indexOf("anna")).toBe(1);
+});
