@@ -19,7 +19,13 @@ test.each(Object.entries(SCRIPTS))("the script of %s does not restore a replaced
   const s3 = await startServer();
   const url = `http://${KEYS.user}:${KEYS.secret}@${s3.host}:${s3.port}`;
   const env = { HOME: s3.root, APP_SECRET: "leaked-secret", MC_HOST_local: url };
-  const command = ["/bin/bash", "-ec", `program=("$@"); mc() { "\${program[@]}" "$@"; }\n${script}`, "-", ...PROGRAM];
+  const command = [
+    "/bin/bash",
+    "-ec",
+    `program=("$@"); mc() { "\${program[@]}" client "$@"; }\n${script}`,
+    "-",
+    ...PROGRAM,
+  ];
 
   const statusAfterSetUp = async (): Promise<number> => {
     expect(await Bun.spawn(command, { env, stdout: "ignore" }).exited).toBe(0);

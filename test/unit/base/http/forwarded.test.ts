@@ -1,7 +1,7 @@
 /** The client behind proxies. Headers that a client can write itself decide nothing. */
 import { expect, test } from "bun:test";
 import { type IpRange, parseIpRange } from "#base/core/formats/ip-range.ts";
-import { clientAddress, clientSpokeTls } from "#base/http/forwarded.ts";
+import { clientAddress, clientConnection, clientSpokeTls } from "#base/http/forwarded.ts";
 
 const PROXIES = ["10.0.0.0/8", "fd00::/8", "::ffff:172.16.0.0/108"].map((text) => parseIpRange(text) as IpRange);
 const FOR = "x-forwarded-for";
@@ -43,4 +43,15 @@ test("the header of RFC 7239 names client and scheme", () => {
   const headers = new Map([["forwarded", 'by=10.0.0.1;For="[2001:db8::7]:80", for=10.1.1.1;proto="https"']]);
   expect(clientAddress("fd00::1", headers, proxies)).toBe("2001:db8::7");
   expect(clientSpokeTls("fd00::1", headers, proxies)).toBe(true);
+});
+
+test.each<[string, Record<string, string>, boolean]>([
+  ["192.0.2.1", {}, true],
+  ["192.0.2.1", { [FOR]: "198.51.100.7" }, false],
+  ["10.0.0.1", {}, true],
+  ["10.0.0.1", { [FOR]: "198.51.100.7", "x-real-ip": "203.0.113.9" }, true],
+  ["10.0.0.1", { "x-real-ip": "198.51.100.7" }, false],
+  ["10.0.0.1", { [FOR]: "198.51.100.7, unknown" }, false],
+])("the address of a client from %s with %j is known: %p", (peer, headers, isKnown) => {
+  expect(clientConnection(peer, "", new Map(Object.entries(headers)), USUAL).isAddressKnown).toBe(isKnown);
 });
