@@ -43,7 +43,7 @@ async function formsOf(operation: Operation): Promise<(readonly WantedAccess[])[
     for (const query of [new Map(), new Map([["versionId", "null"]])]) {
       const call = {
         bucket: "vault",
-        key: operation.target === "object" ? "key" : "",
+        key: operation.target === "object" || operation.isForm ? "key" : "",
         query,
         request: { method: operation.method, headers: new Map(Object.entries(headers)) },
         parameter: (name: string) => headers[name],
