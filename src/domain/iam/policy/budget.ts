@@ -6,7 +6,8 @@
 /** For one decision. `test/e2e/security/costly-policies.test.ts` shows how far ordinary policies stay below it. */
 export const EVALUATION_STEPS_MAX = 1_000_000;
 
-class BudgetSpent extends Error {}
+/** One instance is reused, because capturing a stack would cost more than a cheap evaluation does. */
+const BUDGET_SPENT = new Error("the budget of the evaluation is spent");
 
 export class Budget {
   /** The sum over all evaluations. It may be reset between evaluations. */
@@ -25,7 +26,7 @@ export class Budget {
     try {
       return evaluation();
     } catch (error) {
-      if (error instanceof BudgetSpent) return otherwise;
+      if (error === BUDGET_SPENT) return otherwise;
       throw error;
     } finally {
       this.limitSteps = outerLimit;
@@ -38,6 +39,6 @@ export class Budget {
     if (this.spentSteps <= this.limitSteps) return;
 
     this.spentSteps = this.limitSteps; // the work beyond the limit is never done
-    throw new BudgetSpent();
+    throw BUDGET_SPENT;
   }
 }
