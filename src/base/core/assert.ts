@@ -10,7 +10,10 @@ export class AssertionError extends Error {
   }
 }
 
-/** Throws AssertionError, which ends the process, if `condition` is false. */
+/**
+ * Throws AssertionError if `condition` is false. That ends the current HTTP request or the round of a background loop,
+ * and is logged. Anywhere else it ends the process.
+ */
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new AssertionError(message);
 }

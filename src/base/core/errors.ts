@@ -1,6 +1,6 @@
 /**
  * OperatingError is an expected failure, caused by a client, a peer or a drive. Each layer has a closed union of codes.
- * Bugs throw AssertionError (`assert.ts`) instead, which ends the process.
+ * Bugs throw AssertionError (`assert.ts`) instead.
  */
 export class OperatingError<Code extends string, Flags = unknown> extends Error {
   constructor(

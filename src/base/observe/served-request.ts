@@ -132,7 +132,7 @@ export class ServedRequest {
     try {
       status = await surface.handle();
     } catch (error) {
-      if (error instanceof AssertionError) throw error; // a bug ends the process
+      if (error instanceof AssertionError) throw error; // the HTTP server logs the bug and aborts the response
       refusal = await surface.refusal(error);
       status = await this.refuse(refusal, error);
     } finally {

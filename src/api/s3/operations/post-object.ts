@@ -23,7 +23,7 @@ import {
 import { declaredChecksum, requestBody } from "../call/request-body.ts";
 import type { CallDeps } from "../call/request-call.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
-import { BEFORE_FILE_BYTES_MAX, type Form, formBoundary, openForm } from "../wire/form-data.ts";
+import { BEFORE_FILE_BYTES_MAX, type Form, formBoundary, incompleteForm, openForm } from "../wire/form-data.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import { type XmlNode, xmlDocument } from "../wire/xml.ts";
 import { aclOfNewVersion } from "./acl-operations.ts";
@@ -143,10 +143,12 @@ function notAForm(type: string): WireError {
 /** Returns the file with its size or an upper bound. Forms have no header for the size. */
 async function measured(form: Form, bodyBytes: number, policy: PostPolicy | null): Promise<RawBody> {
   const bytesMax = bodyBytes - form.bytesBefore - form.bytesAfterMin;
-  if (bytesMax < 0) throw new WireError("IncompleteBody", "The body of your POST request ends before the form does.");
-  if (bytesMax > MEASURED_BYTES_MAX) return { sizeBytes: bytesMax, sizeIsMax: true, ...withinRange(form.file, policy) };
+  if (bytesMax < 0) throw incompleteForm();
 
-  const content = present(await readWhole(withinRange(form.file, policy), bodyBytes), "a file within its form");
+  const file = withinBounds(form.file, bytesMax, policy);
+  if (bytesMax > MEASURED_BYTES_MAX) return { sizeBytes: bytesMax, sizeIsMax: true, ...file };
+
+  const content = present(await readWhole(file, bodyBytes), "a file within its form");
   let isGiven = content.length === 0;
   return {
     sizeBytes: content.length,
@@ -159,10 +161,12 @@ async function measured(form: Form, bodyBytes: number, policy: PostPolicy | null
   };
 }
 
-/** Checks the policy's content-length-range while the file is read. Throws EntityTooLarge or EntityTooSmall. */
-function withinRange(file: ByteSource, policy: PostPolicy | null): ByteSource {
-  const range = policy?.size ?? null;
-  if (range === null) return { next: () => file.next() };
+/**
+ * Checks the size of the file while it is read. Throws EntityTooLarge or EntityTooSmall by the policy's
+ * content-length-range, and IncompleteBody beyond `bytesMax`, where the body has no room left for the last boundary.
+ */
+function withinBounds(file: ByteSource, bytesMax: number, policy: PostPolicy | null): ByteSource {
+  const range = policy?.size ?? { min: 0, max: Number.POSITIVE_INFINITY };
 
   let bytes = 0;
   return {
@@ -175,6 +179,7 @@ function withinRange(file: ByteSource, policy: PostPolicy | null): ByteSource {
           maxSizeAllowed: range.max,
         });
       }
+      if (bytes > bytesMax) throw incompleteForm();
       if (chunk === null && bytes < range.min) {
         throw new WireError("EntityTooSmall", S3_ERRORS.EntityTooSmall.message, {
           proposedSize: bytes,

@@ -192,7 +192,7 @@ class FormReader {
 
   private async bufferedAndNext(): Promise<Buffer> {
     const chunk = await this.source.next();
-    if (chunk === null) throw ended();
+    if (chunk === null) throw incompleteForm();
 
     const more = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength);
     if (this.held.length === 0) return more;
@@ -225,7 +225,7 @@ class FormReader {
 
   private async more(): Promise<void> {
     const chunk = await this.source.next();
-    if (chunk === null) throw ended();
+    if (chunk === null) throw incompleteForm();
 
     // The buffer grows by doubling. Otherwise a body in many small pieces would be copied for each of them.
     const bytes = this.held.length + chunk.length;
@@ -294,6 +294,7 @@ function malformedForm(message: string): WireError {
   return new WireError("MalformedPOSTRequest", message);
 }
 
-function ended(): WireError {
+/** The error for a body that ends before the last boundary of its form. */
+export function incompleteForm(): WireError {
   return new WireError("IncompleteBody", "The body of your POST request ends before the form does.");
 }
