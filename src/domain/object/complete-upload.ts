@@ -25,6 +25,7 @@ import { etagForConditions } from "./context/known-etag.ts";
 import { checkKey } from "./context/names.ts";
 import { localId } from "./context/null-versions.ts";
 import { encryptionKind } from "./context/object-key.ts";
+import { checkQuota } from "./context/quota.ts";
 import { isNew, replicaExistsError } from "./context/replica-rules.ts";
 import type { ChecksumType, CompleteUploadRequest, PutObjectResult, VersionInfo } from "./context/types.ts";
 import { BUCKET_CREATED_KEY } from "./context/upload-owner.ts";
@@ -42,7 +43,7 @@ import {
 } from "./multipart.ts";
 import { readsForWrite, requireReplaceable } from "./object-lock.ts";
 import { NULL_VERSION, OBJECT_BYTES_MAX, requireConditions } from "./put-object.ts";
-import { beginWrite } from "./write-version.ts";
+import { VersionWrite } from "./write-version.ts";
 
 const PART_BYTES_MIN = 5 * 1024 * 1024;
 const HEX = /^(?:[0-9a-f]{2})+$/;
@@ -179,7 +180,8 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
 
   const sizeBytes = parts.reduce((sum, p) => sum + p.actualBytes, 0);
   requireSize(request, sizeBytes);
-  using write = await beginWrite(ctx, bucket, request, sizeBytes);
+  await checkQuota(ctx, bucket, sizeBytes);
+  const write = new VersionWrite(ctx, bucket, request, sizeBytes);
 
   const { replica } = request;
   const etag = replica?.etag || multipartEtag(parts);

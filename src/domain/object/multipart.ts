@@ -29,7 +29,7 @@ import { partChecksums, withChecksum } from "./context/default-checksum.ts";
 import { ObjectError } from "./context/errors.ts";
 import { checkKey } from "./context/names.ts";
 import { preconditionFailed } from "./context/precondition.ts";
-import { reserveQuota } from "./context/quota.ts";
+import { checkQuota } from "./context/quota.ts";
 import { REPLICA_KEY } from "./context/replication-meta.ts";
 import type {
   CreateUploadRequest,
@@ -238,8 +238,7 @@ async function storePart(
 
   // The quota is reserved by Complete. A part that would not fit even alone is rejected now, so that a full bucket
   // accepts no data.
-  const reservation = await reserveQuota(ctx, await bucketOf(ctx, request.bucket), body.sizeBytes);
-  reservation[Symbol.dispose]();
+  await checkQuota(ctx, await bucketOf(ctx, request.bucket), body.sizeBytes);
 
   const actualBytes = isCiphertextUpload(state) ? sealedPlainSize(body.sizeBytes) : body.sizeBytes;
   using coding = await uploadCoding(ctx, state, request.customerKey);

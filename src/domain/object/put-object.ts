@@ -15,13 +15,16 @@ import { expiryOfNew } from "./context/expiry.ts";
 import { etagForConditions } from "./context/known-etag.ts";
 import { checkKey } from "./context/names.ts";
 import { evaluateWriteConditions, preconditionFailed } from "./context/precondition.ts";
+import { checkQuota } from "./context/quota.ts";
 import type { Checksum, Conditions, PutObjectRequest, PutObjectResult } from "./context/types.ts";
 import { modTimeMs, userMetadata } from "./context/version-info.ts";
 import { lockOfNewVersion, readsForWrite, requireLockable, requireReplaceable } from "./object-lock.ts";
-import { beginWrite } from "./write-version.ts";
+import { VersionWrite } from "./write-version.ts";
 
 export const OBJECT_BYTES_MAX = 5 * 2 ** 40;
 export const NULL_VERSION = "null";
+/** Receiving a body of this size costs less than checking the quota both before the body and at the commit. */
+const UNCHECKED_BYTES_MAX = 64 * 1024;
 
 /**
  * Stores the body as a new version, and resolves once that is durable. Throws ObjectError, QuorumError, or the body's
@@ -34,7 +37,8 @@ export async function putObject(ctx: ObjectContext, request: PutObjectRequest): 
   requireAdmissible(bucket, request);
 
   const body = withDefaultChecksum(ctx, request.body);
-  using write = await beginWrite(ctx, bucket, request, body.sizeBytes);
+  if (body.sizeBytes > UNCHECKED_BYTES_MAX) await checkQuota(ctx, bucket, body.sizeBytes);
+
   const mode = modeOf(bucket.versioning, request.key);
   using coding = await newCoding(ctx, {
     place: request,
@@ -69,6 +73,7 @@ export async function putObject(ctx: ObjectContext, request: PutObjectRequest): 
 
   const etagOf = await etagForConditions(ctx, request, request.conditions);
   const reads = request.requireBase === undefined ? readsForWrite(bucket, versionId, request.conditions) : "latest";
+  const write = new VersionWrite(ctx, bucket, request, content.sizeBytes);
   write.shown = { etag: etag.shown, sizeBytes: content.sizeBytes };
   const change = await write.commit(reads, (current, versionOf) => {
     requireConditions(request.conditions, current, etagOf);

@@ -23,7 +23,7 @@ import { type ChangeDetails, eventsOf } from "./change-events.ts";
 import type { CommittedChange } from "./context/commit-hooks.ts";
 import { noSuchBucket, type ObjectContext } from "./context/context.ts";
 import { expiryOfVersion, isExpired } from "./context/expiry.ts";
-import { NO_RESERVATION, type QuotaReservation, reserveQuota } from "./context/quota.ts";
+import { withinQuota } from "./context/quota.ts";
 import { mustStayLocal, type RemoteData, remoteDataOf } from "./context/remote-data.ts";
 import { changeBy } from "./context/replica-sender.ts";
 import { isTombstone } from "./context/replication-meta.ts";
@@ -43,22 +43,6 @@ type Decide<Extra extends readonly unknown[]> = (
   ...extra: Extra
 ) => VersionChange | null;
 
-/**
- * Reserves space in the bucket's quota for a new version. `sizeBytes` may be an upper bound. Call before the body is
- * read. Throws QuotaExceeded.
- */
-export function beginWrite(
-  ctx: ObjectContext,
-  bucket: Bucket,
-  target: ObjectTarget,
-  sizeBytes: number,
-): VersionWrite | Promise<VersionWrite> {
-  const reservation = reserveQuota(ctx, bucket, sizeBytes);
-  return reservation instanceof Promise
-    ? reservation.then((taken) => new VersionWrite(ctx, bucket, target, taken))
-    : new VersionWrite(ctx, bucket, target, reservation);
-}
-
 /** What keeps a commit from being made, and can be cleared outside the key's lock. */
 type Obstacle =
   /** Something that the caller's permissions depend on has changed. Checking them again may read from drives. */
@@ -77,8 +61,8 @@ class Postponed extends Error {
   }
 }
 
-/** One change of one key. Changes that add no content are constructed directly, others by `beginWrite`. */
-export class VersionWrite implements Disposable {
+/** One change of one key. */
+export class VersionWrite {
   /** Names of the remote objects that this write has journaled. */
   private released: ReadonlySet<string> | null = null;
   private hasJournaledRecall = false;
@@ -91,7 +75,8 @@ export class VersionWrite implements Disposable {
     private readonly ctx: ObjectContext,
     private bucket: Bucket,
     private readonly target: ObjectTarget,
-    private readonly reservation: QuotaReservation = NO_RESERVATION,
+    /** The size of the staged content, for the bucket's quota. Null for a change that adds no content. */
+    private readonly addedBytes: number | null = null,
   ) {
     this.admittedTo = bucket;
   }
@@ -147,7 +132,6 @@ export class VersionWrite implements Disposable {
     if (!hooks.isEmpty) {
       this.bucket = buckets.known(this.bucket.name) ?? (await buckets.get(this.bucket.name)) ?? this.bucket;
     }
-    this.reservation.committing();
 
     const commit = (isGuarded: boolean): Promise<Committed | null> =>
       send(
@@ -170,7 +154,7 @@ export class VersionWrite implements Disposable {
         },
       );
 
-    const committed = await this.retrying(commit);
+    const committed = await withinQuota(this.ctx, this.bucket, this.addedBytes, () => this.retrying(commit));
     if (committed === null) {
       if (before === null) await store.clearAbsent(this.target.bucket, key); // a delete of nothing
       return null;
@@ -300,10 +284,6 @@ export class VersionWrite implements Disposable {
    */
   clearDamage(onDamage: DamagedKeyPolicy): Promise<boolean> {
     return this.ctx.store.clearDamage(this.target.bucket, this.target.key, onDamage);
-  }
-
-  [Symbol.dispose](): void {
-    this.reservation[Symbol.dispose]();
   }
 }
 

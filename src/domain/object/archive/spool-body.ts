@@ -9,7 +9,7 @@ import type { ByteSource } from "#base/core/streams/byte-stream.ts";
 import type { Staged } from "#store/erasure/store.ts";
 import { copyContent } from "../coding/pressure-aware-content.ts";
 import { bucketOf, type ObjectContext } from "../context/context.ts";
-import { reserveQuota } from "../context/quota.ts";
+import { checkQuota } from "../context/quota.ts";
 import type { ObjectTarget } from "../context/types.ts";
 
 /** Pieces end where blocks end, so that a block is read once. */
@@ -25,7 +25,7 @@ export async function spoolBody(
   body: ByteSource,
   sizeBytes: number,
 ): Promise<ByteSource & AsyncDisposable> {
-  using _ = await reserveQuota(ctx, await bucketOf(ctx, bucket), sizeBytes);
+  await checkQuota(ctx, await bucketOf(ctx, bucket), sizeBytes);
 
   // What is made of the body may be encrypted, so it must not lie on the drives in the clear. Nobody stores this key.
   const secret = ctx.rng.fill(new Uint8Array(32));

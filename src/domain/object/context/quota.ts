@@ -2,9 +2,11 @@
  * Enforces bucket quotas. A bucket's usage is summed from the key indexes, and QuotaLedger adds the writes in flight. A
  * write reserves its bytes before the usage is read, and releases them when it has committed or failed. It counts only
  * reservations older than its own. Concurrent writes therefore cannot exceed the quota together, and none is rejected
- * because bytes were counted twice. Source: docs/s3.md §4.23.
+ * because bytes were counted twice.
+ *
+ * A write reserves only for its commit, when all of its bytes have arrived. Otherwise a client could fill the quota by
+ * declaring a size and sending nothing. Source: docs/s3.md §4.23.
  */
-import { noop } from "#base/core/noop.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import { quotaBytes } from "#domain/bucket/quota.ts";
 import type { Store } from "#store/erasure/store.ts";
@@ -97,27 +99,45 @@ interface QuotaDeps {
   readonly quotas: QuotaLedger;
 }
 
-/** Reserves bytes in the bucket's quota. It only waits if the bucket has a quota. Throws QuotaExceeded. */
-export function reserveQuota(
-  ctx: QuotaDeps,
-  bucket: Bucket,
-  sizeBytes: number,
-): QuotaReservation | Promise<QuotaReservation> {
+/** Throws QuotaExceeded if the bytes do not fit now, which saves the client from sending them. Reserves nothing. */
+export async function checkQuota(ctx: QuotaDeps, bucket: Bucket, sizeBytes: number): Promise<void> {
   const limit = quotaBytes(bucket.metadata.documents.quota);
-  return limit === null ? NO_RESERVATION : reserveBelow(limit, ctx, bucket, sizeBytes);
+  if (limit === null) return;
+
+  const used = await usedBytes(ctx, bucket);
+  if (used !== null && used + sizeBytes > limit) throw quotaExceeded(bucket);
 }
 
-async function reserveBelow(
-  limit: number,
+/**
+ * Runs `commit` while `sizeBytes` are reserved in the bucket's quota. A size of null needs no reservation. Throws
+ * QuotaExceeded. `commit` must not wait for a client.
+ */
+export function withinQuota<T>(
   ctx: QuotaDeps,
   bucket: Bucket,
-  sizeBytes: number,
-): Promise<QuotaReservation> {
-  const used = async (): Promise<number | null> => (await ctx.store.usage(bucket.name))?.bytes ?? null;
-  const reservation = await ctx.quotas.reserve(bucket.name, sizeBytes, limit, used);
-  if (reservation === null) throw new ObjectError("QuotaExceeded", "Bucket quota exceeded", { bucket: bucket.name });
-  return reservation;
+  sizeBytes: number | null,
+  commit: () => Promise<T>,
+): Promise<T> {
+  if (sizeBytes === null) return commit();
+
+  const limit = quotaBytes(bucket.metadata.documents.quota);
+  if (limit === null) return commit();
+
+  const reserving = ctx.quotas.reserve(bucket.name, sizeBytes, limit, () => usedBytes(ctx, bucket));
+  return reserving.then(async (reserved) => {
+    using reservation = reserved;
+    if (reservation === null) throw quotaExceeded(bucket);
+
+    reservation.committing();
+    return await commit();
+  });
 }
 
-/** The reservation of writes that need none: the bucket has no quota, or they add no content. */
-export const NO_RESERVATION: QuotaReservation = { committing: noop, [Symbol.dispose]: noop };
+async function usedBytes({ store }: QuotaDeps, bucket: Bucket): Promise<number | null> {
+  const usage = await store.usage(bucket.name);
+  return usage?.bytes ?? null;
+}
+
+function quotaExceeded(bucket: Bucket): ObjectError {
+  return new ObjectError("QuotaExceeded", "Bucket quota exceeded", { bucket: bucket.name });
+}

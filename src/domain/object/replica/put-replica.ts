@@ -22,6 +22,7 @@ import { checkKey } from "../context/names.ts";
 import { localId } from "../context/null-versions.ts";
 import { opaqueEtag } from "../context/object-key.ts";
 import { hasWriteConditions } from "../context/precondition.ts";
+import { checkQuota } from "../context/quota.ts";
 import {
   isNew,
   isSameObject,
@@ -38,7 +39,7 @@ import { liftingExpiry, requireUnhidden } from "../lift-expiry.ts";
 import { beginUpload } from "../multipart.ts";
 import { retentionStartMs } from "../object-lock.ts";
 import { fullChecksum, NULL_VERSION, OBJECT_BYTES_MAX, requireConditions } from "../put-object.ts";
-import { beginWrite, VersionWrite } from "../write-version.ts";
+import { VersionWrite } from "../write-version.ts";
 import {
   type ReplicaVersionTarget,
   requireLockableSettings,
@@ -87,7 +88,8 @@ export async function putReplica(
   }
 
   const sizeBytes = seal === null ? body.sizeBytes : sealedPlainSize(body.sizeBytes);
-  using write = await beginWrite(ctx, bucket, { ...request, origin: "replica" }, sizeBytes);
+  await checkQuota(ctx, bucket, sizeBytes);
+  const write = new VersionWrite(ctx, bucket, { ...request, origin: "replica" }, sizeBytes);
   using coding = await codingOf(ctx, bucket, request, sizeBytes);
   await using content = await stageContent(
     ctx,
