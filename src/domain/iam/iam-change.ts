@@ -51,7 +51,7 @@ import {
 /** Limit for each kind of identity, which bounds the memory. */
 export const IDENTITIES_MAX = 100_000;
 /** Limits for the keys of one user. Root may have any number of service accounts. */
-export const KEYS_OF_USER_MAX = { service: 10_000, sts: 5_000 };
+export const KEYS_OF_USER_MAX = { service: 10_000 };
 /**
  * Documents that are read or written in parallel. Longer work is split into changes of this size, because changes of
  * other nodes cannot be applied while a change holds the lock.
@@ -241,6 +241,8 @@ export interface IamOptions {
 
 /** The longest life of temporary keys, and of those of the console, in ms. Null = no limit. */
 export interface SessionLimits {
+  /** The temporary keys that one user may have under a memory limit. Default: only IDENTITIES_MAX applies. */
+  readonly sessionsOfUser?: number;
   readonly stsDurationMs: number | null;
   readonly browserSessionMs: number | null;
 }

@@ -5,7 +5,7 @@
  */
 import { signToken } from "#base/core/formats/jwt.ts";
 import { claimsOf, type JsonObject, type StoredIdentity, TOKEN_POLICIES_CLAIM } from "./documents.ts";
-import { BATCH, type IamChange, type IamWriter, IDENTITIES_MAX, inBatches, KEYS_OF_USER_MAX } from "./iam-change.ts";
+import { BATCH, type IamChange, type IamWriter, IDENTITIES_MAX, inBatches } from "./iam-change.ts";
 import { IamError } from "./iam-error.ts";
 import type { IamState } from "./iam-state.ts";
 import type { IamStore } from "./iam-store.ts";
@@ -115,7 +115,8 @@ function requireShortToken(token: string, { tokenRevokeType }: NewSession): void
  */
 async function evictIfFull(iam: IamStore, change: IamChange, parent: string): Promise<void> {
   const { state } = change;
-  const isOwn = state.countOf("sts", parent) > KEYS_OF_USER_MAX.sts;
+  const sessionsOfUser = iam.options.sessionLimits?.sessionsOfUser ?? IDENTITIES_MAX;
+  const isOwn = state.countOf("sts", parent) > sessionsOfUser;
   if (!isOwn && state.identities.sts.size <= IDENTITIES_MAX) return;
 
   const user = isOwn ? parent : state.userWithMostKeys("sts");

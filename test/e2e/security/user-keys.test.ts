@@ -3,6 +3,7 @@
  * theirs.
  */
 import { expect, test } from "bun:test";
+import { memoryBudget } from "#app/node/limits/memory-budget.ts";
 import { loadCodec } from "#base/codec/native.ts";
 import { NO_PEERS } from "#base/core/peers.ts";
 import { Loops } from "#base/observe/loops.ts";
@@ -24,7 +25,7 @@ const rng = realRng();
 const codec = loadCodec({ isa: -1 });
 
 /** Of a deployment whose drives keep nothing. */
-async function openIam(): Promise<{ iam: IamStore; warnings: string[] }> {
+async function openIam(memoryLimitBytes?: number): Promise<{ iam: IamStore; warnings: string[] }> {
   const store: SystemDocuments = {
     readDocument: () => Promise.resolve(null),
     writeDocument: () => Promise.resolve(),
@@ -49,7 +50,9 @@ async function openIam(): Promise<{ iam: IamStore; warnings: string[] }> {
   };
   const loops = new Loops(clock, log);
   const register = new ChangeRegister({ pools: [], peers: NO_PEERS, clock, log, loops });
-  const iam = new IamStore({ documents, register, root, clock, rng, log, loops, roles: new Map() });
+  const { sessionsOfUser } = memoryBudget(memoryLimitBytes);
+  const sessionLimits = { stsDurationMs: null, browserSessionMs: null, sessionsOfUser };
+  const iam = new IamStore({ documents, register, root, clock, rng, log, loops, roles: new Map(), sessionLimits });
   expect(await iam.reload()).toBe(true);
   return { iam, warnings };
 }
@@ -83,15 +86,24 @@ function fill(iam: IamStore, kind: "service" | "sts", parent: string, count: num
     });
 }
 
-test("a user with too many temporary keys gets one more, and loses its oldest", async () => {
+test("an application that gives each visitor a session keeps all of them", async () => {
   const { iam, warnings } = await openIam();
-  fill(iam, "sts", "mallory", KEYS_OF_USER_MAX.sts);
+  fill(iam, "sts", "application", 20_000);
+
+  await session(iam, "application");
+  expect(iam.state.countOf("sts", "application")).toBe(20_001);
+  expect(warnings).toEqual([]);
+});
+
+test("a user with more temporary keys than a memory limit allows gets one more, and loses its oldest", async () => {
+  const { iam, warnings } = await openIam(256 * 1024 * 1024);
+  fill(iam, "sts", "mallory", 8_192);
   fill(iam, "sts", "anna", 3);
   for (let i = 0; i < 5; i++) {
     const { accessKey } = await session(iam, "mallory");
     expect(iam.state.identities.sts.has(accessKey)).toBe(true);
   }
-  expect(iam.state.countOf("sts", "mallory")).toBe(KEYS_OF_USER_MAX.sts);
+  expect(iam.state.countOf("sts", "mallory")).toBe(8_192);
   expect([4, 5].map((i) => iam.state.identities.sts.has(`mallory-${i}`))).toEqual([false, true]);
   expect(iam.state.countOf("sts", "anna")).toBe(3);
   expect(warnings).toEqual(["temporary credentials evicted"]);
@@ -99,8 +111,8 @@ test("a user with too many temporary keys gets one more, and loses its oldest", 
 
 test("when the limit of temporary keys is reached, root and others evict keys of the user with the most", async () => {
   const { iam } = await openIam();
-  const users = Array.from({ length: IDENTITIES_MAX / KEYS_OF_USER_MAX.sts }, (_, i) => `user-${i}`);
-  for (const user of users) fill(iam, "sts", user, KEYS_OF_USER_MAX.sts);
+  const users = Array.from({ length: IDENTITIES_MAX / 5_000 }, (_, i) => `user-${i}`);
+  for (const user of users) fill(iam, "sts", user, 5_000);
   for (const user of ["root", "anna"]) {
     await session(iam, user);
     expect(iam.state.countOf("sts", user)).toBe(1);

@@ -56,7 +56,8 @@ export async function openFeatures(node: BuiltNode, targetTypes = TARGET_TYPES):
   const config = openSettings(node, options);
   // The keys of peer sites belong to root, but replication must continue while root is turned off.
   const admitsRootKey = (key: string): boolean => options.rootAccess || isSiteKey(key) || key === MINIO_SITE_KEY;
-  const identities = await openIdentities(node, options, () => providerSettingsOf(config), admitsRootKey);
+  const identityOptions = { ...options, sessionsOfUser: node.facilities.budget.sessionsOfUser };
+  const identities = await openIdentities(node, identityOptions, () => providerSettingsOf(config), admitsRootKey);
   const { iam } = identities;
 
   if (options.readOnly) await warnIfUnaudited(node, config);

@@ -20,6 +20,8 @@ const KEYS_MAX = 65_536;
 const BASE_BYTES = 128 * MIB;
 /** What a connection takes with its request, besides the budgets, including garbage collector headroom. */
 const CONNECTION_BYTES = { plain: 16 * 1024, tls: 64 * 1024 };
+/** A user may have one session for this much of the limit. A session with a long policy takes a few KiB. */
+const LIMIT_BYTES_PER_SESSION = 32 * 1024;
 
 export interface MemoryBudget {
   /** Blocks of shards that are being written and read. */
@@ -43,8 +45,10 @@ export interface MemoryBudget {
   readonly spareBytes: number;
   /** See HELD_BYTES_MAX in http/server.ts. */
   readonly heldBytes: { readonly signed: number; readonly unsigned: number; readonly unread: number };
-  /** Open connections of a port. */
+  /** Open connections of all ports together. */
   readonly connections: { readonly plain: number; readonly tls: number };
+  /** The temporary keys that one user may have. Infinity without a memory limit. */
+  readonly sessionsOfUser: number;
   readonly bucketCacheBytes: number;
   /** For all drives together: the page cache of their key indexes, and the keys that only their commit logs have. */
   readonly indexCacheBytes: number;
@@ -101,6 +105,7 @@ export function memoryBudget(limitBytes = Number.POSITIVE_INFINITY): MemoryBudge
       plain: Math.floor((limit - BASE_BYTES) / CONNECTION_BYTES.plain),
       tls: Math.floor((limit - BASE_BYTES) / CONNECTION_BYTES.tls),
     },
+    sessionsOfUser: Math.floor(limit / LIMIT_BYTES_PER_SESSION),
     bucketCacheBytes: share(8, 128),
     indexCacheBytes: limit / 64,
     loggedKeys: limit / 8 / KEY_BYTES,
