@@ -61,6 +61,7 @@ const SYMBOLS = {
   sherd_cached_missed: { args: [P], returns: i32 },
   sherd_notify: { args: [P, P], returns: i32 },
   sherd_duplicate: { args: [i32], returns: i32 },
+  sherd_unacknowledged: { args: [i32], returns: i32 },
   sherd_limit_unsent: { args: [i32, i32], returns: i32 },
   sherd_set_backlog: { args: [i32, i32], returns: i32 },
   sherd_shutdown: { args: [i32], returns: VOID },
@@ -126,6 +127,7 @@ export interface CodecSymbols {
   sherd_cached_missed(out: number): number;
   sherd_notify(path: number, state: number): number;
   sherd_duplicate(descriptor: number): number;
+  sherd_unacknowledged(descriptor: number): number;
   sherd_limit_unsent(descriptor: number, bytes: number): number;
   sherd_set_backlog(descriptor: number, connections: number): number;
   sherd_shutdown(descriptor: number): void;
@@ -222,6 +224,10 @@ export class Codec {
 
   limitUnsent(descriptor: number, bytes: number): void {
     this.symbols.sherd_limit_unsent(descriptor, bytes);
+  }
+
+  unacknowledgedBytes(descriptor: number): number {
+    return Math.max(0, this.symbols.sherd_unacknowledged(descriptor));
   }
 
   /** This thread's MetaComparer. */

@@ -22,6 +22,8 @@ export interface ClientRequest {
   readonly waitedMs: number;
   /** For how long it has hardly received or sent anything, if its client is slow. Otherwise 0. */
   readonly stalledMs: number;
+  /** Whether its client has stopped making progress. Unlike `stalledMs`, this tolerates slow and bursty clients. */
+  readonly hasStopped: boolean;
   /** Has `reclaim` of the pool called regularly. */
   borrowsFrom(pool: Reclaimable): void;
   /** Ends the request. */
@@ -54,6 +56,22 @@ export class ClientQueue<T> {
     items.push(item);
     this.users.set(user, keys.set(key, addresses.set(address, items)));
     this.count++;
+  }
+
+  /** Removes the client's first item for which `test` holds. Returns false if there is none. */
+  remove({ user, key = "", address }: Client, test: (item: T) => boolean): boolean {
+    const keys = this.users.get(user);
+    const addresses = keys?.get(key);
+    const items = addresses?.get(address) ?? [];
+    const index = items.findIndex(test);
+    if (keys === undefined || addresses === undefined || index < 0) return false;
+
+    items.splice(index, 1);
+    this.count--;
+    if (items.length === 0) addresses.delete(address);
+    if (addresses.size === 0) keys.delete(key);
+    if (keys.size === 0) this.users.delete(user);
+    return true;
   }
 
   /** Moves the client's user and key to the end of their lines, as if they had just been served. */

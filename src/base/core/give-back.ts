@@ -51,6 +51,13 @@ class Holdings {
     return this.ofKey(holder) - units > this.ofKey(waiter);
   }
 
+  /** Like `exceeds`, but the holder must have more than twice of what the waiter would have with `units`. */
+  farExceeds(holder: Client, units: number, waiter: Client | undefined): boolean {
+    if (waiter === undefined) return this.exceeds(holder, units, waiter);
+    if (waiter.user !== holder.user) return this.ofUser(holder) > 2 * (this.ofUser(waiter) + units);
+    return this.ofKey(holder) > 2 * (this.ofKey(waiter) + units);
+  }
+
   /** Whether the waiter's user holds nothing, or its key if the holder is of the same user. */
   hasNothing(waiter: Client | undefined, holder: Client): boolean {
     if (waiter === undefined) return false;
@@ -86,7 +93,13 @@ export function whoGivesBack(
 
     // A client that is slow but gets on keeps its units from those who hold as much. Otherwise a crowd of such clients
     // would end each other's requests, and none would finish.
-    const isOwed = (waiter: Waiter): boolean => isStalled(client) || holdings.exceeds(client, units, waiter.client);
+    const isOwed = (waiter: Waiter): boolean => {
+      if (isStalled(client)) return true;
+      if (isHarmless || hasLongWork) return holdings.exceeds(client, units, waiter.client);
+
+      // This ends a transfer that is making progress, so it is done only against hoarding, and once for each waiter.
+      return chosen.length < waiters.length && holdings.farExceeds(client, units, waiter.client);
+    };
     const claimants = isIdle(client) ? starved : starvedByWork;
     if (!(isHarmless ? waiters : claimants).some(isOwed)) continue;
 
@@ -118,8 +131,10 @@ function patienceOf({ preempt }: Client): number {
   return preempt === undefined ? PATIENCE_MS.cutOff : PATIENCE_MS.preempted;
 }
 
-function isStalled(client: Client): boolean {
-  return (client.request?.stalledMs ?? 0) >= patienceOf(client);
+/** A short pause is enough to preempt a request, which is harmless. To cut a request off, its client must stop. */
+function isStalled({ request, preempt }: Client): boolean {
+  if (request === undefined) return false;
+  return preempt === undefined ? request.hasStopped : request.stalledMs >= PATIENCE_MS.preempted;
 }
 
 /** One that can be preempted may also be stalled by another pool, whose holders wait for this one. */

@@ -41,6 +41,13 @@ export class Semaphore {
     await promise;
   }
 
+  /** Removes `client` from the queue, so that its `acquire` never resolves. Returns false if it was not waiting. */
+  withdraw(client: Client): boolean {
+    const wasWaiting = this.waiting.remove(client, (waiter) => waiter.client === client);
+    if (wasWaiting) this.serve();
+    return wasWaiting;
+  }
+
   /** Runs `work` with `units`, unless it was cancelled while it waited for them. */
   async during<T>(units: number, signal: Cancellation, work: () => Promise<T>): Promise<T> {
     const { client } = signal;

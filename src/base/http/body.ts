@@ -3,11 +3,14 @@
  * bodies that are not wanted. Sizes are in bytes, times in milliseconds.
  */
 
+import type { Client } from "#base/core/client-queue.ts";
 import type { DeadlineWatch } from "#base/core/deadline-watch.ts";
+import type { Semaphore } from "#base/core/semaphore.ts";
 import type { ByteSource, ChunkDecoding, Scatter } from "#base/core/streams/byte-stream.ts";
 import type { TurnWatch } from "#base/core/turn-watch.ts";
 import { step } from "#base/sys/disk.ts";
 import { type FlowThreads, flowStep } from "#base/sys/flow-threads.ts";
+import { BodyAdmission, UNQUEUED_BYTES_MAX } from "./body-admission.ts";
 import { HttpError } from "./error.ts";
 import { ChunkedFraming, type Framing, LengthFraming } from "./framing.ts";
 import type { RequestHead } from "./head.ts";
@@ -54,6 +57,11 @@ export class RequestBody implements ByteSource {
   receivedBytes = 0;
   /** Name of the operation that reads the body, for the TurnWatch. */
   operation = "request";
+  /** Whether the reader waits for the body's turn in the queue for memory. */
+  isQueued = false;
+  /** Makes the reservation that the next read needs first. Null if it needs none. */
+  private reserve: (() => BodyAdmission) | null = null;
+  private admission: BodyAdmission | null = null;
   private readonly framing: Framing;
   private readonly isSmall: boolean;
   private awaitsContinue: boolean;
@@ -94,9 +102,14 @@ export class RequestBody implements ByteSource {
     return (this.head.bodyBytes ?? Number.POSITIVE_INFINITY) - this.receivedBytes;
   }
 
-  /** Whether the reader waits for bytes. */
+  /** Whether the reader waits for bytes, which may be because the body is queued. */
   get awaitsClient(): boolean {
-    return this.wake !== null;
+    return this.wake !== null || this.isQueued;
+  }
+
+  /** Whether the body needs reserved memory, and is still waiting for the reservation or has lost it. */
+  get lacksReservation(): boolean {
+    return this.isQueued || this.admission?.isReleased === true;
   }
 
   get isComplete(): boolean {
@@ -111,8 +124,54 @@ export class RequestBody implements ByteSource {
     return !this.isComplete && (this.restBytes > SMALL_BODY_BYTES || this.awaitsContinue || this.error !== null);
   }
 
-  /** Throws HttpError: ClientGone, BodyTimeout or MalformedBody. */
+  /**
+   * Makes the next read of a large body reserve memory in `pool` first. That replaces an earlier reservation: a form
+   * is unsigned until its fields have been read.
+   */
+  reserveFrom(pool: Semaphore, request: { readonly client: Client }): void {
+    if (this.restBytes <= UNQUEUED_BYTES_MAX) return;
+    this.reserve = () => new BodyAdmission(pool, request.client, this.restBytes);
+  }
+
+  releaseReservation(): void {
+    this.reserve = null;
+    this.admission?.release();
+  }
+
+  /** Returns null if the body may be read now, or a promise for its turn. */
+  private admit(): Promise<void> | null {
+    const { reserve } = this;
+    if (reserve === null) return null;
+
+    this.releaseReservation();
+    this.admission = reserve();
+    const { turn } = this.admission;
+    return turn === null ? null : this.waitInQueue(turn);
+  }
+
+  /** Leaves the body in the kernel's buffers until `turn` resolves. Throws HttpError if the body fails first. */
+  private async waitInQueue(turn: Promise<void>): Promise<void> {
+    const { bodyIdle } = this.rules;
+    const timeout = Promise.withResolvers<never>();
+    const deadline = bodyIdle.begin(() => timeout.reject(new HttpError("Overloaded", "too many concurrent uploads")));
+    const failure = Promise.withResolvers<never>();
+    using _ = this.onFailure(failure.reject);
+
+    this.isQueued = true;
+    this.connection.inbox.pause();
+    try {
+      await Promise.race([turn, timeout.promise, failure.promise]);
+    } finally {
+      this.isQueued = false;
+      bodyIdle.end(deadline);
+    }
+  }
+
+  /** Throws HttpError: ClientGone, BodyTimeout, MalformedBody, or Overloaded if the body was queued for too long. */
   async next(): Promise<Uint8Array | null> {
+    const turn = this.admit();
+    if (turn !== null) await turn;
+
     if (this.awaitsContinue) this.connection.sendContinue();
     this.awaitsContinue = false;
     this.isLent = false;
@@ -154,7 +213,7 @@ export class RequestBody implements ByteSource {
   /** Whether the next byte of the body is the next that the socket has. */
   private get isInSocket(): boolean {
     const { socket, inbox } = this.connection;
-    const isWanted = !this.awaitsContinue && !this.isUnwanted && this.error === null;
+    const isWanted = this.reserve === null && !this.awaitsContinue && !this.isUnwanted && this.error === null;
     return isWanted && socket.descriptor !== null && inbox.first === undefined;
   }
 

@@ -62,7 +62,7 @@ export class HttpConnection implements SocketEvents, BodyConnection, ResponseCon
   private kind: InputKind = "first request";
   private parser: HeadParser | null = null;
   /** The request whose handler is running, or null. */
-  running: { look(): void } | null = null;
+  running: { readonly hasStopped: boolean; look(): void } | null = null;
   private body: RequestBody | null = null;
   /** The entry in the shares of unread responses, until the socket has drained. */
   private unread: (MemoryHolder & { readonly user: string }) | null = null;
@@ -87,6 +87,10 @@ export class HttpConnection implements SocketEvents, BodyConnection, ResponseCon
   /** Whether a request is in flight. */
   get isBusy(): boolean {
     return this.state === "serving";
+  }
+
+  get isExpendable(): boolean {
+    return this.body?.lacksReservation === true || this.running?.hasStopped === true;
   }
 
   received(bytes: Uint8Array): void {
@@ -191,6 +195,7 @@ export class HttpConnection implements SocketEvents, BodyConnection, ResponseCon
 
   /** Applies back pressure to received bytes that have no reader yet. */
   private holdRest(): void {
+    if (this.body?.isQueued === true) return; // its socket stays paused
     if (this.inbox.first !== undefined) this.inbox.regulate(this.body?.restBytes ?? 0);
   }
 

@@ -2,5 +2,12 @@
 import { OperatingError } from "#base/core/errors.ts";
 
 export class HttpError extends OperatingError<
-  "ClientGone" | "BodyTimeout" | "MalformedBody" | "Revoked" | "CannotListen" | "Unreachable" | "Untrusted"
+  | "ClientGone"
+  | "BodyTimeout"
+  | "MalformedBody"
+  | "Overloaded"
+  | "Revoked"
+  | "CannotListen"
+  | "Unreachable"
+  | "Untrusted"
 > {}

@@ -7,12 +7,13 @@
  */
 import { closeSync } from "node:fs";
 import { isIP } from "node:net";
+import type { ConnectionShares } from "#base/core/connection-shares.ts";
 import { messageOf } from "#base/core/message-of.ts";
 import { HttpError } from "./error.ts";
 import type { Acceptor, Socket, SocketCalls } from "./socket.ts";
 import { tcpAcceptor } from "./tcp-socket.ts";
 import type { CertificateFolder } from "./tls.ts";
-import { TlsAcceptor } from "./tls-acceptor.ts";
+import { handshakeShares, TlsAcceptor } from "./tls-acceptor.ts";
 
 /** Length of the kernel's accept queue. Clients beyond it retry after a second. */
 const BACKLOG = 4_096;
@@ -28,6 +29,8 @@ export interface PortListenerOptions {
   readonly requestsCertificates?: boolean | undefined;
   /** Limit for open connections. See ConnectionShares for what happens beyond it. */
   readonly connectionsMax: number;
+  /** Limits the TLS handshakes of several ports together. Default: this port has its own limit. */
+  readonly handshakes?: ConnectionShares;
   readonly calls: SocketCalls;
   /** Connections that begin with this byte need no TLS handshake: their protocol has its own. Default: all do. */
   readonly upgrade?: { readonly firstByte: number } | undefined;
@@ -48,7 +51,8 @@ export class PortListener {
   ) {
     const { tls, requestsCertificates = false, connectionsMax, upgrade } = options;
     const events = { ready, accepted: () => this.accepted() };
-    const rules = { requestsCertificates, connectionsMax, plainFirstByte: upgrade?.firstByte };
+    const handshakes = options.handshakes ?? handshakeShares(connectionsMax);
+    const rules = { requestsCertificates, handshakes, plainFirstByte: upgrade?.firstByte };
 
     this.acceptor = tls === null ? tcpAcceptor(events) : new TlsAcceptor(tls, rules, events);
     this.accept();

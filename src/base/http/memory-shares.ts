@@ -1,9 +1,12 @@
 /**
  * MemoryShares bounds memory that connections hold and that only closing them can free. Above the limit, the client
- * that holds the most loses the connection that has held its bytes the longest. Sizes are in bytes.
+ * that holds the most loses a connection: an expendable one if possible, and otherwise the one that has held its bytes
+ * the longest. Sizes are in bytes.
  */
 
 export interface MemoryHolder {
+  /** True if its request has not begun, has stopped making progress, or has lost its reservation. */
+  readonly isExpendable?: boolean;
   /** Closes its connection. */
   drop(): void;
 }
@@ -29,10 +32,9 @@ export class MemoryShares {
     if (bytes === 0) return;
 
     while (this.bytes > 0 && this.bytes + bytes > this.bytesMax) {
-      const [largest, { holders }] = this.byClient.entries().reduce((a, b) => (b[1].bytes > a[1].bytes ? b : a));
-      const oldest = holders.keys().next().value as MemoryHolder;
-      this.remove(largest, oldest);
-      oldest.drop();
+      const [owner, dropped] = this.nextToDrop();
+      this.remove(owner, dropped);
+      dropped.drop();
     }
 
     const share = this.byClient.get(client) ?? { bytes: 0, holders: new Map() };
@@ -40,6 +42,20 @@ export class MemoryShares {
     share.holders.set(holder, bytes);
     share.bytes += bytes;
     this.bytes += bytes;
+  }
+
+  private nextToDrop(): [client: string, holder: MemoryHolder] {
+    const largest = this.byClient.entries().reduce((a, b) => (b[1].bytes > a[1].bytes ? b : a));
+    const [largestClient, largestShare] = largest;
+
+    // A client with a single request takes no more than its part, so the expendable requests of others go first.
+    const candidates = largestShare.holders.size > 1 ? [largest] : [largest, ...this.byClient];
+    for (const [client, { holders }] of candidates) {
+      const expendable = holders.keys().find(({ isExpendable }) => isExpendable === true);
+      if (expendable !== undefined) return [client, expendable];
+    }
+
+    return [largestClient, largestShare.holders.keys().next().value as MemoryHolder];
   }
 
   /** Whether more than half of the limit is in use. Holders that can do with less should then. */

@@ -36,8 +36,8 @@ const SLOW = {
   /** A client that needs longer for a piece is preempted. */
   timeoutMs: 20,
   /**
-   * A client that cannot be preempted is disconnected after reading nothing for this long, if no other request got
-   * memory meanwhile.
+   * A client that cannot be preempted and has stopped reading is disconnected, if no other request got memory for this
+   * long.
    */
   cutMs: 5_000,
   /** A response that has sent this much without a pause is preempted. */
@@ -107,6 +107,8 @@ export interface RequestTraits {
   readonly client: Client;
   /** Whether the unread rest of the request body prevents reuse of the connection. */
   readonly endsConnection: boolean;
+  /** Whether the client has stopped making progress. */
+  readonly hasStopped: boolean;
 }
 
 export function statusText(status: number): string {
@@ -460,7 +462,7 @@ export class ConnectionResponder implements HttpResponder, ByteSink {
       const poll = (waitedMs: number, lendings: number): void => {
         if (waitedMs >= stallMs) {
           stalled();
-        } else if (waitedMs > 0 && slowClients.isStuck(this.client, lendings)) {
+        } else if (waitedMs > 0 && this.request.hasStopped && slowClients.isStuck(this.client, lendings)) {
           const why = `it read nothing for ${waitedMs} ms while other requests waited for its response's memory`;
           this.rules.cutOff(this.client, why);
           cut(why);

@@ -7,7 +7,7 @@
 
 import type { Cancellation, Revocable } from "#base/core/cancellation.ts";
 import type { Client, ClientRequest, Reclaimable } from "#base/core/client-queue.ts";
-import { ConnectionShares } from "#base/core/connection-shares.ts";
+import type { ConnectionShares } from "#base/core/connection-shares.ts";
 import { DeadlineWatch } from "#base/core/deadline-watch.ts";
 import type { IpRange } from "#base/core/formats/ip-range.ts";
 import { networkOf } from "#base/core/formats/network-of.ts";
@@ -20,6 +20,7 @@ import type { FlowThreads } from "#base/sys/flow-threads.ts";
 import { threadCpuMs } from "#base/sys/machine.ts";
 import type { RequestBody } from "./body.ts";
 import { type BulkSender, NO_BULK_SENDER } from "./bulk-sender.ts";
+import { ClientProgress } from "./client-progress.ts";
 import { type ConnectionOwner, type ConnectionRules, HttpConnection } from "./connection.ts";
 import { HttpError } from "./error.ts";
 import {
@@ -36,7 +37,6 @@ import {
 import type { RequestHead } from "./head.ts";
 import { COST } from "./intake.ts";
 import { PortListener, type PortListenerOptions } from "./listener.ts";
-import { MemoryShares } from "./memory-shares.ts";
 import { LOOK_MS, RequestWatch } from "./request-watch.ts";
 import {
   ConnectionResponder,
@@ -46,6 +46,7 @@ import {
   STALLED,
   StandardHeaders,
 } from "./response.ts";
+import { type SharedLimits, sharedLimits } from "./shared-limits.ts";
 import type { ClientCertificate, Socket, SocketCalls } from "./socket.ts";
 import { type Adaptation, TurnBudget } from "./turn-budget.ts";
 import { TurnQueue } from "./turn-queue.ts";
@@ -66,7 +67,7 @@ const SENDING: Adaptation = {
 export const HELD_BYTES_MAX = { signed: 2048 * 1024 * 1024, unsigned: 256 * 1024 * 1024, unread: 256 * 1024 * 1024 };
 /** Buffers that are kept for the next piece of a response. */
 const SPARE_PIECE_BYTES = 4 * 1024 * 1024;
-/** A request that moves fewer bytes than this between two looks is stalled: 80 kB a second. */
+/** A request that moves fewer bytes than this between two looks (80 kB a second) may be preempted. */
 const STALLED_BYTES = 8_000;
 /** Idle timeout for a client that is still sending a rejected body. */
 const UNWANTED_IDLE_MS = 5_000;
@@ -136,6 +137,8 @@ export interface HttpServerOptions extends PortListenerOptions {
   readonly idleMs: number;
   /** Lowers HELD_BYTES_MAX. */
   readonly heldBytesMax?: Partial<typeof HELD_BYTES_MAX>;
+  /** The limits of another port, which replace `connectionsMax` and `heldBytesMax`. */
+  readonly limits?: SharedLimits | undefined;
   /** Proxies whose headers name the client. Default: none. */
   readonly trustedProxies?: readonly IpRange[];
   /** Default: x-forwarded-for. */
@@ -163,6 +166,7 @@ export interface HttpServerOptions extends PortListenerOptions {
 export type HttpHandler = (exchange: HttpExchange) => Promise<void>;
 
 interface ServingOptions extends HttpServerOptions, ConnectionRules, ResponseRules {
+  readonly limits: SharedLimits;
   readonly trustedProxies: readonly IpRange[];
   readonly proxyHeader: ProxyHeader;
   readonly elapsedMs: () => number;
@@ -176,6 +180,7 @@ export interface RunningServer {
   readonly port: number;
   /** The handler that serves its requests. */
   readonly handle: HttpHandler;
+  readonly limits: SharedLimits;
   /** Makes new handshakes use the directory's current main certificate. */
   certificatesRenewed(): void;
   /**
@@ -187,13 +192,16 @@ export interface RunningServer {
 
 /** Throws HttpError CannotListen. */
 export function startHttpServer(options: HttpServerOptions): RunningServer {
-  const server = new HttpServer(servingOptions(options));
-  const listener = PortListener.open(options, (socket) => server.accept(socket));
+  const serving = servingOptions(options);
+  const { limits } = serving;
+  const server = new HttpServer(serving);
+  const listener = PortListener.open({ ...options, handshakes: limits.handshakes }, (socket) => server.accept(socket));
   server.handle = options.handlerAt(listener.port);
 
   return {
     port: listener.port,
     handle: server.handle,
+    limits,
     certificatesRenewed: () => listener.certificatesRenewed(),
     stop(timeoutMs) {
       listener.close();
@@ -206,9 +214,12 @@ function servingOptions(options: HttpServerOptions): ServingOptions {
   const held = (kind: keyof typeof HELD_BYTES_MAX): number =>
     Math.min(HELD_BYTES_MAX[kind], options.heldBytesMax?.[kind] ?? Number.POSITIVE_INFINITY);
   const watch = (ms: number): DeadlineWatch => new DeadlineWatch((after, run) => setTimeout(run, after).unref(), ms);
+  const cutOff = (address: string, why: string): void => options.cutOff?.({ user: "", address }, why);
+  const limits = options.limits ?? sharedLimits(options.connectionsMax, held, cutOff);
 
   return {
     ...options,
+    limits,
     trustedProxies: options.trustedProxies ?? [],
     proxyHeader: options.proxyHeader ?? "x-forwarded-for",
     elapsedMs: options.elapsedMs ?? (() => Number.NaN),
@@ -223,13 +234,13 @@ function servingOptions(options: HttpServerOptions): ServingOptions {
     stalled: watch(options.bodyIdleMs * STALLED),
     intake: {
       budget: new TurnBudget(COST.turn),
-      signed: new MemoryShares(held("signed")),
-      unsigned: new MemoryShares(held("unsigned")),
+      signed: limits.signed,
+      unsigned: limits.unsigned,
     },
     arrivals: new TurnQueue(ARRIVALS),
     responses: new TurnQueue(RESPONSES),
     sending: new TurnBudget(SENT_BYTES_MAX, SENDING),
-    unread: new MemoryShares(held("unread")),
+    unread: limits.unread,
     pieces: new SpareBuffers(SPARE_PIECE_BYTES),
     standardHeaders: new StandardHeaders(options.idleMs),
   };
@@ -247,8 +258,7 @@ class HttpServer implements ConnectionOwner {
   private whenIdle: (() => void) | null = null;
 
   constructor(private readonly options: ServingOptions) {
-    const cutOff = (address: string, why: string): void => options.cutOff({ user: "", address }, why);
-    this.shares = new ConnectionShares(options.connectionsMax, cutOff);
+    this.shares = options.limits.connections;
   }
 
   accept(socket: Socket): void {
@@ -357,6 +367,8 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
   private hasSlowClient = false;
   /** Bytes received and sent until the last look. */
   private movedBytes = 0;
+  /** Null until the request is first seen waiting for its client. */
+  private progress: ClientProgress | null = null;
   /** What `holds` reported last, and the sum of what `holdsMore` has reported. */
   private heldBytes = 0;
   private addedBytes = 0;
@@ -377,10 +389,12 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
     this.headers = head.headers;
     this.body = content ?? EMPTY;
     this.response = new ConnectionResponder(connection, this, options);
+    content?.reserveFrom(options.limits.unsignedBodies, this);
   }
 
   /** Called when the handler has returned. */
   end(): void {
+    this.content?.releaseReservation();
     this.response.destroy();
     if (this.connection.running === this) this.connection.running = null;
   }
@@ -390,6 +404,7 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
     this.accessKey = accessKey;
     this.knownClient = null;
     this.connection.inbox.signedBy(user);
+    if (user !== "") this.content?.reserveFrom(this.options.limits.signedBodies, this);
   }
 
   endsWith(signer: Revocable): void {
@@ -401,11 +416,16 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
     return this.hasSlowClient ? this.quietMs : 0;
   }
 
+  get hasStopped(): boolean {
+    return this.progress?.hasStopped === true;
+  }
+
   look(): void {
     const { content, connection, response } = this;
     const isWaiting = content?.awaitsClient === true || connection.onDrain !== null;
     this.waitedMs = isWaiting ? this.waitedMs + LOOK_MS : 0;
     this.hasSlowClient ||= this.waitedMs > LOOK_MS;
+    if (isWaiting && content?.isQueued !== true) this.chargeWait();
 
     const movedBytes = this.receivedBytes + response.bytesSent;
     this.quietMs = movedBytes - this.movedBytes < STALLED_BYTES ? this.quietMs + LOOK_MS : 0;
@@ -414,6 +434,19 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
     // Between its body and its response a request is left alone. Its commit checks the key.
     const isTransferring = !response.isOver && (response.headSent || content?.isComplete === false);
     if (isTransferring && this.signer?.isRevoked() === true) this.abort(new HttpError("Revoked", "Access Denied."));
+  }
+
+  private chargeWait(): void {
+    this.progress ??= new ClientProgress(() => this.transferredBytes());
+    this.progress.waited(LOOK_MS);
+    if (this.hasStopped) this.content?.releaseReservation();
+  }
+
+  /** Leaves out what is still in the send buffers. The kernel's alone can feed a slow reader for minutes. */
+  private transferredBytes(): number {
+    const { rawDescriptor, unsentBytes } = this.connection.socket;
+    const kernelBytes = rawDescriptor === null ? 0 : this.options.calls.unacknowledgedBytes(rawDescriptor);
+    return this.receivedBytes + this.response.bytesSent - unsentBytes - kernelBytes;
   }
 
   borrowsFrom(pool: Reclaimable): void {

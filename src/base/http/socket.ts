@@ -76,6 +76,8 @@ export interface SocketCalls {
   setBacklog(descriptor: number, connections: number): void;
   /** Limits the unsent bytes that the kernel buffers (TCP_NOTSENT_LOWAT). 0 restores the default of a few MiB. */
   limitUnsent(descriptor: number, bytes: number): void;
+  /** Returns the bytes that the kernel has taken and the other side has not acknowledged, or 0 on an error. */
+  unacknowledgedBytes(descriptor: number): number;
 }
 
 /** No-op event handlers for a socket that has no owner yet. */

@@ -20,17 +20,23 @@ import { TlsLimiter } from "./tls-limiter.ts";
 const HANDSHAKE_MS = 30_000;
 /** Limit on concurrent handshakes. Above it, the address with the most loses its oldest. */
 const HANDSHAKES_MAX = 4_096;
+const ACCEPTED_MAX = 32;
 const LINGER_BYTES_MAX = 256 * 1024;
 
 export interface TlsRules {
   readonly requestsCertificates: boolean;
-  readonly connectionsMax: number;
+  readonly handshakes: ConnectionShares;
   /** A connection that begins with this byte is passed on without TLS. */
   readonly plainFirstByte?: number | undefined;
 }
 
+/** Returns the limit on concurrent handshakes that goes with a limit on connections. */
+export function handshakeShares(connectionsMax: number): ConnectionShares {
+  return new ConnectionShares(Math.min(Math.ceil(connectionsMax / 4) + ACCEPTED_MAX, HANDSHAKES_MAX));
+}
+
 export class TlsAcceptor implements Acceptor {
-  readonly acceptedMax = 32;
+  readonly acceptedMax = ACCEPTED_MAX;
   private readonly server: Server;
   /** Local and remote address → the handshake in progress on that connection. */
   private readonly handshakes = new Map<string, SharedConnection & { readonly wire: Stream }>();
@@ -43,8 +49,8 @@ export class TlsAcceptor implements Acceptor {
     private readonly rules: TlsRules,
     private readonly events: AcceptorEvents,
   ) {
-    const { requestsCertificates, connectionsMax } = rules;
-    this.shares = new ConnectionShares(Math.min(Math.ceil(connectionsMax / 4) + this.acceptedMax, HANDSHAKES_MAX));
+    const { requestsCertificates, handshakes } = rules;
+    this.shares = handshakes;
 
     this.server = createServer({
       ...this.optionsOf(this.certificates.main),

@@ -11,7 +11,7 @@ const POOL = /(?:\b(\w+)(?: =|:) )?\bnew (?:Semaphore|BlockPool|\w+Shares|TurnBu
 
 /** The beginning of a row → its pools. */
 const ROWS: Readonly<Record<string, readonly string[]>> = {
-  "connections to the S3 port": ["base/http/server.ts shares", "base/http/tls-acceptor.ts shares"],
+  "connections to the S3 port": ["base/http/shared-limits.ts connections", "base/http/tls-acceptor.ts unnamed"],
   "time of the thread": ["base/http/server.ts budget", "base/http/server.ts sending"],
   "buffers of reads": [
     "app/node/store/assemble-store.ts blocks",
@@ -24,7 +24,8 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   "footers and pages": ["domain/object/context/transforms.ts parquetMemory"],
   "pages of listings": ["domain/object/context/transforms.ts listingMemory"],
   "reads of an upload's parts": ["domain/object/context/transforms.ts partReads"],
-  "held bodies": ["base/http/server.ts signed", "base/http/server.ts unsigned", "base/http/server.ts unread"],
+  "held bodies": ["signed", "unsigned", "unread"].map((name) => `base/http/shared-limits.ts ${name}`),
+  "uploads in progress": ["base/http/shared-limits.ts signedBodies", "base/http/shared-limits.ts unsignedBodies"],
   "reads from tiers": ["domain/object/context/transforms.ts tierReadBlocks"],
   "lookups of read-through": ["features/replication/read-through.ts lookups"],
   "zip downloads": ["domain/object/context/transforms.ts zipMemory"],

@@ -90,6 +90,7 @@ test.each(["plain", "TLS"])(
     const calls: SocketCalls = {
       duplicate: (descriptor) => codec.duplicate(descriptor),
       setBacklog: (descriptor, connections) => codec.setBacklog(descriptor, connections),
+      unacknowledgedBytes: (descriptor) => codec.unacknowledgedBytes(descriptor),
       limitUnsent: (descriptor, bytes) =>
         limits.push({ bytes, errno: codec.symbols.sherd_limit_unsent(descriptor, bytes), sentBytes }),
     };

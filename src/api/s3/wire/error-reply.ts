@@ -36,6 +36,7 @@ export function errorCodeOf(error: unknown): S3Code {
   if (error instanceof QuorumError) return QUORUM_ERRORS[error.code];
   if (error instanceof IamError && error.code === "NotLoaded") return "XMinioServerNotInitialized";
   if (error instanceof HttpError && error.code === "Revoked") return "AccessDenied";
+  if (error instanceof HttpError && error.code === "Overloaded") return "SlowDown";
   if (error instanceof HttpError) return error.code === "BodyTimeout" ? "RequestTimeout" : "IncompleteBody";
   return "InternalError";
 }

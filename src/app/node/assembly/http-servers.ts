@@ -12,8 +12,6 @@ const HEADER_BYTES_MAX = 64 * 1024;
 export interface Listening
   extends Pick<HttpServerOptions, "host" | "port" | "descriptor" | "requestsCertificates" | "upgrade"> {
   readonly handler: HttpHandler;
-  /** Default: that of the options. */
-  readonly connectionsMax?: number;
 }
 
 export class HttpServers {
@@ -37,7 +35,7 @@ export class HttpServers {
     const { clock, log, threads, certificates, budget, gatewayToken, turns, stops } = this.facilities;
 
     const connectionsMax = Math.min(
-      on.connectionsMax ?? options.connectionsMax,
+      options.connectionsMax,
       certificates === null ? budget.connections.plain : budget.connections.tls,
     );
 
@@ -49,6 +47,7 @@ export class HttpServers {
       upgrade: on.upgrade,
       handlerAt: () => on.handler,
       connectionsMax: connectionsMaxOf({ connectionsMax }),
+      limits: this.running[0]?.limits,
 
       headerBytesMax: HEADER_BYTES_MAX,
       heldBytesMax: budget.heldBytes,

@@ -7,9 +7,6 @@ import { CertificateWatch } from "../facilities/certificate-watch.ts";
 import type { Features } from "../features/features.ts";
 import { ConsoleListener } from "./console-listener.ts";
 
-/** A browser opens six connections. These come out of the descriptors that `limits/descriptors.ts` reserves. */
-const CONSOLE_CONNECTIONS_MAX = 256;
-
 export interface PortOptions {
   /** Serves the requests of both ports. */
   readonly handler: HttpHandler;
@@ -43,8 +40,7 @@ export function openPorts(node: BuiltNode, { identities, config }: Features, por
     clock: node.clock,
     log: node.log,
     worker: node.facilities.runtime.worker,
-    listen: ({ host, port }, handler) =>
-      servers.listen({ host, port, handler, connectionsMax: CONSOLE_CONNECTIONS_MAX }),
+    listen: ({ host, port }, handler) => servers.listen({ host, port, handler }),
   });
 
   const counted = node.maintenance.load.counted(handler);

@@ -146,6 +146,8 @@ SHERD_API int32_t sherd_duplicate(int32_t descriptor);
 SHERD_API int32_t sherd_set_backlog(int32_t descriptor, int32_t connections);
 /* Sets how many unsent bytes the kernel takes for a TCP socket; 0 = its default. Returns 0 or -errno. */
 SHERD_API int32_t sherd_limit_unsent(int32_t descriptor, int32_t bytes);
+/* Returns the bytes in a socket's send buffer that the peer has not acknowledged, or a negative errno. */
+SHERD_API int32_t sherd_unacknowledged(int32_t descriptor);
 /* Ends both directions of a socket, which wakes a thread that waits for it. The descriptor stays open. */
 SHERD_API void sherd_shutdown(int32_t descriptor);
 SHERD_API void sherd_close(int32_t descriptor);

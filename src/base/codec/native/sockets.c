@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -20,6 +21,11 @@ int32_t sherd_set_backlog(int32_t descriptor, int32_t connections) {
 
 int32_t sherd_limit_unsent(int32_t descriptor, int32_t bytes) {
     return setsockopt(descriptor, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes) == 0 ? 0 : -errno;
+}
+
+int32_t sherd_unacknowledged(int32_t descriptor) {
+    int bytes;
+    return ioctl(descriptor, TIOCOUTQ, &bytes) == 0 ? bytes : -errno;
 }
 
 void sherd_shutdown(int32_t descriptor) { shutdown(descriptor, SHUT_RDWR); }

@@ -5,9 +5,11 @@ import { Semaphore } from "#base/core/semaphore.ts";
 
 const LOOK_MS = 100;
 const PACES = {
-  stalled: { waitedMs: 10_000, stalledMs: 10_000 },
-  slow: { waitedMs: 10_000, stalledMs: 0 },
-  busy: { waitedMs: 0, stalledMs: 0 },
+  stalled: { waitedMs: 10_000, stalledMs: 10_000, hasStopped: true },
+  /** A steady reader, while the kernel's buffer feeds it. */
+  bursty: { waitedMs: 10_000, stalledMs: 10_000, hasStopped: false },
+  slow: { waitedMs: 10_000, stalledMs: 0, hasStopped: false },
+  busy: { waitedMs: 0, stalledMs: 0, hasStopped: false },
 };
 type Pace = keyof typeof PACES;
 
@@ -106,12 +108,25 @@ test.each<[string, Pace, (i: number) => string]>([
   ["requests that wait for the server", "busy", (i) => `user-${i % 3}/`],
   ["slow requests of one key", "slow", () => "a/"],
   ["slow requests of a crowd", "slow", (i) => `user-${i}/`],
+  ["bursty requests of one key", "bursty", () => "a/"],
+  ["bursty requests of a crowd", "bursty", (i) => `user-${i}/`],
+  ["slow requests of a crowd with two each", "slow", (i) => `user-${Math.floor(i / 2)}/`],
+  ["slow requests of two users with unequal parts", "slow", (i) => (i < 40 ? "a/" : "b/")],
 ])("%s wait for each other, and none is cut off", async (_, pace, callerOf) => {
   const pool = new Pool();
   for (let i = 0; i < 500; i++) pool.ask(callerOf(i), pace);
 
   await pool.look(50);
   expect(pool.gave).toEqual([]);
+});
+
+test("one waiter costs a hoarder only one request that is making progress", async () => {
+  const pool = new Pool();
+  for (let i = 0; i < 56; i++) pool.ask("a/hoarder", "slow");
+  const isServed = pool.ask("a/other", "busy");
+
+  await pool.look(50);
+  expect([pool.gave, isServed()]).toEqual([["a/hoarder"], true]);
 });
 
 test("nothing is taken back while nobody waits", async () => {
