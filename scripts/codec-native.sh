@@ -1,7 +1,7 @@
 #!/bin/sh
 # The C tests of the codec (test/unit/native), each program in every build that this machine can make and run: with
 # AddressSanitizer and UndefinedBehaviorSanitizer, the pool and its flows with ThreadSanitizer, and for arm64 under
-# qemu-user, so that NEON runs.
+# qemu-user, so that NEON runs. The ciphers are also compared with the runtime's, with and without emulated VAES.
 # The fuzz targets replay their corpus once; scripts/fuzz-native.sh fuzzes from it.
 # arm64 needs a cross compiler and qemu (SHERD_ARM64=off leaves it out).
 # A build that is not possible here is reported and counted as skipped. Last line "N passed, N failed, N skipped".
@@ -20,6 +20,9 @@ mkdir -p build
 work=$(mktemp -d build/codec-native.XXXXXX)
 trap 'rm -rf "$work"' EXIT
 : > "$work/sums"
+
+export RUNTIME_VECTORS="$work/runtime-vectors"
+.tools/bin/bun test/unit/native/runtime-vectors.ts "$RUNTIME_VECTORS" || exit 1
 
 # The flags are unquoted below, so that they split into words.
 # shellcheck disable=SC2086
@@ -97,6 +100,28 @@ threads() {
   done
 }
 
+# A CPU chooses only some of the x86-64 kernels of AES-GCM, and qemu has no AVX-512.
+# shellcheck disable=SC2086
+cipher_kernels() {
+  case $(${CC:-gcc} -dumpmachine) in x86_64*) ;; *) return ;; esac
+
+  cc="${CC:-gcc} $FLAGS -O1 -march=x86-64-v2"
+  native=src/base/codec/native
+  others=$(find $native/cipher -name '*.c' ! -name gcm-kernels.c)
+  $cc -r -DEMULATED_VAES $others test/unit/native/check.c test/unit/native/runtime-ciphers-test.c -o "$work/ciphers.o"
+
+  for vaes in 0 1; do
+    mkdir "$work/vaes-$vaes"
+    if $cc -DEMULATED_VAES=$vaes -include test/unit/native/emulated-vaes.h $native/cpu.c $native/cipher/gcm-kernels.c \
+      "$work/ciphers.o" -o "$work/vaes-$vaes/runtime-ciphers-test"; then
+      run "vaes-$vaes" runtime-ciphers-test
+    else
+      echo "codec-native: the build with EMULATED_VAES=$vaes failed"
+      count 0 1 0
+    fi
+  done
+}
+
 have_arm64() {
   command -v aarch64-linux-gnu-gcc > /dev/null && { command -v qemu-aarch64 || command -v qemu-aarch64-static; } > /dev/null
 }
@@ -119,6 +144,7 @@ arm64() {
 
 sanitized
 threads
+cipher_kernels
 arm64
 
 awk '
