@@ -6,6 +6,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { errorCodeOf } from "#api/s3/wire/error-reply.ts";
+import { S3_ERRORS } from "#api/s3/wire/errors.ts";
 import type { HttpExchange } from "#base/http/server.ts";
 import type { SocketCalls } from "#base/http/socket.ts";
 import { reservePort } from "../../support/reserve-port.ts";
@@ -126,7 +127,7 @@ async function receive(exchange: HttpExchange): Promise<void> {
     while ((await request.body.next()) !== null);
     await response.send(200, [], "");
   } catch (error) {
-    await response.send(errorCodeOf(error) === "SlowDown" ? 503 : 400, [], "");
+    await response.send(S3_ERRORS[errorCodeOf(error)].status, [], "");
   }
 }
 

@@ -139,6 +139,7 @@ export const S3_ERRORS = {
     403,
     "The request signature we calculated does not match the signature you provided. Check your key and signing method.",
   ),
+  SlowDown: row(503, "Please reduce your request rate."),
   SlowDownRead: row(503, "Resource requested is unreadable, please reduce your request rate."),
   SlowDownWrite: row(503, "Resource requested is unwritable, please reduce your request rate."),
   UnexpectedContent: row(400, "This request does not support content"),
