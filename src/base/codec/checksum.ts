@@ -129,16 +129,7 @@ export class Digest {
 }
 
 export type ChecksumName =
-  | "CRC32"
-  | "CRC32C"
-  | "CRC64NVME"
-  | "SHA1"
-  | "SHA256"
-  | "MD5"
-  | "SHA512"
-  | "XXHASH64"
-  | "XXHASH3"
-  | "XXHASH128";
+  "CRC32" | "CRC32C" | "CRC64NVME" | "SHA1" | "SHA256" | "MD5" | "SHA512" | "XXHASH64" | "XXHASH3" | "XXHASH128";
 export type ChecksumType = "COMPOSITE" | "FULL_OBJECT";
 
 export interface ChecksumAlgorithm {

@@ -3,8 +3,7 @@
  * the quorum rules. `Promise.all` would return at the first failure, while other calls still use the caller's buffers.
  */
 export type Outcome<T, E extends Error = Error> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly error: E };
+  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: E };
 
 export const good = <T>(value: T): { readonly ok: true; readonly value: T } => ({ ok: true, value });
 export const bad = <E extends Error>(error: E): { readonly ok: false; readonly error: E } => ({ ok: false, error });

@@ -33,13 +33,7 @@ const COUNTED_BYTES_MIN = 8 * 1024;
  * that kind.
  */
 export type InputKind =
-  | "first request"
-  | "next request"
-  | "pipelined request"
-  | "long head"
-  | "body"
-  | "unwanted body"
-  | "text";
+  "first request" | "next request" | "pipelined request" | "long head" | "body" | "unwanted body" | "text";
 
 /** State shared by the inboxes of a server. */
 export interface Intake {

@@ -42,8 +42,7 @@ type Answer =
 type Holder = PeerSite | "some site";
 
 export type RemovalOutcome =
-  | { readonly kind: "removed" }
-  | { readonly kind: "purges-pending"; readonly message: string };
+  { readonly kind: "removed" } | { readonly kind: "purges-pending"; readonly message: string };
 
 interface RemovalsDeps extends Pick<Node, "objects" | "pools" | "log"> {
   readonly replicator: Replicator;

@@ -7,7 +7,12 @@ import { messageOf } from "#base/core/message-of.ts";
 import { CANNED_POLICIES } from "#domain/iam/canned-policies.ts";
 import type { ConfigSeal } from "#domain/iam/config-seal.ts";
 import { claimsOf, decodeIdentity, decodeMapping, decodePolicy, type JsonObject } from "#domain/iam/documents.ts";
-import { differingConditions, missingBucketArns, proxyNotes, stricterRequests } from "#domain/iam/policy/lost-rights.ts";
+import {
+  differingConditions,
+  missingBucketArns,
+  proxyNotes,
+  stricterRequests,
+} from "#domain/iam/policy/lost-rights.ts";
 import { unreadByMinio } from "#domain/iam/policy/minio-policy.ts";
 import { compiledOrDenied, inlineDocument } from "#domain/iam/principals.ts";
 

@@ -59,8 +59,7 @@ export interface ZipDirectoryEntry {
 
 /** What the end record says: where the directory is, or that the zip64 end record `at` an offset must be read. */
 export type DirectoryEnd =
-  | { readonly kind: "place"; readonly place: DirectoryExtent }
-  | { readonly kind: "zip64"; readonly at: number };
+  { readonly kind: "place"; readonly place: DirectoryExtent } | { readonly kind: "zip64"; readonly at: number };
 
 /** Finds the directory by the last bytes of the archive: TAIL_BYTES_MAX, or the whole archive if it is shorter. */
 export function findDirectory(tail: Uint8Array, archiveBytes: number): DirectoryEnd {

@@ -39,12 +39,7 @@ export function isNotModified(failed: FailedCondition): boolean {
 }
 
 export type WriteVerdict =
-  | "go"
-  | "absent"
-  | "If-Match"
-  | "If-None-Match"
-  | "x-amz-if-match-size"
-  | "x-amz-if-match-last-modified-time";
+  "go" | "absent" | "If-Match" | "If-None-Match" | "x-amz-if-match-size" | "x-amz-if-match-last-modified-time";
 
 /**
  * Evaluates the conditions of a write or delete. `found` is null if the key does not exist or its latest version is a

@@ -16,9 +16,7 @@ interface Known<V> {
 
 /** "undecided": a newer version may be committed, so the result is unknown. */
 export type Picked<V> =
-  | { readonly kind: "found"; readonly version: V }
-  | { readonly kind: "absent" }
-  | { readonly kind: "undecided" };
+  { readonly kind: "found"; readonly version: V } | { readonly kind: "absent" } | { readonly kind: "undecided" };
 
 /** The version with this id, or the latest one without an id. */
 export function pickVersion<V extends WithHeader>(known: Known<V>, versionId: string | undefined): Picked<V> {
