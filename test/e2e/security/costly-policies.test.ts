@@ -167,13 +167,18 @@ function newProcess() {
 const settled = (): Promise<void> => new Promise((resolve) => void setImmediate(resolve));
 const DELETION = { anyOf: ["s3:DeleteObject"], bucket: "b", key: "k" } as const;
 
+/** Starts decisions that the test does not wait for. */
+function inBackground(count: number, decide: () => Promise<unknown>): void {
+  Promise.all(many(count, decide)).catch((error) => expect.unreachable(error));
+}
+
 test.each(["one request", "many requests"])("concurrent costly decisions of %s take a turn each", async (kind) => {
   const { userWith, nextTurn } = newProcess();
   const newRequest = userWith("mallory", 20);
   const request = newRequest();
 
   const verdicts: boolean[] = [];
-  many(8, async () => verdicts.push(await (kind === "one request" ? request : newRequest()).may(DELETION)));
+  inBackground(8, async () => verdicts.push(await (kind === "one request" ? request : newRequest()).may(DELETION)));
   await settled();
 
   for (let turn = 1; turn <= 8; turn++) {
@@ -185,7 +190,7 @@ test.each(["one request", "many requests"])("concurrent costly decisions of %s t
 test("during a flood, a cheap decision does not wait, and another user's costly decision waits one round", async () => {
   const { turns, userWith, nextTurn } = newProcess();
   const flooding = userWith("mallory", 75);
-  many(400, () => flooding().may(DELETION));
+  inBackground(400, () => flooding().may(DELETION));
   await settled();
   expect(turns.budget.spentSteps).toBeLessThan(TURN_STEPS + EVALUATION_STEPS_MAX + 400 * CHEAP_STEPS);
   expect(await userWith("anna", 0)().may(DELETION)).toBe(true);
@@ -200,7 +205,7 @@ test("during a flood, a cheap decision does not wait, and another user's costly 
 test("a user who has filled the queue is told to retry, and leaves room for others", async () => {
   const { userWith, nextTurn } = newProcess();
   const flooding = userWith("mallory", 20);
-  many(1 + WAITING_MAX, () => flooding().may(DELETION));
+  inBackground(1 + WAITING_MAX, () => flooding().may(DELETION));
   expect(
     await flooding()
       .may(DELETION)

@@ -95,16 +95,20 @@ test("more slow zip downloads than there is room for all arrive whole", async ()
   await s3.call("PUT", "/room/large", { body: Buffer.alloc(LARGE_BYTES) });
   const body = 'names=["large"]';
   const { head } = requestOf(s3, "POST", "/room", { query: "x-sherd-archive", body });
-  const readers = Array.from({ length: 9 }, () => send(s3.port, head.replace("HTTP/1.1", "HTTP/1.0") + body).pause());
+  let isPausing = true;
+  const readers = Array.from({ length: 9 }, () => send(s3.port, head.replace("HTTP/1.1", "HTTP/1.0") + body));
+  for (const socket of readers) socket.once("data", () => isPausing && socket.pause());
   const closed = readers.map((socket) => once(socket, "close"));
 
+  // To the server, a steady reader looks like this: its buffers fill, and then nothing moves for several seconds.
   let rounds = 0;
-  await waitFor("some seconds of slow reading", () => {
-    for (const socket of readers) socket.read(16 * KIB);
+  await waitFor("a pause of some seconds", async () => {
+    await s3.call("HEAD", "/room");
     rounds++;
-    return rounds === 50;
+    return rounds === 60;
   });
 
+  isPausing = false;
   for (const socket of readers) socket.resume();
   await Promise.all(closed);
   for (const socket of readers) expect(socket.bytesRead).toBeGreaterThan(LARGE_BYTES);

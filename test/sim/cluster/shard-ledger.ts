@@ -81,9 +81,12 @@ export class ShardLedger {
 
     drive.rollBack = (key, fence, stamp) => {
       const response = rollBack(key, fence, stamp);
-      void response.then((answer) => {
-        if (answer.ok && answer.value) this.votes.get(key.path)?.get(stamp)?.holders.delete(drive.id);
-      });
+      response.then(
+        (answer) => {
+          if (answer.ok && answer.value) this.votes.get(key.path)?.get(stamp)?.holders.delete(drive.id);
+        },
+        () => undefined, // the caller receives the same rejection
+      );
       return response;
     };
     drive.settle = (key, stamp, isResolved) => {
