@@ -19,11 +19,7 @@ const RECORD = z.object({
 });
 export type KeyRecord = z.infer<typeof RECORD>;
 
-const RECORDS = z.object({
-  keys: z.array(RECORD),
-  /** The numbers of the nodes whose last start had --accept-key-loss. These nodes ignore the flag. */
-  lossAcceptedBy: z.array(z.number()).optional(),
-});
+const RECORDS = z.object({ keys: z.array(RECORD) });
 
 export const DOCUMENT = documentType({ name: PATH, version: 1, schema: RECORDS, ifDamaged: "empty" });
 

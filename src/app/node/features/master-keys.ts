@@ -5,7 +5,6 @@
  */
 import { OperatingError } from "#base/core/errors.ts";
 import { messageOf } from "#base/core/message-of.ts";
-import { nodeOfPeer } from "#base/core/peers.ts";
 import { nullIfUnavailable } from "#base/core/quorum-error.ts";
 import { withTimeout } from "#base/core/timeout.ts";
 import { UNTIL_WOKEN } from "#base/observe/loops.ts";
@@ -134,44 +133,22 @@ export class MasterKeys {
   }
 
   private async checkRecords(): Promise<void> {
-    const { pools, options, log } = this.node;
-    const stored = await keyRecordsOf(pools).read();
-    let records = stored?.keys ?? [];
+    const { pools, options } = this.node;
+    const known = (await keyRecordsOf(pools).read())?.keys ?? [];
+    const records = this.names.length === 0 ? known : await this.compareAndRecord(known, options.acceptKeyLoss);
 
-    // The flag counts only at the first of consecutive starts, so a forgotten setting cannot accept a later loss.
-    const hadFlag = stored?.lossAcceptedBy?.includes(this.nodeNumber) === true;
-    const acceptsLoss = options.acceptKeyLoss && !hadFlag;
-    if (hadFlag && options.acceptKeyLoss) log.info("--accept-key-loss has been used already, and is ignored");
-    if (hadFlag && !options.acceptKeyLoss) await this.forgetAcceptedLoss();
-
-    if (this.names.length > 0) records = await this.compareAndRecord(records, acceptsLoss);
-
-    if (acceptsLoss) await this.acceptLoss();
+    if (options.acceptKeyLoss) await this.acceptLoss();
     else this.dropped.expect(records.filter(({ name }) => !this.names.includes(name)));
   }
 
-  private get nodeNumber(): number {
-    return nodeOfPeer(this.node.peers.place.number);
-  }
-
-  /** Gives up the keys that this start lacks. The flag is recorded last, so an interrupted start can be repeated. */
+  /** Gives up the keys that this start lacks. */
   private async acceptLoss(): Promise<void> {
     if (this.node.options.readOnly) return;
 
     await this.setAside();
     await keyRecordsOf(this.node.pools).change((stored) => ({
       keys: (stored?.keys ?? []).filter(({ name }) => this.names.includes(name)),
-      lossAcceptedBy: [...new Set(stored?.lossAcceptedBy).add(this.nodeNumber)],
     }));
-  }
-
-  private async forgetAcceptedLoss(): Promise<void> {
-    if (this.node.options.readOnly) return;
-
-    await keyRecordsOf(this.node.pools).change((stored) => {
-      if (stored === null) return "keep";
-      return { ...stored, lossAcceptedBy: stored.lossAcceptedBy?.filter((number) => number !== this.nodeNumber) };
-    });
   }
 
   /** Checks the given keys against the `known` records, and records new keys. Returns all records. */
@@ -215,7 +192,7 @@ export class MasterKeys {
       fresh.some(({ name }) => name === one.name) && known.some(({ check }) => check === one.check);
     await document.change((current) => {
       const kept = (current?.keys ?? []).filter((one) => !isOutdated(one));
-      return { ...current, keys: [...kept, ...fresh.filter(({ name }) => !kept.some((one) => one.name === name))] };
+      return { keys: [...kept, ...fresh.filter(({ name }) => !kept.some((one) => one.name === name))] };
     });
 
     // Another node may have recorded its key first.

@@ -15,6 +15,7 @@ const OVERRIDES = [
   { name: "acceptLoss", flag: "accept-loss" },
   { name: "acceptCopy", flag: "accept-copy" },
   { name: "acceptClock", flag: "accept-clock" },
+  { name: "acceptKeyLoss", flag: "accept-key-loss" },
 ] as const;
 
 /** Returns the options without the overrides that an earlier start has used. Call it before the store is opened. */
