@@ -132,6 +132,7 @@ test("a single drive with a hole in its log serves no stale object before the re
   const { client } = server;
   const reads = [client.get("/repair/k0"), client.get("/repair/k30"), client.get("/repair", "list-type=2")];
   expect((await Promise.all(reads)).map(({ status }) => status)).toEqual([503, 503, 503]);
+  expect((await client.get("/minio/health/cluster")).status).toBe(503);
   expect((await admin(client, "GET", "sherd/summary")).text).toContain("sherd drive repair");
 
   expect((await sherd("drive", "repair", "./hole")).code).toBe(0);

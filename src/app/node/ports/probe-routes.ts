@@ -117,7 +117,9 @@ async function clusterProbe(
   if (now.healing > 0) headers.push(["x-minio-healing-drives", String(now.healing)]);
 
   const { writable, readable } = isLeaving ? await readiness.withoutThisNode() : now;
-  const hasQuorum = quorum === "write" ? writable : readable;
+  // A drive with a damaged commit log counts as online and healing. A set of only such drives accepts no writes.
+  const hasIntactDrives = now.sets.every(({ online, healing }) => online > healing);
+  const hasQuorum = quorum === "write" ? writable && hasIntactDrives : readable;
   if (hasQuorum) return { status: 200, headers };
   return { status: isLeaving ? 412 : 503, headers };
 }

@@ -146,7 +146,7 @@ function troubleText({ nodes, drives }: StatusFacts): string {
 
 /** The sets that lack a drive and cannot lose another, with what would stop. Null: there are none. */
 function withoutMargin(sets: readonly SetRow[]): { readonly what: string; readonly sets: SetRow[] } | null {
-  const short = sets.filter((set) => set.online - set.rebuilding < set.drives);
+  const short = sets.filter((set) => set.readTolerance >= 0 && set.online - set.rebuilding < set.drives);
 
   const forReads = short.filter(({ readTolerance }) => readTolerance === 0);
   if (forReads.length > 0) return { what: "reads", sets: forReads };

@@ -33,7 +33,7 @@ export function repairText(report: RepairReport): string {
   } else {
     lines.push(`  the damaged log and report.json are in ${movedTo}`);
     lines.push(
-      "  a running server brings the drive back online by itself; until it is rebuilt from the others, it does not vote on what it lacks",
+      "  a running server brings the drive back online by itself, and rebuilds the drive if the store has parity",
     );
   }
 
