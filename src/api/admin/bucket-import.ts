@@ -122,16 +122,7 @@ const IMPORTS: readonly Import[] = [
     file: "bucket-encryption.xml",
     result: "sse",
     action: "s3:PutEncryptionConfiguration",
-    async set({ objects }, bucket, content) {
-      const { document, keyId } = storedEncryption(parseXmlDocument(content, "ServerSideEncryptionConfiguration"));
-      const { kms } = objects.transforms;
-      if (kms === null) throw new ObjectError("KmsNotConfigured", "Server side encryption needs a KMS.");
-      if (keyId !== null && !(await kms.listKeys(keyId)).includes(keyId)) {
-        throw new ObjectError("KmsKeyNotFound", "The specified KMS key does not exist.");
-      }
-
-      await setBucketDocument(objects, bucket, "encryption", withDefaultKey(document, kms.defaultKeyId));
-    },
+    set: ({ objects }, bucket, content) => importEncryption(objects, bucket, content),
   },
   {
     file: "tagging.xml",
@@ -188,6 +179,24 @@ const IMPORTS: readonly Import[] = [
     },
   },
 ];
+
+/** Throws if the key is missing. An unencrypted bucket still gets the setting, so that it accepts no plain uploads. */
+async function importEncryption(objects: ObjectContext, bucket: string, content: Uint8Array): Promise<void> {
+  const { document, keyId } = storedEncryption(parseXmlDocument(content, "ServerSideEncryptionConfiguration"));
+  const { kms } = objects.transforms;
+  if (kms !== null && (keyId === null || (await kms.listKeys(keyId)).includes(keyId))) {
+    await setBucketDocument(objects, bucket, "encryption", withDefaultKey(document, kms.defaultKeyId));
+    return;
+  }
+
+  const problem = kms === null ? "Server side encryption needs a KMS." : "The specified KMS key does not exist.";
+  const { metadata } = await bucketOf(objects, bucket);
+  if (metadata.documents.encryption.length > 0) throw new ObjectError("KmsKeyNotFound", problem);
+
+  await setBucketDocument(objects, bucket, "encryption", document);
+  const advice = "Uploads fail until you add the key, or change the bucket's default encryption.";
+  throw new ObjectError("KmsKeyNotFound", `${problem} ${advice}`);
+}
 
 /** A policy that cannot be imported may contain a Deny, so the bucket is closed before the error is thrown. */
 async function parseOrClose(objects: ObjectContext, bucket: string, content: Uint8Array): Promise<Policy> {

@@ -82,3 +82,20 @@ test("the exports of a replicated site are restored, with an offline event targe
   const listWith = (key: string) => new AdminClient(servers[2] as S3Server, key, "a-secret-key").s3("GET", "/bucket");
   expect([(await listWith("expired")).status, (await listWith("expiring")).status]).toEqual([403, 200]);
 });
+
+test.each([
+  ["no key", {}],
+  ["another key", { MINIO_KMS_SECRET_KEY: `new:${Buffer.alloc(32, 1).toString("base64")}` }],
+])("an encrypted bucket that is imported into a store with %s accepts no plain uploads", async (_, env) => {
+  const store = await start(env);
+  const key = "<SSEAlgorithm>aws:kms</SSEAlgorithm><KMSMasterKeyID>old</KMSMasterKeyID>";
+  const rule = `<Rule><ApplyServerSideEncryptionByDefault>${key}</ApplyServerSideEncryptionByDefault></Rule>`;
+  const setting = `<ServerSideEncryptionConfiguration>${rule}</ServerSideEncryptionConfiguration>`;
+  const body = zipped(new Map([["vault/bucket-encryption.xml", Buffer.from(setting)]]));
+
+  expect((await store.call("PUT", "import-bucket-metadata", { body })).text).toContain("Uploads fail");
+  expect((await store.s3("PUT", "/vault/key", { body: "secret" })).status).toBeGreaterThanOrEqual(400);
+
+  await store.s3("DELETE", "/vault", { query: "encryption" });
+  expect((await store.s3("PUT", "/vault/key", { body: "public" })).status).toBe(200);
+});
