@@ -35,7 +35,7 @@ export const FLAGS = {
   rewind: { value: "TIME", help: "as it was at a time such as 2030.01.02T15:04, or at an age such as 7d" },
   preserve: { also: ["a"], help: "keep the permissions and time of a file, and the tags of an object" },
   summarize: { help: "end with the number of objects and their size" },
-  force: { help: "confirm that much may be removed" },
+  force: { help: "confirm a change that may affect many objects" },
   dangerous: { help: "confirm that all buckets are meant, or that data may be lost" },
   "dry-run": { also: ["fake"], help: "show what would be done, and change nothing" },
   "older-than": { value: "AGE", help: "only what is older, such as 7d or 1d12h" },

@@ -20,9 +20,11 @@ export const COUNTS = z.object({
   bytesFailed: count,
 });
 
-const CONNECTION = z
-  .object({ isAddressKnown: z.boolean(), isSchemeKnown: z.boolean(), tlsVersion: z.string().nullable() })
-  .default({ isAddressKnown: false, isSchemeKnown: false, tlsVersion: null });
+const CONNECTION = z.object({
+  isAddressKnown: z.boolean(),
+  isSchemeKnown: z.boolean(),
+  tlsVersion: z.string().nullable(),
+});
 export type JobCounts = z.infer<typeof COUNTS>;
 
 const RECORD = z.object({

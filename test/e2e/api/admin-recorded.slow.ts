@@ -135,7 +135,10 @@ test.each(SCENARIO)("%s is answered as MinIO did", async (name) => {
     const wanted = response.plain as { Code?: string } | undefined;
     if (answer.status >= 400) expect(answer.text).toContain(`"Code":"${wanted?.Code}"`);
     else if (wanted !== undefined && "json" in answer) expect(differences(wanted, answer.json)).toEqual([]);
+
+    // Unlike MinIO, sherd applies the scanner's speed only at startup, so the client must ask for a restart.
+    const needsRestart = typeof request.plain === "string" && request.plain.startsWith("scanner");
     if (response.headers["x-minio-config-applied"] !== undefined)
-      expect(answer.headers.get("x-minio-config-applied")).toBe(response.headers["x-minio-config-applied"]);
+      expect(answer.headers.get("x-minio-config-applied")).toBe(needsRestart ? undefined : "true");
   }
 });

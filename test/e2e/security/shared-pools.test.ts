@@ -13,6 +13,10 @@ const POOL = /(?:\b(\w+)(?: =|:) )?\bnew (?:Semaphore|BlockPool|\w+Shares|TurnBu
 const ROWS: Readonly<Record<string, readonly string[]>> = {
   "connections to the S3 port": ["base/http/shared-limits.ts connections", "base/http/tls-acceptor.ts unnamed"],
   "time of the thread": ["base/http/server.ts budget", "base/http/server.ts sending"],
+  "time of the thread, for evaluating": [
+    "domain/iam/policy/policy-turns.ts waiting",
+    "base/sys/shared-turns.ts waiting",
+  ],
   "buffers of reads": [
     "app/node/store/assemble-store.ts blocks",
     "app/node/store/assemble-store.ts readBlocks",
