@@ -112,6 +112,34 @@ test("a stored policy plug-in stops plan and startup with the same message, unti
   }
 });
 
+test("sealed settings stop plan and startup without the key, until sherd has applied them once", async () => {
+  const root = mkdtempSync(join(folder, "store-"));
+  const drives = join(root, "data");
+  const key = { MINIO_KMS_SECRET_KEY: `key:${btoa("k".repeat(32))}` };
+  await using minio = await startMinio({ drives, env: key });
+  await configure(minio, "api root_access=off");
+  await minio.stop();
+
+  const override = { SHERD_API_ROOT_ACCESS: "on" };
+  const planned = plan(drives);
+  expect([planned.code, plan(drives, override).code]).toEqual([1, 0]);
+
+  const sherd = await startServer(override, root, drives);
+  try {
+    const refusal = await sherd.refusal({ SHERD_API_ROOT_ACCESS: "" });
+    expect(refusal).toContain("they may restrict access");
+    expect(planned.text).toContain(refusal.replace("sherd: ", ""));
+
+    await sherd.restart(undefined, key);
+    await sherd.restart(undefined, { SHERD_API_ROOT_ACCESS: "" });
+    expect((await sherd.call("GET", "/")).code).toBe("InvalidAccessKeyId");
+    await sherd.halt();
+    expect(plan(drives)).toEqual({ code: 0, text: expect.stringContaining("without its stored settings") });
+  } finally {
+    await sherd.stop();
+  }
+});
+
 /** Uploads by an HTML form whose policy allows exactly `key`. */
 async function postForm(server: Server, bucket: string, key: string) {
   const conditions = [{ bucket }, ["eq", "$key", key]];

@@ -95,9 +95,8 @@ export const plan: RunCommand = async ({ options: given, endpoints }, runtime, p
 };
 
 /** Prints the stored settings for a cluster or a resize. Returns false if startup would refuse a setting. */
-function reportSettings({ notes, failure, refusals }: PlannedSettings, print: (text: string) => void): boolean {
+function reportSettings({ notes, refusals }: PlannedSettings, print: (text: string) => void): boolean {
   for (const note of notes) print(`${note}\n`);
-  if (failure !== null) print(`${failure}\n`);
   for (const refusal of refusals) print(`startup would fail: ${refusal}\n`);
   return refusals.length === 0;
 }

@@ -3,6 +3,7 @@
  * MinIO, a flag or variable takes precedence over a stored value. Messages never contain values, which may be secrets.
  */
 import { OperatingError } from "#base/core/errors.ts";
+import { messageOf } from "#base/core/message-of.ts";
 import { type AssessedSetting, assessSettings, type Settings } from "#features/settings/setting-effects.ts";
 import { OPTION_ROWS, parseMinioValue, type ServerOptions } from "./options.ts";
 import type { StorageClassTexts } from "./storage-class.ts";
@@ -43,6 +44,20 @@ export function withStoredSettings(given: ServerOptions, stored: Settings): Stor
     );
   }
   return result;
+}
+
+/**
+ * Returns why the server must not start with settings that it cannot decrypt or parse, or null if it may start.
+ * `wereApplied` says whether an earlier start has applied the settings, and has therefore checked their protections.
+ */
+export function undecodableRefusal(given: ServerOptions, cause: unknown, wereApplied: boolean): string | null {
+  if (wereApplied || given.acceptKeyLoss || given.givenAs.has("SHERD_API_ROOT_ACCESS")) return null;
+
+  return (
+    `the stored settings cannot be read, and they may restrict access (${messageOf(cause)}). ` +
+    "Use the MINIO_KMS_… variables and the root credentials that MinIO had. " +
+    "To start without the settings, set SHERD_API_ROOT_ACCESS=on"
+  );
 }
 
 function applyOption(result: StoredOptions, { name, value }: AssessedSetting, variable: string): void {

@@ -25,6 +25,7 @@ import type { Runtime } from "./runtime/runtime.ts";
 import { isOfCluster, openLocked, shapeOfNode } from "./store/open-store.ts";
 import { inspectPools } from "./store/seen-pools.ts";
 import type { StoreShape } from "./store/store-shape.ts";
+import { applyStoredSettings } from "./takeover/stored-settings.ts";
 
 /** Returns the message with which a start would be refused, or null if the rehearsal finds no reason. */
 export async function startRefusal(
@@ -99,10 +100,12 @@ async function openFormatted(given: ServerOptions, shape: StoreShape, facilities
   const options = { ...(await withoutUsedOverrides(given, drives, runtime)), standardClass: "", reducedClass: "" };
   const store = await openLocked(options, drives, runtime);
   stops.add("store", () => store.close());
+  const settings = await applyStoredSettings(options, facilities, store);
 
   // Accepting the loss of a key needs writes.
   if (options.acceptKeyLoss) return;
-  await openFeatures(buildNode(options, facilities, { store, peerNodes: null, scheme: "http", port: 0 }));
+  await openFeatures(buildNode(settings.options, facilities, { store, peerNodes: null, scheme: "http", port: 0 }));
+  if (settings.refusal !== null) throw settings.refusal;
 }
 
 /** In a cluster, the view has drives only if `--node` names this node. */

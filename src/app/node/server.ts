@@ -23,7 +23,7 @@ import { recordOverrides } from "./preflight/overrides.ts";
 import type { StopReason } from "./runtime/messages.ts";
 import { isFirstProcess, type Runtime } from "./runtime/runtime.ts";
 import type { ServedStore } from "./runtime/served-store.ts";
-import { applyStoredSettings } from "./takeover/stored-settings.ts";
+import { applyStoredSettings, followRootAccess } from "./takeover/stored-settings.ts";
 import { startTakeoverNotice } from "./takeover/takeover-notice.ts";
 
 export interface RunningSherd {
@@ -83,7 +83,10 @@ async function start(
   const node = buildNode(settings.options, facilities, joined);
 
   const features = await openFeatures(node);
+  if (settings.refusal !== null) throw settings.refusal;
+
   const { identities, config, tiers } = features;
+  await followRootAccess(inEffect, facilities, node.store, config);
   if (sftp !== null) openSftp(node, sftp, identities);
   await node.copyGuard.check(node.objects, node.log);
   if (!options.readOnly) await node.clockAlarm.start();

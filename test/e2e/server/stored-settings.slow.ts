@@ -1,6 +1,6 @@
 /** Stored settings at startup: on several nodes and processes, and while the settings cannot be read. */
 import { afterEach, expect, test } from "bun:test";
-import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { AdminClient } from "../../support/admin-client.ts";
 import { PROGRAM } from "../../support/program.ts";
@@ -96,6 +96,28 @@ test("while the settings cannot be decrypted, only the default credentials are r
   expect(await statusWith("own-password", offlineKms)).toBe(200);
 });
 
+test("a start without the master key follows the last stored root access", async () => {
+  const server = await startWith("api root_access=off", { SHERD_KMS_SECRET_KEY: `key:${btoa("k".repeat(32))}` });
+  const statusWithoutKey = async (env = {}): Promise<number> => {
+    await server.restart(undefined, { SHERD_KMS_SECRET_KEY: "", ...env });
+    return (await server.call("GET", "/")).status;
+  };
+  const note = join(server.root, "data/.minio.sys/sherd/root-access");
+  const noted = (value: string) => waitFor("the note", () => existsSync(note) && readFileSync(note, "utf8") === value);
+
+  await noted("off");
+  expect(await statusWithoutKey()).toBe(403);
+  expect(await statusWithoutKey({ SHERD_API_ROOT_ACCESS: "on" })).toBe(200);
+
+  await server.restart(undefined, { SHERD_API_ROOT_ACCESS: "on" });
+  expect(await statusWithoutKey()).toBe(403);
+
+  await server.restart(undefined, { SHERD_API_ROOT_ACCESS: "on" });
+  await new AdminClient(server).call("DELETE", "del-config-kv", { sealed: "api root_access" });
+  await noted("on");
+  expect(await statusWithoutKey()).toBe(200);
+});
+
 test("a server that starts without the set of its settings applies them when the set returns", async () => {
   const env = { ...ONE_PROCESS, SHERD_ERASURE_SET_DRIVE_COUNT: "2" };
   const server = await startWith("api root_access=off", env, "./d{1...6}");
@@ -108,6 +130,7 @@ test("a server that starts without the set of its settings applies them when the
     writeFileSync(drive, "");
   }
   await server.restart();
+  expect((await server.call("GET", "/")).code).toBe("InvalidAccessKeyId");
 
   await server.whenListeningAgain(() => {
     for (const drive of holders) {

@@ -60,7 +60,6 @@ export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
   const obstacles: string[] = [];
   const { files, sets, seal, rootUser, poolArguments, settings } = takeover;
 
-  if (settings.failure !== null) obstacles.push(settings.failure);
   obstacles.push(...(await tierObstacles(takeover)));
   notes.push(...settings.notes);
   notes.push(...adviseSites(takeover));
@@ -74,7 +73,7 @@ export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
     );
   }
 
-  if (obstacles.length === 0) {
+  if (obstacles.length === 0 && !settings.isUndecodable) {
     const names = (folder: string): string[] => [
       ...new Set(sets.flat().flatMap((drive) => files.names(`${drive}/.minio.sys/${folder}`))),
     ];
