@@ -175,6 +175,16 @@ async function observeSlashes(server: Server, bucket: string): Promise<unknown[]
       seen.push([key, name, (await step()).status, await listed(), await listed("prefix=%2Fa")]);
     }
   }
+
+  for (const key of ["/c/1", "/c/12"]) {
+    await server.call("PUT", `/${bucket}/${key}`);
+    await server.call("POST", `/${bucket}/${key}`, { query: "uploads" });
+  }
+  for (const kind of ["uploads", "max-keys=1", "list-type=2&max-keys=1", "max-keys=2"]) {
+    for (const prefix of ["/", "/c", "/c/", "/c/1"]) {
+      seen.push([kind, prefix, await listed(`${kind}&prefix=${encodeURIComponent(prefix)}`)]);
+    }
+  }
   return [...seen, (await server.call("GET", `/${bucket}//`)).status];
 }
 
@@ -190,6 +200,20 @@ test("keys with leading slashes name the same objects as on MinIO", async () => 
   try {
     expect((await sherd.call("GET", "/before//avatars//1")).text).toBe("face");
     expect(await observeSlashes(sherd, "after")).toEqual(expected);
+
+    const rule = { Principal: "*", Action: "s3:ListBucket", Resource: "arn:aws:s3:::after" };
+    const deny = { ...rule, Effect: "Deny", Condition: { StringEquals: { "s3:prefix": "c/1" } } };
+    const body = JSON.stringify({ Version: "2012-10-17", Statement: [{ ...rule, Effect: "Allow" }, deny] });
+    await sherd.call("PUT", "/after", { query: "policy", body });
+
+    const lookUp = async (name: string): Promise<string[]> => {
+      const { text } = await sherd.call("GET", "/after", {
+        anonymous: true,
+        query: `max-keys=1&prefix=%2Fc%2F${name}`,
+      });
+      return texts(text, "Key");
+    };
+    expect([await lookUp("1"), await lookUp("12")]).toEqual([[], ["/c/12"]]);
   } finally {
     await sherd.stop();
   }

@@ -12,6 +12,7 @@ import { integerFrom, queryEscape } from "../call/headers.ts";
 import { onObject } from "../rights/authorize.ts";
 import { listedMetadata, type MetadataXml } from "../rights/listed-metadata.ts";
 import { type OwnerXml, ownerXmlOf } from "../rights/owners.ts";
+import { keyOfSlashedPrefix } from "../rights/slashed-prefix.ts";
 import { pageXml } from "../wire/page-xml.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { type XmlNode, xmlListing } from "../wire/xml.ts";
@@ -182,9 +183,12 @@ async function objectPage(
   after: string,
   { ownerXml, hasMetadata }: { readonly ownerXml: OwnerXml; readonly hasMetadata: boolean },
 ): Promise<MemberPage> {
+  const isLookup = common.maxKeys === 1 && after === "";
+  const key = isLookup ? await keyOfSlashedPrefix(call, common.prefix, "s3:ListBucket") : null;
+
   const { objects, commonPrefixes, isTruncated, nextAfter } = await listObjects(call.objects, {
     bucket: call.bucket,
-    prefix: common.prefix,
+    prefix: key ?? common.prefix,
     delimiter: common.delimiter,
     after,
     maxKeys: common.maxKeys,
@@ -192,8 +196,15 @@ async function objectPage(
   });
 
   const metadata = hasMetadata ? await listedMetadata(call, objects) : () => "";
+  const write = objectWriter(common, { owner: ownerXml, metadata });
+  if (key !== null) {
+    const found = objects.filter((object) => object.key === key);
+    const entries = found.map((object, i) => write({ ...object, key: common.prefix }, i));
+    return { xml: entries.join(""), count: entries.length, isTruncated: false, nextAfter: "" };
+  }
+
   const content = { entries: objects, commonPrefixes, encode: common.encode };
-  const { xml, count, cut } = await pageXml(call.signal, content, objectWriter(common, { owner: ownerXml, metadata }));
+  const { xml, count, cut } = await pageXml(call.signal, content, write);
   return { xml, count, isTruncated: isTruncated || cut !== null, nextAfter: cut?.name ?? nextAfter };
 }
 

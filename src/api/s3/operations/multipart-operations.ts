@@ -13,6 +13,7 @@ import type {
   ChecksumName,
   CompleteUploadRequest,
   CreateUploadResult,
+  ListUploadsResult,
   Origin,
   PartInfo,
   UploadInfo,
@@ -46,6 +47,7 @@ import {
 import { refuseLockHeaders } from "../call/lock-headers.ts";
 import { moreThanOne, rawChecksum, readDocument, requestBody, xmlOf } from "../call/request-body.ts";
 import { bucketOwner, ownerNode, ownerOf } from "../rights/owners.ts";
+import { keyOfSlashedPrefix } from "../rights/slashed-prefix.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { pageXml } from "../wire/page-xml.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";
@@ -365,22 +367,32 @@ export async function abortMultipartUpload(call: Call): Promise<S3Reply> {
   return reply(204);
 }
 
+/** For a prefix that loses its leading slash, lists the uploads of exactly that key, in the client's spelling. */
+async function uploadsPage(
+  call: Call,
+  common: Common,
+  keyMarker: string,
+  uploadIdMarker: string,
+): Promise<ListUploadsResult> {
+  const { prefix, delimiter, maxKeys: maxUploads } = common;
+  const request = { bucket: call.bucket, prefix, delimiter, keyMarker, uploadIdMarker, maxUploads };
+
+  const key = await keyOfSlashedPrefix(call, prefix, "s3:ListBucketMultipartUploads");
+  if (key === null) return await listUploads(call.objects, request, pausesOf(call));
+
+  const ofKey = { ...request, prefix: key, delimiter: "", keyMarker: call.keyOf(keyMarker) };
+  const page = await listUploads(call.objects, ofKey, pausesOf(call));
+  const uploads = page.uploads.filter((upload) => upload.key === key).map((upload) => ({ ...upload, key: prefix }));
+
+  if (page.nextKeyMarker === key) return { ...page, uploads, nextKeyMarker: prefix };
+  return { ...page, uploads, isTruncated: false, nextKeyMarker: "", nextUploadIdMarker: "" };
+}
+
 export async function listMultipartUploads(call: Call, common: Common): Promise<S3Reply> {
   const keyMarker = call.query.get("key-marker") ?? "";
   const uploadIdMarker = keyMarker === "" ? "" : (call.query.get("upload-id-marker") ?? "");
 
-  const page = await listUploads(
-    call.objects,
-    {
-      bucket: call.bucket,
-      prefix: common.prefix,
-      delimiter: common.delimiter,
-      keyMarker,
-      uploadIdMarker,
-      maxUploads: common.maxKeys,
-    },
-    pausesOf(call),
-  );
+  const page = await uploadsPage(call, common, keyMarker, uploadIdMarker);
 
   const owner = await bucketOwner(call);
   const uploadNode = (upload: UploadInfo): XmlNode => [
