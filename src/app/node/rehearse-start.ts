@@ -18,9 +18,10 @@ import type { DriveDeps } from "#store/storage/slot/use-drive.ts";
 import { buildNode } from "./assembly/build-node.ts";
 import { type Facilities, openFacilities } from "./facilities/facilities.ts";
 import { openFeatures } from "./features/features.ts";
+import { hasBegun } from "./preflight/assess-resize.ts";
 import { changedDrive, whyFreed } from "./preflight/check-arguments.ts";
 import { withoutUsedOverrides } from "./preflight/overrides.ts";
-import { drivePlacesOf, type NodeView, surveyDrives } from "./preflight/own-drives.ts";
+import { drivePlacesOf, type NodeView, ownDriveAt, surveyDrives } from "./preflight/own-drives.ts";
 import type { Runtime } from "./runtime/runtime.ts";
 import { isOfCluster, openLocked, shapeOfNode } from "./store/open-store.ts";
 import { inspectPools } from "./store/seen-pools.ts";
@@ -63,6 +64,8 @@ async function rehearse(
     if (await seemsToIgnoreCase(root)) return `${root.path}: ${CASE_REFUSAL}`;
   }
 
+  if (lacksOldPool(shape, view)) await openFormatted(options, shape, facilities);
+
   // The plan of a resize has its own checks, which the start shares.
   if (shape.note?.hasEnded === false || changedDrive(shape, view) !== null) return null;
   const freed = whyFreed(view);
@@ -87,6 +90,14 @@ async function rehearse(
   const layouts = seen.filter(({ pool }) => pool.verdict.kind === "ready").map(({ layout }) => layout);
   if (layouts.length > 0) await openFormatted(options, { ...shape, layouts }, facilities);
   return null;
+}
+
+/** Whether a single node is in the middle of a resize, and no drive of an old pool has a format. */
+function lacksOldPool(shape: StoreShape, view: NodeView): boolean {
+  if (isOfCluster(shape) || shape.note?.hasEnded !== false || !hasBegun(shape, view)) return false;
+
+  const old = shape.layouts.filter(({ resize }) => resize?.isAdded === false);
+  return old.some(({ endpoints }) => endpoints.every((endpoint) => ownDriveAt(endpoint, view)?.format == null));
 }
 
 /** Opens the store and its features, whose background work never begins. Throws as a start does. */

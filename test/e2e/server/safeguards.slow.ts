@@ -291,3 +291,20 @@ test("a pool that was given up needs no override at later starts", async () => {
   machine.remove("e1", "e2");
   for (const _ of ["first", "again"]) expect(await machine.start(`${TWO} --accept-loss`)).toBe("served");
 });
+
+test("the dead drives of a resize's old pool need the override only once", async () => {
+  const machine = new Machine();
+  const line = "e{1...2}";
+  await machine.start(TWO);
+  for (const drive of ["e1", "e2"]) mkdirSync(machine.at(drive));
+  expect(await machine.start(`${line} --resize-from ${TWO}`)).toBe("served");
+
+  machine.remove("d1", "d2");
+  for (const drive of ["d1", "d2"]) machine.write(drive);
+  expect(await machine.isApprovedByPlan(line)).toBe(false);
+  expect(await machine.start(line)).toContain("the resize needs the pool");
+
+  for (const next of [`${line} --accept-loss`, `${line} --accept-loss`, line]) {
+    expect([await machine.isApprovedByPlan(next), await machine.start(next)]).toEqual([true, "served"]);
+  }
+});

@@ -155,7 +155,7 @@ class PoolOpener {
     await refuseWithoutDrives(this.opened);
 
     const reports = await this.readReports();
-    if (absent.length > 0) await open(absent.map((one) => this.givenUp(one, reports)));
+    if (absent.length > 0) await open(await Promise.all(absent.map((one) => this.givenUp(one, reports))));
     if (deps.acceptLoss !== true && !isLenient(deps))
       refuseWithout(missingPools(reports, this.pools), reports, this.layouts);
     await open(seen.slice(formatted.length));
@@ -174,13 +174,32 @@ class PoolOpener {
   }
 
   /** Throws StartError unless the absent pool is drained, or its loss is accepted. */
-  private givenUp(one: Pending & { readonly seen: UnseenPool }, reports: Reports): SeenLayout {
+  private async givenUp(one: Pending & { readonly seen: UnseenPool }, reports: Reports): Promise<SeenLayout> {
     const { layout, places, seen } = one;
     const format = recordedFormat(one, this.knownStore(reports));
     const isDrained = entryFor(one, reports)?.state === "drained";
-    if (format === null || !(isDrained || this.deps.acceptLoss === true)) throw noSuchPool(layout, seen.why);
+    if (format === null || !(isDrained || (await this.acceptsAbsence(format)))) throw noSuchPool(layout, seen.why);
 
     return { layout, places, pool: classifiedBy(withoutDrained(one, format, reports), format) };
+  }
+
+  /**
+   * Whether this start or an earlier start has accepted the pool's loss. `--accept-loss` counts for one start, but dead
+   * drives stay absent, so the other pools keep a note. The note never lets an empty drive be formatted.
+   */
+  private async acceptsAbsence(format: DriveFormat): Promise<boolean> {
+    const name = `lost-pool-${poolIdOf(format)}`;
+    const slots = this.opened.flatMap(({ managed }) => managed.flatMap((set) => set.slots));
+
+    if (this.deps.acceptLoss !== true) {
+      const notes = await Promise.all(slots.map(({ guard }) => guard.maintenance.readNote(name)));
+      return notes.some((note) => note.ok && note.value !== null);
+    }
+
+    if (this.deps.isReadOnly !== true) {
+      await Promise.all(slots.map(({ guard }) => guard.maintenance.writeNote(name, new Uint8Array(0), true)));
+    }
+    return true;
   }
 
   async inCluster(others: OtherNodes): Promise<OpenedPools> {
