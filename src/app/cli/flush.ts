@@ -2,7 +2,7 @@
  * `sherd drive flush`: applies the commit logs, so that MinIO finds every acknowledged write on the drives. Exits with
  * 1 if a drive is offline, a log could not be applied, or a resize has not ended.
  */
-import { openStore } from "#app/node/store/open-store.ts";
+import { openForCommand } from "#app/node/preflight/overrides.ts";
 import { faultText } from "#store/storage/slot/empty-slot.ts";
 import { type RunCommand, refuseNodes } from "./command.ts";
 
@@ -10,7 +10,7 @@ export const flush: RunCommand = async ({ options, endpoints }, runtime) => {
   const { log } = runtime;
   refuseNodes("drive flush", endpoints);
 
-  const store = await openStore(options, endpoints, runtime);
+  const store = await openForCommand(options, endpoints, runtime);
   const left = [...(await store.flush())];
   for (const slot of store.localSlots) {
     const fault = await slot.fault();

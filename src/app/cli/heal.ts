@@ -6,7 +6,7 @@
 
 import { isOn } from "#app/client/flags.ts";
 import type { ServerOptions } from "#app/config/options.ts";
-import { openStore } from "#app/node/store/open-store.ts";
+import { openForCommand } from "#app/node/preflight/overrides.ts";
 import { bucketNames, usageOfBuckets } from "#store/erasure/list/bucket-usage.ts";
 import { checkIndexes } from "#store/heal/check-indexes.ts";
 import { checkDrives } from "#store/heal/drives/check-drives.ts";
@@ -22,7 +22,7 @@ export const heal: RunCommand = async ({ options, endpoints, flags }, runtime) =
 
   if (isOn(flags.get("dry-run")?.at(-1))) return await dryRun({ ...options, readOnly: true }, endpoints, runtime);
 
-  const store = await openStore(options, endpoints, runtime);
+  const store = await openForCommand(options, endpoints, runtime);
   const { pools, sets } = store;
   const { signal } = new AbortController();
 
@@ -71,7 +71,7 @@ export const heal: RunCommand = async ({ options, endpoints, flags }, runtime) =
 
 async function dryRun(options: ServerOptions, endpoints: readonly string[], runtime: CommandRuntime): Promise<number> {
   const { log, progress } = runtime;
-  const store = await openStore(options, endpoints, runtime);
+  const store = await openForCommand(options, endpoints, runtime);
 
   const onKey = (done: number): void => {
     if (!options.json) progress.show({ done, total: null, unit: "objects" });

@@ -4,8 +4,8 @@
  */
 
 import { layoutPools } from "#app/config/endpoints.ts";
+import { openForCommand } from "#app/node/preflight/overrides.ts";
 import type { Runtime } from "#app/node/runtime/runtime.ts";
-import { openStore } from "#app/node/store/open-store.ts";
 import { loadCodec } from "#base/codec/native.ts";
 import { NativePool } from "#base/codec/pool.ts";
 import { type DriveQuarantine, quarantineCommand, quarantineText } from "#store/heal/quarantine-report.ts";
@@ -25,7 +25,7 @@ export const quarantine: RunCommand = async (command, runtime, print) => {
     return drives.every(({ found }) => found.ok) ? 0 : 1;
   }
 
-  const store = await openStore(options, endpoints, runtime);
+  const store = await openForCommand(options, endpoints, runtime);
   const { text, failed } = await quarantineCommand(store.pools, { id, restores: id === restored });
   print(text);
   await store.close();

@@ -18,6 +18,7 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import type { CommandRuntime, OnDrives } from "#app/cli/command.ts";
 import { parseCommandLine } from "#app/cli/command-line.ts";
+import { heal } from "#app/cli/heal.ts";
 import { planStart } from "#app/cli/plan-start.ts";
 import { startServer } from "#app/node/server.ts";
 import { OperatingError } from "#base/core/errors.ts";
@@ -77,6 +78,11 @@ class Machine {
 
     await server.stop();
     return "served";
+  }
+
+  /** Returns the exit code, or the message of the refusal. */
+  heal(line: string): Promise<number | string> {
+    return heal(this.command("heal", line), this.runtime(), () => undefined).catch(refusalOf);
   }
 
   async isApprovedByPlan(line: string): Promise<boolean> {
@@ -279,6 +285,7 @@ test("an override that stays in the configuration accepts one incident, and can 
 
   await machine.rollBack(TWO, "d1");
   expect(await machine.isApprovedByPlan(TWO)).toBe(false);
+  expect(await machine.heal(TWO)).toContain("bring back deleted objects");
   expect(await machine.start(TWO)).toContain("bring back deleted objects");
 
   expect(await machine.start(`${TWO} --accept-loss=off`)).toContain("bring back deleted objects");

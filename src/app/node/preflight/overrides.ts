@@ -8,7 +8,7 @@ import { Ignore, type Step, step } from "#base/sys/disk.ts";
 import { driveOf, SYSTEM_BUCKET, SYSTEM_PATHS } from "#store/storage/drive/paths.ts";
 import { whileResponsive } from "#store/storage/files/while-responsive.ts";
 import type { Runtime } from "../runtime/runtime.ts";
-import type { LockedDrives, OpenedStore } from "../store/open-store.ts";
+import { type LockedDrives, type OpenedStore, openStore } from "../store/open-store.ts";
 import { drivePlacesOf } from "./own-drives.ts";
 
 const OVERRIDES = [
@@ -53,6 +53,18 @@ export async function withoutUsedOverrides(
     }
   }
   return options;
+}
+
+/** Opens the store for a command such as `sherd heal`, which reads the same configuration as the server. */
+export function openForCommand(
+  given: ServerOptions,
+  endpoints: readonly string[],
+  runtime: Runtime,
+): Promise<OpenedStore> {
+  // Without roots no note is removed, so a command in another environment cannot renew the server's override.
+  return openStore(given, endpoints, runtime, (drives) =>
+    withoutUsedOverrides(given, { ...drives, roots: [] }, runtime),
+  );
 }
 
 /** Records the given overrides as used. A failure on one drive is ignored, because any drive's note is enough. */

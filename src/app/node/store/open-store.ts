@@ -101,11 +101,15 @@ export function codecOf(options: Pick<ServerOptions, "codecIsa">): Codec {
   return loadCodec({ isa: ISAS[options.codecIsa] });
 }
 
-/** Locks and opens the drives of a single node, for a command. Throws as `lockDrives` and `openLocked`. */
+/**
+ * Locks and opens the drives of a single node. `optionsFor` can revise the options once the drives are locked. Throws
+ * as `lockDrives` and `openLocked`.
+ */
 export async function openStore(
   options: ServerOptions,
   endpoints: readonly string[],
   runtime: Runtime,
+  optionsFor: (drives: LockedDrives) => Promise<ServerOptions> = () => Promise.resolve(options),
 ): Promise<OpenedStore> {
   const threads = startCodec(options, runtime);
   const shape = await shapeOfNode(options, endpoints, runtime, threads.native);
@@ -115,7 +119,7 @@ export async function openStore(
 
   const drives = await lockDrives(shape, runtime, { threads, peerNodes: null });
   try {
-    return await openLocked(options, drives, runtime);
+    return await openLocked(await optionsFor(drives), drives, runtime);
   } catch (error) {
     await drives.owners.releaseAll();
     throw error;
