@@ -15,7 +15,7 @@ export type RootAccess = "on" | "off";
 export async function readRootAccess(sets: readonly ErasureSet[]): Promise<RootAccess | null> {
   const texts = new Set<string | null>();
   const read = (drive: Drive) => drive.maintenance.readNote(ROOT_ACCESS_NOTE);
-  await Promise.all(sets.map((set) => pollDrives(set, read, (_, note) => void texts.add(textOf(note)))));
+  await Promise.all(sets.map((set) => pollDrives(set, read, (_, note) => texts.add(textOf(note)))));
 
   if (texts.has("off")) return "off";
   return texts.has("on") ? "on" : null;
