@@ -1,7 +1,7 @@
 /** Directed cases of commit logs that lose synced records. `disk-faults.slow.ts` generates such cases. */
 import { expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
-import { Errno, Op } from "#base/sys/disk.ts";
+import { Errno, Op, step } from "#base/sys/disk.ts";
 import { endMarkPath } from "#store/storage/log/end-mark.ts";
 import { SimulatedClock, seededRng } from "../../support/seeded.ts";
 import { put as putWithData, shardFile, stage } from "../../unit/drive-contract/changes.ts";
@@ -108,6 +108,22 @@ test("a log that was removed is a loss after a crash, but not after a clean stop
   await openDrive(disk);
   const again = await openDrive(disk.fork(1));
   expect([again.hasGap, await tagAt(again, "key")]).toEqual([false, "old"]);
+});
+
+// On every new XFS file system, the first folder gets the same inode number.
+test("a backup without the log is no loss, even if the restored system folder has its old inode", async () => {
+  const { disk, drive } = await driveWithKey();
+  await drive.flush();
+
+  const restored = disk.fork(1);
+  restored.discard(LOG_FOLDER);
+  const tmp = `${ROOT}/.minio.sys/tmp`;
+  for (const name of restored.tree(tmp).filter((path) => !path.endsWith("/"))) {
+    await restored.run([step.unlink(`${tmp}/${name}`), step.writeFile(`${tmp}/${name}`, new Uint8Array(0))]);
+  }
+
+  const again = await openDrive(restored);
+  expect([again.lostEnd, await tagAt(again, "key")]).toEqual([null, "old"]);
 });
 
 test.each([20, 4096 + 20])("a flipped bit at %d of the checkpoint file needs no repair", async (offset) => {
