@@ -67,7 +67,10 @@ export class LogSegments {
     const found = listed.names.flatMap((name) => /^segment-([0-9]{1,6})$/.exec(name)?.[1] ?? []).map(Number);
     for (const index of found.sort((a, b) => a - b)) {
       const error = await log.openSegment(index);
-      if (error !== 0) return error;
+      if (error !== 0) {
+        await log.close();
+        return error;
+      }
     }
     return log;
   }
