@@ -6,6 +6,7 @@ import { type Disk, type DiskResult, Errno, Ignore, Op, type Step, step } from "
 import { readdir } from "#base/sys/disk-queries.ts";
 import { SYSTEM_BUCKET, SYSTEM_PATHS } from "../drive/paths.ts";
 import { OBJECT_ENTRIES_BYTES } from "./drive-files.ts";
+import { parentOf, syncDirectory } from "./group-sync.ts";
 
 /** Wraps the disk of the drive at `root`. A task must not keep a descriptor open across the rename of a directory. */
 export function layeredDisk(disk: Disk, root: string): Disk {
@@ -45,9 +46,17 @@ async function moveDirectory(disk: Disk, root: string, from: string, to: string)
   const copy = `${trash}${Bun.hash(from)}`;
   const links = listed.names.map((name) => step.link(`${from}/${name}`, `${copy}/${name}`));
   const prepare = [step.removeTree(copy, Ignore.any), step.mkdirPath(copy, root)];
-  for (const one of [...prepare, ...links, step.rename(copy, to), step.removeTree(from, Ignore.any)]) {
+  for (const one of [...prepare, ...links]) {
     const { error } = await disk.run([one]);
     if (error !== 0) return error;
   }
+
+  // A power failure must neither leave a target without its files, nor remove the source before the target exists.
+  let failed = await syncDirectory(disk, copy);
+  failed ||= (await disk.run([step.rename(copy, to)])).error;
+  failed ||= await syncDirectory(disk, parentOf(to));
+  if (failed !== 0) return failed;
+
+  await disk.run([step.removeTree(from, Ignore.any)]);
   return 0;
 }
