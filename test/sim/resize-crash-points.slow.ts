@@ -8,7 +8,9 @@
 import { expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
 import { Errno, Op, step } from "#base/sys/disk.ts";
+import { SILENT_MS } from "#store/storage/files/while-responsive.ts";
 import { seedsToRun } from "../support/seeded.ts";
+import { NodeClock } from "./cluster/simulated-time.ts";
 import { type Machine, newMachine, startNode, untilDrained } from "./resizing-node.ts";
 import type { SimulatedDisk } from "./simulated-disk.ts";
 import { getBytes, mounts, putBytes } from "./simulated-store.ts";
@@ -142,4 +144,21 @@ test.each(["/d2", "/d1"])("no new store is made over an unreadable resize, if %s
 
   await time.finish(check(machine, resize, "readable again"));
   expect(refusal).toContain("a resize that has not been finished");
+});
+
+test("the last renames wait for a disk that another program keeps busy", async () => {
+  const machine = newMachine(codec, 1, mounts(4));
+  const { disk, time } = machine;
+  const { from, to } = RESIZES[0] as Resize;
+  await time.finish(fill(machine, from));
+  const node = await time.finish(startNode(machine, to, from));
+  await untilDrained(machine, node);
+  await time.finish(node.close());
+
+  const clock = new NodeClock(time);
+  disk.fail({ prefix: "/d1", ops: [Op.syncfs], effect: () => clock.sleep(2 * SILENT_MS), times: 2 });
+  await time.finish(node.store.makeDrivesPlain());
+
+  expect(node.log).not.toContain("warn a drive keeps the folders of a resize");
+  expect(disk.tree("/d1/bucket")).toContain("folder/50/xl.meta");
 });

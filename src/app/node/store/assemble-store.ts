@@ -294,7 +294,7 @@ function driveDepsOf(layouts: readonly PoolLayout[], deps: StoreDeps, syncs: Gro
   const { resizeNote: note } = deps;
   const makePlain: DriveDeps["makePlain"] = async ({ disk, path }) => {
     if (note == null || note.drained.length === 0 || driveOf(path) !== path) return null;
-    return await new PlainDrive(disk, path, deps.rng).restore(note);
+    return await new PlainDrive(disk, path, deps.rng, deps.clock).restore(note);
   };
 
   return {

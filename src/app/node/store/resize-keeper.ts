@@ -153,7 +153,7 @@ export async function makeDrivesPlain(roots: readonly string[], note: ResizeNote
     const renames = async (): Promise<string | null> => {
       await owners?.release(innerSlotOf(root));
       if (((await owners?.take(root)) ?? "ours") !== "ours") return null;
-      return await new PlainDrive(lane, root, rng).restore(note);
+      return await new PlainDrive(lane, root, rng, clock).restore(note);
     };
 
     const { value: why } = (await whileResponsive(lane, clock, renames().then(boxed))) ?? boxed("it is not responding");
@@ -168,7 +168,7 @@ async function deleteOld(roots: readonly string[], deps: DriveWork, stop: AbortS
     if (owners?.isOurs(root) === false) return;
 
     const lane = disk.lane();
-    const kept = await whileResponsive(lane, clock, new PlainDrive(lane, root, rng).deleteOld(stop));
+    const kept = await whileResponsive(lane, clock, new PlainDrive(lane, root, rng, clock).deleteOld(stop));
     for (const folder of kept ?? []) log.warn("a resize has kept files of the old pool", { folder });
   });
   await Promise.all(each);

@@ -8,6 +8,7 @@
  *
  * After a resize that was turned back, `new` itself is drained and becomes `old-<uuid>`.
  */
+import type { Clock } from "#base/sys/clock.ts";
 import { type DriveDisk, Errno, Ignore, type Step, step } from "#base/sys/disk.ts";
 import type { DirectoryEntry } from "#base/sys/disk-queries.ts";
 import type { Rng } from "#base/sys/rng.ts";
@@ -21,6 +22,7 @@ import {
   SYSTEM_BUCKET,
 } from "../drive/paths.ts";
 import { DriveFiles, OBJECT_ENTRIES_BYTES } from "../files/drive-files.ts";
+import { runWithProbe } from "../files/sync-file-system.ts";
 import { releaseStartSpace } from "../space/ballast.ts";
 import { inspectRoot, isTopOfMount } from "./drive-root.ts";
 import { poolIdOf } from "./format.ts";
@@ -38,15 +40,19 @@ const UNREADABLE = "unreadable";
 export class PlainDrive {
   private readonly files: DriveFiles;
   private readonly folder: string;
+  /** The file that is written during a slow sync. It cannot be in the system folder, which moves. */
+  private readonly probe: string;
 
   /** `root`: the absolute path of a drive that this process has locked. No slot that will move may be open. */
   constructor(
     private readonly disk: DriveDisk,
     private readonly root: string,
     private readonly rng: Rng,
+    private readonly clock: Clock,
   ) {
     this.files = new DriveFiles(disk, root, root, rng);
     this.folder = `${root}/${RESIZE_FOLDER}`;
+    this.probe = `${this.folder}/probe`;
   }
 
   /** Touches only slots whose formats are those of these pools. Returns why it has failed, or null. */
@@ -166,7 +172,7 @@ export class PlainDrive {
   }
 
   private async run(steps: readonly Step[]): Promise<void> {
-    const { error, failedStep } = await this.disk.run(steps);
+    const { error, failedStep } = await runWithProbe(this.disk, this.clock, steps, this.probe);
     if (error !== 0) throw this.files.error(String(steps[failedStep]?.a[0]), error);
   }
 
@@ -199,7 +205,7 @@ export class PlainDrive {
 
     const pool = await this.poolAt(this.root);
     if (pool !== NO_POOL && pool !== UNREADABLE) await this.disk.run([step.rmdir(freedFlagOf(this.root), Ignore.any)]);
-    await this.disk.run([step.rmdir(this.folder, Ignore.any)]);
+    await this.disk.run([step.unlink(this.probe, Ignore.any), step.rmdir(this.folder, Ignore.any)]);
     return kept;
   }
 
