@@ -1,8 +1,11 @@
 /** The record codec: what is written is read, the checksum is Castagnoli's, and no bytes crash the reader. */
 import { expect, test } from "bun:test";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { loadCodec } from "#base/codec/native.ts";
 import { NativePool } from "#base/codec/pool.ts";
-import { step } from "#base/sys/disk.ts";
+import { Errno, step } from "#base/sys/disk.ts";
 import {
   claimedSalt,
   crc32c,
@@ -126,6 +129,32 @@ test("the native pool finds the first corrupt record like the portable code", as
     const changed = new Uint8Array(log);
     changed[start + 9] = (changed[start + 9] as number) ^ 1;
     expect(await both(changed)).toEqual([start, start]);
+  }
+});
+
+// The native code reads a record in pieces of 16 KiB, after its first eight bytes.
+test.each([1_000, 16_391, 16_392, 16_393, 40_000])("the native pool verifies a record of %d bytes", async (length) => {
+  const offset = 64;
+  const sequence = 2 ** 33 + 7;
+  const file = bytes(offset + paddedLength(length));
+  new DataView(file.buffer).setUint32(offset, length, true);
+  sealRecords(file.subarray(offset), sequence);
+
+  const folder = mkdtempSync(join(tmpdir(), "sherd-record-"));
+  using _ = { [Symbol.dispose]: () => rmSync(folder, { recursive: true }) };
+  const verify = async (content: Uint8Array, expected = sequence): Promise<number> => {
+    const path = join(folder, "segment");
+    writeFileSync(path, content);
+    return (await native.run([step.openRead(path), step.verifyRecord(offset, expected)])).error;
+  };
+
+  expect(await verify(file.subarray(0, offset + length))).toBe(0);
+  expect(await verify(file, sequence - 2 ** 32)).toBe(Errno.EBADMSG);
+  expect(await verify(new Uint8Array(file.length))).toBe(Errno.EBADMSG);
+
+  for (const at of [0, 3, 4, 8, 24, length >> 1, length - 1].map((inRecord) => offset + inRecord)) {
+    const flipped = file.with(at, (file[at] as number) ^ 0x80);
+    expect([at, await verify(flipped), await verify(file.subarray(0, at))]).toEqual([at, Errno.EBADMSG, Errno.EBADMSG]);
   }
 });
 
