@@ -18,6 +18,8 @@ import { isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "./principal.ts"
 export type Right = "root" | readonly Statement[];
 
 const STEPS_MAX = 300_000;
+/** The engine searches and compares about this many characters in the time of one step. */
+const CHARACTERS_PER_STEP = 32;
 const ALL_BUCKETS = "arn:aws:s3:::*";
 const SERVICES = ["s3:", "kms:", "admin:"] as const;
 /** A policy that spells out one of these actions allows more than a wildcard does (`WantedAccess.needsName`). */
@@ -35,6 +37,12 @@ export interface Steps {
   left: number;
 }
 
+/** The state of one call of `mayGrant`. */
+interface Comparison extends Steps {
+  /** The results of `relatedActions`, which would otherwise use up the steps on a policy with many resources. */
+  readonly related: Map<string, typeof RELATED_ACTIONS>;
+}
+
 /** The steps of one comparison. When they are used up, nothing covers anything. */
 export function newSteps(): Steps {
   return { left: STEPS_MAX };
@@ -46,7 +54,7 @@ export function mayGrant(maker: Principal, right: Right): boolean {
   if (right === "root") return false;
   if (right.length === 0) return true;
 
-  const steps = newSteps();
+  const steps: Comparison = { ...newSteps(), related: new Map() };
   const layers = layersOf(maker);
   if (layers.every((layer) => hasEverything(layer, steps))) return true;
 
@@ -68,7 +76,7 @@ function layersOf({ canonicalId, policies, sessionPolicy }: Principal): readonly
 }
 
 /** Whether the layer allows all admin actions and all buckets, and denies nothing. Its holder may attach any policy. */
-function hasEverything(layer: readonly Statement[], steps: Steps): boolean {
+function hasEverything(layer: readonly Statement[], steps: Comparison): boolean {
   if (layer.some(({ effect }) => effect === "Deny")) return false;
   const all = { resource: ALL_BUCKETS, conditions: [] };
   return has(layer, { ...all, action: "admin:*" }, steps) && has(layer, { ...all, action: "s3:*" }, steps);
@@ -98,7 +106,7 @@ function* piecesOf(statement: Statement): Generator<Piece> {
   }
 }
 
-function has(layer: readonly Statement[], piece: Piece, steps: Steps): boolean {
+function has(layer: readonly Statement[], piece: Piece, steps: Comparison): boolean {
   if (!layer.some((statement) => statement.effect === "Allow" && allowsAll(statement, piece, steps))) return false;
 
   const denials = layer.filter(({ effect }) => effect === "Deny");
@@ -109,15 +117,13 @@ function has(layer: readonly Statement[], piece: Piece, steps: Steps): boolean {
 }
 
 /** Returns the permissions whose Deny stops some of the requests that `piece` allows. */
-function relatedPieces(piece: Piece, steps: Steps): Piece[] {
-  const isPattern = /[*?]/.test(piece.action);
-  const isGranted = (action: string): boolean =>
-    isPattern ? covers(piece.action, action, steps) : piece.action === action;
+function relatedPieces(piece: Piece, steps: Comparison): Piece[] {
+  const related = steps.related.getOrInsertComputed(piece.action, () => relatedActions(piece.action, steps));
   const [bucket = "", path] = piece.resource.split("/");
 
-  return RELATED_ACTIONS.filter(({ allowed }) => isGranted(allowed)).flatMap(({ allowed, denied }) => {
+  return related.flatMap(({ allowed, denied }) => {
     const isOnBucket = BUCKET_ACTIONS.includes(allowed);
-    if (isOnBucket === BUCKET_ACTIONS.includes(denied)) return isGranted(denied) ? [] : { ...piece, action: denied };
+    if (isOnBucket === BUCKET_ACTIONS.includes(denied)) return { ...piece, action: denied };
     if (isOnBucket) return path === undefined ? { ...piece, action: denied, resource: `${bucket}/*` } : [];
 
     // A wildcard before the first slash can also match a part of the key.
@@ -125,19 +131,33 @@ function relatedPieces(piece: Piece, steps: Steps): Piece[] {
   });
 }
 
+/** Returns the pairs whose allowed action `pattern` grants, unless it grants the denied action on the same resource. */
+function relatedActions(pattern: string, steps: Steps): typeof RELATED_ACTIONS {
+  const hasWildcard = /[*?]/.test(pattern);
+  const isGranted = (action: string): boolean => (hasWildcard ? covers(pattern, action, steps) : pattern === action);
+
+  return RELATED_ACTIONS.filter(({ allowed, denied }) => {
+    if (!isGranted(allowed)) return false;
+    return BUCKET_ACTIONS.includes(allowed) !== BUCKET_ACTIONS.includes(denied) || !isGranted(denied);
+  });
+}
+
 function allowsAll(statement: Statement, piece: Piece, steps: Steps): boolean {
   const { actions, actionNames, resources, conditions, administersBy } = statement;
   const isAdmin = piece.action.startsWith("admin:");
-  if (!takeStep(steps) || actions.negated || (isAdmin && administersBy === "none")) return false;
+  if (!takeSteps(steps, 1) || actions.negated || (isAdmin && administersBy === "none")) return false;
 
   const isAction = actionNames.some((name) => {
     const isOnlyForBuckets = isAdmin && name === "*" && administersBy !== "any action";
     return !isOnlyForBuckets && coversAction(name.toLowerCase(), piece.action, steps);
   });
-  if (!isAction || !conditions.every((wanted) => piece.conditions.some((given) => isSame(wanted, given)))) return false;
+  const isRepeated = (wanted: Condition): boolean =>
+    takeSteps(steps, piece.conditions.length * (1 + wanted.wanted.length)) &&
+    piece.conditions.some((given) => isSame(wanted, given));
+  if (!isAction || !conditions.every(isRepeated)) return false;
 
   if (isAdmin || resources === null) return true;
-  if (resources.negated) return false;
+  if (resources.negated || !takeSteps(steps, resources.list.length)) return false;
 
   const sources = resources.list.map(({ source }) => source).filter((source) => !source.includes("${"));
   const isCovered = (resource: string): boolean => sources.some((source) => covers(source, resource, steps));
@@ -157,7 +177,7 @@ function coversAction(pattern: string, action: string, steps: Steps): boolean {
 }
 
 function deniesSome({ actions, actionNames, resources }: Statement, piece: Piece, steps: Steps): boolean {
-  if (!takeStep(steps) || actions.negated) return true;
+  if (!takeSteps(steps, 1) || actions.negated) return true;
   if (!actionNames.some((name) => meets(name.toLowerCase(), piece.action, steps))) return false;
   if (piece.action.startsWith("admin:") || resources === null || resources.negated) return true;
 
@@ -206,7 +226,7 @@ export function covers(wide: string, narrow: string, steps: Steps): boolean {
   let resume = 0;
 
   while (at < narrow.length) {
-    if (!takeStep(steps)) return false;
+    if (!takeSteps(steps, 1)) return false;
 
     const wanted = wide[token];
     const given = narrow[at];
@@ -232,6 +252,8 @@ export function covers(wide: string, narrow: string, steps: Steps): boolean {
 
 /** Whether a text may match both patterns. If both have wildcards, the texts before the first ones decide. */
 function meets(a: string, b: string, steps: Steps): boolean {
+  if (!takeSteps(steps, Math.ceil((a.length + b.length) / CHARACTERS_PER_STEP))) return true;
+
   const inA = a.search(/[*?]/);
   const inB = b.search(/[*?]/);
   if (inA < 0) return covers(b, a, steps);
@@ -242,8 +264,8 @@ function meets(a: string, b: string, steps: Steps): boolean {
   return headOfA.startsWith(headOfB) || headOfB.startsWith(headOfA);
 }
 
-/** Counts one step of work. Returns false if STEPS_MAX is exceeded. */
-function takeStep(steps: Steps): boolean {
-  steps.left--;
+/** Counts work. Returns false if STEPS_MAX is exceeded. */
+function takeSteps(steps: Steps, count: number): boolean {
+  steps.left -= count;
   return steps.left >= 0;
 }

@@ -117,3 +117,24 @@ test.each([
 ])("a pattern grants a name only if the name allows no more: %j, %j", (held, given, isAllowed) => {
   expect(mayGive(keyWith(held), given)).toBe(isAllowed);
 });
+
+const many = <T>(count: number, make: (at: number) => T): T[] => Array.from({ length: count }, (_, at) => make(at));
+const onFolders = (count: number, bucket: string) => ({
+  Resource: many(count, (at) => `arn:aws:s3:::${bucket}${at}/*`),
+});
+const CONDITIONS = { Condition: { Bool: Object.fromEntries(many(100, (at) => [`s3:x-amz-${at}`, true])) } };
+
+test("a creator with a Deny can grant a policy for hundreds of other buckets", () => {
+  const creator = keyWith(allow("s3:*"), deny("s3:*", "vault"), deny("s3:*", "vault/*"));
+  expect(mayGive(creator, { ...allow("s3:*"), ...onFolders(300, "team-") })).toBe(true);
+});
+
+test.each([
+  ["conditions", [{ ...allow("s3:*"), ...CONDITIONS }]],
+  ["denied resources", [allow("s3:*"), { ...deny("s3:*"), ...onFolders(500, "vault-") }]],
+  ["denied actions", [allow("s3:*"), deny(many(1000, () => "kms:*"))]],
+])("comparing many %s counts toward the limit on the work of a grant", (_, statements) => {
+  const mayGiveOn = (folders: number): boolean =>
+    mayGive(keyWith(...statements), { ...allow("s3:Abort*"), ...onFolders(folders, "b"), ...CONDITIONS });
+  expect([mayGiveOn(1), mayGiveOn(400)]).toEqual([true, false]);
+});
