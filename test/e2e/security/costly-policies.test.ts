@@ -139,6 +139,17 @@ test.each([
   expect(steps).toBeLessThan(EVALUATION_STEPS_MAX / 4);
 });
 
+const ABSENT_KEYS = Object.fromEntries(many(1000, (at) => [`jwt:${at}`, "true"]));
+
+test.each([
+  ["principals", { Principal: { AWS: many(2000, (at) => `u${at}`) } }],
+  ["tests for absent keys", { Condition: { Null: ABSENT_KEYS } }],
+  ["comparisons with absent keys", { Condition: { StringNotEquals: ABSENT_KEYS } }],
+])("a bucket policy with many %s does not pass for cheap", (_, part) => {
+  const policy = parsePolicy(JSON.stringify({ Statement: { ...ALL, Principal: "*", ...part } }), "resource");
+  expect(evaluated([policy]).steps).toBeGreaterThan(CHEAP_STEPS);
+});
+
 /** A process whose turns end only when the test says so. */
 function newProcess() {
   let turn = Promise.withResolvers<void>();

@@ -14,6 +14,8 @@ import { type ConditionValues, PolicyText, UNKNOWN, UnknownVariable } from "./po
 import { GIVEN_WITH_OBJECTS } from "./s3-actions.ts";
 
 export const POLICY_BYTES_MAX = 20 * 1024;
+/** The cost of looking up the value of a condition key, even if the request has no such value. */
+const LOOKUP_STEPS = 16;
 const STATEMENTS_MAX = 400;
 const VERSIONS: readonly unknown[] = [undefined, "", "2012-10-17", "2008-10-17"];
 const POLICY_ELEMENTS = /^(?:Version|Statement)$/;
@@ -139,6 +141,7 @@ function applies(statement: Statement, question: Question): boolean {
   if (isAdmin && statement.effect === "Allow" && !administers(statement, action)) return false;
 
   if (principals !== null) {
+    budget.spend(principals.list.length * (1 + question.principalNames.length));
     const isSelected = principals.list.some((name) => name === "*" || question.principalNames.includes(name));
     if (isSelected === principals.negated) return false;
   }
@@ -152,6 +155,7 @@ function applies(statement: Statement, question: Question): boolean {
 }
 
 function holds(condition: Condition, effect: Statement["effect"], { values, budget }: Question): boolean {
+  budget.spend(LOOKUP_STEPS);
   return values.get(condition.key) === UNKNOWN ? effect === "Deny" : condition.holds(values, budget);
 }
 
