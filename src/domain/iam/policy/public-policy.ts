@@ -44,6 +44,10 @@ function isPublicStatement({ effect, principals, conditions }: Statement): boole
 
 function identifiesCallers({ key, operator, wanted, isOptional }: Condition): boolean {
   if (isOptional || !IDENTIFYING_KEYS.has(key) || !FIXING_OPERATORS.has(operator)) return false;
+
+  // Every unsigned request has this account.
+  if (key === "aws:principalaccount" && wanted.some((value) => value.toLowerCase() === "anonymous")) return false;
+
   return wanted.every((value) => (operator === "IpAddress" ? isNarrow(value) : !/[*?]|\$\{/.test(value)));
 }
 
