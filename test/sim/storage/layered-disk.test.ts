@@ -6,7 +6,7 @@ import { ROOT, simulatedDisk } from "../one-drive.ts";
 
 const PARTS = ["part.1", "part.2"];
 
-test("a directory of a lower layer is whole at its target, or else at its source, after any power failure", async () => {
+test("a directory of a lower layer is whole at its target or its source after any power failure", async () => {
   const disk = simulatedDisk();
   await disk.run([
     ...["upload/data", "key", ".minio.sys/tmp/.trash"].map((path) => step.mkdirPath(`${ROOT}/${path}`, ROOT)),
