@@ -32,7 +32,7 @@ async function importIam(files: Record<string, object>): Promise<boolean> {
     content: JSON.stringify(value),
   }));
   const { json } = await root.call("PUT", "import-iam-v2", { body: zipOf(entries) });
-  return Object.keys(json.failed).length > 0;
+  return json.failed === undefined || Object.keys(json.failed).length > 0;
 }
 
 async function importBucketPolicy(...statements: object[]): Promise<void> {
@@ -80,6 +80,35 @@ test.each([
 
   await importIam({ svcaccts: { key: { parent: "anna", secretKey, ...restriction } } });
   expect(await statusesOf("key")).toEqual(statuses);
+});
+
+test("an import that stops before a group's Deny leaves new users and their keys locked out", async () => {
+  const files = {
+    policies: { "no-payroll": policyOf(DENY) },
+    users: { anna: { secretKey }, berta: { secretKey }, carla: { secretKey, status: "disabled" } },
+    groups: { staff: { members: ["berta"] } },
+    svcaccts: { "key-of-berta": { parent: "berta", secretKey } },
+    user_mappings: { berta: { policy: "readwrite" }, carla: { policy: "readwrite" } },
+  };
+  const statuses = () => Promise.all(["anna", "berta", "key-of-berta", "carla"].map((user) => statusesOf(user)));
+
+  for (let attempt = 0; attempt < 2; attempt++) {
+    expect(await importIam({ ...files, group_mappings: ["malformed"] })).toBe(true);
+    expect(await statuses()).toEqual([[200, 200], LOCKED_OUT, LOCKED_OUT, LOCKED_OUT]);
+  }
+
+  expect(await importIam({ ...files, group_mappings: { staff: { policy: "no-payroll" } } })).toBe(false);
+  expect(await statuses()).toEqual([[200, 200], RESTRICTED, RESTRICTED, LOCKED_OUT]);
+});
+
+test("sherd plan names a bucket policy that depends on the client's address", async () => {
+  await importBucketPolicy({ ...ALLOW, Condition: { IpAddress: { "aws:SourceIp": "10.0.0.0/8" } } });
+
+  await s3.halt();
+  await s3.restart(async () => {
+    const plan = Bun.spawn([...PROGRAM, "plan", "./d{1...4}"], { cwd: s3.root, env: {} });
+    expect(await plan.stdout.text()).toMatch(/bucket firm: its policy depends on aws:SourceIp.*--trusted-proxies/s);
+  });
 });
 
 test("a bucket policy is imported, or closes its bucket", async () => {

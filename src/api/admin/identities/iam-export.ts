@@ -173,14 +173,23 @@ async function imported(call: AdminCall): Promise<ImportedIdentities> {
   const granted = await bucketStatements(call);
   await each("policies.json", "policies", (name, value) => importPolicy(call, name, value));
 
+  // Policies are attached one list at a time, and the import can stop between a user's Allow and its group's Deny.
+  // So a user who cannot sign in yet is enabled last.
+  const attachesPolicies = MAPPING_FILES.some(([file]) => files.has(FOLDER + file));
+  const toEnable = new Set<string>();
+
   await each("users.json", "users", async (name, value) => {
-    const isKnown = call.context.iam.state.identities.user.has(name);
-    await call.change((change) => importUser({ call, change, granted }, name, fieldsIn(value)));
-    if (isKnown) await removeKeysOfOldSecrets(call.writer, name);
+    const known = call.context.iam.state.identities.user.get(name);
+    const fields = fieldsIn(value);
+    const isDeferred = attachesPolicies && known?.isEnabled !== true && isEnabledIn(fields);
+
+    await call.change((change) => importUser({ call, change, granted }, name, fields, isDeferred));
+    if (isDeferred) toEnable.add(name);
+    if (known !== undefined) await removeKeysOfOldSecrets(call.writer, name);
   });
 
   await each("groups.json", "groups", async (name, value) => {
-    if (!isGroupName(name)) await refuseGroup(call, textsField(fieldsIn(value), "members"));
+    if (!isGroupName(name)) await refuseGroup(call, textsField(fieldsIn(value), "members"), toEnable);
     await call.change((change) => importGroup({ call, change, granted }, name, fieldsIn(value)));
   });
 
@@ -188,21 +197,25 @@ async function imported(call: AdminCall): Promise<ImportedIdentities> {
     call.change((change) => importServiceAccount({ call, change, granted }, name, fieldsIn(value, RESTRICTIONS))),
   );
 
-  for (const [file, kind, result] of MAPPING_FILES) {
-    // An archive can have one DN in several spellings, each with some of its policies.
-    const taken = new Map<string, readonly string[]>();
+  for (const [file, kind, result] of MAPPING_FILES) await each(file, result, mappingImporter(call, granted, kind));
 
-    await each(file, result, (spelling, value) =>
-      call.change(async (change) => {
-        const name = change.state.normalName(kind, spelling);
-        const listed = policyNames(textField(fieldsIn(value), "policy"));
-        const policies = [...new Set([...(taken.get(name) ?? []), ...listed])];
-        taken.set(name, policies);
-        await importMapping({ call, change, granted }, kind, name, policies);
-      }),
-    );
-  }
+  for (const user of toEnable) await call.change((change) => enableUser({ call, change, granted }, user));
   return outcome;
+}
+
+/** Returns the function that imports each entry of one file of mappings. */
+function mappingImporter(call: AdminCall, granted: BucketStatements, kind: MappingKind) {
+  // An archive can have one DN in several spellings, each with some of its policies.
+  const taken = new Map<string, readonly string[]>();
+
+  return (spelling: string, value: unknown): Promise<void> =>
+    call.change(async (change) => {
+      const name = change.state.normalName(kind, spelling);
+      const listed = policyNames(textField(fieldsIn(value), "policy"));
+      const policies = [...new Set([...(taken.get(name) ?? []), ...listed])];
+      taken.set(name, policies);
+      await importMapping({ call, change, granted }, kind, name, policies);
+    });
 }
 
 /** The change in which one entry of the archive is imported. */
@@ -262,7 +275,12 @@ async function importMapping(
   if (missing.length > 0) throw new IamError("NoSuchPolicy", `The policy ${missing[0]} does not exist.`);
 }
 
-async function importUser({ call, change, granted }: Importing, name: string, value: JsonObject): Promise<void> {
+async function importUser(
+  { call, change, granted }: Importing,
+  name: string,
+  value: JsonObject,
+  isDeferred: boolean,
+): Promise<void> {
   const isEnabled = isEnabledIn(value);
   call.requireNotDenied("CreateUser");
   if (change.state.identities.user.get(name)?.isEnabled === !isEnabled) {
@@ -270,7 +288,14 @@ async function importUser({ call, change, granted }: Importing, name: string, va
   }
 
   requireRightsToActAs(call, { user: name }, granted);
-  await putUser(change, name, { secretKey: String(value["secretKey"] ?? ""), isEnabled });
+  await putUser(change, name, { secretKey: String(value["secretKey"] ?? ""), isEnabled: isEnabled && !isDeferred });
+}
+
+async function enableUser({ call, change }: Importing, user: string): Promise<void> {
+  if (!change.state.identities.user.has(user)) return; // removed during the import
+
+  requireRightsOf(call, { user });
+  await setUserStatus(change, user, true);
 }
 
 async function importGroup({ call, change, granted }: Importing, name: string, value: JsonObject): Promise<void> {
@@ -289,9 +314,10 @@ async function importGroup({ call, change, granted }: Importing, name: string, v
 }
 
 /** Disables the members of a group that cannot be stored, because its policies may contain a Deny. Throws IamError. */
-async function refuseGroup(call: AdminCall, members: readonly string[]): Promise<never> {
+async function refuseGroup(call: AdminCall, members: readonly string[], toEnable: Set<string>): Promise<never> {
   const users = members.filter((member) => call.context.iam.state.identities.user.has(member));
   for (const user of new Set(users)) {
+    toEnable.delete(user);
     await call.change(async (change) => {
       call.requireNotDenied("DisableUser");
       requireRightsOf(call, { user });
