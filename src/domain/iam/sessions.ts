@@ -56,6 +56,9 @@ export interface NewSession {
 
 export async function addSession(iam: IamStore, wanted: NewSession): Promise<StoredIdentity> {
   const { clock, rng, root } = iam.options;
+  // Any user can send many policies at once, and checking a policy can take milliseconds.
+  if (wanted.policy !== "") await iam.sharedTurns.yieldNow({ user: wanted.parent, address: "" });
+
   const accessKey = newAccessKey(rng);
   const expiresS = Math.floor(wanted.expiresMs / 1000);
   const claims: JsonObject = {

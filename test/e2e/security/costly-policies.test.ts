@@ -5,10 +5,13 @@ import { mayDo } from "#api/admin/call.ts";
 import { Access } from "#api/s3/auth/access.ts";
 import { AccessFacts } from "#api/s3/auth/access-facts.ts";
 import { unsignedValues } from "#api/s3/auth/request-values.ts";
+import { policyDocument } from "#domain/iam/policies.ts";
+import { newBucketPolicy } from "#domain/iam/policy/bucket-policy.ts";
 import { Budget, EVALUATION_STEPS_MAX } from "#domain/iam/policy/budget.ts";
 import { evaluate, type Policy, parsePolicy } from "#domain/iam/policy/policy.ts";
 import { CHEAP_STEPS, TURN_STEPS, TURN_STEPS_MAX, WAITING_MAX } from "#domain/iam/policy/policy-turns.ts";
 import { ANONYMOUS, type Principal } from "#domain/iam/principal.ts";
+import { addSession } from "#domain/iam/sessions.ts";
 
 const many = <T>(count: number, make: (at: number) => T): T[] => Array.from({ length: count }, (_, at) => make(at));
 const variable = (key: string): string => `\${${key}}`;
@@ -148,6 +151,22 @@ test.each([
 ])("a bucket policy with many %s does not pass for cheap", (_, part) => {
   const policy = parsePolicy(JSON.stringify({ Statement: { ...ALL, Principal: "*", ...part } }), "resource");
   expect(evaluated([policy]).steps).toBeGreaterThan(CHEAP_STEPS);
+});
+
+test("a new policy is refused before many slow action patterns are compared with the known actions", () => {
+  const textOf = (Action: string[]): string => JSON.stringify({ Statement: { ...ALL, Principal: "*", Action } });
+  const slow = textOf(many(1000, (at) => `s3:*?${at}*`));
+
+  expect(() => policyDocument(slow)).toThrow("with the wildcard");
+  expect(() => newBucketPolicy(Buffer.from(slow), "b")).toThrow("with the wildcard");
+  expect(() => policyDocument(slow, "imported")).not.toThrow();
+  expect(() => policyDocument(textOf(["s3:??tObject", ...many(100, () => "s3:*Object*")]))).not.toThrow();
+});
+
+test("the policy of a new session is checked in its user's turn", async () => {
+  const sharedTurns = { yieldNow: ({ user }: { user: string }) => Promise.reject(new Error(`${user} waits`)) };
+  const adding = addSession({ options: {}, sharedTurns } as never, { parent: "mallory", policy: "malformed" } as never);
+  expect(await adding.catch((error) => error.message)).toBe("mallory waits");
 });
 
 /** A process whose turns end only when the test says so. */

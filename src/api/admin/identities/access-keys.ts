@@ -63,6 +63,9 @@ export async function createServiceAccount(
   if (mayBeRevoked) await call.context.sites.group?.checkNewKey(chosenKey);
 
   const made = await call.change(async (change) => {
+    // Checking a policy can be costly. Refused changes write nothing, so they would follow each other without a pause.
+    if (body["policy"] !== undefined) await call.node.clock.yieldNow();
+
     const { state } = change;
     call.requireNow("CreateServiceAccount", isOwn, withDuration(call, expiresNs));
     if (!isOwn) {

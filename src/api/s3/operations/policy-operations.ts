@@ -36,6 +36,7 @@ export async function putBucketPolicy(call: Call): Promise<S3Reply> {
   const document = await readDocument(call, 4 * POLICY_BYTES_MAX);
   if (hasNoStatements(document)) return await deleteBucketPolicy(call);
 
+  await call.objects.clock.yieldNow(call.signal.client); // checking a policy costs far more than parsing its bytes
   const policy = checkedPolicy(document, call.bucket);
   if (isPublicPolicy(policy)) await requireNotBlocked(call, "BlockPublicPolicy");
   await setBucketPolicy(call.objects, call.bucket, document, minioReads(document, call.bucket));

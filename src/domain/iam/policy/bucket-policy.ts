@@ -1,12 +1,13 @@
 /** Checks new and imported bucket policies. Source: docs/s3.md §4.15. */
 import { type Policy, parsePolicy, type Statement } from "./policy.ts";
 import { malformed } from "./policy-error.ts";
-import { lintPolicy } from "./policy-lint.ts";
+import { lintPolicy, requireFewSlowPatterns } from "./policy-lint.ts";
 import { reachOf } from "./s3-actions.ts";
 
 /** Compiles a new policy for this bucket. Throws PolicyError. */
 export function newBucketPolicy(document: Uint8Array, bucket: string): Policy {
   const policy = importedBucketPolicy(document, bucket);
+  requireFewSlowPatterns(policy);
   for (const statement of policy.statements) requireFittingActions(statement, bucket);
   lintPolicy(policy);
   return policy;

@@ -66,8 +66,19 @@ export const CONDITION_KEY_PREFIXES = ["jwt:", "s3:x-amz-", "s3:existingobjectta
 /** A resource that stands for all objects of a bucket. The group is the bucket's own. */
 export const BELOW_BUCKET = /^([^/]*)\/\**$/;
 const RESOURCE_STARTS = ["arn:aws:s3:::", "arn:minio:kms:::"];
+/** A pattern with `?` is slow to compare with all known actions, and real policies hardly use it. */
+const SLOW_PATTERNS_MAX = 32;
+
+/** Throws MalformedPolicy if checking the policy's actions would take long. */
+export function requireFewSlowPatterns({ statements }: Policy): void {
+  const patterns = statements.flatMap(({ actionNames }) => actionNames).filter((name) => name.includes("?"));
+  if (patterns.length > SLOW_PATTERNS_MAX) {
+    throw malformed(`Policy has more than ${SLOW_PATTERNS_MAX} actions with the wildcard "?"`);
+  }
+}
 
 export function lintPolicy(policy: Policy): void {
+  requireFewSlowPatterns(policy);
   for (const action of new Set(policy.statements.flatMap(({ actionNames }) => actionNames))) requireAction(action);
   for (const statement of policy.statements) {
     for (const { source } of statement.resources?.list ?? []) requireResource(source);
