@@ -32,7 +32,7 @@ const ROUNDS = Number(values.rounds);
 const WARM_UP_ROUNDS = Math.ceil(ROUNDS / 2);
 const BURST = 320;
 const CLIENTS = 16;
-const METHODS = ["PUT", "GET", "HEAD", "DELETE"] as const;
+const METHODS = ["PUT", "GET", "HEAD", "LIST", "DELETE"] as const;
 const BODY = crypto.getRandomValues(new Uint8Array(4096));
 const [USER, PASSWORD] = ["bench-user", "bench-password"];
 const FROM_LOOPBACK = { IpAddress: { "aws:SourceIp": "127.0.0.0/8" } };
@@ -40,6 +40,7 @@ const POLICY = {
   Version: "2012-10-17",
   Statement: [
     { Effect: "Allow", Action: "s3:*", Resource: "arn:aws:s3:::bucket/*", Condition: FROM_LOOPBACK },
+    { Effect: "Allow", Action: "s3:ListBucket", Resource: "arn:aws:s3:::bucket" },
     { Effect: "Deny", Action: "s3:*", Resource: "arn:aws:s3:::bucket/private/*" },
   ],
 };
@@ -67,7 +68,7 @@ class Build {
 
   async start(): Promise<void> {
     const port = await freePort();
-    const drives = `d{1...${values.drives}}`;
+    const drives = values.drives === "1" ? "d1" : `d{1...${values.drives}}`;
     const endpoints = NODES === 1 ? `./${drives}` : `http://127.0.1.{1...${NODES}}:${port}/proc/self/cwd/${drives}`;
     for (let node = 0; node < NODES; node++) {
       const [cwd, address] = [`${this.folder}/n${node}`, `127.0.1.${node + 1}:${port}`];
@@ -82,7 +83,12 @@ class Build {
       this.children.push(Bun.spawn(command, { cwd, env, stdout: "ignore", stderr: "ignore" }));
       this.clients.push(new S3Client(`http://${address}`, USER, PASSWORD));
     }
-    for (const client of this.clients) while ((await client.get("/")).status !== 200) await Bun.sleep(100);
+    for (const client of this.clients) {
+      while ((await client.get("/")).status !== 200) {
+        if (this.children.some(({ exitCode }) => exitCode !== null)) throw new Error(`${this.binary} did not start`);
+        await Bun.sleep(100);
+      }
+    }
     await this.clients[0]?.put("/bucket", "");
     if (values["as-user"]) await this.switchToUser({ host: "127.0.1.1", port });
   }
@@ -105,7 +111,10 @@ class Build {
     const client = async (): Promise<void> => {
       for (let i = next++; i < BURST; i = next++) {
         const to = this.clients[i % NODES] as S3Client;
-        const { status, text } = await to.call(method, `/bucket/${round}/${i}`, method === "PUT" ? { body: BODY } : {});
+        const { status, text } =
+          method === "LIST"
+            ? await to.get("/bucket", "list-type=2&max-keys=50")
+            : await to.call(method, `/bucket/${round}/${i}`, method === "PUT" ? { body: BODY } : {});
         if (status === 0 || status >= 300) throw new Error(`${this.binary}: ${method}: ${status} ${text}`);
       }
     };
