@@ -142,7 +142,7 @@ test("a target that cannot be reached is refused with the reason, and so is a ru
     const { status, json } = answer;
     expect([status, json.Code, json.Message]).toEqual([
       400,
-      "XMinioAdminConfigBadJSON",
+      line.startsWith("notify_nsq") ? "XMinioConfigError" : "XMinioAdminConfigBadJSON",
       expect.stringMatching(message),
     ]);
     expect(json.Message).not.toContain("sesame");
