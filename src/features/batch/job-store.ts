@@ -19,13 +19,14 @@ export const COUNTS = z.object({
   bytesTransferred: count,
   bytesFailed: count,
 });
+export type JobCounts = z.infer<typeof COUNTS>;
 
 const CONNECTION = z.object({
   isAddressKnown: z.boolean(),
   isSchemeKnown: z.boolean(),
   tlsVersion: z.string().nullable(),
 });
-export type JobCounts = z.infer<typeof COUNTS>;
+const UNKNOWN_CONNECTION = { isAddressKnown: false, isSchemeKnown: false, tlsVersion: null };
 
 const RECORD = z.object({
   id: z.string(),
@@ -43,7 +44,7 @@ const RECORD = z.object({
   /** Of the request that started the job. One of an earlier release has none, which satisfies no condition. */
   origin: z
     .object({ address: z.string(), isTls: z.boolean(), connection: CONNECTION, userAgent: z.string() })
-    .prefault({ address: "", isTls: false, userAgent: "" }),
+    .prefault({ address: "", isTls: false, connection: UNKNOWN_CONNECTION, userAgent: "" }),
   /** Later versions are left alone. In ms since 1970, like the other times. */
   startedMs: z.number(),
   /** The start by the cautious clock. Ages count back from it. */
