@@ -20,7 +20,6 @@ import { nullIfUnavailable, QuorumError } from "#base/core/quorum-error.ts";
 import { LogLimiter, ONCE } from "#base/observe/log-limiter.ts";
 import type { Loop } from "#base/observe/loops.ts";
 import type { Clock } from "#base/sys/clock.ts";
-import { withSharedTurns } from "#base/sys/shared-turns.ts";
 import { KmsError } from "#domain/kms/kms.ts";
 import { isCanned } from "./canned-policies.ts";
 import {
@@ -96,11 +95,12 @@ export class IamStore implements Identities, IamWriter {
   private stopped = false;
   private readonly evictions: LogLimiter;
   readonly keyUse: KeyUse;
-  /** Spreads the costly work of concurrent requests over several turns of the event loop. */
-  readonly sharedTurns: Pick<Clock, "yieldNow">;
 
-  constructor(readonly options: IamOptions) {
-    this.sharedTurns = withSharedTurns(options.clock);
+  /** `sharedTurns` spreads the costly work of concurrent requests over several turns of the event loop. */
+  constructor(
+    readonly options: IamOptions,
+    readonly sharedTurns: Pick<Clock, "yieldNow"> = options.clock,
+  ) {
     this.keyUse = new KeyUse(options.documents, (key) => this.state.identities.service.has(key));
     this.evictions = new LogLimiter(options.clock, ONCE);
     this.principals = this.principalsOf(this.current);

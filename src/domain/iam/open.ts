@@ -65,7 +65,7 @@ export interface OpenedIdentities {
 }
 
 export async function openIdentities(
-  node: IamNode,
+  node: IamNode & { readonly objects: Pick<IamNode, "clock"> },
   options: SessionLimits & { readonly rootUser: string; readonly rootPassword: string; readonly readOnly: boolean },
   readSettings: () => Promise<ProviderSettings>,
   admitsRootKey: (accessKey: string) => boolean,
@@ -75,7 +75,7 @@ export async function openIdentities(
 
   const root = { accessKey: options.rootUser, secretKey: options.rootPassword };
   const { roles } = providers.openId;
-  const iam = new IamStore({
+  const iamOptions = {
     documents,
     register,
     peers,
@@ -87,7 +87,8 @@ export async function openIdentities(
     loops,
     roles,
     sessionLimits: options,
-  });
+  };
+  const iam = new IamStore(iamOptions, node.objects.clock);
   addIdentityMetrics(node.metrics, iam.reloads, clock);
   addLdapReview(node.jobs, iam, providers.ldap, log);
   node.stops.add("services", () => iam.stop());
