@@ -135,8 +135,8 @@ export class ServerNode extends SimulatedNode {
     if (this.disk !== disk) return await never();
     if (deps.hosts instanceof SimulatedHosts) cluster.listening.set(hostName(this.number), deps.hosts);
 
-    const seenAs: StoreDeps["seenAs"] = (drive) => {
-      if (isOwn(drive.endpoint)) cluster.ledger.watch(drive);
+    const seenAs: StoreDeps["seenAs"] = (drive, _, setSize) => {
+      if (isOwn(drive.endpoint)) cluster.ledger.watch(drive, setSize);
       return drive;
     };
     const store = await assembleStore(layouts, { ...deps, seenAs }, this.settings({ standard: "", reduced: "" }));

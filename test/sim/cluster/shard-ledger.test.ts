@@ -26,7 +26,7 @@ function putAt(stamp: bigint): Change {
 
 /** Four watched drives, of which the first `shards` have the put `OWN`. The last drive lacks every version. */
 async function afterPutOn(shards: number) {
-  const ledger = new ShardLedger(() => [{ endpoints: ENDPOINTS, setSize: ENDPOINTS.length }]);
+  const ledger = new ShardLedger(() => [{ endpoints: ENDPOINTS }]);
   const drives = ENDPOINTS.map((id) => {
     const response = id === "d3" ? { accepted: false, reason: "missing", stamp: 0n } : { accepted: true };
     const calls = {
@@ -38,7 +38,7 @@ async function afterPutOn(shards: number) {
     };
     return { id, endpoint: id, ...calls } as unknown as Drive;
   });
-  for (const drive of drives) ledger.watch(drive);
+  for (const drive of drives) ledger.watch(drive, drives.length);
 
   const commit = (on: readonly Drive[], change: Change, stamp: bigint) =>
     Promise.all(on.map((drive) => drive.commit(KEY, change, terms(stamp))));

@@ -32,7 +32,7 @@ interface Votes {
   isSettled: boolean;
 }
 
-type Pool = Pick<PoolLayout, "endpoints" | "setSize">;
+type Pool = Pick<PoolLayout, "endpoints">;
 
 export class ShardLedger {
   /** Keys of which no client removes a version. A drive may drop one only after it was copied with a spare shard. */
@@ -43,11 +43,15 @@ export class ShardLedger {
   private readonly codings = new Map<string, Map<bigint, Coding>>();
   /** By key, and by the stamp of the change. */
   private readonly votes = new Map<string, Map<bigint, Votes>>();
+  /** A resize adds sets that are in none of the configured pools. */
+  private readonly setSizes = new WeakMap<Drive, number>();
 
   constructor(private readonly pools: () => readonly Pool[]) {}
 
   /** Records from now on what the guard of a drive accepts. */
-  watch(guard: Drive): void {
+  watch(guard: Drive, setSize: number): void {
+    this.setSizes.set(guard, setSize);
+
     const drive = guard as Drive & LocalAccess;
     const [commit, commitNow, rollForward] = [
       drive.commit.bind(drive),
@@ -101,7 +105,7 @@ export class ShardLedger {
   }
 
   private votesFor(drive: Drive, path: string, change: Change, stamp: bigint): Votes {
-    const { setSize } = present(this.pools()[this.poolOf(drive.endpoint)], "the drive's pool");
+    const setSize = present(this.setSizes.get(drive), "the size of the drive's set");
     const ofKey = this.votes.get(path) ?? new Map<bigint, Votes>();
     const votes = ofKey.get(stamp) ?? {
       isPut: change.kind === "put",

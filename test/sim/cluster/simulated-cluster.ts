@@ -247,11 +247,11 @@ export class SimulatedNode {
         wait: () => clock.sleep(RETRY_MS),
       },
       peers: this.peers ?? NO_PEERS,
-      seenAs: (drive) => {
+      seenAs: (drive, _, setSize) => {
         if (this.endpoints.includes(drive.endpoint)) {
           const served = this.served.get(drive.endpoint) ?? Promise.withResolvers<Drive>();
           this.served.set(drive.endpoint, served);
-          cluster.ledger.watch(drive);
+          cluster.ledger.watch(drive, setSize);
           served.resolve(drive);
         }
         return drive;

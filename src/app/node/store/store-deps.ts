@@ -50,7 +50,7 @@ export interface StoreDeps extends Omit<DriveDeps, "syncs" | "warn" | "makePlain
   /** Receives damage reports. Default: the heal queue. */
   readonly damage?: DamageSink;
   /** Wraps the drive at a position of its set. Simulations inject faults here. */
-  readonly seenAs?: (drive: Drive, position: number) => Drive | null;
+  readonly seenAs?: (drive: Drive, position: number, setSize: number) => Drive | null;
 }
 
 export interface StoreSettings {

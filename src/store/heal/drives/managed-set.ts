@@ -31,7 +31,7 @@ export interface ManagedSetOptions {
   /** Size limit for each drive's hints. */
   readonly hintBytesMax?: number | undefined;
   /** Wraps the drive at a position. Simulations inject faults here. */
-  readonly seenAs?: ((drive: Drive, position: number) => Drive | null) | undefined;
+  readonly seenAs?: ((drive: Drive, position: number, setSize: number) => Drive | null) | undefined;
 }
 
 export class ManagedSet implements SetOfSlot {
@@ -47,7 +47,7 @@ export class ManagedSet implements SetOfSlot {
     this.log = log;
     this.slots = slots.map((one) => new DriveSlot({ ...one, set: this }));
     const drives = this.slots.map(({ guard, remote }) => remote ?? guard);
-    const seen = drives.map((drive, i) => (shape.seenAs === undefined ? drive : shape.seenAs(drive, i)));
+    const seen = drives.map((drive, i) => (shape.seenAs === undefined ? drive : shape.seenAs(drive, i, slots.length)));
 
     const { poolIndex, setIndex, standardParity, reducedParity } = shape;
     const hintsOf = (set: ErasureSet): HintStore => new HintStore(set, background, shape.hintBytesMax);
