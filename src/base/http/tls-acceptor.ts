@@ -12,6 +12,7 @@ import {
 } from "node:tls";
 import { ConnectionShares, type SharedConnection } from "#base/core/connection-shares.ts";
 import { networkOf } from "#base/core/formats/network-of.ts";
+import { trustOptions } from "#base/sys/net/trust-store.ts";
 import type { Acceptor, AcceptorEvents } from "./socket.ts";
 import { StreamSocket } from "./stream-socket.ts";
 import type { CertificateFolder, CertificatePair } from "./tls.ts";
@@ -94,7 +95,7 @@ export class TlsAcceptor implements Acceptor {
   /** Every context must list the client CAs. A context without them would trust the system's. */
   private optionsOf({ cert, key }: CertificatePair): SecureContextOptions {
     const authorities = this.rules.requestsCertificates ? this.certificates.authorities : null;
-    return { cert, key, minVersion: "TLSv1.2", ...(authorities === null ? {} : { ca: [...authorities] }) };
+    return { cert, key, minVersion: "TLSv1.2", ...(authorities === null ? {} : trustOptions(authorities.join("\n"))) };
   }
 
   private startHandshake(stream: Stream): void {

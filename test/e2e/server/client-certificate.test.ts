@@ -6,7 +6,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { request } from "node:https";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { ServerProcess } from "../../support/server-process.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-client-certificate-"));
@@ -18,10 +18,11 @@ function openssl(...args: string[]): void {
 }
 const NEW_KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"];
 
-function makeAuthority(folder: string): void {
+function makeAuthority(folder: string, issuer?: string): void {
   mkdirSync(join(root, folder), { recursive: true });
   const files = ["-keyout", `${folder}/ca.key`, "-out", `${folder}/public.crt`];
-  openssl("req", "-x509", ...NEW_KEY, "-days", "2", "-subj", "/CN=authority", ...files);
+  if (issuer !== undefined) files.push("-CA", `${issuer}/public.crt`, "-CAkey", `${issuer}/ca.key`);
+  openssl("req", "-x509", ...NEW_KEY, "-days", "2", "-subj", `/CN=${basename(folder)}`, ...files);
 }
 function makeClient(name: string, authority: string, usage: string): void {
   openssl("req", ...NEW_KEY, "-subj", `/CN=${name}`, "-keyout", `${name}.key`, "-out", `${name}.csr`);
@@ -65,8 +66,9 @@ async function assume(url: string, client: string | null, servername = ""): Prom
 test("a client certificate of a trusted authority gives the policy of its name, and others give none", async () => {
   mkdirSync(join(root, "server"));
   const certs = join(root, "certs");
-  makeAuthority("certs/CAs");
+  // Only the intermediate CA is trusted. The root above it must not be needed, and must not be trusted.
   makeAuthority("strangers");
+  makeAuthority("certs/CAs", "strangers");
   openssl(
     "req",
     "-x509",

@@ -8,7 +8,7 @@ import { OperatingError } from "#base/core/errors.ts";
 import { messageOf } from "#base/core/message-of.ts";
 import { Semaphore } from "#base/core/semaphore.ts";
 import { openedPrivateKey } from "./private-key.ts";
-import type { TrustStore } from "./trust-store.ts";
+import { type TrustStore, trustOptions } from "./trust-store.ts";
 
 export interface HttpLimits {
   /** For the whole call. */
@@ -85,7 +85,7 @@ function callWith(trust: TrustStore, tls: object, limits: HttpLimits): HttpCall 
     await slots.acquire(1);
     try {
       const { pem } = await trust.current();
-      return await request(method, url, { ...options, signal }, { ...tls, ca: pem }, limits);
+      return await request(method, url, { ...options, signal }, { ...tls, ...trustOptions(pem) }, limits);
     } finally {
       slots.release(1);
     }

@@ -5,7 +5,7 @@
  * Header names are lower case. Header values have one character for each byte (Latin-1), as in the server.
  */
 import type { ByteSink, ByteSource } from "#base/core/streams/byte-stream.ts";
-import type { TrustStore } from "./trust-store.ts";
+import { type TrustStore, trustOptions } from "./trust-store.ts";
 
 /** What `fetch` holds in memory of a response that is not being read. Measured. */
 export const RESPONSE_BUFFER_BYTES = 2 * 1024 * 1024;
@@ -47,7 +47,7 @@ export type Transport = (request: TransportRequest) => Promise<TransportResponse
  */
 export function fetchTransport(trust: TrustStore | "own port" | "insecure"): Transport {
   const tls = async () =>
-    typeof trust === "string" ? { rejectUnauthorized: false } : { ca: (await trust.current()).pem };
+    typeof trust === "string" ? { rejectUnauthorized: false } : trustOptions((await trust.current()).pem);
 
   return async ({ method, origin, target, headers, body, signal }) => {
     const options = {

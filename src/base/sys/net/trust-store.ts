@@ -32,6 +32,22 @@ export interface SystemTrust {
   readonly folders?: string | undefined;
 }
 
+/** The options with which a TLS connection verifies its peer's certificate. */
+export interface TrustOptions {
+  readonly ca: string;
+  readonly allowPartialTrustChain: true;
+}
+
+/**
+ * Returns the TLS options that trust the certificates in `pem`.
+ *
+ * Any of these certificates ends a chain, as in Go and therefore in MinIO. By default, Bun ends a chain only at a
+ * self-signed certificate, so it would ignore a trusted intermediate CA or a trusted server certificate.
+ */
+export function trustOptions(pem: string): TrustOptions {
+  return { ca: pem, allowPartialTrustChain: true };
+}
+
 /** A snapshot of the trusted CAs. */
 export class TrustedCas {
   private made: SecureContext | null = null;
@@ -41,7 +57,7 @@ export class TrustedCas {
 
   /** For node:tls. It is made once, because that takes milliseconds. */
   get context(): SecureContext {
-    this.made ??= createSecureContext({ ca: this.pem });
+    this.made ??= createSecureContext(trustOptions(this.pem));
     return this.made;
   }
 }

@@ -3,7 +3,7 @@
  * reconnects, queues or times out by itself. After an error or a timeout its owner closes it and opens a new one.
  */
 import { readFile } from "node:fs/promises";
-import type { TrustStore } from "../net/trust-store.ts";
+import { type TrustOptions, type TrustStore, trustOptions } from "../net/trust-store.ts";
 
 export interface Message {
   /** Such as `s3:ObjectCreated:Put`. */
@@ -91,8 +91,7 @@ export function splitCredentials(text: string): { url: URL; authorization: strin
   return { url, authorization: pair === ":" ? "" : `Basic ${Buffer.from(pair).toString("base64")}` };
 }
 
-export interface TlsOptions {
-  readonly ca: string;
+export interface TlsOptions extends TrustOptions {
   readonly cert?: string;
   readonly key?: string;
   readonly rejectUnauthorized: boolean;
@@ -113,7 +112,7 @@ export async function tlsOptions(trust: TrustStore, files: TlsFiles): Promise<Tl
 
   const { pem } = await trust.current();
   return {
-    ca: ca === "" ? pem : `${pem}\n${await readFile(ca, "latin1")}`,
+    ...trustOptions(ca === "" ? pem : `${pem}\n${await readFile(ca, "latin1")}`),
     ...(cert === "" ? {} : { cert: await readFile(cert, "latin1"), key: await readFile(key, "latin1") }),
     rejectUnauthorized: !skipVerify,
   };

@@ -8,13 +8,16 @@ const PROTOCOLS: Readonly<Record<string, "mqtt" | "ws" | "wss">> = { "tcp:": "mq
 export const connectMqtt: Connect = async ({ setting, trust, signal, onBroken }) => {
   const url = new URL(setting("broker"));
   const protocol = PROTOCOLS[url.protocol] ?? "mqtts";
+  const tls = protocol === "mqtts" || protocol === "wss" ? await tlsOptions(trust, {}) : {};
   const client = connect({
     protocol,
     ...splitAddress(url.host, { mqtt: 1883, mqtts: 8883, ws: 80, wss: 443 }[protocol]),
     ...(protocol.startsWith("ws") ? { path: url.pathname + url.search } : {}),
     reconnectPeriod: 0,
     ...(setting("username") === "" ? {} : { username: setting("username"), password: setting("password") }),
-    ...(protocol === "mqtts" || protocol === "wss" ? await tlsOptions(trust, {}) : {}),
+    ...tls,
+    // The library passes only some of the TLS options on to a WebSocket.
+    wsOptions: tls,
   });
 
   closeOnAbort(signal, () => client.end(true));
