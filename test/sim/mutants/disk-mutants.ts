@@ -5,6 +5,7 @@ const STORAGE = "src/store/storage";
 const DIRECTED = { by: "test/sim/storage/lost-records.test.ts", test: "" };
 const GENERATED = "test/sim/storage/disk-faults.slow.ts";
 const WRITEBACK = { by: GENERATED, test: "a writeback fails", seeds: 80 };
+const RESPELLED = { file: `${STORAGE}/files/spellings.ts`, by: "test/sim/storage/spellings.test.ts", test: "3 and 3" };
 const NO_END_MARK = {
   file: `${STORAGE}/log/log-replay.ts`,
   find: "    if (mark.sequence >= expected) return lostEndText(expected - 1, mark.sequence);\n",
@@ -68,5 +69,25 @@ export const DISK_MUTANTS: readonly Mutant[] = [
     by: GENERATED,
     test: "single drive is damaged after a power failure",
     seeds: 8,
+  },
+  {
+    name: "disk: spelling: the cache keeps a name that the replay has removed",
+    find: "!isHidden && one.op === Op.place",
+    replace: "false",
+    ...RESPELLED,
+  },
+  {
+    name: "disk: spelling: an empty parent outlasts the replay",
+    find: "one.op === Op.rmdirUp",
+    replace: "false",
+    ...RESPELLED,
+  },
+  {
+    name: "disk: spelling: a checkpoint frees a record that a request is copying",
+    file: `${STORAGE}/commit/apply-log.ts`,
+    find: 'const tree = this.treeLock.take("")',
+    replace: 'const tree = this.treeLock.take("other")',
+    by: "test/sim/storage/apply-races.test.ts",
+    test: "still copying",
   },
 ];

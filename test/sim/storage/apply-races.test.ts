@@ -5,7 +5,7 @@ import { TreeWrites } from "#store/storage/commit/tree-writes.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { CommitLog } from "#store/storage/log/commit-log.ts";
-import { HastyClock, seededRng, seedsToRun } from "../../support/seeded.ts";
+import { HastyClock, SimulatedClock, seededRng, seedsToRun } from "../../support/seeded.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { DELETE, erase, keyOf, must, openDrive, put, simulatedDisk, tagAt, terms, write } from "../one-drive.ts";
 import type { SimulatedDisk } from "../simulated-disk.ts";
@@ -18,7 +18,10 @@ async function driveWithKey(): Promise<LocalDrive> {
 }
 
 /** Begins a pass, and holds its first write to the tree back until the returned function is called. */
-async function slowPass(drive: LocalDrive): Promise<() => Promise<unknown>> {
+async function slowPass(
+  drive: LocalDrive,
+  how: "flush" | "applyAcknowledged" = "flush",
+): Promise<() => Promise<unknown>> {
   const begun = Promise.withResolvers<void>();
   const resumed = Promise.withResolvers<void>();
   const spy = spyOn(TreeWrites.prototype, "write").mockImplementation(async function (this: TreeWrites, entries) {
@@ -28,7 +31,7 @@ async function slowPass(drive: LocalDrive): Promise<() => Promise<unknown>> {
     return await this.write(entries);
   });
 
-  const flushing = drive.flush();
+  const flushing = drive[how]();
   await begun.promise;
   return () => {
     resumed.resolve();
@@ -60,6 +63,24 @@ test("a listing does not apply a removal to the put that has followed it", async
   must(await listing);
 
   expect(await tagAt(drive, "key")).toBe("new");
+});
+
+test("a checkpoint does not free a superseded record that a request is still copying", async () => {
+  const clock = new SimulatedClock();
+  const drive = await openDrive(simulatedDisk(), { clock });
+  must(await drive.makeBucket("bucket"));
+  await write(drive, "key", 10n, "old");
+  const finishCopy = await slowPass(drive, "applyAcknowledged");
+
+  // The key is in doubt, so the pass has nothing to write and goes straight to its checkpoint.
+  await erase(drive, "key", 11n);
+  must(await drive.commit(keyOf("key"), put(12n, "new"), terms(12n)));
+  const flushing = drive.flush();
+  await clock.advance(100);
+  expect(drive["log"].apply.checkpointSequence).toBe(0);
+
+  await Promise.all([finishCopy(), flushing]);
+  expect(drive["log"].apply.checkpointSequence).toBeGreaterThan(0);
 });
 
 test("a deleted key stays deleted if the power fails while its bucket is removed", async () => {

@@ -3,10 +3,12 @@
  * a folder with another spelling. Source: ADR 0003.
  *
  * The file system decides which spellings collide, but it does not know the keys that are still in the commit log. So
- * the guard remembers those keys, and flushes the log before it asks about a similar spelling.
+ * the guard remembers those keys, and applies the log before it asks about a similar spelling. The guard waits for no
+ * checkpoint, so after a crash the log may hold the removal of one spelling, followed by a write of another spelling.
  */
 import { processLocks } from "#base/core/process-locks.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
+import { withTimeout } from "#base/core/timeout.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import { ObjectError } from "#domain/object/context/errors.ts";
 import type { Admission, KeyGate } from "#store/erasure/pools/key-gate.ts";
@@ -15,17 +17,21 @@ import type { BackgroundWork } from "#store/erasure/set/background-work.ts";
 import { nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
 import { errnoText } from "#store/storage/drive/errno-text.ts";
 import { storedAs } from "#store/storage/drive/key-path.ts";
+import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import { folded, prefixesOf } from "#store/storage/files/spellings.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
 import type { DriveSlot } from "#store/storage/slot/drive-slot.ts";
 import type { StoreDeps } from "./store-deps.ts";
 
-/** The log is flushed when the remembered paths have grown by this many characters, which bounds their memory. */
+/** The claims are renewed when their paths have grown by this many characters, which bounds their memory. */
 const ADDED_CHARACTERS_MAX = 2 * 1024 * 1024;
 const SETTLED_MS = 5_000;
+/** The claim on a folder that the commit log has in several spellings. It is a rival of every spelling. */
+const AMBIGUOUS = "";
 
 const COLLIDES =
   "The name or one of its prefixes exists in another spelling, and the server's file system ignores the difference.";
+const UNRESPONSIVE = "the drive is not responding";
 const UNSTORABLE = "The server's file system cannot store this name.";
 
 /** Installs the guard if the store is writable and its drive is case-insensitive. */
@@ -43,22 +49,42 @@ class SpellingGuard implements KeyGate {
   /** By folded path: the spelling of each folder that the commit log or a commit in flight may use. */
   private readonly claims = new Map<string, string>();
   private addedCharacters = 0;
+  /** The drive whose logged keys are claimed. A reopened drive has replayed records that were already applied. */
+  private claimedDrive: LocalDrive | null = null;
+  /** Admissions that have timed out and not ended. Others are refused meanwhile, so that retries do not pile up. */
+  private overdue = 0;
 
   constructor(
     private readonly slot: DriveSlot,
     private readonly background: BackgroundWork,
     private readonly clock: Clock,
-  ) {
-    if (slot.drive !== null) this.claimLoggedKeys(slot.drive);
+  ) {}
+
+  /** Throws a QuorumError if the drive fails, or misses the deadline of a drive call. */
+  async admit(key: ObjectPath): Promise<Admission> {
+    if (this.overdue > 0) throw new QuorumError("WriteQuorum", UNRESPONSIVE);
+
+    const admitting = this.admitInTurn(key);
+    const admission = await withTimeout(this.clock, WAIT_MS.call, admitting);
+    if (admission !== null) return admission;
+
+    this.overdue++;
+    const end = (late: Admission | null): void => {
+      late?.[Symbol.dispose]();
+      this.overdue--;
+    };
+    admitting.then(end, () => end(null));
+    throw new QuorumError("WriteQuorum", UNRESPONSIVE);
   }
 
-  async admit(key: ObjectPath): Promise<Admission> {
+  private async admitInTurn(key: ObjectPath): Promise<Admission> {
     using _ = await this.locks.acquire("admission");
     const { drive } = this.slot;
     if (drive === null) throw new QuorumError("WriteQuorum", "the drive is offline");
+    if (drive !== this.claimedDrive) this.claimLoggedKeys(drive);
 
     const path = nameOf(storedAs(key));
-    if (this.hasRival(path) || this.addedCharacters > ADDED_CHARACTERS_MAX) await this.flush(drive, key.bucket);
+    if (this.hasRival(path) || this.addedCharacters > ADDED_CHARACTERS_MAX) await this.renewClaims(drive, key);
 
     const refusal = await this.refusalOf(drive, path);
     if (refusal !== null)
@@ -95,22 +121,29 @@ class SpellingGuard implements KeyGate {
   private claim(path: string): void {
     for (const prefix of prefixesOf(path)) {
       const key = folded(prefix);
-      if (!this.claims.has(key)) this.addedCharacters += prefix.length;
-      this.claims.set(key, prefix);
+      const claimed = this.claims.get(key);
+      if (claimed === undefined) this.addedCharacters += prefix.length;
+      this.claims.set(key, (claimed ?? prefix) === prefix ? prefix : AMBIGUOUS);
     }
   }
 
-  /** Keys that cannot leave the log keep their claims. */
-  private async flush(drive: LocalDrive, bucket: string): Promise<void> {
+  /** Drops the claims of the keys that have left the log. If `key` has a rival, the log is applied first. */
+  private async renewClaims(drive: LocalDrive, key: ObjectPath): Promise<void> {
     await Promise.all(this.inFlight);
-    await this.background.finished(bucket, SETTLED_MS, this.clock);
-    await drive.flush();
+    await drive.commitsEnded();
+
+    if (this.hasRival(nameOf(storedAs(key)))) {
+      await this.background.finished(key.bucket, SETTLED_MS, this.clock);
+      await drive.applyAcknowledged(); // keys that cannot be applied keep their claims
+    }
+
+    this.claims.clear();
     this.claimLoggedKeys(drive);
   }
 
   private claimLoggedKeys(drive: LocalDrive): void {
-    this.claims.clear();
     for (const key of drive.loggedKeys()) this.claim(nameOf(storedAs(key)));
+    this.claimedDrive = drive;
     this.addedCharacters = 0;
   }
 }

@@ -173,6 +173,8 @@ export class Spellings {
   private async run(given: readonly Step[], light?: boolean): ReturnType<Disk["run"]> {
     const steps = [...given];
     for (const [index, one] of given.entries()) {
+      if (one.op === Op.rmdirUp) steps[index] = await this.fromExistingFolder(one);
+
       const folder = this.keyFolderOf(one);
       if (folder === null) continue;
 
@@ -184,8 +186,28 @@ export class Spellings {
       // Another spelling of an absent folder could appear before the step runs.
       const isHidden = spelling === "other" || (spelling === "absent" && one.op !== Op.place);
       if (isHidden) steps[index] = this.failingWithEnoent(one);
+
+      // Nobody has reserved a replayed key, so the cache may still have the spelling that the replay has removed.
+      if (!isHidden && one.op === Op.place) this.reserve(folder);
     }
     return await this.inner.run(steps, light);
+  }
+
+  /**
+   * Makes the removal of empty folders start at the deepest folder that exists in this spelling. A crash can interrupt
+   * such a removal, and an empty parent that stayed would block a logged key of another spelling.
+   */
+  private async fromExistingFolder(removal: Step): Promise<Step> {
+    const path = (removal.a[0] as string).slice(this.root.length + 1);
+    if (INTERNAL_FOLDER.test(path)) return removal;
+
+    let folder = this.root;
+    for (const prefix of prefixesOf(path)) {
+      const spelling = await this.lookUpLastName(prefix);
+      if (spelling === "absent" || spelling === "other") break;
+      folder = `${this.root}/${prefix}`;
+    }
+    return { ...removal, a: removal.a.with(0, folder) };
   }
 
   /** The folder of the key or bucket that a step accesses, or null. Data directories have unique names. */
