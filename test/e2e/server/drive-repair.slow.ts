@@ -62,6 +62,12 @@ test("the log names the command that repairs a damaged drive, which is then rebu
   const logged = await server.until((line) => String(line["message"]).includes("sherd drive repair"));
   expect(String(logged?.["message"])).toContain("./d3: the commit log is damaged");
   expect((await server.client.put("/repair/meanwhile", "x")).status).toBe(200); // three of four drives accept it
+  expect(JSON.parse((await admin(server.client, "GET", "sherd/summary")).text)).toMatchObject({
+    headline: "All data is readable. 1 drive is waiting for a commit log repair.",
+    sets: [{ rebuilding: 0, writeTolerance: 0 }],
+    drives: [{ state: "damaged-log", progress: null }],
+  });
+
   const before = readFileSync(join(SHERD, "log/segment-0"));
   const dry = await sherd("drive", "repair", "--dry-run", "./d3");
   expect({ code: dry.code, error: dry.error }).toEqual({ code: 1, error: "" });
@@ -133,7 +139,12 @@ test("a single drive with a hole in its log serves no stale object before the re
   const reads = [client.get("/repair/k0"), client.get("/repair/k30"), client.get("/repair", "list-type=2")];
   expect((await Promise.all(reads)).map(({ status }) => status)).toEqual([503, 503, 503]);
   expect((await client.get("/minio/health/cluster")).status).toBe(503);
-  expect((await admin(client, "GET", "sherd/summary")).text).toContain("sherd drive repair");
+  expect(JSON.parse((await admin(client, "GET", "sherd/summary")).text)).toMatchObject({
+    headline: "Reads fail on pool 1, set 1: a commit log is damaged. Run sherd drive repair.",
+    problems: expect.arrayContaining([
+      expect.objectContaining({ action: expect.stringContaining(`sherd drive repair ${join(cwd, "hole")}`) }),
+    ]),
+  });
 
   expect((await sherd("drive", "repair", "./hole")).code).toBe(0);
   await waitFor("the drive to serve", async () => (await client.get("/repair/k30")).status === 200);

@@ -12,7 +12,15 @@ const TIMED = z.object({ count, ms: count });
 
 const PARTS = {
   /** Drives that are not in order. `advice` is "" if the reason includes it. */
-  faults: z.array(z.object({ driveId: text, reason: text, advice: text, disk: DISK.optional() })),
+  faults: z.array(
+    z.object({
+      driveId: text,
+      reason: text,
+      advice: text,
+      disk: DISK.optional(),
+      hasDamagedLog: z.boolean().optional(),
+    }),
+  ),
   details: z.array(z.object({ driveId: text, disk: DISK.optional(), errors: count, latencyMs: count.nullable() })),
   stuckQueues: z.array(
     z.object({

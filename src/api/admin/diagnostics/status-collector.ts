@@ -40,11 +40,15 @@ type DriveRow = StatusFacts["drives"][number];
 const WORST_FIRST: readonly DriveRow["state"][] = [
   "unreachable",
   "offline",
+  "damaged-log",
   "rebuilding",
   "failing",
   "full",
   "catching-up",
 ];
+
+/** A drive with a damaged commit log responds, but it rejects writes and does not vote. */
+const NOT_ONLINE: readonly DriveRow["state"][] = ["unreachable", "offline", "damaged-log"];
 
 export interface StatusSources {
   readonly pools: Pools;
@@ -177,9 +181,12 @@ function troubledDrives(
       (one) => one.set === set && one.position === position && (one.isRebuilt || one.total > 0),
     );
 
+    const { reason = "", advice, disk, hasDamagedLog } = known.faults.get(drive?.id ?? "") ?? {};
+
     const stateOf = (): DriveRow["state"] | null => {
       if (nodes?.others().some(({ name, isConnected }) => name === place.node && !isConnected)) return "unreachable";
       if (!isOnline(drive)) return "offline";
+      if (hasDamagedLog === true) return "damaged-log";
       if (healing?.isRebuilt === true || set.rebuilding.has(position)) return "rebuilding";
       if (drive?.state === "suspect") return "failing";
       if (known.spaces[position]?.freeBytes === 0) return "full";
@@ -189,8 +196,7 @@ function troubledDrives(
     const state = stateOf();
     if (state === null) return [];
 
-    const { reason = "", advice, disk } = known.faults.get(drive?.id ?? "") ?? {};
-    const progress = healing === undefined ? null : progressOf(healing);
+    const progress = healing === undefined || state === "damaged-log" ? null : progressOf(healing);
     return [
       { endpoint, ...place, pool: set.poolIndex, set: set.setIndex, position, state, reason, advice, disk, progress },
     ];
@@ -219,7 +225,7 @@ function onePerDrive(drives: readonly PhysicalDrive[], rows: ReadonlyMap<Erasure
 function driveCountsOf(drives: readonly PhysicalDrive[], troubled: readonly DriveRow[]): StatusFacts["driveCounts"] {
   if (drives.every(({ slots }) => slots.length === 1)) return undefined;
 
-  const offline = troubled.filter(({ state }) => state === "unreachable" || state === "offline");
+  const offline = troubled.filter(({ state }) => NOT_ONLINE.includes(state));
   return { online: drives.length - offline.length, all: drives.length };
 }
 
@@ -232,7 +238,7 @@ function setRow(set: ErasureSet, troubled: readonly DriveRow[], space: StoreSpac
   const count = (...states: DriveRow["state"][]): number =>
     sum(troubled, ({ state }) => Number(states.includes(state)));
   const { writeQuorum, readQuorum } = setHealth(set);
-  const online = set.size - count("unreachable", "offline");
+  const online = set.size - count(...NOT_ONLINE);
   const rebuilding = count("rebuilding");
   // If most drives of a set need a rebuild, they serve reads meanwhile (`trustReplacedDrives`).
   const areTrusted = 2 * rebuilding > set.size && set.rebuilding.size === 0;

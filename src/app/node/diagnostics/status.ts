@@ -36,7 +36,7 @@ function samplersOf({ options, facilities, store, maintenance, queues, clock }: 
   const isLoopback = /^(?:127\.|::1$|localhost$)/.test(options.address.host);
 
   return {
-    faults: () => Promise.all(slots.filter(({ guard }) => guard.state !== "ok").map(faultSample)),
+    faults: () => Promise.all(slots.filter(hasFault).map(faultSample)),
     details: () => slots.map(detailSample),
     stuckQueues: () => queues.facts().filter(isStuck),
     stuckLoops: () => store.loops.facts().flatMap(({ stuck }) => stuck),
@@ -49,9 +49,13 @@ function samplersOf({ options, facilities, store, maintenance, queues, clock }: 
   };
 }
 
+function hasFault({ guard, drive }: DriveSlot): boolean {
+  return guard.state !== "ok" || drive?.hasGap === true;
+}
+
 async function faultSample(slot: DriveSlot): Promise<NonNullable<NodeSample["faults"]>[number]> {
   const { reason = "", advice = "" } = (await slot.fault()) ?? {};
-  return { driveId: slot.guard.id, reason, advice, disk: diskOf(slot) };
+  return { driveId: slot.guard.id, reason, advice, disk: diskOf(slot), hasDamagedLog: slot.drive?.hasGap === true };
 }
 
 function detailSample(slot: DriveSlot): NonNullable<NodeSample["details"]>[number] {

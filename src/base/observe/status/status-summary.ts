@@ -77,8 +77,11 @@ const DRIVE = z.object({
   position: count,
   /** Its second slot, during a resize. The state is the worse of the two. */
   alsoAt: SLOT_POSITION.optional(),
-  /** "unreachable": its node is offline. "failing": it is online, but returns errors. */
-  state: z.enum(["unreachable", "offline", "failing", "full", "rebuilding", "catching-up"]),
+  /**
+   * "unreachable": its node is offline. "damaged-log": it waits for `sherd drive repair`. "failing": it is online, but
+   * returns errors.
+   */
+  state: z.enum(["unreachable", "offline", "damaged-log", "failing", "full", "rebuilding", "catching-up"]),
   /** Why it is offline, according to its node, or "". */
   reason: text,
   /** What to do about that, or "" if the reason says it. */

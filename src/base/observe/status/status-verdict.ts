@@ -38,6 +38,7 @@ const QUEUES: Readonly<Record<QueueKind, { readonly name: string; readonly item:
 const TROUBLES = [
   ["unreachable", "unreachable"],
   ["offline", "offline"],
+  ["damaged-log", "waiting for a commit log repair"],
   ["failing", "failing"],
   ["rebuilding", "being rebuilt"],
   ["catching-up", "catching up"],
@@ -104,10 +105,10 @@ function setNames(sets: readonly SetRow[]): string {
 function stateOf(facts: StatusFacts): [StoreState, string] {
   const { sets, drives, lostVersions, belowFullRedundancy, sharedDisks = [] } = facts;
   const unreadable = sets.filter(({ readTolerance }) => readTolerance < 0);
-  if (unreadable.length > 0) return ["no-read", `Reads fail on ${setNames(unreadable)}: too few drives are online.`];
+  if (unreadable.length > 0) return ["no-read", `Reads fail on ${outageText(unreadable, drives)}`];
 
   const unwritable = sets.filter(({ writeTolerance }) => writeTolerance < 0);
-  if (unwritable.length > 0) return ["no-write", `Writes fail on ${setNames(unwritable)}: too few drives are online.`];
+  if (unwritable.length > 0) return ["no-write", `Writes fail on ${outageText(unwritable, drives)}`];
 
   if (lostVersions > 0) return ["data-lost", `${counted(lostVersions, "object version")} cannot be read any more.`];
   if (withoutMargin(sets) !== null) return ["at-risk", `All data is readable. ${troubleText(facts)}`];
@@ -119,6 +120,19 @@ function stateOf(facts: StatusFacts): [StoreState, string] {
   if (sets.some(({ parity }) => parity === 0)) return ["safe", "All drives are online, but some data has no parity."];
   if (sharedDisks.some(({ loses }) => loses !== "redundancy")) return ["safe", "All drives are healthy."];
   return ["safe", "All data is safe."];
+}
+
+/** Names the sets that lack a quorum, and the cause. */
+function outageText(sets: readonly SetRow[], drives: readonly DriveRow[]): string {
+  const states = drives.filter((drive) => sets.some((set) => isInSet(drive, set))).map(({ state }) => state);
+  if (!states.includes("damaged-log")) return `${setNames(sets)}: too few drives are online.`;
+
+  const others = states.includes("offline") || states.includes("unreachable") ? "drives are offline, and " : "";
+  return `${setNames(sets)}: ${others}a commit log is damaged. Run sherd drive repair.`;
+}
+
+function isInSet(drive: DriveRow, { pool, set }: SetRow): boolean {
+  return [drive, drive.alsoAt].some((at) => at?.pool === pool && at.set === set);
 }
 
 /** The state of the drives and its headline, unless a finding is worse. */
@@ -205,7 +219,7 @@ function driveProblems(drive: DriveRow, { nodes, sets }: StatusFacts): Problem[]
   const { path, state, reason, disk, progress } = drive;
   const serial = disk === undefined || disk.serial === "" ? "" : `, serial number ${disk.serial}`;
   const name = `Drive ${path}${nodes.all > 1 ? ` on ${drive.node}` : ""} (${setName(drive)}${serial})`;
-  const own = sets.filter((one) => [drive, drive.alsoAt].some((at) => at?.pool === one.pool && at.set === one.set));
+  const own = sets.filter((one) => isInSet(drive, one));
   const set = own.sort((a, b) => a.readTolerance - b.readTolerance)[0] as SetRow;
 
   if (state === "offline") {

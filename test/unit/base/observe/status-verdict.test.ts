@@ -11,6 +11,7 @@ const DRIVE: StatusFacts["drives"][number] = {
   reason: "it is not responding",
   progress: null,
 };
+const DAMAGED: typeof DRIVE = { ...DRIVE, state: "damaged-log" };
 const NOT_COMPARED = { state: "unknown", endedMs: null, differences: 0 } as const;
 const TARGET = {
   isBacklogComplete: true,
@@ -64,6 +65,9 @@ function without(count: number): Partial<StatusFacts> {
 
 test.each([
   [{}, "safe", 0, "All data is safe."],
+  [{ ...without(1), drives: [DAMAGED] }, "degraded", 1, "1 drive is waiting for a commit log repair."],
+  [{ ...without(4), drives: [DAMAGED, DRIVE] }, "no-write", 4, "drives are offline, and a commit log is damaged"],
+  [{ ...without(5), drives: [{ ...DAMAGED, set: 0 }, DRIVE] }, "no-read", 4, "set 2: too few drives are online"],
   [{ replication: [{ ...TARGET, ...BACKLOG }] }, "safe", 0, "3 versions (2.0 KiB) pending, 2 min behind, 5 s left"],
   [{ replication: [{ ...TARGET, ...BACKLOG, isOnline: false }] }, "safe", 1, "target far:9000 is offline"],
   [{ replication: [{ ...TARGET, ...BACKLOG, pending: 0 }] }, "safe", 0, "nothing pending; not compared"],

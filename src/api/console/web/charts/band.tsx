@@ -22,6 +22,7 @@ export interface Shard {
 export const DRIVE_STATES = {
   unreachable: { kind: "gone", text: "Node offline" },
   offline: { kind: "gone", text: "Offline" },
+  "damaged-log": { kind: "sick", text: "Commit log damaged" },
   failing: { kind: "sick", text: "I/O errors" },
   full: { kind: "sick", text: "Full" },
   rebuilding: { kind: "mend", text: "Being rebuilt" },
