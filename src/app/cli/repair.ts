@@ -10,7 +10,6 @@ import { NativePool } from "#base/codec/pool.ts";
 import { LOG_DEFAULTS } from "#store/storage/commit/drive-log.ts";
 import { errnoText } from "#store/storage/drive/errno-text.ts";
 import { clearLossFlag, hasLossFlag } from "#store/storage/log/loss-flag.ts";
-import { RebuildFlagError } from "#store/storage/repair/rebuild-flag.ts";
 import { RepairError, repairLog } from "#store/storage/repair/repair-log.ts";
 import { repairText } from "#store/storage/repair/repair-text.ts";
 import { DriveOwners, OwnerError } from "#store/storage/slot/drive-owners.ts";
@@ -74,5 +73,5 @@ export const repair: RunCommand = async ({ endpoints, flags }, runtime, print) =
 };
 
 function isExpected(error: unknown): error is Error {
-  return [RepairError, RebuildFlagError, OwnerError].some((kind) => error instanceof kind);
+  return [RepairError, OwnerError].some((kind) => error instanceof kind);
 }

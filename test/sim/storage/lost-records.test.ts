@@ -3,7 +3,9 @@ import { expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
 import { Errno, Op, step } from "#base/sys/disk.ts";
 import { endMarkPath } from "#store/storage/log/end-mark.ts";
-import { SimulatedClock, seededRng } from "../../support/seeded.ts";
+import { repairLog } from "#store/storage/repair/repair-log.ts";
+import { reserveDirectory } from "#store/storage/space/ballast.ts";
+import { SimulatedClock, seededRng, timed } from "../../support/seeded.ts";
 import { put as putWithData, shardFile, stage } from "../../unit/drive-contract/changes.ts";
 import { contentOf, injectFault } from "../file-faults.ts";
 import {
@@ -134,4 +136,50 @@ test.each([20, 4096 + 20])("a flipped bit at %d of the checkpoint file needs no 
   const crashed = disk.fork(1);
   crashed.damage(`${LOG_FOLDER}/checkpoint`, offset);
   expect(await tagAt(await openDrive(crashed), "key")).toBe("new");
+});
+
+/** A single drive whose log has lost the last of 40 keys, on a file system with only `freeBytes` left. */
+async function fullWithShortLog(freeBytes: number, reservedBytes = 0) {
+  const first = SimulatedDisk.create(codec, 1, ["/d1"]);
+  const size = { segmentBytes: 65_536, totalBytes: 524_288, applyAfterMs: 60_000 };
+  const shape = { pools: [["/d1"]], parity: 0, reducedParity: 0, commitLog: size };
+  const rng = seededRng(1);
+  const { pools } = await simulatedStore(codec, first, { clock: new SimulatedClock(), rng }, shape);
+  await pools.makeBucket("bucket");
+  for (let i = 0; i < 40; i++) await putBytes(pools, `${i}`, Buffer.alloc(2_000, `object ${i}.`));
+
+  const reserve = reserveDirectory("/d1");
+  await first.run([step.mkdir(reserve), step.writeFile(`${reserve}/ballast`, new Uint8Array(reservedBytes))]);
+
+  const disk = first.fork(1);
+  const segment = "/d1/.minio.sys/sherd/log/segment-1";
+  disk.cut(segment, Buffer.from((await contentOf(disk, segment)) ?? []).indexOf("object 39."));
+
+  const files = disk.fileSystem("/d1");
+  files.totalBytes = 2 ** 30;
+  files.occupy(files.freeBytes - freeBytes);
+
+  const clock = new SimulatedClock();
+  const { value: store } = await timed(clock, simulatedStore(codec, disk, { clock, rng }, shape), 100);
+  const repair = () => repairLog({ disk, clock, rng, root: "/d1", size, dryRun: false });
+  return { ...store, files, clock, repair };
+}
+
+test("a full single drive spends its reserve on the repair of a short log", async () => {
+  const { pools } = await fullWithShortLog(8_192, 1024 * 1024);
+  expect(await getBytes(pools, "38")).toEqual(Buffer.alloc(2_000, "object 38."));
+});
+
+test.each([0, 32_768, 100_000])("a repair that fails with %d free bytes succeeds with more space", async (bytes) => {
+  const { pools, kept, warnings, files, clock, repair } = await fullWithShortLog(bytes);
+  expect(warnings.join()).toMatch(/ENOSPC.*Free .*sherd drive repair/);
+
+  files.vacate();
+  await clock.advance(3_000);
+  await repair();
+  for (const _ of ["detach", "attach"]) await kept.slots[0]?.poll();
+
+  for (const key of ["0", "38"]) expect(await getBytes(pools, key)).toEqual(Buffer.alloc(2_000, `object ${key}.`));
+  await putBytes(pools, "after", Buffer.from("new"));
+  expect(kept.withLostWrites).toHaveLength(1);
 });

@@ -1,7 +1,7 @@
 /**
  * Turns a corrupt commit log into one that can be replayed (`sherd drive repair`). The intact records are written to
  * new segments in order. The old segments, the checkpoint file and a report are moved to
- * `.minio.sys/sherd/damaged-log-<time>/`. Nothing is deleted.
+ * `.minio.sys/sherd/damaged-log-<time>/`. Nothing is deleted, except the space reserve of a full drive.
  *
  * The drive is first flagged for rebuild, so that its missing keys do not count as evidence of absence. The new note
  * names a session without a marker, so the next start compares each key with the directory tree. An interrupted repair
@@ -31,7 +31,10 @@ import { type LostRecords, readSegment, type Salvage, type SalvagedRecord, salva
 import { type LogSegment, LogSegments, type LogSize } from "../log/log-segments.ts";
 import { setLossFlag } from "../log/loss-flag.ts";
 import { NEWER_LOG_ADVICE } from "../log/newer-log.ts";
-import { setRebuildFlag } from "./rebuild-flag.ts";
+import { reserveDirectory } from "../space/ballast.ts";
+import { RebuildFlagError, setRebuildFlag } from "./rebuild-flag.ts";
+
+const NO_SPACE: readonly number[] = [Errno.ENOSPC, Errno.EDQUOT];
 
 export class RepairError extends OperatingError<"CannotRepair"> {}
 
@@ -206,12 +209,12 @@ class Repair {
   }
 
   private async rewrite(found: Salvage, report: RepairReport): Promise<RepairReport> {
-    const { disk, root, clock, rng } = this.options;
+    const { root, clock, rng } = this.options;
     const time = new Date(clock.nowMs()).toISOString();
     const movedTo = `${root}/${SYSTEM_BUCKET}/sherd/damaged-log-${time.replaceAll(/[:.]/g, "-")}`;
     const done = { ...report, movedTo };
 
-    await setRebuildFlag(disk, root);
+    await this.flagForRebuild();
     await this.refuseStarts(found);
 
     const text = new TextEncoder().encode(`${JSON.stringify({ time, ...done }, null, 2)}\n`);
@@ -246,6 +249,16 @@ class Repair {
     return done;
   }
 
+  private async flagForRebuild(): Promise<void> {
+    const { disk, root } = this.options;
+    try {
+      await setRebuildFlag(disk, root);
+    } catch (error) {
+      if (!(error instanceof RebuildFlagError)) throw error;
+      fail(root, "mark the drive for a rebuild", Number(error.detail["error"]));
+    }
+  }
+
   /**
    * Replaces a "clean" note, which would let a start overwrite the salvaged records. A note of another session prevents
    * that.
@@ -275,7 +288,7 @@ class Repair {
 
     const write = async (): Promise<void> => {
       // A segment appears atomically: a partial one would hide records that the old segments still have.
-      const aside = `${logDirectory(root)}/repaired`;
+      const aside = partialSegment(root);
       const path = `${logDirectory(root)}/segment-${index}`;
       await this.must("write a segment", [step.writeFile(aside, bytes, { sync: true }), step.rename(aside, path)]);
 
@@ -347,9 +360,20 @@ class Repair {
     if (error !== 0) fail(root, "sync", error);
   }
 
+  /** The steps must be safe to repeat after ENOSPC. */
   private async must(what: string, steps: Parameters<Disk["run"]>[0]): Promise<void> {
-    const { error } = await this.options.disk.run(steps);
-    if (error !== 0) fail(this.options.root, what, error);
+    const { disk, root } = this.options;
+    let { error } = await disk.run(steps);
+
+    // The drive rejects deletes until it is repaired, so only its reserve can make room.
+    if (NO_SPACE.includes(error)) {
+      ({ error } = await disk.run([step.removeTree(reserveDirectory(root), Ignore.any), ...steps]));
+    }
+    if (error === 0) return;
+
+    // A partial segment would take the space that the next start needs.
+    await disk.run([step.unlink(partialSegment(root), Ignore.any)]);
+    fail(root, what, error);
   }
 }
 
@@ -363,7 +387,14 @@ function logDirectory(root: string): string {
   return `${root}/${SYSTEM_BUCKET}/sherd/log`;
 }
 
+function partialSegment(root: string): string {
+  return `${logDirectory(root)}/repaired`;
+}
+
 function fail(root: string, what: string, errno: number): never {
   const why = errno === 0 ? "" : `: ${errnoText(errno)}`;
-  throw new RepairError("CannotRepair", `${root} is not repaired: ${what}${why}`, { root, errno });
+  const advice = NO_SPACE.includes(errno)
+    ? `. Free as much space as ${logDirectory(root)} takes, without deleting the drive's files. Then run: sherd drive repair ${root}`
+    : "";
+  throw new RepairError("CannotRepair", `${root} is not repaired: ${what}${why}${advice}`, { root, errno });
 }

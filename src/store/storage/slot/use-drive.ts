@@ -336,7 +336,7 @@ async function openRepaired(options: LocalDriveOptions): Promise<DriveOutcome<Lo
   try {
     await repairLog({ disk, clock, rng, root, size, knownDamage, dryRun: false });
   } catch (error) {
-    if (!(error instanceof RepairError || error instanceof RebuildFlagError)) throw error;
+    if (!(error instanceof RepairError)) throw error;
     warn(error.message);
   }
   return await LocalDrive.open(options);
