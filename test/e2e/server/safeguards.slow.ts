@@ -2,7 +2,7 @@
  * Each startup safeguard with the danger that it catches, and the nearest harmless situation. `sherd plan` must agree
  * with the start in both. docs/internals/invariants.md names the safeguards whose tests need mounts or other servers.
  */
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import {
   cpSync,
   mkdirSync,
@@ -27,6 +27,7 @@ import { Progress } from "#base/observe/progress.ts";
 import { realClock } from "#base/sys/clock.ts";
 import { processName } from "#base/sys/machine.ts";
 import { realRng } from "#base/sys/rng.ts";
+import { MoveJob } from "#store/move/mover.ts";
 
 const ENVIRONMENT = {
   SHERD_ADDRESS: "127.0.0.1:0",
@@ -70,12 +71,13 @@ class Machine {
     for (const drive of drives) renameSync(this.at(`${drive}.old`), this.at(drive));
   }
 
-  /** Returns "served", or the message of the refusal. */
-  async start(line: string): Promise<string> {
+  /** Serves until `until` resolves. Returns "served", or the message of the refusal. */
+  async start(line: string, until?: Promise<void>): Promise<string> {
     const { options, endpoints } = this.command("server", line);
     const server = await startServer(options, endpoints, this.runtime()).catch(refusalOf);
     if (typeof server === "string") return server;
 
+    await until;
     await server.stop();
     return "served";
   }
@@ -299,12 +301,22 @@ test("a pool that was given up needs no override at later starts", async () => {
   for (const _ of ["first", "again"]) expect(await machine.start(`${TWO} --accept-loss`)).toBe("served");
 });
 
+/** Stops the server after the drain's first pass. Only `MoveJob.idle` could seal the old pool and end the resize. */
+async function stopDuringResize(machine: Machine, line: string): Promise<void> {
+  const passed = Promise.withResolvers<void>();
+  using _idle = spyOn(MoveJob.prototype, "idle").mockImplementation(() => {
+    passed.resolve();
+    return passed.promise;
+  });
+  expect(await machine.start(line, passed.promise)).toBe("served");
+}
+
 test("the dead drives of a resize's old pool need the override only once", async () => {
   const machine = new Machine();
   const line = "e{1...2}";
   await machine.start(TWO);
   for (const drive of ["e1", "e2"]) mkdirSync(machine.at(drive));
-  expect(await machine.start(`${line} --resize-from ${TWO}`)).toBe("served");
+  await stopDuringResize(machine, `${line} --resize-from ${TWO}`);
 
   machine.remove("d1", "d2");
   for (const drive of ["d1", "d2"]) machine.write(drive);
