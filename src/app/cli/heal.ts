@@ -1,7 +1,7 @@
 /**
  * `sherd heal`: replays the writes that drives missed, then verifies and heals every key. Exits with 1 if a key could
- * not be healed. Also rebuilds damaged key indexes. A dry run only verifies the keys, and exits with 1 if any key needs
- * healing.
+ * not be healed. Also rebuilds damaged key indexes. A dry run does not read the indexes, and exits with 1 if a key
+ * needs healing or a commit log is damaged.
  */
 
 import { isOn } from "#app/client/flags.ts";
@@ -78,8 +78,11 @@ async function dryRun(options: ServerOptions, endpoints: readonly string[], runt
   };
   const checked = await checkDrives(store.pools.activeSets, { log, signal: new AbortController().signal, onKey });
   progress.end();
-  log.info("dry run finished", { ...checked });
+
+  // Opening such a drive has logged the damage and the command that repairs it.
+  const damagedLogs = store.drives().filter(({ hasGap }) => hasGap).length;
+  log.info("dry run finished", { ...checked, damagedLogs, keyIndexes: "not checked" });
 
   await store.close();
-  return checked.damaged + checked.unchecked + checked.offlineDrives === 0 ? 0 : 1;
+  return checked.damaged + checked.unchecked + checked.offlineDrives + damagedLogs === 0 ? 0 : 1;
 }

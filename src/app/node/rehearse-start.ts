@@ -28,31 +28,42 @@ import { inspectPools } from "./store/seen-pools.ts";
 import type { StoreShape } from "./store/store-shape.ts";
 import { applyStoredSettings } from "./takeover/stored-settings.ts";
 
-/** Returns the message with which a start would be refused, or null if the rehearsal finds no reason. */
-export async function startRefusal(
+export interface Rehearsal {
+  /** The message with which a start would be refused, or null if the rehearsal finds no reason. */
+  readonly refusal: string | null;
+  /** The paths of the drives that were opened and have a damaged commit log, which does not prevent a start. */
+  readonly damagedLogs: readonly string[];
+}
+
+/** Returns what a start with these arguments would find. */
+export async function rehearseStart(
   given: ServerOptions,
   endpoints: readonly string[],
   runtime: Runtime,
-): Promise<string | null> {
+): Promise<Rehearsal> {
   const options = { ...given, readOnly: true };
   const log = createLog({ json: true, quiet: true, clock: runtime.clock, write: () => undefined });
   const stops = new Stops();
+  const damagedLogs: string[] = [];
 
   try {
     const facilities = await openFacilities(options, { ...runtime, log, isRehearsal: true }, stops);
-    return await rehearse(options, endpoints, facilities);
+    const refusal = await rehearse(options, endpoints, facilities, damagedLogs);
+    return { refusal, damagedLogs };
   } catch (error) {
-    if (error instanceof OperatingError) return error.message;
+    if (error instanceof OperatingError) return { refusal: error.message, damagedLogs };
     throw error;
   } finally {
     await stops.run("shutdown");
   }
 }
 
+/** Returns the refusal or null, and adds to `damagedLogs`. */
 async function rehearse(
   options: ServerOptions,
   endpoints: readonly string[],
   facilities: Facilities,
+  damagedLogs: string[],
 ): Promise<string | null> {
   const { runtime, threads } = facilities;
   const shape = await shapeOfNode(options, endpoints, runtime, threads.disk);
@@ -64,7 +75,7 @@ async function rehearse(
     if (await seemsToIgnoreCase(root)) return `${root.path}: ${CASE_REFUSAL}`;
   }
 
-  if (lacksOldPool(shape, view)) await openFormatted(options, shape, facilities);
+  if (lacksOldPool(shape, view)) await openFormatted(options, shape, facilities, damagedLogs);
 
   // The plan of a resize has its own checks, which the start shares.
   if (shape.note?.hasEnded === false || changedDrive(shape, view) !== null) return null;
@@ -88,7 +99,7 @@ async function rehearse(
     refusesNew: false,
   });
   const layouts = seen.filter(({ pool }) => pool.verdict.kind === "ready").map(({ layout }) => layout);
-  if (layouts.length > 0) await openFormatted(options, { ...shape, layouts }, facilities);
+  if (layouts.length > 0) await openFormatted(options, { ...shape, layouts }, facilities, damagedLogs);
   return null;
 }
 
@@ -101,7 +112,12 @@ function lacksOldPool(shape: StoreShape, view: NodeView): boolean {
 }
 
 /** Opens the store and its features, whose background work never begins. Throws as a start does. */
-async function openFormatted(given: ServerOptions, shape: StoreShape, facilities: Facilities): Promise<void> {
+async function openFormatted(
+  given: ServerOptions,
+  shape: StoreShape,
+  facilities: Facilities,
+  damagedLogs: string[],
+): Promise<void> {
   const { runtime, threads, clock, rng, stops } = facilities;
   const owners = new DriveOwners({ disk: threads.disk, clock, rng, identity: runtime.owner });
   const ownCount = shape.layouts.flatMap(({ endpoints }) => endpoints).length;
@@ -111,6 +127,8 @@ async function openFormatted(given: ServerOptions, shape: StoreShape, facilities
   const options = { ...(await withoutUsedOverrides(given, drives, runtime)), standardClass: "", reducedClass: "" };
   const store = await openLocked(options, drives, runtime);
   stops.add("store", () => store.close());
+  for (const { drive, path } of store.localSlots) if (drive?.hasGap === true) damagedLogs.push(path);
+
   const settings = await applyStoredSettings(options, facilities, store);
 
   // Accepting the loss of a key needs writes.

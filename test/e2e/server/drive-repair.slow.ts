@@ -134,6 +134,13 @@ test("a single drive with a hole in its log serves no stale object before the re
   const { segment, middle } = await killedSingle("./hole");
   writeFileSync(segment, readFileSync(segment).fill(0, middle, middle + 1));
 
+  const planned = await sherd("plan", "./hole");
+  expect([planned.code, planned.out]).toEqual([1, expect.stringContaining("is damaged. Run: sherd drive repair")]);
+
+  const checked = await sherd("heal", "--dry-run", "./hole");
+  expect(checked.code).toBe(1);
+  expect(checked.out).toMatch(/sherd drive repair.*damagedLogs\W+1.*not checked/s);
+
   await using server = await ServerProcess.start({ cwd, endpoints: ["./hole"] });
   const { client } = server;
   const reads = [client.get("/repair/k0"), client.get("/repair/k30"), client.get("/repair", "list-type=2")];
