@@ -85,8 +85,9 @@ class Client:
             answer = self.put(f"/{bucket}/fill.tar", archive, {"x-amz-meta-snowball-auto-extract": "true"})
             assert answer.ok, answer
 
-        # The members of one archive are stored one after the other.
-        each(send, [keys[at:at + 200] for at in range(0, len(keys), 200)], at_once=96)
+        # The members of one archive are stored one after the other. Small archives keep a slow machine within
+        # the timeout.
+        each(send, [keys[at:at + 25] for at in range(0, len(keys), 25)], at_once=96)
 
 
 def each(call, items, at_once):
