@@ -198,6 +198,16 @@ export class KeyClients {
       head: { kind: "get", id: null },
     } as const;
     const catalog = this.cluster.node(node).process?.catalog;
+
+    // Caches are invalidated before a change is acknowledged, but after it reaches the drives (ADR 0046). A cached
+    // bucket is therefore no evidence while its removal is unacknowledged.
+    const isCached = catalog?.known(key) != null;
+    const history = this.histories.get(key) ?? [];
+    const isBeingRemoved = history.some(({ action, outcome }) => action.kind === "remove" && outcome === "unknown");
+    const lastChange = history.findLast(({ action, outcome }) => action.kind !== "get" && outcome === "ok");
+    const mayBeStale = what === "head" && isCached && isBeingRemoved && lastChange?.action.kind !== "remove";
+    if (mayBeStale) return;
+
     await this.perform({ node, key }, actions[what], async (_, mine) => {
       if (what === "head") {
         mine.seen = (await catalog?.get(key)) != null ? { ...NOTHING, content: BUCKET } : NOTHING;
