@@ -13,7 +13,15 @@ import { IS_LONG } from "../support/long-form.ts";
 import { SimulatedClock, seededRng, seedsToRun } from "../support/seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import type { CrashOrder } from "./simulated-files.ts";
-import { DRIVES, deleteKey, getBytes, putBytes, type SimulatedStore, simulatedStore } from "./simulated-store.ts";
+import {
+  DRIVES,
+  deleteKey,
+  getBytes,
+  putBytes,
+  putLinks,
+  type SimulatedStore,
+  simulatedStore,
+} from "./simulated-store.ts";
 
 const codec = loadCodec();
 /** One pass keeps the images of every 17th step in memory; all passes together see every step. */
@@ -58,6 +66,7 @@ async function client(store: SimulatedStore, key: string, allowed: Allowed, seed
 async function placeAndUnlink(store: SimulatedStore, key: string, allowed: Allowed, seed: number): Promise<void> {
   for (const next of [Buffer.alloc(300_000, `${key} last `), null]) {
     await change(store, key, next, allowed);
+    if (next !== null) await putLinks(store.pools, key);
     await store.pools.background.idle();
     await store.drives[seed % DRIVES.length]?.flush();
   }
@@ -132,7 +141,7 @@ test.each(seedsToRun(IS_LONG ? 2 : 1))(
       const run = await recorded(seed, (seed * 5 + pass) % STRIDE);
       for (const point of run.points) await evaluate(point, seed);
       points += run.points.length;
-      const wanted = [Op.pwrite, Op.fdatasync, Op.syncfs, Op.rename, Op.place, Op.unlink];
+      const wanted = [Op.pwrite, Op.fdatasync, Op.syncfs, Op.rename, Op.place, Op.link, Op.unlink];
       expect(wanted.filter((op) => !run.kinds.has(op))).toEqual([]);
     }
     expect(points).toBeGreaterThan(20 * PASSES);

@@ -180,6 +180,26 @@ export async function putBytes(
   });
 }
 
+/**
+ * Puts the null version with links to the latest version's shard files, and with the tag "linked". Returns false if the
+ * store declines. `beforeCommit` runs while the links are staged.
+ */
+export async function putLinks(pools: Pools, key: string, beforeCommit?: () => Promise<unknown>): Promise<boolean> {
+  await using reader = await pools.openVersion("bucket", key);
+  if (reader === null) return false;
+
+  const { version } = reader;
+  const place = { bucket: "bucket", key, signal: NO_SIGNAL };
+  await using staged = await pools.stageLinks({ ...place, version, verifies: version.parityShards > 0 });
+  if (staged === null) return false;
+
+  await beforeCommit?.();
+  const metaUsr = new Map(version.metaUsr).set("X-Amz-Tagging", "linked");
+  const change = { kind: "put", versionId: "null", staged, metaUsr, metaSys: new Map() } as const;
+  await pools.commit({ ...place, reads: "none", decide: () => change });
+  return true;
+}
+
 /** The whole content; null = nothing there. */
 export async function getBytes(pools: Pools, key: string): Promise<Buffer | null> {
   await using reader = await pools.openVersion("bucket", key);

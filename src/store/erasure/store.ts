@@ -114,6 +114,16 @@ export interface StageRequest {
   readonly upload?: UploadRef;
 }
 
+export interface LinkRequest {
+  readonly bucket: string;
+  readonly key: string;
+  /** A version of the key that the caller keeps open. */
+  readonly version: StoredVersion;
+  /** Whether every shard is read and checked against its hashes. It must be true for a version with parity. */
+  readonly verifies: boolean;
+  readonly signal: Cancellation;
+}
+
 /** A new version or delete marker. It replaces whatever has its id; `decide` must check if that is wanted. */
 interface NewEntry {
   /** "null" or a UUID. */
@@ -341,6 +351,12 @@ export interface Store {
    * version has been replaced or removed.
    */
   stageCopy(bucket: string, key: string, source: VersionReader): Promise<Staged | null>;
+  /**
+   * Stages hard links to the shard files of a version, for a put under the same key and storage class. Returns null if
+   * the data must be written instead: they are inline, damaged or replaced, a new version would get another pool or
+   * parity, or a drive cannot make links.
+   */
+  stageLinks(request: LinkRequest): Promise<Staged | null>;
   /**
    * Heals or re-encodes a version unless it has spare shards. A failed write can leave one without, so call this before
    * you acknowledge a version that you have only found, or drop its source. The caller must not hold the key's lock.

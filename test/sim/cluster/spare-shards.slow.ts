@@ -13,7 +13,7 @@ import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import type { StoredVersion, UploadState } from "#store/erasure/store.ts";
 import { type Drive, DriveError, type ObjectPath } from "#store/storage/drive/drive.ts";
 import { rejectionOf } from "../rejection-of.ts";
-import { deleteKey, getBytes, listRequest, putBytes } from "../simulated-store.ts";
+import { deleteKey, getBytes, listRequest, putBytes, putLinks } from "../simulated-store.ts";
 import { beginUpload, completeUpload, putOfUpload, sendPart } from "../upload-steps.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
@@ -34,6 +34,11 @@ type Request = () => Promise<unknown>;
 const WRITES: Record<string, (pools: Pools) => Promise<readonly [Request, Buffer]>> = {
   "a small PUT": (pools) => Promise.resolve([() => putBytes(pools, key, SMALL), SMALL]),
   "a large PUT": (pools) => Promise.resolve([() => putBytes(pools, key, LARGE), LARGE]),
+  "a copy onto itself": async (pools) => {
+    await putBytes(pools, key, LARGE);
+    const copy = async () => (await putLinks(pools, key)) || (await putBytes(pools, key, LARGE));
+    return [copy, LARGE];
+  },
   "the rest of an upload": async (pools) => {
     const upload = { key, id: await beginUpload(pools, key) };
     await sendPart(pools, upload, 1, LARGE);

@@ -95,6 +95,24 @@ for (const maker of DRIVE_MAKERS) {
       for (const dataDir of [D1, D2]) expect(must(await drive.shardSize({ ...KEY, dataDir, part: 1 }))).toBeNull();
     });
 
+    on("a staged link outlives the version that it replaces, and unstaging a link keeps its source", async (drive) => {
+      const source = { ...KEY, dataDir: D1, part: 1 };
+      expect(must(await drive.stageLink("too-early", D2, source))).toBeNull();
+
+      await stage(drive, { op: "op1", dataDir: D1 }, shardFile(3, 7));
+      await commit(drive, put(10n, "one", { dataDir: D1, data: staged("op1") }), 10n);
+      must(await drive.settle(KEY, 10n));
+      must(await drive.stageLink("abandoned", D2, source));
+      must(await drive.unstage("abandoned"));
+      expect(await frame(drive, { dataDir: D1 }, 0)).toBe("good");
+
+      expect(must(await drive.stageLink("op2", D2, source))).toBe(3 * (32 + SHARD_BYTES));
+      expect(await commit(drive, put(20n, "two", { dataDir: D2, data: staged("op2") }), 20n)).toBe("accepted");
+      must(await drive.settle(KEY, 20n));
+      expect(must(await drive.shardSize(source))).toBeNull();
+      expect(await frame(drive, { dataDir: D2 }, 2)).toBe("good");
+    });
+
     on("a writer keeps appends of any size in order", async (drive) => {
       const file = shardFile(4, 3);
       const writer = new FrameAppender(must(await drive.stage("op", D1, 1)));

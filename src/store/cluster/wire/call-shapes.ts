@@ -115,6 +115,7 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
   listBuckets: { number: 14, args: [], response: list(record({ name: text })) },
   statBucket: { number: 15, args: [name], response: nullable(nanoseconds) },
 
+  stageLink: { number: 96, since: 11, args: [name, name, shardFile], response: nullable(count) },
   leaseSpace: { number: 19, args: [name, name, count], response: flag },
   unstage: { number: 20, args: [name], response: nothing },
   shardSize: { number: 21, args: [shardFile], response: nullable(count) },

@@ -64,6 +64,7 @@ import type {
   DocumentChange,
   ForeignFile,
   KeyReader,
+  LinkRequest,
   ListPage,
   ListRequest,
   Staged,
@@ -88,6 +89,7 @@ import {
 } from "../write/change-version.ts";
 import { stageCopy } from "../write/copy-version.ts";
 import { hasLargeMeta, inlineFits } from "../write/inline-data.ts";
+import { stageLinks } from "../write/link-version.ts";
 import { purgeIfMissed, removalOfTombstones } from "../write/purge-versions.ts";
 import { ensureRedundancy, StagedShards } from "../write/staged-shards.ts";
 import { withTrueDate } from "../write/true-date.ts";
@@ -425,6 +427,16 @@ export class Pools implements Store {
 
     const data = { inline, files: null, stream: source.stream.bind(source) };
     return await stageCopy(found, data, await this.setForWrite(path, version.sizeBytes), () => Promise.resolve());
+  }
+
+  async stageLinks(request: LinkRequest): Promise<Staged | null> {
+    const { bucket, key, version } = request;
+    const path = await placeOf(this, bucket, key);
+    const target = await this.setForWrite(path, 0);
+
+    const onAllDrives = await whenDecided(this, null, () => readPools([target], path, true));
+    const found = findVersion(onAllDrives, version.versionId);
+    return found === undefined ? null : await stageLinks(found, request);
   }
 
   async ensureDurable(bucket: string, key: string, version: StoredVersion): Promise<void> {

@@ -249,7 +249,7 @@ function usesBuffers(response: ReturnType<DriveWork>): boolean {
 }
 
 /** The shard files of one data directory on all drives of the set. */
-class ShardFiles {
+export class ShardFiles {
   private readonly writers: (FrameAppender | null)[];
   private readonly failures: DriveError[] = [];
   private readonly quorum: number;
@@ -339,7 +339,7 @@ class ShardFiles {
    * Sends a write at once, and waits for it after the writes before it. Its timeout begins only then, so a slow drive
    * has as long for each write as if they were sent one by one. A dropped drive keeps `memory` while it uses it.
    */
-  private async send(memory: Block | null, write: DriveWork): Promise<void> {
+  async send(memory: Block | null, write: DriveWork): Promise<void> {
     // Which drives can be spared is known only while no outcome is open.
     if (isFulfilled(this.counted)) this.excludeHung();
     this.check();

@@ -28,6 +28,7 @@ export const DRIVE_CALLS = {
 
   stage: "opens",
   stageWhole: "held",
+  stageLink: "timed",
   leaseSpace: "timed",
   unstage: "timed",
   readFrames: "held",

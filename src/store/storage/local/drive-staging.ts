@@ -1,7 +1,7 @@
 /** DriveStaging: the shard files of writes that are not committed yet, in `.minio.sys/tmp` of one drive. */
 import { bad, good } from "#base/core/fan-out.ts";
 import type { Clock } from "#base/sys/clock.ts";
-import { Ignore, type Step, step } from "#base/sys/disk.ts";
+import { Errno, Ignore, type Step, step } from "#base/sys/disk.ts";
 import type { DriveOutcome, ShardWriter } from "../drive/drive.ts";
 import { WAIT_MS } from "../drive/wait-limits.ts";
 import { DirectWriter } from "../files/direct-writer.ts";
@@ -59,6 +59,22 @@ export class DriveStaging {
       const steps = [step.mkdir(directory, Ignore.eexist), ...wholeFile(`${directory}/part.${part}`, bytes)];
       const { error } = await this.files.disk.run(steps);
       return this.files.outcome(`stage ${op}`, error);
+    });
+  }
+
+  /** Implements Drive.stageLink. */
+  stageLink(op: string, dataDir: string, part: number, sourcePath: string): Promise<DriveOutcome<number | null>> {
+    return this.claiming<number | null>(FILE_OVERHEAD_BYTES, async () => {
+      const directory = this.directoryFor(op, dataDir);
+      const path = `${directory}/part.${part}`;
+      const link = step.link(sourcePath, path);
+      const steps = [step.mkdir(directory, Ignore.eexist), link, step.stat(path)];
+      const { error, failedStep, results } = await this.files.disk.run(steps);
+      if (error === 0) return good(results[2] as number);
+
+      // File systems refuse links with EPERM, ENOTSUP, ENOSYS, EMLINK or EXDEV. That must not count against the drive.
+      const isRefused = steps[failedStep] === link && error !== Errno.EIO;
+      return isRefused ? good(null) : bad(this.files.error(`stage ${op}`, error));
     });
   }
 

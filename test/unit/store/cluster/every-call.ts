@@ -59,6 +59,7 @@ export const EVERY_CALL: Samples = {
   removeBucket: { args: ["bucket"], answer: undefined },
   listBuckets: { args: [], answer: [{ name: "bucket" }] },
   statBucket: { args: ["bucket"], answer: STAMP },
+  stageLink: { args: ["op", D1, { ...KEY, dataDir: D1, part: 2 }], answer: 2 ** 33 },
   leaseSpace: { args: ["op", "d1111111-1111-4111-8111-111111111111", 1_000_000], answer: true },
   unstage: { args: ["op"], answer: undefined },
   shardSize: { args: [{ ...KEY, dataDir: D1, part: 1 }], answer: 2 ** 40 },
