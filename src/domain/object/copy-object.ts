@@ -80,6 +80,7 @@ export async function copyObject(ctx: ObjectContext, request: CopyObjectRequest)
     key,
     by,
     body,
+    sameContentAs: mayKeepBytes(request, info) ? source : undefined,
     conditions,
     metadata,
     tagging: request.replaceTagging ?? info.tagging,
@@ -97,6 +98,21 @@ export async function copyObject(ctx: ObjectContext, request: CopyObjectRequest)
   };
 }
 
+function isOntoItself({ bucket, key, source }: CopyObjectRequest): boolean {
+  return bucket === source.bucket && key === source.key;
+}
+
+/** False if the request asks for something that only new bytes can give. linked-content.ts compares the codings. */
+function mayKeepBytes(request: CopyObjectRequest, { checksum, encryption }: VersionInfo): boolean {
+  if (!isOntoItself(request)) return false;
+
+  // Copying an encrypted object without new metadata is the way to give it a new object key.
+  if (encryption !== null && request.replaceMetadata === null && request.replaceTagging === null) return false;
+
+  const wanted = request.checksumAlgorithm;
+  return wanted === null || (checksum?.algorithm === wanted && checksum.type === "FULL_OBJECT");
+}
+
 /** Returns the metadata that a copy takes from its source. */
 export function copiedMetadata({ metadata }: Pick<VersionInfo, "metadata">): Map<string, string> {
   return new Map([...metadata].filter(([name]) => !NOT_COPIED.includes(name) && !name.startsWith(LOCK_PREFIX)));
@@ -108,7 +124,7 @@ export function copiedMetadata({ metadata }: Pick<VersionInfo, "metadata">): Map
  * objects. The request's conditions are checked first.
  */
 function requireChange(request: CopyObjectRequest, info: VersionInfo, bucket: Bucket): void {
-  if (request.bucket !== request.source.bucket || request.key !== request.source.key) return;
+  if (!isOntoItself(request)) return;
 
   const changes =
     request.replaceMetadata !== null ||

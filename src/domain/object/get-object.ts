@@ -64,6 +64,10 @@ class Opened implements OpenedObject {
     return this.content.info;
   }
 
+  get version(): StoredVersion {
+    return this.reader.version;
+  }
+
   get inline(): Uint8Array | null {
     return this.content.inline;
   }

@@ -7,7 +7,8 @@ import { type ChecksumName, type ChecksumRecord, checksumFromBase64, DIGEST } fr
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import { modeOf } from "#domain/bucket/versioning.ts";
 import type { StoredVersion } from "#store/erasure/store.ts";
-import { newCoding, stageContent } from "./coding/new-coding.ts";
+import { type DescribedContent, linkContent } from "./coding/linked-content.ts";
+import { newCoding, stageContent, type VersionCoding } from "./coding/new-coding.ts";
 import { bucketOf, knownBucket, type ObjectContext } from "./context/context.ts";
 import { withDefaultChecksum } from "./context/default-checksum.ts";
 import { ObjectError } from "./context/errors.ts";
@@ -16,7 +17,7 @@ import { etagForConditions } from "./context/known-etag.ts";
 import { checkKey } from "./context/names.ts";
 import { evaluateWriteConditions, preconditionFailed } from "./context/precondition.ts";
 import { checkQuota } from "./context/quota.ts";
-import type { Checksum, Conditions, PutObjectRequest, PutObjectResult } from "./context/types.ts";
+import type { Checksum, Conditions, OpenedObject, PutObjectRequest, PutObjectResult } from "./context/types.ts";
 import { modTimeMs, userMetadata } from "./context/version-info.ts";
 import { lockOfNewVersion, readsForWrite, requireLockable, requireReplaceable } from "./object-lock.ts";
 import { VersionWrite } from "./write-version.ts";
@@ -26,12 +27,22 @@ export const NULL_VERSION = "null";
 /** Receiving a body of this size costs less than checking the quota both before the body and at the commit. */
 const UNCHECKED_BYTES_MAX = 64 * 1024;
 
+/** What is decided about a new version before its content is staged. */
+interface PutTarget {
+  readonly bucket: Bucket;
+  readonly versionId: string;
+  readonly coding: VersionCoding;
+}
+
+/** A concurrent write came first. Unverified bytes must not replace that write's content. */
+class SourceReplaced extends Error {}
+
 /**
  * Stores the body as a new version, and resolves once that is durable. Throws ObjectError, QuorumError, or the body's
  * own error.
  */
 export async function putObject(ctx: ObjectContext, request: PutObjectRequest): Promise<PutObjectResult> {
-  const { tagging, storageClass } = request;
+  const { storageClass, sameContentAs } = request;
   checkKey(request.key);
   const bucket = knownBucket(ctx, request.bucket) ?? (await bucketOf(ctx, request.bucket));
   requireAdmissible(bucket, request);
@@ -50,6 +61,11 @@ export async function putObject(ctx: ObjectContext, request: PutObjectRequest): 
 
   const versionId = mode === "enabled" ? ctx.rng.uuid() : NULL_VERSION;
   request.onAccepted?.({ versionId: mode === "enabled" ? versionId : null, encryption: coding.encryption });
+
+  const target = { bucket, versionId, coding };
+  const linked = sameContentAs === undefined ? null : await putLinked(ctx, request, target, sameContentAs);
+  if (linked !== null) return linked;
+
   await using content = await stageContent(
     ctx,
     {
@@ -71,10 +87,46 @@ export async function putObject(ctx: ObjectContext, request: PutObjectRequest): 
   const given = body.checksum();
   const record = given === null ? null : fullChecksum(given);
 
+  const checksum: Checksum | null = given === null ? null : { ...given, type: "FULL_OBJECT", parts: 0 };
+  const { staged, sizeBytes } = content;
+  const metaSys = coding.versionMeta(ctx, { internal: request.internal, sizeBytes, record });
+  return await commitContent(ctx, request, target, { staged, sizeBytes, etag, checksum, metaSys });
+}
+
+/** Commits links to the stored bytes of `source`. Returns null, and changes nothing, if the body must be written. */
+async function putLinked(
+  ctx: ObjectContext,
+  request: PutObjectRequest,
+  target: PutTarget,
+  source: OpenedObject,
+): Promise<PutObjectResult | null> {
+  await using content = await linkContent(ctx, request, source, target);
+  if (content === null) return null;
+  if (content.isVerified) return await commitContent(ctx, request, target, content);
+
+  const requireBase = (current: StoredVersion | null): void => {
+    request.requireBase?.(current);
+    if (current?.writeStamp !== source.version.writeStamp) throw new SourceReplaced();
+  };
+  try {
+    return await commitContent(ctx, { ...request, requireBase }, target, content);
+  } catch (error) {
+    if (error instanceof SourceReplaced) return null;
+    throw error;
+  }
+}
+
+async function commitContent(
+  ctx: ObjectContext,
+  request: PutObjectRequest,
+  { bucket, versionId, coding }: PutTarget,
+  { staged, sizeBytes, etag, checksum, metaSys }: DescribedContent,
+): Promise<PutObjectResult> {
+  const { tagging, storageClass } = request;
   const etagOf = await etagForConditions(ctx, request, request.conditions);
   const reads = request.requireBase === undefined ? readsForWrite(bucket, versionId, request.conditions) : "latest";
-  const write = new VersionWrite(ctx, bucket, request, content.sizeBytes);
-  write.shown = { etag: etag.shown, sizeBytes: content.sizeBytes };
+  const write = new VersionWrite(ctx, bucket, request, sizeBytes);
+  write.shown = { etag: etag.shown, sizeBytes };
   const change = await write.commit(reads, (current, versionOf) => {
     requireConditions(request.conditions, current, etagOf);
     request.requireBase?.(current);
@@ -84,22 +136,21 @@ export async function putObject(ctx: ObjectContext, request: PutObjectRequest): 
     return {
       kind: "put",
       versionId,
-      staged: content.staged,
+      staged,
       modTimeNs: request.modTimeNs,
       metaUsr: userMetadata(request.metadata, { etag: etag.stored, tagging, storageClass, lock }),
-      metaSys: coding.versionMeta(ctx, { internal: request.internal, sizeBytes: content.sizeBytes, record }),
+      metaSys,
     };
   });
 
-  const checksum: Checksum | null = given === null ? null : { ...given, type: "FULL_OBJECT", parts: 0 };
   const modTimeNs = change?.after.modTimeNs ?? 0n;
   return {
     etag: etag.shown,
-    versionId: mode === "enabled" ? versionId : null,
+    versionId: versionId === NULL_VERSION ? null : versionId,
     checksum,
     modTimeNs,
     encryption: coding.encryption,
-    expiry: expiryOfNew(bucket, request.key, { sizeBytes: content.sizeBytes, tagging, modTimeNs }),
+    expiry: expiryOfNew(bucket, request.key, { sizeBytes, tagging, modTimeNs }),
   };
 }
 

@@ -392,12 +392,20 @@ export function checksumHeaders(
 ): Record<string, string> {
   if (checksum === null) return {};
 
-  const isOfParts = checksum.type === "COMPOSITE" && (checksum.parts ?? 0) > 0;
-  const value = isOfParts ? `${checksum.value}-${checksum.parts}` : checksum.value;
   return {
-    [checksumAlgorithmOf(checksum.algorithm).header]: value,
+    [checksumAlgorithmOf(checksum.algorithm).header]: shownValue(checksum),
     ...(checksum.type === undefined ? {} : { "x-amz-checksum-type": checksum.type }),
   };
+}
+
+/** Returns a checksum's value as clients see it. Composite checksums end with the number of parts. */
+export function shownValue(checksum: {
+  readonly type?: ChecksumType;
+  readonly value: string;
+  readonly parts?: number;
+}): string {
+  const isOfParts = checksum.type === "COMPOSITE" && (checksum.parts ?? 0) > 0;
+  return isOfParts ? `${checksum.value}-${checksum.parts}` : checksum.value;
 }
 
 export function checksumNameFrom(value: string | undefined): ChecksumName | null {

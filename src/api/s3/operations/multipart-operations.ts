@@ -9,7 +9,6 @@ import { completeUpload as complete } from "#domain/object/complete-upload.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
 import { shownStorageClass } from "#domain/object/context/remote-data.ts";
 import type {
-  Checksum,
   ChecksumName,
   CompleteUploadRequest,
   CreateUploadResult,
@@ -42,6 +41,7 @@ import {
   partNumberFrom,
   quoted,
   refuseUnsupported,
+  shownValue,
   versionIdFrom,
 } from "../call/headers.ts";
 import { refuseLockHeaders } from "../call/lock-headers.ts";
@@ -267,11 +267,6 @@ export async function completeWith(
     ETag: quoted(result.etag), // as on MinIO
     "x-amz-expiration": expirationHeader(result.expiry),
   });
-}
-
-/** Returns the value as clients see it. Composite checksums end with the number of parts. */
-function shownValue(checksum: Checksum): string {
-  return checksum.type === "COMPOSITE" && checksum.parts > 0 ? `${checksum.value}-${checksum.parts}` : checksum.value;
 }
 
 const ALGORITHM_OF_ELEMENT: ReadonlyMap<string, ChecksumName> = new Map(

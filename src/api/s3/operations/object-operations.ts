@@ -52,6 +52,7 @@ import {
   rangeFrom,
   redirectLocationFrom,
   refuseUnsupported,
+  shownValue,
   storageClassFrom,
   taggingFrom,
   versionIdFrom,
@@ -368,7 +369,7 @@ export async function copyObject(call: Call): Promise<S3Reply> {
   const shown: XmlNode[] =
     isWanted && result.checksum !== null
       ? [
-          [`Checksum${result.checksum.algorithm}`, result.checksum.value],
+          [`Checksum${result.checksum.algorithm}`, shownValue(result.checksum)],
           ["ChecksumType", result.checksum.type],
         ]
       : [];

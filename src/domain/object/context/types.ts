@@ -230,6 +230,8 @@ export interface PutObjectRequest extends ObjectTarget, NewMetadata, LongWrite {
   readonly modTimeNs?: bigint;
   readonly body: ObjectBody;
   readonly conditions: Conditions;
+  /** An open version of this key with the same content as `body`. Its stored bytes are reused if possible. */
+  readonly sameContentAs?: OpenedObject | undefined;
   /** Throws unless `current` is the version on which the write is based. null means that there is none. */
   requireBase?(current: StoredVersion | null): void;
 }
@@ -275,6 +277,7 @@ export interface OpenObjectRequest extends Pick<ObjectTarget, "bucket" | "key"> 
 
 export interface OpenedObject extends AsyncDisposable {
   readonly info: VersionInfo;
+  readonly version: StoredVersion;
   /** When the bucket's lifecycle rules remove the version, or null. */
   readonly expiry: Due | null;
   /** Whether the bucket is or was versioned. Then responses show the id of a null version, too. */

@@ -14,7 +14,7 @@ export const TAGGING_KEY = "X-Amz-Tagging";
 export const REDIRECT_LOCATION_KEY = "X-Amz-Website-Redirect-Location";
 const STORAGE_CLASS_KEY = "x-amz-storage-class";
 export const COMPRESSION_KEY = "X-Minio-Internal-compression";
-const ENCRYPTION_PREFIX = "x-minio-internal-server-side-encryption-";
+export const ENCRYPTION_PREFIX = "x-minio-internal-server-side-encryption-";
 
 /** Values of an encrypted version that only its key reveals. */
 export interface Unsealed {

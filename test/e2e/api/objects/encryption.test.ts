@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { IS_LONG } from "../../../support/long-form.ts";
 import type { Answer, S3Client } from "../../../support/s3-client.ts";
 import { ServerProcess } from "../../../support/server-process.ts";
+import { writesShards } from "../../../support/shard-files.ts";
 import { fileHolds, filesBelow } from "../drive-files.ts";
 
 const KIB = 1024;
@@ -333,6 +334,19 @@ describe("SSE-C", () => {
     expect((await call("PUT", "/box/rotate", opened)).status).toBe(200);
     expect((await call("GET", "/box/rotate")).bytes.equals(content)).toBe(true);
   });
+});
+
+test("new metadata keep the stored bytes only under the same customer key", async () => {
+  const content = pattern(300_000);
+  await call("PUT", "/box/touched", customer(KEY), content);
+  const source = { "x-amz-copy-source": "/box/touched", ...customer(KEY, "copy-source-") };
+
+  for (const key of [KEY, OTHER]) {
+    const headers = { ...source, ...customer(key), "x-amz-metadata-directive": "REPLACE" };
+    const copy = async () => expect((await call("PUT", "/box/touched", headers)).status).toBe(200);
+    expect(await writesShards(join(root, "tls/d1/box/touched"), copy)).toBe(key === OTHER);
+    expect((await call("GET", "/box/touched", customer(key))).bytes.equals(content)).toBe(true);
+  }
 });
 
 test("SSE-KMS with an absent key, and contradictory headers, are refused", async () => {
