@@ -35,7 +35,7 @@ export const CLUSTER_OPTIONS = {
     schema: integerBetween(0, PROCESSES_MAX),
     fallback: "0",
     value: "N",
-    help: "processes that serve requests on this node; 0 means one per four cores, up to 8",
+    help: "processes that serve requests on this node; 0 means one per four cores, up to 8, or 1 for one drive",
   }),
   cores: row({
     flag: null,

@@ -110,6 +110,21 @@ test.skipIf(!hasExfat)("several drives on exFAT are refused, but can be read (ne
   await expectFilled(server);
 });
 
+test.skipIf(!hasExfat)("exFAT needs one process, and copies without links (needs mounts, exfat-fuse)", async () => {
+  const options = { cwd: newFolder(), endpoints: ["stick/data"] };
+  using _stick = mountExfat(options.cwd);
+  await using several = ServerProcess.spawn({ ...options, flags: ["--processes", "2"] });
+  expect(await several.until(({ event }) => event === "listening")).toBeNull();
+  expect(await several.exited()).not.toBe(0);
+  expect(several.errorText.value).toContain("--processes 1");
+
+  await fillAndEnd(options, "stop");
+  await using server = await ServerProcess.start(options);
+  const headers = { "x-amz-copy-source": "/bucket/large", "x-amz-metadata-directive": "REPLACE" };
+  expect((await server.client.call("PUT", "/bucket/large", { headers })).text).toContain("<CopyObjectResult");
+  await expectFilled(server);
+});
+
 /**
  * Whether exFAT would keep the two keys, or two of their prefixes, in one folder although they are spelled differently.
  */

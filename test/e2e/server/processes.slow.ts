@@ -6,8 +6,9 @@ import { join } from "node:path";
 import { machineMemoryBytes } from "#base/sys/machine.ts";
 import { cgroupMemoryLimit } from "#base/sys/memory-limit.ts";
 import { AdminClient, type AdminOptions } from "../../support/admin-client.ts";
-import { callAt } from "../../support/server.ts";
+import { type Answer, callAt, type Options, texts } from "../../support/server.ts";
 import { isRunning, SECRET, ServerProcess, USER } from "../../support/server-process.ts";
+import { Traffic } from "../../support/traffic.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { notifySocket } from "./notify-socket.ts";
 
@@ -182,4 +183,97 @@ test("processes without a drive serve clients, and their hints outlive them", as
   await using alone = await ServerProcess.start({ cwd, endpoints, flags: ["--processes", "1"] });
   for (const key of KEYS) expect((await alone.client.get(key)).text).toBe(key);
   expect(existsSync(hints)).toBe(false);
+});
+
+const ONE_DRIVE = { endpoints: ["./data"], flags: ["--processes", "3"] };
+
+/** Sends a request on a new connection, which the kernel may give to any process. */
+function callAny({ url }: ServerProcess, method: string, path: string, options: Options = {}): Promise<Answer> {
+  const at = { host: "127.0.0.1", port: Number(new URL(url).port) };
+  return callAt(at, method, path, { keys: { user: USER, secret: SECRET, region: "us-east-1" }, ...options });
+}
+
+/** Of concurrent writes with the same condition, exactly one succeeds, and every process then returns that write. */
+async function expectOneWinner(server: ServerProcess, path: string): Promise<void> {
+  let headers: Record<string, string> = { "if-none-match": "*" };
+  for (const sizeBytes of [100, 200_000, 300, 400_000, 500]) {
+    const bodies = KEYS.map((key) => key.padEnd(sizeBytes));
+    const writes = await Promise.all(bodies.map((body) => callAny(server, "PUT", path, { body, headers })));
+    expect(writes.map(({ status }) => status).sort((a, b) => a - b)).toEqual([200, ...KEYS.slice(1).map(() => 412)]);
+
+    const winner = writes.findIndex(({ status }) => status === 200);
+    const reads = await Promise.all(KEYS.map(() => callAny(server, "GET", path)));
+    expect(reads.map(({ text }) => bodies.indexOf(text))).toEqual(KEYS.map(() => winner));
+    headers = { "if-match": writes[winner]?.headers.get("etag") ?? "" };
+  }
+}
+
+/** Every process sees a bucket, its policy and its keys as soon as a change is acknowledged. */
+async function expectFreshListings(server: ServerProcess): Promise<void> {
+  async function expectListing(status: number, keys: string[]): Promise<void> {
+    const listings = await Promise.all(KEYS.map(() => callAny(server, "GET", "/listed", { anonymous: true })));
+    for (const listing of listings) expect([listing.status, texts(listing.text, "Key")]).toEqual([status, keys]);
+  }
+  const Statement = [{ Effect: "Allow", Principal: "*", Action: "s3:ListBucket", Resource: "arn:aws:s3:::listed" }];
+  const policy = JSON.stringify({ Version: "2012-10-17", Statement });
+
+  await callAny(server, "PUT", "/listed");
+  await expectListing(403, []);
+  await callAny(server, "PUT", "/listed", { query: "policy", body: policy });
+  await expectListing(200, []);
+
+  await callAny(server, "PUT", "/listed/key", { body: "body" });
+  await expectListing(200, ["key"]);
+  await callAny(server, "DELETE", "/listed/key");
+  await expectListing(200, []);
+
+  expect((await callAny(server, "DELETE", "/listed")).status).toBe(204);
+  expect((await callAny(server, "PUT", "/listed")).status).toBe(200);
+  await expectListing(403, []);
+}
+
+async function killWorker(server: ServerProcess, index: number): Promise<void> {
+  const starts = () =>
+    server.log().filter((line) => line.event === "worker process serving" && line["process"] === index);
+  const before = starts();
+  process.kill(Number(before.at(-1)?.["pid"]), "SIGKILL");
+  expect(await server.untilFound(() => starts()[before.length])).not.toBeNull();
+}
+
+test("three processes on one drive agree on writes, listings, buckets and permissions", async () => {
+  await using server = await ServerProcess.start({ cwd: mkdtempSync(join(root, "node-")), ...ONE_DRIVE });
+  expect(server.children()).toHaveLength(3);
+  expect((await server.client.put("/bucket", "")).status).toBe(200);
+
+  await expectOneWinner(server, "/bucket/contended");
+  await expectFreshListings(server);
+  await expectRevocationEverywhere(server);
+
+  const info = await server.client.call("GET", "/minio/admin/v3/info", EMPTY_BODY);
+  expect(JSON.parse(info.text).servers).toMatchObject([{ state: "online", drives: { length: 1 } }]);
+  expect(await server.stopForWarnings()).toEqual([]);
+});
+
+test("one drive loses nothing if its owner, another worker or the whole node is killed under load", async () => {
+  const cwd = mkdtempSync(join(root, "node-"));
+  await using server = await ServerProcess.start({ cwd, ...ONE_DRIVE });
+  expect((await server.client.put("/bucket", "")).status).toBe(200);
+  await using traffic = new Traffic({ through: [server.client], below: "/bucket/load", clients: 6 });
+  expect(await traffic.observe(5)).toMatchObject({ refused: [], wrong: [] });
+
+  for (const index of [2, 0]) {
+    await killWorker(server, index);
+    await waitFor("requests to succeed again", async () => (await traffic.observe(5)).refused.length === 0);
+  }
+
+  const workers = server.children();
+  await server.kill();
+  await traffic.stop();
+  await waitFor("the workers to end", () => !workers.some(isRunning));
+
+  for (const processes of ["2", "1"]) {
+    await using restarted = await ServerProcess.start({ cwd, ...ONE_DRIVE, flags: ["--processes", processes] });
+    expect(await traffic.audit([restarted.client])).toEqual([]);
+    expect(await restarted.stop()).toBe(0);
+  }
 });

@@ -53,11 +53,23 @@ export async function joinStore(
   const inEffect = await withoutUsedOverrides(options, drives, runtime);
   const store = await openLocked(inEffect, drives, runtime);
   stops.add("store", (cause) => closeStore(store, runtime, cause));
+  if (runtime.worker !== undefined) requireCaseSensitive(store);
   reconnects.listen(() => store.reconnects.emit());
   await adoptRetiredHints(store);
 
   const scheme = facilities.certificates === null ? "http" : "https";
   return { joined: { store, peerNodes, scheme, port }, listener, inEffect };
+}
+
+/** For a node with several processes. SpellingGuard would see only the writes of the process that owns the drive. */
+function requireCaseSensitive({ sets }: OpenedStore): void {
+  const slot = sets.flatMap(({ slots }) => slots).find(({ drive }) => drive?.spellings != null);
+  if (slot === undefined) return;
+
+  throw new EndpointsError(
+    "BadEndpoints",
+    `${slot.endpoint} ignores the case of names, so only one process can serve it. Start with --processes 1`,
+  );
 }
 
 function addClusterStops({ cluster }: PeerNodes, stops: Stops): void {
@@ -95,6 +107,7 @@ export async function checkStore(
     const inEffect = await withoutUsedOverrides(options, drives, runtime);
     const store = await openLocked(inEffect, drives, runtime);
     stops.add("store", () => store.close());
+    requireCaseSensitive(store);
   } finally {
     await stops.run("shutdown");
   }

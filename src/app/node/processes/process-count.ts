@@ -17,8 +17,8 @@ export interface Machine {
 }
 
 /**
- * Returns the number of processes that serve requests. Those beyond the node's drives own none. A store of one drive,
- * or one that is read-only, has one process. Throws EndpointsError.
+ * Returns the number of processes that serve requests. Those beyond the node's drives own none. A read-only store
+ * always has one process, and a store of one drive has one by default. Throws EndpointsError.
  */
 export function processCount(
   options: Pick<ServerOptions, "processes" | "setDriveCount" | "address"> & { readonly readOnly?: boolean },
@@ -29,7 +29,7 @@ export function processCount(
   if (options.readOnly === true || (options.processes || affordable) <= 1) return 1;
 
   const drives = layoutPools(endpoints, options.setDriveCount).flatMap((layout) => layout.endpoints);
-  if (drives.length === 1) return 1;
+  if (drives.length === 1) return options.processes || 1; // ADR 0113 explains the default
 
   const hosts = nodeEndpoints(drives, options.address.port)?.hosts.length ?? 1;
   const byDefault = Math.min(affordable, DEFAULT_MAX.node, Math.floor(DEFAULT_MAX.cluster / hosts));
