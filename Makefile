@@ -1,7 +1,7 @@
 # Targets only; the logic is in scripts/ and packaging/. Every target installs what it needs first (Bun and the dev
 # tools, from npm).
 export PATH := $(CURDIR)/.tools/bin:$(CURDIR)/node_modules/.bin:$(PATH)
-# The architecture of `executable`, `image`, `deb` and `rpm`: amd64 or arm64. Either can be built on both.
+# The architecture of `static`, `image`, `deb` and `rpm`: amd64 or arm64. Either can be built on both.
 ARCH ?= $(if $(filter aarch64 arm64,$(shell uname -m)),arm64,amd64)
 # No target is a file.
 .PHONY: $(shell sed -n 's/^\([a-z0-9-]*\):.*/\1/p' Makefile)
@@ -54,17 +54,17 @@ setup: ## Bun into .tools, dependencies into node_modules, the console's browser
 build: setup ## dist/sherd, one executable
 	@scripts/codec.sh && scripts/build.sh
 
-executable: setup ## dist/sherd-linux-ARCH, for every processor of that architecture: ARCH=arm64, MUSL=1 for musl in place of glibc
-	@scripts/build.sh $(ARCH)$(if $(MUSL),-musl)
+static: setup ## dist/sherd-linux-ARCH, one static executable that needs no libraries: ARCH=arm64
+	@scripts/build.sh $(ARCH)
 
 image: setup ## a container image in dist/, without a registry or an engine: ARCH=arm64
 	@scripts/codec.sh && scripts/build.sh $(ARCH) && packaging/image/build.sh $(ARCH)
 
 deb: setup ## a Debian package with a unit for systemd, in dist/: ARCH=arm64
-	@scripts/codec.sh && scripts/build.sh $(ARCH) && packaging/debian/build.sh $(ARCH)
+	@scripts/codec.sh && scripts/build.sh $(ARCH)-dynamic && packaging/debian/build.sh $(ARCH)
 
 rpm: setup ## an RPM with the same contents, in dist/; needs rpmbuild: ARCH=arm64
-	@scripts/codec.sh && scripts/build.sh $(ARCH) && packaging/rpm/build.sh $(ARCH)
+	@scripts/codec.sh && scripts/build.sh $(ARCH)-dynamic && packaging/rpm/build.sh $(ARCH)
 
 release: setup ## all files of a release in dist/release: KEY=FILE signs them (docs/internals/release.md)
 	@scripts/codec.sh && KEY='$(KEY)' packaging/release.sh

@@ -1,16 +1,17 @@
 /**
- * Says what is in the executable besides sherd's own sources: Bun with its libraries, and the npm packages that the
- * bundler takes. The C code of the codec is sherd's own.
- *   bun packaging/contents.ts licences                 their licence texts
+ * Says what is in the executable besides sherd's own sources: Bun with its libraries, the npm packages that the
+ * bundler takes, and glibc if the executable is static. The C code of the codec is sherd's own.
+ *   bun packaging/contents.ts licences [TARGET]        their licence texts, by default for a static executable
  *   bun packaging/contents.ts spdx TARGET [FOLDER]     an SPDX 2.3 document; FOLDER has control files of Debian
  *   packages
- * TARGET is one of scripts/build.sh. SOURCE_DATE_EPOCH, in seconds, is the time in the document.
+ * TARGET is a target that scripts/build.sh has built. SOURCE_DATE_EPOCH, in seconds, is the time in the document.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { VERSION } from "#app/config/version.ts";
 import { SELF_CONTAINED } from "../scripts/compile.ts";
 import { licencesOf, packagesIn } from "../scripts/licences.ts";
+import { glibcVersionIn } from "./executable/glibc-version.ts";
 
 const ROOT = resolve(import.meta.dir, "..");
 
@@ -18,8 +19,8 @@ const ROOT = resolve(import.meta.dir, "..");
 const RUNTIMES: Readonly<Record<string, string>> = {
   amd64: "bun-linux-x64-baseline",
   arm64: "bun-linux-aarch64",
-  "amd64-musl": "bun-linux-x64-musl-baseline",
-  "arm64-musl": "bun-linux-aarch64-musl",
+  "amd64-dynamic": "bun-linux-x64-baseline",
+  "arm64-dynamic": "bun-linux-aarch64",
 };
 
 /** The libraries in Bun whose version or commit it reports. Its other entries name interfaces that it imitates. */
@@ -93,6 +94,20 @@ function libraryPart(name: string): Part {
   return { name, version, license: "NOASSERTION", purl: `pkg:generic/${name}@${version}`, sha512: null };
 }
 
+function isStatic(target: string): boolean {
+  return !target.endsWith("-dynamic");
+}
+
+/** Reads the version from the executable itself, because the build machine may have a different glibc. */
+function glibcPart(arch: string): Part {
+  const { release, debian } = glibcVersionIn(readFileSync(resolve(ROOT, `dist/sherd-linux-${arch}`)));
+  const purl =
+    debian === null
+      ? `pkg:generic/glibc@${release}`
+      : `pkg:deb/debian/libc6@${encodeURIComponent(debian)}?arch=${arch}&upstream=glibc`;
+  return { name: "glibc", version: debian ?? release, license: "LGPL-2.1-or-later", purl, sha512: null };
+}
+
 function debianPart(control: string): Part {
   const field = (name: string): string => new RegExp(`^${name}: (.*)$`, "m").exec(control)?.[1] ?? "";
   const [name, version] = [field("Package"), field("Version")];
@@ -145,6 +160,7 @@ async function spdx(target: string, controls: string | undefined): Promise<strin
     { ...sherd, sha512: null },
     bunPart(target),
     ...LIBRARIES_OF_BUN.map(libraryPart),
+    ...(isStatic(target) ? [glibcPart(target)] : []),
     ...(await bundledPackages()).map((name) => npmPart(name, lock)),
   ];
   for (const file of controls === undefined ? [] : readdirSync(controls).sort())
@@ -153,17 +169,32 @@ async function spdx(target: string, controls: string | undefined): Promise<strin
   return JSON.stringify(spdxDocument(parts, target, seconds), null, 1);
 }
 
-async function licences(): Promise<string> {
+/** Returns the notice that the LGPL requires. The texts come from Debian, where releases and images are built. */
+function glibcLicence(): string {
+  return [
+    `${"-".repeat(20)} glibc`,
+    "",
+    "The static executable contains the GNU C Library, which is covered by the GNU Lesser General Public License,",
+    "version 2.1 or later. Each release of sherd includes the library's source as sherd-VERSION-glibc-source.tar.",
+    "To use a modified library, run `make static GLIBC=FOLDER` in sherd's source.",
+    "",
+    readFileSync("/usr/share/doc/libc6/copyright", "utf8"),
+    readFileSync("/usr/share/common-licenses/LGPL-2.1", "utf8"),
+  ].join("\n");
+}
+
+async function licences(target: string): Promise<string> {
   const texts = [
     `bun ${Bun.version}: MIT. It contains JavaScriptCore and WebKit (LGPL-2.0-or-later and BSD) and other libraries:`,
     `https://github.com/oven-sh/bun/blob/bun-v${Bun.version}/LICENSE.md names them.`,
   ];
+  if (isStatic(target)) texts.push("", glibcLicence());
   return [...texts, "", licencesOf(await bundledPackages())].join("\n");
 }
 
 const [what, target = "", controls] = process.argv.slice(2);
 if (what !== "licences" && !(what === "spdx" && target in RUNTIMES)) {
-  process.stderr.write("contents.ts licences | contents.ts spdx TARGET [FOLDER]\n");
+  process.stderr.write("contents.ts licences [TARGET] | contents.ts spdx TARGET [FOLDER]\n");
   process.exit(2);
 }
-process.stdout.write(`${what === "licences" ? await licences() : await spdx(target, controls)}\n`);
+process.stdout.write(`${what === "licences" ? await licences(target) : await spdx(target, controls)}\n`);

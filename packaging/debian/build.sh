@@ -1,6 +1,6 @@
 #!/bin/sh
 # A Debian package. The same sources and executable give the same bytes.
-#   build.sh ARCH     amd64 or arm64, whichever this machine is: dist/sherd-linux-ARCH becomes dist/sherd_VERSION_ARCH.deb
+#   build.sh ARCH     amd64 or arm64: dist/sherd-linux-ARCH-dynamic becomes dist/sherd_VERSION_ARCH.deb
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 cd "$here/../.."

@@ -1,6 +1,6 @@
 #!/bin/sh
 # An RPM. The same sources and executable give the same bytes. Needs rpmbuild (Debian: rpm).
-#   build.sh ARCH     amd64 or arm64, whichever this machine is: dist/sherd-linux-ARCH becomes dist/sherd-VERSION.MACHINE.rpm
+#   build.sh ARCH     amd64 or arm64: dist/sherd-linux-ARCH-dynamic becomes dist/sherd-VERSION.MACHINE.rpm
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 cd "$here/../.."

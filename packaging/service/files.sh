@@ -6,14 +6,14 @@ here=$(cd "$(dirname "$0")" && pwd)
 cd "$here/../.."
 arch=$1 tree=$2 units=$3 zsh=$4
 
-install -D -m 755 "dist/sherd-linux-$arch" "$tree/usr/bin/sherd"
+install -D -m 755 "dist/sherd-linux-$arch-dynamic" "$tree/usr/bin/sherd"
 install -D -m 644 "$here/sherd.service" "$tree/$units/sherd.service"
 install -D -m 644 "$here/default" "$tree/etc/default/sherd"
 
 doc=$tree/usr/share/doc/sherd
 install -d "$doc" "$tree/usr/share/man/man1"
-bun packaging/contents.ts licences | gzip -9n > "$doc/licences.gz"
-bun packaging/contents.ts spdx "$arch" > "$doc/sherd.spdx.json"
+bun packaging/contents.ts licences "$arch-dynamic" | gzip -9n > "$doc/licences.gz"
+bun packaging/contents.ts spdx "$arch-dynamic" > "$doc/sherd.spdx.json"
 gzip -9n < CHANGELOG.md > "$doc/NEWS.gz"
 
 # The usage texts are generated from the sources, so this works on another architecture too.

@@ -1,5 +1,4 @@
-/* cpu.c — runtime CPU dispatch: the CPU is queried once, and one atomic word caches the result. There is no ifunc,
- * because under musl a library with one crashes at its first call. */
+/* cpu.c — runtime CPU dispatch: the CPU is queried once, and one atomic word caches the result. */
 #include "cpu.h"
 #include "codec.h"
 

@@ -1,4 +1,4 @@
-/* old-glibc.h — lets the library start on glibc 2.26 and later, whichever version the compiler has, and on musl.
+/* old-glibc.h — lets the library start on glibc 2.26 and later, whichever version the compiler has.
    build.sh includes it before every source. Seven functions got a new version in glibc 2.33 and 2.34; the old ones
    still exist and do the same. test/unit/base/codec/library-versions.test.ts checks the result. */
 #ifndef SHERD_OLD_GLIBC_H
@@ -11,7 +11,6 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#ifdef __GLIBC__
 #ifdef __x86_64__
 #define SHERD_FIRST_GLIBC "GLIBC_2.2.5"
 #else
@@ -28,11 +27,4 @@ static inline int sherd_stat_at(int folder, const char *path, struct stat *facts
 #define stat(path, facts) sherd_stat_at(AT_FDCWD, path, facts, 0)
 #define fstat(fd, facts) sherd_stat_at(fd, "", facts, AT_EMPTY_PATH)
 #define fstatat(folder, path, facts, flags) sherd_stat_at(folder, path, facts, flags)
-#else
-/* musl has preadv2 only from 1.2.5 on. The kernel takes the offset in two words, of which the first holds all of it. */
-static inline ssize_t sherd_preadv2(int fd, const struct iovec *parts, int count, off_t offset, int flags) {
-    return syscall(SYS_preadv2, fd, parts, count, offset, 0L, flags);
-}
-#define preadv2 sherd_preadv2
-#endif
 #endif
