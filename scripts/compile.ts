@@ -40,12 +40,18 @@ if (import.meta.main) {
       autoloadBunfig: false,
       ...(target === undefined ? {} : { target: target as Bun.Build.CompileTarget, executablePath: runtime }),
     },
-    define: { BUILD_COMMIT: JSON.stringify(process.env["BUILD_COMMIT"] || "unknown") },
+    define: {
+      BUILD_COMMIT: JSON.stringify(process.env["BUILD_COMMIT"] || "unknown"),
+      // The bundler would insert absolute paths, and a clone in another folder would give other bytes.
+      __filename: "import.meta.path",
+      __dirname: "import.meta.dir",
+    },
     format: "esm",
     // A library behind `import()` is then parsed on first use, and not at every start.
     splitting: true,
     minify: { syntax: true },
     bytecode,
+    // With a source map, stack traces name the files and lines of src.
     sourcemap: bytecode ? "linked" : "none",
     plugins: [SELF_CONTAINED],
   });
