@@ -17,7 +17,7 @@ const OWN_EXECUTABLE = "/proc/self/exe";
 
 /** Starts `sherd COMMAND` with an empty environment, so that it inherits no secret. */
 export function spawnSelf(command: string, onMessage: (message: unknown) => void): ChildProcess {
-  return spawn([command], { env: {}, stdio: ["ignore", "ignore", "inherit"] }, onMessage);
+  return spawn([command], { env: {}, stdio: [unusedStream(), unusedStream(), "inherit"] }, onMessage);
 }
 
 /** Starts `sherd ARGS` with this environment and output. It inherits `descriptors` as 3, 4 and so on. */
@@ -26,7 +26,7 @@ export function spawnWorker(
   descriptors: readonly number[],
   onMessage: (message: unknown) => void,
 ): ChildProcess {
-  return spawn(args, { stdio: ["ignore", "inherit", "inherit", ...descriptors] }, onMessage);
+  return spawn(args, { stdio: [unusedStream(), "inherit", "inherit", ...descriptors] }, onMessage);
 }
 
 export interface OtherProgram {
@@ -38,7 +38,7 @@ export interface OtherProgram {
 
 /** Starts another program with the output of this one. Throws if it cannot be started. */
 export function spawnProgram(file: string, env: Readonly<Record<string, string | undefined>>): OtherProgram {
-  const child = Bun.spawn([file], { env, stdio: ["ignore", "inherit", "inherit"] });
+  const child = Bun.spawn([file], { env, stdio: [unusedStream(), "inherit", "inherit"] });
   return { exited: child.exited, stop: () => child.kill("SIGTERM") };
 }
 
@@ -47,9 +47,14 @@ export function parentFlag(pid: number): string {
   return `--parent=${pid}`;
 }
 
+/** Bun connects an ignored stream to /dev/null, and cannot start the child in a root that has no /dev. */
+function unusedStream(): "ignore" | "inherit" {
+  return existsSync("/dev/null") ? "ignore" : "inherit";
+}
+
 function spawn(
   args: readonly string[],
-  options: Pick<Bun.Spawn.BaseOptions<"ignore", "ignore" | "inherit", "inherit">, "env" | "stdio">,
+  options: Pick<Bun.Spawn.BaseOptions<"ignore" | "inherit", "ignore" | "inherit", "inherit">, "env" | "stdio">,
   onMessage: (message: unknown) => void,
 ): ChildProcess {
   const isCompiled = import.meta.url.includes("/$bunfs/");

@@ -1,6 +1,5 @@
 /** Describes owners of files and processes in error messages for operators. */
 import { statSync } from "node:fs";
-import { userInfo } from "node:os";
 
 /**
  * Returns, for example, "it belongs to 1001:1001 with mode 700, and this process runs as 1000:1000". If the path cannot
@@ -18,6 +17,5 @@ export function describeOwnerOf(path: string): string {
 
 /** Returns "UID:GID" of this process. */
 export function processOwner(): string {
-  const { uid, gid } = userInfo();
-  return `${uid}:${gid}`;
+  return `${process.geteuid?.()}:${process.getegid?.()}`;
 }

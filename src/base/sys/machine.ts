@@ -29,9 +29,13 @@ export function processName(): { readonly host: string; readonly pid: number } {
   return { host: hostname(), pid: process.pid };
 }
 
-/** Home directory of the user who runs the process, or "" if there is none. */
+/** Home directory of the user who runs the process, or "/" if there is none, as in container engines. */
 export function homeFolder(): string {
-  return homedir();
+  try {
+    return homedir();
+  } catch {
+    return "/"; // HOME is not set, and /etc/passwd does not list the user
+  }
 }
 
 /** Returns the CPU time of all threads of the process, user and system, in seconds. */

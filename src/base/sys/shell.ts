@@ -1,7 +1,8 @@
 /** Shell is what a command-line client has of its process: streams, variables and signals. Tests pass their own. */
-import { constants, homedir } from "node:os";
+import { constants } from "node:os";
 import { isatty } from "node:tty";
 import { type Clock, realClock } from "./clock.ts";
+import { homeFolder } from "./machine.ts";
 import { type Rng, realRng } from "./rng.ts";
 import { terminalOf } from "./terminal.ts";
 
@@ -64,7 +65,7 @@ export function shellOfProcess(env: Record<string, string | undefined>): Shell {
   const { columns } = terminalOf(process);
   return {
     env,
-    homeFolder: homedir,
+    homeFolder,
     clock: realClock(),
     rng: realRng(),
     columns,
