@@ -4,6 +4,16 @@
 set -eu
 cd "$(dirname "$0")/.."
 
+# On these machines Bun would crash without an explanation. packaging/executable/check-machine.c has the same checks.
+if [ "$(uname -s)" = Linux ] && [ ! -d /proc/self/fd ]; then
+  echo "setup: /proc must be mounted, for example with: mount -t proc proc /proc" >&2
+  exit 1
+fi
+if [ "$(uname -sm)" = "Linux x86_64" ] && grep -sm 1 '^flags' /proc/cpuinfo | grep -qvw sse4_2; then
+  echo "setup: the CPU must support x86-64-v2 (SSE4.2 and POPCNT); in a virtual machine, set the CPU type to host" >&2
+  exit 1
+fi
+
 # bun.sha512 has the hashes of this version.
 BUN_VERSION=1.4.5
 

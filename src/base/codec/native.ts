@@ -9,6 +9,7 @@
 import { dlopen, FFIType, JSCallback, ptr } from "bun:ffi";
 import { readFileSync, writeSync } from "node:fs";
 import { assert } from "#base/core/assert.ts";
+import { OperatingError } from "#base/core/errors.ts";
 import embeddedLibrary from "../../../build/libsherd-codec.so" with { type: "file" };
 import { HASH_BYTES } from "./bitrot.ts";
 import { MetaComparer } from "./meta-comparer.ts";
@@ -304,8 +305,7 @@ export interface CodecOptions {
 
 /** Loads the library, chooses the ISA and runs its self-test. Throws if the library cannot be used. */
 export function loadCodec(options: CodecOptions = {}): Codec {
-  const library = loadable(options.library ?? embeddedLibrary);
-  const symbols = dlopen(library, SYMBOLS).symbols as unknown as CodecSymbols;
+  const { library, symbols } = openLibrary(options.library ?? embeddedLibrary);
   symbols.sherd_init(options.isa ?? -1);
 
   const wrong = symbols.sherd_self_test();
@@ -315,6 +315,17 @@ export function loadCodec(options: CodecOptions = {}): Codec {
     );
   }
   return new Codec(symbols, library);
+}
+
+/** Throws an OperatingError if the library does not load, for example under systemd's MemoryDenyWriteExecute. */
+function openLibrary(file: string): { readonly library: string; readonly symbols: CodecSymbols } {
+  try {
+    const library = loadable(file);
+    return { library, symbols: dlopen(library, SYMBOLS).symbols as unknown as CodecSymbols };
+  } catch (error) {
+    const advice = "the security policy must allow executable memory and memory files (memfd_create)";
+    throw new OperatingError("CodecNotLoaded", `cannot load the codec (${(error as Error).message}); ${advice}`);
+  }
 }
 
 /** Copies the library into memory on Linux. Returns the path to load it from. */
