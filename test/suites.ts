@@ -121,7 +121,7 @@ export const SUITES: readonly Suite[] = [
       "e2e/api/site-replication.slow.ts",
       "e2e/security/{held-bodies,revoked-transfers}.slow.ts",
     ),
-    programs: ["server"],
+    programs: ["release"],
     variables: { QUICK: "1", SHERD_PROCESSES: "2" },
     wrapper: SHORT_LIVED,
   },
@@ -524,7 +524,7 @@ export const SUITES: readonly Suite[] = [
     purpose: "exFAT, read-only, missing and full disks, and a fast clock",
     files: glob("e2e/filesystems/*.slow.ts"),
     needs: ["root", "loop devices", "fuse", "exfat", "faketime"],
-    programs: ["release"],
+    programs: ["server"],
   },
   {
     name: "hard-disks",
