@@ -32,6 +32,29 @@ static bool read_record(FILE *file, struct record *record) {
     return true;
 }
 
+/* Opens the message in `sealed` as connections between nodes do, at the end of readable memory. */
+static void check_one_pass(const struct record *record, bool is_authentic) {
+    if (record->cipher != SHERD_AES_256_GCM) return;
+
+    const uint32_t bytes = record->text_bytes;
+    const struct aad additional = {aad, record->aad_bytes};
+    struct gcm_key key;
+    gcm_expand(record->key, &key);
+
+    uint8_t *text = before_guard_page(bytes);
+    memcpy(text, sealed, bytes);
+    CHECK(gcm_open_in_one_pass(&key, record->nonce, additional, text, bytes, sealed + bytes) == is_authentic);
+
+    if (is_authentic) {
+        CHECK(memcmp(text, plain, bytes) == 0);
+    } else {
+        uint32_t leaked_bytes = 0;
+        for (uint32_t i = 0; i < bytes; i++) leaked_bytes += text[i] != 0 && text[i] != sealed[i];
+        CHECK(leaked_bytes == 0);
+    }
+    release_all_guarded();
+}
+
 static void compare_record(const struct record *record) {
     /* src/base/codec/dare.ts lays out the same fields. */
     uint32_t stream[SHERD_STREAM_BYTES / 4] = {record->cipher};
@@ -44,10 +67,12 @@ static void compare_record(const struct record *record) {
 
     CHECK(sherd_aead_open(stream, aad, record->aad_bytes, sealed, sealed_bytes, out) == 1);
     CHECK(memcmp(out, plain, record->text_bytes) == 0);
+    check_one_pass(record, true);
 
     const uint32_t damaged_at = noise_below(sealed_bytes);
     sealed[damaged_at] ^= (uint8_t)(1u << noise_below(8));
     CHECK(sherd_aead_open(stream, aad, record->aad_bytes, sealed, sealed_bytes, out) == 0);
+    check_one_pass(record, false);
 }
 
 static void compare_all_records(void) {

@@ -91,8 +91,8 @@ SHERD_API int32_t sherd_dare_open(void *stream, const uint8_t *in, uint64_t byte
 SHERD_API void sherd_record_init(void *state, uint32_t cipher, const uint8_t *key);
 /* Writes the next record: 4 bytes of length, `bytes` bytes of ciphertext, 16 bytes of tag. */
 SHERD_API void sherd_record_seal(void *state, const uint8_t *in, uint32_t bytes, uint8_t *out);
-/* Returns 1 if `bytes` bytes of ciphertext and the tag after them are the next record. Only then it decrypts them,
- * in place. */
+/* Returns 1 if `bytes` bytes of ciphertext and the tag after them are the next record. The plaintext has then
+ * replaced the ciphertext. A record that is not authentic leaves no plaintext, but may be overwritten with zeros. */
 SHERD_API int32_t sherd_record_open(void *state, uint8_t *sealed, uint32_t bytes);
 /* Returns 1 if AES-GCM runs on instructions that the CPU has for it. */
 SHERD_API int32_t sherd_has_aes(void);

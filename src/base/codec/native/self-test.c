@@ -141,7 +141,14 @@ static int cipher_vectors(void) {
 
     kernel->hash(&key.hash, a, text, sizeof text / 16);
     ghash_portable(&key.hash, b, text, sizeof text / 16);
-    return memcmp(a, b, sizeof a) == 0 ? 0 : 43;
+    if (memcmp(a, b, sizeof a) != 0) return 43;
+    if (!kernel->stream_and_hash) return 0;
+
+    const size_t bytes = sizeof text - sizeof text % GCM_STEP_BYTES;
+    memset(wide, 0, bytes);
+    kernel->stream_and_hash(&key, text, 0xfffffff0u, text, wide, bytes, a, text);
+    ghash_portable(&key.hash, b, text, bytes / 16);
+    return memcmp(wide, narrow, bytes) == 0 && memcmp(a, b, sizeof a) == 0 ? 0 : 44;
 }
 
 SHERD_API int32_t sherd_self_test(void) {

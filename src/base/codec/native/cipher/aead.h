@@ -10,6 +10,7 @@
 #define AEAD_TAG_BYTES 16
 #define AES_ROUNDS 14
 #define GHASH_POWERS 16
+#define GCM_STEP_BYTES 128
 
 /* Round keys in the byte order of FIPS 197. */
 struct aes_key {
@@ -21,11 +22,21 @@ struct ghash_key {
     _Alignas(64) uint64_t power[GHASH_POWERS][2];
 };
 
+struct gcm_key {
+    struct aes_key aes;
+    struct ghash_key hash;
+};
+
 struct gcm_kernel {
     /* XORs `in` with the key stream that starts at `counter`. `out` may be `in`, or begin before it. */
     void (*stream)(const struct aes_key *key, const uint8_t nonce[AEAD_NONCE_BYTES], uint32_t counter,
                    const uint8_t *in, uint8_t *out, size_t bytes);
     void (*hash)(const struct ghash_key *key, uint64_t state[2], const uint8_t *data, size_t blocks);
+    /* Runs `stream` on `in` and `hash` on `hashed` in one pass. NULL if the kernel has only the separate passes.
+       `bytes` is a multiple of GCM_STEP_BYTES. Each step reads before it writes, so `hashed` may be `in`, or begin one
+       step before `out`. */
+    void (*stream_and_hash)(const struct gcm_key *key, const uint8_t nonce[AEAD_NONCE_BYTES], uint32_t counter,
+                            const uint8_t *in, uint8_t *out, size_t bytes, uint64_t state[2], const uint8_t *hashed);
 };
 
 /* The kernel for the ISA in use and for the instructions that the CPU has in addition. */
@@ -40,11 +51,6 @@ void aes_stream_portable(const struct aes_key *key, const uint8_t nonce[AEAD_NON
 void ghash_expand(const uint8_t h[16], struct ghash_key *out);
 void ghash_portable(const struct ghash_key *key, uint64_t state[2], const uint8_t *data, size_t blocks);
 
-struct gcm_key {
-    struct aes_key aes;
-    struct ghash_key hash;
-};
-
 void gcm_expand(const uint8_t key[AEAD_KEY_BYTES], struct gcm_key *out);
 
 /* Additional data: authenticated and not encrypted. */
@@ -58,6 +64,10 @@ void gcm_seal(const struct gcm_key *key, const uint8_t *nonce, struct aad aad, c
 /* Returns 1 if the message is authentic. Only then `out` is written; it may be `in`, or begin before it. */
 int gcm_open(const struct gcm_key *key, const uint8_t *nonce, struct aad aad, const uint8_t *in, size_t bytes,
              uint8_t *out, const uint8_t *tag);
+/* Like gcm_open in place, but faster, because it may decrypt while it verifies. If the message is not authentic, the
+   decrypted bytes are overwritten with zeros. No other thread may read `text` during the call. */
+int gcm_open_in_one_pass(const struct gcm_key *key, const uint8_t *nonce, struct aad aad, uint8_t *text, size_t bytes,
+                         const uint8_t *tag);
 
 void chacha_seal(const uint8_t *key, const uint8_t *nonce, struct aad aad, const uint8_t *in, size_t bytes,
                  uint8_t *out, uint8_t *tag);

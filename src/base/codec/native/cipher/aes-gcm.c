@@ -34,14 +34,18 @@ static void absorb(const struct gcm_kernel *kernel, const struct ghash_key *key,
     }
 }
 
-static void tag_of(const struct gcm_key *key, const uint8_t *nonce, struct aad aad, const uint8_t *sealed, size_t bytes,
-                   uint8_t *tag) {
-    const struct gcm_kernel *kernel = gcm_kernel_in_use();
-    const uint64_t lengths[2] = {__builtin_bswap64((uint64_t)aad.bytes * 8), __builtin_bswap64((uint64_t)bytes * 8)};
-    uint64_t state[2] = {0};
+/* Returns the counter of the block at this offset in a message. Counter 1 encrypts the tag. */
+static uint32_t counter_at(size_t offset) { return 2 + (uint32_t)(offset / 16); }
 
-    absorb(kernel, &key->hash, state, aad.data, aad.bytes);
-    absorb(kernel, &key->hash, state, sealed, bytes);
+/* Returns how many bytes at the start of a message the kernel can process in one pass. */
+static size_t one_pass_bytes(const struct gcm_kernel *kernel, size_t bytes) {
+    return kernel->stream_and_hash ? bytes - bytes % GCM_STEP_BYTES : 0;
+}
+
+/* `state` has absorbed the additional data and the ciphertext. */
+static void finish_tag(const struct gcm_kernel *kernel, const struct gcm_key *key, const uint8_t *nonce,
+                       uint64_t state[2], size_t aad_bytes, size_t bytes, uint8_t *tag) {
+    const uint64_t lengths[2] = {__builtin_bswap64((uint64_t)aad_bytes * 8), __builtin_bswap64((uint64_t)bytes * 8)};
     kernel->hash(&key->hash, state, (const uint8_t *)lengths, 1);
 
     const uint64_t big[2] = {__builtin_bswap64(state[1]), __builtin_bswap64(state[0])};
@@ -50,16 +54,58 @@ static void tag_of(const struct gcm_key *key, const uint8_t *nonce, struct aad a
 
 void gcm_seal(const struct gcm_key *key, const uint8_t *nonce, struct aad aad, const uint8_t *in, size_t bytes,
               uint8_t *out, uint8_t *tag) {
-    gcm_kernel_in_use()->stream(&key->aes, nonce, 2, in, out, bytes);
-    tag_of(key, nonce, aad, out, bytes, tag);
+    const struct gcm_kernel *kernel = gcm_kernel_in_use();
+    uint64_t state[2] = {0};
+    absorb(kernel, &key->hash, state, aad.data, aad.bytes);
+
+    const size_t encrypted = one_pass_bytes(kernel, bytes);
+    size_t hashed = 0;
+    if (encrypted > 0) {
+        /* The hash needs the ciphertext, so it stays one step behind the encryption. */
+        const size_t ahead = GCM_STEP_BYTES;
+        hashed = encrypted - ahead;
+        kernel->stream(&key->aes, nonce, counter_at(0), in, out, ahead);
+        kernel->stream_and_hash(key, nonce, counter_at(ahead), in + ahead, out + ahead, hashed, state, out);
+    }
+
+    kernel->stream(&key->aes, nonce, counter_at(encrypted), in + encrypted, out + encrypted, bytes - encrypted);
+    absorb(kernel, &key->hash, state, out + hashed, bytes - hashed);
+    finish_tag(kernel, key, nonce, state, aad.bytes, bytes, tag);
 }
 
 int gcm_open(const struct gcm_key *key, const uint8_t *nonce, struct aad aad, const uint8_t *in, size_t bytes,
              uint8_t *out, const uint8_t *tag) {
+    const struct gcm_kernel *kernel = gcm_kernel_in_use();
+    uint64_t state[2] = {0};
+    absorb(kernel, &key->hash, state, aad.data, aad.bytes);
+    absorb(kernel, &key->hash, state, in, bytes);
+
     uint8_t expected[AEAD_TAG_BYTES];
-    tag_of(key, nonce, aad, in, bytes, expected);
+    finish_tag(kernel, key, nonce, state, aad.bytes, bytes, expected);
     if (!same_tag(expected, tag)) return 0;
 
-    gcm_kernel_in_use()->stream(&key->aes, nonce, 2, in, out, bytes);
+    kernel->stream(&key->aes, nonce, counter_at(0), in, out, bytes);
+    return 1;
+}
+
+int gcm_open_in_one_pass(const struct gcm_key *key, const uint8_t *nonce, struct aad aad, uint8_t *text, size_t bytes,
+                         const uint8_t *tag) {
+    const struct gcm_kernel *kernel = gcm_kernel_in_use();
+    uint64_t state[2] = {0};
+    absorb(kernel, &key->hash, state, aad.data, aad.bytes);
+
+    const size_t decrypted = one_pass_bytes(kernel, bytes);
+    uint8_t *rest = text + decrypted;
+    if (decrypted > 0) kernel->stream_and_hash(key, nonce, counter_at(0), text, text, decrypted, state, text);
+    absorb(kernel, &key->hash, state, rest, bytes - decrypted);
+
+    uint8_t expected[AEAD_TAG_BYTES];
+    finish_tag(kernel, key, nonce, state, aad.bytes, bytes, expected);
+    if (!same_tag(expected, tag)) {
+        wipe(text, decrypted);
+        return 0;
+    }
+
+    kernel->stream(&key->aes, nonce, counter_at(decrypted), rest, rest, bytes - decrypted);
     return 1;
 }

@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 #include <string.h>
 
-static const struct gcm_kernel portable = {aes_stream_portable, ghash_portable};
+static const struct gcm_kernel portable = {aes_stream_portable, ghash_portable, NULL};
 
 /* Encrypts the end of a stream, shorter than the kernel's step, in a buffer of one step. */
 #define STREAM_TAIL(name, step)                        \
@@ -78,7 +78,7 @@ INLINE vec block_neon(const uint8_t *data) {
 #include "ghash-clmul.inc"
 TARGET_END
 
-static const struct gcm_kernel neon = {stream_neon, hash_neon};
+static const struct gcm_kernel neon = {stream_neon, hash_neon, NULL};
 
 static const struct gcm_kernel *choose(enum sherd_isa isa) {
     const unsigned long has = getauxval(AT_HWCAP), needed = HWCAP_HAS_AES | HWCAP_HAS_PMULL;
@@ -136,7 +136,95 @@ INLINE __m128i block_x86(const uint8_t *data) {
 #include "ghash-clmul.inc"
 TARGET_END
 
-static const struct gcm_kernel aesni = {stream_aesni, hash_pclmul};
+TARGET_BEGIN("avx2,aes,pclmul")
+
+#define STEP_BLOCKS (GCM_STEP_BYTES / 16)
+/* The hardware prefetcher stops at the end of each page. */
+#define PREFETCH_BYTES 1024
+
+/* Makes the compiler compute a value at this point. Otherwise it may regroup the work and run out of registers. */
+#define COMPUTE_NOW(value) __asm__ volatile("" : "+x"(value))
+
+/* A sum of carry-less products before its reduction: low + middle x^64 + high x^128. */
+struct products {
+    __m128i low, middle, high;
+};
+
+INLINE void add_product(struct products *sum, __m128i a, __m128i b) {
+    sum->low = _mm_xor_si128(sum->low, _mm_clmulepi64_si128(a, b, 0x00));
+    COMPUTE_NOW(sum->low);
+    sum->middle = _mm_xor_si128(sum->middle, _mm_clmulepi64_si128(a, b, 0x01));
+    COMPUTE_NOW(sum->middle);
+    sum->high = _mm_xor_si128(sum->high, _mm_clmulepi64_si128(a, b, 0x11));
+    COMPUTE_NOW(sum->high);
+    sum->middle = _mm_xor_si128(sum->middle, _mm_clmulepi64_si128(a, b, 0x10));
+    COMPUTE_NOW(sum->middle);
+}
+
+/* Returns upper + lower x^-64, which is one half of a Montgomery reduction. */
+INLINE __m128i fold_into(__m128i upper, __m128i lower) {
+    const __m128i reduction = _mm_set1_epi64x((long long)UINT64_C(0xc200000000000000));
+    const __m128i swapped = _mm_shuffle_epi32(lower, 0x4e);
+    return _mm_xor_si128(_mm_xor_si128(upper, swapped), _mm_clmulepi64_si128(lower, reduction, 0x00));
+}
+
+INLINE void encrypt_round(__m128i blocks[STEP_BLOCKS], __m128i round_key) {
+    UNROLL for (int i = 0; i < STEP_BLOCKS; i++) {
+        blocks[i] = _mm_aesenc_si128(blocks[i], round_key);
+        COMPUTE_NOW(blocks[i]);
+    }
+}
+
+/* AES and carry-less multiplication use different execution units. So each of the first eight AES rounds of a step is
+   followed by the multiplication of one hashed block, and the other rounds overlap with the reduction. */
+static void stream_and_hash_aesni(const struct gcm_key *key, const uint8_t nonce[AEAD_NONCE_BYTES], uint32_t counter,
+                                  const uint8_t *in, uint8_t *out, size_t bytes, uint64_t state[2],
+                                  const uint8_t *hashed) {
+    const __m128i *round = (const __m128i *)key->aes.round;
+    const __m128i *power = (const __m128i *)key->hash.power;
+    __m128i sum = _mm_loadu_si128((const __m128i *)state);
+
+    /* The counter blocks are kept in memory, where scalar instructions update them a whole step before their use. */
+    _Alignas(16) uint32_t counters[STEP_BLOCKS][4];
+    for (int i = 0; i < STEP_BLOCKS; i++) {
+        memcpy(counters[i], nonce, AEAD_NONCE_BYTES);
+        counters[i][3] = __builtin_bswap32(counter++);
+    }
+
+    for (size_t at = 0; at < bytes; at += GCM_STEP_BYTES) {
+        __builtin_prefetch(in + at + PREFETCH_BYTES);
+        __builtin_prefetch(in + at + PREFETCH_BYTES + 64);
+
+        __m128i x[STEP_BLOCKS];
+        UNROLL for (int i = 0; i < STEP_BLOCKS; i++) {
+            x[i] = _mm_xor_si128(_mm_load_si128((const __m128i *)counters[i]), round[0]);
+            counters[i][3] = __builtin_bswap32(counter++);
+        }
+
+        struct products products = {0};
+        UNROLL for (int i = 0; i < STEP_BLOCKS; i++) {
+            encrypt_round(x, round[1 + i]);
+
+            __m128i block = block_x86(hashed + at + 16 * i);
+            if (i == 0) block = _mm_xor_si128(block, sum);
+            add_product(&products, block, power[STEP_BLOCKS - 1 - i]);
+        }
+
+        sum = fold_into(products.high, fold_into(products.middle, products.low));
+        UNROLL for (int r = 1 + STEP_BLOCKS; r < AES_ROUNDS; r++) encrypt_round(x, round[r]);
+
+        UNROLL for (int i = 0; i < STEP_BLOCKS; i++) {
+            const __m128i text = _mm_loadu_si128((const __m128i *)(in + at) + i);
+            x[i] = _mm_xor_si128(_mm_aesenclast_si128(x[i], round[AES_ROUNDS]), text);
+        }
+        UNROLL for (int i = 0; i < STEP_BLOCKS; i++) _mm_storeu_si128((__m128i *)(out + at) + i, x[i]);
+    }
+
+    _mm_storeu_si128((__m128i *)state, sum);
+}
+TARGET_END
+
+static const struct gcm_kernel aesni = {stream_aesni, hash_pclmul, stream_and_hash_aesni};
 
 TARGET_BEGIN("avx2,aes,pclmul,vaes,vpclmulqdq")
 
@@ -218,7 +306,7 @@ static void hash_vpclmul256(const struct ghash_key *key, uint64_t state[2], cons
 }
 TARGET_END
 
-static const struct gcm_kernel vaes256 = {stream_vaes256, hash_vpclmul256};
+static const struct gcm_kernel vaes256 = {stream_vaes256, hash_vpclmul256, NULL};
 
 #define WIDE "avx2,avx512f,avx512vl,avx512bw,avx512dq,aes,pclmul,vaes,vpclmulqdq"
 TARGET_BEGIN(WIDE)
@@ -296,7 +384,7 @@ static void hash_vpclmul(const struct ghash_key *key, uint64_t state[2], const u
 }
 TARGET_END
 
-static const struct gcm_kernel vaes = {stream_vaes, hash_vpclmul};
+static const struct gcm_kernel vaes = {stream_vaes, hash_vpclmul, NULL};
 
 /* cpuid leaf 1 and leaf 7, ecx */
 #define HAS_AES (1u << 25)

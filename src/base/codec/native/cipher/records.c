@@ -56,7 +56,7 @@ int record_open(void *state, uint8_t *sealed, size_t bytes, const uint8_t *tag) 
     next_nonce(direction, nonce);
 
     if (direction->cipher == SHERD_AES_256_GCM) {
-        return gcm_open(&direction->gcm, nonce, NO_AAD, sealed, bytes, sealed, tag);
+        return gcm_open_in_one_pass(&direction->gcm, nonce, NO_AAD, sealed, bytes, tag);
     }
     return chacha_open(direction->key, nonce, NO_AAD, sealed, bytes, sealed, tag);
 }
