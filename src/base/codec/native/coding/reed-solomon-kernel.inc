@@ -23,7 +23,7 @@ INLINE void ISA(columns)(const struct gf_rows *rows, uint32_t first, const uint8
     uint32_t input = 0;
 #ifdef INPUTS_IN_PAIRS
     for (; input + 1 < rows->inputs; input += 2) {
-        const uint32_t cell = input * rows->outputs + first, cell_below = cell + rows->outputs;
+        const size_t cell = input * rows->outputs + first, cell_below = cell + rows->outputs;
         struct ISA(operand) x[WIDE_MAX], y[WIDE_MAX];
         UNROLL for (uint32_t w = 0; w < wide; w++) {
             x[w] = ISA(load)(source[input] + at + w * sizeof(VECTOR));
@@ -37,7 +37,7 @@ INLINE void ISA(columns)(const struct gf_rows *rows, uint32_t first, const uint8
     }
 #endif
     for (; input < rows->inputs; input++) {
-        const uint32_t cell = input * rows->outputs + first;
+        const size_t cell = input * rows->outputs + first;
         struct ISA(operand) x[WIDE_MAX];
         UNROLL for (uint32_t w = 0; w < wide; w++) x[w] = ISA(load)(source[input] + at + w * sizeof(VECTOR));
         UNROLL for (uint32_t i = 0; i < outputs; i++) {

@@ -71,7 +71,7 @@ INLINE struct ISA(operand) ISA(load)(const uint8_t *from) {
     const VECTOR bytes = vld1q_u8(from);
     return (struct ISA(operand)){vandq_u8(bytes, vdupq_n_u8(15)), vshrq_n_u8(bytes, 4)};
 }
-INLINE struct ISA(factor) ISA(load_factor)(const struct gf_rows *rows, uint32_t cell) {
+INLINE struct ISA(factor) ISA(load_factor)(const struct gf_rows *rows, size_t cell) {
     return (struct ISA(factor)){vld1q_u8(rows->nibbles[cell]), vld1q_u8(rows->nibbles[cell] + 16)};
 }
 INLINE VECTOR ISA(add_product)(VECTOR sum, struct ISA(operand) x, struct ISA(factor) f) {
@@ -89,7 +89,7 @@ INLINE VECTOR ISA(add_product)(VECTOR sum, struct ISA(operand) x, struct ISA(fac
 TARGET_BEGIN("avx2")
 #define ISA(name) JOIN(name, _avx2)
 #define VECTOR __m256i
-#define ACCUMULATORS 4
+#define ACCUMULATORS 8
 
 struct ISA(operand) {
     VECTOR low, high;
@@ -105,7 +105,7 @@ INLINE struct ISA(operand) ISA(load)(const uint8_t *from) {
     return (struct ISA(operand)){_mm256_and_si256(bytes, fifteen),
                                   _mm256_and_si256(_mm256_srli_epi64(bytes, 4), fifteen)};
 }
-INLINE struct ISA(factor) ISA(load_factor)(const struct gf_rows *rows, uint32_t cell) {
+INLINE struct ISA(factor) ISA(load_factor)(const struct gf_rows *rows, size_t cell) {
     const __m128i *tables = (const __m128i *)rows->nibbles[cell];
     return (struct ISA(factor)){_mm256_broadcastsi128_si256(_mm_loadu_si128(tables)),
                                  _mm256_broadcastsi128_si256(_mm_loadu_si128(tables + 1))};
@@ -137,7 +137,7 @@ INLINE void ISA(store)(uint8_t *to, VECTOR value) { _mm256_storeu_si256((__m256i
 INLINE struct ISA(operand) ISA(load)(const uint8_t *from) {
     return (struct ISA(operand)){_mm256_loadu_si256((const __m256i *)from)};
 }
-INLINE struct ISA(factor) ISA(load_factor)(const struct gf_rows *rows, uint32_t cell) {
+INLINE struct ISA(factor) ISA(load_factor)(const struct gf_rows *rows, size_t cell) {
     return (struct ISA(factor)){_mm256_set1_epi64x((long long)rows->affine[cell])};
 }
 INLINE VECTOR ISA(add_product)(VECTOR sum, struct ISA(operand) x, struct ISA(factor) f) {
@@ -165,7 +165,7 @@ struct ISA(factor) {
 INLINE VECTOR ISA(zero)(void) { return _mm512_setzero_si512(); }
 INLINE void ISA(store)(uint8_t *to, VECTOR value) { _mm512_storeu_si512(to, value); }
 INLINE struct ISA(operand) ISA(load)(const uint8_t *from) { return (struct ISA(operand)){_mm512_loadu_si512(from)}; }
-INLINE struct ISA(factor) ISA(load_factor)(const struct gf_rows *rows, uint32_t cell) {
+INLINE struct ISA(factor) ISA(load_factor)(const struct gf_rows *rows, size_t cell) {
     VECTOR matrix = _mm512_set1_epi64((long long)rows->affine[cell]);
 #if defined(__clang__)
     /* clang 14 encodes a wrong displacement for vgf2p8affineqb with a broadcast memory operand, so the matrix stays
