@@ -179,9 +179,9 @@ INLINE VECTOR ISA(add_product)(VECTOR sum, struct ISA(operand) x, struct ISA(fac
 }
 INLINE VECTOR ISA(add_products)(VECTOR sum, struct ISA(operand) x, struct ISA(factor) f, struct ISA(operand) y,
                                  struct ISA(factor) g) {
-    const int xor_of_three = 0x96;
+    enum { XOR_OF_THREE = 0x96 }; /* clang requires a constant expression */
     return _mm512_ternarylogic_epi64(sum, _mm512_gf2p8affine_epi64_epi8(x.bytes, f.matrix, 0),
-                                     _mm512_gf2p8affine_epi64_epi8(y.bytes, g.matrix, 0), xor_of_three);
+                                     _mm512_gf2p8affine_epi64_epi8(y.bytes, g.matrix, 0), XOR_OF_THREE);
 }
 
 #include "reed-solomon-kernel.inc"
