@@ -58,7 +58,7 @@ static: setup ## dist/sherd-linux-ARCH, one static executable that needs no libr
 	@scripts/build.sh $(ARCH)
 
 image: setup ## a container image in dist/, without a registry or an engine: ARCH=arm64
-	@scripts/codec.sh && scripts/build.sh $(ARCH) && packaging/image/build.sh $(ARCH)
+	@scripts/codec.sh && scripts/build.sh $(ARCH)-dynamic && packaging/image/build.sh $(ARCH)
 
 deb: setup ## a Debian package with a unit for systemd, in dist/: ARCH=arm64
 	@scripts/codec.sh && scripts/build.sh $(ARCH)-dynamic && packaging/debian/build.sh $(ARCH)

@@ -17,12 +17,18 @@ fi
 # bun.sha512 has the hashes of this version.
 BUN_VERSION=1.4.5
 
+suggest_container() { # REASON
+  echo "setup: $1." >&2
+  echo "To build and run sherd in a container instead, run 'docker compose up'. See docs/run/containers.md." >&2
+  exit 1
+}
+
 bun_package() {
   case "$(uname -s)-$(uname -m)" in
     Linux-x86_64)
       if grep -qw avx2 /proc/cpuinfo; then echo bun-linux-x64; else echo bun-linux-x64-baseline; fi ;;
     Linux-aarch64 | Linux-arm64) echo bun-linux-aarch64 ;;
-    *) echo "setup: no Bun package is known for $(uname -s) on $(uname -m)" >&2; exit 1 ;;
+    *) suggest_container "sherd needs Linux on x86-64 or arm64, and this system is $(uname -s) on $(uname -m)" ;;
   esac
 }
 
@@ -31,7 +37,7 @@ if [ "$(.tools/bin/bun --version 2>/dev/null || true)" != "$BUN_VERSION" ]; then
   rm -rf .tools/bin
   scripts/fetch-bun.sh "$package" "$BUN_VERSION" .tools/bin/bun
   ln -s bun .tools/bin/bunx
-  found=$(.tools/bin/bun --version) || { echo "setup: $package does not run here" >&2; exit 1; }
+  found=$(.tools/bin/bun --version) || suggest_container "$package does not run on this system"
   [ "$found" = "$BUN_VERSION" ] || { echo "setup: expected Bun $BUN_VERSION, found $found" >&2; exit 1; }
 fi
 

@@ -25,7 +25,7 @@ mv "$work/both" "$work/blobs/sha256/$sum"
 cat > "$work/index.json" <<JSON
 {"schemaVersion":2,"mediaType":"$media.index.v1+json","manifests":[{"mediaType":"$media.index.v1+json",
 "digest":"sha256:$sum","size":$size,
-"annotations":{"org.opencontainers.image.ref.name":"sherd:$version","io.containerd.image.name":"localhost/sherd:$version"}}]}
+"annotations":{"org.opencontainers.image.ref.name":"sherd:$version","io.containerd.image.name":"$image_name"}}]}
 JSON
 tar -C "$work" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX -cf "$out" .
 echo "sha256:$sum" > "dist/sherd-$version-image.digest"

@@ -89,6 +89,8 @@ drives_of() {
 }
 
 check "the image can be unpacked" unpack
+check "containerd gives it the name that Docker gives it" \
+  grep -F "\"io.containerd.image.name\":\"docker.io/library/$(manifest 'RepoTags[0]')\"" "$WORK/image/index.json"
 "$WORK/rootfs/usr/bin/busybox" ip link set lo up
 # crun refuses a host with both kinds of cgroups, even if it is to use none.
 umount -R /sys/fs/cgroup 2> /dev/null

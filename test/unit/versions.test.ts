@@ -8,6 +8,8 @@ const ROOT = join(import.meta.dir, "../..");
 
 test.each([
   ["package.json", /"version": "(.*)"/g],
+  ["Dockerfile", /(?:image\.version=|sherd:)(\S+)/g],
+  ["compose.yaml", /image: sherd:(.*)/g],
   ["packaging/chart/Chart.yaml", /^(?:version|appVersion): (.*)$/gm],
   ["packaging/compose/compose.yaml", /image: sherd:(.*)/g],
   ["packaging/compose/four-nodes.yaml", /image: sherd:(.*)/g],
