@@ -24,6 +24,8 @@ const ATTEMPTS = { unknown: 6, known: 12 };
 export interface ConnectionOptions extends Expectation {
   /** Files and folders of certificate authorities, besides those of the system and of the aliases' folder. */
   readonly trusted: readonly string[];
+  /** Skips the verification of the certificate, for this machine's server on loopback. See `fetchTransport`. */
+  readonly isOwnPort?: boolean;
   /** Whether a transient failure is retried. A request for the wrong region always is. */
   readonly retries: boolean;
 }
@@ -56,7 +58,7 @@ export class Connection {
     const { env, clock } = call.shell;
     const system = { file: env["SSL_CERT_FILE"], folders: env["SSL_CERT_DIR"] };
     const ofAliases = configFolders(call).map((folder) => join(folder, "certs/CAs"));
-    const trust = new TrustStore(clock, system, [...options.trusted, ...ofAliases]);
+    const trust = options.isOwnPort ? "own port" : new TrustStore(clock, system, [...options.trusted, ...ofAliases]);
     const transport = explaining(fetchTransport(call.has("insecure") ? "insecure" : trust), options);
 
     const { url, accessKey = "", secretKey = "", sessionToken = "" } = alias;

@@ -7,6 +7,7 @@ import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "node:tls";
+import { PROGRAM } from "../../support/program.ts";
 import { ServerProcess } from "../../support/server-process.ts";
 import { sendAllThenRead } from "../api/raw-http.ts";
 import { makePair } from "./certificate-pair.ts";
@@ -39,6 +40,24 @@ async function serverWithCertificates(name: string): Promise<{ server: ServerPro
   const server = await ServerProcess.start({ cwd, flags: ["--certs-dir", certs] });
   return { server, certs };
 }
+
+// 127.0.0.2 stands for the address of a network interface.
+test.each([
+  ["127.0.0.1", "skips verification", /"state"/],
+  ["127.0.0.2", "verifies the certificate", /^sherd: .*certificate/],
+])("a command that names no server uses TLS, and at %s %s", async (host, _, expected) => {
+  const cwd = join(root, host);
+  makePair(join(cwd, "certs"), "main", "DNS:main.test");
+  const settings = { SHERD_CERTS_DIR: "certs", SHERD_ROOT_USER: "admin", SHERD_ROOT_PASSWORD: "admin-secret" };
+  await using server = await ServerProcess.start({ cwd, env: settings, flags: ["--address", `${host}:0`] });
+
+  const env = { ...settings, HOME: cwd, SHERD_ADDRESS: new URL(server.url).host };
+  const status = (...operands: string[]): Promise<string> =>
+    Bun.$`${[...PROGRAM]} status --json ${operands} 2>&1`.cwd(cwd).env(env).nothrow().text();
+
+  expect(await status()).toMatch(expected);
+  expect(await status(server.url)).toMatch(/^sherd: .*certificate/);
+});
 
 test("each name gets its own certificate, and all others get the main one", async () => {
   const { server } = await serverWithCertificates("names");

@@ -15,7 +15,12 @@ import type { Environment } from "#app/config/environment-files.ts";
 import { reachableHost } from "#app/config/option-values.ts";
 import { type GivenFlags as GivenSettings, readOption } from "#app/config/options.ts";
 import { UsageError } from "#app/config/usage-error.ts";
-import { trustedPaths } from "#app/node/facilities/certificate-watch.ts";
+import {
+  type FolderDeps,
+  type FolderOptions,
+  hasCertificate,
+  trustedPaths,
+} from "#app/node/facilities/certificate-watch.ts";
 import { withEscapedControls } from "#base/core/formats/visible-name.ts";
 import { RemoteError } from "#base/remote/errors.ts";
 import { Interrupted, type Shell } from "#base/sys/shell.ts";
@@ -47,6 +52,7 @@ export type RunOnServer = (place: RemotePath, call: Call, print: Print) => Promi
 export type UrlKeys = Omit<FoundAlias, "url">;
 
 const OPERAND = /^((?:https?:\/\/)?[^/]+)(?:\/([^/]*)(?:\/([\s\S]*))?)?$/;
+const LOOPBACK = /^(?:127\.0\.0\.1|\[::1\]|localhost)$/;
 
 class UnknownAlias extends UsageError {}
 
@@ -76,26 +82,38 @@ export function onOneServer(run: RunOnServer): RunRemote {
 
 /** Checks the first operand against its form in the usage line. Where SERVER is left out, this machine's is meant. */
 function firstPlace(command: RemoteCommand, call: Call): RemotePath {
-  const { settings, env } = command;
   const [form = ""] = command.usage.split(" ");
   const placeAt = (text: string): RemotePath => serverPlaceOf(text, command, call, () => rootKeys(command), "sherd");
-  const localOrigin = (): string => {
-    const address = readOption("address", settings, env);
-    return `http://${reachableHost(address)}:${address.port}`;
-  };
+  const localPlace = (path: string): RemotePath =>
+    serverPlaceOf(`${localOrigin(command, call)}${path}`, command, call, () => rootKeys(command), "sherd", "implied");
 
   let place: RemotePath;
   try {
-    place = placeAt(call.operands[0] ?? localOrigin());
+    place = call.operands.length === 0 ? localPlace("") : placeAt(call.operand(0));
   } catch (error) {
     if (!(error instanceof UnknownAlias && form.startsWith("[SERVER/]"))) throw error;
-    place = placeAt(`${localOrigin()}/${call.operand(0)}`);
+    place = localPlace(`/${call.operand(0)}`);
   }
 
   const required = form.replace(/\[\/.*/, "");
   const fits = (given: string, word: RegExp): boolean => (given === "" ? !word.test(required) : word.test(form));
   if (!fits(place.bucket, /BUCKET/) || !fits(place.key, /KEY|PREFIX/)) throw new UsageError(command.misuse);
   return place;
+}
+
+/** Returns the origin at which a server with the command's settings would listen. */
+function localOrigin(command: RemoteCommand, call: Call): string {
+  const address = readOption("address", command.settings, command.env);
+  const scheme = hasCertificate(folderOptions(command), folderDeps(call)) ? "https" : "http";
+  return `${scheme}://${reachableHost(address)}:${address.port}`;
+}
+
+function folderOptions({ settings, env }: RemoteCommand): FolderOptions {
+  return { certsDir: readOption("certsDir", settings, env), configDir: readOption("configDir", settings, env) };
+}
+
+function folderDeps(call: Call): FolderDeps {
+  return { absolute: resolve, homeFolder: call.shell.homeFolder() };
 }
 
 export function rootKeys({ settings, env }: RemoteCommand): UrlKeys {
@@ -106,13 +124,17 @@ export function rootKeys({ settings, env }: RemoteCommand): UrlKeys {
   };
 }
 
-/** Throws UsageError or ClientError. No message repeats a secret. */
+/**
+ * Returns the server, bucket and key that an operand names. `naming` is "implied" if the user has left the server out.
+ * Throws UsageError or ClientError. No message repeats a secret.
+ */
 export function serverPlaceOf(
   typed: string,
-  { settings, env }: RemoteCommand,
+  command: RemoteCommand,
   call: Call,
   urlKeys: () => UrlKeys,
   expected: Expectation["expected"],
+  naming: "typed" | "implied" = "typed",
 ): RemotePath {
   const text = withScheme(typed);
   if (/^https?:\/\/(?:[^/]*@|[^/:]*:(?!\d+(?:\/|$))[\s\S]*@)/.test(text)) {
@@ -132,14 +154,11 @@ export function serverPlaceOf(
     );
   }
 
-  const folders = {
-    certsDir: readOption("certsDir", settings, env),
-    configDir: readOption("configDir", settings, env),
-  };
-  const trusted = trustedPaths(folders, { absolute: resolve, homeFolder: call.shell.homeFolder() });
+  const trusted = trustedPaths(folderOptions(command), folderDeps(call));
+  const isOwnPort = naming === "implied" && LOOPBACK.test(new URL(alias.url).hostname);
 
   // These commands report on a server, so they say at once that it is down.
-  const options = { expected, authorities: "CAs in --certs-dir", trusted, retries: false };
+  const options = { expected, authorities: "CAs in --certs-dir", trusted, isOwnPort, retries: false };
   return { kind: "remote", server: new Connection(call, origin ?? server, alias, options), bucket, key };
 }
 

@@ -7,6 +7,7 @@ import type { Log } from "#base/observe/log.ts";
 import type { Loop, Loops } from "#base/observe/loops.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import { type SystemTrust, TrustStore } from "#base/sys/net/trust-store.ts";
+import { readSettingFile } from "#base/sys/setting-files.ts";
 
 const POLL_MS = 5000;
 
@@ -120,8 +121,13 @@ export function trustStoreOf(options: CertificateOptions, deps: CertificateDeps)
   return new TrustStore(deps.clock, deps.systemTrust ?? {}, trustedPaths(options, deps));
 }
 
-type FolderOptions = Pick<CertificateOptions, "certsDir" | "configDir">;
-type FolderDeps = Pick<CertificateDeps, "absolute" | "homeFolder">;
+export type FolderOptions = Pick<CertificateOptions, "certsDir" | "configDir">;
+export type FolderDeps = Pick<CertificateDeps, "absolute" | "homeFolder">;
+
+/** Returns whether a server with these options would find a certificate, and so would serve TLS. */
+export function hasCertificate(options: FolderOptions, deps: FolderDeps): boolean {
+  return foldersOf(options, deps).some((folder) => readSettingFile(`${folder}/public.crt`).kind === "text");
+}
 
 export function trustedPaths(options: FolderOptions, deps: FolderDeps): string[] {
   return foldersOf(options, deps).flatMap((folder) => [`${folder}/CAs`, `${folder}/public.crt`]);
