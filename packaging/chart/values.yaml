@@ -55,7 +55,7 @@ oidc:
 # --- TLS.
 tls:
   enabled: false
-  certSecret: ""
+  certSecret: ""        # if the secret has the key ca.crt, the pods trust that CA
   publicCrt: public.crt
   privateKey: private.key
   certManager:          # not in MinIO's chart: cert-manager issues the certificate

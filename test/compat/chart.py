@@ -293,6 +293,27 @@ def placement(chart):
             yield f"{values}: the pod would never start"
 
 
+def rolling_and_tls(chart):
+    """Checks the settings that kubelet.sh exercises with running pods."""
+    values = "{replicas: 4, minioAPIPort: 9443, tls: {enabled: true, certSecret: x}, trustedCertsSecret: y}"
+    pod = render(chart, values)["StatefulSet", "release-minio"]["spec"]["template"]["spec"]
+    container = pod["containers"][0]
+    variables = {one["name"]: one.get("value") for one in container["env"]}
+
+    if "preStop" not in container.get("lifecycle", {}):
+        yield "a pod closes its port before the proxies have dropped the pod"
+
+    for flag, name in {"--address": "SHERD_ADDRESS", "--certs-dir": "SHERD_CERTS_DIR"}.items():
+        if f"{flag}={variables.get(name)}" not in container["args"]:
+            yield f"commands in the pod do not know the server's {flag}"
+
+    folders = variables.get("SSL_CERT_DIR", "").split(":")
+    mounts = [one["name"] for one in container["volumeMounts"] if one["mountPath"] in folders]
+    trusted = [one["secret"] for one in pod["volumes"] if one["name"] in mounts]
+    if trusted != [{"secretName": "x", "optional": True, "items": [{"key": "ca.crt", "path": "ca.crt"}]}]:
+        yield f"the pods trust {trusted} instead of the secret's ca.crt"
+
+
 def main(chart, other=None):
     passed = failed = skipped = 0
 
@@ -311,6 +332,7 @@ def main(chart, other=None):
     check("the store is resized by values", resize_steps(chart))
     check("T27, T28: secrets are in Secrets only, and nothing is open by default", weaknesses(chart))
     check("pods are spread over machines, and may run as root if the values say so", placement(chart))
+    check("pods stop with a delay, trust their issuer, and tell commands their port", rolling_and_tls(chart))
     check("the job makes what the values name, also when it runs again", job_runs(chart))
     if not other:
         skipped = 1

@@ -43,6 +43,23 @@
 {{- toJson $found }}
 {{- end }}
 
+{{/*
+Variables that `environment` can override. The address and the folder repeat the server's arguments, so that a command
+such as `kubectl exec POD -- sherd status` finds the port and uses TLS.
+*/}}
+{{- define "sherd.defaultVariables" -}}
+{{- $defaults := dict "SHERD_ADDRESS" (printf ":%v" .Values.minioAPIPort) "SHERD_CERTS_DIR" .Values.certsPath }}
+{{- if .Values.tls.enabled }}
+{{- $_ := set $defaults "SSL_CERT_DIR" "/etc/ssl/certs:/etc/pki/tls/certs:/etc/sherd/issuer" }}
+{{- end }}
+{{- range $name, $value := $defaults }}
+{{- if not (hasKey ($.Values.environment | default dict) $name) }}
+- name: {{ $name }}
+  value: {{ $value | quote }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- define "sherd.environment" -}}
 {{- $secrets := include "sherd.secretSettings" . | fromJson -}}
 {{ include "sherd.fromSecret" (list "MINIO_ROOT_USER" (include "sherd.secret" .) "rootUser") }}
@@ -58,6 +75,7 @@
 - name: SHERD_RESIZE_FROM
   value: {{ include "sherd.drives" (list $ .) | quote }}
 {{- end }}
+{{- include "sherd.defaultVariables" . }}
 {{- if .Values.extraSecret }}
 - name: MINIO_CONFIG_ENV_FILE
   value: /tmp/minio-config-env/config.env

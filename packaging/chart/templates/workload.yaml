@@ -105,6 +105,11 @@ spec:
               containerPort: {{ .Values.minioAPIPort }}
             - name: {{ include "sherd.scheme" . }}-console
               containerPort: {{ .Values.minioConsolePort }}
+          {{- if ne (include "sherd.pods" .) "1" }}
+          lifecycle:
+            preStop: # proxies keep sending new connections to a terminating pod until they have updated their endpoints
+              exec: { command: [sleep, "5"] }
+          {{- end }}
           startupProbe:
             httpGet: {{ merge (dict "path" "/minio/health/live") $health | toJson }}
             periodSeconds: 5
@@ -137,6 +142,8 @@ spec:
             {{- if .Values.tls.enabled }}
             - name: certificate
               mountPath: {{ .Values.certsPath }}
+            - name: issuer
+              mountPath: /etc/sherd/issuer
             {{- end }}
             {{- if .Values.trustedCertsSecret }}
             - name: authorities
@@ -183,6 +190,15 @@ spec:
                 path: public.crt
               - key: {{ ternary "tls.key" .Values.tls.privateKey $made }}
                 path: private.key
+        {{- /* Pods receive a renewed certificate at different times, so each pod must trust the issuer. The file stays
+        out of the folder CAs, which also decides whose client certificates can sign in. */}}
+        - name: issuer
+          secret:
+            secretName: {{ include "sherd.certificate" . }}
+            optional: true # not every secret has ca.crt
+            items:
+              - key: ca.crt
+                path: ca.crt
         {{- end }}
         {{- with .Values.trustedCertsSecret }}
         - name: authorities
