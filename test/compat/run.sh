@@ -35,6 +35,7 @@ command_of() {
     arrow | pages | takeover | executable | entrypoint | image | libc | chart | kubernetes) echo "sh $here/$1.sh" ;;
     deb | rpm) echo "sh $here/service.sh $1" ;;
     aws | minio-go | minio-java | rclone | s3cmd | restic | mc) echo "sh $here/clients/$1.sh" ;;
+    docker | kubelet | source-build) echo "sh $here/$1.sh" ;;
     *) echo "compat: there is no script $1" >&2 && echo false ;;
   esac
 }
@@ -56,6 +57,7 @@ run_suite() {
 }
 
 needs_server() {
+  case $1 in docker | kubelet | source-build) return 1 ;; esac
   case $1 in arrow | pages | takeover | executable | entrypoint | image | libc | deb | rpm | chart | kubernetes) return 1 ;; esac
 }
 

@@ -3,6 +3,7 @@
 /** Each shell command succeeds if the machine has the prerequisite. */
 const PROBES = {
   chromium: 'command -v "${CHROMIUM:-chromium}"',
+  docker: "docker info && docker compose version",
   exfat: "command -v mkfs.exfat && command -v mount.exfat-fuse",
   faketime: "command -v faketime",
   fuse: "test -w /dev/fuse",
