@@ -26,6 +26,9 @@ static uint8_t text[LONG_BYTES];
 static void find_isas(void) {
     for (int32_t isa = 0; isa <= ISA_AVX512_GFNI; isa++)
         if (sherd_init(isa) == isa) isas[isa_count++] = isa;
+
+    /* A CPU with AVX-512 but without GFNI has further kernels, which run only if the ISA is not limited. */
+    if (sherd_init(ISA_AVX512_GFNI) != ISA_AVX512_GFNI && may_use_avx512()) isas[isa_count++] = ISA_AVX512_GFNI;
 }
 
 static void final_of(const state_memory *state, uint8_t out[OUT_BYTES]) {
@@ -41,7 +44,7 @@ static void digest_of(const uint8_t *data, size_t bytes, uint32_t flags, uint8_t
 }
 
 static void portable_digest_of(const uint8_t *data, size_t bytes, uint32_t flags, uint8_t out[OUT_BYTES]) {
-    const int32_t isa = sherd_isa();
+    const int32_t isa = may_use_avx512() ? ISA_AVX512_GFNI : sherd_isa();
     sherd_init(ISA_PORTABLE);
     digest_of(data, bytes, flags, out);
     sherd_init(isa);
@@ -176,6 +179,41 @@ static void lanes_stay_inside_their_streams(void) {
     }
 }
 
+/* Calls the software kernels directly, so that a CPU with SHA instructions tests them too. The reference takes one
+   block at a time, which uses neither lanes nor groups of blocks. */
+static void check_software_sha256(uint32_t streams, size_t blocks) {
+    uint32_t expected[STREAMS_MAX][8], together[STREAMS_MAX][8], *states[STREAMS_MAX];
+    const uint8_t *data[STREAMS_MAX];
+    for (uint32_t i = 0; i < streams; i++) {
+        uint8_t *bytes = before_guard_page(blocks * DIGEST_BLOCK);
+        noise_fill(bytes, blocks * DIGEST_BLOCK);
+        data[i] = bytes;
+
+        noise_fill((uint8_t *)expected[i], sizeof expected[i]);
+        states[i] = memcpy(together[i], expected[i], sizeof expected[i]);
+        for (size_t block = 0; block < blocks; block++) sha256_blocks(expected[i], bytes + block * DIGEST_BLOCK, 1);
+    }
+
+    uint32_t sha256[8], md5[4] = {1, 2, 3, 4}, expected_md5[4] = {1, 2, 3, 4};
+    memcpy(sha256, states[0], sizeof sha256);
+    md5_blocks(expected_md5, data[0], blocks);
+    md5_sha256_software(md5, sha256, data[0], blocks);
+    CHECK(memcmp(md5, expected_md5, sizeof md5) == 0);
+    CHECK(memcmp(sha256, expected[0], sizeof sha256) == 0);
+
+    sha256_software_many(states, data, streams, blocks);
+    CHECK(memcmp(together, expected, streams * sizeof expected[0]) == 0);
+    release_all_guarded();
+}
+
+static void software_sha256(void) {
+    for (uint32_t t = 0; t < isa_count; t++) {
+        sherd_init(isas[t]);
+        for (size_t blocks = 1; blocks <= 25; blocks++) check_software_sha256(1, blocks);
+        for (uint32_t streams = 2; streams <= 33; streams++) check_software_sha256(streams, 1 + noise_below(20));
+    }
+}
+
 static uint64_t big_endian(const uint8_t *bytes, uint32_t count) {
     uint64_t value = 0;
     for (uint32_t i = 0; i < count; i++) value = value << 8 | bytes[i];
@@ -211,6 +249,7 @@ int main(void) {
     run_test("chunks do not change a digest, and asking does not end it", any_chunks);
     run_test("1 to 40 streams in batches digest as if alone", many_streams);
     run_test("lanes stay inside their streams", lanes_stay_inside_their_streams);
+    run_test("SHA-256 without SHA instructions is the same in every kernel", software_sha256);
     run_test("CRCs of pieces are combined", crcs_are_combined);
     return finish_tests();
 }

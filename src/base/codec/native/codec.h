@@ -58,9 +58,11 @@ SHERD_API void sherd_digest_final(const void *state, uint8_t *out96);
 /* Writes the digests of the flags from 64 on, as sherd_digest_final does: sha512 @0, xxh64 @64 (8), xxh3 of 64 bits
    @72 (8), xxh3 of 128 bits @80 (16), all big-endian. */
 SHERD_API void sherd_digest_final_more(const void *state, uint8_t *out96);
-/* Updates many states, with MD5 of different streams in SIMD lanes. `jobs` holds `count` times {uint64 state, uint64
-   data, uint64 bytes}. Jobs of one state are done in their order. */
+/* Updates many states, with MD5 and SHA-256 of different streams in SIMD lanes. `jobs` holds `count` times {uint64
+   state, uint64 data, uint64 bytes}. Jobs of one state are done in their order. */
 SHERD_API void sherd_digest_many(const uint64_t *jobs, uint32_t count);
+/* Returns how many SHA-256 streams one thread hashes at once: 1 or 2 with SHA instructions, otherwise 4 to 16. */
+SHERD_API uint32_t sherd_sha256_lanes(void);
 /* Returns the CRC of A followed by B from crc(A), crc(B) and the length of B. width_flag is the flag of the CRC: 4,
  * 8 or 16. */
 SHERD_API uint64_t sherd_crc_combine(uint32_t width_flag, uint64_t crc_a, uint64_t crc_b, uint64_t bytes_b);

@@ -7,6 +7,7 @@
 #define NOT_CHOSEN (-1)
 
 static _Atomic int32_t chosen_isa = NOT_CHOSEN;
+static _Atomic bool is_avx512_chosen;
 
 #if defined(__x86_64__)
 #include <cpuid.h>
@@ -29,6 +30,15 @@ static uint32_t saved_registers(void) {
     return low;
 }
 
+/* The caller has checked that the CPU has AVX2, so xgetbv is available. */
+static bool has_avx512(void) {
+    uint32_t eax, ebx, ecx, edx;
+    if (!__get_cpuid_count(7, 0, &eax, &ebx, &ecx, &edx)) return false;
+
+    const uint32_t needed = AVX512_F_DQ_BW_VL | BMI2;
+    return (saved_registers() & XCR0_ZMM) == XCR0_ZMM && (ebx & needed) == needed;
+}
+
 static enum sherd_isa best_isa(void) {
     uint32_t eax, ebx, ecx, edx;
     if (!__get_cpuid(1, &eax, &ebx, &ecx, &edx) || !(ecx & OSXSAVE)) return ISA_PORTABLE;
@@ -37,10 +47,7 @@ static enum sherd_isa best_isa(void) {
     if (!__get_cpuid_count(7, 0, &eax, &ebx, &ecx, &edx)) return ISA_PORTABLE;
     if ((saved & XCR0_YMM) != XCR0_YMM || !(ebx & AVX2)) return ISA_PORTABLE;
     if (!(ecx & GFNI)) return ISA_AVX2;
-
-    const uint32_t needed = AVX512_F_DQ_BW_VL | BMI2;
-    if ((saved & XCR0_ZMM) != XCR0_ZMM || (ebx & needed) != needed) return ISA_AVX2_GFNI;
-    return ISA_AVX512_GFNI;
+    return has_avx512() ? ISA_AVX512_GFNI : ISA_AVX2_GFNI;
 }
 
 #elif defined(__aarch64__)
@@ -62,6 +69,10 @@ static enum sherd_isa isa_at_most(enum sherd_isa best, int32_t limit) {
 
 int32_t sherd_init(int32_t isa) {
     const int32_t use = (int32_t)isa_at_most(best_isa(), isa);
+#if defined(__x86_64__)
+    const bool is_unlimited = isa < 0 || isa >= ISA_AVX512_GFNI;
+    atomic_store_explicit(&is_avx512_chosen, is_unlimited && use >= ISA_AVX2 && has_avx512(), memory_order_relaxed);
+#endif
     atomic_store_explicit(&chosen_isa, use, memory_order_relaxed);
     return use;
 }
@@ -69,6 +80,10 @@ int32_t sherd_init(int32_t isa) {
 enum sherd_isa isa_in_use(void) {
     const int32_t isa = atomic_load_explicit(&chosen_isa, memory_order_relaxed);
     return (enum sherd_isa)(isa == NOT_CHOSEN ? sherd_init(NOT_CHOSEN) : isa);
+}
+
+bool may_use_avx512(void) {
+    return isa_in_use() >= ISA_AVX2 && atomic_load_explicit(&is_avx512_chosen, memory_order_relaxed);
 }
 
 int32_t sherd_isa(void) { return (int32_t)isa_in_use(); }

@@ -1,5 +1,6 @@
 /* cpu.h — the instruction sets (ISAs), and the macros that compile code for one of them. Internal to the library. */
 #pragma once
+#include <stdbool.h>
 #include <stdint.h>
 
 /* The ISAs, the best last. arm64 has 0 and 1; x86-64 has 0 and 2 to 4. */
@@ -13,6 +14,10 @@ enum sherd_isa {
 
 /* Returns the ISA in use by one relaxed atomic load. cpuid would be too slow here: it traps in virtual machines. */
 enum sherd_isa isa_in_use(void);
+
+/* True if the CPU has AVX-512 (F, DQ, BW and VL), and sherd_init was not limited to a lower ISA. Xeons before Ice Lake
+   have AVX-512 without GFNI, so their ISA is ISA_AVX2, but their digests can still use AVX-512. */
+bool may_use_avx512(void);
 
 /* Functions between TARGET_BEGIN("avx2") and TARGET_END may use AVX2. The rest of the library may not. */
 #define TARGET_PRAGMA(text) _Pragma(#text)

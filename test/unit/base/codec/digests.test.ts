@@ -5,7 +5,8 @@ import { combineCrc, DIGEST, Digest } from "#base/codec/checksum.ts";
 import { loadCodec } from "#base/codec/native.ts";
 
 const codec = loadCodec();
-const ISAS = [0, 1, 2, 3, 4].filter((isa) => codec.symbols.sherd_init(isa) === isa);
+/** The highest limit is always tested, because it also selects AVX-512 on a CPU without GFNI. */
+const ISAS = [0, 1, 2, 3, 4].filter((isa) => codec.symbols.sherd_init(isa) === isa || isa === 4);
 afterAll(() => {
   codec.symbols.sherd_init(-1);
 });

@@ -21,6 +21,7 @@ struct digest_state {
     struct xxh64 xxh64;
     struct xxh3 xxh3;
 };
+_Static_assert(sizeof(struct digest_state) <= DIGEST_STATE_BYTES_MAX, "a state fits into the memory of its callers");
 
 /* ---- features ---- */
 
@@ -34,6 +35,7 @@ static uint32_t features_of_cpu(void) {
 
     if (!__get_cpuid_count(7, 0, &eax, &ebx, &ecx, &edx)) return features;
     if (ebx & bit_SHA) features |= FEATURE_SHA;
+    if ((ebx & bit_BMI) && (ebx & bit_BMI2)) features |= FEATURE_BMI;
     if (ecx & bit_VPCLMULQDQ) features |= FEATURE_VPCLMUL_ZMM;
     return features;
 }
@@ -61,7 +63,7 @@ __attribute__((constructor)) void sherd_digests_init(void) {
 uint32_t digest_features(void) {
     const enum sherd_isa isa = isa_in_use();
     if (isa >= ISA_AVX512_GFNI) return cpu_features;
-    if (isa >= ISA_AVX2) return cpu_features & (FEATURE_SHA | FEATURE_PCLMUL);
+    if (isa >= ISA_AVX2) return cpu_features & (FEATURE_SHA | FEATURE_PCLMUL | FEATURE_BMI);
     return isa == ISA_NEON ? cpu_features : 0;
 }
 
@@ -275,7 +277,8 @@ static uint32_t start_lanes(struct window *w, struct lane *lanes, uint32_t activ
 }
 
 /* Up to this many streams, one pass for MD5 and SHA-256 of each stream is faster than lanes. */
-#define INTERLEAVED_STREAMS_MAX 2
+static uint32_t interleaved_streams_max(void) { return digest_features() & FEATURE_SHA ? 2 : 1; }
+
 /* MD5 and SHA-256 each read the bytes of a pass. It is short, so that the second read hits the cache. */
 #define PASS_BLOCKS_MAX 256
 
@@ -286,7 +289,7 @@ static void digest_lanes(const struct lane *lanes, uint32_t active, size_t block
 
     for (uint32_t i = 0; i < active; i++) {
         struct digest_state *s = lanes[i].state;
-        if (active <= INTERLEAVED_STREAMS_MAX && (s->flags & LANE_DIGESTS) == LANE_DIGESTS) {
+        if (active <= interleaved_streams_max() && (s->flags & LANE_DIGESTS) == LANE_DIGESTS) {
             md5_sha256_blocks(s->md5, s->sha256, lanes[i].left.data, blocks);
             continue;
         }

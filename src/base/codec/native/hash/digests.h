@@ -10,6 +10,8 @@
 #include <string.h>
 
 #define DIGEST_BLOCK 64
+/* An upper bound of sherd_digest_bytes(), for states on the stack. */
+#define DIGEST_STATE_BYTES_MAX 1024
 
 enum digest_flag {
     DIGEST_MD5 = 1,
@@ -30,6 +32,7 @@ enum cpu_feature {
     FEATURE_SHA = 1,
     FEATURE_PCLMUL = 2,
     FEATURE_VPCLMUL_ZMM = 4,
+    FEATURE_BMI = 8, /* BMI1 and BMI2 */
 };
 
 /* Finds the features and fills the CRC tables. The loader calls it; further calls do nothing. */
@@ -47,12 +50,19 @@ void md5_blocks_many(uint32_t *const *states, const uint8_t *const *data, uint32
 uint32_t md5_lanes_max(void);
 
 /* sha256.c */
-extern const uint32_t SHA256_START[8];
+#define SHA256_LANES_MAX 16
+extern const uint32_t SHA256_START[8], SHA256_CONSTANTS[64];
 void sha256_blocks(uint32_t state[8], const uint8_t *data, size_t blocks);
 /* Adds `blocks` blocks to each of `count` streams. */
 void sha256_blocks_many(uint32_t *const *states, const uint8_t *const *data, uint32_t count, size_t blocks);
 /* Adds blocks to both digests of one stream. With SHA instructions SHA-256 costs little time beside MD5. */
 void md5_sha256_blocks(uint32_t md5[4], uint32_t sha256[8], const uint8_t *data, size_t blocks);
+
+/* sha256-software.c — the same functions for CPUs without SHA instructions. */
+void sha256_software(uint32_t state[8], const uint8_t *data, size_t blocks);
+void sha256_software_many(uint32_t *const *states, const uint8_t *const *data, uint32_t count, size_t blocks);
+void md5_sha256_software(uint32_t md5[4], uint32_t sha256[8], const uint8_t *data, size_t blocks);
+uint32_t sha256_software_lanes(void);
 
 /* sha1.c */
 extern const uint32_t SHA1_START[5];

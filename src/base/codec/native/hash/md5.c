@@ -2,6 +2,7 @@
  * than its chain of dependent additions, about 0.8 GB/s. Only more streams use the rest of the core. The kernels are
  * in the order scalar, portable vectors (also NEON), AVX2, AVX-512. */
 #include "digests.h"
+#include "lanes.h"
 #include "md5-steps.h"
 
 const uint32_t MD5_START[4] = {0x67452301, 0xefcdab89, 0x98badcfe, 0x10325476};
@@ -67,15 +68,6 @@ static const uint32_t MD5_CONSTANTS[64] = {MD5_STEPS(CONSTANT_OF_STEP, MD5_NOTHI
 
 /* ---- lanes, portable vectors: SSE on x86-64, NEON on arm64 ---- */
 
-typedef uint32_t vector4 __attribute__((vector_size(16)));
-
-INLINE void transpose_portable(const uint8_t *const *data, vector4 *words) {
-    for (uint32_t i = 0; i < 16; i++) {
-        words[i] = (vector4){load_u32(data[0] + 4 * i), load_u32(data[1] + 4 * i), load_u32(data[2] + 4 * i),
-                             load_u32(data[3] + 4 * i)};
-    }
-}
-
 #define ROUND_F(b, c, d) (((c ^ d) & b) ^ d)
 #define ROUND_G(b, c, d) (((b ^ c) & d) ^ c)
 #define ROUND_H(b, c, d) (b ^ c ^ d)
@@ -94,36 +86,10 @@ INLINE void transpose_portable(const uint8_t *const *data, vector4 *words) {
 #undef LANES_TRANSPOSE
 
 #if defined(__x86_64__)
-#include <immintrin.h>
 
 /* ---- lanes, AVX2 ---- */
 
-typedef uint32_t vector8 __attribute__((vector_size(32)));
-
-/* Transposes 8 words of 8 streams, twice. Unpacking works within 128-bit halves, and the last step exchanges halves. */
-#define TRANSPOSE_8(data, words)                                                                                     \
-    UNROLL for (uint32_t half = 0; half < 2; half++) {                                                               \
-        __m256i row[8], pair[8], quad[8];                                                                            \
-        UNROLL for (uint32_t i = 0; i < 8; i++) row[i] = _mm256_loadu_si256((const __m256i *)(data[i] + 32 * half)); \
-        UNROLL for (uint32_t i = 0; i < 8; i += 2) {                                                                 \
-            pair[i] = _mm256_unpacklo_epi32(row[i], row[i + 1]);                                                     \
-            pair[i + 1] = _mm256_unpackhi_epi32(row[i], row[i + 1]);                                                 \
-        }                                                                                                            \
-        UNROLL for (uint32_t i = 0; i < 8; i += 4) {                                                                 \
-            quad[i] = _mm256_unpacklo_epi64(pair[i], pair[i + 2]);                                                   \
-            quad[i + 1] = _mm256_unpackhi_epi64(pair[i], pair[i + 2]);                                               \
-            quad[i + 2] = _mm256_unpacklo_epi64(pair[i + 1], pair[i + 3]);                                           \
-            quad[i + 3] = _mm256_unpackhi_epi64(pair[i + 1], pair[i + 3]);                                           \
-        }                                                                                                            \
-        UNROLL for (uint32_t i = 0; i < 4; i++) {                                                                    \
-            words[8 * half + i] = (vector8)_mm256_permute2x128_si256(quad[i], quad[4 + i], 0x20);                    \
-            words[8 * half + 4 + i] = (vector8)_mm256_permute2x128_si256(quad[i], quad[4 + i], 0x31);                \
-        }                                                                                                            \
-    }
-
 TARGET_BEGIN("avx2")
-
-INLINE void transpose_avx2(const uint8_t *const *data, vector8 *words) { TRANSPOSE_8(data, words) }
 
 #define LANES_WIDTH 8
 #define LANES_VECTOR vector8
@@ -155,21 +121,6 @@ TARGET_BEGIN("avx2,avx512f,avx512vl,avx512bw,avx512dq")
 #define TERNARY_H 0x96
 #define TERNARY_I 0x39
 
-INLINE void transpose_avx512_4(const uint8_t *const *data, vector4 *words) {
-    UNROLL for (uint32_t quarter = 0; quarter < 4; quarter++) {
-        __m128i row[4];
-        UNROLL for (uint32_t i = 0; i < 4; i++) row[i] = _mm_loadu_si128((const __m128i *)(data[i] + 16 * quarter));
-        const __m128i low01 = _mm_unpacklo_epi32(row[0], row[1]), high01 = _mm_unpackhi_epi32(row[0], row[1]);
-        const __m128i low23 = _mm_unpacklo_epi32(row[2], row[3]), high23 = _mm_unpackhi_epi32(row[2], row[3]);
-        words[4 * quarter] = (vector4)_mm_unpacklo_epi64(low01, low23);
-        words[4 * quarter + 1] = (vector4)_mm_unpackhi_epi64(low01, low23);
-        words[4 * quarter + 2] = (vector4)_mm_unpacklo_epi64(high01, high23);
-        words[4 * quarter + 3] = (vector4)_mm_unpackhi_epi64(high01, high23);
-    }
-}
-
-INLINE void transpose_avx512_8(const uint8_t *const *data, vector8 *words) { TRANSPOSE_8(data, words) }
-
 #define LANES_WIDTH 4
 #define LANES_VECTOR vector4
 #define LANES_ROUND(f, b, c, d) (vector4) _mm_ternarylogic_epi32((__m128i)b, (__m128i)c, (__m128i)d, TERNARY_##f)
@@ -198,32 +149,6 @@ INLINE void transpose_avx512_8(const uint8_t *const *data, vector8 *words) { TRA
 #undef LANES_TRANSPOSE
 
 /* Four sets of narrow vectors would need more registers than there are. Two sets of 512 bits are a tenth faster. */
-typedef uint32_t vector16 __attribute__((vector_size(64)));
-
-INLINE void transpose_avx512_16(const uint8_t *const *data, vector16 *words) {
-    __m512i quad[4][4]; /* [group of four streams][i]: in its 128-bit quarter q, word 4q + i of those streams */
-    UNROLL for (uint32_t group = 0; group < 4; group++) {
-        __m512i row[4];
-        UNROLL for (uint32_t i = 0; i < 4; i++) row[i] = _mm512_loadu_si512(data[4 * group + i]);
-        const __m512i low01 = _mm512_unpacklo_epi32(row[0], row[1]), high01 = _mm512_unpackhi_epi32(row[0], row[1]);
-        const __m512i low23 = _mm512_unpacklo_epi32(row[2], row[3]), high23 = _mm512_unpackhi_epi32(row[2], row[3]);
-        quad[group][0] = _mm512_unpacklo_epi64(low01, low23);
-        quad[group][1] = _mm512_unpackhi_epi64(low01, low23);
-        quad[group][2] = _mm512_unpacklo_epi64(high01, high23);
-        quad[group][3] = _mm512_unpackhi_epi64(high01, high23);
-    }
-    UNROLL for (uint32_t i = 0; i < 4; i++) {
-        const __m512i even01 = _mm512_shuffle_i32x4(quad[0][i], quad[1][i], 0x88),
-                      odd01 = _mm512_shuffle_i32x4(quad[0][i], quad[1][i], 0xdd);
-        const __m512i even23 = _mm512_shuffle_i32x4(quad[2][i], quad[3][i], 0x88),
-                      odd23 = _mm512_shuffle_i32x4(quad[2][i], quad[3][i], 0xdd);
-        words[i] = (vector16)_mm512_shuffle_i32x4(even01, even23, 0x88);
-        words[4 + i] = (vector16)_mm512_shuffle_i32x4(odd01, odd23, 0x88);
-        words[8 + i] = (vector16)_mm512_shuffle_i32x4(even01, even23, 0xdd);
-        words[12 + i] = (vector16)_mm512_shuffle_i32x4(odd01, odd23, 0xdd);
-    }
-}
-
 #define LANES_WIDTH 16
 #define LANES_VECTOR vector16
 #define LANES_ROUND(f, b, c, d) (vector16) _mm512_ternarylogic_epi32((__m512i)b, (__m512i)c, (__m512i)d, TERNARY_##f)
@@ -241,11 +166,6 @@ TARGET_END
 
 /* ---- the choice ---- */
 
-struct lanes_kernel {
-    uint32_t lanes;
-    void (*run)(uint32_t *const *states, const uint8_t *const *data, size_t blocks);
-};
-
 /* The kernels of each ISA, the smallest first. From three streams on, lanes are faster than the pair. */
 #if defined(__x86_64__)
 static const struct lanes_kernel KERNELS_AVX512[] = {{2, md5_pair},       {4, md5_avx512_4},   {8, md5_avx512_8},
@@ -256,37 +176,16 @@ static const struct lanes_kernel KERNELS_PORTABLE[] = {{2, md5_pair}, {4, md5_po
 
 static const struct lanes_kernel *kernels_of_isa(void) {
 #if defined(__x86_64__)
-    if (isa_in_use() >= ISA_AVX512_GFNI) return KERNELS_AVX512;
+    if (may_use_avx512()) return KERNELS_AVX512;
     if (isa_in_use() >= ISA_AVX2) return KERNELS_AVX2;
 #endif
     return KERNELS_PORTABLE;
 }
 
-/* Returns the smallest kernel that takes `count` streams, else the widest. */
-static const struct lanes_kernel *kernel_for(uint32_t count) {
-    const struct lanes_kernel *kernel = kernels_of_isa();
-    while (kernel->lanes < count && kernel[1].lanes) kernel++;
-    return kernel;
-}
-
-uint32_t md5_lanes_max(void) { return kernel_for(MD5_LANES_MAX)->lanes; }
+uint32_t md5_lanes_max(void) { return kernel_for(kernels_of_isa(), MD5_LANES_MAX)->lanes; }
 
 void md5_blocks_many(uint32_t *const *states, const uint8_t *const *data, uint32_t count, size_t blocks) {
-    while (count > 1) {
-        const struct lanes_kernel *kernel = kernel_for(count);
-        const uint32_t now = count < kernel->lanes ? count : kernel->lanes;
-
-        uint32_t *lane_states[MD5_LANES_MAX], unused[4] = {0};
-        const uint8_t *lane_data[MD5_LANES_MAX];
-        for (uint32_t i = 0; i < kernel->lanes; i++) {
-            lane_states[i] = i < now ? states[i] : unused;
-            lane_data[i] = i < now ? data[i] : data[0]; /* unused lanes hash the first stream again */
-        }
-
-        kernel->run(lane_states, lane_data, blocks);
-        states += now;
-        data += now;
-        count -= now;
-    }
-    if (count == 1) md5_blocks(states[0], data[0], blocks);
+    uint32_t done = 0;
+    while (count - done > 1) done += run_in_lanes(kernels_of_isa(), states + done, data + done, count - done, blocks);
+    if (done < count) md5_blocks(states[done], data[done], blocks);
 }

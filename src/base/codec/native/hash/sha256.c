@@ -1,13 +1,14 @@
-/* sha256.c — SHA-256 (FIPS 180-4): portable, and with the SHA instructions of arm64 and x86-64. The latter also hash
-   two streams at once, or compute MD5 of the same stream: the steps of MD5 wait for each other, and SHA-256 runs in
-   the gaps. */
+/* sha256.c — SHA-256 (FIPS 180-4) with the SHA instructions of arm64 and x86-64. The latter also hash two streams at
+   once, or compute MD5 of the same stream: the steps of MD5 wait for each other, and SHA-256 runs in the gaps.
+   CPUs without SHA instructions use sha256-software.c. */
+#include "../codec.h"
 #include "digests.h"
 #include "md5-steps.h"
 
 const uint32_t SHA256_START[8] = {0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a,
                                   0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19};
 
-static const uint32_t CONSTANTS[64] __attribute__((aligned(64))) = {
+const uint32_t SHA256_CONSTANTS[64] __attribute__((aligned(64))) = {
     0x428a2f98, 0x71374491, 0xb5c0fbcf, 0xe9b5dba5, 0x3956c25b, 0x59f111f1, 0x923f82a4, 0xab1c5ed5,
     0xd807aa98, 0x12835b01, 0x243185be, 0x550c7dc3, 0x72be5d74, 0x80deb1fe, 0x9bdc06a7, 0xc19bf174,
     0xe49b69c1, 0xefbe4786, 0x0fc19dc6, 0x240ca1cc, 0x2de92c6f, 0x4a7484aa, 0x5cb0a9dc, 0x76f988da,
@@ -17,49 +18,6 @@ static const uint32_t CONSTANTS[64] __attribute__((aligned(64))) = {
     0x19a4c116, 0x1e376c08, 0x2748774c, 0x34b0bcb5, 0x391c0cb3, 0x4ed8aa4a, 0x5b9cca4f, 0x682e6ff3,
     0x748f82ee, 0x78a5636f, 0x84c87814, 0x8cc70208, 0x90befffa, 0xa4506ceb, 0xbef9a3f7, 0xc67178f2,
 };
-
-/* ---- portable ---- */
-
-INLINE uint32_t rotate_right(uint32_t x, int n) { return (x >> n) | (x << (32 - n)); }
-
-static void sha256_portable(uint32_t state[8], const uint8_t *data, size_t blocks) {
-    for (; blocks; blocks--, data += DIGEST_BLOCK) {
-        uint32_t w[64];
-        for (uint32_t i = 0; i < 16; i++) w[i] = __builtin_bswap32(load_u32(data + 4 * i));
-        for (uint32_t i = 16; i < 64; i++) {
-            const uint32_t early = rotate_right(w[i - 15], 7) ^ rotate_right(w[i - 15], 18) ^ (w[i - 15] >> 3);
-            const uint32_t late = rotate_right(w[i - 2], 17) ^ rotate_right(w[i - 2], 19) ^ (w[i - 2] >> 10);
-            w[i] = w[i - 16] + early + w[i - 7] + late;
-        }
-
-        uint32_t a = state[0], b = state[1], c = state[2], d = state[3];
-        uint32_t e = state[4], f = state[5], g = state[6], h = state[7];
-        for (uint32_t i = 0; i < 64; i++) {
-            const uint32_t sum_e = rotate_right(e, 6) ^ rotate_right(e, 11) ^ rotate_right(e, 25);
-            const uint32_t sum_a = rotate_right(a, 2) ^ rotate_right(a, 13) ^ rotate_right(a, 22);
-            const uint32_t first = h + sum_e + ((e & f) ^ (~e & g)) + CONSTANTS[i] + w[i];
-            const uint32_t second = sum_a + ((a & b) ^ (a & c) ^ (b & c));
-
-            h = g;
-            g = f;
-            f = e;
-            e = d + first;
-            d = c;
-            c = b;
-            b = a;
-            a = first + second;
-        }
-
-        state[0] += a;
-        state[1] += b;
-        state[2] += c;
-        state[3] += d;
-        state[4] += e;
-        state[5] += f;
-        state[6] += g;
-        state[7] += h;
-    }
-}
 
 #if defined(__x86_64__)
 #include <immintrin.h>
@@ -98,7 +56,7 @@ INLINE __m128i schedule(__m128i w[4], const uint8_t *data, const uint32_t group)
         const __m128i sum = _mm_add_epi32(_mm_sha256msg1_epu32(*now, minus3), _mm_alignr_epi8(minus1, minus2, 4));
         *now = _mm_sha256msg2_epu32(sum, minus1);
     }
-    return _mm_add_epi32(*now, _mm_load_si128((const __m128i *)(CONSTANTS + 4 * group)));
+    return _mm_add_epi32(*now, _mm_load_si128((const __m128i *)(SHA256_CONSTANTS + 4 * group)));
 }
 
 INLINE void two_rounds_first(struct sha_registers *r, __m128i words) {
@@ -216,7 +174,7 @@ static void sha256_instructions(uint32_t state[8], const uint8_t *data, size_t b
 
         UNROLL for (uint32_t group = 0; group < 16; group++) {
             uint32x4_t *now = &w[group % 4];
-            const uint32x4_t words = vaddq_u32(*now, vld1q_u32(CONSTANTS + 4 * group));
+            const uint32x4_t words = vaddq_u32(*now, vld1q_u32(SHA256_CONSTANTS + 4 * group));
             const uint32x4_t abcd_old = abcd;
             abcd = vsha256hq_u32(abcd, efgh, words);
             efgh = vsha256h2q_u32(efgh, abcd_old, words);
@@ -243,25 +201,36 @@ void sha256_blocks(uint32_t state[8], const uint8_t *data, size_t blocks) {
         return;
     }
 #endif
-    sha256_portable(state, data, blocks);
+    sha256_software(state, data, blocks);
+}
+
+uint32_t sherd_sha256_lanes(void) {
+    if (!(digest_features() & FEATURE_SHA)) return sha256_software_lanes();
+    return isa_in_use() == ISA_NEON ? 1 : 2;
 }
 
 void sha256_blocks_many(uint32_t *const *states, const uint8_t *const *data, uint32_t count, size_t blocks) {
-#if defined(__x86_64__)
-    if (digest_features() & FEATURE_SHA) {
-        for (; count > 1; states += 2, data += 2, count -= 2) sha256_instructions_pair(states, data, blocks);
+    if (!(digest_features() & FEATURE_SHA)) {
+        sha256_software_many(states, data, count, blocks);
+        return;
     }
+
+#if defined(__x86_64__)
+    for (; count > 1; states += 2, data += 2, count -= 2) sha256_instructions_pair(states, data, blocks);
 #endif
     for (; count; states++, data++, count--) sha256_blocks(states[0], data[0], blocks);
 }
 
 void md5_sha256_blocks(uint32_t md5[4], uint32_t sha256[8], const uint8_t *data, size_t blocks) {
-#if defined(__x86_64__)
-    if (digest_features() & FEATURE_SHA) {
-        md5_sha256_instructions(md5, sha256, data, blocks);
+    if (!(digest_features() & FEATURE_SHA)) {
+        md5_sha256_software(md5, sha256, data, blocks);
         return;
     }
-#endif
+
+#if defined(__x86_64__)
+    md5_sha256_instructions(md5, sha256, data, blocks);
+#else
     md5_blocks(md5, data, blocks);
     sha256_blocks(sha256, data, blocks);
+#endif
 }
