@@ -18,7 +18,7 @@
 struct decoded {
     uint8_t data[INPUT_BYTES_MAX];
     uint64_t data_bytes, raw_bytes, left, ended_count;
-    uint8_t signature[CHUNK_SIGNATURE_BYTES];
+    uint8_t signature[CHUNK_SIGNATURE_BYTES], open_sha256[32];
     struct ended_chunk ended[CHUNKS_PER_CALL];
 };
 
@@ -73,6 +73,7 @@ static void decode(const uint8_t *body, uint64_t bytes, bool is_signed, uint64_t
         if (is_signed) memcpy(ended->signature, out->signature, CHUNK_SIGNATURE_BYTES);
         chunk_at = out->data_bytes;
     }
+    sha256_of(out->data + chunk_at, out->data_bytes - chunk_at, out->open_sha256);
     free(text);
 }
 
@@ -89,6 +90,12 @@ static void demand_chunks(const struct chunks *chunks, const uint8_t *body, cons
     DEMAND(memcmp(chunks->ended, expected->ended, sizeof chunks->ended) == 0);
     DEMAND(memcmp(chunks->signature, expected->signature, CHUNK_SIGNATURE_BYTES) == 0);
 
+    if (chunks->digest && chunks->left > 0) {
+        uint8_t digests[96];
+        sherd_digest_final((const void *)chunks->digest, digests);
+        DEMAND(memcmp(digests, expected->open_sha256, sizeof expected->open_sha256) == 0);
+    }
+
     DEMAND(chunks->header_bytes <= CHUNK_HEADER_BYTES_MAX && (chunks->header_bytes == 0 || chunks->left == 0));
     DEMAND(memcmp(chunks->header, body + expected->raw_bytes, chunks->header_bytes) == 0);
 }
@@ -104,9 +111,14 @@ static int socket_with(const uint8_t *data, size_t bytes) {
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes) {
     struct input input = {data, bytes};
-    const bool is_signed = take_number(&input, 1) % 2;
+    const uint64_t form = take_number(&input, 1);
+    const bool is_signed = form % 2;
+    sherd_init(ISA_AVX512_GFNI - (int32_t)(form / 2 % 4)); /* the ISA decides how many chunks are hashed together */
+
+    /* Callers have at most SHERD_SHARDS_MAX pieces. More pieces reach the limit on the jobs of signed chunks. */
+    const uint64_t pieces_max = form & 8 ? 8 * SHERD_SHARDS_MAX : SHERD_SHARDS_MAX;
     const uint64_t piece_bytes = 1 + take_number(&input, 1);
-    const uint64_t room = 1 + take_number(&input, 2) % (SHERD_SHARDS_MAX * piece_bytes);
+    const uint64_t room = 1 + take_number(&input, 2) % (pieces_max * piece_bytes);
     const uint64_t left = take_number(&input, 2);
     const uint64_t next_request_bytes = take_number(&input, 1);
     const uint64_t body_bytes = input.bytes - (next_request_bytes < input.bytes ? next_request_bytes : 0);

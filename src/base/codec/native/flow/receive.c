@@ -12,6 +12,8 @@
 #define SIZE_DIGITS_MAX 7
 #define CHUNK_BYTES_MAX (16 * 1024 * 1024)
 #define UNUSUAL UINT64_MAX
+/* A hashing job ends with a chunk, or with a piece of the memory. */
+#define JOBS_MAX (SHA256_LANES_MAX + SHERD_SHARDS_MAX)
 
 static uint64_t smaller(uint64_t a, uint64_t b) { return a < b ? a : b; }
 
@@ -99,23 +101,66 @@ static bool begin_chunk(const struct client *client, struct chunks *chunks) {
     if (chunks->digest) {
         const uint8_t *signature = chunks->header + chunks->header_bytes - 2 - CHUNK_SIGNATURE_BYTES;
         memcpy(chunks->signature, signature, CHUNK_SIGNATURE_BYTES);
-        sherd_digest_init((void *)chunks->digest, DIGEST_SHA256);
     }
     chunks->header_bytes = 0;
     chunks->left = size;
     return true;
 }
 
-static void end_chunk(struct chunks *chunks) {
-    struct ended_chunk *ended = &chunks->ended[chunks->ended_count++];
-    if (!chunks->digest) return;
+/* Signed bytes that are stored but not hashed yet. Chunks are independent of each other, so they are collected until
+   they fill the SIMD lanes. */
+struct unhashed {
+    /* The states of the last `ended_count` chunks that have ended, followed by the state of the present chunk. */
+    uint64_t states[SHA256_LANES_MAX + 1][DIGEST_STATE_BYTES_MAX / 8];
+    uint64_t jobs[3 * JOBS_MAX]; /* for sherd_digest_many: state, data, bytes */
+    uint32_t ended_count, job_count;
+};
 
-    uint8_t digests[96];
-    sherd_digest_final((const void *)chunks->digest, digests);
-    memcpy(ended->sha256, digests, sizeof ended->sha256);
-    memcpy(ended->signature, chunks->signature, CHUNK_SIGNATURE_BYTES);
+static void hash_collected(struct unhashed *unhashed, struct chunks *chunks) {
+    sherd_digest_many(unhashed->jobs, unhashed->job_count);
+
+    struct ended_chunk *ended = chunks->ended + (chunks->ended_count - unhashed->ended_count);
+    for (uint32_t i = 0; i < unhashed->ended_count; i++) {
+        uint8_t digests[96];
+        sherd_digest_final(unhashed->states[i], digests);
+        memcpy(ended[i].sha256, digests, sizeof ended[i].sha256);
+    }
+
+    memmove(unhashed->states[0], unhashed->states[unhashed->ended_count], sherd_digest_bytes());
+    unhashed->ended_count = unhashed->job_count = 0;
 }
 
+/* Adds bytes of the present chunk. Adjacent bytes extend the last job, so that small packets do not use up the jobs. */
+static void add_job(struct unhashed *unhashed, const void *data, uint64_t bytes) {
+    const uint64_t state = (uintptr_t)unhashed->states[unhashed->ended_count];
+
+    uint64_t *last = unhashed->job_count > 0 ? &unhashed->jobs[3 * (unhashed->job_count - 1)] : NULL;
+    if (last && last[0] == state && last[1] + last[2] == (uintptr_t)data) {
+        last[2] += bytes;
+        return;
+    }
+
+    const uint32_t at = 3 * unhashed->job_count++;
+    unhashed->jobs[at] = state;
+    unhashed->jobs[at + 1] = (uintptr_t)data;
+    unhashed->jobs[at + 2] = bytes;
+}
+
+/* Takes signed bytes that `chunks` has already counted. Always leaves room for one more job and one more chunk. */
+static void collect(struct unhashed *unhashed, struct chunks *chunks, const void *data, uint64_t bytes) {
+    add_job(unhashed, data, bytes);
+
+    if (chunks->left == 0) {
+        memcpy(chunks->ended[chunks->ended_count - 1].signature, chunks->signature, CHUNK_SIGNATURE_BYTES);
+        unhashed->ended_count++;
+        sherd_digest_init(unhashed->states[unhashed->ended_count], DIGEST_SHA256);
+    }
+
+    const bool is_full = unhashed->job_count == JOBS_MAX || unhashed->ended_count >= sherd_sha256_lanes();
+    if (is_full) hash_collected(unhashed, chunks);
+}
+
+/* Stores bytes of one chunk in one piece of the memory. */
 static uint64_t receive_chunked(const struct client *client, const struct scatter *into, struct chunks *chunks) {
     if (chunks->ended_count == CHUNKS_PER_CALL) return 0;
     if (chunks->left == 0 && !begin_chunk(client, chunks)) return 0;
@@ -125,16 +170,35 @@ static uint64_t receive_chunked(const struct client *client, const struct scatte
     const uint64_t got = part.iov_len > 0 ? receive_some(client, &part, 1) : 0;
     if (got == 0) return 0;
 
-    if (chunks->digest) sherd_digest_update((void *)chunks->digest, part.iov_base, got);
     chunks->raw_left -= got;
     chunks->left -= got;
-    if (chunks->left == 0) end_chunk(chunks);
+    if (chunks->left == 0) chunks->ended_count++;
     return got;
+}
+
+static uint64_t receive_signed(const struct client *client, struct scatter into, struct chunks *chunks) {
+    struct unhashed unhashed;
+    unhashed.ended_count = unhashed.job_count = 0;
+    if (chunks->left > 0) memcpy(unhashed.states[0], (const void *)chunks->digest, sherd_digest_bytes());
+    else sherd_digest_init(unhashed.states[0], DIGEST_SHA256);
+
+    const uint64_t from = into.at;
+    while (into.at < into.to) {
+        const uint64_t got = receive_chunked(client, &into, chunks);
+        if (got == 0) break;
+        collect(&unhashed, chunks, piece_at(&into, into.at).iov_base, got);
+        into.at += got;
+    }
+
+    hash_collected(&unhashed, chunks);
+    memcpy((void *)chunks->digest, unhashed.states[0], sherd_digest_bytes());
+    return into.at - from;
 }
 
 uint64_t receive_body(const struct client *client, struct scatter into, struct chunks *chunks) {
     const uint64_t from = into.at;
     if (chunks) chunks->header_bytes = chunks->ended_count = 0;
+    if (chunks && chunks->digest) return receive_signed(client, into, chunks);
 
     while (into.at < into.to) {
         const uint64_t got = chunks ? receive_chunked(client, &into, chunks) : receive_plain(client, &into);
