@@ -336,7 +336,7 @@ function resourcesOf(
     jobs: disk,
     flows: deps.flows,
     spans: deps.spans,
-    digests: new DigestLanes(disk, clock),
+    digests: new DigestLanes(disk, clock, deps.cores),
     blocks,
     senders: new SlowSenders(settings.gatheringBytes),
     spare,

@@ -73,12 +73,16 @@ function processesOf({ worker }: Pick<Runtime, "worker">): number {
   return worker?.place.ports.length ?? 1;
 }
 
+function codecThreadsOf(options: ServerOptions, runtime: Runtime): number {
+  return options.codecThreads > 0 ? options.codecThreads : Math.ceil(runtime.cores / processesOf(runtime));
+}
+
 /** Loads the codec and starts its threads. */
 export function startCodec(options: ServerOptions, runtime: Runtime): RunningCodec {
   const codec = codecOf(options);
   const keptFilesMax = keptFilesMaxOf(options);
   const native = new NativePool(codec, {
-    threads: options.codecThreads > 0 ? options.codecThreads : Math.ceil(runtime.cores / processesOf(runtime)),
+    threads: codecThreadsOf(options, runtime),
     threadsMax: THREADS_MAX,
     keptFilesMax,
     work: runtime.work,
@@ -280,6 +284,7 @@ function depsOf(
   return {
     codec,
     disk,
+    cores: codecThreadsOf(options, runtime),
     flows: new NativeFlows({ codec, disk: native, threads: flowThreads }),
     clock,
     clockOf: (job) => (work === undefined ? clock : namedWaits(clock, work, job)),

@@ -22,6 +22,8 @@ export interface StoreDeps extends Omit<DriveDeps, "syncs" | "warn" | "makePlain
   readonly codec: Codec;
   /** Reads and writes the drives' files, and runs the codec's jobs. */
   readonly disk: SharedDisk;
+  /** How many of the codec's jobs run at once. Default: 1. */
+  readonly cores?: number;
   readonly flows: Flows;
   readonly log: Log;
   readonly loops: Loops;

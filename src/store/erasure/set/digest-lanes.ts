@@ -13,7 +13,7 @@ import { DIGEST, type Digest } from "#base/codec/checksum.ts";
 import { crash } from "#base/core/assert.ts";
 import type { Scatter } from "#base/core/streams/byte-stream.ts";
 import type { Clock } from "#base/sys/clock.ts";
-import { type Disk, step } from "#base/sys/disk.ts";
+import { type Disk, PARALLEL_DIGEST, step } from "#base/sys/disk.ts";
 
 const WAIT_MS = 30;
 const LANES_MAX = 16;
@@ -47,32 +47,58 @@ export class DigestLane implements Disposable {
 }
 
 export class DigestLanes {
-  private readonly groups: LaneGroup[] = [];
+  private readonly groups: LaneGroup[];
 
+  /** `cores`: how many threads of this process compute at once. */
   constructor(
     private readonly jobs: Disk,
     private readonly clock: Clock,
-  ) {}
+    private readonly cores = 1,
+  ) {
+    this.groups = Array.from({ length: this.spreadGroups }, () => new LaneGroup(jobs, clock));
+  }
 
-  /** Adds a body to the first group that has room. `update` changes the digest. */
+  /** The other half of the cores is left for receiving, encoding and writing the same bodies. */
+  private get spreadGroups(): number {
+    return Math.ceil(this.cores / 2);
+  }
+
+  /** Adds a body to a group. `update` changes the digest. */
   join(digest: Digest): DigestLane {
-    let group = this.groups.find((one) => one.hasRoomFor(digest));
-    if (group === undefined) {
-      group = new LaneGroup(this.jobs, this.clock);
-      this.groups.push(group);
+    return this.groupFor(digest).join(digest);
+  }
+
+  /**
+   * SHA-256 limits the rate of an upload, so such bodies are spread over the cores before they share a thread. Other
+   * bodies join the first group that has room, which costs the least CPU time.
+   */
+  private groupFor(digest: Digest): LaneGroup {
+    if (hasSha256(digest)) {
+      const spread = this.groups.slice(0, this.spreadGroups);
+      const lightest = spread.reduce((best, group) => (group.weight < best.weight ? group : best));
+      if (lightest.hasRoomFor(digest)) return lightest;
     }
 
-    return group.join(digest);
+    const existing = this.groups.find((group) => group.hasRoomFor(digest));
+    if (existing !== undefined) return existing;
+
+    const added = new LaneGroup(this.jobs, this.clock);
+    this.groups.push(added);
+    return added;
   }
 }
 
-/** SHA-256 gains little from lanes, so fewer such bodies share a thread. */
-function weightOf({ flags }: Digest): number {
-  return (flags & DIGEST.sha256) === 0 ? 1 : 2;
+function hasSha256({ flags }: Digest): boolean {
+  return (flags & DIGEST.sha256) !== 0;
+}
+
+/** SHA-256 takes longer than MD5, so fewer such bodies share a thread. */
+function weightOf(digest: Digest): number {
+  return hasSha256(digest) ? 2 : 1;
 }
 
 class LaneGroup {
-  private weight = 0;
+  weight = 0;
   private waiting: Waiting[] = [];
   private readonly members = new Set<DigestLane>();
   private running = false;
@@ -134,7 +160,10 @@ class LaneGroup {
     }
 
     this.running = true;
-    const steps = batch.map(({ lane, block }) => step.digest(lane.digest.state, block.memory, block));
+    const steps = batch.map(({ lane, block }) => ({
+      ...step.digest(lane.digest.state, block.memory, block),
+      flags: PARALLEL_DIGEST,
+    }));
     this.jobs.run(steps).then(() => {
       this.running = false;
       for (const { done } of batch) done();

@@ -14,7 +14,7 @@ const codec = loadCodec();
 const pool = new NativePool(codec, { threads: 2, threadsMax: 4 });
 
 /** Records the size of each batch. Timers fire when the test says so. */
-function lanes(): { lanes: DigestLanes; handOvers: number[]; timers: (() => void)[] } {
+function lanes(cores = 1): { lanes: DigestLanes; handOvers: number[]; timers: (() => void)[] } {
   const handOvers: number[] = [];
   const timers: (() => void)[] = [];
   const disk: Disk = {
@@ -30,7 +30,7 @@ function lanes(): { lanes: DigestLanes; handOvers: number[]; timers: (() => void
       return () => void timers.splice(timers.indexOf(run), 1);
     },
   };
-  return { lanes: new DigestLanes(disk, clock), handOvers, timers };
+  return { lanes: new DigestLanes(disk, clock, cores), handOvers, timers };
 }
 
 function random(size: number): Uint8Array {
@@ -124,6 +124,19 @@ test.each([
   await Promise.all(work);
   for (const { digest, bytes } of streams)
     expect(hex(digest.final().md5)).toBe(createHash("md5").update(bytes).digest("hex"));
+});
+
+test.each([
+  ["SHA-256", 2, DIGEST.sha256, [5]],
+  ["SHA-256", 4, DIGEST.sha256, [2, 3]],
+  ["SHA-256", 16, DIGEST.sha256, [1, 1, 1, 1, 1]],
+  ["MD5", 16, DIGEST.md5, [5]],
+])("five bodies with %s on %d cores are spread only if they have SHA-256", async (_name, cores, flags, batches) => {
+  const many = lanes(cores);
+  const joined = Array.from({ length: 5 }, () => many.lanes.join(new Digest(codec, flags)));
+
+  await Promise.all(joined.map((lane) => lane.update(inOnePiece(random(5_000)))));
+  expect(many.handOvers).toEqual(batches);
 });
 
 test("a body waits only for those of its group, and takes the place of one that ended", async () => {

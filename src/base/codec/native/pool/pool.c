@@ -6,6 +6,7 @@
  *      get many calls at once, and a drive that hangs does not delay the others.
  *    - syncs: tasks that wait for a drive to sync. They need no processor: as many run as threads_max allows.
  *    - digests: tasks of a single digest. One worker at a time takes up to 32 of them, so that they run in SIMD lanes.
+ *      A digest with STEP_PARALLEL goes to `ready` instead.
  * Tasks that wait for a socket are in no queue (flow-threads.h).
  *
  * Finished tasks collect in a list. The first one in an empty list wakes JavaScript, which drains all of them. */
@@ -398,7 +399,7 @@ SHERD_API void sherd_pool_submit(const uint64_t *tasks, uint32_t count) {
             continue;
         }
 
-        bool digest = t->steps == 1 && t->step[0].op == STEP_DIGEST;
+        bool digest = t->steps == 1 && t->step[0].op == STEP_DIGEST && !(t->step[0].flags & STEP_PARALLEL);
         t->flags = (t->flags & ~TASK_SYNCS) | (!digest && task_syncs(t) ? TASK_SYNCS : 0);
         if (digest) {
             list_push(&pool.digests, t);

@@ -97,6 +97,7 @@ enum step_op {
 #define STEP_IGNORE_ENOTEMPTY 0x40
 #define STEP_IGNORE_ANY 0x80
 #define STEP_OWN 0x100
+#define STEP_PARALLEL 0x200 /* any worker may run this digest: the caller has no other task for its stream */
 #define TASK_LIGHT 1 /* it ends in microseconds unless its drive is slow, for example a read of cached metadata */
 #define TASK_SYNCS 2 /* set by the pool: it may sleep in a sync */
 
