@@ -29,13 +29,22 @@ export interface EndedChunk {
   readonly signature: string;
 }
 
+interface ChunkHashing {
+  /** The SHA-256 of the open chunk, which the flow continues. */
+  readonly digest: Digest;
+  /** Resolves when no other thread updates `digest` any more. */
+  catchUp(): Promise<void>;
+}
+
 export class ChunkState implements ChunkDecoding {
   private readonly struct = new NativeStruct(ENDED_AT + ENDED_MAX * ENDED_BYTES);
   readonly memory: Buffer = this.struct.bytes;
 
-  /** `digest`: SHA-256 of the open chunk, which both threads update; null = chunks are not signed. */
-  constructor(private readonly digest: Digest | null) {
-    this.struct.set(FIELD.digest, digest?.statePointer ?? 0);
+  /** `hashing` is null if chunks are not signed. */
+  constructor(private readonly hashing: ChunkHashing | null) {}
+
+  async prepare(): Promise<void> {
+    await this.hashing?.catchUp();
   }
 
   get rawBytesLeft(): number {
@@ -48,6 +57,7 @@ export class ChunkState implements ChunkDecoding {
 
   /** Called before each flow. */
   handOver({ leftBytes, signature }: OpenChunk): void {
+    this.struct.set(FIELD.digest, this.hashing?.digest.statePointer ?? 0);
     this.struct.set(FIELD.left, leftBytes);
     this.struct.set(FIELD.headerBytes, 0);
     this.struct.set(FIELD.endedCount, 0);
@@ -57,13 +67,13 @@ export class ChunkState implements ChunkDecoding {
   // ---- the results of a flow
 
   get open(): OpenChunk {
-    const signature = this.digest === null ? "" : this.signatureAt(SIGNATURE_AT);
+    const signature = this.hashing === null ? "" : this.signatureAt(SIGNATURE_AT);
     return { leftBytes: this.struct.get(FIELD.left), signature };
   }
 
   /** The signed chunks that it has completed, in their order. Their signatures are not verified yet. */
   get ended(): readonly EndedChunk[] {
-    const count = this.digest === null ? 0 : this.struct.get(FIELD.endedCount);
+    const count = this.hashing === null ? 0 : this.struct.get(FIELD.endedCount);
 
     return Array.from({ length: count }, (_, index) => {
       const at = ENDED_AT + index * ENDED_BYTES;

@@ -33,6 +33,7 @@ const SYMBOLS = {
   sherd_digest_update: { args: [P, P, U], returns: VOID },
   sherd_digest_final: { args: [P, P], returns: VOID },
   sherd_digest_final_more: { args: [P, P], returns: VOID },
+  sherd_sha256_lanes: { args: [], returns: u32 },
   sherd_digest_many: { args: [P, u32], returns: VOID },
   sherd_crc_combine: { args: [u32, u64, u64, u64], returns: u64 },
   sherd_aead_seal: { args: [P, P, U, P, U, P], returns: i32 },
@@ -99,6 +100,7 @@ export interface CodecSymbols {
   sherd_digest_update(state: number, data: number, bytes: number): void;
   sherd_digest_final(state: number, out: number): void;
   sherd_digest_final_more(state: number, out: number): void;
+  sherd_sha256_lanes(): number;
   sherd_digest_many(jobs: number, count: number): void;
   sherd_crc_combine(width: number, a: bigint, b: bigint, bytesB: bigint): Int;
   sherd_aead_seal(stream: number, aad: number, aadBytes: number, data: number, bytes: number, out: number): number;
@@ -156,6 +158,11 @@ export class Codec {
 
   get isa(): number {
     return this.symbols.sherd_isa();
+  }
+
+  /** Whether SHA-256 runs on the CPU's SHA instructions. All other kernels have at least four lanes. */
+  get hasShaInstructions(): boolean {
+    return this.symbols.sherd_sha256_lanes() <= 2;
   }
 
   /** The address of a view's first byte, valid while the view lives. An empty view has none. */

@@ -199,7 +199,7 @@ export class RequestBody implements ByteSource {
     if (!this.isSmall) this.connection.inbox.lend(0);
   }
 
-  /** Throws HttpError ClientGone. */
+  /** Throws HttpError ClientGone, and the errors of `chunks.prepare`. */
   receive(into: Scatter, from: number, chunks?: ChunkDecoding): Promise<number> | null {
     const { framing, restBytes } = this;
     const { flowThreads } = this.rules;
@@ -221,6 +221,7 @@ export class RequestBody implements ByteSource {
     const { into, from, chunks } = wanted;
     const { socket, inbox } = this.connection;
     if (!this.isLent) await this.lendSocket();
+    if (chunks !== undefined && this.isInSocket) await chunks.prepare();
 
     // The task gets a descriptor of its own, because Bun may close the socket's at any time.
     const own = this.isInSocket && threads.admits() ? this.rules.calls.duplicate(socket.descriptor as number) : -1;

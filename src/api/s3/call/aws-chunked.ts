@@ -1,20 +1,20 @@
 /**
  * ChunkedReader decodes bodies in the aws-chunked encoding: `hexlen[;chunk-signature=…] CRLF data CRLF`, repeated, then
  * a chunk of length zero and trailers. It verifies the signatures of chunks and trailers. A chunk's data can be passed
- * on before its signature is verified, so the caller must discard all data if `next` throws. Throws WireError.
+ * on before its signature is verified, so the caller must commit nothing until `next` has returned null. Throws
+ * WireError.
  *
  * `receive` lets a flow decode and hash the usual chunks (codec/native/flow/receive.h). Their signatures are still
  * verified here. Source: docs/s3.md §2.7.
  */
-import { DIGEST, Digest } from "#base/codec/checksum.ts";
-import { ChunkState, type EndedChunk } from "#base/codec/chunk-state.ts";
+import { ChunkState } from "#base/codec/chunk-state.ts";
 import type { Codec } from "#base/codec/native.ts";
-import { EMPTY_SHA256, hmacHex, sha256Hex } from "#base/core/sigv4.ts";
 import type { ByteSource, Scatter } from "#base/core/streams/byte-stream.ts";
+import type { DigestBatches } from "#domain/object/context/digest-batches.ts";
 import type { ChunkSigner } from "../auth/authenticate.ts";
-import { sameSignature } from "../auth/sigv4.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
+import { ChunkVerifier } from "./chunk-verifier.ts";
 
 const CR = 13;
 const LF = 10;
@@ -29,6 +29,8 @@ export interface ChunkedOptions {
   readonly source: ByteSource;
   readonly codec: Codec;
   readonly signer: ChunkSigner | null;
+  /** Hashes the signed chunks that no flow receives. Default: the JavaScript thread does. */
+  readonly batches?: DigestBatches | undefined;
   readonly trailer: boolean;
   /** Names from the header `x-amz-trailer`, in lower case. */
   readonly announced: readonly string[];
@@ -41,22 +43,38 @@ export class ChunkedReader implements ByteSource {
   readonly trailers = new Map<string, string>();
   private pending: Uint8Array | null = null;
   private left = 0; // unread payload bytes of the current chunk
-  /** Of the current chunk. Null if chunks are not signed. */
-  private readonly hash: Digest | null;
+  /** Null if chunks are not signed. */
+  private readonly verifier: ChunkVerifier | null;
   private handedOver: ChunkState | null = null;
   private signature = "";
-  private previous: string;
   private state: "header" | "data" | "end" = "header";
   private chunks = 0;
   /** Whether the last line ended with CRLF. Chunks require it, trailers do not. */
   private isCrlf = true;
 
   constructor(private readonly options: ChunkedOptions) {
-    this.previous = options.signer?.seed ?? "";
-    this.hash = options.signer === null ? null : new Digest(options.codec, DIGEST.sha256);
+    const { signer, codec, batches } = options;
+    this.verifier = signer === null ? null : new ChunkVerifier(signer, codec, batches);
+  }
+
+  /** Whether the last chunk and the trailers have been read, and all signatures are verified. */
+  get isVerified(): boolean {
+    return this.state === "end";
   }
 
   async next(): Promise<Uint8Array | null> {
+    try {
+      return await this.nextData();
+    } catch (error) {
+      // A wrong signature earlier in the body takes precedence, so that the error does not depend on timing.
+      if (error instanceof WireError) await this.verifier?.catchUp();
+      throw error;
+    }
+  }
+
+  private async nextData(): Promise<Uint8Array | null> {
+    const { batches } = this.options;
+
     for (;;) {
       if (this.state === "end") return null;
       if (this.state === "header") await this.header();
@@ -65,14 +83,16 @@ export class ChunkedReader implements ByteSource {
       const chunk = this.pending ?? (await this.options.source.next());
       if (chunk === null) throw cutShort();
 
-      const take = Math.min(chunk.length, this.left);
+      while (batches?.roomBytes === 0) await batches.makeRoom();
+
+      const take = Math.min(chunk.length, this.left, batches?.roomBytes ?? this.left);
       const bytes = take === chunk.length ? chunk : chunk.subarray(0, take);
       this.pending = take === chunk.length ? null : chunk.subarray(take);
       this.left -= take;
-      this.hash?.update(bytes);
+      this.verifier?.update(bytes);
 
       if (this.left === 0) {
-        this.checkChunk();
+        this.verifier?.endChunk(this.signature);
         this.state = "header";
       }
       return bytes;
@@ -83,7 +103,7 @@ export class ChunkedReader implements ByteSource {
     const { source } = this.options;
     if (source.receive === undefined || this.pending !== null || this.chunks === 0 || this.state === "end") return null;
 
-    this.handedOver ??= new ChunkState(this.hash);
+    this.handedOver ??= new ChunkState(this.verifier);
     const chunks = this.handedOver;
     chunks.handOver({ leftBytes: this.left, signature: this.signature });
 
@@ -96,7 +116,7 @@ export class ChunkedReader implements ByteSource {
   }
 
   private takeBack({ ended, open, unparsed }: ChunkState): void {
-    for (const chunk of ended) this.checkSignature(chunk);
+    for (const chunk of ended) this.verifier?.verifyChunk(chunk);
 
     this.left = open.leftBytes;
     this.signature = open.signature;
@@ -125,14 +145,15 @@ export class ChunkedReader implements ByteSource {
     if (signer !== null && match[2] === undefined) throw cutShort();
 
     this.signature = match[2] ?? "";
-    this.hash?.reset();
+    this.verifier?.beginChunk();
     if (bytes > 0) {
       this.left = bytes;
       this.state = "data";
       return;
     }
 
-    this.checkChunk();
+    this.verifier?.endChunk(this.signature);
+    await this.verifier?.catchUp();
     await this.trailer();
     this.state = "end";
     await this.requireEnd();
@@ -150,24 +171,6 @@ export class ChunkedReader implements ByteSource {
         throw new WireError("ExcessData", "More data provided than indicated content length.");
       }
     }
-  }
-
-  private checkChunk(): void {
-    if (this.hash === null) return;
-    this.checkSignature({ sha256: this.hash.final().sha256.toHex(), signature: this.signature });
-  }
-
-  private checkSignature({ sha256, signature }: EndedChunk): void {
-    const signer = this.options.signer as ChunkSigner;
-    const wanted = hmacHex(
-      signer.key,
-      `AWS4-HMAC-SHA256-PAYLOAD\n${signer.date}\n${signer.scope}\n${this.previous}\n${EMPTY_SHA256}\n${sha256}`,
-    );
-
-    if (!sameSignature(wanted, signature)) {
-      throw new WireError("SignatureDoesNotMatch", "A chunk's signature does not match.");
-    }
-    this.previous = wanted;
   }
 
   private async trailer(): Promise<void> {
@@ -210,15 +213,7 @@ export class ChunkedReader implements ByteSource {
     }
 
     if (announced.some((name) => !this.trailers.has(name))) throw malformedTrailer();
-    if (signer === null) return;
-
-    const wanted = hmacHex(
-      signer.key,
-      `AWS4-HMAC-SHA256-TRAILER\n${signer.date}\n${signer.scope}\n${this.previous}\n${sha256Hex(canonical)}`,
-    );
-    if (signature === null || !sameSignature(wanted, signature)) {
-      throw new WireError("SignatureDoesNotMatch", "The trailer's signature does not match.");
-    }
+    this.verifier?.verifyTrailer(canonical, signature);
   }
 
   /** Reads a line and returns it without its CRLF or LF. With `atEnd`, returns null if the body ends here. */

@@ -115,4 +115,6 @@ export interface RawBody extends ByteSource {
   readonly sizeIsMax: boolean;
   /** Complete after the last byte. */
   readonly trailers?: ReadonlyMap<string, string>;
+  /** True for an aws-chunked body until its last chunk is read and verified. */
+  readonly hasUnverifiedChunks?: boolean;
 }

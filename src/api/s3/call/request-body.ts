@@ -13,6 +13,7 @@ import {
   checksumFromBase64,
   DIGEST,
 } from "#base/codec/checksum.ts";
+import { assert } from "#base/core/assert.ts";
 import { parsedBytesOf } from "#base/core/formats/xml-reader.ts";
 import type { ByteSource, Scatter } from "#base/core/streams/byte-stream.ts";
 import { readText } from "#base/core/streams/read-whole.ts";
@@ -27,6 +28,7 @@ import { checksumNameFrom } from "./headers.ts";
 const NO_NAMES: readonly string[] = [];
 const NO_TRAILERS: ReadonlyMap<string, string> = new Map();
 const CHECKSUM_HEADER = /^x-amz-checksum-(?!algorithm$|mode$|type$)/;
+const HASH_INLINE_BYTES_MAX = 32 * 1024;
 
 interface Declared {
   readonly algorithm: ChecksumAlgorithm;
@@ -87,6 +89,7 @@ class CheckedBody implements ObjectBody {
 
   verify(digests: Digests): void {
     const { declared, md5, sha256, raw } = this;
+    assert(raw.hasUnverifiedChunks !== true, "a body in chunks is read to its end before it is accepted");
 
     const computedSha256 = sha256 === null ? null : digests.sha256.toHex();
     if (computedSha256 !== sha256) {
@@ -124,15 +127,20 @@ function ownBody(call: Call): RawBody {
 
   // No parser in C reads the bytes of a stranger, so an anonymous body offers no `receive`.
   const isAnonymous = call.identity.accessKey === null;
+
+  // With SHA instructions, wide lanes gain nothing, so a copy and a handover would only add CPU time.
+  const isBatched = payload.signed !== null && sizeBytes > HASH_INLINE_BYTES_MAX && !call.codec.hasShaInstructions;
+
   const chunked = new ChunkedReader({
     source: isAnonymous ? { next: () => body.next() } : body,
     codec: call.codec,
     signer: payload.signed,
+    batches: isBatched ? call.objects.transforms.chunkDigests : undefined,
     trailer: payload.trailer,
     announced: announcedTrailers(headers.get("x-amz-trailer")),
     pause: pausesOf(call),
   });
-  return new ExactBody(chunked, sizeBytes, chunked.trailers);
+  return new ExactBody(chunked, sizeBytes, chunked);
 }
 
 function verifyChecksum(declared: Declared, value: string, digests: Digests): void {
@@ -267,9 +275,17 @@ class ExactBody implements RawBody {
   constructor(
     private readonly source: ByteSource,
     readonly sizeBytes: number,
-    readonly trailers: ReadonlyMap<string, string> = NO_TRAILERS,
+    private readonly chunked: ChunkedReader | null = null,
   ) {
     this.left = sizeBytes;
+  }
+
+  get trailers(): ReadonlyMap<string, string> {
+    return this.chunked?.trailers ?? NO_TRAILERS;
+  }
+
+  get hasUnverifiedChunks(): boolean {
+    return this.chunked?.isVerified === false;
   }
 
   next(): Promise<Uint8Array | null> {

@@ -27,6 +27,8 @@ export interface ChunkDecoding {
   readonly memory: Uint8Array;
   /** How many bytes the thread may take from the socket. It counts them down. */
   rawBytesLeft: number;
+  /** Must be awaited before the thread starts. Throws if an earlier chunk has a wrong signature. */
+  prepare(): Promise<void>;
 }
 
 export interface ByteSink {

@@ -14,6 +14,7 @@ import type { Disk } from "#base/sys/disk.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import type { Kms } from "#domain/kms/kms.ts";
 import type { DigestLanes } from "#store/erasure/set/digest-lanes.ts";
+import { DigestBatches } from "./digest-batches.ts";
 import { KnownMembers } from "./zip-members.ts";
 
 /** Pool sizes. One user leaves an eighth of `unpackBytes` free, which is enough for a stream of any format. */
@@ -42,6 +43,8 @@ export interface Transforms {
   readonly jobs: Disk;
   readonly rng: Rng;
   readonly lanes: DigestLanes;
+  /** Hashes the signed chunks that pass through the JavaScript thread. */
+  readonly chunkDigests: DigestBatches;
   readonly readBlocks: BlockPool;
   /** Memory to read from tiers for clients. */
   readonly tierReadBlocks: BlockPool;
@@ -103,6 +106,7 @@ export function newTransforms(
 
   return {
     ...deps,
+    chunkDigests: new DigestBatches(deps.jobs),
     etags: new Generations(ETAGS_MAX),
     members: new KnownMembers(),
     zipMemory: new Semaphore(sizes.readBytes),

@@ -2,7 +2,7 @@
  * aws-chunked bodies over HTTP: framing, signatures, trailers, and what clients make of them. Source: docs/s3.md §2.7.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { beginUpload, type S3Server } from "../../../support/server.ts";
+import { beginUpload, requestOf, type S3Server } from "../../../support/server.ts";
 import { borrowServer } from "../../../support/shared-server.ts";
 import type { ChunkedForm } from "../../../support/signer.ts";
 
@@ -125,7 +125,6 @@ test("a body without trailers may use the mode for trailers", async () => {
 
 test("a changed chunk or trailer does not match its signature", async () => {
   const at = { host: s3.host, port: s3.port };
-  const { requestOf } = await import("../../../support/server.ts");
   const { head, body } = requestOf(at, "PUT", "/bucket/forged", {
     body: "0123456789",
     payload: SIGNED,
@@ -146,6 +145,28 @@ test("a changed chunk or trailer does not match its signature", async () => {
     .replace(/(trailer-signature:)[0-9a-f]{4}/, "$1ffff");
   expect((await s3.raw(trailed.head, text)).code).toBe("SignatureDoesNotMatch");
   expect((await s3.call("HEAD", "/bucket/forged")).status).toBe(404);
+});
+
+test.each([
+  ["an inline object", 100_000, {}],
+  ["one block", 300_000, {}],
+  ["several blocks", 1_500_000, {}],
+  ["an append", 200_000, { "x-amz-write-offset-bytes": "0" }],
+])("a forged first or last chunk of %s is never committed", async (_, sizeBytes, headers) => {
+  const path = `/bucket/forged-${sizeBytes}`;
+  const content = "z".repeat(sizeBytes);
+  const chunked = { chunkBytes: 65_536, signed: true, trailer: null };
+  const { head, body } = requestOf(s3, "PUT", path, { body: content, payload: SIGNED, headers, chunked });
+
+  const wire = Buffer.from(body);
+  for (const at of [wire.indexOf("z"), wire.lastIndexOf("z")]) {
+    const forged = Buffer.from(wire).fill("y", at, at + 1);
+    expect((await s3.raw(head, forged)).code).toBe("SignatureDoesNotMatch");
+    expect((await s3.call("HEAD", path)).status).toBe(404);
+  }
+
+  expect((await s3.raw(head, wire)).status).toBe(200);
+  expect((await s3.call("GET", path)).text).toBe(content);
 });
 
 test("the streaming modes are for uploads only and do not replace a signature", async () => {

@@ -1,4 +1,4 @@
-/** ChunkedReader gives the same bytes, trailers and errors whether or not flows decode a part of the body. */
+/** ChunkedReader gives the same bytes, trailers and errors with and without flows and batches of digests. */
 import { dlopen, FFIType, ptr } from "bun:ffi";
 import { expect, test } from "bun:test";
 import { closeSync, readSync, writeSync } from "node:fs";
@@ -11,10 +11,13 @@ import { fill, inOnePiece } from "#base/core/streams/fill.ts";
 import { step } from "#base/sys/disk.ts";
 import { flowStep } from "#base/sys/flow-threads.ts";
 import type { Rng } from "#base/sys/rng.ts";
+import { DigestBatches } from "#domain/object/context/digest-batches.ts";
 import { seededRng } from "../../../support/seeded.ts";
 import { flowDeps } from "../../base/http/flow-deps.ts";
 
 const { codec, threads } = flowDeps();
+/** Shared by all bodies, as in a server. So bodies that fail leave their pieces behind for the next body. */
+const sharedBatches = new DigestBatches(threads);
 const { i32, pointer } = FFIType;
 const libc = dlopen("libc.so.6", { socketpair: { args: [i32, i32, i32, pointer], returns: i32 } });
 const [AF_UNIX, SOCK_STREAM] = [1, 1];
@@ -58,6 +61,8 @@ class SplitSource implements ByteSource, Disposable {
   }
 
   private async receiveByFlow(into: Scatter, from: number, chunks: ChunkDecoding): Promise<number> {
+    await chunks.prepare();
+
     const arrivedBytes = this.arrivedBytes(20_000);
     chunks.rawBytesLeft = arrivedBytes;
     const socket = step.use(this.pair[0] as number);
@@ -101,8 +106,8 @@ function headerOf(rng: Rng, bytes: number, signature: string): string {
   return `${unusual[below(rng, 6 * unusual.length)] ?? size + signature}\r\n`;
 }
 
-function encode(rng: Rng, { isSigned, hasTrailer }: Form): Encoded {
-  const [count, bytesMax] = rng.next() < 0.2 ? [150, 3] : [2 + below(rng, 10), 3000];
+function encode(rng: Rng, { isSigned, hasTrailer }: Form, chunkBytesMax = 3000): Encoded {
+  const [count, bytesMax] = rng.next() < 0.2 ? [150, 3] : [2 + below(rng, 10), chunkBytesMax];
   const pieces = Array.from({ length: count }, () => Buffer.from(rng.fill(new Uint8Array(1 + below(rng, bytesMax)))));
   const chunks: Encoded["chunks"][number][] = [];
   let wire = "";
@@ -124,10 +129,16 @@ function encode(rng: Rng, { isSigned, hasTrailer }: Form): Encoded {
 }
 
 /** Returns the hash of the data and the trailers, or the code of the error. */
-async function decode(source: SplitSource, rng: Rng, { isSigned, hasTrailer }: Form): Promise<string> {
+async function decode(
+  source: ByteSource,
+  rng: Rng,
+  { isSigned, hasTrailer }: Form,
+  batches?: DigestBatches,
+): Promise<string> {
   const reader = new ChunkedReader({
     source,
     codec,
+    batches,
     signer: isSigned ? SIGNER : null,
     trailer: hasTrailer,
     announced: hasTrailer ? [TRAILER.name] : [],
@@ -147,7 +158,7 @@ async function decode(source: SplitSource, rng: Rng, { isSigned, hasTrailer }: F
   }
 }
 
-/** Decodes with and without flows, and demands the same outcome. */
+/** Decodes with and without flows and batches, and demands the same outcome. */
 async function decodeBothWays(seed: number, wire: Uint8Array, form: Form) {
   const rng = seededRng(seed);
   using plain = new SplitSource(wire, rng, false);
@@ -155,6 +166,15 @@ async function decodeBothWays(seed: number, wire: Uint8Array, form: Form) {
 
   const outcome = await decode(plain, rng, form);
   expect({ seed, outcome: await decode(flowing, rng, form) }).toEqual({ seed, outcome });
+
+  if (form.isSigned) {
+    using batched = new SplitSource(wire, rng, false);
+    using both = new SplitSource(wire, rng, true);
+    const outcomes = await Promise.all(
+      [batched, both].map((source) => decode(source, seededRng(seed), form, sharedBatches)),
+    );
+    expect({ seed, outcomes }).toEqual({ seed, outcomes: [outcome, outcome] });
+  }
   return { outcome, flowBytes: flowing.flowBytes };
 }
 
@@ -210,4 +230,43 @@ test("any damage between two chunks has the same outcome", async () => {
     wire.write("\r\n0fF; x".charAt(below(rng, 8)), at);
     await decodeBothWays(seed, wire, formOf(seed));
   }
+});
+
+/**
+ * Overwrites each piece at the next read, as a connection may free it. Throws after `bytesMax`, as if it had closed.
+ */
+function reusingSource(wire: Uint8Array, bytesMax = wire.length): ByteSource {
+  const memory = new Uint8Array(100_000);
+  let at = 0;
+
+  return {
+    next() {
+      memory.fill(0);
+      if (at === wire.length) return Promise.resolve(null);
+      if (at >= bytesMax) return Promise.reject(new Error("closed"));
+
+      const piece = wire.subarray(at, Math.min(bytesMax, at + memory.length));
+      memory.set(piece);
+      at += piece.length;
+      return Promise.resolve(memory.subarray(0, piece.length));
+    },
+  };
+}
+
+test("large bodies share batches with a forged body and with a body whose connection closes", async () => {
+  const form = { isSigned: true, hasTrailer: false };
+  const rng = seededRng(1);
+  let body = encode(rng, form, 400_000);
+  while (body.data.length < 1024 * 1024) body = encode(rng, form, 400_000);
+  const { data, wire, chunks } = body;
+
+  const forged = Buffer.from(wire);
+  const { dataAt } = chunks.at(-2) as Encoded["chunks"][number];
+  forged.writeUInt8(forged.readUInt8(dataAt) ^ 1, dataAt);
+
+  const sources = [reusingSource(wire), reusingSource(forged), reusingSource(wire, 700_000), reusingSource(wire)];
+  const outcomes = await Promise.all(sources.map((source) => decode(source, rng, form, sharedBatches).catch(String)));
+
+  const intact = `${sha256Hex(data)} `;
+  expect(outcomes).toEqual([intact, "SignatureDoesNotMatch", "Error: closed", intact]);
 });
