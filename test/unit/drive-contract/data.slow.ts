@@ -257,6 +257,23 @@ for (const maker of DRIVE_MAKERS) {
       expect(await frame(drive, { dataDir: D1 }, 0)).toBe("good");
     });
 
+    on("an unstage removes data that are back in tmp after their commit", async (drive) => {
+      const returns = [
+        [10n, () => drive.rollBack(KEY, 10n, 10n).then(must)],
+        [20n, () => stage(drive, { op: "op", dataDir: D1 }, shardFile(1, 2))],
+      ] as const;
+
+      for (const [stamp, bringBack] of returns) {
+        await stage(drive, { op: "op", dataDir: D1 }, shardFile(1, 1));
+        expect(await commit(drive, put(stamp, "x", { dataDir: D1, data: staged("op") }), stamp)).toBe("accepted");
+        await bringBack();
+
+        must(await drive.unstage("op"));
+        const left = must(await drive.readDirectory(".minio.sys", "tmp")).filter(({ name }) => !name.startsWith("."));
+        expect(left).toEqual([]);
+      }
+    });
+
     on("a heal replaces a damaged data directory of the same name", async (drive, made) => {
       await stage(drive, { op: "op1", dataDir: D1 }, shardFile(1, 1));
       await commit(drive, put(10n, "one", { dataDir: D1, data: staged("op1") }), 10n);

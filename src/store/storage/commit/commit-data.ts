@@ -21,9 +21,33 @@ export async function syncCommitData(
   newDirs: readonly NewDirectory[],
   mayReuseName: boolean,
 ): Promise<DriveOutcome<boolean>> {
-  // This comes first so that, on a journalling file system, the fsync of the shard already commits the directory.
-  const isMade = (await files.makeKeyDirectory(key)) === 0;
+  // The key's directory comes before the syncs so that, with a journal, the fsync of the shard already commits it.
+  const [madeError, staged] = await Promise.all([files.makeKeyDirectory(key), listStagedFiles(files, newDirs)]);
+  if (!staged.ok) return staged;
+  const isMade = madeError === 0;
 
+  const sources = new Set(newDirs.flatMap(({ from }) => directoriesUpTo(`${files.root}/${from}`, files.system)));
+  sources.delete(files.system); // its entries are durable since the start
+  const targets = isMade ? files.ancestorsOf(key) : [];
+  if (isMade && mayReuseName) targets.push(files.objectDirectory(key));
+
+  const [ofTargets, ...ofData] = await Promise.all([
+    files.syncDirectories(targets),
+    ...[...staged.value].map(([directory, names]) => files.syncStagedFiles(directory, names)),
+    files.syncDirectories([...sources]),
+  ]);
+
+  const error = ofData.find((errno) => errno !== 0);
+  if (error !== undefined) return bad(files.error(`sync the staged data of ${nameOf(key)}`, error));
+  if (ofTargets === Errno.EIO) return bad(files.error(`sync the directory of ${nameOf(key)}`, ofTargets));
+  return good(isMade && ofTargets === 0);
+}
+
+/** Returns the names of the files that need a sync, by the absolute path of their staged directory. */
+async function listStagedFiles(
+  files: DriveFiles,
+  newDirs: readonly NewDirectory[],
+): Promise<DriveOutcome<ReadonlyMap<string, readonly string[]>>> {
   const staged = new Map<string, readonly string[]>();
   for (const { from, keepParts } of newDirs) {
     if (keepParts !== null) continue; // the parts of an upload were synced when they arrived
@@ -35,22 +59,7 @@ export async function syncCommitData(
     const names = entries.value.map(({ name }) => name);
     staged.set(directory, names);
   }
-
-  const sources = new Set(newDirs.flatMap(({ from }) => directoriesUpTo(`${files.root}/${from}`, files.system)));
-  sources.delete(files.system); // its entries are durable since the start
-  const targets = isMade ? files.ancestorsOf(key) : [];
-  if (isMade && mayReuseName) targets.push(files.objectDirectory(key));
-
-  const [ofTargets, ...ofData] = await Promise.all([
-    files.syncDirectories(targets),
-    ...[...staged].map(([directory, names]) => files.syncStagedFiles(directory, names)),
-    files.syncDirectories([...sources]),
-  ]);
-
-  const error = ofData.find((errno) => errno !== 0);
-  if (error !== undefined) return bad(files.error(`sync the staged data of ${nameOf(key)}`, error));
-  if (ofTargets === Errno.EIO) return bad(files.error(`sync the directory of ${nameOf(key)}`, ofTargets));
-  return good(isMade && ofTargets === 0);
+  return good(staged);
 }
 
 /** Removes the directories that `syncCommitData` has made, if they are still empty. */

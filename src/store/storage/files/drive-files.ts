@@ -27,6 +27,7 @@ const LISTINGS_MAX = 48;
 /** The files that one commit adds to a round of fsyncs, so that a heal of 10,000 parts does not delay other writes. */
 const SYNCS_AT_ONCE = 64;
 const MOVE_ATTEMPTS = 4;
+const MOVED_AWAY_MAX = 256;
 const NO_DIRECTORIES: readonly NewDirectory[] = [];
 const NOTHING_TO_COPY: readonly number[] = [Errno.ENOENT, Errno.ENOTDIR, Errno.EISDIR, Errno.E2BIG];
 
@@ -37,6 +38,12 @@ export interface SomeEntries {
 }
 
 export class DriveFiles {
+  /**
+   * The absolute paths of staged directories that recent commits have renamed into place. A response need not wait for
+   * the removal of such a path. Entries may be forgotten at any time, but whoever recreates a path must delete its
+   * entry.
+   */
+  readonly movedAway = new Set<string>();
   private readonly buffers: Uint8Array[] = [];
   /** Pooled buffers for listings: allocating one costs more than the listing. */
   private readonly directoryBuffers: Uint8Array[] = [];
@@ -397,6 +404,7 @@ export class DriveFiles {
         error ||= await this.syncDirectories(this.ancestorsOf(key));
       }
       error ||= (await this.disk.run(steps, true)).error;
+      if (error === 0) this.noteMovedAway(left);
 
       // The removal of another key may delete an empty parent between mkdir and rename, so it is created again.
       if (error !== Errno.ENOENT || attempt === MOVE_ATTEMPTS) return error;
@@ -405,7 +413,14 @@ export class DriveFiles {
     }
   }
 
+  private noteMovedAway(dirs: readonly NewDirectory[]): void {
+    if (this.movedAway.size >= MOVED_AWAY_MAX) this.movedAway.clear();
+    for (const { from } of dirs) this.movedAway.add(`${this.root}/${from}`);
+  }
+
   async moveDirectoryBack(key: ObjectPath, dir: NewDirectory): Promise<DriveOutcome<void>> {
+    this.movedAway.delete(`${this.root}/${dir.from}`);
+
     const directory = this.objectDirectory(key);
     const steps = [
       step.rename(`${directory}/${dir.name}`, `${this.root}/${dir.from}`, Ignore.enoent),

@@ -110,9 +110,12 @@ export class DriveStaging {
 
     const dataDirs = [...(this.staged.get(op)?.dataDirs ?? [])];
     this.staged.delete(op);
-    if (dataDirs.length === 0) return good(undefined);
 
-    const steps = dataDirs.map((dir) => step.removeTree(this.files.stageDirectory(op, dir)));
+    const directories = dataDirs.map((dir) => this.files.stageDirectory(op, dir));
+    const remaining = directories.filter((directory) => !this.files.movedAway.has(directory));
+    if (remaining.length === 0) return good(undefined);
+
+    const steps = remaining.map((directory) => step.removeTree(directory));
     const { error } = await this.files.disk.run(steps, true);
     return this.files.outcome(`unstage ${op}`, error);
   }
@@ -164,7 +167,10 @@ export class DriveStaging {
     const known = this.staged.get(op);
     if (known === undefined) this.staged.set(op, { dataDirs: new Set([dataDir]), sinceMs: this.clock.elapsedMs() });
     else known.dataDirs.add(dataDir);
-    return this.files.stageDirectory(op, dataDir);
+
+    const directory = this.files.stageDirectory(op, dataDir);
+    this.files.movedAway.delete(directory);
+    return directory;
   }
 }
 
