@@ -10,7 +10,7 @@
 import { ChunkState } from "#base/codec/chunk-state.ts";
 import type { Codec } from "#base/codec/native.ts";
 import type { ByteSource, Scatter } from "#base/core/streams/byte-stream.ts";
-import type { DigestBatches } from "#domain/object/context/digest-batches.ts";
+import type { ChunkDigests } from "#domain/object/context/transforms.ts";
 import type { ChunkSigner } from "../auth/authenticate.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
@@ -30,7 +30,7 @@ export interface ChunkedOptions {
   readonly codec: Codec;
   readonly signer: ChunkSigner | null;
   /** Hashes the signed chunks that no flow receives. Default: the JavaScript thread does. */
-  readonly batches?: DigestBatches | undefined;
+  readonly batches?: ChunkDigests | undefined;
   readonly trailer: boolean;
   /** Names from the header `x-amz-trailer`, in lower case. */
   readonly announced: readonly string[];

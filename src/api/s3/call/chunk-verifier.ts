@@ -1,6 +1,6 @@
 /**
  * ChunkVerifier hashes the chunks of one aws-chunked body, and verifies the chain of their signatures in order. With
- * DigestBatches, verification lags behind reading by at most two batches, until `catchUp` is called. A wrong signature
+ * ChunkDigests, verification lags behind reading by at most two batches, until `catchUp` is called. A wrong signature
  * throws WireError SignatureDoesNotMatch. Source: docs/s3.md §2.7.
  */
 import { DIGEST, Digest } from "#base/codec/checksum.ts";
@@ -8,7 +8,7 @@ import type { EndedChunk } from "#base/codec/chunk-state.ts";
 import type { Codec } from "#base/codec/native.ts";
 import { assert } from "#base/core/assert.ts";
 import { EMPTY_SHA256, hmacHex, sha256Hex } from "#base/core/sigv4.ts";
-import type { DigestBatches } from "#domain/object/context/digest-batches.ts";
+import type { ChunkDigests } from "#domain/object/context/transforms.ts";
 import type { ChunkSigner } from "../auth/authenticate.ts";
 import { sameSignature } from "../auth/sigv4.ts";
 import { WireError } from "../wire/wire-error.ts";
@@ -31,7 +31,7 @@ export class ChunkVerifier {
   constructor(
     private readonly signer: ChunkSigner,
     private readonly codec: Codec,
-    private readonly batches: DigestBatches | undefined,
+    private readonly batches: ChunkDigests | undefined,
   ) {
     this.previous = signer.seed;
     this.digest = new Digest(codec, DIGEST.sha256);
@@ -42,7 +42,7 @@ export class ChunkVerifier {
     else this.digest = new Digest(this.codec, DIGEST.sha256);
   }
 
-  /** Adds bytes to the current chunk. The bytes must fit into `DigestBatches.roomBytes`. */
+  /** Adds bytes to the current chunk. The bytes must fit into `ChunkDigests.roomBytes`. */
   update(bytes: Uint8Array): void {
     if (this.batches === undefined) this.digest.update(bytes);
     else this.lastBatch = this.batches.add(this.digest, bytes);

@@ -13,8 +13,8 @@ import { Semaphore } from "#base/core/semaphore.ts";
 import type { Disk } from "#base/sys/disk.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import type { Kms } from "#domain/kms/kms.ts";
+import { DigestBatches } from "#store/erasure/set/digest-batches.ts";
 import type { DigestLanes } from "#store/erasure/set/digest-lanes.ts";
-import { DigestBatches } from "./digest-batches.ts";
 import { KnownMembers } from "./zip-members.ts";
 
 /** Pool sizes. One user leaves an eighth of `unpackBytes` free, which is enough for a stream of any format. */
@@ -38,13 +38,15 @@ export interface CompressionRules {
   readonly encrypted: boolean;
 }
 
+/** Hashes the signed chunks that pass through the JavaScript thread. */
+export type ChunkDigests = DigestBatches;
+
 export interface Transforms {
   readonly codec: Codec;
   readonly jobs: Disk;
   readonly rng: Rng;
   readonly lanes: DigestLanes;
-  /** Hashes the signed chunks that pass through the JavaScript thread. */
-  readonly chunkDigests: DigestBatches;
+  readonly chunkDigests: ChunkDigests;
   readonly readBlocks: BlockPool;
   /** Memory to read from tiers for clients. */
   readonly tierReadBlocks: BlockPool;

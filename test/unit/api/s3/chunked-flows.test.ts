@@ -11,7 +11,7 @@ import { fill, inOnePiece } from "#base/core/streams/fill.ts";
 import { step } from "#base/sys/disk.ts";
 import { flowStep } from "#base/sys/flow-threads.ts";
 import type { Rng } from "#base/sys/rng.ts";
-import { DigestBatches } from "#domain/object/context/digest-batches.ts";
+import { DigestBatches } from "#store/erasure/set/digest-batches.ts";
 import { seededRng } from "../../../support/seeded.ts";
 import { flowDeps } from "../../base/http/flow-deps.ts";
 

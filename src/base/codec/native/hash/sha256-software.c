@@ -1,4 +1,4 @@
-/* sha256-software.c — SHA-256 (FIPS 180-4 §6.2) for CPUs without SHA instructions.
+/* sha256-software.c — SHA-256 (FIPS 180-4) for CPUs without SHA instructions.
 
    Several streams run in SIMD lanes. The rounds of a single stream cannot, because each round needs the result of the
    previous round. However, the message schedule of a block depends only on that block, so a single stream computes
