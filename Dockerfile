@@ -1,16 +1,8 @@
 # Builds the container image from the sources, on any system with Docker or Podman (docs/run/containers.md):
 #   docker build -t sherd:1.0.0-rc.2 .
 
-# This stage always runs natively, and cross-compiles if --platform names another architecture. Docker's legacy builder
-# sets neither BUILDPLATFORM nor TARGETARCH, so both have defaults.
-FROM --platform=${BUILDPLATFORM:-linux} docker.io/library/node:24-bookworm-slim AS build
-ARG TARGETARCH
-RUN case "$(dpkg --print-architecture) to $TARGETARCH" in \
-      "amd64 to arm64") cross="gcc-aarch64-linux-gnu libc6-dev-arm64-cross" ;; \
-      "arm64 to amd64") cross="gcc-x86-64-linux-gnu libc6-dev-amd64-cross" ;; \
-    esac && \
-    apt-get update && \
-    apt-get install --yes --no-install-recommends gcc libc6-dev $cross
+FROM docker.io/library/node:24-bookworm-slim AS build
+RUN apt-get update && apt-get install --yes --no-install-recommends gcc libc6-dev
 
 WORKDIR /sherd
 ENV PATH=/sherd/.tools/bin:$PATH
@@ -24,7 +16,7 @@ RUN chmod +x scripts/*.sh && scripts/setup.sh
 # The bill of materials bundles the sources again, and needs a codec in build/. New volumes take the owner of /data.
 COPY . .
 RUN find scripts packaging -name '*.sh' -exec chmod +x {} + && \
-    arch=${TARGETARCH:-$(dpkg --print-architecture)} && \
+    arch=$(dpkg --print-architecture) && \
     scripts/build.sh "$arch-dynamic" && \
     cp "build/codec-$arch/libsherd-codec.so" build/ && \
     packaging/image/files.sh "$arch" /image && \
