@@ -1,179 +1,242 @@
 /**
- * What grows with the number of keys. It fills one store with small objects by real PUTs. At each size it measures a
- * PUT, memory, the start after a clean stop and after kill -9, a full listing, a pass of the scrub and the rebuild
- * of a drive. Costs are given per key, so a column that rises from one size to the next is a fault.
- * `bun bench/macro/size.ts --start dist/sherd --where DIR [--keys 1000000,5000000] [--drives 4]`
- * `--sample SECONDS` ends the scrub and the rebuild after that time, and extrapolates their duration.
- * Each key takes two inodes and up to two blocks on each drive.
+ * A large store on one drive, on sherd and on MinIO in turn. It writes millions of small objects, and then measures a
+ * restart after kill -9, listings, sherd's takeover of MinIO's drive, and emptying the bucket.
  */
-import { mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { type LogLine, SECRET, ServerProcess, USER } from "../../test/support/server-process.ts";
-import { type Call, Client, Payload, runLoad } from "./load.ts";
-import { usageOf } from "./server-process.ts";
+import { messageOf } from "#base/core/message-of.ts";
+import { Deployment } from "../minio/deployment.ts";
+import { p99Of } from "../minio/measure.ts";
+import { describeMachine, findProgram, progress, versionOf, withCleanUp } from "../minio/programs.ts";
+import { markdownTable, rounded, writeSection } from "../minio/report.ts";
+import { ResultsFile } from "../minio/results-file.ts";
+import { BUCKET, empty, fill, goesOn, listAll, listFirstPage, pathOf, type Step } from "./size-steps.ts";
+
+const USAGE = `bun bench/macro/size.ts [options]     needs minio on the PATH, or MINIO=FILE
+  --record          save each finished step in bench/results/size.jsonl, and update the tables in bench/README.md
+  --render          only update the tables from that file
+  --server NAME     only sherd, or only minio, which includes sherd's takeover
+  --objects N       each takes two inodes and 8.5 kB; filling stops before the disk is full (5000000)
+  --folders N       the number of prefixes that the objects are spread over (4096)
+  --fill-minutes N  stop filling after this time, and go on with the objects so far (600)
+  --step-minutes N  stop each later step after this time, and report how far it came (120)
+  --keep            do not remove the drive, which can take long
+  --where DIR       the folder for the drive (/var/tmp)
+  --sherd FILE      the executable (dist/sherd)`;
+const ONE_DRIVE = { name: "one drive", nodes: 1, drives: 1, hasTls: false };
+/** The filling is reported in parts. A part ends after this share of the objects or of the time. */
+const FILL_SHARE = 1 / 10;
+const POLL_MS = 500;
+const PROGRESS_POLLS = 30;
+
+interface StepResult {
+  readonly name: string;
+  readonly objects: number;
+  readonly seconds: number;
+  readonly p99Ms: number;
+  readonly slowestMs: number;
+  readonly cpuSeconds: number;
+  /** The peak of the server's anonymous memory. */
+  readonly memoryBytes: number;
+  readonly retries: number;
+  readonly stoppedBy: string;
+}
+
+interface Run {
+  readonly server: string;
+  readonly conditions: string;
+  readonly steps: StepResult[];
+}
 
 const { values } = parseArgs({
   options: {
-    start: { type: "string", default: "dist/sherd" },
+    help: { type: "boolean", default: false },
+    record: { type: "boolean", default: false },
+    render: { type: "boolean", default: false },
+    server: { type: "string" },
+    objects: { type: "string", default: "5000000" },
+    folders: { type: "string", default: "4096" },
+    "fill-minutes": { type: "string", default: "600" },
+    "step-minutes": { type: "string", default: "120" },
+    keep: { type: "boolean", default: false },
     where: { type: "string", default: "/var/tmp" },
-    keys: { type: "string", default: "1000000,5000000" },
-    drives: { type: "string", default: "4" },
-    sample: { type: "string", default: "Infinity" },
+    sherd: { type: "string", default: join(import.meta.dir, "../../dist/sherd") },
   },
 });
-const BODY = Payload.random(100);
-const DIRECTORIES = 4096;
-const PROGRESS_KEYS = 100_000;
-/** Enough to include the deferred work of applying the commit logs several times. */
-const MEASURED_PUTS = 300_000;
-const SAMPLE_MS = Number(values.sample) * 1000;
-const DAY_MS = 86_400_000;
+const servers = ["sherd", "MinIO"].filter((name) => name.toLowerCase() === (values.server ?? name).toLowerCase());
+const wanted = Number(values.objects);
+const folders = Number(values.folders);
+const fillMs = Number(values["fill-minutes"]) * 60_000;
+const stepMs = Number(values["step-minutes"]) * 60_000;
+if (values.help || servers.length === 0 || ![wanted, folders, fillMs, stepMs].every((value) => value > 0)) {
+  console.error(USAGE);
+  process.exit(values.help ? 0 : 2);
+}
+const file = new ResultsFile<Run>("size");
 
-/** Consecutive keys go to different directories, as hashed names do. */
-const pathOf = (n: number): string => `/size/${((n * 2_654_435_761) % DIRECTORIES).toString(16)}/${n}`;
+// ---- reports
 
-class Store {
-  keys = 0;
-  private server!: ServerProcess;
-  private client!: Client;
-  private startedMs = 0;
+const COLUMNS = ["objects", "seconds", "objects/s", "p99, ms", "slowest, ms", "CPU seconds", "peak MiB"];
 
-  constructor(private readonly folder: string) {}
+function cellsOf(step: StepResult): string[] {
+  const { name, objects, seconds, p99Ms, slowestMs, cpuSeconds, memoryBytes, retries, stoppedBy } = step;
+  const notes = [stoppedBy, retries > 0 ? `${retries} retries` : ""].filter((note) => note !== "");
+  const figures = [seconds, objects / seconds, p99Ms, slowestMs, cpuSeconds, memoryBytes / 2 ** 20];
+  return [
+    notes.length === 0 ? name : `${name} (**${notes.join(", ")}**)`,
+    objects > 0 ? objects.toLocaleString("en-US") : "–",
+    ...figures.map((figure) => (figure > 0 ? rounded(figure) : "–")),
+  ];
+}
 
-  /** The scanner is slow, and by default the scrub is off, so that their work is not counted in the other rows. */
-  async start(flags = ["--scrub-days", "0"]): Promise<void> {
-    this.startedMs = performance.now();
-    this.server = await ServerProcess.start({
-      cwd: this.folder,
-      program: [resolve(values.start)],
-      endpoints: [`./d{1...${values.drives}}`],
-      flags: ["--allow-root-drive", "--scanner-speed", "slowest", ...flags],
-      env: { MINIO_PROMETHEUS_AUTH_TYPE: "public" },
-    });
-    const keys = { accessKey: USER, secretKey: SECRET };
-    this.client = new Client({ endpoint: new URL(this.server.url), ...keys, signsPayload: false });
+function reportOf({ server, conditions, steps }: Run): string {
+  return `${markdownTable([server, ...COLUMNS], steps.map(cellsOf))}\n\n${conditions}\n`;
+}
+
+function render(): void {
+  writeSection("bench/README.md", "size", file.read().map(reportOf).join("\n") || "No results are recorded.");
+}
+
+function addStep(run: Run, step: StepResult): void {
+  run.steps.push(step);
+  progress(`${run.server} | ${cellsOf(step).join(" | ")}`);
+  if (!values.record) return;
+
+  file.save(run, ({ server }) => server === run.server);
+  render();
+}
+
+// ---- measurements
+
+type Work = (step: Step) => Promise<unknown>;
+
+/** Runs one step while it samples memory and shows progress. A step that throws is reported as "failed". */
+async function measure(on: Deployment, name: string, limitMs: number, work: Work): Promise<StepResult> {
+  const startMs = performance.now();
+  const cpuBefore = on.cpuSeconds;
+  const step: Step = { on, deadlineMs: startMs + limitMs, latenciesMs: [], objects: 0, retries: 0, stoppedBy: "" };
+  const working = work(step).catch((error: unknown) => {
+    progress(`FAILED: ${name}: ${messageOf(error)}`);
+    step.stoppedBy = "failed";
+    process.exitCode = 1;
+  });
+
+  const ended = working.then(() => true);
+  let memoryBytes = 0;
+  for (let polls = 1, isOver = false; !isOver; polls++) {
+    isOver = (await Promise.race([ended, Bun.sleep(POLL_MS)])) === true;
+    memoryBytes = Math.max(memoryBytes, on.anonymousBytes);
+    if (polls % PROGRESS_POLLS === 0) progress(`  ${name}: ${step.objects} objects so far`);
   }
 
-  async stop(how: "stop" | "kill"): Promise<void> {
-    this.client.close();
-    await this.server[how]();
-  }
+  const { objects, retries, stoppedBy, latenciesMs } = step;
+  const seconds = (performance.now() - startMs) / 1000;
+  const cpuSeconds = on.cpuSeconds - cpuBefore;
+  const slowestMs = latenciesMs.reduce((a, b) => Math.max(a, b), 0);
+  return { name, objects, seconds, p99Ms: p99Of(latenciesMs), slowestMs, cpuSeconds, memoryBytes, retries, stoppedBy };
+}
 
-  async send(call: Call): Promise<string> {
-    const { status, text } = await this.client.send(call, true);
-    if (status !== 200) throw new Error(`${call.method} ${call.path}: ${status} ${text}`);
-    return text;
-  }
+/** Measures and reports a step. Returns true if the step is complete. */
+async function runStep(run: Run, on: Deployment, name: string, work: Work): Promise<boolean> {
+  const result = await measure(on, name, stepMs, work);
+  addStep(run, result);
+  return result.stoppedBy === "";
+}
 
-  /** Returns the number of keys added. */
-  async fill(keys: number): Promise<number> {
-    const before = this.keys;
-    const call = (): Call | null => {
-      if (this.keys >= keys) return null;
-      if (this.keys % PROGRESS_KEYS === 0) console.error(`${this.keys} of ${keys} keys`);
-      return { method: "PUT", path: pathOf(this.keys++), body: BODY };
-    };
-    const { failures, firstFailure } = await runLoad(this.client, { clients: 64, seconds: DAY_MS / 1000, call });
-    if (failures > 0) throw new Error(firstFailure);
-    return this.keys - before;
-  }
+/** Returns the number of objects that were written. */
+async function fillInParts(run: Run, on: Deployment): Promise<number> {
+  const endMs = performance.now() + fillMs;
+  let begun = 0;
+  let stored = 0;
+  const nextPath = (): string => pathOf(begun++, folders);
 
-  async list(): Promise<number> {
-    let listed = 0;
-    for (let token: string | undefined = ""; token !== undefined; ) {
-      const query: string = `${token === "" ? "" : `continuation-token=${encodeURIComponent(token)}&`}list-type=2`;
-      const page = await this.send({ method: "GET", path: "/size", query });
-      listed += Number(/<KeyCount>(\d+)/.exec(page)?.[1]);
-      token = /<NextContinuationToken>([^<]*)/.exec(page)?.[1];
-    }
-    if (listed !== this.keys) throw new Error(`${listed} of ${this.keys} keys are listed`);
-    return listed;
-  }
+  while (stored < wanted && performance.now() < endMs) {
+    const count = Math.min(Math.ceil(wanted * FILL_SHARE), wanted - stored);
+    const limitMs = Math.min(fillMs * FILL_SHARE, endMs - performance.now());
+    const part = await measure(on, "PUT", limitMs, (step) => fill(step, count, nextPath));
+    stored += part.objects;
 
-  /** Waits for the end of the scrub or of the sample. Returns the number of keys scrubbed. */
-  async scrubbed(): Promise<number> {
-    const isFinished = (): boolean => this.server.lines.some((line) => line.includes('"scrub finished"'));
-    while (!isFinished() && (await this.scrubbedSoFar()) === 0) await Bun.sleep(1_000);
-    for (const endMs = performance.now() + SAMPLE_MS; !isFinished() && performance.now() < endMs; )
-      await Bun.sleep(100);
-    return await this.scrubbedSoFar();
+    const stoppedBy = part.stoppedBy === "time limit" ? "" : part.stoppedBy;
+    addStep(run, { ...part, name: `PUT, up to ${stored.toLocaleString("en-US")}`, stoppedBy });
+    if (stoppedBy !== "") break;
   }
+  return stored;
+}
 
-  private async scrubbedSoFar(): Promise<number> {
-    const metrics = await this.send({ method: "GET", path: "/minio/v2/metrics/node" });
-    return Math.min(this.keys, Number(/^sherd_scrub_objects_total\S* (\d+)/m.exec(metrics)?.[1]));
-  }
+async function startAndGet(on: Deployment, stored: number): Promise<void> {
+  await on.start();
+  await on.send({ method: "GET", path: pathOf(stored - 1, folders) });
+}
 
-  /** Waits for the end of the rebuild or of the sample. Returns the number of keys rebuilt. */
-  async rebuilt(): Promise<number> {
-    const isLast = ({ event, seconds }: LogLine): boolean =>
-      event === "rebuild finished" || (event === "rebuild progress" && Number(seconds) * 1000 >= SAMPLE_MS);
-    const line = await this.server.until(isLast, DAY_MS);
-    if (line === null) throw new Error(`the server ended during the rebuild:\n${this.server.lines.join("\n")}`);
-    return Math.min(this.keys, Number(line["keys"]));
-  }
-
-  /** Prints the server's CPU time per key, the time for all keys, and its memory. `work` returns its number of keys. */
-  async measure(what: string, work: () => Promise<number>): Promise<void> {
-    const [before, beganMs] = [usageOf(this.server.pid), performance.now()];
-    const keys = await work();
-    const micros = ((usageOf(this.server.pid).cpuSeconds - before.cpuSeconds) * 1e6) / keys;
-    const label = keys < this.keys ? `${what}, from ${keys.toLocaleString("en-US")} keys` : what;
-    this.show(label, `${micros.toFixed(1)} CPU-µs a key`, ((performance.now() - beganMs) * this.keys) / keys);
-  }
-
-  /** Prints the time from the start of the process until it has served an object. */
-  async measureStart(what: string): Promise<void> {
-    await this.start();
-    await this.send({ method: "GET", path: pathOf(this.keys - 1) });
-    this.show(what, `${usageOf(this.server.pid).cpuSeconds.toFixed(2)} CPU-s`, performance.now() - this.startedMs);
-  }
-
-  private show(what: string, cost: string, elapsedMs: number): void {
-    const seconds = `${(elapsedMs / 1000).toFixed(1)} s`;
-    const memory = `${(usageOf(this.server.pid).anonymousBytes / 2 ** 20).toFixed(0)} MiB`;
-    console.log(`| ${[this.keys.toLocaleString("en-US"), what, cost, seconds, memory].join(" | ")} |`);
+/** sherd reports the usage of a bucket only when the key index is complete. */
+async function waitForIndex(step: Step): Promise<void> {
+  while (goesOn(step)) {
+    const { text } = await step.on.send({ method: "GET", path: "/minio/admin/v3/datausageinfo" }, true);
+    step.objects = JSON.parse(text).objectsCount ?? 0;
+    if (step.objects > 0) return;
+    await Bun.sleep(POLL_MS);
   }
 }
 
-async function measureAt(store: Store, folder: string, keys: number): Promise<void> {
-  await store.fill(keys - Math.min(MEASURED_PUTS, keys / 2));
-  await store.measure("PUT", () => store.fill(keys));
-  await store.stop("kill");
-  await store.measureStart("start after kill -9");
-  await store.stop("stop");
-  await store.measureStart("start after a clean stop");
-  await store.measure("full listing", () => store.list());
-  await store.stop("stop");
-
-  for (let i = 1; i <= Number(values.drives); i++) {
-    rmSync(join(folder, `d${i}/.minio.sys/sherd/scrub`), { recursive: true, force: true }); // so that a pass is due
+/** Runs sherd on MinIO's drive, and then returns the drive to MinIO. */
+async function takeOver(run: Run, minio: Deployment, sherd: Deployment, stored: number): Promise<void> {
+  await minio.shutDown();
+  await runStep(run, sherd, "sherd's takeover: start to first GET", () => startAndGet(sherd, stored));
+  await runStep(run, sherd, "sherd's takeover: list the first page", listFirstPage);
+  if (await runStep(run, sherd, "sherd's takeover: build the index", waitForIndex)) {
+    await runStep(run, sherd, "sherd's takeover: list all", (step) => listAll(step, stored));
   }
-  await store.start(["--debug"]);
-  await store.measure("scrub", () => store.scrubbed());
-  await store.stop("stop");
 
-  // The old drive returns afterwards. Deleting millions of files would make the file system slow at creating them.
-  const [drive, old] = [join(folder, "d1"), join(folder, "old")];
-  renameSync(drive, old);
-  mkdirSync(drive);
-  await store.start();
-  await store.measure("rebuild of a drive", () => store.rebuilt());
-  await store.stop("stop");
-  renameSync(drive, join(folder, `rebuilt-at-${keys}`));
-  renameSync(old, drive);
-  await store.start();
+  await sherd.shutDown();
+  await minio.start();
 }
 
-const folder = mkdtempSync(join(resolve(values.where), "bench-"));
-const store = new Store(folder);
-await store.start();
-try {
-  await store.send({ method: "PUT", path: "/size" });
-  console.log("| keys | | server | elapsed | memory |\n|---|---|---|---|---|");
-  for (const keys of values.keys.split(",")) await measureAt(store, folder, Number(keys));
-} finally {
-  await store.stop("kill");
-  rmSync(folder, { recursive: true, force: true });
+/** `successor`: the sherd that takes over the drive; null = there is no takeover. */
+async function runSteps(run: Run, on: Deployment, successor: Deployment | null): Promise<void> {
+  await on.start();
+  await on.send({ method: "PUT", path: BUCKET });
+  const stored = await fillInParts(run, on);
+
+  await on.stop();
+  await runStep(run, on, "after kill -9: start to first GET", () => startAndGet(on, stored));
+  await runStep(run, on, "list all", (step) => listAll(step, stored));
+  if (successor !== null) await takeOver(run, on, successor, stored);
+
+  if (await runStep(run, on, "empty the bucket", (step) => empty(step, stored))) {
+    await runStep(run, on, "list the empty bucket", (step) => listAll(step, 0));
+    await runStep(run, on, "delete the bucket", () => on.send({ method: "DELETE", path: BUCKET }));
+  }
+  console.log(reportOf(run));
+}
+
+async function runServer(server: string, program: string, sherd: string): Promise<void> {
+  const date = new Date().toISOString().slice(0, 10);
+  const version = await versionOf(program);
+  const conditions = `Measured on ${date} with ${server} ${version} and ${folders} prefixes,\non ${describeMachine()}.`;
+
+  mkdirSync(values.where, { recursive: true });
+  const folder = mkdtempSync(join(resolve(values.where), "bench-"));
+  const on = new Deployment(program, folder, ONE_DRIVE);
+  const successor = server === "sherd" ? null : new Deployment(sherd, folder, ONE_DRIVE);
+  progress(`${server} in ${folder} | step | ${COLUMNS.join(" | ")}`);
+
+  await withCleanUp(
+    () => runSteps({ server, conditions, steps: [] }, on, successor),
+    async () => {
+      await on.stop();
+      await successor?.stop();
+      progress(`${values.keep ? "keeping" : "removing"} ${folder}`);
+      if (!values.keep) rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+    },
+  );
+}
+
+if (values.render) {
+  render();
+} else {
+  const sherd = findProgram(values.sherd);
+  const minio = servers.includes("MinIO") ? findProgram(Bun.env["MINIO"] || "minio") : null;
+  if (servers.includes("sherd")) await runServer("sherd", sherd, sherd);
+  if (minio !== null) await runServer("MinIO", minio, sherd);
 }

@@ -3,22 +3,26 @@ import assert from "node:assert";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "#base/core/message-of.ts";
+import { withTimeout } from "#base/core/timeout.ts";
+import { realClock } from "#base/sys/clock.ts";
 import type { Site } from "../../scripts/replicate-bucket.ts";
 import { type Answer, type Call, Client } from "../macro/load.ts";
 import { freePort, usageOf } from "../macro/server-process.ts";
 import { mainThreadSecondsOf, type Profile, profileBy, profileOf } from "./profile.ts";
+import { defaultEnvironment } from "./programs.ts";
 
 const [USER, PASSWORD] = ["bench-user", "bench-password"];
-/** For SSE-S3. Both servers encrypt only the objects whose request asks for it. */
-const MASTER_KEY = `bench-key:${Buffer.alloc(32, "bench").toString("base64")}`;
-const DRIVES = 4;
-const READY_MS = 60_000;
+const READY_MS = 120_000;
+const STOP_MS = 120_000;
+const REQUEST_MS = 300_000;
 /** A deployment counts as idle when it uses less than this share of a core during one poll. */
 const IDLE = { share: 0.1, pollMs: 100, waitMsMax: 5_000 };
 
 export interface Setup {
   readonly name: string;
   readonly nodes: number;
+  /** Of each node. */
+  readonly drives: number;
   readonly hasTls: boolean;
   /** More variables for the servers. */
   readonly environment?: Readonly<Record<string, string>>;
@@ -34,6 +38,9 @@ interface Node {
 
 export class Deployment {
   private readonly nodes: Node[] = [];
+  private readonly clock = realClock();
+  /** By process: see `profileOf`. */
+  private readonly codecThreads = new Map<number, Map<string, number>>();
   private requests = 0;
   private pools = 1;
   private target: Deployment | undefined;
@@ -42,8 +49,8 @@ export class Deployment {
   constructor(
     private readonly program: string,
     readonly folder: string,
-    private readonly setup: Setup,
-    private readonly certs: string,
+    readonly setup: Setup,
+    private readonly certs = "",
   ) {}
 
   driveOf(node: number, drive: number): string {
@@ -52,34 +59,36 @@ export class Deployment {
 
   /** The argument that names a pool of a single server. */
   poolOf(pool: number): string {
-    return join(this.folder, `n${pool}`, `d{0...${DRIVES - 1}}`);
+    const { drives } = this.setup;
+    return join(this.folder, `n${pool}`, drives === 1 ? "d0" : `d{0...${drives - 1}}`);
   }
 
   get drives(): string[] {
-    const count = this.setup.nodes * this.pools * DRIVES;
-    return Array.from({ length: count }, (_, n) => this.driveOf(Math.floor(n / DRIVES), n % DRIVES));
+    const { nodes, drives } = this.setup;
+    const count = nodes * this.pools * drives;
+    return Array.from({ length: count }, (_, n) => this.driveOf(Math.floor(n / drives), n % drives));
   }
 
   /** Resolves when every node serves requests. Throws with the log of a node that does not. */
   async start(): Promise<void> {
-    const { nodes, hasTls } = this.setup;
+    const { nodes, drives, hasTls } = this.setup;
     const scheme = hasTls ? "https" : "http";
     const addresses = new Set<string>();
     while (addresses.size < nodes) addresses.add(`127.0.0.1:${await freePort()}`);
 
     for (const drive of this.drives) mkdirSync(drive, { recursive: true });
     const urlsOf = (address: string, node: number): string[] =>
-      Array.from({ length: DRIVES }, (_, drive) => `${scheme}://${address}${this.driveOf(node, drive)}`);
+      Array.from({ length: drives }, (_, drive) => `${scheme}://${address}${this.driveOf(node, drive)}`);
     const pools = Array.from({ length: this.pools }, (_, pool) => this.poolOf(pool));
     const endpoints = nodes === 1 ? pools : [...addresses].flatMap(urlsOf);
 
     const ca = hasTls ? readFileSync(join(this.certs, "public.crt"), "utf8") : undefined;
     for (const [node, address] of [...addresses].entries()) {
       const env = {
-        ...Bun.env,
-        ...{ MINIO_ROOT_USER: USER, MINIO_ROOT_PASSWORD: PASSWORD, MINIO_CI_CD: "1", MINIO_KMS_SECRET_KEY: MASTER_KEY },
+        ...defaultEnvironment(),
+        ...{ MINIO_ROOT_USER: USER, MINIO_ROOT_PASSWORD: PASSWORD },
+        ...(drives > 1 ? { MINIO_CI_CD: "1" } : {}), // allows drives on the root file system
         ...{ MINIO_BROWSER: "off", MINIO_UPDATE: "off", ...(nodes > 1 ? { _MINIO_SERVER_LOCAL: address } : {}) },
-        SHERD_MOVE_BANDWIDTH: "0", // MinIO does not limit a drain either
         ...this.setup.environment,
       };
       const flags = ["--address", address, ...(hasTls ? ["--certs-dir", this.certs] : [])];
@@ -94,15 +103,21 @@ export class Deployment {
     for (let node = 0; node < nodes; node++) await this.untilReady(node);
   }
 
-  /** Restarts a single server with one more pool, which is empty. */
-  async addPool(): Promise<void> {
-    assert(this.setup.nodes === 1);
+  /** Stops a single server cleanly. Throws if the server does not exit in time. */
+  async shutDown(): Promise<void> {
+    assert(this.nodes.length === 1);
     const { process, client } = this.nodes[0] as Node;
     client.close();
     process.kill("SIGTERM");
-    await process.exited;
-    this.nodes.pop();
 
+    const code = await withTimeout(this.clock, STOP_MS, process.exited);
+    if (code === null) throw new Error(`${this.program} did not stop within ${STOP_MS / 1000} s`);
+    this.nodes.pop();
+  }
+
+  /** Restarts a single server with one more pool, which is empty. */
+  async addPool(): Promise<void> {
+    await this.shutDown();
     this.pools++;
     await this.start();
   }
@@ -122,7 +137,7 @@ export class Deployment {
   private async untilReady(node: number): Promise<void> {
     const { process, client } = this.nodes[node] as Node;
     const isOk = async (path: string): Promise<boolean> =>
-      (await client.send({ method: "GET", path }).catch(() => null))?.status === 200;
+      (await withTimeout(this.clock, READY_MS, client.send({ method: "GET", path })).catch(() => null))?.status === 200;
     for (const until = performance.now() + READY_MS; performance.now() < until; await Bun.sleep(100)) {
       if (process.exitCode !== null) break;
       if ((await isOk("/minio/health/cluster")) && (await isOk("/minio/health/ready")) && (await isOk("/"))) return;
@@ -133,9 +148,10 @@ export class Deployment {
   /** Sends a request to the next node in turn. Throws unless it succeeds with the expected length. */
   async send(call: Call, wantsText = false): Promise<Answer> {
     const { client } = this.nextNode();
-    const answer = await client.send(call, wantsText).catch((error: unknown) => {
+    const answer = await withTimeout(this.clock, REQUEST_MS, client.send(call, wantsText)).catch((error: unknown) => {
       throw new Error(`${this.program}: ${call.method} ${call.path}: ${messageOf(error)}`);
     });
+    if (answer === null) throw new Error(`${this.program}: ${call.method} ${call.path}: timed out`);
     if (answer.status >= 300 || (call.wantBytes ?? answer.bytes) !== answer.bytes)
       throw new Error(
         `${this.program}: ${call.method} ${call.path}: status ${answer.status} with ${answer.bytes} bytes`,
@@ -156,6 +172,11 @@ export class Deployment {
     return { url: this.nextNode().url, accessKey: USER, secretKey: PASSWORD };
   }
 
+  /** `host:port` of each node. */
+  get hosts(): string[] {
+    return this.nodes.map(({ url }) => new URL(url).host);
+  }
+
   private nextNode(): Node {
     return this.nodes[this.requests++ % this.nodes.length] as Node;
   }
@@ -165,6 +186,11 @@ export class Deployment {
     return this.pids.reduce((sum, pid) => sum + usageOf(pid).cpuSeconds, 0);
   }
 
+  /** The resident memory of all live nodes that no file backs. */
+  get anonymousBytes(): number {
+    return this.pids.reduce((sum, pid) => sum + usageOf(pid).anonymousBytes, 0);
+  }
+
   /** The part of `cpuSeconds` that the main threads spent. */
   get mainThreadSeconds(): number {
     return this.pids.reduce((sum, pid) => sum + mainThreadSecondsOf(pid), 0);
@@ -172,7 +198,11 @@ export class Deployment {
 
   /** `cpuSeconds`, by where they were spent. */
   get profile(): Profile {
-    const profiles = this.pids.map(profileOf);
+    const profiles = this.pids.map((pid) => {
+      const threads = this.codecThreads.get(pid) ?? new Map<string, number>();
+      this.codecThreads.set(pid, threads);
+      return profileOf(pid, threads);
+    });
     return profileBy((part) => profiles.reduce((sum, one) => sum + one[part], 0));
   }
 
@@ -189,13 +219,21 @@ export class Deployment {
     }
   }
 
-  /** For MinIO, which keeps overwritten objects for minutes: they would fill the disk. */
-  emptyTrash(): void {
+  /** For sherd: writes the changes in the commit logs to the drives' folders now, instead of a minute later. */
+  async flushLogs(): Promise<void> {
+    const { text } = await this.send({ method: "POST", path: "/minio/admin/v3/sherd/flush" }, true);
+    if (JSON.parse(text).failures.length > 0) throw new Error(`the commit logs were not flushed: ${text}`);
+  }
+
+  /** For MinIO, which keeps deleted files for minutes. Returns the kernel's CPU time for removing them, in seconds. */
+  emptyTrash(): number {
+    const before = process.cpuUsage();
     for (const drive of this.drives) {
       const trash = join(drive, ".minio.sys/tmp/.trash");
       if (!existsSync(trash)) continue;
       for (const name of readdirSync(trash)) rmSync(join(trash, name), { recursive: true, force: true });
     }
+    return process.cpuUsage(before).system / 1e6;
   }
 
   async killLastNode(): Promise<void> {
@@ -205,7 +243,7 @@ export class Deployment {
     await node?.process.exited;
   }
 
-  /** Kills the nodes: their drives are not needed any more. */
+  /** Kills the nodes with SIGKILL. */
   async stop(): Promise<void> {
     await Promise.all([...this.nodes].map(() => this.killLastNode()));
     await this.target?.stop();

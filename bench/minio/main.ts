@@ -1,212 +1,145 @@
 /**
- * Compares sherd with MinIO, and makes the table and the chart at the top of bench/README.md. Both servers run at once
- * and take turns in short rounds, so a machine whose speed drifts slows them alike.
+ * Compares sherd with MinIO under warp and other ready-made clients, and makes the headline tables and the chart. Both
+ * servers run at once and take turns row by row, so a machine whose speed drifts slows them alike.
  */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { availableParallelism, cpus } from "node:os";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { messageOf } from "#base/core/message-of.ts";
-import { Deployment, makeCertificate, type Setup } from "./deployment.ts";
-import { PARTS, profileBy } from "./profile.ts";
-import { chartOf, profileTableOf, type Ratios, shareText, tableOf } from "./report.ts";
-import { BUCKET, inParallel, WORKLOADS, type Workload } from "./workloads.ts";
+import { Deployment, type Setup } from "./deployment.ts";
+import { figureTables, lineOf, profileTables, type Result, render } from "./headline.ts";
+import { type Measurement, measureRow, measureStart, type ServerName } from "./measure.ts";
+import { describeMachine, findProgram, progress, versionOf, withCleanUp } from "./programs.ts";
+import { ResultsFile } from "./results-file.ts";
+import { ROWS, SETUPS, START, WARM_UP } from "./rows.ts";
 
-const USAGE = `bun bench/minio/main.ts [options]     needs \`minio\` on the PATH or in MINIO, \`mc\` and \`openssl\`
-  --record        write the results into bench/README.md and bench/minio.svg
-  --only REGEX    only these rows, for example 'GET|range'
-  --setups REGEX  only these columns, for example '^4 nodes$'
-  --rounds N      measured rounds of each row, after one to warm up (3)
-  --seconds N     for how long a round starts operations (1)
+const USAGE = `bun bench/minio/main.ts [options]     needs minio (or MINIO=FILE), warp, aws, rclone and s5cmd on the PATH
+  --record        save each finished row in bench/results/warp.jsonl, and update the tables and the chart
+  --render        only update the tables and the chart from that file
+  --only REGEX    only these rows, for example 'PUT 10|mixed|start'
+  --setups REGEX  only some of 'one drive', 'four drives' and 'four nodes'
+  --seconds N     warp's duration; twice as long for mixed and for the warm-up (5)
+  --without-sha   disable the CPU's SHA instructions in both servers (x86-64 only)
   --where DIR     the folder for the drives, on a disk with 15 GB free (/var/tmp)
   --sherd FILE    the executable (dist/sherd)`;
-const SETUPS: readonly Setup[] = [
-  { name: "1 node", nodes: 1, hasTls: false },
-  { name: "1 node, TLS", nodes: 1, hasTls: true },
-  { name: "4 nodes", nodes: 4, hasTls: false },
-  { name: "4 nodes, TLS", nodes: 4, hasTls: true },
-  {
-    name: "4 nodes, trusted network",
-    nodes: 4,
-    hasTls: false,
-    environment: { SHERD_TRUSTED_NETWORK: "on" },
-    rows: ["PUT 64 MiB", "GET 64 MiB", "range of 8 MiB"],
-  },
-];
-const RECORDED = /(<!-- make bench BENCH=minio -->\n)[\s\S]*?(<!-- end -->)/;
-const RECORDED_PROFILES = /(<!-- make bench BENCH=minio: profiles -->\n)[\s\S]*?(<!-- end -->)/;
-const IDLE_MS = { before: 5_000, measured: 10_000 };
+/** Go reads the first variable. Bun's BoringSSL and sherd's codec read the second. */
+const WITHOUT_SHA = { GODEBUG: "cpu.sha=off", OPENSSL_ia32cap: "~0:~0x20000000" };
+/** MinIO compiles nothing, and needs only to open its connections and to fill its buffer pools. */
+const MINIO_WARM_UP_SECONDS = 1;
 
 const { values } = parseArgs({
   options: {
-    help: { type: "boolean" },
-    record: { type: "boolean" },
+    help: { type: "boolean", default: false },
+    record: { type: "boolean", default: false },
+    render: { type: "boolean", default: false },
     only: { type: "string", default: "" },
     setups: { type: "string", default: "" },
-    rounds: { type: "string", default: "3" },
-    seconds: { type: "string", default: "1" },
+    seconds: { type: "string", default: "5" },
+    "without-sha": { type: "boolean", default: false },
     where: { type: "string", default: "/var/tmp" },
     sherd: { type: "string", default: join(import.meta.dir, "../../dist/sherd") },
   },
 });
-const minio = Bun.which(Bun.env["MINIO"] || "minio");
-if (values.help === true || minio === null || !(Number(values.rounds) >= 1 && Number(values.seconds) > 0)) {
-  console.error(USAGE);
-  process.exit(values.help === true ? 0 : 2);
-}
+const seconds = Number(values.seconds);
+const isShaDisabled = values["without-sha"];
 const only = new RegExp(values.only);
+const rows = ROWS.filter(({ name }) => only.test(name));
 const setups = SETUPS.filter(({ name }) => new RegExp(values.setups).test(name));
-const results = new Map<string, Map<string, Ratios | null>>();
-for (const { name, needs } of WORKLOADS) {
-  if (!only.test(name)) continue;
-  if (needs === undefined || Bun.which(needs) !== null) results.set(name, new Map());
-  else console.error(`The row "${name}" is skipped: there is no \`${needs}\` on the PATH.`);
-}
-const notes: string[] = [];
 
-/** One round. `cpu`: seconds per operation, including the work that follows the last response. */
-async function measure(workload: Workload, on: Deployment): Promise<Ratios> {
-  const most = (await workload.beforeRound?.(on)) ?? Number.POSITIVE_INFINITY;
-  const [before, cpuBefore, mainThreadBefore] = [on.profile, on.cpuSeconds, on.mainThreadSeconds];
-
-  const startedMs = performance.now();
-  const goesOn = (): boolean => performance.now() < startedMs + Number(values.seconds) * 1000;
-  const count = await inParallel(workload.clients, most, (n) => workload.run(on, n), goesOn);
-  const rate = (count * 1000) / (performance.now() - startedMs);
-  await Bun.sleep(workload.deferredMs ?? 0);
-  await on.untilIdle();
-
-  const [cpuSeconds, after] = [on.cpuSeconds - cpuBefore, on.profile];
-  return {
-    cpu: cpuSeconds / count,
-    rate,
-    profile: profileBy((part) => after[part] - before[part]),
-    javaScriptShare: (on.mainThreadSeconds - mainThreadBefore) / cpuSeconds,
-  };
+const hasWork = setups.length > 0 && (rows.length > 0 || only.test(START));
+if (values.help || !hasWork || !(seconds >= 1) || (isShaDisabled && process.arch !== "x64")) {
+  console.error(USAGE);
+  process.exit(values.help ? 0 : 2);
 }
 
-function median(numbers: readonly number[]): number {
-  return numbers.toSorted((a, b) => a - b)[numbers.length >> 1] ?? Number.NaN;
+const file = new ResultsFile<Result>("warp");
+if (values.render) {
+  render(file.read());
+  process.exit(0);
 }
 
-async function compare(workload: Workload, pair: readonly [Deployment, Deployment]): Promise<Ratios> {
-  await Promise.all(pair.map((on) => workload.prepare?.(on)));
-  const rounds: (readonly [Ratios, Ratios])[] = [];
-  for (let round = workload.isSingle === true ? Number(values.rounds) : 0; round <= Number(values.rounds); round++) {
-    const found: Ratios[] = [];
-    for (const i of round % 2 === 0 ? [0, 1] : [1, 0]) found[i] = await measure(workload, pair[i] as Deployment);
-    pair[1].emptyTrash();
-    if (round > 0) rounds.push(found as [Ratios, Ratios]);
-  }
-  const figuresOf = (i: 0 | 1): string =>
-    `${(median(rounds.map((one) => one[i].cpu)) * 1000).toFixed(2).padStart(8)} CPU-ms ` +
-    `${median(rounds.map((one) => one[i].rate))
-      .toFixed(1)
-      .padStart(7)} op/s`;
-  const javaScriptShare = median(rounds.map(([ours]) => ours.javaScriptShare));
-  const share = shareText(javaScriptShare).padEnd(10);
-  console.error(`  ${workload.name.padEnd(30)} sherd ${figuresOf(0)} ${share}  MinIO ${figuresOf(1)}`);
+// Asking for the versions finds a missing program early, and loads each program into the page cache.
+const programs = { sherd: findProgram(values.sherd), minio: findProgram(Bun.env["MINIO"] || "minio") };
+const serverVersions = [`sherd ${await versionOf(programs.sherd)}`, `MinIO ${await versionOf(programs.minio)}`];
+const clientVersions = new Map<string, string>();
+for (const name of new Set(rows.map(({ client }) => client))) clientVersions.set(name, await versionOf(name));
 
-  const cpu = median(rounds.map(([ours, theirs]) => ours.cpu / theirs.cpu));
-  // The time of a codec thread that has ended moves to "engine", so a part can be slightly negative.
-  const spent = profileBy((part) =>
-    Math.max(
-      0,
-      rounds.reduce((sum, [ours]) => sum + ours.profile[part], 0),
-    ),
-  );
-  const total = PARTS.reduce((sum, part) => sum + spent[part], 0);
-  return {
-    cpu,
-    profile: profileBy((part) => (cpu * spent[part]) / total),
-    rate: median(rounds.map(([ours, theirs]) => ours.rate / theirs.rate)),
-    javaScriptShare,
-  };
+const results: Result[] = [];
+const deployments: Deployment[] = [];
+
+/** Measures a row on both servers, and keeps the result if the row was asked for. */
+async function compare(
+  { name: setup }: Setup,
+  { name: row, client }: { readonly name: string; readonly client?: string },
+  measure: (server: ServerName) => Promise<Measurement>,
+): Promise<void> {
+  const sherd = await measure("sherd");
+  progress(`${setup}: ${row.padEnd(24)} sherd ${lineOf(sherd)}`);
+  const minio = await measure("minio");
+  progress(`${setup}: ${row.padEnd(24)} MinIO ${lineOf(minio)}`);
+  if (!only.test(row)) return;
+
+  const date = new Date().toISOString().slice(0, 10);
+  const versions = [...serverVersions];
+  if (client !== undefined) versions.push(`${client} ${clientVersions.get(client)}`);
+  const result = { row, setup, isShaDisabled, date, machine: describeMachine(), versions, sherd, minio };
+  results.push(result);
+  if (!values.record) return;
+
+  file.save(result, (old) => old.row === row && old.setup === setup && old.isShaDisabled === isShaDisabled);
+  render(file.read());
 }
 
-async function measureIdle(pair: readonly Deployment[]): Promise<void> {
-  await Bun.sleep(IDLE_MS.before);
-  const before = pair.map(({ cpuSeconds }) => cpuSeconds);
-  await Bun.sleep(IDLE_MS.measured);
-  const [ours, theirs] = pair.map((on, i) =>
-    (((on.cpuSeconds - (before[i] as number)) * 1e5) / IDLE_MS.measured).toFixed(1),
-  );
-  notes.push(`Four idle nodes together take ${ours} % of a core; MinIO's take ${theirs} %.`);
-}
-
-async function runSetup(setup: Setup, program: string): Promise<void> {
-  console.error(setup.name);
-  const workloads = WORKLOADS.filter(({ name }) => results.has(name))
-    .filter(({ name }) => setup.rows?.includes(name) !== false)
-    .filter(({ appliesTo }) => appliesTo?.(setup) !== false);
-
-  const shared = workloads.filter(({ isIsolated }) => isIsolated !== true);
-  if (shared.length > 0 || measuresIdle(setup)) await runRows(setup, program, shared);
-  for (const workload of workloads) if (workload.isIsolated === true) await runRows(setup, program, [workload]);
-}
-
-/** Only once, on the first pair of four nodes. */
-function measuresIdle(setup: Setup): boolean {
-  return setup.name === "4 nodes" && only.test("idle") && notes.length === 0;
-}
-
-/** Runs `workloads` on one fresh pair of deployments. */
-async function runRows(setup: Setup, program: string, workloads: readonly Workload[]): Promise<void> {
-  mkdirSync(values.where, { recursive: true });
-  const folder = mkdtempSync(join(resolve(values.where), "bench-"));
-  const certs = join(folder, "certs");
-  const pair = [
-    new Deployment(resolve(values.sherd), join(folder, "sherd"), setup, certs),
-    new Deployment(program, join(folder, "minio"), setup, certs),
-  ] as const;
-  const cleanUp = async (): Promise<void> => {
-    await Promise.all(pair.map((on) => on.stop()));
-    rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
-  };
-  const interrupted = (): void => void cleanUp().finally(() => process.exit(130));
-  process.once("SIGINT", interrupted).once("SIGTERM", interrupted);
+/** Reports a failure and goes on, so that the failure does not cost the other results. */
+async function attempt(what: string, work: () => Promise<unknown>): Promise<void> {
   try {
-    if (setup.hasTls) await makeCertificate(certs);
-    for (const on of pair) await on.start();
-    for (const on of pair) await on.send({ method: "PUT", path: BUCKET });
-    if (measuresIdle(setup)) await measureIdle(pair);
-    for (const workload of workloads) {
-      const ratios = await compare(workload, pair).catch((error: unknown) => {
-        console.error(`  ${workload.name} failed: ${messageOf(error)}`);
-        process.exitCode = 1;
-        return null;
-      });
-      results.get(workload.name)?.set(setup.name, ratios);
-    }
-  } finally {
-    process.off("SIGINT", interrupted).off("SIGTERM", interrupted);
-    await cleanUp();
+    await work();
+  } catch (error) {
+    progress(`FAILED: ${what}: ${messageOf(error)}`);
+    process.exitCode = 1;
   }
 }
 
-for (const setup of setups) {
-  // A server that does not start must not cost the results of the other setups.
-  await runSetup(setup, minio).catch((error: unknown) => {
-    console.error(`  ${setup.name} failed: ${messageOf(error)}`);
-    process.exitCode = 1;
-  });
+async function runSetup(setup: Setup, root: string): Promise<void> {
+  const configured = isShaDisabled ? { ...setup, environment: WITHOUT_SHA } : setup;
+  const pair = {
+    sherd: new Deployment(programs.sherd, mkdtempSync(join(root, "sherd-")), configured),
+    minio: new Deployment(programs.minio, mkdtempSync(join(root, "minio-")), configured),
+  };
+  deployments.push(pair.sherd, pair.minio);
+
+  await compare(setup, { name: START }, (server) => measureStart(pair[server]));
+  if (rows.length === 0) return;
+
+  progress(`${setup.name}: warming up`);
+  await attempt("warm-up of sherd", () => measureRow(WARM_UP, "sherd", pair.sherd, seconds));
+  await attempt("warm-up of MinIO", () => measureRow(WARM_UP, "minio", pair.minio, MINIO_WARM_UP_SECONDS));
+
+  for (const row of rows) {
+    const measure = (server: ServerName): Promise<Measurement> => measureRow(row, server, pair[server], seconds);
+    await attempt(`${setup.name}: ${row.name}`, () => compare(setup, row, measure));
+  }
 }
-const names = setups.map(({ name }) => name);
-const version = /version (\S+)/.exec(await Bun.$`${minio} --version`.text())?.[1] ?? "of an unknown version";
-const machine = `${availableParallelism()} cores (${cpus()[0]?.model.trim()})`;
-notes.push(
-  `Measured on ${new Date().toISOString().slice(0, 10)} against MinIO ${version}, on ${machine} that servers and clients share.`,
+
+async function stopServers(): Promise<void> {
+  await Promise.all(deployments.splice(0).map((on) => on.stop()));
+}
+
+mkdirSync(values.where, { recursive: true });
+const folder = mkdtempSync(join(resolve(values.where), "bench-"));
+progress(`${describeMachine()}, drives in ${folder}`);
+
+await withCleanUp(
+  async () => {
+    for (const setup of setups) {
+      await attempt(setup.name, () => runSetup(setup, folder));
+      await stopServers();
+    }
+    console.log(`${figureTables(results)}\n\n${profileTables(results)}`);
+  },
+  async () => {
+    await stopServers();
+    progress(`removing ${folder}`);
+    rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+  },
 );
-const report = `${tableOf(results, names)}\n\n${notes.join("\n")}\n`;
-const profiles = `${profileTableOf(results, names)}\n`;
-console.log(`${report}\n${profiles}`);
-if (values.record === true) {
-  const page = join(import.meta.dir, "../README.md");
-  writeFileSync(
-    page,
-    readFileSync(page, "utf8")
-      .replace(RECORDED, (_, start, end) => `${start}\n${report}\n${end}`)
-      .replace(RECORDED_PROFILES, (_, start, end) => `${start}\n${profiles}\n${end}`),
-  );
-  writeFileSync(join(import.meta.dir, "../minio.svg"), chartOf(results, names));
-}

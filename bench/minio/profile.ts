@@ -14,14 +14,26 @@ export function profileBy(of: (part: keyof Profile) => number): Profile {
   return { kernel: of("kernel"), javaScript: of("javaScript"), codec: of("codec"), engine: of("engine") };
 }
 
-/** In seconds since the start of the process. */
-export function profileOf(pid: number): Profile {
+export function totalOf(profile: Profile): number {
+  return PARTS.reduce((sum, part) => sum + profile[part], 0);
+}
+
+/**
+ * The profile of a process, in seconds since its start. Pass the same `codecThreads` to each call for that process. The
+ * map keeps the user time by thread id, so that the time of a codec thread does not move to "engine" when it ends.
+ */
+export function profileOf(pid: number, codecThreads: Map<string, number>): Profile {
   const all = timesOf(`/proc/${pid}`);
   const main = timesOf(`/proc/${pid}/task/${pid}`);
-  const threads = readdirSync(`/proc/${pid}/task`).map((id) => timesOf(`/proc/${pid}/task/${id}`));
+
   // The engine names its threads. Those of the codec keep the name of the process.
-  const unnamed = threads.reduce((sum, { name, user }) => sum + (name === main.name ? user : 0), 0);
-  return { kernel: all.system, javaScript: main.user, codec: unnamed - main.user, engine: all.user - unnamed };
+  for (const id of readdirSync(`/proc/${pid}/task`)) {
+    const { name, user } = timesOf(`/proc/${pid}/task/${id}`);
+    if (name === main.name && Number(id) !== pid) codecThreads.set(id, user);
+  }
+
+  const codec = [...codecThreads.values()].reduce((sum, user) => sum + user, 0);
+  return { kernel: all.system, javaScript: main.user, codec, engine: all.user - main.user - codec };
 }
 
 /** User and system time of the JavaScript thread, in seconds since the start of the process. */

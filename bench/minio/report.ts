@@ -1,4 +1,6 @@
-/** The results of a comparison as a Markdown table and as an SVG chart. */
+/** The results of a comparison as Markdown tables, and the generated sections of pages. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { PARTS, type Profile } from "./profile.ts";
 
 /** sherd's figures as multiples of MinIO's. */
@@ -43,51 +45,29 @@ function markdown(title: string, results: Results, setups: readonly string[], sh
     return show(found);
   };
   const rows = [...results].map(([name, cells]) => [name, ...setups.map((setup) => cellOf(cells.get(setup)))]);
-  const head = [
-    [title, ...setups],
-    ["---", ...setups.map(() => "---")],
-  ];
-  return [...head, ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
+  return markdownTable([title, ...setups], rows);
 }
 
-/** Distinguishable with the common colour vision deficiencies (Okabe and Ito). */
-const COLOURS = ["#0072b2", "#56b4e9", "#d55e00", "#e69f00", "#009e73"];
-/** In pixels. */
-const CHART = { width: 760, left: 220, right: 40, top: 78, bar: 11, gap: 10, legend: 125 };
+export function markdownTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
+  return [head, head.map(() => "---"), ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
+}
 
-/** One group of bars for each workload, with a line at MinIO's CPU time. */
-export function chartOf(results: Results, setups: readonly string[]): string {
-  const { width, left, right, top, bar, gap, legend } = CHART;
-  const all = [...results.values()].flatMap((cells) => [...cells.values()].map((ratios) => ratios?.cpu ?? 0));
-  const xOf = (ratio: number): number => Math.round(left + (ratio / Math.max(1.1, ...all)) * (width - left - right));
-  const text = (x: number, y: number, content: string, more = ""): string =>
-    `<text x="${x}" y="${Math.round(y)}"${more}>${content}</text>`;
-  const box = (x: number, y: number, length: number, setup: number): string =>
-    `<rect x="${x}" y="${y}" width="${length}" height="${bar - 1}" fill="${COLOURS[setup]}"/>`;
-  const marks = [
-    text(16, 24, "sherd's CPU time per operation, as a share of MinIO's (shorter is better)", ' font-size="15"'),
-  ];
-  for (const [i, setup] of setups.entries())
-    marks.push(box(16 + legend * i, 38, bar, i), text(32 + legend * i, 47, setup));
-  let y = top;
-  for (const [name, cells] of results) {
-    const from = y;
-    for (const [i, setup] of setups.entries()) {
-      const cpu = cells.get(setup)?.cpu;
-      if (cpu === undefined) continue;
-      marks.push(box(left, y, xOf(cpu) - left, i), text(xOf(cpu) + 4, y + 9, cpu.toFixed(2), ' font-size="10"'));
-      y += bar;
-    }
-    marks.push(text(left - 8, (from + y) / 2 + 4, name, ' text-anchor="end"'));
-    y += gap;
-  }
-  return [
-    `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${y}" width="${width}" role="img" font-family="sans-serif" font-size="12" fill="#222">`,
-    "<title>CPU time of sherd against MinIO</title>",
-    `<rect width="${width}" height="${y}" fill="#fff"/>`,
-    `<path d="M${xOf(1)} ${top - 6}V${y - 4}" stroke="#666" stroke-dasharray="4 3"/>`,
-    text(xOf(1), top - 10, "MinIO", ' text-anchor="middle"'),
-    ...marks,
-    "</svg>\n",
-  ].join("\n");
+/** Rounds to three significant digits, for example "12,300" or "0.456". */
+export function rounded(value: number): string {
+  return value.toLocaleString("en-US", { maximumSignificantDigits: 3 });
+}
+
+/**
+ * Replaces the text between `<!-- generated: NAME -->` and `<!-- end -->`. `page` is a path from the repository's root.
+ * Throws if the page lacks the markers.
+ */
+export function writeSection(page: string, name: string, content: string): void {
+  const path = join(import.meta.dir, "../..", page);
+  const text = readFileSync(path, "utf8");
+  const marker = `<!-- generated: ${name} -->`;
+  const start = text.indexOf(marker);
+  const end = text.indexOf("<!-- end -->", start);
+  if (start < 0 || end < 0) throw new Error(`${page} has no section ${marker}`);
+
+  writeFileSync(path, `${text.slice(0, start)}${marker}\n\n${content.trim()}\n\n${text.slice(end)}`);
 }

@@ -1,4 +1,4 @@
-/** The rows of the comparison, in the order in which they run. */
+/** The rows of features.ts, in the order in which they run. */
 import { existsSync, mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { makeVersionedBucket, replicateBucket } from "../../scripts/replicate-bucket.ts";
@@ -24,7 +24,6 @@ const DELETED_OBJECTS = 320;
 /** In each round. They stay on the disk, at the source and at the target. */
 const REPLICATED_OBJECTS = 4;
 const DRAINED_OBJECTS = 16;
-const NEW_KEYS = 5_000;
 const WAIT_MS_MAX = 120_000;
 
 export interface Workload {
@@ -42,8 +41,6 @@ export interface Workload {
   readonly isSingle?: boolean;
   /** The row gets fresh deployments, which are removed after it: it changes them, or needs the disk for itself. */
   readonly isIsolated?: boolean;
-  /** For how long after the last response CPU time counts at least, in ms. */
-  readonly deferredMs?: number;
   /** The n-th operation of a round. */
   run(on: Deployment, n: number): Promise<unknown>;
 }
@@ -64,6 +61,7 @@ export async function inParallel(
   return next;
 }
 
+const withTls = ({ hasTls }: Setup): boolean => hasTls;
 const withoutTls = ({ hasTls }: Setup): boolean => !hasTls;
 const oneNodeWithoutTls = ({ nodes, hasTls }: Setup): boolean => nodes === 1 && !hasTls;
 
@@ -207,26 +205,6 @@ const [PUT_SMALL, GET_SMALL] = putAndGet("4 KiB", 4 * KIB, 16, DELETED_OBJECTS);
 const [PUT_LARGE, GET_LARGE] = putAndGet("64 MiB", 64 * MIB, 8, LARGE_OBJECTS);
 const LARGE_PREFIX = `${BUCKET}/${64 * MIB}`;
 
-const SMALL = new Payload(LARGE.bytes.subarray(0, 4 * KIB));
-
-/** sherd puts small writes into its folders and its index a minute later. Both servers are charged for that minute. */
-const PUT_NEW_KEYS: Workload = {
-  name: "PUT 4 KiB, new keys, until idle",
-  clients: 1,
-  appliesTo: withoutTls,
-  isSingle: true,
-  isIsolated: true,
-  deferredMs: 70_000,
-  async prepare(on) {
-    await inParallel(16, NEW_KEYS / 2, (n) => PUT_SMALL.run(on, n)); // to warm up
-  },
-  async beforeRound(on) {
-    await on.untilIdle();
-    return 1;
-  },
-  run: (on) => inParallel(16, NEW_KEYS, (n) => on.send({ method: "PUT", path: `${BUCKET}/new/${n}`, body: SMALL })),
-};
-
 /** A round reads each object at most once. It alternates between the objects of one part and those of eight. */
 const GET_COLD: Workload = {
   name: "GET 64 MiB, cold cache",
@@ -276,8 +254,6 @@ function withOneClient(workload: Workload): Workload {
 }
 
 export const WORKLOADS: readonly Workload[] = [
-  PUT_NEW_KEYS,
-  ...[PUT_SMALL, GET_SMALL].map((workload) => ({ ...workload, appliesTo: withoutTls })),
   {
     ...GET_SMALL,
     name: "HEAD 4 KiB",
@@ -295,8 +271,7 @@ export const WORKLOADS: readonly Workload[] = [
     },
     run: (on, n) => on.send({ method: "DELETE", path: `${BUCKET}/${4 * KIB}/${n}` }),
   },
-  ...putAndGet("1 MiB", MIB, 16, 64).map((workload) => ({ ...workload, appliesTo: withoutTls })),
-  ...putAndGet("10 MiB", 10 * MIB, 16, 16),
+  ...putAndGet("10 MiB", 10 * MIB, 16, 16).map((workload) => ({ ...workload, appliesTo: withTls })),
   PUT_LARGE,
   GET_LARGE,
   withOneClient(PUT_LARGE),

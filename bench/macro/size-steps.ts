@@ -1,0 +1,125 @@
+/** The steps of size.ts that handle every object of the bucket: filling, listing and emptying. */
+import { createHash } from "node:crypto";
+import { statfsSync } from "node:fs";
+import { messageOf } from "#base/core/message-of.ts";
+import type { Deployment } from "../minio/deployment.ts";
+import { progress } from "../minio/programs.ts";
+import { inParallel } from "../minio/workloads.ts";
+import { type Call, Payload } from "./load.ts";
+
+export const BUCKET = "/size";
+const BODY = Payload.random(100);
+const CLIENTS = 64;
+const PUT_ATTEMPTS = 5;
+const RETRY_MS = 1_000;
+/** Leaves room for the objects in sherd's commit log, for the index of a takeover, and for other programs. */
+const RESERVE = { bytes: 6e9, inodes: 1_000_000 };
+const SPACE_CHECK_OBJECTS = 1_000;
+
+/** The state of a step in progress. */
+export interface Step {
+  readonly on: Deployment;
+  /** When the step must end, on the clock of `performance.now`. */
+  readonly deadlineMs: number;
+  readonly latenciesMs: number[];
+  objects: number;
+  retries: number;
+  /** Why the step has ended early; "" = it has not. */
+  stoppedBy: string;
+}
+
+/** Whether the step may send more requests. */
+export function goesOn(step: Step): boolean {
+  if (performance.now() > step.deadlineMs) step.stoppedBy ||= "time limit";
+  return step.stoppedBy === "";
+}
+
+/** The path of the n-th object. Names are hashed, so that consecutive objects are far apart in any index. */
+export function pathOf(n: number, folders: number): string {
+  const hash = Bun.hash.xxHash32(String(n));
+  return `${BUCKET}/${(hash % folders).toString(16)}/${hash.toString(16)}-${n}`;
+}
+
+function hasRoom(folder: string): boolean {
+  const { bavail, bsize, files, ffree } = statfsSync(folder);
+  // File systems without a fixed number of inodes report 0 of 0.
+  return bavail * bsize > RESERVE.bytes && (files === 0 || ffree > RESERVE.inodes);
+}
+
+/** Writes `count` objects, unless time or space runs out. */
+export async function fill(step: Step, count: number, nextPath: () => string): Promise<void> {
+  const put = async (n: number): Promise<void> => {
+    if (n % SPACE_CHECK_OBJECTS === 0 && !hasRoom(step.on.folder)) step.stoppedBy = "disk nearly full";
+
+    const startMs = performance.now();
+    await sendWithRetries(step, { method: "PUT", path: nextPath(), body: BODY });
+    step.latenciesMs.push(performance.now() - startMs);
+    step.objects++;
+  };
+  await inParallel(CLIENTS, count, put, () => goesOn(step));
+}
+
+/** A single 503 should be reported, but should not end a run of hours. */
+async function sendWithRetries(step: Step, call: Call): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      await step.on.send(call);
+      return;
+    } catch (error) {
+      if (attempt === PUT_ATTEMPTS) throw error;
+      if (step.retries === 0) progress(`retrying: ${messageOf(error)}`);
+      step.retries++;
+      await Bun.sleep(RETRY_MS);
+    }
+  }
+}
+
+async function timed(step: Step, call: Call): Promise<string> {
+  const startMs = performance.now();
+  const { text } = await step.on.send(call, true);
+  step.latenciesMs.push(performance.now() - startMs);
+  return text;
+}
+
+/** Yields the `<Key>` elements of each page of a recursive listing, until the time runs out. */
+async function* pagesOf(step: Step): AsyncGenerator<string[]> {
+  let query = "list-type=2";
+  while (goesOn(step)) {
+    const page = await timed(step, { method: "GET", path: BUCKET, query });
+    yield page.match(/<Key>[^<]*<\/Key>/g) ?? [];
+
+    const token = /<NextContinuationToken>([^<]+)/.exec(page)?.[1];
+    if (token === undefined) return;
+    query = `continuation-token=${encodeURIComponent(token)}&list-type=2`;
+  }
+}
+
+export async function listFirstPage(step: Step): Promise<void> {
+  const first = await pagesOf(step).next();
+  step.objects = first.done === true ? 0 : first.value.length;
+}
+
+/** Lists the bucket. Throws if a complete listing does not have `expected` objects. */
+export async function listAll(step: Step, expected: number): Promise<void> {
+  for await (const keys of pagesOf(step)) step.objects += keys.length;
+  requireCount(step, expected);
+}
+
+/** Deletes each page of a listing with one DeleteObjects request. Throws if any object is refused or missed. */
+export async function empty(step: Step, expected: number): Promise<void> {
+  for await (const keys of pagesOf(step)) {
+    if (keys.length === 0) continue;
+
+    const objects = keys.map((key) => `<Object>${key}</Object>`).join("");
+    const body = new Payload(Buffer.from(`<Delete><Quiet>true</Quiet>${objects}</Delete>`));
+    const signedHeaders = { "content-md5": createHash("md5").update(body.bytes).digest("base64") };
+    const response = await timed(step, { method: "POST", path: BUCKET, query: "delete=", body, signedHeaders });
+    if (response.includes("<Error>")) throw new Error(`DeleteObjects: ${response.slice(0, 400)}`);
+    step.objects += keys.length;
+  }
+  requireCount(step, expected);
+}
+
+function requireCount({ objects, stoppedBy }: Step, expected: number): void {
+  if (stoppedBy === "" && objects !== expected) throw new Error(`${objects} objects were listed, not ${expected}`);
+}
