@@ -4,6 +4,7 @@
 #include "../codec.h"
 
 #include <stdatomic.h>
+#include <stdlib.h>
 
 #define BLOCK_DIGESTS (DIGEST_MD5 | DIGEST_SHA1 | DIGEST_SHA256)
 #define XXH3_DIGESTS (DIGEST_XXHASH3 | DIGEST_XXHASH128)
@@ -49,6 +50,13 @@ static uint32_t features_of_cpu(void) { return getauxval(AT_HWCAP) & HWCAP_HAS_S
 static uint32_t features_of_cpu(void) { return 0; }
 #endif
 
+/* This mask hides the SHA instructions from Bun's BoringSSL. The codec obeys it too, so that a benchmark can disable
+   the instructions in the whole process. */
+static uint32_t masked_features(void) {
+    const char *mask = getenv("OPENSSL_ia32cap");
+    return mask != NULL && strstr(mask, ":~0x20000000") != NULL ? FEATURE_SHA : 0;
+}
+
 static uint32_t cpu_features;
 
 /* The loader runs this function before the library has threads, so that it needs no lock. */
@@ -56,7 +64,7 @@ __attribute__((constructor)) void sherd_digests_init(void) {
     static atomic_flag done = ATOMIC_FLAG_INIT;
     if (atomic_flag_test_and_set(&done)) return;
 
-    cpu_features = features_of_cpu();
+    cpu_features = features_of_cpu() & ~masked_features();
     crc_tables_init();
 }
 
