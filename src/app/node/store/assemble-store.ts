@@ -111,7 +111,8 @@ export async function assembleStore(
 
   const slots = sets.flatMap((one) => one.slots);
   const drives = (): LocalDrive[] => slots.flatMap(({ drive }) => (drive === null ? [] : [drive]));
-  for (const drive of drives()) takeUp(drive, resources);
+  const closing = new AbortController();
+  for (const drive of drives()) takeUp(drive, resources, closing.signal);
   guardSpellings(pools, slots, deps);
 
   const { register, layoutStore, membership, resize, keeper } = await startMembership(layouts, opened, deps, nodesOf);
@@ -144,6 +145,7 @@ export async function assembleStore(
       return await flushDrives(drives());
     },
     close: async (beforeDrives) => {
+      closing.abort();
       await level.stop();
       await membership.stop();
       await keeper?.stop();
@@ -171,9 +173,9 @@ export function isOfThisNode({ remote }: DriveSlot): boolean {
 }
 
 /** Takes up what the drive's last run has left: its stamps, and its staged data. */
-function takeUp(drive: LocalDrive, { stamps, background }: SetResources): void {
+function takeUp(drive: LocalDrive, { stamps, background }: SetResources, closing: AbortSignal): void {
   stamps.observe(drive.highestStamp);
-  background.track(drive.sweep().then(() => undefined));
+  background.track(drive.sweep(closing).then(() => undefined));
 }
 
 /** Starts what follows the layout, and waits until this node may serve. */

@@ -38,7 +38,7 @@ enum step_op {
     STEP_UNLINK = 13,      /* unlink(path a0) */
     STEP_RMDIR = 14,       /* rmdir(path a0) */
     STEP_RMDIR_UP = 15,    /* removes path a0 and its parents while they are empty, never the first a1 bytes of it */
-    STEP_REMOVE_TREE = 16, /* removes path a0 with everything in it */
+    STEP_REMOVE_TREE = 16, /* removes path a0 with everything in it; E2BIG after a1 entries, unless a1 is 0 */
     /* a1[a2] <- entries of folder a0: u8 type (1 file, 2 folder, 3 other), u16 LE length, name. result <- bytes; E2BIG
        with the bytes needed if they do not fit. If a3 is not 0, it stops there, with the bytes that did fit. */
     STEP_READDIR = 17,
