@@ -18,14 +18,15 @@ const USAGE = `bun bench/minio/main.ts [options]     needs minio (or MINIO=FILE)
   --render        only update the tables and the chart from that file
   --only REGEX    only these rows, for example 'PUT 10|mixed|start'
   --setups REGEX  only some of 'one drive', 'four drives' and 'four nodes'
-  --seconds N     warp's duration; twice as long for mixed and for the warm-up (5)
+  --seconds N     warp's duration; twice as long for mixed (5)
+  --warm-up N     seconds of warm-up for each sherd node, because each node compiles its own code (15)
   --without-sha   disable the CPU's SHA instructions in both servers (x86-64 only)
   --where DIR     the folder for the drives, on a disk with 15 GB free (/var/tmp)
   --sherd FILE    the executable (dist/sherd)`;
 /** Go reads the first variable. Bun's BoringSSL and sherd's codec read the second. */
 const WITHOUT_SHA = { GODEBUG: "cpu.sha=off", OPENSSL_ia32cap: "~0:~0x20000000" };
 /** MinIO compiles nothing, and needs only to open its connections and to fill its buffer pools. */
-const MINIO_WARM_UP_SECONDS = 1;
+const MINIO_WARM_UP_SECONDS = 2;
 
 const { values } = parseArgs({
   options: {
@@ -35,6 +36,7 @@ const { values } = parseArgs({
     only: { type: "string", default: "" },
     setups: { type: "string", default: "" },
     seconds: { type: "string", default: "5" },
+    "warm-up": { type: "string", default: "15" },
     "without-sha": { type: "boolean", default: false },
     where: { type: "string", default: "/var/tmp" },
     sherd: { type: "string", default: join(import.meta.dir, "../../dist/sherd") },
@@ -112,7 +114,8 @@ async function runSetup(setup: Setup, root: string): Promise<void> {
   if (rows.length === 0) return;
 
   progress(`${setup.name}: warming up`);
-  await attempt("warm-up of sherd", () => measureRow(WARM_UP, "sherd", pair.sherd, seconds));
+  const warmUpSeconds = Number(values["warm-up"]) * setup.nodes;
+  await attempt("warm-up of sherd", () => measureRow(WARM_UP, "sherd", pair.sherd, warmUpSeconds));
   await attempt("warm-up of MinIO", () => measureRow(WARM_UP, "minio", pair.minio, MINIO_WARM_UP_SECONDS));
 
   for (const row of rows) {

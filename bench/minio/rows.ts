@@ -96,9 +96,8 @@ function parseWarpLog(text: string, command: WarpPlan["command"]): Operation[] {
   });
 }
 
-function warpRow(name: string, plan: WarpPlan): Row {
-  // In a short mixed run, the share of PUTs varies too much.
-  const factor = plan.command === "mixed" ? 2 : 1;
+/** `factor` multiplies the duration. */
+function warpRow(name: string, plan: WarpPlan, factor = 1): Row {
   return {
     name,
     client: "warp",
@@ -193,7 +192,7 @@ export const ROWS: readonly Row[] = [
   warpRow("PUT 2 MiB", { command: "put", size: "2MiB" }),
   warpRow("PUT 10 MiB", { command: "put", size: "10MiB" }),
   warpRow("GET 10 MiB", { command: "get", size: "10MiB", objects: 20 }),
-  warpRow("mixed", { command: "mixed", size: "10MiB", objects: 50 }),
+  warpRow("mixed", { command: "mixed", size: "10MiB", objects: 50 }, 2), // in a short run, the share of PUTs varies
   uploadRow("aws s3 cp, 128 MiB", "aws", awsCopy),
   uploadRow("s5cmd cp, 128 MiB", "s5cmd", s5cmdCopy),
   uploadRow("rclone copyto, 128 MiB", "rclone", rcloneCopy),
