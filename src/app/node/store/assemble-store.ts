@@ -99,8 +99,7 @@ export async function assembleStore(
   const reconnects = new Emitter();
   const peers = deps.peers ?? NO_PEERS;
   const nodeLocks = new QuorumLocks(peers, clock, deps.rng);
-  const nodesOf = (set: ErasureSet): readonly number[] =>
-    deps.nodesWith?.(set.drives.flatMap((drive) => drive?.endpoint ?? [])) ?? nodeNumbers(peers);
+  const nodesOf = (set: ErasureSet): readonly number[] => deps.nodesWith?.(endpointsIn(set)) ?? nodeNumbers(peers);
   const contendedOf = (set: ErasureSet): ContendedKeys | null =>
     set.isShared ? new ContendedKeys(nodeLocks, () => nodesOf(set), clock) : null;
 
@@ -111,8 +110,7 @@ export async function assembleStore(
 
   const slots = sets.flatMap((one) => one.slots);
   const drives = (): LocalDrive[] => slots.flatMap(({ drive }) => (drive === null ? [] : [drive]));
-  const closing = new AbortController();
-  for (const drive of drives()) takeUp(drive, resources, closing.signal);
+  const sweeps = takeUp(drives(), resources);
   guardSpellings(pools, slots, deps);
 
   const { register, layoutStore, membership, resize, keeper } = await startMembership(layouts, opened, deps, nodesOf);
@@ -145,7 +143,7 @@ export async function assembleStore(
       return await flushDrives(drives());
     },
     close: async (beforeDrives) => {
-      closing.abort();
+      sweeps.abort();
       await level.stop();
       await membership.stop();
       await keeper?.stop();
@@ -172,10 +170,18 @@ export function isOfThisNode({ remote }: DriveSlot): boolean {
   return isOnThisNode(remote);
 }
 
-/** Takes up what the drive's last run has left: its stamps, and its staged data. */
-function takeUp(drive: LocalDrive, { stamps, background }: SetResources, closing: AbortSignal): void {
-  stamps.observe(drive.highestStamp);
-  background.track(drive.sweep(closing).then(() => undefined));
+function endpointsIn(set: ErasureSet): string[] {
+  return set.drives.flatMap((drive) => drive?.endpoint ?? []);
+}
+
+/** Takes up what the drives' last run has left: stamps and staged data. The result interrupts the sweeps. */
+function takeUp(drives: readonly LocalDrive[], { stamps, background }: SetResources): AbortController {
+  const sweeps = new AbortController();
+  for (const drive of drives) {
+    stamps.observe(drive.highestStamp);
+    background.track(drive.sweep(sweeps.signal).then(() => undefined));
+  }
+  return sweeps;
 }
 
 /** Starts what follows the layout, and waits until this node may serve. */
