@@ -9,6 +9,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+_Static_assert(sizeof(struct download) <= 768, "native-flows.ts puts the names of the files at this offset");
+
 /* One block in memory. Its data shards lie side by side, as the client receives them. */
 struct block {
     uint64_t offset; /* of its frames in the files */
@@ -116,8 +118,8 @@ static int read_local(struct download *d, const struct source *source, struct bl
         frames[count++] = (struct frame){d->fd[shard], shard, block->hash[shard], block->shard[shard]};
     }
 
-    const uint64_t end = ((d->to - 1) / d->block_bytes + 1) * full_frame_bytes(d);
-    return read_frames(frames, count, block->shard_bytes, block->offset, end, &d->gate);
+    d->ahead.end = ((d->to - 1) / d->block_bytes + 1) * full_frame_bytes(d);
+    return read_frames(frames, count, block->shard_bytes, block->offset, &d->ahead, &d->gate);
 }
 
 static int read_remote(struct download *d, const struct source *source, struct block *block) {

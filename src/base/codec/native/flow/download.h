@@ -7,6 +7,7 @@
 #include "client.h"
 #include "gate.h"
 #include "link.h"
+#include "shard-files.h"
 
 /* Some of the k files: those of this machine, or those behind one link. */
 struct source {
@@ -29,6 +30,7 @@ struct download {
     /* Zero at the start. */
     uint64_t is_open;
     int32_t fd[SHERD_SHARDS_MAX]; /* by shard; -1 unless it is a local file */
+    struct read_ahead ahead;
 };
 
 struct slice {

@@ -53,7 +53,8 @@ static int open_for(const struct link_request *request, const struct named_file 
 
 /* ---- reads */
 
-static int send_frames_sealed(const struct served *served, uint64_t offset, uint64_t frame_bytes) {
+static int send_frames_sealed(const struct served *served, uint64_t offset, uint64_t frame_bytes,
+                              struct read_ahead *ahead) {
     const uint32_t count = served->request.file_count;
     const uint64_t shard_bytes = frame_bytes - SHERD_HASH_BYTES;
 
@@ -67,8 +68,7 @@ static int send_frames_sealed(const struct served *served, uint64_t offset, uint
     }
 
     struct gate unwatched = {0};
-    const uint64_t end = served->request.offset + served->request.bytes;
-    const int error = read_frames(frames, count, shard_bytes, offset, end, &unwatched);
+    const int error = read_frames(frames, count, shard_bytes, offset, ahead, &unwatched);
     return error ? error : link_send(served->link, pieces, 2 * count, false);
 }
 
@@ -95,12 +95,13 @@ static int send_frames_clear(const struct served *served, uint64_t offset, uint6
 static int serve_read(const struct served *served) {
     const struct link_request *request = &served->request;
     const uint64_t end = request->offset + request->bytes;
+    struct read_ahead ahead = {.end = end};
 
     int error = 0;
     for (uint64_t offset = request->offset; offset < end && !error; offset += request->frame_bytes) {
         const uint64_t frame_bytes = end - offset < request->frame_bytes ? end - offset : request->frame_bytes;
         if (request->flags & LINK_CLEAR) error = send_frames_clear(served, offset, frame_bytes);
-        else error = send_frames_sealed(served, offset, frame_bytes);
+        else error = send_frames_sealed(served, offset, frame_bytes, &ahead);
     }
     return error;
 }

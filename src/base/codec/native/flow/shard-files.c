@@ -12,14 +12,20 @@
 #define RWF_NOWAIT 0x00000008
 #endif
 
-/* Returns true if the page cache had the whole frame. Otherwise the kernel has begun to read it. */
-static bool read_cached(const struct frame *frame, uint64_t shard_bytes, uint64_t offset) {
+/* CACHE_UNKNOWN: the file system does not support RWF_NOWAIT. */
+enum cache_result { CACHE_HIT, CACHE_MISS, CACHE_UNKNOWN };
+
+/* Returns CACHE_HIT if the page cache had the whole frame. Otherwise the kernel has begun to read it. */
+static enum cache_result read_cached(const struct frame *frame, uint64_t shard_bytes, uint64_t offset) {
     const struct iovec parts[2] = {{frame->hash, SHERD_HASH_BYTES}, {frame->shard, shard_bytes}};
     const uint64_t bytes = SHERD_HASH_BYTES + shard_bytes;
 
     const ssize_t got = preadv2(frame->fd, parts, 2, (off_t)offset, RWF_NOWAIT);
-    if (got < 0 && errno != EAGAIN) posix_fadvise(frame->fd, (off_t)offset, (off_t)bytes, POSIX_FADV_WILLNEED);
-    return got == (ssize_t)bytes;
+    if (got == (ssize_t)bytes) return CACHE_HIT;
+    if (got >= 0 || errno == EAGAIN) return CACHE_MISS;
+
+    posix_fadvise(frame->fd, (off_t)offset, (off_t)bytes, POSIX_FADV_WILLNEED);
+    return CACHE_UNKNOWN;
 }
 
 static int read_exactly(int fd, uint8_t *into, uint64_t bytes, uint64_t offset) {
@@ -41,23 +47,29 @@ static _Atomic uint32_t ahead_bytes;
 void sherd_read_ahead(uint32_t bytes) { ahead_bytes = bytes; }
 
 static void read_ahead(int fd, uint64_t offset, uint64_t end) {
-    const uint64_t furthest = offset + ahead_bytes;
-    if (end > furthest) end = furthest;
-
     for (; offset < end; offset += ADVICE_BYTES) {
         const uint64_t bytes = end - offset < ADVICE_BYTES ? end - offset : ADVICE_BYTES;
         posix_fadvise(fd, (off_t)offset, (off_t)bytes, POSIX_FADV_WILLNEED);
     }
 }
 
-int read_frames(const struct frame *frames, uint32_t count, uint64_t shard_bytes, uint64_t offset, uint64_t end,
-                struct gate *gate) {
+int read_frames(const struct frame *frames, uint32_t count, uint64_t shard_bytes, uint64_t offset,
+                struct read_ahead *ahead, struct gate *gate) {
+    const uint64_t furthest = offset + ahead_bytes;
+    const uint64_t window_end = furthest < ahead->end ? furthest : ahead->end;
+    const uint64_t unadvised = offset > ahead->advised_to ? offset : ahead->advised_to;
+    ahead->advised_to = window_end;
+
     /* One thread reads all files. Without this first pass, cold drives would seek one after the other. */
     bool is_read[SHERD_SHARDS_MAX];
     for (uint32_t i = 0; i < count; i++) {
         if (!gate_await(gate, frames[i].index)) return ECANCELED;
-        is_read[i] = read_cached(&frames[i], shard_bytes, offset);
-        if (!is_read[i]) read_ahead(frames[i].fd, offset, end);
+        const enum cache_result result = read_cached(&frames[i], shard_bytes, offset);
+        is_read[i] = result == CACHE_HIT;
+
+        /* CACHE_UNKNOWN recurs with every frame, so only the new part of the window is advised then. */
+        if (result == CACHE_MISS) read_ahead(frames[i].fd, offset, window_end);
+        if (result == CACHE_UNKNOWN) read_ahead(frames[i].fd, unadvised, window_end);
     }
 
     for (uint32_t i = 0; i < count; i++) {

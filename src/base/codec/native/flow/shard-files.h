@@ -13,10 +13,16 @@ struct frame {
     uint8_t *hash, *shard;
 };
 
+/* The state of the read-ahead for one range of some files. Both fields are offsets in the files. */
+struct read_ahead {
+    uint64_t end;        /* the caller will go on to read up to here */
+    uint64_t advised_to; /* zero at the start */
+};
+
 /* Reads the frame at `offset` of each file, and verifies nothing. The drives work at the same time. Fails with EBADMSG
-   for a short file, and with ECANCELED if the gate is abandoned. The caller will go on to read up to `end`. */
-int read_frames(const struct frame *frames, uint32_t count, uint64_t shard_bytes, uint64_t offset, uint64_t end,
-                struct gate *gate);
+   for a short file, and with ECANCELED if the gate is abandoned. */
+int read_frames(const struct frame *frames, uint32_t count, uint64_t shard_bytes, uint64_t offset,
+                struct read_ahead *ahead, struct gate *gate);
 
 /* Writes to a file that was opened with O_DIRECT, at an offset of whole pages. A last part of a page goes through the
    page cache, and so does everything if the file system or the alignment of `from` demands it. */
