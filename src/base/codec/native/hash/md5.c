@@ -176,7 +176,9 @@ static const struct lanes_kernel KERNELS_PORTABLE[] = {{2, md5_pair}, {4, md5_po
 
 static const struct lanes_kernel *kernels_of_isa(void) {
 #if defined(__x86_64__)
-    if (may_use_avx512()) return KERNELS_AVX512;
+    if (isa_in_use() >= ISA_AVX512_GFNI) return KERNELS_AVX512;
+    /* On Xeons before Ice Lake, four lanes are faster than the pair even for two streams. */
+    if (may_use_avx512()) return &KERNELS_AVX512[1];
     if (isa_in_use() >= ISA_AVX2) return KERNELS_AVX2;
 #endif
     return KERNELS_PORTABLE;
