@@ -34,6 +34,9 @@ export const SOUND: readonly string[] = [
   "2+2 rebuilding=2 fences=1 late=0 prompt=second first=put,patch,remove second=put,remove",
   "2+2 rebuilding=2 fences=1 late=0 forgets=2 prompt=second first=remove second=patch slot=2",
 
+  // A drive is replaced while another drive is being rebuilt.
+  "2+2 replaces=1 rebuilding=1 fences=0 late=0 prompt=second first=put second=remove",
+
   // Six drives, with no late message. Two fences for all pairs of writes would take many hours: see README.md.
   "3+3 fences=1 late=0 prompt=second",
   "4+2 F=5 fences=1 late=0 prompt=second",
@@ -77,6 +80,7 @@ export const FAULTY: readonly string[] = [
   "2+2 without=stand_in_is_no_witness replaces=1 fences=2 late=0 forgets=1 prompt=second first=patch second=put slot=3",
   "2+2 without=spare_witness replaces=1 fences=2 late=0 forgets=1 prompt=second first=patch second=put slot=3",
   "2+2 without=removal_quorum_grows rebuilding=2 late=0 forgets=2 prompt=second first=remove second=patch slot=2",
+  "2+2 without=leftover_is_not_lost replaces=1 rebuilding=1 fences=0 late=0 prompt=second first=put second=remove",
   "2+1 without=hint_spares_later_put hints=1 fences=0 first=remove second=put",
   "2+1 without=data_outlasts_doubt fences=1 prompt=second crashes=1 first=put second=put",
   "2+1 without=abort_voters_remember form=paxos fences=2 forgets=1 prompt=second first=patch second=put slot=3",
