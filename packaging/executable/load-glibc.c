@@ -144,6 +144,9 @@ static long map_linker(const Elf64_Ehdr *linker, long page_size) {
         if (segments[i].p_type == PT_LOAD) size = segments[i].p_vaddr + segments[i].p_memsz;
     }
 
+    /* The dynamic linker allocates from the rest of its last page. Linux rounds up by itself, but qemu does not. */
+    size = (size + page_size - 1) / page_size * page_size;
+
     /* This mapping reserves the whole range, and provides the remaining pages of .bss. */
     const long flags = MAP_PRIVATE | MAP_ANONYMOUS;
     const long base = checked(system_call(SYS_mmap, 0, size, PROT_READ | PROT_WRITE, flags, -1, 0));
