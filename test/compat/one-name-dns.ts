@@ -36,3 +36,5 @@ await Bun.udpSocket({
 
 const command = Bun.spawn(process.argv.slice(2), { stdout: "inherit", stderr: "inherit" });
 process.exit(await command.exited);
+
+export {};
