@@ -38,9 +38,6 @@ export class Interrupted extends Error {
 
 /** Installs handlers for the first SIGINT and SIGTERM. A second one ends the process. `env`: the process's own. */
 export function shellOfProcess(env: Record<string, string | undefined>): Shell {
-  // Docker gives its proxy to every container, where it would take the health check. `mc` leaves this machine out too.
-  env["no_proxy"] = [env["no_proxy"] || env["NO_PROXY"] || [], "localhost", "127.0.0.1"].flat().join(",");
-
   const controller = new AbortController();
   const { signal } = controller;
   for (const name of ["SIGINT", "SIGTERM"] as const) process.once(name, () => controller.abort(new Interrupted(name)));

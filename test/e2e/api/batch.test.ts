@@ -15,6 +15,7 @@ const notified = Promise.withResolvers<[string | null, unknown]>();
 
 beforeAll(async () => {
   s3 = await startServer({
+    HTTP_PROXY: "http://127.0.0.1:1", // jobs must reach this machine without the proxy
     SHERD_LEADING_SLASHES: "keep",
     SHERD_PROMETHEUS_AUTH_TYPE: "public",
     MINIO_KMS_SECRET_KEY: `master:${Buffer.alloc(32, 7).toString("base64")}`,

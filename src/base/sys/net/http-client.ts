@@ -8,6 +8,7 @@ import { OperatingError } from "#base/core/errors.ts";
 import { messageOf } from "#base/core/message-of.ts";
 import { Semaphore } from "#base/core/semaphore.ts";
 import { openedPrivateKey } from "./private-key.ts";
+import { proxyOptions } from "./proxy.ts";
 import { type TrustStore, trustOptions } from "./trust-store.ts";
 
 export interface HttpLimits {
@@ -109,6 +110,7 @@ async function request(
       redirect,
       signal: options.signal,
       tls,
+      ...proxyOptions(url),
     });
     body = await boundedText(response, bytesMax);
   } catch (cause) {

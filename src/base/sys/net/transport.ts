@@ -5,6 +5,7 @@
  * Header names are lower case. Header values have one character for each byte (Latin-1), as in the server.
  */
 import type { ByteSink, ByteSource } from "#base/core/streams/byte-stream.ts";
+import { proxyOptions } from "./proxy.ts";
 import { type TrustStore, trustOptions } from "./trust-store.ts";
 
 /** What `fetch` holds in memory of a response that is not being read. Measured. */
@@ -58,6 +59,8 @@ export function fetchTransport(trust: TrustStore | "own port" | "insecure"): Tra
       // The caller has a deadline without progress. Bun's own would end a response that is quiet on purpose.
       timeout: false,
       ...(origin.startsWith("https:") ? { tls: await tls() } : {}),
+      // A request to the server's own port can carry the gateway token, which a proxy must never see.
+      ...(trust === "own port" ? { proxy: false as const } : proxyOptions(origin)),
     } as const;
 
     if (body === null || body instanceof Uint8Array) {

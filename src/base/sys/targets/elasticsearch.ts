@@ -1,4 +1,5 @@
 /** Stores events as documents in an index of Elasticsearch 7 or later, or of OpenSearch. */
+import { proxyOptions } from "../net/proxy.ts";
 import { type Connect, type Message, recordsOf, splitCredentials, tlsOptions } from "./connection.ts";
 import { discardBody, rejection } from "./webhook.ts";
 
@@ -12,9 +13,10 @@ export const connectElasticsearch: Connect = async ({ setting, trust, signal, ha
   };
 
   const tls = url.protocol === "https:" ? { tls: await tlsOptions(trust, {}) } : {};
+  const proxy = proxyOptions(url.origin);
   const index = `${url.origin}${url.pathname.replace(/\/$/, "")}/${encodeURIComponent(setting("index"))}`;
   const call = async (method: string, path: string, body: string | null, allowed = 200): Promise<boolean> => {
-    const response = await fetch(index + path, { method, headers, body, signal, redirect: "manual", ...tls });
+    const response = await fetch(index + path, { method, headers, body, signal, redirect: "manual", ...tls, ...proxy });
     await discardBody(response);
     if (!response.ok && response.status !== allowed) throw rejection(response.status);
     return response.ok;

@@ -1,4 +1,5 @@
 /** Connections to the receivers of audit and log entries. They never retry, queue or time out by themselves. */
+import { proxyOptions } from "../net/proxy.ts";
 import { type ConnectOptions, splitCredentials, tlsOptions } from "./connection.ts";
 import { discardBody, rejection } from "./webhook.ts";
 
@@ -24,7 +25,7 @@ export const openWebhookSink: OpenSink = async ({ setting, trust, signal, header
     signal,
     redirect: "manual",
     ...(url.protocol === "https:" ? { tls: await tlsOptions(trust, files) } : {}),
-    ...(setting("proxy") === "" ? {} : { proxy: setting("proxy") }),
+    ...(setting("proxy") === "" ? proxyOptions(url.origin) : { proxy: setting("proxy") }),
   } as const;
   const fixed = { ...common, "Content-Type": "application/json", ...(authorization === "" ? {} : { authorization }) };
 
