@@ -30,6 +30,20 @@ function makePair(name: string, issuer: string | null = null, hosts: readonly st
   return cwd;
 }
 
+/** Returns a new folder with the key of `original`, and with an expired certificate for the same names. */
+function expiredCopy(original: string, issuer: string): string {
+  const cwd = `${original}-expired`;
+  cpSync(original, cwd, { recursive: true });
+
+  const x509 = ["openssl", "x509", "-copy_extensions", "copy"];
+  const request = [...x509, "-x509toreq", "-in", "public.crt", "-key", "private.key", "-out", "request"];
+  const sign = [...x509, "-req", "-in", "request", "-days", "-1", "-out", "public.crt"];
+  sign.push("-CA", `${issuer}/public.crt`, "-CAkey", `${issuer}/private.key`);
+
+  for (const command of [request, sign]) expect(Bun.spawnSync(command, { cwd }).exitCode).toBe(0);
+  return cwd;
+}
+
 /** Returns the key of `server`, and its certificate followed by the certificates of `issuers`. */
 function chainOf(server: string, ...issuers: string[]): { cert: string; key: string } {
   const certificates = [server, ...issuers].map((folder) => readFileSync(join(folder, "public.crt"), "utf8"));
@@ -37,8 +51,8 @@ function chainOf(server: string, ...issuers: string[]): { cert: string; key: str
 }
 
 /** Leaves out the system's bundle, because each client would spend most of the test's time parsing it. */
-function trustOnly(folder: string): TrustStore {
-  return new TrustStore({ elapsedMs: () => 0 }, { file: join(other, "public.crt"), folders: other }, [folder]);
+function trustOnly(...folders: string[]): TrustStore {
+  return new TrustStore({ elapsedMs: () => 0 }, { file: join(other, "public.crt"), folders: other }, folders);
 }
 
 const HOSTS = ["127.0.0.1"];
@@ -61,6 +75,8 @@ test.each([
 });
 
 const elsewhere = makePair("elsewhere", intermediate, ["127.0.0.2"]);
+const expiredLeaf = expiredCopy(leaf, intermediate);
+const expiredIntermediate = expiredCopy(intermediate, authority);
 
 test.each([
   ["a sibling of a trusted certificate", leaf, chainOf(makePair("sibling", intermediate, HOSTS), intermediate)],
@@ -72,8 +88,18 @@ test.each([
   ],
   ["a trusted certificate for another host", elsewhere, chainOf(elsewhere)],
   ["a trusted CA's certificate for another host", authority, chainOf(elsewhere, intermediate)],
+  ["a trusted certificate that has expired", expiredLeaf, chainOf(expiredLeaf)],
+  ["a certificate from a trusted CA that has expired", expiredIntermediate, chainOf(leaf, expiredIntermediate)],
 ])("no client accepts %s", async (_, trusted, chain) => {
   expect(await clientsThatConnect(chain, trustOnly(trusted))).toEqual([]);
+});
+
+test.each([
+  ["the root", authority],
+  ["the renewed CA", intermediate],
+  ["the server's certificate", leaf],
+])("expired certificates in the trust store do not hide %s", async (_, valid) => {
+  expect(await clientsThatConnect(pair, trustOnly(expiredLeaf, expiredIntermediate, valid))).toEqual(ALL_CLIENTS);
 });
 
 test("nodes that share one certificate from a private CA form a cluster without that CA", async () => {
