@@ -1,5 +1,6 @@
 /** Starts child processes: parts of this program, with JSON messages between the two, and other programs. */
 import { existsSync, readlinkSync } from "node:fs";
+import { EXECUTABLE_PATH } from "./process-life.ts";
 
 export interface ChildProcess {
   readonly pid: number;
@@ -59,13 +60,13 @@ function spawn(
 ): ChildProcess {
   const isCompiled = import.meta.url.includes("/$bunfs/");
   // After an upgrade has replaced the file, only the link leads to this version. But it names the child "exe".
-  const isReplaced = existsSync(OWN_EXECUTABLE) && readlinkSync(OWN_EXECUTABLE) !== process.execPath;
-  const executable = isReplaced ? OWN_EXECUTABLE : process.execPath;
+  const isReplaced = existsSync(OWN_EXECUTABLE) && readlinkSync(OWN_EXECUTABLE) !== EXECUTABLE_PATH;
+  const executable = isReplaced ? OWN_EXECUTABLE : EXECUTABLE_PATH;
   const program = isCompiled ? [executable] : [executable, "--no-env-file", Bun.main];
 
   const child = Bun.spawn([...program, ...args, parentFlag(process.pid)], {
     ...options,
-    argv0: process.execPath,
+    argv0: EXECUTABLE_PATH,
     serialization: "json",
     ipc: onMessage,
   });

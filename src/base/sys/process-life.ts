@@ -11,6 +11,12 @@ interface Program {
   readonly env: Readonly<Record<string, string | undefined>>;
 }
 
+/**
+ * The executable's path at startup. Bun reads `process.execPath` from /proc on first use, so after an upgrade has
+ * replaced the file, a first use would return "PATH (deleted)" or the old file's new name.
+ */
+export const EXECUTABLE_PATH = process.execPath;
+
 const FAR_MS = 2 ** 30;
 const FLUSH_MS = 2000;
 
@@ -106,10 +112,10 @@ export function withEngineOptions(program: Program, memoryLimitBytes: number): v
 function replaceProcess({ argv, execArgv }: Program, env: Program["env"]): void {
   const isCompiled = import.meta.url.includes("/$bunfs/");
   const given = Object.entries(env).filter((entry): entry is [string, string] => entry[1] !== undefined);
-  const args = [process.execPath, ...execArgv, ...argv.slice(isCompiled ? 2 : 1)];
+  const args = [EXECUTABLE_PATH, ...execArgv, ...argv.slice(isCompiled ? 2 : 1)];
 
   try {
-    process.execve?.(process.execPath, args, Object.fromEntries(given));
+    process.execve?.(EXECUTABLE_PATH, args, Object.fromEntries(given));
   } catch (error) {
     // Under an emulator such as qemu, the kernel cannot execute this file by itself.
     if ((error as NodeJS.ErrnoException).code !== "ENOEXEC") throw error;
