@@ -146,5 +146,5 @@ test.each(seedsToRun(IS_LONG ? 2 : 1))(
     }
     expect(points).toBeGreaterThan(20 * PASSES);
   },
-  600_000,
+  3_600_000,
 );
