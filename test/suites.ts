@@ -90,7 +90,7 @@ export const SUITES: readonly Suite[] = [
     minutes: 4,
     purpose: "the slow tests of the S3 and admin APIs, sites and imports",
     files: slowFilesIn("e2e/api"),
-    programs: ["server"],
+    programs: ["release"],
     wrapper: SHORT_LIVED,
   },
   {
@@ -99,7 +99,7 @@ export const SUITES: readonly Suite[] = [
     minutes: 3,
     purpose: "floods, hostile peers and permission matrices",
     files: slowFilesIn("e2e/security"),
-    programs: ["server"],
+    programs: ["release"],
     wrapper: SHORT_LIVED,
   },
   {
@@ -108,7 +108,7 @@ export const SUITES: readonly Suite[] = [
     minutes: 5,
     purpose: "crashes, failed and full drives, drains and restarts",
     files: slowFilesIn("e2e/server"),
-    programs: ["server"],
+    programs: ["release"],
     wrapper: SHORT_LIVED,
   },
   {

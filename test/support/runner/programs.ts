@@ -8,14 +8,14 @@ import { join } from "node:path";
 /** With bytecode, a server starts without parsing its sources. That matters to suites that start hundreds. */
 const COMPILE = 'bun scripts/compile.ts "$0" --bytecode --entry';
 /** The executable of a release is static, so it ignores LD_PRELOAD. */
-const MAKE_STATIC = 'bun packaging/executable/link.ts static dist/sherd "$0"';
+const MAKE_STATIC = 'bun packaging/executable/link.ts static "$0" "$0"';
 
 /** Each command writes the executable to the path `$0`. */
 const PROGRAMS = {
   server: { variable: "SHERD_BIN", command: `${COMPILE} src/start.ts` },
-  release: { variable: "SHERD_BIN", command: `scripts/build.sh && mkdir -p "$(dirname "$0")" && ${MAKE_STATIC}` },
+  release: { variable: "SHERD_BIN", command: `scripts/build.sh && install -D dist/sherd "$0" && ${MAKE_STATIC}` },
   crashing: { variable: "CRASHING_BIN", command: `${COMPILE} test/e2e/server/crashing-server.ts` },
-  faulty: { variable: "FAULTY_BIN", command: `${COMPILE} test/e2e/cluster/faulty-server.ts` },
+  faulty: { variable: "FAULTY_BIN", command: `${COMPILE} test/e2e/cluster/faulty-server.ts && ${MAKE_STATIC}` },
 } as const;
 
 export type Program = keyof typeof PROGRAMS;
