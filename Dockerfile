@@ -1,4 +1,4 @@
-# Builds the container image from the sources, on any system with Docker or Podman (docs/run/containers.md):
+# Builds the container image from the sources, on any system with Docker or Podman (docs/deploy/containers.md):
 #   docker build -t sherd:1.0.0-rc.2 .
 
 FROM docker.io/library/node:24-bookworm-slim AS build

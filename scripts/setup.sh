@@ -19,7 +19,7 @@ BUN_VERSION=1.4.5
 
 suggest_container() { # REASON
   echo "setup: $1." >&2
-  echo "To build and run sherd in a container instead, run 'docker compose up'. See docs/run/containers.md." >&2
+  echo "To build and run sherd in a container instead, run 'docker compose up'. See docs/deploy/containers.md." >&2
   exit 1
 }
 

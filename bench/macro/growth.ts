@@ -1,6 +1,6 @@
 /**
- * The table of docs/cluster.md: what the nodes of a simulated cluster send, by its size. The arguments are numbers of
- * nodes.
+ * The table of docs/deploy/cluster.md: what the nodes of a simulated cluster send, by its size. The arguments are
+ * numbers of nodes.
  */
 import { loadCodec } from "#base/codec/native.ts";
 import { type Sent, Traffic } from "../../test/sim/growth/traffic.ts";

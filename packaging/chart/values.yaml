@@ -16,12 +16,12 @@ additionalAnnotations: {}
 # --- Pods and drives. One pod with one volume: `--set mode=standalone`.
 mode: distributed
 replicas: 16            # pods in a pool
-pools: 1                # all that were ever added; see docs/expand.md
+pools: 1                # all that were ever added; see docs/operate/pools.md
 pendingPools: 0         # not in MinIO's chart: the last so many pools are in the arguments, but have no pods yet
 removedPools: 0         # not in MinIO's chart: the first so many pools are drained, and have neither pods nor arguments
 drivesPerNode: 1
 # Not in MinIO's chart. To resize the store, change mode, replicas or drivesPerNode, and give their old values here, with
-# a `state`: pending (added pods do not exist yet), running (the default) or done. See docs/run/kubernetes.md.
+# a `state`: pending (added pods do not exist yet), running (the default) or done. See docs/deploy/kubernetes.md.
 resizeFrom: {}
 persistence:
   enabled: true

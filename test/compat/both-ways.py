@@ -442,7 +442,7 @@ def there_and_back(topology, first, second, scratch):
 
 # The system metadata that sherd writes and MinIO may lack, by object key.
 EXTRA_METADATA = {
-    # sherd gives every copy a checksum (docs/s3.md). MinIO 2025-01-20 does not.
+    # sherd gives every copy a checksum (docs/reference/s3.md). MinIO 2025-01-20 does not.
     "copied": ["x-minio-internal-crc"],
     "headers-replaced": ["x-minio-internal-crc"],
     # sherd records the time of a metadata change, to order concurrent changes (docs/internals/format.md).

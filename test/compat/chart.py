@@ -131,7 +131,7 @@ def weaknesses(chart):
 
 
 def pool_steps(chart):
-    """The steps of docs/expand.md: which pods exist, and which pools their arguments name."""
+    """The steps of docs/operate/pools.md: which pods exist, and which pools their arguments name."""
     steps = [("pools: 1", 0, 4, ["0...3"]), ("pools: 2, pendingPools: 1", 0, 4, ["0...3", "4...7"]),
              ("pools: 2", 0, 8, ["0...3", "4...7"]), ("pools: 2, removedPools: 1", 4, 4, ["4...7"]),
              ("pools: 3, removedPools: 1, pendingPools: 1", 4, 4, ["4...7", "8...11"])]
@@ -153,7 +153,7 @@ def pool_steps(chart):
 
 
 def resize_steps(chart):
-    """The steps of docs/run/kubernetes.md: the pods, their volumes, their argument and the old one."""
+    """The steps of docs/deploy/kubernetes.md: the pods, their volumes, their argument and the old one."""
     def url(pods, drives=""):
         return f"http://release-minio-{pods}.release-minio-svc.default.svc/export{drives}"
 

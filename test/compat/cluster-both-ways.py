@@ -3,7 +3,7 @@
 
     [MINIO=FILE] [SHERD_BIN=dist/sherd] python3 test/compat/cluster-both-ways.py [TOPOLOGY…]
 
-These are the steps of docs/migrate-from-minio.md, on four nodes with TLS, a master key and users. What is written and
+These are the steps of docs/migrate/in-place.md, on four nodes with TLS, a master key and users. What is written and
 compared is that of both-ways.py. The prerequisites are the same too, plus `unshare --map-root-user --mount`, which
 gives each node its own drives under the same paths. Last line: the counts.
 """

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The procedures of docs/run/kubernetes.md on running pods, with TLS from a private CA. Needs root, and the programs of
+# The procedures of docs/deploy/kubernetes.md on running pods, with TLS from a private CA. Needs root, and the programs of
 # `.ci/install nightly`. IMAGE names an archive of `make image` to test instead of a new build.
 set -u
 cd "$(dirname "$0")/../.." || exit 1

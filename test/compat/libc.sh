@@ -1,5 +1,5 @@
 #!/bin/sh
-# The executables of a release need only what docs/run/executable.md lists, and explain what a machine lacks.
+# The executables of a release need only what docs/deploy/executable.md lists, and explain what a machine lacks.
 # They run in read-only roots without /dev and /tmp, as a user without a name or a home. The other architecture runs
 # under qemu. Needs root.
 set -u

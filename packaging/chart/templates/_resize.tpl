@@ -1,4 +1,4 @@
-{{/* A resize (docs/run/kubernetes.md). While it runs, the release has the pods and volumes of both shapes. */}}
+{{/* A resize (docs/deploy/kubernetes.md). While it runs, the release has the pods and volumes of both shapes. */}}
 
 {{/* The values that a resize can change, as JSON. Takes a dict that has them. */}}
 {{- define "sherd.shape" -}}

@@ -1,4 +1,4 @@
-{{/* The takeover of a release of MinIO's chart (docs/run/kubernetes.md). */}}
+{{/* The takeover of a release of MinIO's chart (docs/deploy/kubernetes.md). */}}
 
 {{/* "true" if a pod or a pod template runs MinIO. Only MinIO's chart sets a command, and it may run sherd's image. */}}
 {{- define "sherd.runsMinio" -}}
@@ -15,7 +15,7 @@
 {{- $pods := max (dig "spec" "replicas" 0 $set) (dig "status" "replicas" 0 $set) -}}
 {{- if and (gt $pods 0) (include "sherd.runsMinio" (dig "spec" "template" dict $set)) -}}
 {{- $steps := list
-  "check the cluster while MinIO runs (docs/migrate-from-minio.md), and stop its clients"
+  "check the cluster while MinIO runs (docs/migrate/in-place.md), and stop its clients"
   (printf "kubectl scale -n %s statefulset/%s --replicas 0" $namespace $full)
   (printf "kubectl wait -n %s pod -l app=%s,release=%s --for delete --timeout 10m" $namespace (include "sherd.name" .) .Release.Name)
   "repeat this upgrade. If Helm reports a conflict on .spec.replicas, add --force-conflicts" -}}

@@ -1,4 +1,4 @@
-/** Admin API: batch jobs, for `mc batch`. Source: docs/batch.md. */
+/** Admin API: batch jobs, for `mc batch`. Source: docs/features/batch.md. */
 
 import { RemoteError } from "#base/remote/errors.ts";
 import { BatchError, describe, JOB_TYPES } from "#features/batch/definition.ts";

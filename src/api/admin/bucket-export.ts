@@ -1,4 +1,4 @@
-/** Admin API: the documents of buckets as a zip archive, `<bucket>/<file>`. Source: docs/admin.md §3.4. */
+/** Admin API: the documents of buckets as a zip archive, `<bucket>/<file>`. Source: docs/reference/admin.md §3.4. */
 import { accessSettings } from "#domain/bucket/access-settings.ts";
 import type { ListedBucket } from "#domain/bucket/catalog.ts";
 import type { BucketDocument, BucketMetadataFile } from "#domain/bucket/metadata-format.ts";

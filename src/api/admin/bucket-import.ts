@@ -1,6 +1,6 @@
 /**
  * Admin API: imports the documents of buckets from a zip archive. Each is checked like the corresponding S3 operation
- * does. Invalid ones are reported by name, and the others are applied. Source: docs/admin.md §3.4.
+ * does. Invalid ones are reported by name, and the others are applied. Source: docs/reference/admin.md §3.4.
  */
 
 import { FormatError } from "#base/core/format-error.ts";

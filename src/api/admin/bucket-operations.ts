@@ -1,4 +1,4 @@
-/** Admin API: quota of buckets. Source: docs/admin.md §3.4. */
+/** Admin API: quota of buckets. Source: docs/reference/admin.md §3.4. */
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import { quotaOf, storedQuota } from "#domain/bucket/quota.ts";
 import { setBucketDocument } from "#domain/object/buckets.ts";

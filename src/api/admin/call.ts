@@ -1,7 +1,7 @@
 /**
  * AdminCall is a request to the admin API: its caller, the permission checks, and the encryption of bodies. Encrypted
  * requests and responses use the caller's secret key. Every check uses the caller's current permissions, because a
- * client can delay its body and a change can wait for other changes. Source: docs/admin.md §1, §2.
+ * client can delay its body and a change can wait for other changes. Source: docs/reference/admin.md §1, §2.
  */
 
 import type { Cancellation } from "#base/core/cancellation.ts";

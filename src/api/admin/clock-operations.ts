@@ -1,4 +1,4 @@
-/** Admin API: the time that expiry goes by, as `sherd clock` uses it. Source: docs/lifecycle.md. */
+/** Admin API: the time that expiry goes by, as `sherd clock` uses it. Source: docs/features/lifecycle.md. */
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 
 export function clockStatus(call: AdminCall): Promise<AdminReply> {

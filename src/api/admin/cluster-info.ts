@@ -1,6 +1,6 @@
 /**
- * Admin API: state and contents of the cluster (info, storageinfo, datausageinfo, accountinfo). Source: docs/admin.md
- * §3.1.
+ * Admin API: state and contents of the cluster (info, storageinfo, datausageinfo, accountinfo). Source:
+ * docs/reference/admin.md §3.1.
  */
 
 import { formatRfc3339, GO_ZERO_TIME } from "#base/core/formats/go-time.ts";
@@ -85,7 +85,7 @@ async function shownHealStatus(call: AdminCall): Promise<HealStatus> {
   return { ...status, drives: await call.withShownKeys(status.drives) };
 }
 
-/** The status that `mc admin heal ALIAS` shows. Source: docs/admin.md §3.6. */
+/** The status that `mc admin heal ALIAS` shows. Source: docs/reference/admin.md §3.6. */
 export async function backgroundHealStatus(call: AdminCall): Promise<AdminReply> {
   const { pools, clock } = call.node;
   const { standardParity, reducedParity } = storeParity(pools);

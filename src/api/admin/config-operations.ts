@@ -1,4 +1,4 @@
-/** Admin API: the configuration as keys and values. Source: docs/admin.md §3.2, §4. */
+/** Admin API: the configuration as keys and values. Source: docs/reference/admin.md §3.2, §4. */
 import { formatRfc3339 } from "#base/core/formats/go-time.ts";
 import type { Confirm } from "#features/settings/config-store.ts";
 import { COMMENT_KEY, DEFAULT_TARGET, SUB_SYSTEMS } from "#features/settings/config-table.ts";

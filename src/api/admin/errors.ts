@@ -1,7 +1,7 @@
 /**
  * The table of the admin API's errors: each code with its HTTP status. Clients compare the codes. The compiler checks
  * that every IamError has a code here. Other errors, of authentication and of the store, are converted by `describe` of
- * AdminOptions. Source: docs/admin.md §5.
+ * AdminOptions. Source: docs/reference/admin.md §5.
  */
 import { OperatingError } from "#base/core/errors.ts";
 import type { IamErrorCode } from "#domain/iam/iam-error.ts";

@@ -1,4 +1,4 @@
-/** Adds the progress of healing to the drives that the admin API shows. Source: docs/admin.md §3.6. */
+/** Adds the progress of healing to the drives that the admin API shows. Source: docs/reference/admin.md §3.6. */
 
 import type { DriveInfo } from "#base/responses/servers.ts";
 import type { HealStatus } from "#store/heal/heal-status.ts";

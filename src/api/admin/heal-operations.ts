@@ -1,4 +1,4 @@
-/** Admin API: `mc admin heal` of a path starts, polls and stops a sequence. Source: docs/admin.md §3.6. */
+/** Admin API: `mc admin heal` of a path starts, polls and stops a sequence. Source: docs/reference/admin.md §3.6. */
 
 import { formatRfc3339, GO_ZERO_TIME } from "#base/core/formats/go-time.ts";
 import type { JsonObject } from "#domain/iam/documents.ts";

@@ -1,6 +1,6 @@
 /**
  * The KMS API (`/minio/kms/v1/…`) and the older KMS paths of the admin API: reports the state of the KMS, lists, checks
- * and creates master keys. Policies allow it by `kms:…` actions on a key. Source: docs/admin.md §3.5.
+ * and creates master keys. Policies allow it by `kms:…` actions on a key. Source: docs/reference/admin.md §3.5.
  */
 
 import { GlobBuilder } from "#base/core/formats/glob.ts";

@@ -1,4 +1,4 @@
-/** Admin API: the live streams of `mc admin trace` and `mc admin logs`. Source: docs/admin.md §3.10. */
+/** Admin API: the live streams of `mc admin trace` and `mc admin logs`. Source: docs/reference/admin.md §3.10. */
 import { parseGoDuration } from "#base/core/formats/go-time.ts";
 import { withTimeout } from "#base/core/timeout.ts";
 import { type Feed, FeedLimitError } from "#base/observe/live/feed.ts";

@@ -1,4 +1,4 @@
-/** Admin API: the locks between nodes, as `mc support top locks` shows them. Source: docs/admin.md §3.7. */
+/** Admin API: the locks between nodes, as `mc support top locks` shows them. Source: docs/reference/admin.md §3.7. */
 
 import { formatRfc3339 } from "#base/core/formats/go-time.ts";
 import { peerAt } from "#base/core/peers.ts";

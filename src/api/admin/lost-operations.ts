@@ -1,4 +1,4 @@
-/** Admin API: the lost versions of the whole store, page by page. Source: docs/admin.md §3.8. */
+/** Admin API: the lost versions of the whole store, page by page. Source: docs/reference/admin.md §3.8. */
 
 import { NewerDocumentError, newerOrThrow } from "#base/core/formats/document-type.ts";
 import { formatRfc3339 } from "#base/core/formats/go-time.ts";

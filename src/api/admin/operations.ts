@@ -1,7 +1,7 @@
 /**
  * The table of the admin API's operations: method, path, required admin action, handler. Operations marked `own` check
  * the permission in their handler, because it depends on the parameters or on whose account is meant. Operations that
- * only MinIO has answer NotImplemented. Source: docs/admin.md §3.
+ * only MinIO has answer NotImplemented. Source: docs/reference/admin.md §3.
  */
 
 import { trimEndOf } from "#base/core/formats/trim.ts";

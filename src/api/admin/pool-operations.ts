@@ -1,4 +1,4 @@
-/** Admin API: decommission and rebalance, as `mc` and `sherd pool` use them. Source: docs/admin.md §3.9. */
+/** Admin API: decommission and rebalance, as `mc` and `sherd pool` use them. Source: docs/reference/admin.md §3.9. */
 
 import { formatRfc3339, GO_ZERO_TIME } from "#base/core/formats/go-time.ts";
 import type { MoveFacts, PoolMoveFacts } from "#base/observe/status/pool-facts.ts";

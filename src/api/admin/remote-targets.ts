@@ -1,4 +1,4 @@
-/** Admin API: remote targets of buckets, which replication rules name by ARN. Source: docs/admin.md §3.4. */
+/** Admin API: remote targets of buckets, which replication rules name by ARN. Source: docs/reference/admin.md §3.4. */
 
 import { z } from "zod";
 import type { TargetKind } from "#base/remote/replica.ts";

@@ -1,6 +1,7 @@
 /**
  * Handles the requests of the admin API: checks version, operation, authentication and permission, and calls the
- * handler. Errors are JSON. `observe/served-request.ts` has what is common to all APIs. Source: docs/admin.md §1.
+ * handler. Errors are JSON. `observe/served-request.ts` has what is common to all APIs. Source: docs/reference/admin.md
+ * §1.
  */
 
 import { excerptOf } from "#base/core/formats/excerpt.ts";
@@ -53,7 +54,7 @@ export function adminApiOf(request: HttpRequest): AdminOperation["api"] {
   }
 }
 
-/** Serves one admin or KMS request. Errors are sent to the client as JSON (docs/admin.md §1). */
+/** Serves one admin or KMS request. Errors are sent to the client as JSON (docs/reference/admin.md §1). */
 export function serveAdmin(exchange: HttpExchange, options: AdminOptions, scope: AdminScope): Promise<void> {
   const served = new ServedRequest(exchange, options);
   return served.serve(new AdminSurface(options, served, scope));

@@ -1,4 +1,6 @@
-/** The servers of `mc admin info`: this node and the others, each with its drives. Source: docs/admin.md §3.1. */
+/**
+ * The servers of `mc admin info`: this node and the others, each with its drives. Source: docs/reference/admin.md §3.1.
+ */
 
 import type { DriveInfo, NodeInfo } from "#base/responses/servers.ts";
 import type { AdminContext } from "./context.ts";

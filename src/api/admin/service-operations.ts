@@ -1,4 +1,4 @@
-/** Admin API: restart and stop of all nodes. Source: docs/admin.md §3.1. */
+/** Admin API: restart and stop of all nodes. Source: docs/reference/admin.md §3.1. */
 import { z } from "zod";
 import { onOtherNodes, PEER_TOPIC, type Peers } from "#base/core/peers.ts";
 import { RpcTopic } from "#base/core/rpc-topic.ts";

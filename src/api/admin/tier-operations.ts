@@ -1,4 +1,4 @@
-/** Admin API: remote tiers, for `mc ilm tier` and `sherd tier`. Source: docs/tiers.md. */
+/** Admin API: remote tiers, for `mc ilm tier` and `sherd tier`. Source: docs/features/tiers.md. */
 
 import { z } from "zod";
 import { redactUrls } from "#base/core/formats/url-secrets.ts";

@@ -1,4 +1,4 @@
-/** Admin API: the level of the store, as `sherd upgrade` uses it. Source: docs/run/upgrade.md. */
+/** Admin API: the level of the store, as `sherd upgrade` uses it. Source: docs/operate/upgrade.md. */
 import { UpgradeError } from "#store/erasure/level/store-level.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";

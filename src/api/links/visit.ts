@@ -143,7 +143,7 @@ export class LinkVisit {
 
       length += name.length + href.length;
       if (length > PAGE_LENGTH_MAX && i + 1 < entries.length) {
-        token = Buffer.from(key).toString("base64url"); // docs/s3.md §4.3
+        token = Buffer.from(key).toString("base64url"); // docs/reference/s3.md §4.3
         break;
       }
     }

@@ -3,7 +3,7 @@
  * the query keys or the header that select the operation, the required permission, the handler and the properties in
  * which the operation differs from others. No other file compares names of operations. Operations that are not
  * supported have rows, too, which return NotImplemented, so that no other operation takes their requests. Source:
- * docs/s3.md §1.
+ * docs/reference/s3.md §1.
  */
 
 import { operationNamed } from "#base/observe/served-operation.ts";

@@ -1,5 +1,6 @@
 /**
- * Serves the security token service (STS): a form sent by POST to `/`, answered in XML. Source: docs/s3.md §6.3.
+ * Serves the security token service (STS): a form sent by POST to `/`, answered in XML. Source: docs/reference/s3.md
+ * §6.3.
  */
 
 import { excerptOf } from "#base/core/formats/excerpt.ts";
@@ -76,7 +77,7 @@ export function isStsRequest({ method, rawPath, rawQuery, headers }: HttpRequest
   );
 }
 
-/** Serves one STS request. Errors are sent to the client as XML (docs/s3.md §6.3). */
+/** Serves one STS request. Errors are sent to the client as XML (docs/reference/s3.md §6.3). */
 export function serveSts(exchange: HttpExchange, options: StsOptions): Promise<void> {
   exchange.named(UNNAMED.name);
   const served = new ServedRequest(exchange, options, UNNAMED);

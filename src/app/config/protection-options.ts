@@ -1,4 +1,4 @@
-/** Options for encryption and compression (docs/s3.md §4.14). They are part of the table in `options.ts`. */
+/** Options for encryption and compression (docs/reference/s3.md §4.14). They are part of the table in `options.ts`. */
 import { row } from "./option-row.ts";
 import { anyText, onOff, optionalText, wordList } from "./option-values.ts";
 

@@ -51,6 +51,6 @@ export const SFTP_OPTIONS = {
     schema: sftpSettings,
     fallback: "",
     value: "KEY=VALUE",
-    help: "serve SFTP; repeat it for address, ssh-private-key (required), trusted-user-ca-key and the keys in docs/sftp.md",
+    help: "serve SFTP; repeat it for address, ssh-private-key (required), trusted-user-ca-key and the keys in docs/features/sftp.md",
   }),
 };

@@ -3,7 +3,7 @@
  * checksums of parts are combined, their base64 form, and the record that a version keeps of them.
  *
  * Checksum values are raw bytes, CRCs big-endian. A ChecksumError says that a text or record from outside is malformed.
- * Source: docs/s3.md §3, docs/internals/format.md §5.11, native/codec.h (digests.c).
+ * Source: docs/reference/s3.md §3, docs/internals/format.md §5.11, native/codec.h (digests.c).
  */
 import { assert } from "#base/core/assert.ts";
 import { OperatingError } from "#base/core/errors.ts";

@@ -1,6 +1,6 @@
 /**
  * Computes AWS Signature Version 4, for the server and for the client: canonical request, string to sign, signing key
- * and signature. Source: docs/s3.md §2.3 to §2.6.
+ * and signature. Source: docs/reference/s3.md §2.3 to §2.6.
  */
 import { createHmac } from "node:crypto";
 import { trimBlanks } from "./formats/trim.ts";

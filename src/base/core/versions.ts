@@ -1,6 +1,6 @@
 /**
  * What this build understands of other builds: their messages, and what they leave on the drives. Two consecutive
- * releases have overlapping ranges, so that they can run in one cluster (docs/run/upgrade.md).
+ * releases have overlapping ranges, so that they can run in one cluster (docs/operate/upgrade.md).
  */
 
 /** Both ends are included. */

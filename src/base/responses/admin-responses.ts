@@ -1,7 +1,7 @@
 /**
  * The JSON responses of the admin API, by method and path. The compiler checks the handlers against this table
  * (`api/admin/operations.ts`), and the console and the client take their types from it. A shape has the fields that
- * they read, and the server may send more. MinIO writes an empty list as null. Source: docs/admin.md §3.
+ * they read, and the server may send more. MinIO writes an empty list as null. Source: docs/reference/admin.md §3.
  */
 import type { StoreEvent } from "#base/observe/history/events.ts";
 import type { BucketHistory, History } from "#base/observe/history/series.ts";

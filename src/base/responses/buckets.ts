@@ -1,4 +1,6 @@
-/** The responses of the admin API about buckets, their rules, tiers and batch jobs. Source: docs/admin.md §3. */
+/**
+ * The responses of the admin API about buckets, their rules, tiers and batch jobs. Source: docs/reference/admin.md §3.
+ */
 import { z } from "zod";
 import type { Preview, StatusRow } from "./lifecycle.ts";
 

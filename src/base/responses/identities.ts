@@ -1,4 +1,6 @@
-/** The responses of the admin API about users, groups, policies and access keys. Source: docs/admin.md §3.3. */
+/**
+ * The responses of the admin API about users, groups, policies and access keys. Source: docs/reference/admin.md §3.3.
+ */
 
 export type Names = readonly string[] | null;
 type ByName<T> = Record<string, T>;

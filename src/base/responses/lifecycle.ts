@@ -1,4 +1,4 @@
-/** The responses of the admin API about lifecycle rules. Source: docs/lifecycle.md. */
+/** The responses of the admin API about lifecycle rules. Source: docs/features/lifecycle.md. */
 import { z } from "zod";
 
 const count = z.number().default(0);

@@ -1,4 +1,4 @@
-/** The responses of the admin API about nodes, drives and what they hold. Source: docs/admin.md §3. */
+/** The responses of the admin API about nodes, drives and what they hold. Source: docs/reference/admin.md §3. */
 import { z } from "zod";
 import { POOL_MOVE_FACTS } from "#base/observe/status/pool-facts.ts";
 import { RESIZE_FACTS } from "#base/observe/status/resize-facts.ts";

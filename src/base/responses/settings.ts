@@ -1,4 +1,4 @@
-/** The responses of the admin API about the server's settings and master keys. Source: docs/admin.md §3. */
+/** The responses of the admin API about the server's settings and master keys. Source: docs/reference/admin.md §3. */
 
 import type { KeyScanLine } from "#base/observe/status/key-usage.ts";
 

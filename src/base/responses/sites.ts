@@ -1,4 +1,4 @@
-/** The responses of the admin API about site replication. Source: docs/admin.md §3.4. */
+/** The responses of the admin API about site replication. Source: docs/reference/admin.md §3.4. */
 
 type By<T> = Readonly<Record<string, T>>;
 

@@ -1,6 +1,6 @@
 /**
  * CORS rules of a bucket: parses the document, and finds the rule for a browser's request. Origins and headers may
- * contain one `*`, which stands for any text. Source: docs/s3.md §4.19; AWS's rules.
+ * contain one `*`, which stands for any text. Source: docs/reference/s3.md §4.19; AWS's rules.
  */
 import { FormatError } from "#base/core/format-error.ts";
 import { allChildren, parseXmlDocument, textOf, type XmlContent, type XmlElement } from "#base/core/formats/xml.ts";

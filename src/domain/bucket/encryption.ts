@@ -1,4 +1,7 @@
-/** Default encryption of a bucket: checks the client's document, and reads the stored one. Source: docs/s3.md §4.14. */
+/**
+ * Default encryption of a bucket: checks the client's document, and reads the stored one. Source: docs/reference/s3.md
+ * §4.14.
+ */
 import {
   allChildren,
   escapeXml,

@@ -1,6 +1,6 @@
 /**
  * The lifecycle document. Rules from clients are checked like AWS does, with MinIO's extensions. Stored rules are read
- * without these checks. Source: docs/s3.md §4.13.1.
+ * without these checks. Source: docs/reference/s3.md §4.13.1.
  */
 
 import { FormatError } from "#base/core/format-error.ts";

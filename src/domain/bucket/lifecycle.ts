@@ -1,7 +1,7 @@
 /**
  * Lifecycle rules of a bucket: computes when an object or upload expires. Times are in ms since 1970. "After n days"
  * means the first midnight UTC after n days. Disabled rules have no effect. `lifecycle-document.ts` parses the rules.
- * Source: docs/s3.md §4.13.
+ * Source: docs/reference/s3.md §4.13.
  */
 export interface LifecycleFilter {
   readonly prefix: string;

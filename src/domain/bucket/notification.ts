@@ -1,6 +1,6 @@
 /**
  * The notification configuration, which names the queues that receive a bucket's events. Queues are identified by ARNs
- * that the server must know. Topics and functions exist only on AWS. Source: docs/s3.md §4.16.
+ * that the server must know. Topics and functions exist only on AWS. Source: docs/reference/s3.md §4.16.
  */
 import { FormatError } from "#base/core/format-error.ts";
 import {

@@ -1,6 +1,6 @@
 /**
  * Object lock: retention and legal hold of a version, and the default retention of a bucket. Times are in ms since the
- * Unix epoch. Source: docs/s3.md §4.11, docs/internals/format.md §5.10.
+ * Unix epoch. Source: docs/reference/s3.md §4.11, docs/internals/format.md §5.10.
  */
 
 import { firstChild, textOf, type XmlContent, type XmlElement } from "#base/core/formats/xml.ts";

@@ -1,6 +1,6 @@
 /**
  * The quota of a bucket: a limit for the bytes of all versions, in MinIO's format. A document that cannot be parsed
- * counts as no quota, as in MinIO. Source: docs/s3.md §4.23.
+ * counts as no quota, as in MinIO. Source: docs/reference/s3.md §4.23.
  */
 export interface BucketQuota {
   /** Limit in bytes; 0 means none. `size` is the newer name of `quota`. */

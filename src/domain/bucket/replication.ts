@@ -1,6 +1,6 @@
 /**
  * The replication document: says where new versions are copied. Destinations are ARNs of remote targets that are
- * registered for the bucket. Source: docs/s3.md §4.18.
+ * registered for the bucket. Source: docs/reference/s3.md §4.18.
  */
 
 import { z } from "zod";

@@ -1,7 +1,7 @@
 /**
  * Tags: checks their texts, and stores the tags of a bucket. MinIO accepts ASCII only, and loses a bucket's whole
  * configuration if its tags contain anything else. Such tags are stored with the bucket's sherd-specific documents
- * (`own-documents.ts`). Source: docs/s3.md §1.3.
+ * (`own-documents.ts`). Source: docs/reference/s3.md §1.3.
  */
 import { allChildren, firstChild, textOf, type XmlElement } from "#base/core/formats/xml.ts";
 import { malformed } from "./document-error.ts";

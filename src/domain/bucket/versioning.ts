@@ -1,6 +1,6 @@
 /**
  * Versioning of a bucket, with MinIO's extensions: keys that match ExcludedPrefixes, and folders if ExcludeFolders is
- * set, get null versions. Source: docs/s3.md §4.12, docs/internals/format.md §7.2.
+ * set, get null versions. Source: docs/reference/s3.md §4.12, docs/internals/format.md §7.2.
  */
 
 import { FormatError } from "#base/core/format-error.ts";

@@ -1,6 +1,6 @@
 /**
- * The policies that every deployment has. Storing a policy under one of these names replaces it. Source: docs/s3.md
- * §4.15.
+ * The policies that every deployment has. Storing a policy under one of these names replaces it. Source:
+ * docs/reference/s3.md §4.15.
  */
 import type { JsonObject } from "./documents.ts";
 

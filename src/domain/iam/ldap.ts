@@ -1,4 +1,4 @@
-/** Configuration of the LDAP provider. Source: docs/admin.md §4, docs/s3.md §6.3. */
+/** Configuration of the LDAP provider. Source: docs/reference/admin.md §4, docs/reference/s3.md §6.3. */
 import type { LdapOptions } from "#base/sys/net/ldap-directory.ts";
 
 /** Reads the options from the values of the sub-system `identity_ldap`. Returns null if LDAP is not configured. */

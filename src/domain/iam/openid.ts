@@ -1,7 +1,8 @@
 /**
  * OpenIdProviders verifies tokens of OpenID Connect providers. Discovery documents and keys are fetched when they are
  * needed, and cached. Keys are fetched again when a token names an unknown one, at most every REFETCH_MS. Only
- * asymmetric signatures are accepted. Throws ProviderError. Source: docs/s3.md §6.3, docs/admin.md §4.
+ * asymmetric signatures are accepted. Throws ProviderError. Source: docs/reference/s3.md §6.3, docs/reference/admin.md
+ * §4.
  */
 import { createHash } from "node:crypto";
 import { createLocalJWKSet, errors, type JSONWebKeySet, type JWTPayload, jwtVerify } from "jose";

@@ -5,7 +5,7 @@
  *
  * Deriving a key takes 64 MiB and 0.1 s of a thread. Callers must be authenticated first, and only DERIVATIONS_AT_ONCE
  * run at a time. Clients are served round-robin, and nothing is derived for one that has disconnected. Throws
- * SealError. Source: docs/admin.md §2, docs/internals/format.md §7.5.
+ * SealError. Source: docs/reference/admin.md §2, docs/internals/format.md §7.5.
  */
 import * as nodeCrypto from "node:crypto";
 import type { CipherName } from "#base/codec/dare.ts";

@@ -1,4 +1,4 @@
-/** Stores policies and attaches them to users and groups. Throws IamError. Source: docs/admin.md §3.3. */
+/** Stores policies and attaches them to users and groups. Throws IamError. Source: docs/reference/admin.md §3.3. */
 import { GO_ZERO_TIME } from "#base/core/formats/go-time.ts";
 import { isObject, type JsonObject } from "./documents.ts";
 import type { IamChange, IamWriter } from "./iam-change.ts";

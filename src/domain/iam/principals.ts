@@ -2,7 +2,7 @@
  * Principals builds the principal of an access key from the IAM state, with its policies compiled, and caches it until
  * the state changes. Disabled and expired keys have no principal, nor have keys whose user is gone. Keys of a disabled
  * user and members of a disabled group have one without any permissions, whatever bucket policies allow. A policy that
- * cannot be parsed denies everything to its holders. Source: docs/internals/format.md §7.4, docs/s3.md §2.10.
+ * cannot be parsed denies everything to its holders. Source: docs/internals/format.md §7.4, docs/reference/s3.md §2.10.
  */
 
 import { isSignedBy } from "#base/core/formats/jwt.ts";

@@ -1,6 +1,6 @@
 /**
  * Service accounts are additional keys of a user, of root or of a provider's identity. An inline policy can restrict
- * them. Throws IamError. Source: docs/admin.md §3.3.
+ * them. Throws IamError. Source: docs/reference/admin.md §3.3.
  */
 import { signToken } from "#base/core/formats/jwt.ts";
 import { claimsOf, type JsonObject, type StoredIdentity } from "./documents.ts";

@@ -1,7 +1,8 @@
 /**
  * Temporary keys for sessions of a user, of root, or of an identity that a provider vouches for. They are stored like
  * MinIO's, so they survive a restart. The stored tokens are signed with root's secret key and become invalid when it
- * changes; clients get them without that signature (session-token.ts). Throws IamError. Source: docs/s3.md §6.3.
+ * changes; clients get them without that signature (session-token.ts). Throws IamError. Source: docs/reference/s3.md
+ * §6.3.
  */
 import { signToken } from "#base/core/formats/jwt.ts";
 import { claimsOf, type JsonObject, type StoredIdentity, TOKEN_POLICIES_CLAIM } from "./documents.ts";

@@ -1,6 +1,6 @@
 /**
  * The Security Token Service makes temporary keys for signed requests, and for identities that a provider vouches for.
- * Throws StsError. Source: docs/s3.md §6.3.
+ * Throws StsError. Source: docs/reference/s3.md §6.3.
  */
 import { OperatingError } from "#base/core/errors.ts";
 import { normalDn } from "#base/core/formats/dn.ts";

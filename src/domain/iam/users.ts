@@ -1,4 +1,4 @@
-/** Creates, changes and removes users and groups. Throws IamError. Source: docs/admin.md §3.3. */
+/** Creates, changes and removes users and groups. Throws IamError. Source: docs/reference/admin.md §3.3. */
 import type { StoredIdentity } from "./documents.ts";
 import { BATCH, type IamChange, type IamWriter, inBatches } from "./iam-change.ts";
 import { IamError } from "./iam-error.ts";

@@ -1,4 +1,4 @@
-/** Names the events of a committed change. Source: docs/events.md. */
+/** Names the events of a committed change. Source: docs/features/events.md. */
 import type { StoredVersion } from "#store/erasure/store.ts";
 import type { CommittedChange } from "./context/commit-hooks.ts";
 import type { EventContent, ObjectEvent } from "./context/events.ts";

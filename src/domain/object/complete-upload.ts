@@ -1,7 +1,7 @@
 /**
  * CompleteMultipartUpload turns the listed parts into one version. It is idempotent: a retry after the upload has
- * completed, on any node, gets the same response for as long as the version exists. Source: docs/s3.md §4.5, §3.3;
- * docs/internals/format.md §6.4.
+ * completed, on any node, gets the same response for as long as the version exists. Source: docs/reference/s3.md §4.5,
+ * §3.3; docs/internals/format.md §6.4.
  */
 import { createHash } from "node:crypto";
 import {

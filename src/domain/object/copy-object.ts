@@ -1,6 +1,6 @@
 /**
  * CopyObject creates a new version with the content of another one. Metadata and tags are copied or replaced by their
- * directives. Source: docs/s3.md §4.6, §3.4.
+ * directives. Source: docs/reference/s3.md §4.6, §3.4.
  */
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import { modeOf } from "#domain/bucket/versioning.ts";

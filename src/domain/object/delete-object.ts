@@ -1,6 +1,6 @@
 /**
  * DeleteObject removes a version, or creates a delete marker if the bucket is versioned and the request names no
- * version. Source: docs/s3.md §4.7.
+ * version. Source: docs/reference/s3.md §4.7.
  */
 
 import { OperatingError } from "#base/core/errors.ts";
@@ -141,8 +141,8 @@ function requireUnlocked(ctx: ObjectContext, request: DeleteObjectRequest, curre
 
 /**
  * Throws unless the conditions allow the deletion. If-Match requires that the key exists, also with `*`
- * (docs/s3.md §4.1). Conditions on size and time hold if the key does not exist, as on AWS. A delete marker counts as
- * existing for `*`, but has no ETag, size or time that could match.
+ * (docs/reference/s3.md §4.1). Conditions on size and time hold if the key does not exist, as on AWS. A delete marker
+ * counts as existing for `*`, but has no ETag, size or time that could match.
  */
 function requireDeletable(conditions: Conditions, current: StoredVersion | null, etagOf: EtagOf): void {
   if (current === null && conditions.ifMatch === undefined) return;

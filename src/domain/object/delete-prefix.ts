@@ -1,7 +1,7 @@
 /**
  * Deletes all versions of a key and of all keys below it, or of a whole bucket. This is MinIO's forced delete. It works
  * page by page; if it fails, the pages before are deleted. Callers must refuse it for buckets with object lock. Source:
- * docs/s3.md §4.7, §4.11.
+ * docs/reference/s3.md §4.7, §4.11.
  */
 
 import { mapLimit } from "#base/core/map-limit.ts";

@@ -1,5 +1,5 @@
 /**
- * ListObjects and ListObjectVersions. Source: docs/s3.md §4.3.
+ * ListObjects and ListObjectVersions. Source: docs/reference/s3.md §4.3.
  */
 
 import { compareKeys } from "#base/core/key-order.ts";

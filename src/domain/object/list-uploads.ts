@@ -1,6 +1,6 @@
 /**
  * ListMultipartUploads. The drives keep uploads by a hash of their names, so each page lists the folders of all
- * keys, and reads the uploads of its own keys only. Source: docs/s3.md §4.5.
+ * keys, and reads the uploads of its own keys only. Source: docs/reference/s3.md §4.5.
  */
 import { compareKeys } from "#base/core/key-order.ts";
 import type { UploadState } from "#store/erasure/store.ts";

@@ -1,6 +1,6 @@
 /**
  * Operations on one multipart upload except CompleteMultipartUpload: create, upload or copy a part, list parts, abort.
- * Throws ObjectError. Source: docs/s3.md §4.5, §3.3.
+ * Throws ObjectError. Source: docs/reference/s3.md §4.5, §3.3.
  */
 
 import {

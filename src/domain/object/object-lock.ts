@@ -1,6 +1,6 @@
 /**
  * Object lock for versions: initial retention and legal hold, later changes of them, and protection of null versions
- * against being replaced. All checks run under the key's lock. Source: docs/s3.md §4.11.
+ * against being replaced. All checks run under the key's lock. Source: docs/reference/s3.md §4.11.
  */
 
 import type { Bucket } from "#domain/bucket/catalog.ts";

@@ -1,4 +1,6 @@
-/** RestoreObject requests a temporary copy on the drives of a version whose data are in a tier (docs/tiers.md). */
+/**
+ * RestoreObject requests a temporary copy on the drives of a version whose data are in a tier (docs/features/tiers.md).
+ */
 
 import { dueAfter } from "#domain/bucket/lifecycle.ts";
 import type { ObjectContext } from "./context/context.ts";

@@ -1,4 +1,4 @@
-/** An alert, and what its receivers get: a webhook's JSON, or a mail. Pure. Source: docs/operations/alerts.md. */
+/** An alert, and what its receivers get: a webhook's JSON, or a mail. Pure. Source: docs/operate/alerts.md. */
 import { z } from "zod";
 import { STORE_STATES, type StatusSummary, type StoreState } from "#base/observe/status/status-summary.ts";
 

@@ -1,6 +1,6 @@
 /**
  * The YAML document that defines a batch job, in the format of `mc batch`. Unknown fields are refused, because a
- * misspelled filter would select more than its author meant. Source: docs/batch.md.
+ * misspelled filter would select more than its author meant. Source: docs/features/batch.md.
  */
 import { z } from "zod";
 import { OperatingError } from "#base/core/errors.ts";

@@ -1,6 +1,6 @@
 /**
  * Notifier routes the events of one node: to the journals of the targets that the bucket's rules name, and to the
- * clients that are listening on any node (docs/events.md).
+ * clients that are listening on any node (docs/features/events.md).
  *
  * `object/write-version.ts` publishes the events of a change, and waits until journal.ts has stored them.
  * `sys/targets/delivery.ts` sends them, and adoption.ts takes over the journals of offline nodes (ADR 0100).

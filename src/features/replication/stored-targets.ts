@@ -1,4 +1,4 @@
-/** The remote targets of a bucket as they are stored, in MinIO's format. Source: docs/admin.md §3.4. */
+/** The remote targets of a bucket as they are stored, in MinIO's format. Source: docs/reference/admin.md §3.4. */
 
 import { unlessMalformed } from "#base/core/format-error.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";

@@ -2,7 +2,7 @@
  * The sub-systems of the server's configuration with their keys and defaults, named as in MinIO. Unknown names are
  * refused. `setting-effects.ts` decides what each key does. Sub-systems without effect say so in their description,
  * and are kept because MinIO reads the same document.
- * Source: docs/admin.md §4.
+ * Source: docs/reference/admin.md §4.
  */
 import { redactWebhook } from "#base/core/formats/url-secrets.ts";
 

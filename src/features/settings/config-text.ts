@@ -1,6 +1,6 @@
 /**
  * Parses and writes the text form of the configuration. Each line is a sub-system: `name[:target] key=value key="value
- * with blanks"`. Lines with `#` are comments. Throws SettingsError. Source: docs/admin.md §4.
+ * with blanks"`. Lines with `#` are comments. Throws SettingsError. Source: docs/reference/admin.md §4.
  */
 
 import { COMMENT_KEY, DEFAULT_TARGET, isOwnSubSystem, isSecret, SUB_SYSTEMS, type SubSystem } from "./config-table.ts";

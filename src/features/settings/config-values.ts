@@ -1,7 +1,7 @@
 /**
  * Checks values of the configuration. For most keys the default tells the kind of value; KINDS names the others. Values
  * that MinIO could not read are refused, because MinIO may be started on the drives again. Throws SettingsError, which
- * never contains the value, because it may be a secret. Source: docs/admin.md §4.
+ * never contains the value, because it may be a secret. Source: docs/reference/admin.md §4.
  */
 
 import { DEFAULT_TARGET, SUB_SYSTEMS } from "./config-table.ts";

@@ -1,6 +1,6 @@
 /**
- * Decides what each of MinIO's settings does in sherd. Startup, `sherd plan`, the check of the environment,
- * `config set`, export and import all call `assessSettings`, so they cannot disagree. Source: docs/admin.md §4.
+ * Decides what each of MinIO's settings does in sherd. Startup, `sherd plan`, the check of the environment, `config
+ * set`, export and import all call `assessSettings`, so they cannot disagree. Source: docs/reference/admin.md §4.
  */
 import { COMMENT_KEY, DEFAULT_TARGET, SUB_SYSTEMS } from "./config-table.ts";
 import { variableOf } from "./config-text.ts";

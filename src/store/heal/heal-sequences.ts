@@ -1,7 +1,7 @@
 /**
  * HealSequences: the heals that operators have started, in the memory of the node that runs them. A token ends with
  * that node's number, so any node can forward a request. Each item is delivered once. A sequence pauses while its items
- * are not fetched, and is dropped after ten minutes without a poll. Source: docs/admin.md §3.6.
+ * are not fetched, and is dropped after ten minutes without a poll. Source: docs/reference/admin.md §3.6.
  */
 import { z } from "zod";
 import { messageOf } from "#base/core/message-of.ts";

@@ -1,6 +1,6 @@
 /**
  * The state of healing in the whole store, from all nodes' reports and the drives' key indexes. Every node returns the
- * same result. Source: docs/admin.md §3.6.
+ * same result. Source: docs/reference/admin.md §3.6.
  */
 import { bucketNames, bucketUsage, SUMMED_AT_ONCE, totalUsage } from "#store/erasure/list/bucket-usage.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";

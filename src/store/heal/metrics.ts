@@ -1,6 +1,6 @@
 /**
  * Metrics about repairs, hints, scanner, scrub and quarantine, under MinIO's names where it has the same metric
- * (docs/s3.md §6.2), otherwise as `sherd_*`. Times are in seconds since 1970.
+ * (docs/reference/s3.md §6.2), otherwise as `sherd_*`. Times are in seconds since 1970.
  */
 import type { Families, MetricRow } from "#base/observe/metrics/families.ts";
 import type { Metrics } from "#base/observe/metrics/metrics.ts";

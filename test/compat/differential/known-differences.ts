@@ -1,7 +1,7 @@
 /**
  * Every known difference between the responses of sherd and MinIO, with its reason (ADR 0055). A pattern is matched
  * against a whole line of the differential test, `case: field: sherd's value | MinIO's value`. `*` stands for any text,
- * and `{a,b}` for one of several. `make reference` copies the rows with `forUsers` into docs/compatibility.md.
+ * and `{a,b}` for one of several. `make reference` copies the rows with `forUsers` into docs/migrate/differences.md.
  *
  * A request that MinIO carries out and sherd refuses needs a better reason than that AWS refuses it.
  */

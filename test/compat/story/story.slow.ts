@@ -128,7 +128,7 @@ async function addUsers(operator: Operator): Promise<void> {
   await operator.mc(`admin accesskey create store writer ${key} --policy ~/read.json`);
 }
 
-/** docs/migrate-from-minio.md */
+/** docs/migrate/in-place.md */
 async function takeOver({ operator, setup }: Story): Promise<void> {
   expect(await operator.sherd(`plan ~/${setup.drives}`, setup.keys)).toContain("can be taken over");
 
@@ -140,7 +140,7 @@ async function takeOver({ operator, setup }: Story): Promise<void> {
   await operator.mc("admin config set own api root_access=on");
 }
 
-/** docs/run/proxy-and-tls.md and docs/operations/monitoring.md. */
+/** docs/deploy/tls.md and docs/operate/monitoring.md. */
 async function enableTlsAndMetrics({ operator, setup }: Story): Promise<void> {
   makePair(join(operator.home, "certs"), "store", "IP:127.0.0.1");
   cpSync(join(operator.home, "certs/public.crt"), join(operator.home, "trusted/store.crt"));
@@ -155,7 +155,7 @@ async function enableTlsAndMetrics({ operator, setup }: Story): Promise<void> {
   expect(await metrics.text()).toContain("minio_cluster_drive_online_total");
 }
 
-/** docs/operations/backup.md, "Protect against mistakes". An unchanged object must not get a second version. */
+/** docs/operate/backup.md, "Protect against mistakes". An unchanged object must not get a second version. */
 async function restoreFolder({ operator, expected }: Story): Promise<void> {
   const s3 = operator.s3("store");
   const currentOf = async (path: string) => `${path} ${(await s3.get(path)).headers.get("x-amz-version-id")}`;
@@ -173,7 +173,7 @@ async function restoreFolder({ operator, expected }: Story): Promise<void> {
     expected.versions[await currentOf(path)] = expected.versions[original] ?? null;
 }
 
-/** docs/operations/backup.md, "Copy users and settings". */
+/** docs/operate/backup.md, "Copy users and settings". */
 async function restoreSettingsElsewhere({ operator, setup, expected }: Story): Promise<void> {
   const settings = await operator.mc("admin config export store");
   await operator.mc("admin cluster iam export store --output ~/iam.zip");
@@ -190,7 +190,7 @@ async function restoreSettingsElsewhere({ operator, setup, expected }: Story): P
   await operator.stop("empty");
 }
 
-/** docs/operations/backup.md, "Copy the files" and "Read drives without changing them". */
+/** docs/operate/backup.md, "Copy the files" and "Read drives without changing them". */
 async function readFileBackup({ operator, setup, expected }: Story): Promise<void> {
   await operator.stop("store");
   await Bun.$`cp -a store backup`.cwd(operator.home);
@@ -202,7 +202,7 @@ async function readFileBackup({ operator, setup, expected }: Story): Promise<voi
   await operator.startSherd("store", setup);
 }
 
-/** docs/site-replication.md */
+/** docs/features/site-replication.md */
 async function addSecondSite({ operator, expected }: Story): Promise<void> {
   await operator.startSherd("paris", { drives: "paris", keys: BOTH_KEYS });
   const answer = await operator.mc("admin replicate add store paris");
@@ -219,7 +219,7 @@ async function addSecondSite({ operator, expected }: Story): Promise<void> {
   for (const command of advice) await operator.mc(command);
 }
 
-/** docs/encryption.md, "Replace a key". */
+/** docs/features/encryption.md, "Replace a key". */
 async function addMasterKey({ operator, setup }: Story): Promise<void> {
   setup.keys = BOTH_KEYS;
   await operator.startSherd("store", setup);
@@ -230,7 +230,9 @@ async function addMasterKey({ operator, setup }: Story): Promise<void> {
   expect(plan).toContain("before going back to MinIO, remove this site");
 }
 
-/** docs/encryption.md, "Replace a key". No listing shows MinIO's open upload, but the upload needs the old key. */
+/**
+ * docs/features/encryption.md, "Replace a key". No listing shows MinIO's open upload, but the upload needs the old key.
+ */
 async function retireMasterKey({ operator, setup, expected, completeUpload }: Story): Promise<void> {
   expect(await operator.mc("admin kms key retire store first", { code: 1 })).toContain(
     "first: needed by 1 open upload\n",
@@ -251,13 +253,13 @@ async function retireMasterKey({ operator, setup, expected, completeUpload }: St
   expect(verdict?.event).toBe("master key no longer needed");
 }
 
-/** docs/site-replication.md, "Remove sites". */
+/** docs/features/site-replication.md, "Remove sites". */
 async function leaveSites({ operator }: Story): Promise<void> {
   await operator.mc("admin replicate rm store store --force");
   await operator.stop("paris");
 }
 
-/** docs/resize.md. The upload that was abandoned on MinIO holds up the resize. */
+/** docs/operate/resize.md. The upload that was abandoned on MinIO holds up the resize. */
 async function resize({ operator, setup, drivesAfterResize }: Story): Promise<void> {
   const flags = [...(setup.flags ?? []), "--resize-from", join(operator.home, setup.drives)];
   for (let n = 1; n <= drivesAfterResize; n++) mkdirSync(join(operator.home, `store/d${n}`), { recursive: true });
@@ -274,7 +276,7 @@ async function resize({ operator, setup, drivesAfterResize }: Story): Promise<vo
   await waitFor("the end of the resize", async () => (await resizeOf())?.state === "done");
 }
 
-/** docs/operations/drives.md */
+/** docs/operate/drives.md */
 async function replaceDrive({ operator, setup }: Story): Promise<void> {
   await operator.stop("store");
   rmSync(join(operator.home, "store/d1"), { recursive: true });
@@ -284,7 +286,7 @@ async function replaceDrive({ operator, setup }: Story): Promise<void> {
   await waitFor("the rebuild", async () => (await operator.summary("store")).state === "safe");
 }
 
-/** docs/migrate-from-minio.md, "Back to MinIO". */
+/** docs/migrate/in-place.md, "Back to MinIO". */
 async function goBackToMinio({ operator, setup }: Story): Promise<void> {
   await operator.stop("store");
   await operator.sherd(`drive flush ~/${setup.drives}`, setup.keys);
@@ -295,7 +297,7 @@ async function goBackToMinio({ operator, setup }: Story): Promise<void> {
   expect(await operator.mc("encrypt info --json store/records")).toContain("second");
 }
 
-/** docs/import.md */
+/** docs/migrate/import.md */
 async function importFromMinio({ operator, setup, expected }: Story): Promise<void> {
   await operator.startSherd("new", { drives: "new", keys: setup.keys });
   await operator.mc("admin config import new", { input: await operator.mc("admin config export store") });

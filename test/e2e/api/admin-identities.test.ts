@@ -1,6 +1,6 @@
 /**
  * Users, groups, policies and service accounts over the admin API, and what they then may do.
- * Source: docs/admin.md §3.3.
+ * Source: docs/reference/admin.md §3.3.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { AdminClient } from "../../support/admin-client.ts";

@@ -1,6 +1,6 @@
 /**
  * The server through the admin API: what it is and holds, its configuration, quotas, exports, restart.
- * Source: docs/admin.md §3.
+ * Source: docs/reference/admin.md §3.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { AdminClient } from "../../support/admin-client.ts";

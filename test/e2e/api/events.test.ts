@@ -196,7 +196,7 @@ test("a listener gets the events that it asks for, with plain keys, from a bucke
     const [{ eventName, s3 }] = (await from.next(({ Records }) => Records !== null)).Records;
     return { text: `${eventName} ${s3.bucket.name}/${s3.object.key}`, sequencer: `${s3.object.sequencer}` };
   };
-  // Two processes may have served the two changes, and then only the sequencer orders them (docs/events.md).
+  // Two processes may have served the two changes, and then only the sequencer orders them (docs/features/events.md).
   const changes = [await next(stream), await next(stream)].sort((a, b) => (a.sequencer < b.sequencer ? -1 : 1));
   expect([...changes, await next(ofAll)].map(({ text }) => text)).toEqual([
     "s3:ObjectCreated:Put watched/a b",

@@ -19,7 +19,7 @@ async function start(env = {}, root?: string, drives = "./data"): Promise<AdminC
   return new AdminClient(server);
 }
 
-/** Follows the restore in docs/operations/backup.md, and compares what the two stores then have. */
+/** Follows the restore in docs/operate/backup.md, and compares what the two stores then have. */
 async function restore(from: AdminClient, to: AdminClient): Promise<void> {
   const settings = await from.call("GET", "config");
   expect(await to.call("PUT", "config", { sealed: settings.json })).toMatchObject({ status: 200 });

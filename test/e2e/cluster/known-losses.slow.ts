@@ -121,7 +121,8 @@ test("4: a node that freezes during conditional writes neither blocks nor undoes
     cluster.nodes.node(1).signal("SIGSTOP");
     const began = performance.now();
     const rivals = await Promise.all(paths.map((path) => rival(path)));
-    // A write that reached only two of the other nodes cannot be decided without the frozen one (docs/cluster.md).
+    // A write that reached only two of the other nodes cannot be decided without the frozen node
+    // (docs/deploy/cluster.md).
     const taken = paths.filter((_, i) => rivals[i] === 200);
     refused += paths.length - taken.length;
     for (const path of taken) await cluster.shows([3], path, "900 rival");

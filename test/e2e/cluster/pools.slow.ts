@@ -1,6 +1,6 @@
 /**
- * The steps of docs/expand.md on real nodes: start a cluster, add a pool, drain the first one and remove it. Clients
- * run all the time, through a load balancer and with the retries of an SDK, and must see no error.
+ * The steps of docs/operate/pools.md on real nodes: start a cluster, add a pool, drain the first one and remove it.
+ * Clients run all the time, through a load balancer and with the retries of an SDK, and must see no error.
  */
 import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";

@@ -1,6 +1,6 @@
 /**
- * docs/resize.md as a reader follows it: from one drive to four drives to four nodes, with the commands of its `sh`
- * blocks. Clients write all the time, and every write that was acknowledged must be there at the end.
+ * docs/operate/resize.md as a reader follows it: from one drive to four drives to four nodes, with the commands of its
+ * `sh` blocks. Clients write all the time, and every write that was acknowledged must be there at the end.
  */
 import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -14,7 +14,7 @@ import { waitFor } from "../../support/wait-for.ts";
 import { paceOf, tell } from "../cluster/test-cluster.ts";
 import { abortUploads, expectFilled, expectPlain, fill } from "./stores.ts";
 
-const PAGE = readFileSync(join(import.meta.dir, "../../../docs/resize.md"), "utf8");
+const PAGE = readFileSync(join(import.meta.dir, "../../../docs/operate/resize.md"), "utf8");
 const DONE = /^ +done; .*$/m.exec(PAGE)?.[0] ?? "the page shows no end";
 
 /** A reader with four machines. Each has its own working folder, which stands for /mnt. */

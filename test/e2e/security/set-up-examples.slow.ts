@@ -12,7 +12,7 @@ const COMPOSE = Bun.YAML.parse(read("packaging/compose/compose.yaml")) as {
 };
 const SCRIPTS = {
   "the compose file": COMPOSE.configs["set-up"].content.replaceAll("$$", "$"),
-  "the guide": /# \.\/set-up\/.*?(?=mc cp)/s.exec(read("docs/run/containers.md"))?.[0] ?? "",
+  "the guide": /# \.\/set-up\/.*?(?=mc cp)/s.exec(read("docs/deploy/containers.md"))?.[0] ?? "",
 };
 
 test.each(Object.entries(SCRIPTS))("the script of %s does not restore a replaced secret", async (_, script) => {

@@ -78,7 +78,7 @@ test("every pool is accounted for", () => {
 });
 
 test.each(Object.keys(ROWS))("the table has a row for %p, with a test", (beginning) => {
-  const rows = textOf("docs/security.md").split("\n");
+  const rows = textOf("docs/deploy/hardening.md").split("\n");
   const tests = rows.find((row) => row.startsWith(`| ${beginning}`))?.match(/test\/[^`]+/g) ?? ["no row"];
   expect(tests.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
 });

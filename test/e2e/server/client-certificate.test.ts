@@ -1,6 +1,6 @@
 /**
  * AssumeRoleWithCertificate: a client presents a certificate over TLS and gets keys with the policy of its name.
- * Source: docs/s3.md §6.3.
+ * Source: docs/reference/s3.md §6.3.
  */
 import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** A real server exports every metric that the alerts of docs/operations/alerts.yaml ask for, under valid names. */
+/** A real server exports every metric that the alerts of docs/operate/alerts.yaml ask for, under valid names. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,7 +11,7 @@ import { waitFor } from "../../support/wait-for.ts";
 import { makeDrives } from "../resize/stores.ts";
 import { makePair } from "./certificate-pair.ts";
 
-const ALERTS = join(import.meta.dir, "../../../docs/operations/alerts.yaml");
+const ALERTS = join(import.meta.dir, "../../../docs/operate/alerts.yaml");
 const ENABLED = "<Status>Enabled</Status>";
 
 const cwd = mkdtempSync(join(tmpdir(), "sherd-monitoring-"));

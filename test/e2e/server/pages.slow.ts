@@ -19,12 +19,12 @@ const CLIENTS = (process.env["PAGES_CLIENTS"] ?? "").split(" ");
 const LEFT_OUT = ["aws", "mc", "rclone"].filter((name) => !CLIENTS.includes(name));
 /** They need no client, but `make test` has no time for them. */
 const FURTHER_PAGES = [
-  "docs/client.md",
-  "docs/durability.md",
-  "docs/encryption.md",
-  "docs/lifecycle.md",
-  "docs/operations/monitoring.md",
-  "docs/operations/status.md",
+  "docs/features/client.md",
+  "docs/start/durability.md",
+  "docs/features/encryption.md",
+  "docs/features/lifecycle.md",
+  "docs/operate/monitoring.md",
+  "docs/operate/status.md",
 ];
 /** What the pages assume. */
 const HAS_TOOLS = ["bash", "curl", "openssl"].every((name) => Bun.which(name) !== null);
@@ -70,7 +70,7 @@ ${LEFT_OUT.includes("mc") ? "" : "mc alias set store $URL root-s4 root-secret-s4
 
 function scriptOf(page: string): string {
   const text = readFileSync(join(ROOT, page), "utf8");
-  const leftOut = LEFT_OUT.filter((client) => client !== "mc" || page !== "docs/first-steps.md");
+  const leftOut = LEFT_OUT.filter((client) => client !== "mc" || page !== "docs/start/quickstart.md");
   const blocks = [...text.matchAll(/^```sh\n(.*?)^```/gms)]
     .map(([, block = ""]) => block)
     .filter((block) => !leftOut.some((client) => new RegExp(`\\b${client} `).test(block)))
@@ -90,14 +90,20 @@ test
   .if(HAS_TOOLS)
   .each([
     "README.md",
-    "docs/first-steps.md",
-    "docs/migrate-from-minio.md",
+    "docs/start/quickstart.md",
+    "docs/migrate/in-place.md",
     ...(CLIENTS.includes("aws") ? FURTHER_PAGES : []),
-    ...(LEFT_OUT.includes("mc") ? [] : ["trace", "audit", "speed"].map((page) => `docs/operations/${page}.md`)),
-    ...(LEFT_OUT.includes("mc") || Bun.which("sftp") === null ? [] : ["docs/sftp.md"]),
+    ...(LEFT_OUT.includes("mc") ? [] : ["trace", "audit", "speed"].map((page) => `docs/operate/${page}.md`)),
+    ...(LEFT_OUT.includes("mc") || Bun.which("sftp") === null ? [] : ["docs/features/sftp.md"]),
     ...(LEFT_OUT.includes("mc")
       ? []
-      : ["docs/identities.md", "docs/events.md", "docs/tiers.md", "docs/batch.md", "docs/operations/backup.md"]),
+      : [
+          "docs/features/identities.md",
+          "docs/features/events.md",
+          "docs/features/tiers.md",
+          "docs/features/batch.md",
+          "docs/operate/backup.md",
+        ]),
   ])("%s", async (page) => {
   const drives = fixturePath("takeover/set4.tar.gz");
   const cwd = join(folder, page.replaceAll("/", "-"));

@@ -95,7 +95,7 @@ class Store implements AsyncDisposable {
     return this.nodes.spawn(number, { program, env, ...alone });
   }
 
-  /** As docs/run/upgrade.md says, but for the signal. */
+  /** As docs/operate/upgrade.md says, but for the signal. */
   async down(number: number, how: "stop" | "kill"): Promise<void> {
     await this.mayLose(number);
     if (how === "stop") expect(await this.nodes.node(number).stop()).toBe(0);

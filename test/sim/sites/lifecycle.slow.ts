@@ -1,4 +1,4 @@
-/** Lifecycle together with replication: one schedule for each promise of docs/between-sites.md. */
+/** Lifecycle together with replication: one schedule for each promise of docs/features/replication-conflicts.md. */
 import { describe, expect, test } from "bun:test";
 import { ZERO_ID } from "#domain/object/context/null-versions.ts";
 import { startResync } from "#features/replication/resync.ts";

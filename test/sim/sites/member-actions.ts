@@ -73,7 +73,7 @@ export async function resync(run: GroupRun, site: Deployment): Promise<void> {
   await site.resync(to).catch(unlessFailed);
 }
 
-/** The operator owes a resync between all sites, as docs/site-replication.md says. */
+/** The operator owes a resync between all sites, as docs/features/site-replication.md says. */
 async function noteLoss(run: GroupRun, site: Deployment): Promise<void> {
   await run.world.skip(0);
   const survivors = run.members.filter((member) => member !== site);

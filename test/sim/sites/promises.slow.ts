@@ -1,6 +1,6 @@
 /**
- * Whole deployments keep the promises of docs/between-sites.md, whatever clients, operators and faults do at random.
- * `make test SUITE=sim-sites` runs more: SEEDS=n sets how many, SEED=n replays one.
+ * Whole deployments keep the promises of docs/features/replication-conflicts.md, whatever clients, operators and faults
+ * do at random. `make test SUITE=sim-sites` runs more: SEEDS=n sets how many, SEED=n replays one.
  */
 import { test } from "bun:test";
 import { IS_LONG } from "../../support/long-form.ts";

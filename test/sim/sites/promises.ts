@@ -1,6 +1,6 @@
 /**
- * The oracle for objects. It knows docs/between-sites.md, what clients did, and the lifecycle rules of each site.
- * It sees the sites as a client does, through listings and reads.
+ * The oracle for objects. It knows docs/features/replication-conflicts.md, what clients did, and the lifecycle rules of
+ * each site. It sees the sites as a client does, through listings and reads.
  */
 import { expect } from "bun:test";
 import { type Deployment, type ListedVersion, TIER } from "./deployment.ts";

@@ -15,7 +15,7 @@ export async function changeLifecycle(run: GroupRun, member: Deployment): Promis
   await site.setLifecycle(...rules.map((name) => LIFECYCLE_RULES[name]));
 }
 
-/** Changes the tier's keys, or takes the way back of docs/tiers.md and adds the tier again. */
+/** Changes the tier's keys, or takes the way back of docs/features/tiers.md and adds the tier again. */
 export async function changeTier(run: GroupRun, site: Deployment): Promise<void> {
   if (run.oneIn(3)) {
     run.say(`${site.name}: changes the keys of its tier`);

@@ -1,7 +1,7 @@
 /** Finds the counts that grow from census to census. */
 import type { Census } from "./census.ts";
 
-/** What has a limit of its own, which this load reaches late or never. See also docs/operations/growth.md. */
+/** What has a limit of its own, which this load reaches late or never. See also docs/operate/growth.md. */
 const LIMITED: readonly (readonly [name: RegExp, limit: string])[] = [
   [/config\/sherd-batch$|of BatchJobs\.finished/, "200 finished jobs"],
   [/config\/sherd-sites$/, "64 documents, each with 250 old removals"],

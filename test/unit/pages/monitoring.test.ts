@@ -6,13 +6,13 @@ import { join } from "node:path";
 import { ALERT_CASES, type AlertCase } from "./alert-cases.ts";
 import { ROOT } from "./reference.ts";
 
-const alerts = join(ROOT, "docs/operations/alerts.yaml");
+const alerts = join(ROOT, "docs/operate/alerts.yaml");
 const folder = mkdtempSync(join(tmpdir(), "sherd-alerts-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 test("alerts and dashboard name metrics that exist", () => {
   const reference = readFileSync(join(ROOT, "docs/reference/metrics.md"), "utf8");
-  const asked = [alerts, join(ROOT, "docs/operations/dashboard.json")].flatMap((path) => [
+  const asked = [alerts, join(ROOT, "docs/operate/dashboard.json")].flatMap((path) => [
     ...readFileSync(path, "utf8").matchAll(/\b(?:minio|sherd)_\w+/g),
   ]);
   const names = new Set(asked.map(([name]) => name));
@@ -22,7 +22,7 @@ test("alerts and dashboard name metrics that exist", () => {
 
 test("each alert has a row on the page, a case in which it fires, and one in which it does not", () => {
   const names = Array.from(readFileSync(alerts, "utf8").matchAll(/- alert: (\w+)/g), ([, name = ""]) => name);
-  const page = readFileSync(join(ROOT, "docs/operations/monitoring.md"), "utf8");
+  const page = readFileSync(join(ROOT, "docs/operate/monitoring.md"), "utf8");
   expect(Array.from(page.matchAll(/^\| `(Sherd\w+)`/gm), ([, name]) => name)).toEqual(names);
 
   expect(Object.keys(ALERT_CASES)).toEqual(names);

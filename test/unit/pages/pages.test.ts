@@ -27,8 +27,8 @@ test.each([...(await referencePages())])("%s is what `make reference` makes from
   expect(readFileSync(join(ROOT, path), "utf8")).toBe(text);
 });
 
-describe("docs/operations/troubleshooting.md", () => {
-  const page = readFileSync(join(ROOT, "docs/operations/troubleshooting.md"), "utf8");
+describe("docs/operate/troubleshooting.md", () => {
+  const page = readFileSync(join(ROOT, "docs/operate/troubleshooting.md"), "utf8");
   const [, afterStart = ""] = page.split("## Warnings and errors");
   const [needed = "", calm = ""] = afterStart.split("## Informational messages");
   const named = (part: string): string[] =>
@@ -88,7 +88,7 @@ test("commands and settings that the pages name exist", () => {
 });
 
 /** They say what the server answers to MinIO's client. */
-const ABOUT_MINIOS_CLIENT = ["docs/admin.md", "docs/compatibility.md"];
+const ABOUT_MINIOS_CLIENT = ["docs/reference/admin.md", "docs/migrate/differences.md"];
 
 /** Returns why the client refuses the commands of a page. Only those in a block must have all their operands. */
 function clientRefusalsIn(page: string): string[] {

@@ -23,15 +23,15 @@ export async function referencePages(): Promise<Map<string, string>> {
     ["docs/reference/metrics.md", await metricsPage()],
     ["docs/reference/commands.md", commandsPage()],
     ["docs/reference/settings.md", settingsPage()],
-    ["docs/compatibility.md", compatibilityPage()],
+    ["docs/migrate/differences.md", compatibilityPage()],
   ]);
 }
 
 /** Only the table of differences from MinIO is made. The rest of the page is written by hand. */
 function compatibilityPage(): string {
-  const page = readFileSync(join(ROOT, "docs/compatibility.md"), "utf8");
+  const page = readFileSync(join(ROOT, "docs/migrate/differences.md"), "utf8");
   const [before, after] = page.split(/(?<=^\| request \| sherd \| MinIO \| why \|\n.*\n)(?:\|.*\n)*(?=\n)/m);
-  if (after === undefined) throw new Error("docs/compatibility.md has no table of differences from MinIO");
+  if (after === undefined) throw new Error("docs/migrate/differences.md has no table of differences from MinIO");
   const rows = KNOWN_DIFFERENCES.filter(({ forUsers }) => forUsers).map(
     ({ when, sherd, minio, why }) => `| ${when} | ${sherd} | ${minio} | ${why} |\n`,
   );
@@ -123,7 +123,7 @@ async function metricsPage(): Promise<string> {
     "",
     MADE,
     "",
-    "Each section below is served at `/minio/v2/metrics/SECTION`. See [monitoring](../operations/monitoring.md#prometheus).",
+    "Each section below is served at `/minio/v2/metrics/SECTION`. See [monitoring](../operate/monitoring.md#prometheus).",
     "Names that begin with `minio_` match MinIO's, so that its dashboards work. Every metric has the label `server`.",
     "",
     ...sections,

@@ -69,7 +69,7 @@ export function checkCitations(file: SourceFile, library: Library): Violation[] 
   const fail = (offset: number, message: string): void => {
     found.push({ rule: "citation", path: file.path, line: lineAt(file.text, offset), message });
   };
-  const places = isDocument ? ["", posix.dirname(file.path), "docs", "docs/internals"] : [""];
+  const places = isDocument ? ["", posix.dirname(file.path), "docs", "docs/internals", "docs/reference"] : [""];
   const headings = (name: string): Headings | undefined =>
     places.map((place) => library.documents.get(posix.join(place, name))).find((found) => found !== undefined);
 

@@ -1,4 +1,4 @@
-/** Admin API: the receivers of alerts. They are set as configuration. Source: docs/admin.md §3.11. */
+/** Admin API: the receivers of alerts. They are set as configuration. Source: docs/reference/admin.md §3.11. */
 import type { Receiver } from "#features/alerts/receivers.ts";
 import { isSecret } from "#features/settings/config-table.ts";
 import { variableOf } from "#features/settings/config-text.ts";

@@ -1,4 +1,4 @@
-/** Admin API: records that only the console shows. Source: docs/admin.md §3.11. */
+/** Admin API: records that only the console shows. Source: docs/reference/admin.md §3.11. */
 
 import { readBucketSizes } from "#base/observe/history/bucket-sizes.ts";
 import { policyRevisions } from "#domain/iam/policy-history.ts";

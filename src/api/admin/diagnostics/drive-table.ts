@@ -1,4 +1,4 @@
-/** Admin API: every drive with its disk, space, errors and latency. Source: docs/admin.md §3.11. */
+/** Admin API: every drive with its disk, space, errors and latency. Source: docs/reference/admin.md §3.11. */
 
 import type { DriveDetails } from "#base/observe/status/status-summary.ts";
 import { StoreSpace } from "#store/erasure/pools/set-space.ts";

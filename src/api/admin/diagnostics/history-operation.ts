@@ -1,4 +1,4 @@
-/** Admin API: the server's own history of metrics and events. Source: docs/admin.md §3.11. */
+/** Admin API: the server's own history of metrics and events. Source: docs/reference/admin.md §3.11. */
 import { BUCKET_SPAN_MS_MAX } from "#base/observe/history/bucket-traffic.ts";
 import { SPAN_MS_MAX } from "#base/observe/history/metric-history.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";

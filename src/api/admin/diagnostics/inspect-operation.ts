@@ -1,4 +1,4 @@
-/** Admin API: what each drive holds of a key. Source: docs/admin.md §3.11. */
+/** Admin API: what each drive holds of a key. Source: docs/reference/admin.md §3.11. */
 
 import { checkBucketName, checkKey } from "#domain/object/context/names.ts";
 import { reportKey } from "#store/erasure/repair/key-report.ts";

@@ -1,4 +1,4 @@
-/** Admin API: the versions in quarantine. Source: docs/admin.md §3.11. */
+/** Admin API: the versions in quarantine. Source: docs/reference/admin.md §3.11. */
 
 import { mapLimit } from "#base/core/map-limit.ts";
 import { countQuarantine } from "#store/erasure/repair/quarantine-version.ts";

@@ -1,6 +1,6 @@
 /**
  * Admin API: the stream of samples behind `mc admin scanner status` and `mc support top drive|net`. The field names are
- * MinIO's. Source: docs/admin.md §3.10.
+ * MinIO's. Source: docs/reference/admin.md §3.10.
  */
 import { formatRfc3339, GO_ZERO_TIME } from "#base/core/formats/go-time.ts";
 import { nanoseconds } from "#base/observe/live/trace.ts";

@@ -1,6 +1,6 @@
 /**
  * StatusCollector gathers the facts of `sherd status` from all nodes. It must work when the store does not, so a fact
- * that needs a lost quorum is left out instead of failing the call. Source: docs/admin.md §3.11.
+ * that needs a lost quorum is left out instead of failing the call. Source: docs/reference/admin.md §3.11.
  *
  * `observe/status/status-verdict.ts` evaluates the facts.
  */

@@ -1,4 +1,4 @@
-/** Admin API: the summary that `sherd status` and the console show. Source: docs/admin.md §3.11. */
+/** Admin API: the summary that `sherd status` and the console show. Source: docs/reference/admin.md §3.11. */
 import type { StatusSummary } from "#base/observe/status/status-summary.ts";
 import { evaluateStatus } from "#base/observe/status/status-verdict.ts";
 import { type AdminCall, type AdminReply, HIDDEN_KEY, jsonReply } from "../call.ts";

@@ -1,4 +1,6 @@
-/** Admin API: tests of targets and providers, and the buckets that use a target. Source: docs/admin.md §3.11. */
+/**
+ * Admin API: tests of targets and providers, and the buckets that use a target. Source: docs/reference/admin.md §3.11.
+ */
 import { redactUrls } from "#base/core/formats/url-secrets.ts";
 import { logRecordOf } from "#base/observe/live/server-log.ts";
 import { auditOfTest } from "#base/observe/targets/audit-entry.ts";

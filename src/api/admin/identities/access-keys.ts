@@ -1,4 +1,4 @@
-/** Admin API: service accounts and temporary keys. Source: docs/admin.md §3.3. */
+/** Admin API: service accounts and temporary keys. Source: docs/reference/admin.md §3.3. */
 
 import { formatRfc3339, parseRfc3339 } from "#base/core/formats/go-time.ts";
 import type { AccessKey, KeyInfo, KeysOfUser } from "#base/responses/identities.ts";

@@ -1,7 +1,8 @@
 /**
  * Admin API: exports all identities to a zip archive and imports them, to move them between deployments. Identities
  * that cannot be imported are reported by name, and the others are imported. An entry that fails may have held a
- * restriction, so the import then locks out the identities that the entry applies to. Source: docs/admin.md §3.3.
+ * restriction, so the import then locks out the identities that the entry applies to. Source: docs/reference/admin.md
+ * §3.3.
  */
 
 import { normalDn } from "#base/core/formats/dn.ts";

@@ -1,4 +1,4 @@
-/** Admin API: identity providers, which are sub-systems of the configuration. Source: docs/admin.md §3.5. */
+/** Admin API: identity providers, which are sub-systems of the configuration. Source: docs/reference/admin.md §3.5. */
 
 import { redactUrls } from "#base/core/formats/url-secrets.ts";
 import { DEFAULT_TARGET } from "#features/settings/config-table.ts";

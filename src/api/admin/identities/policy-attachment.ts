@@ -1,4 +1,7 @@
-/** Admin API: canned policies, and the users and groups to which they are attached. Source: docs/admin.md §3.3. */
+/**
+ * Admin API: canned policies, and the users and groups to which they are attached. Source: docs/reference/admin.md
+ * §3.3.
+ */
 import { isDn, normalDn } from "#base/core/formats/dn.ts";
 import { formatRfc3339 } from "#base/core/formats/go-time.ts";
 import { messageOf } from "#base/core/message-of.ts";

@@ -1,4 +1,4 @@
-/** Admin API: the access keys of LDAP and OpenID users. Source: docs/identities.md. */
+/** Admin API: the access keys of LDAP and OpenID users. Source: docs/features/identities.md. */
 import { firstValueOf, foldedDn, isDn, normalDn } from "#base/core/formats/dn.ts";
 import { claimsOf, type StoredIdentity } from "#domain/iam/documents.ts";
 import { IamError } from "#domain/iam/iam-error.ts";

@@ -1,4 +1,6 @@
-/** Admin API: makes short links. They are listed and ended as service accounts. Source: docs/admin.md §3.11. */
+/**
+ * Admin API: makes short links. They are listed and ended as service accounts. Source: docs/reference/admin.md §3.11.
+ */
 
 import { encodeS3 } from "#base/core/sigv4.ts";
 import { generationOf } from "#domain/bucket/metadata-format.ts";

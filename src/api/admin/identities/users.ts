@@ -1,4 +1,4 @@
-/** Admin API: users and groups. Source: docs/admin.md §3.3. */
+/** Admin API: users and groups. Source: docs/reference/admin.md §3.3. */
 
 import { formatRfc3339, GO_ZERO_TIME } from "#base/core/formats/go-time.ts";
 import { policyNames, type StoredIdentity } from "#domain/iam/documents.ts";

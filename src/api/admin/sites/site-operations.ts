@@ -1,4 +1,4 @@
-/** The operations behind `mc admin replicate`, except `status`. Source: docs/admin.md §3.4. */
+/** The operations behind `mc admin replicate`, except `status`. Source: docs/reference/admin.md §3.4. */
 
 import { z } from "zod";
 import { validated } from "#base/core/formats/validated.ts";

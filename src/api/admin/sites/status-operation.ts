@@ -1,6 +1,6 @@
 /**
  * `mc admin replicate status`. mc counts as in sync whatever the response does not list, so everything is listed that
- * differs, that has unconfirmed objects, or that a site has not confirmed. Source: docs/admin.md §3.4.
+ * differs, that has unconfirmed objects, or that a site has not confirmed. Source: docs/reference/admin.md §3.4.
  */
 import { documentName } from "#domain/iam/iam-state.ts";
 import { addAmounts } from "#features/replication/target-stats.ts";

@@ -1,4 +1,6 @@
-/** Admin API: the speed tests of `mc support perf`. The field names are MinIO's. Source: docs/admin.md §3.12. */
+/**
+ * Admin API: the speed tests of `mc support perf`. The field names are MinIO's. Source: docs/reference/admin.md §3.12.
+ */
 
 import { bytesText } from "#base/core/formats/bytes-text.ts";
 import { onOtherNodes } from "#base/core/peers.ts";

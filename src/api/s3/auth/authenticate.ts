@@ -1,7 +1,7 @@
 /**
  * Authenticates S3 requests: finds out who signed a request and how its body must be verified. Both results are
  * independent: a signed request can have an unsigned body. Supports Signature Version 4 and 2 in headers, presigned
- * URLs and forms. Throws WireError. Source: docs/s3.md §2.
+ * URLs and forms. Throws WireError. Source: docs/reference/s3.md §2.
  */
 
 import { timingSafeEqual } from "node:crypto";

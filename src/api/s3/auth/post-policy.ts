@@ -1,7 +1,7 @@
 /**
  * Parses the policy of a POST upload and checks the form against it. An invalid policy is InvalidPolicyDocument (400);
- * a form that it does not allow is AccessDenied (403). Every field of the form needs a condition. Source: docs/s3.md
- * §2.9.
+ * a form that it does not allow is AccessDenied (403). Every field of the form needs a condition. Source:
+ * docs/reference/s3.md §2.9.
  */
 import { WireError } from "../wire/wire-error.ts";
 

@@ -1,6 +1,6 @@
 /**
  * RequestValues provides the values of a request for conditions and variables of policies. Values are computed when a
- * policy asks for them. Keys: docs/s3.md §4.15.
+ * policy asks for them. Keys: docs/reference/s3.md §4.15.
  */
 
 import type { Client } from "#base/core/client-queue.ts";

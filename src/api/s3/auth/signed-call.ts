@@ -1,6 +1,6 @@
 /**
  * Authenticates requests to the admin API, which are signed like S3 requests. Only signatures in headers that cover the
- * hash of the body are accepted. Throws WireError. Source: docs/admin.md §1.
+ * hash of the body are accepted. Throws WireError. Source: docs/reference/admin.md §1.
  */
 
 import type { Cancellation } from "#base/core/cancellation.ts";

@@ -1,6 +1,6 @@
 /**
  * Computes AWS Signature Version 2 of requests and of POST policies. Callers must compare signatures in constant time.
- * Source: docs/s3.md §2.8.
+ * Source: docs/reference/s3.md §2.8.
  */
 import { createHmac } from "node:crypto";
 import { trimBlanks } from "#base/core/formats/trim.ts";

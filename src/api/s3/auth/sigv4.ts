@@ -1,6 +1,6 @@
 /**
  * Parses and checks the AWS Signature Version 4 of a received request. `core/sigv4.ts` has the computation. Compare
- * signatures by `sameSignature`, which takes constant time. Source: docs/s3.md §2.3 to §2.6.
+ * signatures by `sameSignature`, which takes constant time. Source: docs/reference/s3.md §2.3 to §2.6.
  */
 import { timingSafeEqual } from "node:crypto";
 import { Generations } from "#base/core/generations.ts";

@@ -1,6 +1,6 @@
 /**
  * Recognizes requests for members of a zip archive. They have the header `x-minio-extract: true` and a key or prefix
- * below an archive. Source: docs/s3.md §4.21.
+ * below an archive. Source: docs/reference/s3.md §4.21.
  */
 import { splitArchiveKey } from "#domain/object/archive/zip-archive.ts";
 import type { Call } from "./call.ts";

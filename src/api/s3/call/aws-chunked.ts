@@ -5,7 +5,7 @@
  * WireError.
  *
  * `receive` lets a flow decode and hash the usual chunks (codec/native/flow/receive.h). Their signatures are still
- * verified here. Source: docs/s3.md §2.7.
+ * verified here. Source: docs/reference/s3.md §2.7.
  */
 import { ChunkState } from "#base/codec/chunk-state.ts";
 import type { Codec } from "#base/codec/native.ts";

@@ -1,7 +1,7 @@
 /**
  * ChunkVerifier hashes the chunks of one aws-chunked body, and verifies the chain of their signatures in order. With
  * ChunkDigests, verification lags behind reading by at most two batches, until `catchUp` is called. A wrong signature
- * throws WireError SignatureDoesNotMatch. Source: docs/s3.md §2.7.
+ * throws WireError SignatureDoesNotMatch. Source: docs/reference/s3.md §2.7.
  */
 import { DIGEST, Digest } from "#base/codec/checksum.ts";
 import type { EndedChunk } from "#base/codec/chunk-state.ts";

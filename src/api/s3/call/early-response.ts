@@ -1,7 +1,7 @@
 /**
  * EarlyResponse keeps the connection alive during a long operation (ADR 0047). If the operation has not finished after
  * KEEP_ALIVE.intervalMs, status 200 is sent, then one space per interval, and finally the result or the error as the
- * body. Source: docs/s3.md §5.5.
+ * body. Source: docs/reference/s3.md §5.5.
  */
 import type { ByteSink } from "#base/core/streams/byte-stream.ts";
 import type { HeaderList, HttpResponder } from "#base/http/response.ts";

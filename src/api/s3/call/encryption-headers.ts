@@ -1,5 +1,5 @@
 /**
- * Reads and writes the headers of server-side encryption. Source: docs/s3.md §4.14.
+ * Reads and writes the headers of server-side encryption. Source: docs/reference/s3.md §4.14.
  */
 import { createHash } from "node:crypto";
 import { withoutArn } from "#domain/bucket/encryption.ts";

@@ -1,6 +1,6 @@
 /**
  * Parses and writes headers of S3 requests: metadata, tags, conditions, ranges, checksums, copy sources, and the
- * headers that GET and HEAD answer. Throws WireError. Source: docs/s3.md §4.1, §4.2, §4.4.
+ * headers that GET and HEAD answer. Throws WireError. Source: docs/reference/s3.md §4.1, §4.2, §4.4.
  */
 
 import { checksumAlgorithmOf } from "#base/codec/checksum.ts";

@@ -1,5 +1,5 @@
 /**
- * Parses the object lock headers of a new version. Source: docs/s3.md §4.11.
+ * Parses the object lock headers of a new version. Source: docs/reference/s3.md §4.11.
  */
 import { type RequestedLock, type Retention, retainUntil } from "#domain/bucket/object-lock.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";

@@ -1,7 +1,7 @@
 /**
  * Recognizes the writes that another server replicates to this one, and parses their headers. The dialect is MinIO's.
  * `X-Minio-Source-Mtime` and `X-Minio-Source-Etag` also come from ordinary clients; they have no effect there.
- * Source: docs/s3.md §4.18.
+ * Source: docs/reference/s3.md §4.18.
  */
 import { parseRfc3339 } from "#base/core/formats/go-time.ts";
 import { ObjectError } from "#domain/object/context/errors.ts";

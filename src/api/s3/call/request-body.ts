@@ -1,7 +1,7 @@
 /**
  * Reads and verifies the body of a request: payload hash, Content-MD5, and a checksum in a header or trailer. The
  * object layer learns the length before the first byte and which digests it must compute. It calls `verify` with these
- * after the last byte. Throws WireError. Source: docs/s3.md §2.7, §3.2.
+ * after the last byte. Throws WireError. Source: docs/reference/s3.md §2.7, §3.2.
  */
 
 import {

@@ -1,5 +1,5 @@
 /**
- * Parses and checks the SelectObjectContentRequest document. Throws WireError. Source: docs/s3.md §4.20.
+ * Parses and checks the SelectObjectContentRequest document. Throws WireError. Source: docs/reference/s3.md §4.20.
  */
 
 import type { Packing } from "#domain/object/archive/unpack-stream.ts";

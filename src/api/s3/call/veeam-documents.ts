@@ -1,6 +1,6 @@
 /**
  * The two documents of Veeam's Smart Object Storage API, from which a backup server learns a repository's capacity.
- * They are virtual: every bucket has them, but they are neither stored nor listed. Source: docs/s3.md §4.24.
+ * They are virtual: every bucket has them, but they are neither stored nor listed. Source: docs/reference/s3.md §4.24.
  */
 import { createHash } from "node:crypto";
 import { quotaBytes } from "#domain/bucket/quota.ts";

@@ -1,5 +1,5 @@
 /**
- * GetObject, HeadObject and ListObjectsV2 for members of a zip archive. Source: docs/s3.md §4.21.
+ * GetObject, HeadObject and ListObjectsV2 for members of a zip archive. Source: docs/reference/s3.md §4.21.
  */
 
 import { escapeXml } from "#base/core/formats/xml.ts";

@@ -1,5 +1,5 @@
 /**
- * PutBucketEncryption and DeleteBucketEncryption. Source: docs/s3.md §4.14.
+ * PutBucketEncryption and DeleteBucketEncryption. Source: docs/reference/s3.md §4.14.
  */
 import { storedEncryption, withDefaultKey } from "#domain/bucket/encryption.ts";
 import { setBucketDocument } from "#domain/object/buckets.ts";

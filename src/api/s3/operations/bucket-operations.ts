@@ -1,6 +1,6 @@
 /**
  * Creates, lists and deletes buckets. Also versioning, tags of buckets and objects, RestoreObject, and settings that
- * are stored but cannot be changed. Source: docs/s3.md §1.2 to §1.4, §4.10, §4.12.
+ * are stored but cannot be changed. Source: docs/reference/s3.md §1.2 to §1.4, §4.10, §4.12.
  */
 
 import { parseVersioning } from "#domain/bucket/versioning.ts";

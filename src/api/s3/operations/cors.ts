@@ -1,7 +1,7 @@
 /**
  * Cross-origin resource sharing (CORS): the operations on a bucket's rules, preflight requests, and the headers that
  * browsers need on every response. The server's rules apply to buckets without their own, as in MinIO. Source:
- * docs/s3.md §4.19.
+ * docs/reference/s3.md §4.19.
  */
 
 import type { HeaderList } from "#base/http/response.ts";

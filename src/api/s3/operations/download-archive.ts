@@ -1,6 +1,7 @@
 /**
  * DownloadArchive, sherd's own operation: streams objects and folders as one zip archive. The request is a form, so
- * that a browser saves the response as it arrives. Each object needs its own permission. Source: docs/s3.md §4.25.
+ * that a browser saves the response as it arrives. Each object needs its own permission. Source: docs/reference/s3.md
+ * §4.25.
  */
 
 import { z } from "zod";

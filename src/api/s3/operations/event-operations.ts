@@ -1,4 +1,7 @@
-/** Operations on bucket notifications: the rules of a bucket, and listening (`mc watch`). Source: docs/s3.md §4.16. */
+/**
+ * Operations on bucket notifications: the rules of a bucket, and listening (`mc watch`). Source: docs/reference/s3.md
+ * §4.16.
+ */
 
 import { FeedLimitError } from "#base/observe/live/feed.ts";
 import { checkedFilter, storedNotification } from "#domain/bucket/notification.ts";

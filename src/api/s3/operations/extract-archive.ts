@@ -1,7 +1,7 @@
 /**
  * PutObject of a tar archive that is extracted ("snowball"): each member becomes an object. If a signature or a
  * checksum covers the archive, none is stored before that is verified. If a member fails, the request fails, but the
- * objects before it remain. Source: docs/s3.md §4.22.
+ * objects before it remain. Source: docs/reference/s3.md §4.22.
  */
 
 import { DIGEST, Digest } from "#base/codec/checksum.ts";

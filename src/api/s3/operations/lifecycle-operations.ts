@@ -1,6 +1,6 @@
 /**
  * Operations on a bucket's lifecycle rules, and the headers that tell clients when a rule will apply. Source:
- * docs/s3.md §4.13.
+ * docs/reference/s3.md §4.13.
  */
 
 import type { Due } from "#domain/bucket/lifecycle.ts";

@@ -1,5 +1,5 @@
 /**
- * ListObjects, ListObjectsV2 and ListObjectVersions. Source: docs/s3.md §4.3.
+ * ListObjects, ListObjectsV2 and ListObjectVersions. Source: docs/reference/s3.md §4.3.
  */
 
 import { trimEndOf } from "#base/core/formats/trim.ts";

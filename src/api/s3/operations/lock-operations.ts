@@ -1,6 +1,6 @@
 /**
- * Operations on object lock: the bucket's configuration, and retention and legal hold of versions. Source: docs/s3.md
- * §4.11.
+ * Operations on object lock: the bucket's configuration, and retention and legal hold of versions. Source:
+ * docs/reference/s3.md §4.11.
  */
 
 import { legalHoldOf, parseLockConfiguration, retentionOf } from "#domain/bucket/object-lock.ts";

@@ -1,5 +1,5 @@
 /**
- * Operations on multipart uploads, and GetObjectAttributes. Source: docs/s3.md §4.5, §4.6, §4.9.
+ * Operations on multipart uploads, and GetObjectAttributes. Source: docs/reference/s3.md §4.5, §4.6, §4.9.
  */
 
 import { CHECKSUM_ALGORITHMS, checksumAlgorithmOfHeader, isChecksum } from "#base/codec/checksum.ts";

@@ -1,5 +1,5 @@
 /**
- * Operations on objects: put, append, get, head, copy, delete. Source: docs/s3.md §4.2 to §4.8.
+ * Operations on objects: put, append, get, head, copy, delete. Source: docs/reference/s3.md §4.2 to §4.8.
  */
 
 import { OperatingError } from "#base/core/errors.ts";

@@ -1,7 +1,7 @@
 /**
  * Operations on bucket policies. A policy is stored as the client sent it: in MinIO's document if MinIO can read it,
- * otherwise in a document of sherd's own (iam/policy/minio-policy.ts). Source: docs/s3.md §4.15, AWS's rules for
- * resources of a bucket policy.
+ * otherwise in a document of sherd's own (iam/policy/minio-policy.ts). Source: docs/reference/s3.md §4.15, AWS's rules
+ * for resources of a bucket policy.
  */
 import { isPublic } from "#domain/bucket/acl.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";

@@ -1,6 +1,7 @@
 /**
  * PostObject, an upload by an HTML form. `asPut` converts the form to a PUT request: its fields become headers, and its
- * signed policy replaces the signature. That request is then authorized like any other. Source: docs/s3.md §2.9.
+ * signed policy replaces the signature. That request is then authorized like any other. Source: docs/reference/s3.md
+ * §2.9.
  */
 import { present } from "#base/core/assert.ts";
 import type { ByteSource } from "#base/core/streams/byte-stream.ts";

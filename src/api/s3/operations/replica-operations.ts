@@ -1,6 +1,6 @@
 /**
  * Handlers for the writes that sherd or MinIO replicates to this server. They are S3's requests with `?versionId` and
- * the headers of call/replica.ts. Source: docs/s3.md §4.18.
+ * the headers of call/replica.ts. Source: docs/reference/s3.md §4.18.
  */
 
 import { CHECKSUM_ALGORITHMS, checksumAlgorithmOf } from "#base/codec/checksum.ts";

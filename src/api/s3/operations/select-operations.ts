@@ -1,7 +1,7 @@
 /**
  * SelectObjectContent. The response is an event stream, whose head is sent with the first frame. An error before that
  * is served as usual. Later errors that are the client's fault become the last frame of the stream. Source:
- * docs/s3.md §4.20.
+ * docs/reference/s3.md §4.20.
  */
 
 import type { ByteSink } from "#base/core/streams/byte-stream.ts";

@@ -1,6 +1,6 @@
 /**
  * Operations on website settings. Logging, transfer acceleration and payment by the requester are not supported: they
- * can only be read and turned off. Source: docs/s3.md §1.3, §4.18.
+ * can only be read and turned off. Source: docs/reference/s3.md §1.3, §4.18.
  */
 import { storedWebsite } from "#domain/bucket/website.ts";
 import { headBucket, ownDocument, setOwnDocument } from "#domain/object/buckets.ts";

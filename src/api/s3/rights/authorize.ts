@@ -2,7 +2,8 @@
  * Checks whether the caller may use an operation. `authorize` is called for every request, and again before its change
  * if the caller or the bucket has changed (auth/request-permit.ts). It takes the permissions from the operation table
  * (operation-rights.ts). Operations on many keys (DeleteObjects, ListBuckets, archives), and those whose permissions
- * depend on the body, check the rest themselves by the other functions of this file. Source: docs/s3.md §1.2 to §1.4.
+ * depend on the body, check the rest themselves by the other functions of this file. Source: docs/reference/s3.md §1.2
+ * to §1.4.
  */
 
 import type { ListedBucket } from "#domain/bucket/catalog.ts";

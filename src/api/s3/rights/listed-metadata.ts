@@ -1,6 +1,6 @@
 /**
  * Returns the metadata and tags of listed objects for `metadata=true`, MinIO's extension of listings. The caller needs
- * permission to read each object and its tags. Source: docs/s3.md §4.3.2.
+ * permission to read each object and its tags. Source: docs/reference/s3.md §4.3.2.
  */
 import { escapeXml } from "#base/core/formats/xml.ts";
 import { type ListedMetadata, listedMetadataOf } from "#domain/object/coding/listed-metadata.ts";

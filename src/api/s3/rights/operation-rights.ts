@@ -1,7 +1,7 @@
 /**
  * Functions for the column `rights` of the operation table: they return the permissions that an operation needs. Most
- * need their own action on the bucket or key, and more if headers set tags, object lock or an ACL. Source: docs/s3.md
- * §1.2 to §1.4.
+ * need their own action on the bucket or key, and more if headers set tags, object lock or an ACL. Source:
+ * docs/reference/s3.md §1.2 to §1.4.
  */
 import { denied, type WantedAccess } from "../auth/access.ts";
 import { requestedArchive } from "../call/archive-key.ts";

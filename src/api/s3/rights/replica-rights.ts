@@ -1,6 +1,6 @@
 /**
  * The permissions that a replicated write needs: those of the same write by a client, and `s3:ReplicateObject` or
- * `s3:ReplicateDelete`. Source: docs/s3.md §4.18.
+ * `s3:ReplicateDelete`. Source: docs/reference/s3.md §4.18.
  */
 import { generationOf } from "#domain/bucket/metadata-format.ts";
 import { bucketOf, noSuchBucket } from "#domain/object/context/context.ts";

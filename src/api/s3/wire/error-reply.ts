@@ -1,6 +1,6 @@
 /**
  * Converts any error to S3's code, status, message and XML document. Unexpected errors become InternalError. Source:
- * docs/s3.md §5.
+ * docs/reference/s3.md §5.
  */
 
 import { excerptOf } from "#base/core/formats/excerpt.ts";

@@ -1,6 +1,6 @@
 /**
  * Defines the table of S3 error codes with status and default message, and the mapping from error codes of lower
- * layers. The compiler checks that the mapping is complete. Source: docs/s3.md §5.4.
+ * layers. The compiler checks that the mapping is complete. Source: docs/reference/s3.md §5.4.
  */
 
 import type { QuorumErrorCode } from "#base/core/quorum-error.ts";

@@ -1,7 +1,7 @@
 /**
  * Builds the frames of AWS's event stream, in which SelectObjectContent answers. A frame has, with big-endian numbers:
  * length (4 bytes), length of the headers (4), CRC32 of these 8 bytes (4), headers, payload, CRC32 of everything before
- * (4). Source: docs/s3.md §4.20.
+ * (4). Source: docs/reference/s3.md §4.20.
  */
 import { crc32 } from "node:zlib";
 

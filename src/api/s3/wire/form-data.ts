@@ -1,7 +1,7 @@
 /**
  * Parses the multipart/form-data body of a POST upload while it arrives. It reads the fields before the file into
  * memory, within limits, and passes the file on as a stream. Everything after the file is read and ignored. Field names
- * are converted to lower case, and values are UTF-8. Throws WireError. Source: docs/s3.md §2.9, RFC 7578.
+ * are converted to lower case, and values are UTF-8. Throws WireError. Source: docs/reference/s3.md §2.9, RFC 7578.
  */
 import type { ByteSource } from "#base/core/streams/byte-stream.ts";
 import { invalidArgument, WireError } from "./wire-error.ts";

@@ -1,6 +1,6 @@
 /**
  * Writes the entries of a listing's page. Escaping makes keys and metadata five times as long, so a page that gets too
- * long ends early. Source: docs/s3.md §4.3.
+ * long ends early. Source: docs/reference/s3.md §4.3.
  */
 import type { Cancellation } from "#base/core/cancellation.ts";
 import { escapeXml } from "#base/core/formats/xml.ts";

@@ -1,7 +1,7 @@
 /**
  * TarReader reads a tar archive member by member while it arrives. It supports ustar, PAX records and GNU long names,
  * and verifies the checksum of every header. Contents are streamed; the length of names and the number and length of
- * records are limited. Throws WireError. Source: POSIX.1-2017 pax; docs/s3.md §4.22.
+ * records are limited. Throws WireError. Source: POSIX.1-2017 pax; docs/reference/s3.md §4.22.
  */
 import type { ByteSource } from "#base/core/streams/byte-stream.ts";
 import { WireError } from "./wire-error.ts";

@@ -203,7 +203,7 @@ function adviseOnUnlisted({ kind, name }: RemotePrefix, verb: "copied" | "compar
   output.line(
     "advice",
     `Not ${verb}: objects that ${name} serves but does not list. MinIO hides "a/b" if "a" is an object too. ` +
-      'Look for them before you erase its drives: see "Objects that MinIO does not list" in docs/import.md.',
+      'Look for them before you erase its drives: see "Objects that MinIO does not list" in docs/migrate/import.md.',
   );
 }
 

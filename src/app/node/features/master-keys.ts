@@ -1,7 +1,7 @@
 /**
- * Keeps the built-in KMS's keys and the drives in step (docs/encryption.md). The drives have a check value for each key
- * name, so that a start with another key is refused. While several keys are given, what the server has sealed for
- * itself moves to the first one. A start without a key that the store still needs is reported.
+ * Keeps the built-in KMS's keys and the drives in step (docs/features/encryption.md). The drives have a check value for
+ * each key name, so that a start with another key is refused. While several keys are given, what the server has sealed
+ * for itself moves to the first one. A start without a key that the store still needs is reported.
  */
 import { OperatingError } from "#base/core/errors.ts";
 import { messageOf } from "#base/core/message-of.ts";

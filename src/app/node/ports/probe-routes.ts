@@ -1,4 +1,4 @@
-/** The routes for monitoring: health checks and Prometheus metrics. Source: docs/s3.md §6. */
+/** The routes for monitoring: health checks and Prometheus metrics. Source: docs/reference/s3.md §6. */
 
 import type { HttpRequest } from "#base/http/server.ts";
 import { type Metrics, metricsKindOf } from "#base/observe/metrics/metrics.ts";

@@ -1,7 +1,7 @@
 /**
  * An override such as `--accept-loss` applies to one successful start. That start leaves a note on the node's drives,
  * and the override is ignored while the note exists. A start without the override removes the note. So an override that
- * is forgotten in a configuration file does not accept the next incident. Source: docs/operations/safeguards.md.
+ * is forgotten in a configuration file does not accept the next incident. Source: docs/operate/safeguards.md.
  */
 import type { ServerOptions } from "#app/config/options.ts";
 import { Ignore, type Step, step } from "#base/sys/disk.ts";

@@ -1,7 +1,7 @@
 /**
  * Parses the central directory of a zip archive. Its records are parsed one by one as bytes arrive, so that memory does
  * not depend on the archive's size. Every number is checked against the archive's size before it is used. Throws
- * ZipError. Source: PKWARE's APPNOTE 6.3, docs/s3.md §4.21.
+ * ZipError. Source: PKWARE's APPNOTE 6.3, docs/reference/s3.md §4.21.
  */
 
 /** The archive cannot be read. The message is a clause that says why. */

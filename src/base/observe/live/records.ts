@@ -1,4 +1,7 @@
-/** The lines of the trace and of the log, as the console and the client read them. Source: docs/admin.md §3.10. */
+/**
+ * The lines of the trace and of the log, as the console and the client read them. Source: docs/reference/admin.md
+ * §3.10.
+ */
 
 export type HeaderLists = Readonly<Record<string, readonly string[]>>;
 

@@ -1,6 +1,6 @@
 /**
  * ServerLog keeps the recent log entries of a node and publishes new ones, for `mc admin logs`. Entries have MinIO's
- * fields. Source: docs/admin.md §3.10.
+ * fields. Source: docs/reference/admin.md §3.10.
  */
 
 import { z } from "zod";

@@ -1,4 +1,4 @@
-/** Makes the records that `mc admin trace` shows. Source: docs/admin.md §3.10. */
+/** Makes the records that `mc admin trace` shows. Source: docs/reference/admin.md §3.10. */
 import { z } from "zod";
 import { formatRfc3339 } from "#base/core/formats/go-time.ts";
 import type { HttpRequest } from "#base/http/server.ts";

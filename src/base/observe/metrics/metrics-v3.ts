@@ -1,6 +1,6 @@
 /**
- * Version 3 of MinIO's metrics (docs/s3.md §6.2) exposes the same values as version 2, under different names and in
- * groups selected by path. This file maps one to the other. Metrics that sherd does not have are omitted.
+ * Version 3 of MinIO's metrics (docs/reference/s3.md §6.2) exposes the same values as version 2, under different names
+ * and in groups selected by path. This file maps one to the other. Metrics that sherd does not have are omitted.
  */
 import type { Families, Family, Labels, MetricsKind } from "./families.ts";
 

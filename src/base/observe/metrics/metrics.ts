@@ -1,7 +1,7 @@
 /**
  * Metrics renders in Prometheus' text format what the parts of a node have added to it: each has a `metrics.ts` in its
- * folder. They use the names that MinIO's dashboards expect (docs/s3.md §6.2, v2 names), and `sherd_*` for metrics that
- * MinIO does not have. Each scrape gets its own registry. Unknown values are omitted.
+ * folder. They use the names that MinIO's dashboards expect (docs/reference/s3.md §6.2, v2 names), and `sherd_*` for
+ * metrics that MinIO does not have. Each scrape gets its own registry. Unknown values are omitted.
  */
 
 import type { Families, MetricRow, MetricsKind } from "./families.ts";

@@ -1,7 +1,7 @@
 /**
  * Checks bearer tokens for the metrics: JWTs signed with HS512 and the secret key of the user whom they name. Claims
  * are `sub` (the access key), `iss` ("prometheus") and `exp` (seconds). Malformed tokens are invalid; nothing is
- * thrown. The caller checks the user's permissions. Source: docs/s3.md §6.2.
+ * thrown. The caller checks the user's permissions. Source: docs/reference/s3.md §6.2.
  */
 import { isSignedBy, tokenAlgorithm, tokenClaims } from "#base/core/formats/jwt.ts";
 

@@ -1,4 +1,7 @@
-/** The response of the admin call `sherd/inspect`. Pools and sets are counted from 0. Source: docs/admin.md §3.11. */
+/**
+ * The response of the admin call `sherd/inspect`. Pools and sets are counted from 0. Source: docs/reference/admin.md
+ * §3.11.
+ */
 import { z } from "zod";
 
 const count = z.number();

@@ -1,4 +1,6 @@
-/** The admin API's report on which master keys are still needed, and its wording. Source: docs/encryption.md. */
+/**
+ * The admin API's report on which master keys are still needed, and its wording. Source: docs/features/encryption.md.
+ */
 import { counted } from "#base/core/formats/counted.ts";
 
 /** How many things of each kind need a master key. */

@@ -1,6 +1,6 @@
 /**
  * The response of the admin call `sherd/summary`, which `sherd status` and the console show. Pools and sets are counted
- * from 0, times are in seconds, and null stands for "not known". Source: docs/admin.md §3.11.
+ * from 0, times are in seconds, and null stands for "not known". Source: docs/reference/admin.md §3.11.
  */
 
 import { z } from "zod";

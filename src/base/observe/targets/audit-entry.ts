@@ -1,4 +1,4 @@
-/** Audit entries, with MinIO's fields. Credentials are redacted. Source: docs/operations/audit.md. */
+/** Audit entries, with MinIO's fields. Credentials are redacted. Source: docs/operate/audit.md. */
 import { statusText } from "#base/http/response.ts";
 import { decodeLeniently, redactHeaders, redactLinks, redactQuery } from "../live/redact.ts";
 import type { NodeIdentity } from "../live/server-log.ts";

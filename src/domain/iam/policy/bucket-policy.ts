@@ -1,4 +1,4 @@
-/** Checks new and imported bucket policies. Source: docs/s3.md §4.15. */
+/** Checks new and imported bucket policies. Source: docs/reference/s3.md §4.15. */
 import { type Policy, parsePolicy, type Statement } from "./policy.ts";
 import { malformed } from "./policy-error.ts";
 import { lintPolicy, requireFewSlowPatterns } from "./policy-lint.ts";

@@ -1,4 +1,4 @@
-/** Finds where a policy gives other rights here than on MinIO, for `sherd plan`. Source: docs/s3.md §4.15. */
+/** Finds where a policy gives other rights here than on MinIO, for `sherd plan`. Source: docs/reference/s3.md §4.15. */
 import { allowsSome, evaluate, type Policy, parsePolicy } from "./policy.ts";
 import { PolicyError } from "./policy-error.ts";
 import { BELOW_BUCKET } from "./policy-lint.ts";

@@ -2,7 +2,7 @@
  * Decides whether MinIO understands a policy. If it rejects that of a bucket, it loses the bucket's entire metadata.
  * Such a policy is therefore stored under a sherd-specific key, which MinIO ignores. A user's policy that it rejects
  * is lost there with its Deny, so `sherd plan` names those. When in doubt, a policy is assumed to be unreadable.
- * Source: docs/s3.md §4.15; `test/compat/both-ways.py settings` compares these rules with MinIO.
+ * Source: docs/reference/s3.md §4.15; `test/compat/both-ways.py settings` compares these rules with MinIO.
  */
 import { z } from "zod";
 import { Glob } from "#base/core/formats/glob.ts";

@@ -1,7 +1,7 @@
 /**
  * Rejects new policies with elements that can never match. Such an element is a mistake, and in a Deny it leaves open
  * what the author believes is closed. Stored policies are not checked, so that MinIO's keep working. Throws
- * PolicyError. Source: docs/s3.md §4.15.
+ * PolicyError. Source: docs/reference/s3.md §4.15.
  */
 import { Glob } from "#base/core/formats/glob.ts";
 import type { Policy, Statement } from "./policy.ts";

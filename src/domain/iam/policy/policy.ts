@@ -2,7 +2,7 @@
  * The policy language. `parsePolicy` compiles a JSON document, `evaluate` evaluates policies by AWS's rules: an
  * explicit Deny wins over an Allow, and without either the verdict is "none". Identity policies must not name
  * principals, resource policies must. Matching has a budget of steps, and uses no regular expressions from users. A
- * policy has at most 20 KiB and 400 statements. Source: docs/s3.md §4.15.
+ * policy has at most 20 KiB and 400 statements. Source: docs/reference/s3.md §4.15.
  */
 
 import { Glob } from "#base/core/formats/glob.ts";

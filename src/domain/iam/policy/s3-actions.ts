@@ -1,7 +1,7 @@
 /**
  * The actions that a bucket policy may name, from AWS and MinIO, by the kind of resource. A policy with an unknown
- * action is refused: the name is a mistake, and in a Deny it would leave a gap. Source: docs/s3.md §4.15, AWS's service
- * authorization reference.
+ * action is refused: the name is a mistake, and in a Deny it would leave a gap. Source: docs/reference/s3.md §4.15,
+ * AWS's service authorization reference.
  */
 import { Glob } from "#base/core/formats/glob.ts";
 

@@ -2,7 +2,7 @@
  * Finds, lists and reads the members of a zip archive that is stored as an object. It reads only the needed ranges.
  * Memory does not depend on the archive's size: it holds the archive's end, one directory record, a page of names and
  * one block of content. Locations of members are cached (zip-members.ts). Permissions, versions, encryption and
- * conditions are those of the archive. Throws ObjectError. Source: docs/s3.md §4.21.
+ * conditions are those of the archive. Throws ObjectError. Source: docs/reference/s3.md §4.21.
  */
 import { DIGEST, Digest } from "#base/codec/checksum.ts";
 import {

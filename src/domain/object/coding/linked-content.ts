@@ -1,7 +1,7 @@
 /**
  * Decides whether a copy onto the same key can keep the stored bytes of its source, and stages links to those bytes.
  * The new version then also keeps what describes the bytes: ETag, parts, checksum, compression and object key.
- * Source: docs/s3.md §4.6.
+ * Source: docs/reference/s3.md §4.6.
  */
 import type { Staged, StoredVersion } from "#store/erasure/store.ts";
 import type { ObjectContext } from "../context/context.ts";

@@ -1,7 +1,7 @@
 /**
  * Decides how a new version is stored, stages it, and computes its metadata, ETag and checksum. The request, the bucket
  * or the server can ask for encryption. The server's rules decide on compression.
- * Source: docs/internals/format.md §5.12, §5.13, docs/s3.md §4.14.
+ * Source: docs/internals/format.md §5.12, §5.13, docs/reference/s3.md §4.14.
  */
 
 import { type ChecksumRecord, encodeChecksumRecords, isKnownToMinio } from "#base/codec/checksum.ts";

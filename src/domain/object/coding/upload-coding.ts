@@ -1,6 +1,6 @@
 /**
  * Opens the coding of an upload that is in progress: for a new part, for the ETags of parts, and for the checksum of
- * the whole object. Source: docs/s3.md §4.14, docs/internals/format.md §5.13, §6.
+ * the whole object. Source: docs/reference/s3.md §4.14, docs/internals/format.md §5.13, §6.
  */
 
 import { plainSize } from "#base/codec/dare.ts";

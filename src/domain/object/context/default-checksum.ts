@@ -1,6 +1,6 @@
 /**
  * Adds a checksum to uploads whose client sends none: CRC64NVME, which is S3's default, unless the operator turned it
- * off. Source: docs/s3.md §3.2.
+ * off. Source: docs/reference/s3.md §3.2.
  */
 import { type ChecksumAlgorithm, checksumAlgorithmOf, checksumToBase64 } from "#base/codec/checksum.ts";
 import type { Scatter } from "#base/core/streams/byte-stream.ts";

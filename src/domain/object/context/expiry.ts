@@ -1,6 +1,6 @@
 /**
  * Applies a bucket's lifecycle rules to a version. Readers do not see an expired version, even before it is removed.
- * Source: docs/s3.md §4.13.2.
+ * Source: docs/reference/s3.md §4.13.2.
  */
 
 import type { Bucket } from "#domain/bucket/catalog.ts";

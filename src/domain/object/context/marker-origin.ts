@@ -1,6 +1,6 @@
 /**
  * Who made a delete marker. A client's marker is replicated; one that lifecycle made stays on its site
- * (docs/between-sites.md, ADR 0078). Times are ns since 1970.
+ * (docs/features/replication-conflicts.md, ADR 0078). Times are ns since 1970.
  */
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import { expiryOf, hasExpiration } from "#domain/bucket/lifecycle.ts";

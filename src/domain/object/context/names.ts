@@ -1,5 +1,5 @@
 /**
- * Checks names of buckets and keys. Source: docs/s3.md §1.5, §1.6.
+ * Checks names of buckets and keys. Source: docs/reference/s3.md §1.5, §1.6.
  */
 import { ObjectError } from "./errors.ts";
 
@@ -18,7 +18,7 @@ export function checkBucketName(name: string): void {
   }
 }
 
-/** Whether the name follows S3's bucket naming rules (docs/s3.md §1.5). */
+/** Whether the name follows S3's bucket naming rules (docs/reference/s3.md §1.5). */
 export function isBucketName(name: string): boolean {
   if (!name.includes(".")) return BUCKET_NAME.test(name);
   return BUCKET_NAME.test(name) && !/\.\.|\.-|-\./.test(name) && !/^\d+\.\d+\.\d+\.\d+$/.test(name);

@@ -1,6 +1,6 @@
 /**
  * Evaluates the preconditions of RFC 9110 in the order that it defines. Times are in ms, ETags have no quotes. Source:
- * docs/s3.md §4.1.
+ * docs/reference/s3.md §4.1.
  */
 import { ObjectError } from "./errors.ts";
 import type { Conditions } from "./types.ts";

@@ -5,7 +5,7 @@
  * because bytes were counted twice.
  *
  * A write reserves only for its commit, when all of its bytes have arrived. Otherwise a client could fill the quota by
- * declaring a size and sending nothing. Source: docs/s3.md §4.23.
+ * declaring a size and sending nothing. Source: docs/reference/s3.md §4.23.
  */
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import { quotaBytes } from "#domain/bucket/quota.ts";

@@ -1,6 +1,6 @@
 /**
  * One page of a listing from the drives' key indexes. Keys are grouped by the delimiter and counted up to the limit.
- * While too few drives have an index, walk-page.ts builds the page instead. Source: docs/s3.md §4.3.
+ * While too few drives have an index, walk-page.ts builds the page instead. Source: docs/reference/s3.md §4.3.
  *
  * Each set queries enough drives to overlap every write quorum, and merges their entries in order. An entry on which
  * they all agree, with nothing in doubt, is current, because any later committed write would be on one of them

@@ -1,4 +1,4 @@
-/** Metrics about the contents of buckets, under MinIO's names (docs/s3.md §6.2). */
+/** Metrics about the contents of buckets, under MinIO's names (docs/reference/s3.md §6.2). */
 import type { Families, MetricRow } from "#base/observe/metrics/families.ts";
 import type { Metrics } from "#base/observe/metrics/metrics.ts";
 import type { BucketUsage } from "#store/storage/drive/usage.ts";

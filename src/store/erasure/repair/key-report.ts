@@ -1,6 +1,6 @@
 /**
  * Reports what each drive holds of one key, for `sherd inspect`. It changes nothing, queues no heal, and works without
- * a quorum. User metadata and content are left out. Source: docs/admin.md §3.11.
+ * a quorum. User metadata and content are left out. Source: docs/reference/admin.md §3.11.
  */
 import { formatRfc3339 } from "#base/core/formats/go-time.ts";
 import { mapLimit } from "#base/core/map-limit.ts";

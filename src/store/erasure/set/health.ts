@@ -1,7 +1,7 @@
 /**
  * Health: can every erasure set be written and read now, and could it without some of its drives? A pure function of
  * the states of drives: a position without a drive, or with a faulty one, is offline; a "suspect" drive counts as
- * online. Source: docs/s3.md §6.1. The quorum rules are in quorum.ts.
+ * online. Source: docs/reference/s3.md §6.1. The quorum rules are in quorum.ts.
  */
 import type { Drive } from "#store/storage/drive/drive.ts";
 import type { ErasureSet } from "./erasure-set.ts";

@@ -1,4 +1,4 @@
-/** Finds the file systems that need special care (docs/operations/drives.md). Writes nothing. */
+/** Finds the file systems that need special care (docs/operate/drives.md). Writes nothing. */
 import { readProcFile } from "#base/observe/metrics/kernel-counters.ts";
 import { step } from "#base/sys/disk.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";

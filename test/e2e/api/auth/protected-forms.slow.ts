@@ -1,7 +1,7 @@
 /**
  * Bodies whose size is only bounded (files of forms), and members of archives, where the bucket or the server says that
  * they are encrypted, compressed or both: they come back the same, with their size in HEAD and listing.
- * Source: docs/s3.md §2.9, §4.22.
+ * Source: docs/reference/s3.md §2.9, §4.22.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { createHash, createHmac } from "node:crypto";

@@ -1,4 +1,4 @@
-/** Signature V2 over HTTP, in the header and in the query. Source: docs/s3.md §2.8. */
+/** Signature V2 over HTTP, in the header and in the query. Source: docs/reference/s3.md §2.8. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createHmac } from "node:crypto";
 import { type Answer, KEYS, type S3Server, startServer } from "../../../support/server.ts";

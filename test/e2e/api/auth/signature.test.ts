@@ -1,6 +1,6 @@
 /**
- * Signature V4 over HTTP: headers and presigned URLs, clocks, regions, anonymous requests. Source: docs/s3.md §2.1
- * to §2.6.
+ * Signature V4 over HTTP: headers and presigned URLs, clocks, regions, anonymous requests. Source: docs/reference/s3.md
+ * §2.1 to §2.6.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import {

@@ -1,6 +1,6 @@
 /**
  * Temporary keys over HTTP: for users who sign, for tokens of an OpenID provider and for users of an LDAP server, both
- * of which run in this process. Source: docs/s3.md §6.3.
+ * of which run in this process. Source: docs/reference/s3.md §6.3.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";

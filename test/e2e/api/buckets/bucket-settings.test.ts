@@ -1,6 +1,6 @@
 /**
  * Notification, replication, website, logging, accelerate, request payment and RestoreObject over HTTP.
- * Source: docs/s3.md §4.16, §4.18.
+ * Source: docs/reference/s3.md §4.16, §4.18.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { type Answer, enableVersioning, type S3Server, texts } from "../../../support/server.ts";

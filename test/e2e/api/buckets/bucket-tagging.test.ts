@@ -1,4 +1,4 @@
-/** Get-, Put- and DeleteBucketTagging over HTTP. Source: docs/s3.md §1.3. */
+/** Get-, Put- and DeleteBucketTagging over HTTP. Source: docs/reference/s3.md §1.3. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { type S3Server, texts } from "../../../support/server.ts";
 import { borrowServer } from "../../../support/shared-server.ts";

@@ -1,4 +1,4 @@
-/** Get- and PutBucketVersioning over HTTP, and what each state does to writes. Source: docs/s3.md §4.12. */
+/** Get- and PutBucketVersioning over HTTP, and what each state does to writes. Source: docs/reference/s3.md §4.12. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { enableVersioning, type S3Server, texts } from "../../../support/server.ts";
 import { borrowServer } from "../../../support/shared-server.ts";

@@ -1,4 +1,4 @@
-/** CORS documents, preflight requests and the headers of responses over HTTP. Source: docs/s3.md §4.19. */
+/** CORS documents, preflight requests and the headers of responses over HTTP. Source: docs/reference/s3.md §4.19. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { type Answer, type S3Server, startServer, texts } from "../../../support/server.ts";
 

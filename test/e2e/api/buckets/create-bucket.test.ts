@@ -1,4 +1,4 @@
-/** CreateBucket over HTTP. Source: docs/s3.md §1.3, §1.6. */
+/** CreateBucket over HTTP. Source: docs/reference/s3.md §1.3, §1.6. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { KEYS, type S3Server, startServer, texts } from "../../../support/server.ts";
 import { borrowServer } from "../../../support/shared-server.ts";

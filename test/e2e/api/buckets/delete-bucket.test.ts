@@ -1,4 +1,4 @@
-/** DeleteBucket over HTTP. Source: docs/s3.md §1.3. */
+/** DeleteBucket over HTTP. Source: docs/reference/s3.md §1.3. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect } from "node:net";
 import {

@@ -1,4 +1,4 @@
-/** HeadBucket and GetBucketLocation over HTTP. Source: docs/s3.md §1.3. */
+/** HeadBucket and GetBucketLocation over HTTP. Source: docs/reference/s3.md §1.3. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { S3Server } from "../../../support/server.ts";
 import { borrowServer } from "../../../support/shared-server.ts";

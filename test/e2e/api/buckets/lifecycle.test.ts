@@ -1,4 +1,4 @@
-/** Lifecycle documents, their headers, and objects that expired, over HTTP. Source: docs/s3.md §4.13. */
+/** Lifecycle documents, their headers, and objects that expired, over HTTP. Source: docs/reference/s3.md §4.13. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import {
   type Answer,

@@ -1,4 +1,4 @@
-/** ListBuckets over HTTP. Source: docs/s3.md §1.2. */
+/** ListBuckets over HTTP. Source: docs/reference/s3.md §1.2. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** Headers of every response and the error document over HTTP. Source: docs/s3.md §5. */
+/** Headers of every response and the error document over HTTP. Source: docs/reference/s3.md §5. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { type Options, type S3Server, texts } from "../../../support/server.ts";
 import { borrowServer } from "../../../support/shared-server.ts";

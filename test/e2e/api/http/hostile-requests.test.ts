@@ -1,6 +1,7 @@
 /**
  * No request may cause a 5xx error: documents with a wrong root, text in place of numbers, invalid names, and
- * contradictory headers. They are sent as raw bytes, and each gets its 4xx. Source: docs/s3.md §1.5, §1.6, §2.
+ * contradictory headers. They are sent as raw bytes, and each gets its 4xx. Source: docs/reference/s3.md §1.5, §1.6,
+ * §2.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { beginUpload, KEYS, md5Header, type Options, requestOf, type S3Server } from "../../../support/server.ts";

@@ -1,4 +1,7 @@
-/** Writes that MinIO accepts although they are invalid: nothing of them is stored. Source: docs/s3.md §2.3, §2.7. */
+/**
+ * Writes that MinIO accepts although they are invalid: nothing of them is stored. Source: docs/reference/s3.md §2.3,
+ * §2.7.
+ */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { type Answer, KEYS, md5Header, type S3Server } from "../../../support/server.ts";
 import { borrowServer } from "../../../support/shared-server.ts";

@@ -1,5 +1,6 @@
 /**
- * What /metrics says of requests, during and after them: each figure is what its name says. Source: docs/s3.md §6.2.
+ * What /metrics says of requests, during and after them: each figure is what its name says. Source:
+ * docs/reference/s3.md §6.2.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect } from "node:net";

@@ -1,6 +1,6 @@
 /**
  * What a hostile or broken client can send: each gets a clear refusal in time, never a 5xx and never a hang, and the
- * server continues. Source: docs/s3.md §1.5, §1.6.
+ * server continues. Source: docs/reference/s3.md §1.5, §1.6.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect } from "node:net";

@@ -1,6 +1,6 @@
 /**
  * The router's table over HTTP: what is not there answers NotImplemented, and nothing becomes another operation.
- * Source: docs/s3.md §1.
+ * Source: docs/reference/s3.md §1.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { type S3Server, startServer } from "../../../support/server.ts";

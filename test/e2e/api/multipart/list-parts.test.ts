@@ -1,4 +1,4 @@
-/** ListParts and ListMultipartUploads over HTTP. Source: docs/s3.md §4.5. */
+/** ListParts and ListMultipartUploads over HTTP. Source: docs/reference/s3.md §4.5. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { beginUpload, type S3Server, texts } from "../../../support/server.ts";
 import { borrowServer } from "../../../support/shared-server.ts";

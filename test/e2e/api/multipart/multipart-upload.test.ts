@@ -1,4 +1,4 @@
-/** Create, upload, list, complete and abort of multipart uploads over HTTP. Source: docs/s3.md §4.5. */
+/** Create, upload, list, complete and abort of multipart uploads over HTTP. Source: docs/reference/s3.md §4.5. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { IS_LONG } from "../../../support/long-form.ts";
 import { beginUpload, completeDocument, md5, md5Header, type S3Server, texts } from "../../../support/server.ts";

@@ -1,4 +1,4 @@
-/** UploadPartCopy over HTTP. Source: docs/s3.md §4.6. */
+/** UploadPartCopy over HTTP. Source: docs/reference/s3.md §4.6. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { beginUpload, completeDocument, enableVersioning, type S3Server, texts } from "../../../support/server.ts";
 import { borrowServer } from "../../../support/shared-server.ts";

@@ -1,6 +1,6 @@
 /**
  * Checksums over HTTP: every algorithm, in headers and trailers, of single and multipart objects.
- * Source: docs/s3.md §3.
+ * Source: docs/reference/s3.md §3.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createHash } from "node:crypto";

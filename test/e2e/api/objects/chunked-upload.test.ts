@@ -1,5 +1,6 @@
 /**
- * aws-chunked bodies over HTTP: framing, signatures, trailers, and what clients make of them. Source: docs/s3.md §2.7.
+ * aws-chunked bodies over HTTP: framing, signatures, trailers, and what clients make of them. Source:
+ * docs/reference/s3.md §2.7.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { beginUpload, requestOf, type S3Server } from "../../../support/server.ts";

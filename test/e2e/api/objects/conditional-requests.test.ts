@@ -1,4 +1,4 @@
-/** Preconditions of reads and writes over HTTP, in RFC 9110's order. Source: docs/s3.md §4.1. */
+/** Preconditions of reads and writes over HTTP, in RFC 9110's order. Source: docs/reference/s3.md §4.1. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { beginUpload, type S3Server, texts } from "../../../support/server.ts";
 import { borrowServer } from "../../../support/shared-server.ts";

@@ -1,4 +1,7 @@
-/** Which copies onto the same key keep the stored bytes, and that clients see an ordinary copy. docs/s3.md §4.6. */
+/**
+ * Which copies onto the same key keep the stored bytes, and that clients see an ordinary copy. docs/reference/s3.md
+ * §4.6.
+ */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

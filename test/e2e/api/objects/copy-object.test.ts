@@ -1,4 +1,4 @@
-/** CopyObject over HTTP: directives, conditions, versions, what is refused. Source: docs/s3.md §4.6. */
+/** CopyObject over HTTP: directives, conditions, versions, what is refused. Source: docs/reference/s3.md §4.6. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { enableVersioning, type S3Server, texts } from "../../../support/server.ts";
 import { borrowServer } from "../../../support/shared-server.ts";

@@ -1,4 +1,4 @@
-/** DeleteObject over HTTP: removal, markers, versions, conditions. Source: docs/s3.md §4.7, §4.1. */
+/** DeleteObject over HTTP: removal, markers, versions, conditions. Source: docs/reference/s3.md §4.7, §4.1. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { enableVersioning, type S3Server, texts } from "../../../support/server.ts";
 import { borrowServer } from "../../../support/shared-server.ts";

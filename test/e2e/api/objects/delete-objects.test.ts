@@ -1,4 +1,4 @@
-/** DeleteObjects over HTTP. Source: docs/s3.md §4.8. */
+/** DeleteObjects over HTTP. Source: docs/reference/s3.md §4.8. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { enableVersioning, md5Header, type S3Server, startServer, texts } from "../../../support/server.ts";
 

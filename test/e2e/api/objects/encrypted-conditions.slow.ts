@@ -1,5 +1,6 @@
 /**
- * Conditions of writes and deletes name encrypted objects by the ETag that was shown. Source: docs/s3.md §4.1, §4.14.
+ * Conditions of writes and deletes name encrypted objects by the ETag that was shown. Source: docs/reference/s3.md
+ * §4.1, §4.14.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { type S3Server, startServer } from "../../../support/server.ts";

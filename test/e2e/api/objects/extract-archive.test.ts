@@ -1,4 +1,4 @@
-/** Archives that are extracted as they are put, over HTTP. Source: docs/s3.md §4.22. */
+/** Archives that are extracted as they are put, over HTTP. Source: docs/reference/s3.md §4.22. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { gzipSync, zstdCompressSync } from "node:zlib";

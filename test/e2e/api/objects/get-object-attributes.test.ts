@@ -1,4 +1,4 @@
-/** GetObjectAttributes over HTTP. Source: docs/s3.md §4.9. */
+/** GetObjectAttributes over HTTP. Source: docs/reference/s3.md §4.9. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { beginUpload, completeDocument, type S3Server, texts } from "../../../support/server.ts";

@@ -1,5 +1,6 @@
 /**
- * GetObject and HeadObject over HTTP: content, headers, ranges, parts, overrides, versions. Source: docs/s3.md §4.2.
+ * GetObject and HeadObject over HTTP: content, headers, ranges, parts, overrides, versions. Source:
+ * docs/reference/s3.md §4.2.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { beginUpload, completeDocument, enableVersioning, type S3Server, texts } from "../../../support/server.ts";

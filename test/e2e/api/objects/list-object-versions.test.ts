@@ -1,4 +1,4 @@
-/** ListObjectVersions over HTTP. Source: docs/s3.md §4.3.1. */
+/** ListObjectVersions over HTTP. Source: docs/reference/s3.md §4.3.1. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { enableVersioning, type S3Server, texts } from "../../../support/server.ts";
 import { borrowServer } from "../../../support/shared-server.ts";

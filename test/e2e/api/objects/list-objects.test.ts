@@ -1,4 +1,6 @@
-/** ListObjects V1 and V2 over HTTP: order, groups, pages, encoding, odd parameters. Source: docs/s3.md §4.3. */
+/**
+ * ListObjects V1 and V2 over HTTP: order, groups, pages, encoding, odd parameters. Source: docs/reference/s3.md §4.3.
+ */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { type Answer, type Options, type S3Server, texts } from "../../../support/server.ts";
 import { borrowServer } from "../../../support/shared-server.ts";

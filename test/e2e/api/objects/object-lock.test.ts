@@ -1,4 +1,7 @@
-/** Object lock over HTTP: configuration, retention, legal hold, and what they forbid. Source: docs/s3.md §4.11. */
+/**
+ * Object lock over HTTP: configuration, retention, legal hold, and what they forbid. Source: docs/reference/s3.md
+ * §4.11.
+ */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { type Answer, md5Header, type Options, type S3Server, startServer, texts } from "../../../support/server.ts";
 

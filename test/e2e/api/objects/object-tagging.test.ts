@@ -1,4 +1,4 @@
-/** Get-, Put- and DeleteObjectTagging over HTTP, and tags given with a PUT. Source: docs/s3.md §1.4. */
+/** Get-, Put- and DeleteObjectTagging over HTTP, and tags given with a PUT. Source: docs/reference/s3.md §1.4. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { enableVersioning, type S3Server, texts } from "../../../support/server.ts";
 import { borrowServer } from "../../../support/shared-server.ts";

@@ -1,4 +1,4 @@
-/** PostObject over HTTP: forms, their policies in V2 and V4, limits, answers. Source: docs/s3.md §2.9. */
+/** PostObject over HTTP: forms, their policies in V2 and V4, limits, answers. Source: docs/reference/s3.md §2.9. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createHash, createHmac } from "node:crypto";
 import { AdminClient } from "../../../support/admin-client.ts";

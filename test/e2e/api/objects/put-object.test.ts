@@ -1,4 +1,4 @@
-/** PutObject over HTTP: what is kept, what is answered, what is refused. Source: docs/s3.md §4.4, §1.5. */
+/** PutObject over HTTP: what is kept, what is answered, what is refused. Source: docs/reference/s3.md §4.4, §1.5. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { beginUpload, completeDocument, md5, md5Header, type S3Server } from "../../../support/server.ts";
 import { borrowServer } from "../../../support/shared-server.ts";

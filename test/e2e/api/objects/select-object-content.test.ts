@@ -1,6 +1,6 @@
 /**
  * SelectObjectContent over HTTP: the request's document, the event stream with its checksums, errors before and in it.
- * Source: docs/s3.md §4.20.
+ * Source: docs/reference/s3.md §4.20.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { crc32, gzipSync, zstdCompressSync } from "node:zlib";

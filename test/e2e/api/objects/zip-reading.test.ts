@@ -1,4 +1,4 @@
-/** Reading inside zip archives, over HTTP. Source: docs/s3.md §4.21. */
+/** Reading inside zip archives, over HTTP. Source: docs/reference/s3.md §4.21. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { type Answer, enableVersioning, type Options, type S3Server, texts } from "../../../support/server.ts";

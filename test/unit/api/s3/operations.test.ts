@@ -1,6 +1,6 @@
 /**
  * The table: every request finds one row or none, and a plain row is never the response to a sub-resource.
- * Source: docs/s3.md §1.
+ * Source: docs/reference/s3.md §1.
  */
 
 import { expect, test } from "bun:test";

@@ -1,4 +1,4 @@
-/** Signature V4 on AWS's published examples and on what clients send. Source: docs/s3.md §2.4. */
+/** Signature V4 on AWS's published examples and on what clients send. Source: docs/reference/s3.md §2.4. */
 import { expect, test } from "bun:test";
 import { isSignedOtherwise } from "#api/s3/auth/signature-variants.ts";
 import {

@@ -1,4 +1,4 @@
-/** Valid names of buckets and keys. Source: docs/s3.md §1.6. */
+/** Valid names of buckets and keys. Source: docs/reference/s3.md §1.6. */
 import { expect, test } from "bun:test";
 import { checkKey, isBucketName, isPrefix } from "#domain/object/context/names.ts";
 

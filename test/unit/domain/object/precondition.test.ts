@@ -1,4 +1,4 @@
-/** The truth tables of preconditions. Source: docs/s3.md §4.1. */
+/** The truth tables of preconditions. Source: docs/reference/s3.md §4.1. */
 import { expect, test } from "bun:test";
 import {
   evaluateReadConditions,

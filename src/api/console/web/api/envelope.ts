@@ -1,6 +1,6 @@
 /**
  * The admin API's encryption of bodies, with algorithm 2 (PBKDF2 and AES-256-GCM): salt[32] ‖ algorithm[1] ‖ nonce[8] ‖
- * segments of 16 KiB. Source: docs/admin.md §2.
+ * segments of 16 KiB. Source: docs/reference/admin.md §2.
  */
 import { gcm } from "@noble/ciphers/aes.js";
 import { pbkdf2Async } from "@noble/hashes/pbkdf2.js";

@@ -1,4 +1,7 @@
-/** SelectObjectContent, with which the server reads the first records of a Parquet file. Source: docs/s3.md §4.20. */
+/**
+ * SelectObjectContent, with which the server reads the first records of a Parquet file. Source: docs/reference/s3.md
+ * §4.20.
+ */
 import { ApiError, networkError } from "./errors.ts";
 import { s3 } from "./s3.ts";
 import { element } from "./xml.ts";

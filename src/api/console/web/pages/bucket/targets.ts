@@ -9,7 +9,7 @@ import type { NewRule } from "./replication-rule.tsx";
 /** The code for a target that is not stored here, and for a bucket that is missing there. */
 export const NO_TARGET = "XMinioAdminRemoteTargetNotFoundError";
 
-/** What a sender of replicas needs (docs/replication.md). */
+/** What a sender of replicas needs (docs/features/bucket-replication.md). */
 const BUCKET_ACTIONS = ["GetBucketVersioning", "GetBucketObjectLockConfiguration", "ListBucket"];
 const OBJECT_ACTIONS = [
   "ReplicateObject",
