@@ -12,8 +12,8 @@ const POOL = /(?:\b(\w+)(?: =|:) )?\bnew (?:Semaphore|BlockPool|\w+Shares|TurnBu
 /** The beginning of a row → its pools. */
 const ROWS: Readonly<Record<string, readonly string[]>> = {
   "connections to the S3 port": ["base/http/shared-limits.ts connections", "base/http/tls-acceptor.ts unnamed"],
-  "time of the thread": ["base/http/server.ts budget", "base/http/server.ts sending"],
-  "time of the thread, for evaluating": [
+  "event loop time for reading": ["base/http/server.ts budget", "base/http/server.ts sending"],
+  "event loop time for evaluating": [
     "domain/iam/policy/policy-turns.ts waiting",
     "base/sys/shared-turns.ts waiting",
   ],
@@ -78,7 +78,7 @@ test("every pool is accounted for", () => {
 });
 
 test.each(Object.keys(ROWS))("the table has a row for %p, with a test", (beginning) => {
-  const rows = textOf("docs/deploy/hardening.md").split("\n");
+  const rows = textOf("docs/internals/scheduling.md").split("\n");
   const tests = rows.find((row) => row.startsWith(`| ${beginning}`))?.match(/test\/[^`]+/g) ?? ["no row"];
   expect(tests.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
 });
