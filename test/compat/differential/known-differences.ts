@@ -24,10 +24,10 @@ const UPLOAD = "{PutObject,CreateMultipartUpload}";
 /** MinIO answers with success, and sherd refuses. */
 const REFUSED: readonly KnownDifference[] = [
   {
-    when: "a digest that is wrong or cannot be checked: `Content-MD5` of DeleteObjects, `x-amz-mp-object-size`, a part's checksum in Complete, an unknown algorithm",
+    when: "a wrong or unverifiable `Content-MD5` in DeleteObjects, `x-amz-mp-object-size`, part checksum in CompleteMultipartUpload, or checksum algorithm",
     sherd: "400",
-    minio: "ignores it",
-    why: "the client would assume that its data was verified",
+    minio: "ignores the value",
+    why: "the client would assume that the data was verified",
     forUsers: true,
     patterns: [
       "DeleteObjects [wrong Content-MD5]: status: 400 BadDigest | 200",
@@ -37,10 +37,10 @@ const REFUSED: readonly KnownDifference[] = [
     ],
   },
   {
-    when: "`If-Match` on DELETE, or on PUT of a new key; `x-amz-expected-bucket-owner`",
+    when: "`If-Match` on a DELETE or on a PUT of a new key, or `x-amz-expected-bucket-owner`",
     sherd: "evaluates the condition",
-    minio: "ignores it, at least in older releases",
-    why: "the client relies on its condition",
+    minio: "ignores the condition, at least in older releases",
+    why: "the client relies on the condition",
     forUsers: true,
     patterns: [
       'DeleteObject [if-match: "other"]: status: 412 PreconditionFailed | 204',
@@ -49,10 +49,10 @@ const REFUSED: readonly KnownDifference[] = [
     ],
   },
   {
-    when: "an invalid value for something that MinIO ignores: legal hold, redirect location, object ownership, type of a quota, `max-buckets`, `bucket-region`, a rule that aborts uploads by tag",
+    when: "an invalid legal hold, redirect location, object ownership, quota type, `max-buckets` or `bucket-region`, or a lifecycle rule that aborts uploads by tag",
     sherd: "400",
-    minio: "ignores it",
-    why: "sherd implements these, and cannot guess what was meant",
+    minio: "ignores the value",
+    why: "sherd cannot guess the intended value",
     forUsers: true,
     patterns: [
       "PutObject with a lock [x-amz-object-lock-legal-hold: MAYBE]: status: 400 InvalidArgument | 200",
@@ -62,18 +62,18 @@ const REFUSED: readonly KnownDifference[] = [
     ],
   },
   {
-    when: "an unknown element in a lifecycle rule",
+    when: "a lifecycle rule with an unknown element",
     sherd: "400",
-    minio: "ignores it",
-    why: "without a mistyped filter or limit, the rule would remove more than was meant",
+    minio: "ignores the element",
+    why: "ignoring a mistyped filter could delete too much",
     forUsers: true,
     patterns: ["PutBucketLifecycle [mistyped limit]: status: 400 MalformedXML | 200"],
   },
   {
-    when: "PUT or DELETE with a sub-resource that has no such operation (`DELETE /bucket?versioning`), or a part without its upload",
+    when: "a PUT or DELETE that the subresource does not support, such as `DELETE /bucket?versioning`, or a part without an upload ID",
     sherd: "501 or 400",
     minio: "deletes the bucket, or replaces the object",
-    why: "the client meant something else",
+    why: "the client did not intend to destroy data",
     forUsers: true,
     patterns: [
       "{DeleteBucketNotification,DeleteBucketObjectLock,DeleteBucketVersioning}: status: 501 NotImplemented | 204",
@@ -82,10 +82,10 @@ const REFUSED: readonly KnownDifference[] = [
     ],
   },
   {
-    when: "an `x-amz-*` header that the signature does not cover, except tracing headers such as `x-amz-cf-id`",
+    when: "an unsigned `x-amz-*` header, other than a tracing header such as `x-amz-cf-id`",
     sherd: "403",
-    minio: "obeys it",
-    why: "anyone who sees a signed request could add to it",
+    minio: "applies the header",
+    why: "an eavesdropper could add headers to a signed request",
     forUsers: true,
     patterns: ["GetBucketLocation [unsigned x-amz header]: status: 403 AccessDenied | 200"],
   },
@@ -98,17 +98,17 @@ const REFUSED: readonly KnownDifference[] = [
     patterns: ["PutObject with tags [* may *]: status: 403 AccessDenied | 200"],
   },
   {
-    when: "an anonymous GET with `response-content-type`, `response-content-encoding`, or another disposition than `attachment`",
+    when: "an anonymous GET with `response-content-type`, `response-content-encoding`, or a disposition other than `attachment`",
     sherd: "400",
-    minio: "obeys it",
-    why: "anyone could make a link that runs a public object as a page",
+    minio: "applies the override",
+    why: "a crafted link could run a public object as a web page",
     forUsers: true,
     patterns: ["GetObject with overrides [anybody may *]: status: 400 InvalidRequest | 200"],
   },
   {
-    when: "S3 Select names a column that the header line lacks",
+    when: "an S3 Select query for a column that is not in the header line",
     sherd: "400 `MissingHeaders`",
-    minio: "empty values",
+    minio: "returns empty values",
     why: "as on AWS: a misspelled name would look like missing data",
     forUsers: true,
     patterns: ["SelectObjectContent [select other *]: status: 400 MissingHeaders | 200"],
@@ -121,10 +121,10 @@ const REFUSED: readonly KnownDifference[] = [
     patterns: ["DeleteObjects [anybody may *]: status: 403 AccessDenied | 200"],
   },
   {
-    when: "aborting an upload that does not exist",
+    when: "aborting a multipart upload that does not exist",
     sherd: "404 `NoSuchUpload`",
     minio: "204",
-    why: `${AWS}: an abort that comes after the completion has not removed anything`,
+    why: "as on AWS: the upload may already be complete",
     forUsers: true,
     patterns: ["AbortMultipartUpload [{aborted,another key}]: status: 404 NoSuchUpload | 204"],
   },
@@ -144,8 +144,8 @@ const REFUSED: readonly KnownDifference[] = [
 /** sherd answers with success, and MinIO refuses. */
 const ACCEPTED: readonly KnownDifference[] = [
   {
-    when: "keys with `//`, `..` or more than 255 bytes between slashes; tags beyond ASCII",
-    sherd: "takes them",
+    when: "a key with `//`, `..` or more than 255 bytes between slashes, or a tag with non-ASCII characters",
+    sherd: "accepts the request",
     minio: "400",
     why: AWS,
     forUsers: true,
@@ -193,9 +193,9 @@ const ACCEPTED: readonly KnownDifference[] = [
     ],
   },
   {
-    when: "a range that ends before it begins, `If-Range` of another state, `If-Modified-Since` in the future",
+    when: "a reversed range, an `If-Range` that does not match, or an `If-Modified-Since` in the future",
     sherd: "ignores the header, and sends the object",
-    minio: "416, 206, 304",
+    minio: "416, 206 and 304, respectively",
     why: "RFC 9110",
     forUsers: true,
     patterns: [
@@ -209,7 +209,7 @@ const ACCEPTED: readonly KnownDifference[] = [
 /** Both refuse, with different errors. */
 const OTHER_ERRORS: readonly KnownDifference[] = [
   {
-    when: "a version that object lock protects",
+    when: "deleting a locked version, or shortening the retention period",
     sherd: "403 `AccessDenied`",
     minio: "400 `InvalidRequest`",
     why: AWS,
@@ -219,7 +219,7 @@ const OTHER_ERRORS: readonly KnownDifference[] = [
     ],
   },
   {
-    when: "GET or HEAD of a missing key",
+    when: "a GET or HEAD of a missing key",
     sherd: "404 for callers with `s3:ListBucket`, 403 for others",
     minio: "404 for callers with `s3:GetObject`",
     why: AWS,
@@ -229,7 +229,7 @@ const OTHER_ERRORS: readonly KnownDifference[] = [
     ],
   },
   {
-    when: "a checksum that does not match",
+    when: "an upload whose checksum does not match",
     sherd: "`BadDigest`",
     minio: "`XAmzContentChecksumMismatch`",
     why: AWS,
@@ -237,7 +237,7 @@ const OTHER_ERRORS: readonly KnownDifference[] = [
     patterns: ["*: status: 400 BadDigest | 400 XAmzContentChecksumMismatch"],
   },
   {
-    when: "tags of a key whose latest version is a delete marker",
+    when: "reading or setting tags when the latest version is a delete marker",
     sherd: "405 `MethodNotAllowed`",
     minio: "404 `NoSuchKey`",
     why: AWS,
@@ -252,9 +252,9 @@ const OTHER_ERRORS: readonly KnownDifference[] = [
     patterns: ["GetBucket* [missing bucket]: status: 404 NoSuchBucket | 404 *"],
   },
   {
-    when: "a malformed argument or document",
-    sherd: "400 with AWS's code",
-    minio: "400 with another code; for some 404, 416, 500 or 501",
+    when: "a malformed argument or request body",
+    sherd: "400 with AWS's error code",
+    minio: "400 with another code, or sometimes 404, 416, 500 or 501",
     why: AWS,
     forUsers: true,
     patterns: [
@@ -323,9 +323,9 @@ const OTHER_ERRORS: readonly KnownDifference[] = [
 /** Both answer with success. */
 const OTHER_FIELDS: readonly KnownDifference[] = [
   {
-    when: "deleting a key that is missing or already deleted, in a bucket with versions",
+    when: "deleting a missing or already deleted key in a versioned bucket",
     sherd: "adds a delete marker",
-    minio: "adds none",
+    minio: "adds no delete marker",
     why: AWS,
     forUsers: true,
     diverges: true,
@@ -335,9 +335,9 @@ const OTHER_FIELDS: readonly KnownDifference[] = [
     ],
   },
   {
-    when: "checksums",
-    sherd: "every object has one, CRC64NVME by default, and responses show it with its type",
-    minio: "only those that clients sent",
+    when: "reading an object's checksum",
+    sherd: "returns the checksum and its type; new objects get CRC64NVME by default",
+    minio: "returns only a checksum that the client sent",
     why: AWS,
     forUsers: true,
     patterns: [
@@ -350,16 +350,16 @@ const OTHER_FIELDS: readonly KnownDifference[] = [
   },
   {
     when: "a cross-origin request to a bucket without CORS rules",
-    sherd: "`Access-Control-Allow-Origin: *`, without credentials; preflight 200",
-    minio: "repeats the origin, with credentials; 204",
-    why: "no page gets a browser's credentials unless `SHERD_API_CORS_ALLOW_ORIGIN` or a rule names it",
+    sherd: "allows the origin `*`, without credentials; preflight status 200",
+    minio: "allows the request's origin, with credentials; preflight status 204",
+    why: "only origins in `SHERD_API_CORS_ALLOW_ORIGIN` or a rule may use browser credentials",
     forUsers: true,
     patterns: ["* [origin: *]: header access-control-*", "Preflight: status: 200 | 204"],
   },
   {
-    when: "user metadata beyond ASCII",
-    sherd: "is sent encoded by RFC 2047",
-    minio: "raw in older releases",
+    when: "reading user metadata with non-ASCII characters",
+    sherd: "encodes the value according to RFC 2047",
+    minio: "sends the raw value in older releases",
     why: "as on AWS and newer MinIO",
     forUsers: true,
     patterns: ['*: header x-amz-meta-a: "=?UTF-8?q?* | *'],
@@ -372,9 +372,9 @@ const OTHER_FIELDS: readonly KnownDifference[] = [
     patterns: ['*: header expires: "soon" | -', '*: header content-type: "binary/octet-stream" | *'],
   },
   {
-    when: "the size of a page of parts or uploads, and `MaxKeys` above 1,000",
-    sherd: "1,000 at most",
-    minio: "10,000 parts or uploads; repeats `max-keys`",
+    when: "a listing that asks for more than 1,000 parts, uploads or keys",
+    sherd: "limits the page and the reported maximum to 1,000",
+    minio: "returns up to 10,000 parts or uploads, and echoes `max-keys`",
     why: AWS,
     forUsers: true,
     patterns: ['List*: xml */Max{Keys,Parts,Uploads}: "1000" | *'],

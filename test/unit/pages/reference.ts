@@ -30,7 +30,7 @@ export async function referencePages(): Promise<Map<string, string>> {
 /** Only the table of differences from MinIO is made. The rest of the page is written by hand. */
 function compatibilityPage(): string {
   const page = readFileSync(join(ROOT, "docs/migrate/differences.md"), "utf8");
-  const [before, after] = page.split(/(?<=^\| request \| sherd \| MinIO \| why \|\n.*\n)(?:\|.*\n)*(?=\n)/m);
+  const [before, after] = page.split(/(?<=^\| Request \| sherd \| MinIO \| Reason \|\n.*\n)(?:\|.*\n)*(?=\n)/m);
   if (after === undefined) throw new Error("docs/migrate/differences.md has no table of differences from MinIO");
   const rows = KNOWN_DIFFERENCES.filter(({ forUsers }) => forUsers).map(
     ({ when, sherd, minio, why }) => `| ${when} | ${sherd} | ${minio} | ${why} |\n`,
