@@ -286,7 +286,7 @@ async function replaceDrive({ operator, setup }: Story): Promise<void> {
   await waitFor("the rebuild", async () => (await operator.summary("store")).state === "safe");
 }
 
-/** docs/migrate/in-place.md, "Back to MinIO". */
+/** docs/migrate/rollback.md */
 async function goBackToMinio({ operator, setup }: Story): Promise<void> {
   await operator.stop("store");
   await operator.sherd(`drive flush ~/${setup.drives}`, setup.keys);

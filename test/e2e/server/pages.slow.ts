@@ -60,7 +60,7 @@ make() { if [ "$1" = run ]; then sherd server './data{1...4}'; fi; }
 mc() { "\${SHERD[@]}" client --config-dir "$PWD/mc" "$@"; }
 `;
 
-/** Drives of MinIO for the page that needs them, under the names that it gives them. */
+/** Drives of MinIO for the migration guides, under the names that the guides use. */
 const MINIO = `
 for i in 1 2 3 4; do mv "d$i" "mnt-drive$i"; done
 export MINIO_ROOT_USER=root-s4 MINIO_ROOT_PASSWORD=root-secret-s4
@@ -92,6 +92,7 @@ test
     "README.md",
     "docs/start/quickstart.md",
     "docs/migrate/in-place.md",
+    "docs/migrate/rollback.md",
     ...(CLIENTS.includes("aws") ? FURTHER_PAGES : []),
     ...(LEFT_OUT.includes("mc") ? [] : ["trace", "audit", "speed"].map((page) => `docs/operate/${page}.md`)),
     ...(LEFT_OUT.includes("mc") || Bun.which("sftp") === null ? [] : ["docs/features/sftp.md"]),
