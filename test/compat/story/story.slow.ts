@@ -155,7 +155,7 @@ async function enableTlsAndMetrics({ operator, setup }: Story): Promise<void> {
   expect(await metrics.text()).toContain("minio_cluster_drive_online_total");
 }
 
-/** docs/operate/backup.md, "Protect against mistakes". An unchanged object must not get a second version. */
+/** docs/operate/backup.md, "Return a folder to an earlier time". An unchanged object must get no new version. */
 async function restoreFolder({ operator, expected }: Story): Promise<void> {
   const s3 = operator.s3("store");
   const currentOf = async (path: string) => `${path} ${(await s3.get(path)).headers.get("x-amz-version-id")}`;
