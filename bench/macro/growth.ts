@@ -1,5 +1,5 @@
 /**
- * The table of docs/deploy/cluster.md: what the nodes of a simulated cluster send, by its size. The arguments are
+ * The table of docs/internals/cluster.md: what the nodes of a simulated cluster send, by its size. The arguments are
  * numbers of nodes.
  */
 import { loadCodec } from "#base/codec/native.ts";
