@@ -1,4 +1,4 @@
-/** The README's section "The first ten minutes", step by step, as a new user follows it. */
+/** The section "The first ten minutes" of docs/start/quickstart.md, step by step, as a new user follows it. */
 import { expect, test } from "bun:test";
 import { mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";

@@ -21,6 +21,7 @@ const LEFT_OUT = ["aws", "mc", "rclone"].filter((name) => !CLIENTS.includes(name
 const FURTHER_PAGES = [
   "docs/features/client.md",
   "docs/start/durability.md",
+  "docs/deploy/checklist.md",
   "docs/features/encryption.md",
   "docs/features/lifecycle.md",
   "docs/operate/monitoring.md",
