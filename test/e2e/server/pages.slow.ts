@@ -101,6 +101,7 @@ test
       ? []
       : [
           "docs/features/identities.md",
+          "docs/features/select.md",
           "docs/features/events.md",
           "docs/features/tiers.md",
           "docs/features/batch.md",
