@@ -23,7 +23,7 @@ async function expectLaterLogRefused(drive: string): Promise<void> {
   const path = join(cwd, drive, ".minio.sys/sherd/log/checkpoint");
   const known = readFileSync(path);
   const later = Buffer.from(known);
-  later.writeUInt16LE(2, 34);
+  later.writeUInt16LE(3, 34);
   later.writeUInt32LE(crc32c(later.subarray(8, 64)), 4);
   writeFileSync(path, later);
   const before = treeOf(join(cwd, drive));

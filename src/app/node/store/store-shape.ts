@@ -15,6 +15,8 @@ import { resizeCommand } from "#store/erasure/move/resize-changes.ts";
 import { driveOf, innerSlotOf, risingSlotOf } from "#store/storage/drive/paths.ts";
 import { whileResponsive } from "#store/storage/files/while-responsive.ts";
 import { type LevelNote, readLevel } from "#store/storage/local/drive-level.ts";
+import type { FoundNote } from "#store/storage/log/checkpoint-note.ts";
+import { readCheckpoint, UNPUBLISHED_ADVICE } from "#store/storage/log/newer-log.ts";
 import { inspectRoot } from "#store/storage/slot/drive-root.ts";
 import { type DriveFormat, poolIdOf, positionOf } from "#store/storage/slot/format.ts";
 import { isDerived } from "#store/storage/slot/joining-pool.ts";
@@ -39,7 +41,7 @@ export interface ShapeDeps {
   readonly absolute: (path: string) => string;
 }
 
-/** Reads the drives that may be this node's. Throws StartError if their level is not one of `levels`. */
+/** Reads the drives that may be this node's. Throws StartError if this release cannot use their format or level. */
 export async function findShape(
   endpoints: readonly string[],
   deps: ShapeDeps & { readonly disk: SharedDisk; readonly clock: Clock; readonly levels?: VersionRange | undefined },
@@ -50,6 +52,7 @@ export async function findShape(
   const layouts = resizeFrom.length === 0 ? named : poolsDuring(asked, deps);
 
   const drives = await readDrives(localDrives(layouts, deps), deps);
+  refuseUnpublished(drives);
   refuseLevel(drives, deps.levels ?? LEVELS);
 
   const notes = drives.flatMap((drive) => drive.notes);
@@ -81,6 +84,18 @@ export function shapeOf(endpoints: readonly string[], note: ResizeNote | null, d
 /** The pools that the arguments name. */
 export function wantedPools(layouts: readonly PoolLayout[]): readonly PoolLayout[] {
   return layouts.filter(({ resize }) => resize?.isSource !== true);
+}
+
+/**
+ * Refuses a store of an unpublished build as a whole, so that its empty or damaged drives stay unchanged too. Among
+ * drives of this release, a drive of such a build is refused alone, when the drive is opened.
+ */
+function refuseUnpublished(drives: readonly SeenDrive[]): void {
+  const kinds = drives.flatMap((drive) => drive.checkpoints).map(({ kind }) => kind);
+  if (!kinds.includes("older") || kinds.includes("intact")) return;
+
+  const reason = "these drives were written by an unpublished build of sherd, in an unsupported format";
+  throw new StartError("BadFormat", `${reason}. ${UNPUBLISHED_ADVICE}`);
 }
 
 /** One note speaks for the store: the other drives may have been away, or a crash came before theirs. */
@@ -280,6 +295,7 @@ interface SeenDrive {
   readonly slots: readonly SeenSlot[];
   readonly notes: readonly ResizeNote[];
   readonly levels: readonly LevelNote[];
+  readonly checkpoints: readonly FoundNote[];
 }
 
 /** By path, the endpoints of the drives of this node. Those of all hosts if the options do not say which it is. */
@@ -302,13 +318,18 @@ async function readDrives(
   const first = Promise.withResolvers<void>();
   const read = async ([path, endpoints]: readonly [string, readonly string[]]): Promise<void> => {
     const lane = disk.lane();
-    const reads = Promise.all([readSlots(lane, path, endpoints), readResizeNotes(lane, path), readLevels(lane, path)]);
+    const reads = Promise.all([
+      readSlots(lane, path, endpoints),
+      readResizeNotes(lane, path),
+      readLevels(lane, path),
+      readCheckpoints(lane, path),
+    ]);
     const found = await whileResponsive(lane, clock, reads);
     if (found === null) return;
 
-    const [slots, notes, levels] = found;
+    const [slots, notes, levels, checkpoints] = found;
     const format = slots.find(({ isRoot }) => isRoot)?.format ?? null;
-    seen.push({ format, slots, notes, levels });
+    seen.push({ format, slots, notes, levels, checkpoints });
     if (format !== null) first.resolve();
   };
 
@@ -326,6 +347,10 @@ async function readDrives(
 async function readLevels(disk: DriveDisk, root: string): Promise<LevelNote[]> {
   const found = await Promise.all([root, innerSlotOf(root), risingSlotOf(root)].map((slot) => readLevel(disk, slot)));
   return found.flatMap((one) => (one.kind === "noted" ? [one.note] : []));
+}
+
+function readCheckpoints(disk: DriveDisk, root: string): Promise<FoundNote[]> {
+  return Promise.all([root, innerSlotOf(root), risingSlotOf(root)].map((slot) => readCheckpoint(disk, slot)));
 }
 
 async function readSlots(disk: DriveDisk, root: string, endpoints: readonly string[]): Promise<SeenSlot[]> {

@@ -15,9 +15,9 @@ const MAGIC = 0x4b_43_48_53; // "SHCK"
 const SLOT_BYTES = 64;
 const SLOT_STRIDE = 4096;
 const CLEAN = 1;
-const VERSION = 1;
+/** Release 1.0 writes version 2. Lower versions identify the drives of unpublished builds. */
+const VERSION = 2;
 const FILE_BYTES = SLOT_STRIDE + SLOT_BYTES;
-const OLDER_LOG = "its commit log is from a build before 1.0.0-rc.1: start that build, and stop it with SIGTERM";
 
 export interface CheckpointNote {
   readonly sequence: number;
@@ -41,7 +41,7 @@ export type FoundNote =
   | { readonly kind: "damaged" }
   /** A later release has written a slot. `what` describes it to the operator. */
   | { readonly kind: "newer"; readonly what: string }
-  /** A build that was never released has left records. It wrote the version 0. */
+  /** An unpublished build has written the drive, which must be left as it is. */
   | { readonly kind: "older"; readonly what: string }
   | { readonly kind: "unreadable"; readonly errno: number };
 
@@ -68,13 +68,16 @@ export class NoteFile {
     const [what] = intact.flatMap((slot) => unknownIn(slot) ?? []);
     if (what !== undefined) return { kind: "newer", what };
 
+    if (intact.some((slot) => versionOf(slot) < VERSION)) {
+      return { kind: "older", what: "it was written by an unpublished build of sherd, in an unsupported format" };
+    }
+
     const slots = intact.map(parseSlot);
     slots.sort((a, b) => b.counter - a.counter);
     this.slots = slots.map(({ note }) => note);
 
     const [best] = slots;
     this.counter = Math.max(this.counter, best?.counter ?? 0);
-    if (best?.version === 0 && !best.note.isClean) return { kind: "older", what: OLDER_LOG };
     if (best !== undefined) return { kind: "intact", note: best.note };
 
     const isWritten = bytes.subarray(0, results[0]).some((byte) => byte !== 0);
@@ -129,21 +132,24 @@ function isIntact(slot: Uint8Array): boolean {
   return view.getUint32(0, true) === MAGIC && view.getUint32(4, true) === crc32c(slot.subarray(8));
 }
 
+function versionOf(slot: Uint8Array): number {
+  return new DataView(slot.buffer, slot.byteOffset, slot.byteLength).getUint16(34, true);
+}
+
 /** Describes what this release does not know of an intact slot; null = it knows all. */
 function unknownIn(slot: Uint8Array): string | null {
   const view = new DataView(slot.buffer, slot.byteOffset, slot.byteLength);
-  const version = view.getUint16(34, true);
+  const version = versionOf(slot);
   if (version > VERSION) return `its checkpoint file has version ${version}, and this release reads up to ${VERSION}`;
 
   const flags = view.getUint16(32, true) & ~CLEAN;
   return flags === 0 ? null : `its checkpoint file has the flags ${flags}, which this release does not know`;
 }
 
-function parseSlot(bytes: Uint8Array): { counter: number; version: number; note: CheckpointNote } {
+function parseSlot(bytes: Uint8Array): { counter: number; note: CheckpointNote } {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   return {
     counter: Number(view.getBigUint64(8, true)),
-    version: view.getUint16(34, true),
     note: {
       sequence: Number(view.getBigUint64(16, true)),
       floor: view.getBigUint64(24, true),

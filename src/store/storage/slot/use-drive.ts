@@ -19,7 +19,7 @@ import { Spellings } from "../files/spellings.ts";
 import type { IndexOptions } from "../index/drive-index.ts";
 import { driveLevelRefusal, type FoundLevel, readLevel } from "../local/drive-level.ts";
 import { LocalDrive, type LocalDriveOptions } from "../local/local-drive.ts";
-import { NEWER_LOG_ADVICE, unknownInLog } from "../log/newer-log.ts";
+import { logRefusal } from "../log/newer-log.ts";
 import { detachLog } from "../repair/detach-log.ts";
 import { clearRebuildFlag, hasRebuildFlag, RebuildFlagError, setRebuildFlag } from "../repair/rebuild-flag.ts";
 import { RepairError, repairLog } from "../repair/repair-log.ts";
@@ -205,6 +205,9 @@ async function takeReplacement(deps: DriveDeps, found: Root, format: DriveFormat
   const ofLevel = levelFault(deps, await readLevel(found.disk, found.path));
   if (ofLevel !== null) return unused(ofLevel);
 
+  const ofLog = await logRefusal(found.disk, found.path, deps.commitLog ?? LOG_DEFAULTS);
+  if (ofLog !== null) return unused(ofLog);
+
   const isAbsent = found.device < 0;
   if (isAbsent) await found.disk.run([step.mkdirPath(found.path, found.above)]);
   const root = isAbsent ? await inspectRoot(found) : found;
@@ -265,8 +268,8 @@ export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isR
   const ofLevel = levelFault(deps, level);
   if (ofLevel !== null) return unused(ofLevel);
 
-  const unknown = await unknownInLog(root.disk, root.path, commitLog ?? LOG_DEFAULTS);
-  if (unknown !== null) return unused({ reason: unknown, advice: NEWER_LOG_ADVICE, isNewer: true });
+  const ofLog = await logRefusal(root.disk, root.path, commitLog ?? LOG_DEFAULTS);
+  if (ofLog !== null) return unused(ofLog);
 
   const isCaseless = await ignoresCase(root);
   if (isCaseless && !isReadOnly && deps.isOnlyDrive !== true) return unused(CASE_REFUSAL);

@@ -3,7 +3,6 @@ import { expect, test } from "bun:test";
 import { step } from "#base/sys/disk.ts";
 import type { Change } from "#store/storage/drive/drive.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
-import { NoteFile } from "#store/storage/log/checkpoint-note.ts";
 import { endMarkPath } from "#store/storage/log/end-mark.ts";
 import { claimedSalt, HEADER_BYTES, paddedLength, RecordWriter, sealRecords } from "#store/storage/log/log-record.ts";
 import {
@@ -154,35 +153,6 @@ test("a log gets a new salt after a clean stop and keeps its salt after a crash"
   await drive.close();
   await write(await openDrive(disk), "key", 20n, "y");
   expect(await saltOf(disk)).not.toBe(first);
-});
-
-test("a log with the salt 0, as a repair by 1.0.0-rc.1 could leave it, is read, and gets a new salt", async () => {
-  const { disk, drive } = await opened();
-  await write(drive, "key", 10n, "x");
-  const old = disk.fork(2);
-  old.discard(endMarkPath(ROOT));
-  const log = await bytesOf(old, SEGMENT);
-  for (const at of startsOf(log).slice(0, -1)) {
-    log.fill(0, at + 16, at + 20);
-    log.fill(0, at + 21, at + 24);
-  }
-  const note = new NoteFile(old, `${LOG_FOLDER}/checkpoint`);
-  const found = await note.read();
-  if (found.kind !== "intact") throw new Error(`the checkpoint file is ${found.kind}`);
-  const known = found.note;
-  sealRecords(log, known.sequence + 1);
-  await old.run([step.openAppend(SEGMENT), step.pwrite(log, 0)]);
-  for (let slot = 0; slot < 2; slot++) await note.write({ ...known, salt: 0 });
-
-  const again = await openDrive(old);
-  expect(await tagAt(again, "key")).toBe("x");
-  must(await again.settle(keyOf("key"), 10n));
-  await write(again, "more", 11n, "y");
-  const crashed = await openDrive(old.fork(3));
-  expect({ key: await tagAt(crashed, "key"), more: await tagAt(crashed, "more") }).toEqual({ key: "x", more: "y" });
-  await again.close();
-  await write(await openDrive(old), "key", 20n, "z");
-  expect(claimedSalt(await bytesOf(old, SEGMENT), 0)).toBeGreaterThan(0);
 });
 
 test("writes in doubt, promises and fences survive a crash, and rolled-back changes do not come back", async () => {

@@ -105,7 +105,7 @@ describe.each([
   ["an unknown flag", setInCommit("b", 40, 128), "has the type 1, in a form"],
   ["an unknown flag in the last byte", setInCommit("c", 43, 128), "has the type 1, in a form"],
   ["a longer body of a known type", setInCommit("c", 20, 2), "has the type 3, in a form"],
-  ["a checkpoint of the next version", setInSlot(34, 2), "has version 2, and this release reads up to 1"],
+  ["a checkpoint of the next version", setInSlot(34, 3), "has version 3, and this release reads up to 2"],
   ["a checkpoint with an unknown flag", setInSlot(32, 2), "has the flags 2"],
 ])("%s", (_, makeNewer, words) => {
   test("refuses the drive to a start and to a repair, which change nothing", async () => {
@@ -122,28 +122,15 @@ describe.each([
   });
 });
 
-test("the log of a build that was never released is refused, unless it is empty", async () => {
-  const withoutVersion = async (disk: SimulatedDisk): Promise<void> => {
-    const file = await bytesOf(disk, CHECKPOINT);
-    for (const at of [0, 4096].filter((start) => file[start] !== 0)) {
-      file.writeUInt16LE(0, at + 34);
-      seal(file.subarray(at, at + 64));
-    }
-    await disk.run([step.writeFile(CHECKPOINT, file)]);
-  };
-
+test.each([0, 1])("a start and a repair refuse checkpoint version %d, and change nothing", async (version) => {
   const disk = await killed();
-  await withoutVersion(disk);
+  await setInSlot(34, version)(disk);
   const before = await treeOf(disk);
-  const { drive, fault } = await start(disk);
-  expect([drive, fault?.reason]).toEqual([null, expect.stringContaining("stop it with SIGTERM")]);
-  await expect(repair(disk)).rejects.toThrow("stop it with SIGTERM");
-  expect(await treeOf(disk)).toEqual(before);
 
-  const stopped = simulatedDisk();
-  await (await start(stopped)).drive?.close();
-  await withoutVersion(stopped);
-  expect((await start(stopped)).drive?.writeFailure).toBeNull();
+  const { drive, fault } = await start(disk);
+  expect([drive, fault?.reason]).toEqual([null, expect.stringContaining("an unpublished build")]);
+  await expect(repair(disk)).rejects.toThrow("an unpublished build");
+  expect(await treeOf(disk)).toEqual(before);
 });
 
 test("a repair that finds neither checkpoint nor record gives the log a salt", async () => {
