@@ -120,7 +120,7 @@ longTest("writes that are stuck in the log leave the space that deletes need (ne
   await first.stop();
   await using second = await ServerProcess.start(options);
   // As if another program had taken the space of the ballast at the instant when it was released.
-  for (const name of ["d1", "d2", "d3", "d4"]) rmSync(join(drives.cwd, name, ".minio.sys/sherd/reserve/ballast"));
+  for (const name of ["d1", "d2", "d3", "d4"]) rmSync(join(drives.cwd, name, ".minio.sys/sherd/reserve/ballast-0"));
   drives.fill();
   const plain = await putUntilFull(second.client, "/plain/many", INLINE);
   await deleteAll(second.client, { plain, versions }, INLINE);

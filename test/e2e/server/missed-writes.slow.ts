@@ -79,7 +79,7 @@ test("a drive that is absent at startup gets every missed write from a later pro
     await change(server);
     expect(await server.stop()).toBe(0);
   }
-  expect(readdirSync(join(cwd, "d2/.minio.sys/sherd/debt/0")).length).toBeGreaterThan(0);
+  expect(readdirSync(join(cwd, "d2/.minio.sys/sherd/hints/0")).length).toBeGreaterThan(0);
   rmSync(join(cwd, "d1"));
   renameSync(join(cwd, "d1-away"), join(cwd, "d1"));
   await using server = await ServerProcess.start({ cwd });
@@ -89,6 +89,6 @@ test("a drive that is absent at startup gets every missed write from a later pro
   expect(given[0]).toMatchObject({ before: 17 });
   expect(given.reduce((sum, line) => sum + Number(line["settled"]), 0)).toBe(17);
   expect(await server.stop()).toBe(0);
-  expect(readdirSync(join(cwd, "d2/.minio.sys/sherd/debt/0"))).toEqual([]);
+  expect(readdirSync(join(cwd, "d2/.minio.sys/sherd/hints/0"))).toEqual([]);
   await evaluateWithoutOthers(cwd);
 });

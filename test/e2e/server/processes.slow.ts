@@ -126,7 +126,7 @@ test("two processes are one server, also in revocations, survive a crash of one,
   await server.kill();
   await waitFor("the workers to end", () => !workers.some(isRunning));
 
-  const hints = `${cwd}/d1/.minio.sys/sherd/debt-10000/run`;
+  const hints = `${cwd}/d1/.minio.sys/sherd/hints-10000/run`;
   expect(existsSync(hints)).toBe(true);
   await using alone = await ServerProcess.start({ cwd, flags: ["--processes", "1"] });
   expect(alone.children()).toEqual([]);
@@ -178,7 +178,7 @@ test("processes without a drive serve clients, and their hints outlive them", as
   expect(JSON.parse(info.text).servers).toMatchObject([{ state: "online", drives: { length: 2 } }]);
   expect(await server.stopForWarnings()).toEqual([]);
 
-  const hints = `${cwd}/d1/.minio.sys/sherd/debt-20000/run`;
+  const hints = `${cwd}/d1/.minio.sys/sherd/hints-20000/run`;
   expect(existsSync(hints)).toBe(true);
   await using alone = await ServerProcess.start({ cwd, endpoints, flags: ["--processes", "1"] });
   for (const key of KEYS) expect((await alone.client.get(key)).text).toBe(key);

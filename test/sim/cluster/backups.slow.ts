@@ -123,7 +123,7 @@ test("a late drive without notes does not lift the refusal of old copies", async
 
   // As on a drive that has been replaced.
   const { maintenance } = present(all.store(1).drives()[1], "a drive");
-  for (const name of ["run", "seen"]) await all.time.finish(maintenance.writeNote(`debt-1/${name}`, null, true));
+  for (const name of ["run", "seen"]) await all.time.finish(maintenance.writeNote(`hints-1/${name}`, null, true));
 
   current.kill();
   restored.disk = copy;

@@ -114,7 +114,7 @@ test("a drive whose hints cannot be listed is compared instead", async () => {
 
   const next = disk.fork(5);
   const fault = { ops: [Op.readdir], effect: Errno.EMFILE, times: 1 };
-  for (const root of DRIVES) next.fail({ ...fault, prefix: `${root}/.minio.sys/sherd/debt/1` });
+  for (const root of DRIVES) next.fail({ ...fault, prefix: `${root}/.minio.sys/sherd/hints/1` });
 
   const again = await open(next, 6);
   await again.replay.round(signal);

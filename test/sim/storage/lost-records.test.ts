@@ -149,7 +149,7 @@ async function fullWithShortLog(freeBytes: number, reservedBytes = 0) {
   for (let i = 0; i < 40; i++) await putBytes(pools, `${i}`, Buffer.alloc(2_000, `object ${i}.`));
 
   const reserve = reserveDirectory("/d1");
-  await first.run([step.mkdir(reserve), step.writeFile(`${reserve}/ballast`, new Uint8Array(reservedBytes))]);
+  await first.run([step.mkdir(reserve), step.writeFile(`${reserve}/ballast-0`, new Uint8Array(reservedBytes))]);
 
   const disk = first.fork(1);
   const segment = "/d1/.minio.sys/sherd/log/segment-1";

@@ -1,16 +1,16 @@
 /**
  * HintStore: hinted handoff for one set. The writes that each drive missed are stored durably on the set's other
- * drives, as small files ("notes") below `.minio.sys/sherd/debt/` (docs/internals/special-cases.md §10).
+ * drives, as small files ("notes") below `.minio.sys/sherd/hints/` (docs/internals/special-cases.md §10).
  *
  * A hint is recorded in memory before its write is acknowledged. A timer flushes hints in batches, so writes do not
- * wait for them, and a clean shutdown flushes all. A crash may lose the latest hints: `debt/run` then still says
+ * wait for them, and a clean shutdown flushes all. A crash may lose the latest hints: `hints/run` then still says
  * "open", and the next start compares all drives by their key indexes. A drive is also compared if its hints overflow
  * or are corrupt.
  *
  * Each start, clean stop and drive that joins later begins a run with a new number. The drives store that number, and
- * `debt/seen` records each drive's last one. A drive that returns with an older number is not the disk that was last in
- * its place, but for example an old copy. No hints describe what it missed, so it is compared. Half of a set takes no
- * writes and begins no run, so that old copies stay recognizable however often they are started alone.
+ * `hints/seen` records each drive's last one. A drive that returns with an older number is not the disk that was last
+ * in its place, but for example an old copy. No hints describe what it missed, so it is compared. Half of a set takes
+ * no writes and begins no run, so that old copies stay recognizable however often they are started alone.
  */
 import { Emitter } from "#base/core/emitter.ts";
 import { bad } from "#base/core/fan-out.ts";
@@ -622,7 +622,7 @@ export class HintStore implements HintSink {
 
 /** The directory of a node's hints. Its name is part of the format (docs/internals/format.md §10). */
 function folderOf(node: number): string {
-  return node === 0 ? "debt" : `debt-${node}`;
+  return node === 0 ? "hints" : `hints-${node}`;
 }
 
 /** The text of a note; "" = there is none, or it cannot be read. */

@@ -7,8 +7,8 @@ import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 import { MIB } from "./space-rule.ts";
 
-/** The names are part of the format: release 1.0.0-rc.1 looks for these. */
-const PIECES = ["ballast", "ballast-images", "ballast-3", "ballast-4"];
+/** The names are part of the format (docs/internals/format.md §10). */
+const PIECES = ["ballast-0", "ballast-1", "ballast-2", "ballast-3"];
 /** Several files, because a start needs inodes too. */
 const START_FILES = 8;
 const START_FILE_BYTES = 32 * 1024;
