@@ -23,7 +23,7 @@ export function buildName({ version, commit }: Build): string {
   return `${version}, commit ${commit}`;
 }
 
-/** Such as "wire 10-11, level 1, drive format 3". */
+/** Such as "wire 12-13, level 1, drive format 3". */
 export function versionsText({ wire, levels, driveFormat }: Build): string {
   return `wire ${rangeText(wire)}, level ${rangeText(levels)}, drive format ${driveFormat}`;
 }

@@ -10,7 +10,7 @@ export interface VersionRange {
 }
 
 /** The versions of the messages between nodes. Each connection uses the highest one that both ends speak. */
-export const WIRE_VERSIONS: VersionRange = { lowest: 10, highest: 11 };
+export const WIRE_VERSIONS: VersionRange = { lowest: 12, highest: 12 };
 
 /**
  * The levels of a store that this build can run. A level stands for everything that all nodes must understand before

@@ -33,7 +33,7 @@ export const FIRST_BYTE = 0xf5;
  */
 export type ConnectionRoute = (typeof ROUTES)[number];
 const ROUTES = ["direct", "tunnel", "relayed", "link"] as const;
-/** Frozen. Builds from before the first release have lower ones. */
+/** Frozen, like the rest of the handshake. */
 const HANDSHAKE_VERSION = 3;
 const GREETING = greetingOf(0);
 /** The byte of a dialler's greeting that has the route in its lowest bits, and the index of the process above them. */

@@ -13,6 +13,7 @@ import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import type { Drive, ObjectPath } from "#store/storage/drive/drive.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { must } from "../../unit/drive-contract/drive-makers.ts";
+import { quarantinedOn } from "../listed-quarantine.ts";
 import { KeyClients } from "./key-clients.ts";
 import { canBe, type KeyOperation } from "./key-history.ts";
 import { type ClusterShape, SimulatedCluster } from "./simulated-cluster.ts";
@@ -121,7 +122,7 @@ test("a drive gets all missed writes from the nodes that wrote them, also after 
   await at.do(Promise.all(all.nodes.map((node) => node.start())));
   await all.time.pass(60_000);
   const [drive] = all.store(4).drives();
-  expect(await drive?.maintenance.quarantined()).toEqual({ ok: true, value: [] });
+  expect(await quarantinedOn(drive as Drive)).toEqual({ ok: true, value: [] });
   for (const one of keys)
     expect(await drive?.read({ bucket: "bucket", path: one.key })).toMatchObject({ ok: true, value: { meta: null } });
 });

@@ -11,7 +11,7 @@ import { quarantinedIn, quarantineText } from "#store/heal/quarantine-report.ts"
 import type { Drive, LocalAccess } from "#store/storage/drive/drive.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
-import { listQuarantine } from "../listed-quarantine.ts";
+import { listQuarantine, quarantinedOn } from "../listed-quarantine.ts";
 import { clock, codec, type ManagedStore, managedStore, quietLog, signal, unlike, upkeepOf } from "../managed-store.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
@@ -287,7 +287,7 @@ for (const path of ["big", "small"]) {
     expect(kept).toMatchObject({ version: { bucket: "bucket", path, versionId: "null" }, positions: [0] });
     const id = kept?.version.id as string;
     const drives = await set.each(async (drive) =>
-      good({ endpoint: drive.endpoint, found: await drive.maintenance.quarantined() }),
+      good({ endpoint: drive.endpoint, found: await quarantinedOn(drive) }),
     );
     expect(quarantineText(drives.flatMap((drive) => (drive.ok ? [drive.value] : [])))).toContain(
       `${id}  bucket/${path}  version null`,
@@ -311,10 +311,7 @@ test("a large quarantine is counted in pages, and no request reads more versions
   const others = Array.from({ length: 5_000 }, (_, i) => `/d2/.minio.sys/sherd/quarantine/z${i}`);
   await disk.run(others.map((path) => step.mkdirPath(path, "/d2")));
   const drives = set.drives as readonly Drive[];
-  const whole = drives.flatMap(({ maintenance }) => [
-    spyOn(maintenance, "quarantined"),
-    spyOn(maintenance, "quarantinedIds"),
-  ]);
+  const whole = drives.map(({ maintenance }) => spyOn(maintenance, "noteNames"));
 
   expect(await countQuarantine(set)).toBe(5_001);
   expect(await quarantinedIn(set, 1)).toMatchObject([{ id, key: "small" }]);

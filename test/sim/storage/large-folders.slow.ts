@@ -124,7 +124,7 @@ test("a walk of a set, an index build and the proof of a drain find the keys of 
 test("the empty listing of a drive under rebuild is no answer", async () => {
   const failing = () => Promise.resolve(bad(new DriveError("Io", "it cannot list")));
   const wrap = (drive: Drive, position: number): Drive =>
-    position === 0 ? drive : Object.assign(drive, { readNames: failing, readDirectory: failing });
+    position === 0 ? drive : Object.assign(drive, { readNames: failing });
   const { set } = await storeWith(1, { wrap });
 
   expect(await objectsIn(set)).toEqual([]);

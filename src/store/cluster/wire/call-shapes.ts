@@ -38,7 +38,6 @@ import {
   optional,
   record,
   type Shape,
-  since,
   text,
 } from "./shape.ts";
 
@@ -96,12 +95,8 @@ const quarantined = record<QuarantinedVersion>({
 export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } = {
   read: { number: 1, args: [objectPath], response: keyState },
   commit: { number: 2, args: [changedKey, change, terms], response: commitResponse },
-  settle: { number: 3, args: [objectPath, nanoseconds, since(11, optional(flag), undefined)], response: nothing },
-  fence: {
-    number: 4,
-    args: [objectPath, nanoseconds, since(11, optional(nanoseconds), undefined)],
-    response: fenceResponse,
-  },
+  settle: { number: 3, args: [objectPath, nanoseconds, optional(flag)], response: nothing },
+  fence: { number: 4, args: [objectPath, nanoseconds, optional(nanoseconds)], response: fenceResponse },
   rollBack: { number: 5, args: [objectPath, nanoseconds, nanoseconds], response: flag },
   rollForward: { number: 6, args: [changedKey, nanoseconds, nanoseconds, change], response: flag },
   precommit: { number: 16, args: [changedKey, nanoseconds, nanoseconds], response: flag },
@@ -115,7 +110,7 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
   listBuckets: { number: 14, args: [], response: list(record({ name: text })) },
   statBucket: { number: 15, args: [name], response: nullable(nanoseconds) },
 
-  stageLink: { number: 96, since: 11, args: [name, name, shardFile], response: nullable(count) },
+  stageLink: { number: 96, args: [name, name, shardFile], response: nullable(count) },
   leaseSpace: { number: 19, args: [name, name, count], response: flag },
   unstage: { number: 20, args: [name], response: nothing },
   shardSize: { number: 21, args: [shardFile], response: nullable(count) },
@@ -152,14 +147,13 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
   readDirectory: { number: 32, args: [name, pathOrNone], response: list(entry) },
   readNames: {
     number: 95,
-    since: 11,
     args: [record({ bucket: name, path: pathOrNone, after: text, limit: count, token: count })],
     response: record({ names: list(text), isLast: flag, token: count, isIncomplete: optional(flag) }),
   },
   readWithChildren: {
     number: 33,
-    args: [objectPath, since(11, optional(flag), true)],
-    response: record({ state: keyState, directories: list(text), hasMore: since(11, flag, false) }),
+    args: [objectPath],
+    response: record({ state: keyState, directories: list(text), hasMore: flag }),
   },
   removals: {
     number: 39,
@@ -178,7 +172,7 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
   readNote: { number: 50, args: [path], response: nullable(bytes) },
   writeNote: { number: 51, args: [notePath, nullable(bytes), flag], response: nothing },
   noteNames: { number: 52, args: [pathOrNone], response: list(text) },
-  isIndexing: { number: 73, since: 11, args: [], response: flag },
+  isIndexing: { number: 73, args: [], response: flag },
   indexRange: {
     number: 53,
     args: [record({ bucket: name, after: text, last: nullable(text), limit: count }), flag],
@@ -203,8 +197,6 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
   sweepStaging: { number: 59, args: [nanoseconds], response: count },
   seal: { number: 94, args: [], response: nothing },
   quarantine: { number: 60, args: [quarantined], response: nothing },
-  quarantined: { number: 61, args: [], response: list(quarantined) },
-  quarantinedIds: { number: 62, args: [], response: list(text) },
   stageQuarantined: { number: 63, args: [quarantined, name], response: nothing },
   dropQuarantined: { number: 64, args: [name], response: nothing },
 };

@@ -31,7 +31,6 @@ import {
   optional,
   type Shape,
   shape,
-  since,
   text,
   UnknownValueError,
 } from "./shape.ts";
@@ -182,8 +181,6 @@ function readBasis(from: MsgpackReader): number {
   return basis;
 }
 
-const flagSince11 = since(11, flag, false);
-
 export const terms: Shape<CommitTerms> = shape(
   (to, value) => {
     to.int64(value.stamp);
@@ -192,8 +189,8 @@ export const terms: Shape<CommitTerms> = shape(
     to.bool(value.overDamage === true);
     to.uint(value.fastQuorum ?? 0);
     to.uint(value.basis ?? 0);
-    flagSince11.write(to, value.isBehind === true);
-    flagSince11.write(to, value.leavesNothing === true);
+    to.bool(value.isBehind === true);
+    to.bool(value.leavesNothing === true);
     to.arrayHeader(value.settles.length);
     for (const stamp of value.settles) to.int64(stamp);
   },
@@ -204,8 +201,8 @@ export const terms: Shape<CommitTerms> = shape(
     const overDamage = from.bool();
     const fastQuorum = readFastQuorum(from);
     const basis = readBasis(from);
-    const isBehind = flagSince11.read(from);
-    const leavesNothing = flagSince11.read(from);
+    const isBehind = from.bool();
+    const leavesNothing = from.bool();
 
     const settled = from.arrayHeader();
     const settles = settled === 0 ? NO_STAMPS : Array.from({ length: settled }, () => from.int64());
@@ -245,7 +242,7 @@ export const keyState: Shape<KeyState> = shape(
     to.int64(stamp);
     to.int64(promised);
     to.bool(isIncomplete);
-    flagSince11.write(to, isRestored);
+    to.bool(isRestored);
     to.bool(prev !== null);
 
     if (prev === null) return;
@@ -259,7 +256,7 @@ export const keyState: Shape<KeyState> = shape(
     const stamp = from.int64();
     const promised = from.int64();
     const isIncomplete = from.bool();
-    const isRestored = flagSince11.read(from);
+    const isRestored = from.bool();
 
     const prev = from.bool() ? { meta: metaOrNull.read(from), stamp: from.int64() } : null;
     let state: KeyState = { meta, stamp, prev, promised };
@@ -269,7 +266,7 @@ export const keyState: Shape<KeyState> = shape(
   },
 );
 
-const pastOrNone = since(11, optional(oneOf<Past>(["held", "undone", "never", "unknown"], "unknown")), undefined);
+const pastOrNone = optional(oneOf<Past>(["held", "undone", "never", "unknown"], "unknown"));
 
 export const fenceResponse: Shape<FenceResponse> = shape(
   (to, { promised, state, past }) => {

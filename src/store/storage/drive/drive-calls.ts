@@ -80,8 +80,6 @@ export const MAINTENANCE_CALLS = {
   seal: "timed",
 
   quarantine: "untimed",
-  quarantined: "untimed",
-  quarantinedIds: "timed",
   stageQuarantined: "untimed",
   dropQuarantined: "untimed",
 } as const satisfies Readonly<Record<keyof DriveMaintenance, CallPolicy>>;

@@ -18,7 +18,7 @@ export class DriveListing {
   private reading: Promise<DriveOutcome<void>> | null = null;
 
   constructor(
-    private readonly drive: Pick<Drive, "readNames" | "readDirectory">,
+    private readonly drive: Pick<Drive, "readNames">,
     private readonly folder: ObjectPath,
   ) {}
 
@@ -47,28 +47,18 @@ export class DriveListing {
 
   private async readPage(after: string, limit: number): Promise<DriveOutcome<void>> {
     const { bucket, path } = this.folder;
-    const paged = await this.drive.readNames({ bucket, path, after, limit, token: this.page.token });
-    const page = !paged.ok && paged.error.code === "Unsupported" ? await this.wholeDirectory() : paged;
+    const page = await this.drive.readNames({ bucket, path, after, limit, token: this.page.token });
     if (!page.ok) return page;
 
     this.page = page.value;
     this.at = 0;
     return good(undefined);
   }
-
-  /** A node at wire version 10 has no pages. */
-  private async wholeDirectory(): Promise<DriveOutcome<NamePage>> {
-    const entries = await this.drive.readDirectory(this.folder.bucket, this.folder.path);
-    if (!entries.ok) return entries.error.code === "NotFound" ? good({ ...NOTHING_YET, isLast: true }) : entries;
-
-    const names = entries.value.filter(({ isDirectory }) => isDirectory).map(({ name }) => name);
-    return good({ names: names.sort(compareKeys), isLast: true, token: 0 });
-  }
 }
 
 /** The pages of a directory of one drive, from the name after `after`. Some may be empty. A failure is the last. */
 export async function* pagesOnDrive(
-  drive: Pick<Drive, "readNames" | "readDirectory">,
+  drive: Pick<Drive, "readNames">,
   folder: ObjectPath,
   after = "",
 ): AsyncGenerator<DriveOutcome<NamePage>> {

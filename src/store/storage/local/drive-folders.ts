@@ -31,8 +31,8 @@ export class DriveFolders {
   }
 
   /** Implements Drive.readWithChildren. */
-  async readWithChildren(key: ObjectPath, isWhole: boolean): Promise<DriveOutcome<KeyWithChildren>> {
-    const bytesMax = isWhole ? Number.POSITIVE_INFINITY : DIRECTORY_BUFFER_BYTES;
+  async readWithChildren(key: ObjectPath): Promise<DriveOutcome<KeyWithChildren>> {
+    const bytesMax = DIRECTORY_BUFFER_BYTES;
     const [state, first] = await Promise.all([this.log.commits.read(key), this.someNames(key, bytesMax)]);
     if (!state.ok) return state;
 
@@ -42,7 +42,7 @@ export class DriveFolders {
     if (!some.ok) return some;
 
     const { names, hasMore } = some.value;
-    const directories = isWhole ? names : names.slice(0, SMALL_FOLDER_NAMES + metaBytes / DATA_ENTRY_BYTES);
+    const directories = names.slice(0, SMALL_FOLDER_NAMES + metaBytes / DATA_ENTRY_BYTES);
     return good({ state: state.value, directories, hasMore: hasMore || directories.length < names.length });
   }
 

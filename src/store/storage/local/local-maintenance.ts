@@ -102,20 +102,12 @@ export class LocalMaintenance implements DriveMaintenance {
     return this.quarantineStore.keep(version);
   }
 
-  quarantined(): Promise<DriveOutcome<readonly QuarantinedVersion[]>> {
-    return this.quarantineStore.list();
-  }
-
   stageQuarantined(version: QuarantinedVersion, op: string): Promise<DriveOutcome<void>> {
     return this.quarantineStore.stage(version, op);
   }
 
   dropQuarantined(id: string): Promise<DriveOutcome<void>> {
     return this.quarantineStore.drop(id);
-  }
-
-  quarantinedIds(): Promise<DriveOutcome<readonly string[]>> {
-    return this.quarantineStore.ids();
   }
 
   // ---- the key index

@@ -68,10 +68,6 @@ export class Quarantine {
     return await this.notes.write(`${folder}/version.json`, textOf(version), true);
   }
 
-  ids(): Promise<DriveOutcome<readonly string[]>> {
-    return this.notes.names(QUARANTINE_FOLDER);
-  }
-
   async list(): Promise<DriveOutcome<readonly QuarantinedVersion[]>> {
     const ids = await this.notes.names(QUARANTINE_FOLDER);
     if (!ids.ok) return ids;

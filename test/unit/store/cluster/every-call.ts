@@ -78,7 +78,7 @@ export const EVERY_CALL: Samples = {
     args: [{ bucket: "bucket", path: "", after: "a", limit: 1000, token: 7 }],
     answer: { names: ["b"], isLast: false, token: 7, isIncomplete: true },
   },
-  readWithChildren: { args: [KEY, true], answer: { state, directories: ["below"], hasMore: false } },
+  readWithChildren: { args: [KEY], answer: { state, directories: ["below"], hasMore: false } },
   readParts: {
     args: ["multipart/p/u", D1, { first: 2, last: 9 }],
     answer: new Map([[2, { inPlace: bytes, aside: [bytes] }]]),
@@ -116,8 +116,6 @@ export const EVERY_CALL: Samples = {
   sweepStaging: { args: [STAMP], answer: 3 },
   seal: { args: [], answer: undefined },
   quarantine: { args: [quarantined], answer: undefined },
-  quarantined: { args: [], answer: [quarantined, { ...quarantined, versionId: "damaged" }] },
-  quarantinedIds: { args: [], answer: ["one"] },
   stageQuarantined: { args: [quarantined, "op"], answer: undefined },
   dropQuarantined: { args: ["one"], answer: undefined },
 };

@@ -3,10 +3,10 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { bad, good } from "#base/core/fan-out.ts";
+import { good } from "#base/core/fan-out.ts";
 import { compareKeys } from "#base/core/key-order.ts";
 import type { Clock } from "#base/sys/clock.ts";
-import { type Drive, DriveError } from "#store/storage/drive/drive.ts";
+import type { Drive } from "#store/storage/drive/drive.ts";
 import { DriveListing, pagesOnDrive } from "#store/storage/drive/name-pages.ts";
 import { DriveFiles } from "#store/storage/files/drive-files.ts";
 import { FolderPages } from "#store/storage/local/folder-pages.ts";
@@ -34,7 +34,7 @@ for (const notUtf8 of [[0xff], [0xc0, 0x80], [0xed, 0xa0, 0x80], [0xe2, 0x82]]) 
   mkdirSync(Buffer.concat([Buffer.from(`${root}/bucket/`), Buffer.from(notUtf8)]));
 }
 
-type Lister = Pick<Drive, "readNames" | "readDirectory">;
+type Lister = Pick<Drive, "readNames">;
 
 /** `readings`: how often it has begun to read the directory. */
 function listerWith(clock: Clock): Lister & { readonly pages: FolderPages; readonly readings: () => number } {
@@ -50,7 +50,6 @@ function listerWith(clock: Clock): Lister & { readonly pages: FolderPages; reado
     pages,
     readings: () => readings,
     readNames: (request) => pages.page(request),
-    readDirectory: (bucket) => files.readDirectory(`${root}/${bucket}`),
   };
 }
 
@@ -115,12 +114,4 @@ test("a call reads for a moment only, and an abandoned reading is closed when it
   for (const expire of expiries) expire();
   await waitFor("the directory is closed", () => openDirectories() === 0);
   expect(await namesOn(lister)).toEqual(all);
-});
-
-test("a drive of a node that has no pages is listed whole", async () => {
-  const readNames = () => Promise.resolve(bad(new DriveError("Unsupported", "it needs wire version 11")));
-  const names = await namesOn({ ...listerWith(stillClock()), readNames }, "0");
-  expect(names.filter((name) => !name.includes("\ufffd"))).toEqual(
-    inTree.filter((name) => compareKeys(name, "0") > 0).sort(compareKeys),
-  );
 });
