@@ -1,7 +1,8 @@
 /**
  * Reads and writes the JSON documents in `.minio.sys/config/iam`: identities (users, service accounts, temporary keys),
  * groups, policies, and mappings of names to policies. Times are in ns since 1970; GO_ZERO_TIME means unset. Missing
- * fields get defaults, because older releases wrote fewer. Throws FormatError. Source: docs/internals/format.md §7.4.
+ * fields get defaults, because older MinIO releases wrote fewer. Throws FormatError. Source: docs/internals/format.md
+ * §7.4.
  */
 
 import { FormatError, unlessMalformed } from "#base/core/format-error.ts";
@@ -132,7 +133,7 @@ export function decodeIdentity(bytes: Uint8Array): StoredIdentity {
   });
 }
 
-/** Gives the key of an LDAP user the normal DNs. Older releases of MinIO and sherd have stored other spellings. */
+/** Gives the key of an LDAP user the normal DNs. Older releases of MinIO have stored other spellings. */
 function withNormalDns(key: StoredIdentity): StoredIdentity {
   if (!isDn(key.parentUser)) return key;
 

@@ -86,7 +86,7 @@ const PROVIDER_CLAIMS = ["sub", "iss", "roleArn", "ldapUser"];
 
 const DECODERS = { identity: decodeIdentity, group: decodeGroup, policy: decodePolicy, mapping: decodeMapping };
 
-/** The time in a document. Documents of old releases have none, and damaged ones count as if they had none. */
+/** The time in a document. Old MinIO releases stored none, and a damaged time counts as absent. */
 function writtenNs({ type }: DocumentName, bytes: Uint8Array): bigint {
   return unlessMalformed(() => DECODERS[type](bytes).updatedNs) ?? GO_ZERO_TIME;
 }
@@ -137,7 +137,7 @@ export class IamState {
     group: new Map(),
     sts: new Map(),
   };
-  /** Normal DN → other spellings of it that have a mapping. Older releases wrote them, and other sites still may. */
+  /** Normal DN → other spellings of it that have a mapping. Older MinIO releases wrote them. */
   private readonly spellings: Readonly<Record<MappingKind, Map<string, Set<string>>>> = {
     user: new Map(),
     group: new Map(),

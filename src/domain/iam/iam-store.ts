@@ -321,7 +321,7 @@ export class IamStore implements Identities, IamWriter {
     }
   }
 
-  /** Gives policies of older releases the date of their document, because they have none of their own. */
+  /** Gives policies of older MinIO releases the date of their document, because they have none of their own. */
   private async dateBarePolicies(state: IamState): Promise<void> {
     for (const [name, policy] of state.policies) {
       if (policy.createdNs !== GO_ZERO_TIME || isCanned(name, policy.document)) continue;

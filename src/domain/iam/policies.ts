@@ -156,7 +156,7 @@ export async function putAttached(change: IamChange, target: PolicyHolder, polic
   const kind = mappingOf(target);
   await change.putMapping(kind, change.state.normalName(kind, target.name), { policies, userId, updatedNs });
 
-  // Nodes and sites of an older release look only under their own spelling.
+  // Mappings that MinIO stored under other spellings count too, and would keep a detached policy in effect.
   for (const name of change.state.otherSpellings(kind, target.name)) {
     await change.putMapping(kind, name, { policies, updatedNs });
   }

@@ -12,7 +12,6 @@ import type { Clock } from "#base/sys/clock.ts";
 import { claimsOf, isObject, type JsonObject, policyNames, type StoredIdentity, tokenPolicies } from "./documents.ts";
 import { IamError } from "./iam-error.ts";
 import type { DocumentName, IamState, IdentityKind } from "./iam-state.ts";
-import { withCurrentGrants } from "./policy/grant-policy.ts";
 import { type Policy, parsePolicy } from "./policy/policy.ts";
 import { PolicyError } from "./policy/policy-error.ts";
 import { conditionKey } from "./policy/policy-text.ts";
@@ -294,7 +293,7 @@ export class Principals implements Identities {
 
 export function compiledOrDenied(document: JsonObject): Policy {
   try {
-    return parsePolicy(JSON.stringify(withCurrentGrants(document)));
+    return parsePolicy(JSON.stringify(document));
   } catch (error) {
     if (error instanceof PolicyError) return DENY_ALL;
     throw error;

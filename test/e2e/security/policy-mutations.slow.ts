@@ -197,24 +197,21 @@ test("an identity policy may name everybody as its principal, which is dropped",
 test("a key from Connect deletes, but neither destroys a version nor changes the bucket", async () => {
   await s3.call("PUT", "/versioned");
   await enableVersioning(s3, "versioned");
-  const present = policyOf([{ bucket: "versioned", folder: "", access: "write" }]);
-  const earlier = { ...present, Statement: present.Statement.filter(({ Effect }) => Effect === "Allow") };
+  const policy = policyOf([{ bucket: "versioned", folder: "", access: "write" }]);
 
-  for (const policy of [present, earlier]) {
-    for (const way of ["a new key", "a named policy"]) {
-      const key = (await WAYS[way]?.(JSON.stringify(policy))) as AdminClient;
-      const id = (await key.s3("PUT", "/versioned/k", { body: "old" })).headers.get("x-amz-version-id");
-      const query = `versionId=${id}`;
-      const body = `<Delete><Object><Key>k</Key><VersionId>${id}</VersionId></Object></Delete>`;
-      const headers = { "content-md5": new Bun.CryptoHasher("md5").update(body).digest("base64") };
+  for (const way of ["a new key", "a named policy"]) {
+    const key = (await WAYS[way]?.(JSON.stringify(policy))) as AdminClient;
+    const id = (await key.s3("PUT", "/versioned/k", { body: "old" })).headers.get("x-amz-version-id");
+    const query = `versionId=${id}`;
+    const body = `<Delete><Object><Key>k</Key><VersionId>${id}</VersionId></Object></Delete>`;
+    const headers = { "content-md5": new Bun.CryptoHasher("md5").update(body).digest("base64") };
 
-      expect((await key.s3("DELETE", "/versioned/k")).status).toBe(204);
-      expect((await key.s3("DELETE", "/versioned/k", { query })).status).toBe(403);
-      expect((await key.s3("POST", "/versioned", { query: "delete", headers, body })).code).toBe("AccessDenied");
-      for (const setting of ["versioning", "lifecycle", "policy", "object-lock", "replication"]) {
-        expect((await key.s3("PUT", "/versioned", { query: setting })).status).toBe(403);
-      }
-      expect((await key.s3("GET", "/versioned/k", { query })).text).toBe("old");
+    expect((await key.s3("DELETE", "/versioned/k")).status).toBe(204);
+    expect((await key.s3("DELETE", "/versioned/k", { query })).status).toBe(403);
+    expect((await key.s3("POST", "/versioned", { query: "delete", headers, body })).code).toBe("AccessDenied");
+    for (const setting of ["versioning", "lifecycle", "policy", "object-lock", "replication"]) {
+      expect((await key.s3("PUT", "/versioned", { query: setting })).status).toBe(403);
     }
+    expect((await key.s3("GET", "/versioned/k", { query })).text).toBe("old");
   }
 });

@@ -64,7 +64,7 @@ export function policyOf(grants: readonly Grant[]): { Version: string; Statement
   return { Version: "2012-10-17", Statement };
 }
 
-/** Returns the grants of which `policyOf` makes this document, with or without its Deny. Otherwise null. */
+/** Returns the grants of which `policyOf` makes exactly this document. Otherwise null. */
 export function grantsIn(document: unknown): Grant[] | null {
   const statements = [(document as { Statement?: (Partial<Statement> | null)[] } | null)?.Statement ?? []].flat();
 
@@ -79,15 +79,7 @@ export function grantsIn(document: unknown): Grant[] | null {
   });
   if (grants.length === 0) return null;
 
-  const made = policyOf(grants);
-  const withoutDeny = { ...made, Statement: made.Statement.filter(({ Effect }) => Effect === "Allow") };
-  return [made, withoutDeny].map(canonical).includes(canonical(document)) ? grants : null;
-}
-
-/** Returns a stored policy as it is enforced. 1.0.0-rc.1 wrote grants without the Deny, and promised the same. */
-export function withCurrentGrants(document: object): object {
-  const grants = grantsIn(document);
-  return grants === null ? document : policyOf(grants);
+  return canonical(policyOf(grants)) === canonical(document) ? grants : null;
 }
 
 /** A text that does not depend on the order of fields and lists, which MinIO changes. */

@@ -65,6 +65,11 @@ test("a policy is taken for grants in any order of its statements, but not once 
   for (const document of [null, {}, { Statement: [null] }]) expect(grantsIn(document)).toBeNull();
 });
 
+test("a policy for writing is no grant without its Deny, because it can then destroy versions", () => {
+  const { Version, Statement } = policyOf([{ bucket: "media", folder: "", access: "write" }]);
+  expect(grantsIn({ Version, Statement: Statement.filter(({ Effect }) => Effect === "Allow") })).toBeNull();
+});
+
 test("different folders have different names of policies, which the server accepts", () => {
   const folders = [
     "",

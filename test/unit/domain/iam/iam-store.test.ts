@@ -316,7 +316,7 @@ test("keys whose inline policies are large when compiled do not all stay compile
   expect(await staysBeside40(`arn:${"*a?".repeat(600)}`)).toBe(false);
 });
 
-test("DNs that older releases stored in other spellings count, and a change reaches all of them", async () => {
+test("DNs that older MinIO releases stored in other spellings count, and a change reaches all of them", async () => {
   const old = "CN=Doe\\2C John,dc=x";
   const normal = "cn=Doe\\, John,dc=x";
   const put = (path: string, file: object) => drives.set(`config/iam/${path}`, Buffer.from(JSON.stringify(file)));
