@@ -94,13 +94,12 @@ export function ownDocumentsIn(bytes: Uint8Array, metadata: BucketMetadataFile, 
 
 /** Returns the documents in the file that no longer count, because MinIO has changed their counterparts. */
 export function supersededIn(bytes: Uint8Array, metadata: BucketMetadataFile): OwnDocument[] {
-  // MinIO drops this key whenever it writes. With it, other times come from concurrent requests or 1.0.0-rc.1.
+  // MinIO drops this key whenever it writes. With it, other times come from concurrent requests.
   if (namesOwnDocuments(metadata)) return [];
 
   const { documents, counterparts } = parse(bytes);
   const isSuperseded = (name: OwnDocument, which: BucketDocument): boolean => {
-    const times = counterparts?.[name];
-    if (times === undefined) return metadata.documents[which].length > 0; // 1.0.0-rc.1 has recorded none
+    const times = counterparts?.[name] ?? [];
     return !times.includes(timeOf(metadata, which));
   };
   return [...COUNTERPARTS].flatMap(([name, which]) => (name in documents && isSuperseded(name, which) ? [name] : []));

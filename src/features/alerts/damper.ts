@@ -19,11 +19,11 @@ export interface Announced {
   /** When the state last became better, in ms since 1970. 0 if it never has. */
   readonly recoveredMs: number;
   readonly relapses: number;
-  /** The kinds of problems, as in HealthVerdict. Default: none. */
-  readonly kinds?: string[] | undefined;
+  /** The kinds of problems, as in HealthVerdict. */
+  readonly kinds: string[];
 }
 
-export const NOTHING_ANNOUNCED: Announced = { state: "safe", recoveredMs: 0, relapses: 0 };
+export const NOTHING_ANNOUNCED: Announced = { state: "safe", recoveredMs: 0, relapses: 0, kinds: [] };
 
 export interface VerdictSample {
   readonly verdict: HealthVerdict;
@@ -55,7 +55,7 @@ export class Damper {
     const isHealing = state === "degraded" && causes.size === 0;
 
     // Without a quorum some problems cannot be seen, which does not mean that they are solved.
-    const known = announced.kinds ?? [];
+    const known = announced.kinds;
     const isBlind = state === "no-read" || state === "no-write";
     const remaining = known.filter((kind) => isBlind || kinds.includes(kind));
     const added = kinds.filter((kind) => !known.includes(kind));

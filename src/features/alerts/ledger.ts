@@ -19,7 +19,7 @@ export const ENTRIES = z.array(
       state: z.enum(STORE_STATES),
       recoveredMs: z.number(),
       relapses: z.number(),
-      kinds: z.array(z.string()).optional(),
+      kinds: z.array(z.string()),
     }),
     /** Oldest first. */
     pending: z.array(ALERT),

@@ -26,7 +26,6 @@ const CONNECTION = z.object({
   isSchemeKnown: z.boolean(),
   tlsVersion: z.string().nullable(),
 });
-const UNKNOWN_CONNECTION = { isAddressKnown: false, isSchemeKnown: false, tlsVersion: null };
 
 const RECORD = z.object({
   id: z.string(),
@@ -40,11 +39,9 @@ const RECORD = z.object({
   /** The key whose permissions the job has. Null stands for root, whose key may change. */
   accessKey: z.string().nullable(),
   /** Of the key's secret, by `secretDigestOf`. Null for root. */
-  secretDigest: z.string().nullable().default(null),
-  /** Of the request that started the job. One of an earlier release has none, which satisfies no condition. */
-  origin: z
-    .object({ address: z.string(), isTls: z.boolean(), connection: CONNECTION, userAgent: z.string() })
-    .prefault({ address: "", isTls: false, connection: UNKNOWN_CONNECTION, userAgent: "" }),
+  secretDigest: z.string().nullable(),
+  /** Of the request that started the job. */
+  origin: z.object({ address: z.string(), isTls: z.boolean(), connection: CONNECTION, userAgent: z.string() }),
   /** Later versions are left alone. In ms since 1970, like the other times. */
   startedMs: z.number(),
   /** The start by the cautious clock. Ages count back from it. */

@@ -51,17 +51,17 @@ export const Membership = z.object({
   revision: z.object({ timeMs: z.int(), site: z.string() }),
   sites: z.array(Site).max(SITES_MAX),
   /** The tokens of all former members, sorted. */
-  removed: z.array(Token).default([]),
+  removed: z.array(Token),
   /** Whether the expiry rules of buckets are kept equal on all sites. */
   replicatesExpiry: z.boolean().optional(),
   /** The earlier groups of its members. A new member gets identities that stem from them. */
-  ancestors: z.array(z.string()).optional(),
+  ancestors: z.array(z.string()),
 });
 export type Membership = z.infer<typeof Membership>;
 
 const Stored = z.object({
   membership: Membership,
-  secrets: PairSecrets.default({}),
+  secrets: PairSecrets,
   /** When this site last got a new peer, by its own clock. Versions from before are found by a backfill. */
   sinceMs: z.int(),
   /** See `PeerSite`. By the token of the peer. */
@@ -85,7 +85,7 @@ export function merged(one: Membership, other: Membership): Membership {
 }
 
 /** The group and its ancestors. */
-export function lineageOf({ group, ancestors = [] }: Membership): string[] {
+export function lineageOf({ group, ancestors }: Membership): string[] {
   return [group, ...ancestors];
 }
 

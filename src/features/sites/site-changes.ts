@@ -314,7 +314,7 @@ function revised(
 
   const revision = { timeMs, site: deps.id };
   const group = before?.group ?? rng.uuid();
-  return { group, revision, sites: [...sites], removed, replicatesExpiry, ancestors: before?.ancestors };
+  return { group, revision, sites: [...sites], removed, replicatesExpiry, ancestors: before?.ancestors ?? [] };
 }
 
 function originOf(endpoint: string): string {

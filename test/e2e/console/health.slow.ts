@@ -208,7 +208,7 @@ test("a speed test runs, damage is healed by hand, and what cannot be healed is 
   mkdirSync(quarantined, { recursive: true });
   writeFileSync(join(quarantined, "xl.meta"), "XL2 ");
   const version = { bucket: "scans", path: "half.tif", versionId: "null", movedNs: "1700000000000000000" };
-  writeFileSync(join(quarantined, "version.json"), JSON.stringify(version));
+  writeFileSync(join(quarantined, "version.json"), JSON.stringify({ version: 1, ...version }));
 
   const page = await web.open("/health");
   await button(page, "Speed test").click();

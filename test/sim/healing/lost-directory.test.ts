@@ -74,7 +74,7 @@ test.each([
   ["a directory", [], [], true, "S/d3"],
   ["a mounted drive among directories", ["/d3"], [], false, "S/d3"],
   ["a directory whose set was copied to disks meanwhile", [], DRIVES, false, "S/d3"],
-  ["a drive that only MinIO or an earlier build has seen", null, [], false, undefined],
+  ["a drive that only MinIO has seen", null, [], false, undefined],
 ] as const)("after a restart: %s", async (_, mountedBefore, mountedNow, isRebuilt, serial) => {
   const disk = SimulatedDisk.create(codec, 1, []);
   await (await start(disk, mountedBefore)).close();
@@ -108,7 +108,7 @@ test("the directory beneath a disk is not used when the disk is unmounted", asyn
 test("one record of a mount outweighs older ones of a directory", async () => {
   const disk = SimulatedDisk.create(codec, 1, []);
   const { kept, set, slot } = await start(disk, []);
-  const mounted = Buffer.from(JSON.stringify({ ...slot.record, mountPoint: "/d3", isOnRoot: false }));
+  const mounted = Buffer.from(JSON.stringify({ version: 1, ...slot.record, mountPoint: "/d3", isOnRoot: false }));
   await set.drives[3]?.maintenance.writeNote("drives/2", mounted, true);
 
   expect(await kept.recall(slot)).toMatchObject({ isOnRoot: false });

@@ -129,7 +129,9 @@ const BATCH_NOTIFICATIONS: Subject = {
     const document = { expire: { apiVersion: "v1", bucket: "bucket", rules: [{ type: "object" }], notify } };
     const times = { startedMs: 0, agesFromMs: 0, updatedMs: 0 };
     const job = { id: "", type: "expire", bucket: "bucket", bucketCreated: "0", user: "", accessKey: null } as const;
-    const record = newRecord({ ...job, ...times, document, state: "complete" });
+    const connection = { isAddressKnown: false, isSchemeKnown: false, tlsVersion: null };
+    const origin = { address: "", isTls: false, connection, userAgent: "" };
+    const record = newRecord({ ...job, ...times, document, origin, secretDigest: null, state: "complete" });
     const transport = ({ body }: { body: Buffer }) =>
       world.take(JSON.parse(body.toString()).jobID).then(
         () => ({ status: 200 }),

@@ -168,11 +168,9 @@ function unwrap(bytes: Uint8Array): { readonly version: number; readonly fields:
     return null;
   }
 
-  // Before documents had versions, some were bare arrays.
-  if (Array.isArray(json)) return { version: 1, fields: { entries: json } };
   if (!isObject(json)) return null;
 
-  const { version = 1, ...fields } = json;
+  const { version, ...fields } = json;
   return typeof version === "number" && Number.isInteger(version) && version >= 1 ? { version, fields } : null;
 }
 

@@ -35,7 +35,7 @@ const DRAIN = z.object({
   /** Filled in at the end, because the status records are removed with the pool. */
   moved: MOVED,
   /** MinIO called it complete. That proves nothing, but the operator may leave the pool out, as with MinIO. */
-  isCompleteInMinio: z.boolean().default(false),
+  isCompleteInMinio: z.boolean(),
   /** The operator lets the drain end although the pool's drives have versions in quarantine. */
   leavesQuarantine: z.boolean().optional(),
 });
@@ -50,14 +50,13 @@ const POOL_ENTRY = z.object({
   changedMs: z.number(),
   drain: DRAIN.nullable(),
   /** The numbers of the hosts of its drives, in the order of the drives (node-numbers.ts). Empty on a single node. */
-  nodes: z.array(z.number().int()).default([]),
+  nodes: z.array(z.number().int()),
   /** From format.json, so that a node can start while the pool is offline. */
   format: z
     .object({ sets: z.array(z.array(z.string())), distribution: z.enum(["SIPMOD+PARITY", "SIPMOD", "CRCMOD"]) })
-    .nullable()
-    .default(null),
+    .nullable(),
   /** It is drained, and no longer in any node's arguments. */
-  isRemoved: z.boolean().default(false),
+  isRemoved: z.boolean(),
 });
 
 /** The last rebalance. Times are ms since 1970. */

@@ -38,7 +38,7 @@ const CACHED_MS = 60_000;
 const VERSION = 1;
 const SNAPSHOT = z.object({
   /** A snapshot of another version is void, and the next save replaces it. */
-  version: z.literal(VERSION).optional(),
+  version: z.literal(VERSION),
   /** The pools in use. A snapshot of other pools is void: with one set left, a single node records no changes. */
   pools: z.string(),
   positions: z.record(z.string(), z.number()),

@@ -39,35 +39,41 @@ test("a document is written with its version, read without it, changed and remov
   expect(store.size).toBe(0);
 });
 
-test.each(['{"version":1,"entries":[{"id":7}]}', '{"entries":[{"id":7}]}', '[{"id":7}]'])(
-  "%s is read as version 1",
-  async (text) => {
-    expect(await stored(text, "throw").document.read()).toEqual({ cursor: "", entries: [{ id: 7 }] });
-  },
-);
+test("a document of an earlier version is read", async () => {
+  const { document } = stored('{"version":1,"entries":[{"id":7}]}', "throw");
+  expect(await document.read()).toEqual({ cursor: "", entries: [{ id: 7 }] });
+});
 
-describe.each(["", "{", "null", "7", '{"cursor":7}', '{"version":"3"}', '{"version":0}', '{"cursor":"\xff"}'])(
-  "the damaged document %j",
-  (text) => {
-    test("can count as absent", async () => {
-      const { document, textNow } = stored(text);
-      expect(await document.read()).toBeNull();
+describe.each([
+  "",
+  "{",
+  "null",
+  "7",
+  "[]",
+  "{}",
+  '{"version":2,"cursor":7}',
+  '{"version":"3"}',
+  '{"version":0}',
+  '{"version":2,"cursor":"\xff"}',
+])("the damaged document %j", (text) => {
+  test("can count as absent", async () => {
+    const { document, textNow } = stored(text);
+    expect(await document.read()).toBeNull();
 
-      await document.change(() => "keep");
-      expect(textNow()).toBe(text);
+    await document.change(() => "keep");
+    expect(textNow()).toBe(text);
 
-      await document.change(() => EMPTY);
-      expect(await document.read()).toEqual(EMPTY);
-    });
+    await document.change(() => EMPTY);
+    expect(await document.read()).toEqual(EMPTY);
+  });
 
-    test("can be an error, which quotes nothing", async () => {
-      const { document, textNow } = stored(text, "throw");
-      await expect(document.read()).rejects.toEqual(new FormatError("a is damaged"));
-      await expect(document.change(() => EMPTY)).rejects.toBeInstanceOf(FormatError);
-      expect(textNow()).toBe(text);
-    });
-  },
-);
+  test("can be an error, which quotes nothing", async () => {
+    const { document, textNow } = stored(text, "throw");
+    await expect(document.read()).rejects.toEqual(new FormatError("a is damaged"));
+    await expect(document.change(() => EMPTY)).rejects.toBeInstanceOf(FormatError);
+    expect(textNow()).toBe(text);
+  });
+});
 
 test.each(['{"version":3}', '{"version":3,"cursor":7}'])("the newer %s is neither read nor changed", async (text) => {
   const { type, document, textNow } = stored(text);
@@ -80,7 +86,8 @@ test.each(['{"version":3}', '{"version":3,"cursor":7}'])("the newer %s is neithe
 });
 
 describe("unknown fields", () => {
-  const TEXT = '{"top":[1],"pass":{"keys":1,"inner":2},"entries":[{"id":1,"of":1},{"id":2,"of":2}],"names":{"gone":1}}';
+  const TEXT =
+    '{"version":2,"top":[1],"pass":{"keys":1,"inner":2},"entries":[{"id":1,"of":1},{"id":2,"of":2}],"names":{"gone":1}}';
 
   test("stay with their object at any depth, also in a copy and at another place of an array", async () => {
     const { document, textNow } = stored(TEXT);
@@ -116,7 +123,7 @@ describe("unknown fields", () => {
 
   test("may have any name", () => {
     const { type } = stored(null);
-    const value = type.parse(Buffer.from('{"__proto__":{"a":1},"constructor":2}'));
+    const value = type.parse(Buffer.from('{"version":2,"__proto__":{"a":1},"constructor":2}'));
     expect(Buffer.from(type.encode(value)).toString()).toEndWith('"__proto__":{"a":1},"constructor":2}');
   });
 });

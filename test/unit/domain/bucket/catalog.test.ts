@@ -11,7 +11,6 @@ import {
   newBucketMetadata,
   withDocument,
 } from "#domain/bucket/metadata-format.ts";
-import { encodeOwnDocuments, ownDocumentsPath } from "#domain/bucket/own-documents.ts";
 import { ChangeRegister } from "#store/erasure/membership/change-register.ts";
 import type { DocumentChange, Store } from "#store/erasure/store.ts";
 import { bucketDocumentPath } from "#store/erasure/store.ts";
@@ -138,14 +137,4 @@ test("a policy counts if the server died between the writes of the two files", a
 
   changeOnMinio("quota", "{}");
   expect(await ownNames()).toEqual(["ownPolicy"]);
-});
-
-test("a policy that 1.0.0-rc.1 has stored gives way to one of MinIO", async () => {
-  const { files, changeOnMinio, ownNames } = sharedBucket();
-  files.set(ownDocumentsPath("b"), encodeOwnDocuments(new Map([["ownPolicy", Buffer.from("x")]]), 1n));
-  changeOnMinio("quota", "{}");
-  expect(await ownNames()).toEqual(["ownPolicy"]);
-
-  changeOnMinio("policy", "{}");
-  expect(await ownNames()).toEqual([]);
 });

@@ -99,7 +99,6 @@ describe.each(DOCUMENTS)("%s", (name, text) => {
     // Unlike `encode`, JSON leaves out a field that the schema no longer knows.
     expect(JSON.parse(JSON.stringify(value)), ADVICE).toEqual(fields);
     expect(textOf(type.encode(value)), ADVICE).toBe(text);
-    expect(type.parse(Buffer.from(JSON.stringify(fields)))).toEqual(value);
   });
 
   test("of the next version is refused and left untouched", async () => {
@@ -107,7 +106,7 @@ describe.each(DOCUMENTS)("%s", (name, text) => {
   });
 
   test("keeps an unknown field", async () => {
-    const { document, textNow } = storedAs(name, JSON.stringify({ ...fields, later: [1] }));
+    const { document, textNow } = storedAs(name, JSON.stringify({ version, ...fields, later: [1] }));
     await document.change(() => fields);
     expect(JSON.parse(textNow())).toEqual({ version, ...fields, later: [1] });
   });
@@ -125,7 +124,7 @@ test.each([
 });
 
 test("a changed setting of a bucket keeps the unknown fields of its file", () => {
-  const before = Buffer.from('{"created":"1","documents":{"later":"x"},"field":2}');
+  const before = Buffer.from('{"version":1,"created":"1","documents":{"later":"x"},"field":2}');
   const after = encodeOwnDocuments(decodeOwnDocuments(before, 1n), 1n, before);
   expect(JSON.parse(textOf(after))).toEqual({ version: 1, created: "1", documents: { later: "x" }, field: 2 });
 });
