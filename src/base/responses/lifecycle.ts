@@ -52,10 +52,10 @@ const BUCKET_STATUS = z.object({
   /** When the next pass is due, or when the rules start; ms since 1970. Null while a pass is due or running. */
   nextMs: z.number().nullable(),
   /** A pass has been due for more than a day, and has not begun. */
-  isOverdue: z.boolean().default(false),
+  isOverdue: z.boolean(),
   running: PASS.nullable(),
   last: PASS.nullable(),
-  failingTransitions: FAILING_TRANSITIONS.nullable().default(null),
+  failingTransitions: FAILING_TRANSITIONS.nullable(),
 });
 export type BucketStatus = z.infer<typeof BUCKET_STATUS>;
 

@@ -37,8 +37,8 @@ const NodeTraffic = z.object({
   /** By target. The name is part of the wire. */
   links: z.array(z.object({ bucket: z.string(), arn: z.string(), traffic: Traffic })),
   received: z.array(z.object({ bucket: z.string(), amount: Amount })),
-  proxied: z.array(z.object({ bucket: z.string(), reads: ProxiedReads })).default([]),
-  verdicts: z.array(TARGET_VERDICT).default([]),
+  proxied: z.array(z.object({ bucket: z.string(), reads: ProxiedReads })),
+  verdicts: z.array(TARGET_VERDICT),
 });
 export type NodeTraffic = z.infer<typeof NodeTraffic>;
 

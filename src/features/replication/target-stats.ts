@@ -15,7 +15,7 @@ export const Traffic = z.object({
   /** Keys that are being sent now. */
   active: z.number(),
   /** For each of SIZE_CLASSES: the versions stored in the last minute, and the time that sending them took. */
-  uploads: z.array(z.object({ count: z.number(), ms: z.number() })).default([]),
+  uploads: z.array(z.object({ count: z.number(), ms: z.number() })),
 });
 export type Traffic = z.infer<typeof Traffic>;
 

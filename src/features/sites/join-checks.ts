@@ -169,7 +169,7 @@ function absentPeers(sites: readonly JoiningSite[]): string[] {
 }
 
 function versioningNotes(sites: readonly JoiningSite[]): string[] {
-  const buckets = sites.flatMap(({ unversioned = [] }) => unversioned);
+  const buckets = sites.flatMap(({ unversioned }) => unversioned);
   if (buckets.length === 0) return [];
 
   const bucket = buckets.length === 1 ? buckets[0] : "BUCKET";

@@ -41,7 +41,7 @@ export const PEER_CALLS = {
       secretHashes: z.record(z.string(), z.string()),
       buckets: z.array(z.string()),
       /** The buckets for which a join enables versioning. */
-      unversioned: z.array(z.string()).optional(),
+      unversioned: z.array(z.string()),
       hasKms: z.boolean(),
       /** A hash of the settings of identity providers. */
       providers: z.string(),
@@ -51,9 +51,9 @@ export const PEER_CALLS = {
       rootUser: z.string(),
       /** Null unless MinIO had joined the site with others, which have not all joined it again. */
       takeover: TakeoverHistory.nullable(),
-      former: FormerGroups.nullable().default(null),
+      former: FormerGroups.nullable(),
       /** Access key and user of every session, and when the site stored it, in ms since 1970. */
-      sessions: z.array(z.tuple([z.string(), z.string(), z.number()])).default([]),
+      sessions: z.array(z.tuple([z.string(), z.string(), z.number()])),
     }),
   },
   /** Hands over a new list of sites. Signed by a member, or by root, who can also join the site and give it secrets. */
@@ -75,7 +75,7 @@ export const PEER_CALLS = {
       isComplete: z.boolean(),
       agesMs: z.array(z.tuple([z.string(), z.number()])),
       /** How many of the callee's versions its comparisons found missing or different at the caller. */
-      differences: z.number().default(0),
+      differences: z.number(),
     }),
   },
   /** What the callee has of a bucket that is being removed. */

@@ -35,7 +35,7 @@ const ACQUIRE = new RpcTopic(PEER_TOPIC.requestLock, {
     ticket: z.int(),
     round: z.int(),
     isHeld: z.boolean(),
-    isStanding: z.boolean().default(false),
+    isStanding: z.boolean(),
   }),
   response: z.object({ isGranted: z.boolean(), ticket: z.int() }),
 });

@@ -74,7 +74,7 @@ const DRIVE = z.object({
   isOffline: z.boolean(),
   hintCount: COUNT,
   oldestHintMs: z.number(),
-  offlineAgoMs: z.number().nullable().default(null),
+  offlineAgoMs: z.number().nullable(),
   needsComparison: z.boolean(),
   needsRebuild: z.boolean(),
   isBusy: z.boolean(),
@@ -92,7 +92,7 @@ const REPORT = new RpcTopic<object, NodeReport>(PEER_TOPIC.healReport, {
   request: z.object({}),
   response: z.object({
     isReady: z.boolean(),
-    recovery: z.enum(["none", "catching-up", "done"]).catch("catching-up").default("none"),
+    recovery: z.enum(["none", "catching-up", "done"]).catch("catching-up"),
     drives: z.array(DRIVE),
     damaged: COUNT,
     scanned: COUNT,

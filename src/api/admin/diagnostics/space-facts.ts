@@ -5,7 +5,7 @@ import type { StoreSpace } from "#store/erasure/pools/set-space.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { driveEndpointOf } from "#store/heal/drives/physical-drives.ts";
 
-type SharedDisk = NonNullable<StatusFacts["sharedDisks"]>[number];
+type SharedDisk = StatusFacts["sharedDisks"][number];
 
 const WORST_FIRST: readonly SharedDisk["loses"][] = ["all data", "some data", "redundancy"];
 

@@ -86,7 +86,7 @@ export class StatusCollector {
   /** Returns the verdict for alerts. It leaves out the errors of queues, loops and findings, which may name keys. */
   async verdict(): Promise<HealthVerdict> {
     const summary = await this.summary(0);
-    const findings = summary.findings?.map((one) => ({ ...one, text: one.headline, action: "Run sherd status." }));
+    const findings = summary.findings.map((one) => ({ ...one, text: one.headline, action: "Run sherd status." }));
     const stuckQueues = summary.stuckQueues.map(withoutFailure);
     const stuckLoops = summary.stuckLoops.map(withoutFailure);
 

@@ -109,7 +109,7 @@ function cut(lines: readonly string[]): readonly string[] {
   return [...lines.slice(0, LIST_MAX - 1), `and ${lines.length - LIST_MAX + 1} more`];
 }
 
-function buildLines({ builds = [] }: StatusSummary): string[] {
+function buildLines({ builds }: StatusSummary): string[] {
   return builds.flatMap((build) => {
     const line = `${buildName(build)}, ${versionsText(build)}`;
     return builds.length === 1 ? [line] : [line, `  on ${cut(build.nodes).join(", ")}`];
@@ -160,7 +160,7 @@ function spaceLines({ usedBytes, usableBytes, space }: StatusSummary): string[] 
 
 function levelLines({ level, upgrade }: StatusSummary): string[] {
   if (upgrade !== undefined) return [levelLine(upgrade)];
-  return level === undefined ? [] : [String(level)];
+  return [String(level)];
 }
 
 function left(seconds: number | null): string {

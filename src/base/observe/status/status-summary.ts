@@ -116,11 +116,13 @@ const TARGET = z.object({
   lagSeconds: count,
   secondsLeft: estimate,
   /** False while versions are still being queued, or drives are missing. The backlog may then be larger. */
-  isBacklogComplete: z.boolean().default(false),
+  isBacklogComplete: z.boolean(),
   /** Of all its buckets. `endedMs` is when the oldest of their last comparisons ended, in ms since 1970. */
-  comparison: z
-    .object({ state: z.enum(["equal", "differs", "unknown"]), endedMs: z.number().nullable(), differences: count })
-    .default({ state: "unknown", endedMs: null, differences: 0 }),
+  comparison: z.object({
+    state: z.enum(["equal", "differs", "unknown"]),
+    endedMs: z.number().nullable(),
+    differences: count,
+  }),
 });
 
 export const QUEUE_KIND = z.enum([
@@ -177,7 +179,7 @@ export const STATUS_SUMMARY = z.object({
   /** The state in one or two sentences. */
   headline: text,
   /** What else to know about the safety of the data, in whole sentences. It needs no action. */
-  notes: z.array(text).default([]),
+  notes: z.array(text),
   /** What needs an operator, most urgent first. `action` says what to do. */
   problems: z.array(z.object({ text, action: text })),
   sets: z.array(SET),
@@ -186,9 +188,9 @@ export const STATUS_SUMMARY = z.object({
   driveCounts: z.object({ online: count, all: count }).optional(),
   nodes: z.object({ online: count, all: count, offline: z.array(text) }),
   /** That of the responding node first. */
-  builds: z.array(BUILD).optional(),
+  builds: z.array(BUILD),
   /** The offline nodes that run, but have no wire version in common with the responding one. */
-  incompatible: z.array(z.object({ node: text, reason: text })).optional(),
+  incompatible: z.array(z.object({ node: text, reason: text })),
   /** Objects with less than full redundancy, and the time until they have it again. */
   belowFullRedundancy: estimate,
   secondsLeft: estimate,
@@ -199,20 +201,20 @@ export const STATUS_SUMMARY = z.object({
   /** Absent while the objects cannot be counted. */
   space: SPACE.optional(),
   /** The worst first. */
-  sharedDisks: z.array(SHARED_DISK).optional(),
+  sharedDisks: z.array(SHARED_DISK),
   /** Running drains and rebalances. Empty during a resize, which has their sum. */
   moves: z.array(MOVE),
   /** Absent if there is none. */
   resize: RESIZE_FACTS.optional(),
   /** The level of the store. */
-  level: count.optional(),
+  level: count,
   /** Absent unless the release of this node runs a higher level. */
   upgrade: LEVEL_FACTS.optional(),
   replication: z.array(TARGET),
   /** Oldest first. */
-  stuckQueues: z.array(STUCK_QUEUE).default([]),
-  stuckLoops: z.array(STUCK_LOOP).default([]),
-  findings: z.array(FINDING).optional(),
+  stuckQueues: z.array(STUCK_QUEUE),
+  stuckLoops: z.array(STUCK_LOOP),
+  findings: z.array(FINDING),
 });
 export type StatusSummary = z.infer<typeof STATUS_SUMMARY>;
 /** The part of a summary that is measured. The rest is derived from it. */

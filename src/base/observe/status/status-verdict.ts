@@ -55,7 +55,7 @@ export function evaluateStatus(facts: StatusFacts): Pick<StatusSummary, "state" 
     ...facts.nodes.offline.map((node) => nodeProblem(node, facts)),
     ...facts.drives.flatMap((drive) => driveProblems(drive, facts)),
     ...lostProblems(facts),
-    ...(facts.findings ?? []).map(({ text, action }) => ({ text, action })),
+    ...facts.findings.map(({ text, action }) => ({ text, action })),
     ...spaceProblems(facts),
     ...resizeProblems(facts),
     ...backgroundProblems(facts),
@@ -84,7 +84,7 @@ export function problemKinds(facts: StatusFacts, state: StoreState): string[] {
 
   const kinds = Object.entries(byKind).flatMap(([kind, problems]) => (problems.length > 0 ? [kind] : []));
   const queues = facts.stuckQueues.map(({ kind }) => `${kind} queue`);
-  const findings = (facts.findings ?? []).map(({ headline }) => headline.replace(/\d/g, ""));
+  const findings = facts.findings.map(({ headline }) => headline.replace(/\d/g, ""));
   return [...new Set([...kinds, ...queues, ...findings])];
 }
 
@@ -103,7 +103,7 @@ function setNames(sets: readonly SetRow[]): string {
 }
 
 function stateOf(facts: StatusFacts): [StoreState, string] {
-  const { sets, drives, lostVersions, belowFullRedundancy, sharedDisks = [] } = facts;
+  const { sets, drives, lostVersions, belowFullRedundancy, sharedDisks } = facts;
   const unreadable = sets.filter(({ readTolerance }) => readTolerance < 0);
   if (unreadable.length > 0) return ["no-read", `Reads fail on ${outageText(unreadable, drives)}`];
 
@@ -136,7 +136,7 @@ function isInSet(drive: DriveRow, { pool, set }: SetRow): boolean {
 }
 
 /** The state of the drives and its headline, unless a finding is worse. */
-function worstOf(ofDrives: [StoreState, string], { findings = [] }: StatusFacts): [StoreState, string] {
+function worstOf(ofDrives: [StoreState, string], { findings }: StatusFacts): [StoreState, string] {
   let worst = ofDrives;
   for (const { state, headline } of findings) {
     if (STORE_STATES.indexOf(state) > STORE_STATES.indexOf(worst[0])) worst = [state, headline];
@@ -176,7 +176,7 @@ function marginNotes({ sets }: StatusFacts): string[] {
 }
 
 /** Describes the disk whose failure would cost the most. */
-function diskNotes({ sets, driveCounts, sharedDisks = [] }: StatusFacts): string[] {
+function diskNotes({ sets, driveCounts, sharedDisks }: StatusFacts): string[] {
   const [worst, ...others] = sharedDisks;
   if (worst === undefined) return [];
 
@@ -192,7 +192,7 @@ function diskNotes({ sets, driveCounts, sharedDisks = [] }: StatusFacts): string
   return notes;
 }
 
-function buildNotes({ builds = [] }: StatusFacts): string[] {
+function buildNotes({ builds }: StatusFacts): string[] {
   return builds.length < 2 ? [] : [`The nodes run ${builds.length} different builds, as they do during an upgrade.`];
 }
 
@@ -201,7 +201,7 @@ function siteNotes({ replication }: StatusFacts): string[] {
   return sites.map(({ host }) => `The site at ${host} is being set up. Objects are sent once it has their buckets.`);
 }
 
-function nodeProblem(node: string, { drives, incompatible = [] }: StatusFacts): Problem {
+function nodeProblem(node: string, { drives, incompatible }: StatusFacts): Problem {
   const reason = incompatible.find((one) => one.node === node)?.reason;
   if (reason !== undefined) {
     const action = "Run the same release on both nodes, or two consecutive ones. Do not replace its drives.";

@@ -45,6 +45,7 @@ function summaryOf(facts: Partial<StatusFacts>): StatusSummary {
   const all: StatusFacts = {
     ...{ sets: [SET], drives: [], nodes: { online: 4, all: 4, offline: [] }, moves: [], replication: [] },
     ...{ belowFullRedundancy: 0, secondsLeft: 0, lostVersions: 0, usedBytes: 2 ** 30, usableBytes: 2 ** 32 },
+    ...{ builds: [], incompatible: [], sharedDisks: [], findings: [], level: 1 },
     stuckQueues: [],
     stuckLoops: [],
     ...facts,

@@ -4,7 +4,7 @@ import { groupPath, identityPath, mappingPath, policyPath } from "#domain/iam/ia
 import { checkJoin, type JoiningSite } from "#features/sites/join-checks.ts";
 
 function site(name: string, hasKms: boolean): JoiningSite {
-  const empty = { buckets: [], identities: [], attachedPolicies: [], sessions: [], secretHashes: {} };
+  const empty = { buckets: [], unversioned: [], identities: [], attachedPolicies: [], sessions: [], secretHashes: {} };
   const alone = { membership: null, takeover: null, former: null };
   return { ...empty, ...alone, name, site: name, hasKms, region: "", nowMs: 0, providers: "", rootUser: "root" };
 }
