@@ -130,13 +130,11 @@ function refuseForeignFlags(name: CommandName, flags: Flags): void {
   if (foreign !== undefined) throw new UsageError(`sherd ${name} has no flag --${foreign}; see sherd ${name} --help`);
 }
 
-/** So would one that ignored `SHERD_DRY_RUN=on`. Earlier builds read such variables, also `MINIO_DRY_RUN`. */
+/** Refuses variables named like a command's flag. A command that ignored `SHERD_DRY_RUN=on` would change data. */
 function refuseFlagVariables(env: Environment): void {
   for (const flag of OWN_FLAGS) {
-    const suffix = flag.toUpperCase().replaceAll("-", "_");
-    const names = flag === "dry-run" ? [`SHERD_${suffix}`, `MINIO_${suffix}`] : [`SHERD_${suffix}`];
-    const set = names.find((name) => env[name]);
-    if (set !== undefined) throw new UsageError(`${set} is no setting: unset it. Commands take the flag --${flag}`);
+    const name = `SHERD_${flag.toUpperCase().replaceAll("-", "_")}`;
+    if (env[name]) throw new UsageError(`${name} is no setting: unset it. Commands take the flag --${flag}`);
   }
 }
 

@@ -474,7 +474,7 @@ test("a command refuses the flags of other commands", () => {
 test("no flag of a command is a variable, and no command runs as if it were one", () => {
   const settings = OPTION_ROWS.map(([, { flag }]) => flag);
   const own = Object.values(COMMANDS).flatMap(({ flags }) => flags.filter((flag) => !settings.includes(flag)));
-  const variables = ["MINIO_DRY_RUN", ...own.map((flag) => `SHERD_${flag.toUpperCase().replaceAll("-", "_")}`)];
+  const variables = own.map((flag) => `SHERD_${flag.toUpperCase().replaceAll("-", "_")}`);
   expect(variables).toContain("SHERD_FINAL");
 
   for (const variable of variables) {
