@@ -307,7 +307,7 @@ function bucketUsageInfo(usage: StoredUsage): JsonObject {
   };
 }
 
-/** Adds the size range of older releases, which newer ones report as well. */
+/** Adds the size range of older MinIO releases, which newer ones report as well. */
 function sizesOf(usage: StoredUsage): JsonObject {
   const sizes = Object.fromEntries(usage.sizes);
   const older = [

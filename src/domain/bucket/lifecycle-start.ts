@@ -1,6 +1,6 @@
 /**
  * Whether a bucket's lifecycle rules may remove data. Rules that a client has put may. Rules that were found on the
- * drives, after a takeover or an upgrade, wait for a dry run and a day, because some of them have never run (ADR 0095).
+ * drives after a takeover wait for a dry run and a day, because some of them have never run (ADR 0095).
  * The own document "lifecycleStarted" holds the digest of the rules that may, so a change by MinIO does not inherit it.
  */
 import { sha256Hex } from "#base/core/sigv4.ts";

@@ -75,7 +75,7 @@ export interface BucketMetadataFile {
   readonly name: string;
   /** Creation time. It is GO_ZERO_TIME in files from before 2021; the directory's time applies then. */
   readonly created: bigint;
-  /** A field of old releases. It is always false in new files. */
+  /** A field of old MinIO releases. It is always false in new files. */
   readonly lockEnabled: boolean;
   readonly documents: Readonly<Record<BucketDocument, Uint8Array>>;
   readonly updatedAt: Readonly<Record<BucketDocument, bigint>>;

@@ -33,7 +33,7 @@ export function retentionOf(metadata: ReadonlyMap<string, string>): Retention | 
   return { mode, until: isoTime(until) };
 }
 
-/** Returns the time with milliseconds, which older releases did not store. */
+/** Returns the time with milliseconds, which older MinIO releases did not store. */
 function isoTime(text: string): string {
   const ms = Date.parse(text);
   return Number.isNaN(ms) ? text : new Date(ms).toISOString();

@@ -126,7 +126,7 @@ function sealingKey(master: Uint8Array, iv: Uint8Array): Uint8Array {
   return createHmac("sha256", master).update(iv).digest();
 }
 
-/** Parses the JSON format of older releases. Returns null for a binary key that only looks like JSON. */
+/** Parses the JSON format of older MinIO releases. Returns null for a binary key that only looks like JSON. */
 function jsonForm(
   ciphertext: Uint8Array,
 ): { algorithm: string; iv: Uint8Array; nonce: Uint8Array; bytes: Uint8Array } | null {

@@ -87,7 +87,7 @@ export function masterKeyOf(stored: Uint8Array): string | null {
   }
 }
 
-/** Unseals a document's data key. In older releases its context is the path without `.minio.sys`. */
+/** Unseals a document's data key. In older MinIO releases its context is the path without `.minio.sys`. */
 async function openKey(kms: Kms, keyId: string, kmsKey: Uint8Array, path: string): Promise<Uint8Array> {
   try {
     return await kms.decryptKey(keyId, kmsKey, contextOf(path, true));

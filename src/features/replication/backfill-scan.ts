@@ -106,7 +106,7 @@ async function queueKey(context: ScanContext, scan: Scan, key: string, queued: S
 }
 
 /**
- * Records which markers of MinIO or of an earlier release were made by lifecycle. After the next change of the
+ * Records which of MinIO's markers were made by lifecycle. After the next change of the
  * lifecycle rules that could not be told any more. `versions` is oldest first. Returns whether the key has changed.
  */
 async function labelOldExpiries(

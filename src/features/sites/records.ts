@@ -228,7 +228,7 @@ function revocationOf(
 
 /**
  * Whether `theirs` sets another value without knowing of a revocation that `site` has made in `own`. False if that
- * cannot be told, as for the entries of an earlier release.
+ * cannot be told, as for an entry that `backdated` has made.
  */
 export function undoes(theirs: RecordEntry, own: RecordEntry | undefined, site: string): boolean {
   const follows = theirs.revocation?.follows;

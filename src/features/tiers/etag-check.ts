@@ -32,7 +32,7 @@ export function etagCheck(version: Version): BlockCheck | null {
     return isMd5 ? md5Check([version.sizeBytes], ([whole]) => whole?.toHex() === expected) : null;
   }
 
-  // Older releases end a random ETag with "-1".
+  // Older MinIO releases end a random ETag with "-1".
   if (Number(count) !== version.parts.length || version.parts.length < 2) return null;
   const sizes = version.parts.map(({ sizeBytes }) => sizeBytes);
   return md5Check(sizes, (digests) => Bun.CryptoHasher.hash("md5", Buffer.concat(digests), "hex") === expected);

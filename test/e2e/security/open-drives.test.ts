@@ -1,4 +1,4 @@
-/** Drives that other local users can read, as MinIO and older builds leave them. */
+/** Drives that other local users can read, as MinIO leaves them. */
 
 import { afterAll, expect, test } from "bun:test";
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";

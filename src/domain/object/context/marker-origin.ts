@@ -40,7 +40,7 @@ export function hidesUnexpired(marker: StoredVersion, modTimeNs: bigint): boolea
 }
 
 /**
- * MinIO and earlier releases did not record who made a marker. Returns whether such a marker is one that the bucket's
+ * MinIO does not record who made a marker. Returns whether such a marker is one that the bucket's
  * rules would have made. `below` is the next older version of the key, which lifecycle may have removed since.
  */
 export function looksLikeExpiry(

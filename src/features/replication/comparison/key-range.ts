@@ -135,7 +135,7 @@ export async function requestRange(
   const { body } = await client.call({ method: "GET", bucket, query, signal, timeoutMs });
 
   const response = responseIn(body);
-  if (response === null) throw new RemoteError("BadResponse", `${client.host} is not sherd, or an older release`);
+  if (response === null) throw new RemoteError("BadResponse", `${client.host} is not sherd`);
 
   const advances = compareKeys(response.last, after) > 0 && compareKeys(response.last, last) < 0;
   if (response.last !== last && !advances) throw new RemoteError("BadResponse", `${client.host} sent another range`);
