@@ -127,6 +127,7 @@ test("a store starts after a power cut at any step of its first start [slow]", a
     hasStarted = await time.finish(Promise.race([started, disk.crashed.then(() => false)]));
 
     const restarted = { codec, disk: disk.afterCrash(steps, "ordered"), time: new SimulatedTime() };
+    await restarted.time.pass(1_000); // a start seeds its temporary names with the time
     expect((await start(restarted, "/d1")).store.drives()).toHaveLength(1);
   }
 });

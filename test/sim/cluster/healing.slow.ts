@@ -455,7 +455,7 @@ test("a node whose drive rejects all writes is ready after five minutes, and the
   expect(await at.health(3, "cluster", "maintenance=true")).toBe(412);
 });
 
-test("nodes of a version without heal reports delay a rolling update by ten seconds", async () => {
+test("nodes whose heal reports fail delay a rolling update by ten seconds", async () => {
   const at = await Scene.missed();
   for (const node of [1, 2, 3])
     at.all.node(node).peers?.handle(PEER_TOPIC.healReport, () => Promise.reject(new Error("not known")));

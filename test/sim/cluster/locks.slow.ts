@@ -158,7 +158,8 @@ test("writes continue without a lock that its holder does not release, and only 
 test("malformed requests fail, and a flood of claims is bounded", async () => {
   const all = await SimulatedCluster.start(codec, 1, FOUR);
   const peer = all.store(1).peers.others[0] as Peer;
-  const request = { name: "n", purpose: "", id: "", node: 0, quorum: 3, ticket: 1, round: 1, isHeld: false };
+  const claim = { name: "n", purpose: "", id: "", node: 0, quorum: 3 };
+  const request = { ...claim, ticket: 1, round: 1, isHeld: false, isStanding: false };
   const odd = [null, [], { ...request, name: 1 }, { ...request, ticket: 1e300 }].map(encodeMessage);
   // Empty, truncated, an array that claims four billion entries, and a record extension.
   const malformed = ["", "81", "ddffffffff", "d4724090"].map((hex) => Buffer.from(hex, "hex"));

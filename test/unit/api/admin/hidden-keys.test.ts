@@ -58,6 +58,11 @@ const FACTS = {
   moves: [],
   replication: [],
   stuckQueues: [{ kind: "heal" as const, target: "", length: 1, oldestSeconds: 100, failure: ERROR }],
+  builds: [],
+  incompatible: [],
+  sharedDisks: [],
+  findings: [],
+  level: 1,
   stuckLoops: [{ name: "scanner", nodes: ["node"], seconds: 100, failure: ERROR }],
 };
 
@@ -71,7 +76,7 @@ const CONTEXT = {
     objects: {
       time: realClock(),
       buckets: { list: () => BUCKETS },
-      store: { readDocument: async () => Buffer.from(JSON.stringify({ last: PASS })) },
+      store: { readDocument: async () => Buffer.from(JSON.stringify({ version: 1, last: PASS })) },
     },
     clock: realClock(),
     pools: {
