@@ -80,7 +80,7 @@ async function dryRun(options: ServerOptions, endpoints: readonly string[], runt
   progress.end();
 
   // Opening such a drive has logged the damage and the command that repairs it.
-  const damagedLogs = store.drives().filter(({ hasGap }) => hasGap).length;
+  const damagedLogs = store.drives().filter(({ hasDamagedLog }) => hasDamagedLog).length;
   log.info("dry run finished", { ...checked, damagedLogs, keyIndexes: "not checked" });
 
   await store.close();

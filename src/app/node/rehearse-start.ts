@@ -127,7 +127,7 @@ async function openFormatted(
   const options = { ...(await withoutUsedOverrides(given, drives, runtime)), standardClass: "", reducedClass: "" };
   const store = await openLocked(options, drives, runtime);
   stops.add("store", () => store.close());
-  for (const { drive, path } of store.localSlots) if (drive?.hasGap === true) damagedLogs.push(path);
+  for (const { drive, path } of store.localSlots) if (drive?.hasDamagedLog === true) damagedLogs.push(path);
 
   const settings = await applyStoredSettings(options, facilities, store);
 

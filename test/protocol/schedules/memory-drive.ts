@@ -51,7 +51,7 @@ const IMAGES = {
   store: (meta: Uint8Array | null) => Promise.resolve(good(imageOf(meta))),
   of: (image: HeldImage) => image,
   ofPrev: ({ prev }: { prev: HeldImage }) => ({ image: prev }),
-  keep: () => undefined,
+  cache: () => undefined,
   readNow: bytesOf,
   read: (image: HeldImage) => Promise.resolve(good(bytesOf(image))),
   isTooLargeForRecord: () => false,
@@ -81,7 +81,7 @@ export class MemoryDrive {
 
   /** `accepted` is called when a stamp has been added to `held`. */
   constructor(private readonly accepted: (stamp: Stamp) => void) {
-    const append = (_record: unknown, absorb?: (placed: object, offsets: object) => void): Promise<null> => {
+    const append = (_record: unknown, absorb?: (location: object, offsets: object) => void): Promise<null> => {
       this.record(() => absorb?.({ sequence: 0 }, {}));
       return Promise.resolve(null);
     };

@@ -52,7 +52,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "settled-early",
     file: "src/store/storage/commit/pending-commit.ts",
-    find: "      doubt: {\n        sequence: placed.sequence,\n        prev: { image: prev, stamp: record.prevStamp },\n        newDirs: record.newDirs,\n        oldDirs: record.oldDirs,\n        replaces: record.heals,\n        mayRemove,\n        fastQuorum: record.fastQuorum,\n        basis: record.basis,\n      },\n      isNew:",
+    find: "      doubt: {\n        sequence: location.sequence,\n        prev: { image: prev, stamp: record.prevStamp },\n        newDirs: record.newDirs,\n        oldDirs: record.oldDirs,\n        replaces: record.heals,\n        mayRemove,\n        fastQuorum: record.fastQuorum,\n        basis: record.basis,\n      },\n      isNew:",
     replace: "      doubt: prev === null ? null : null,\n      isNew:",
     ...CLIENTS,
   },
@@ -185,7 +185,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "checkpoint before the sync of the tree",
     file: "src/store/storage/commit/apply-log.ts",
-    find: "    const unsynced = await this.sync();\n    if (unsynced !== null) return unsynced;\n\n    const floor",
+    find: "    const syncFailure = await this.sync();\n    if (syncFailure !== null) return syncFailure;\n\n    const floor",
     replace: "    const floor",
     by: "test/sim/storage/commit-log-crash.test.ts",
     test: "acknowledged operations survive",
@@ -193,16 +193,16 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "a sync that failed in the middle of a pass is forgotten",
     file: "src/store/storage/commit/apply-log.ts",
-    find: "    if (isAbsence(failure)) return failure;",
-    replace: "    if (synced !== 0) return health.failure;",
+    find: "    if (isDriveMissing(failure)) return failure;",
+    replace: "    if (errno !== 0) return health.failure;",
     by: "test/unit/store/storage/commit-log.test.ts",
     test: "not trusted a second time",
   },
   {
     name: "a record lets go what it refers to",
     file: "src/store/storage/commit/pending-commit.ts",
-    find: "placed: needed ?? placed,",
-    replace: "placed,",
+    find: "location: needed ?? location,",
+    replace: "location,",
     by: "test/sim/storage/commit-log-crash.test.ts",
     test: "acknowledged operations survive",
   },
@@ -258,7 +258,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "a segment written before its name is synced",
     file: "src/store/storage/log/log-segments.ts",
-    find: "if (synced === 0) segment.sizeBytes = this.size.segmentBytes;",
+    find: "if (syncErrno === 0) segment.sizeBytes = this.size.segmentBytes;",
     replace: "segment.sizeBytes = this.size.segmentBytes;",
     by: "test/unit/store/storage/commit-log.test.ts",
     test: "whose name could not be synced",

@@ -167,7 +167,7 @@ async function recover(history: History, disk: SimulatedDisk): Promise<{ lost: s
   const clock = new SimulatedClock(history.clock.nowMs() + 60_000);
   let store = await finish(clock, history.start(disk, clock));
 
-  const damaged = history.roots.filter((_, i) => store.drives[i]?.hasGap === true);
+  const damaged = history.roots.filter((_, i) => store.drives[i]?.hasDamagedLog === true);
   if (damaged.length > 0) {
     const next = disk.fork(1);
     for (const root of damaged)

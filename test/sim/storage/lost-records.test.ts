@@ -83,7 +83,7 @@ test.each([
 
   await drive.close();
   expect(tagOf(await contentOf(disk, `${ROOT}/bucket/key/xl.meta`))).toBe("old");
-  expect((await openDrive(disk, QUIET)).hasGap).toBe(true);
+  expect((await openDrive(disk, QUIET)).hasDamagedLog).toBe(true);
 });
 
 test("a shard whose writeback has failed is not committed by a retry", async () => {
@@ -109,7 +109,7 @@ test("a log that was removed is a loss after a crash, but not after a clean stop
   disk.discard(LOG_FOLDER);
   await openDrive(disk);
   const again = await openDrive(disk.fork(1));
-  expect([again.hasGap, await tagAt(again, "key")]).toEqual([false, "old"]);
+  expect([again.hasDamagedLog, await tagAt(again, "key")]).toEqual([false, "old"]);
 });
 
 // On every new XFS file system, the first folder gets the same inode number.

@@ -27,7 +27,7 @@ function readOnly({ options }: BuiltNode): Finding[] {
 }
 
 function damagedLogs({ store }: BuiltNode): Finding[] {
-  const damaged = store.sets.flatMap(({ slots }) => slots.filter(({ drive }) => drive?.hasGap === true));
+  const damaged = store.sets.flatMap(({ slots }) => slots.filter(({ drive }) => drive?.hasDamagedLog === true));
   return damaged.map(({ endpoint, path }) => ({
     state: "degraded",
     headline: "A commit log is damaged.",

@@ -50,12 +50,18 @@ function samplersOf({ options, facilities, store, maintenance, queues, clock }: 
 }
 
 function hasFault({ guard, drive }: DriveSlot): boolean {
-  return guard.state !== "ok" || drive?.hasGap === true;
+  return guard.state !== "ok" || drive?.hasDamagedLog === true;
 }
 
 async function faultSample(slot: DriveSlot): Promise<NonNullable<NodeSample["faults"]>[number]> {
   const { reason = "", advice = "" } = (await slot.fault()) ?? {};
-  return { driveId: slot.guard.id, reason, advice, disk: diskOf(slot), hasDamagedLog: slot.drive?.hasGap === true };
+  return {
+    driveId: slot.guard.id,
+    reason,
+    advice,
+    disk: diskOf(slot),
+    hasDamagedLog: slot.drive?.hasDamagedLog === true,
+  };
 }
 
 function detailSample(slot: DriveSlot): NonNullable<NodeSample["details"]>[number] {

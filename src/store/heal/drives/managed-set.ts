@@ -99,7 +99,7 @@ export class ManagedSet implements SetOfSlot {
 
   async arrives(place: DriveSlot, { drive, isReplaced }: Arrival): Promise<boolean> {
     const position = this.slots.indexOf(place);
-    const isIncomplete = isReplaced || drive.hasGap;
+    const isIncomplete = isReplaced || drive.hasDamagedLog;
     if (isIncomplete) this.set.rebuilding.add(position);
 
     if (!(await this.hintStore.joins(position, drive, isReplaced))) return false;
@@ -139,6 +139,6 @@ export class ManagedSet implements SetOfSlot {
 
     const message = `${marked.length} of ${set.size} drives of a set need a rebuild: objects that no drive has count as deleted`;
     this.log.warn("drives counted in quorum before rebuild", { message });
-    for (const position of marked) if (slots[position]?.drive?.hasGap !== true) set.rebuilding.delete(position);
+    for (const position of marked) if (slots[position]?.drive?.hasDamagedLog !== true) set.rebuilding.delete(position);
   }
 }

@@ -168,7 +168,7 @@ export class KeyReads {
         // The read waits for the disk, the key is applied or changed, and a checkpoint frees its record. The segment
         // may be overwritten then and the image's file removed, so neither the bytes nor an error count.
         const now = overlay.get(name);
-        if (now !== entry && now?.placed !== entry.placed) continue;
+        if (now !== entry && now?.location !== entry.location) continue;
 
         if (!meta.ok) return meta;
         if (!before.ok) return before;
@@ -231,14 +231,14 @@ export class KeyReads {
         left.push(dir);
         continue;
       }
-      if (staged.error !== Errno.ENOENT) return unfinished(files, key, staged.error);
+      if (staged.error !== Errno.ENOENT) return unplacedDataError(files, key, staged.error);
 
-      const placed = await files.disk.run([step.stat(`${files.objectDirectory(key)}/${dir.name}`)], true);
-      if (placed.error !== 0) return unfinished(files, key, placed.error);
+      const moved = await files.disk.run([step.stat(`${files.objectDirectory(key)}/${dir.name}`)], true);
+      if (moved.error !== 0) return unplacedDataError(files, key, moved.error);
     }
 
     const error = left.length === 0 ? 0 : await files.moveDirectories(key, left, doubt.replaces);
-    if (error !== 0) return unfinished(files, key, error);
+    if (error !== 0) return unplacedDataError(files, key, error);
     entry.arriving = null;
     return null;
   }
@@ -251,7 +251,7 @@ const UNREAD = new Uint8Array(0);
  * The error for a commit whose record is durable but whose data is not in place. It must not imply that nothing
  * changed.
  */
-export function unfinished(files: DriveFiles, key: ObjectPath, errno: number): DriveError {
+export function unplacedDataError(files: DriveFiles, key: ObjectPath, errno: number): DriveError {
   const { endpoint } = files;
   const what = `${endpoint}: the data of ${key.bucket}/${key.path} cannot be moved into place: ${errnoText(errno)}`;
   return new DriveError("Io", what, { endpoint, errno });

@@ -17,7 +17,7 @@ import { isReadable, readMeta, stampOf } from "../xl-meta/xl-meta.ts";
 import { cleanUpAfterRollBack, cleanUpAfterSettle } from "./commit-cleanup.ts";
 import { pastAfterRollBack, type RollBackRequest } from "./commit-rules.ts";
 import type { CommitSink } from "./commit-sink.ts";
-import { unfinished } from "./key-reads.ts";
+import { unplacedDataError } from "./key-reads.ts";
 
 const READS_AT_ONCE = 64;
 /** Errors of a move that leave nothing to redo: the bucket is gone, or the target exists. */
@@ -26,15 +26,15 @@ const ABSENT = 0n;
 /** Placeholder for a state that is only in the directory tree or in a file of its own, and so has no fingerprint. */
 const UNLOGGED = 2n;
 
-interface Bring {
-  readonly kind: "bring";
+interface MoveIn {
+  readonly kind: "moveIn";
   readonly key: ObjectPath;
   readonly dirs: readonly NewDirectory[];
   readonly replaces: boolean;
 }
 
 type Move =
-  | Bring
+  | MoveIn
   | {
       readonly kind: "settle" | "rollBack";
       readonly key: ObjectPath;
@@ -49,8 +49,8 @@ export interface RecoveryParts {
   readonly changes: CommitSink | null;
   readonly warn: (message: string) => void;
   /** Another program may have changed the directory tree since the checkpoint. */
-  readonly isForeign: boolean;
-  /** The log and the directory tree were copied at different moments. It implies `isForeign`. */
+  readonly mayTreeHaveChanged: boolean;
+  /** The log and the directory tree were copied at different moments. It implies `mayTreeHaveChanged`. */
   readonly isCopy: boolean;
 }
 
@@ -69,7 +69,7 @@ export class LogRecovery {
   constructor(private readonly parts: RecoveryParts) {}
 
   /** Processes the next record. A returned promise must be awaited before the following record. */
-  take(found: FoundRecord): Promise<void> | void {
+  replayRecord(found: FoundRecord): Promise<void> | void {
     const { overlay, memory, changes } = this.parts;
     const { record } = found;
     switch (record.type) {
@@ -88,7 +88,7 @@ export class LogRecovery {
         return this.rollBack(found, nameOf(record.key), record);
       case "remove": {
         const entry = overlay.get(nameOf(record.key));
-        overlay.set(goneEntry(record.key, found, entry), true);
+        overlay.set(removalEntry(record.key, found, entry), true);
         return;
       }
       case "dropBucket":
@@ -124,7 +124,7 @@ export class LogRecovery {
       key: record.key,
       stamp: record.stamp,
       image: images.of(record.image, found, found.images.image),
-      placed: needed ?? { sequence, segment, offset },
+      location: needed ?? { sequence, segment, offset },
       doubt: record.heals ? null : doubt,
       isNew: false, // a part of the key may be in the directory tree
       arriving: null,
@@ -135,11 +135,11 @@ export class LogRecovery {
     if (!record.heals) this.doubtful.set(found.sequence, { name, prev: record.prev });
 
     if (record.newDirs.length > 0) {
-      this.moves.push({ kind: "bring", key: record.key, dirs: record.newDirs, replaces: record.heals });
+      this.moves.push({ kind: "moveIn", key: record.key, dirs: record.newDirs, replaces: record.heals });
     }
     if (record.heals && record.oldDirs.length > 0) this.moves.push({ kind: "settle", key: record.key, doubt });
 
-    if (this.parts.isForeign) this.addFingerprints(name, record, old !== undefined);
+    if (this.parts.mayTreeHaveChanged) this.addFingerprints(name, record, old !== undefined);
     return this.notifySink(found.sequence, record.key, record.image, record.stamp);
   }
 
@@ -228,9 +228,9 @@ export class LogRecovery {
     if (this.parts.isCopy) await this.dropWithoutData();
     await this.dropApplied();
 
-    const entries = this.parts.isForeign ? this.parts.overlay.all() : [];
+    const entries = this.parts.mayTreeHaveChanged ? this.parts.overlay.all() : [];
     for (let at = 0; at < entries.length; at += READS_AT_ONCE) {
-      await Promise.all(entries.slice(at, at + READS_AT_ONCE).map((entry) => this.compare(entry)));
+      await Promise.all(entries.slice(at, at + READS_AT_ONCE).map((entry) => this.reconcileWithTree(entry)));
     }
 
     return isReadOnly ? null : await this.redoMoves();
@@ -268,7 +268,7 @@ export class LogRecovery {
 
     for (const move of this.moves) {
       const entry = overlay.get(nameOf(move.key));
-      if (move.kind !== "bring" || entry === undefined) continue;
+      if (move.kind !== "moveIn" || entry === undefined) continue;
 
       const image = await images.read(entry.image);
       const meta = image.ok ? readMeta(image.value) : "unreadable";
@@ -288,7 +288,7 @@ export class LogRecovery {
     const { files, warn } = this.parts;
     const staged = await files.readDirectory(`${files.root}/${SYSTEM_BUCKET}/tmp`);
     // The listing only saves a stat for each record. One that has failed shows nothing to be absent.
-    const there = staged.ok ? new Set(staged.value.map((entry) => entry.name)) : null;
+    const stagedNames = staged.ok ? new Set(staged.value.map((entry) => entry.name)) : null;
     const lastMoveIn = this.lastMovesIn();
     const rolledBack = new Set(this.moves.flatMap((move) => (move.kind === "rollBack" ? move.doubt.newDirs : [])));
 
@@ -297,21 +297,21 @@ export class LogRecovery {
       // was synced before that record, so the earlier moves are done. Repeating them would remove the new data.
       const isDue = (name: string): boolean => (lastMoveIn.get(`${nameOf(move.key)}/${name}`) ?? -1) <= at;
 
-      if (move.kind === "bring") {
+      if (move.kind === "moveIn") {
         for (const dir of move.dirs.filter(({ name }) => isDue(name))) {
-          if (dir.keepParts === null && there?.has(stagedName(dir.from)) === false) continue;
+          if (dir.keepParts === null && stagedNames?.has(stagedName(dir.from)) === false) continue;
           const { error } = await files.disk.run([step.stat(`${files.root}/${dir.from}`)], true);
           if (error === Errno.ENOENT) continue; // it has been moved already
 
-          const brought = error === 0 ? await files.moveDirectories(move.key, [dir], move.replaces) : error;
-          const failed = brought === 0 || rolledBack.has(dir) ? null : this.leaveUnplaced(move, dir, brought);
+          const moveErrno = error === 0 ? await files.moveDirectories(move.key, [dir], move.replaces) : error;
+          const failed = moveErrno === 0 || rolledBack.has(dir) ? null : this.leaveUnplaced(move, dir, moveErrno);
           if (failed !== null) return failed;
         }
         continue;
       }
 
       const { doubt } = move;
-      const needed = this.parts.isForeign ? await this.dataDirsOf(move.key) : [];
+      const needed = this.parts.mayTreeHaveChanged ? await this.dataDirsOf(move.key) : [];
       const newDirs = doubt.newDirs.filter(({ name }) => isDue(name));
       const oldDirs = doubt.oldDirs.filter((name) => isDue(name) && !needed.includes(name));
       const done = await (move.kind === "settle"
@@ -338,14 +338,14 @@ export class LogRecovery {
   }
 
   /** For data that cannot be moved into place. Returns the error if the drive must not be used without them. */
-  private leaveUnplaced({ key, replaces }: Bring, dir: NewDirectory, errno: number): DriveError | null {
+  private leaveUnplaced({ key, replaces }: MoveIn, dir: NewDirectory, errno: number): DriveError | null {
     const { files, overlay, warn } = this.parts;
     const entry = overlay.get(nameOf(key));
 
     // The commit may have been acknowledged, if a power failure has undone its move. So it is not rolled back here. The
     // drive does not respond for the key until the data can be moved.
     if (entry?.doubt?.newDirs.includes(dir) === true && !SUPERSEDED.includes(errno)) {
-      const { message, detail } = unfinished(files, key, errno);
+      const { message, detail } = unplacedDataError(files, key, errno);
       entry.arriving = Promise.resolve(new DriveError("Denied", message, detail)); // "Io" would take the drive offline
       this.unplaced.set(entry, errno);
       warn(`${message}: the key is retried, and others are not affected`);
@@ -363,13 +363,13 @@ export class LogRecovery {
   private lastMovesIn(): ReadonlyMap<string, number> {
     const last = new Map<string, number>();
     for (const [at, move] of this.moves.entries()) {
-      if (move.kind !== "bring") continue;
+      if (move.kind !== "moveIn") continue;
       for (const dir of move.dirs) last.set(`${nameOf(move.key)}/${dir.name}`, at);
     }
     return last;
   }
 
-  private async compare(entry: OverlayEntry): Promise<void> {
+  private async reconcileWithTree(entry: OverlayEntry): Promise<void> {
     const { files, overlay, warn } = this.parts;
     const tree = await files.readMeta(entry.key);
     if (!tree.ok) return;
@@ -395,14 +395,14 @@ export class LogRecovery {
   }
 }
 
-function goneEntry(key: ObjectPath, found: FoundRecord, old: OverlayEntry | undefined): OverlayEntry {
+function removalEntry(key: ObjectPath, found: FoundRecord, old: OverlayEntry | undefined): OverlayEntry {
   const { sequence, segment, offset } = found;
   return {
     name: nameOf(key),
     key,
     stamp: old?.stamp ?? 0n,
     image: null,
-    placed: { sequence, segment, offset },
+    location: { sequence, segment, offset },
     doubt: null,
     isNew: false,
     arriving: null,

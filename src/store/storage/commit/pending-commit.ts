@@ -13,7 +13,7 @@ import {
   UNKNOWN_BASIS,
 } from "../drive/drive.ts";
 import type { BucketGate } from "../log/bucket-gate.ts";
-import type { Placed, Recorded } from "../log/commit-log.ts";
+import type { AppendListener, RecordLocation } from "../log/commit-log.ts";
 import type { CommitRecord, ImageOffsets } from "../log/log-record.ts";
 import type { OverlayEntry } from "../log/overlay.ts";
 import type { Applied } from "./commit-rules.ts";
@@ -53,21 +53,21 @@ export class PendingCommit {
     return this.facts.record;
   }
 
-  absorb(placed: Placed, offsets: ImageOffsets): void {
+  absorb(location: RecordLocation, offsets: ImageOffsets): void {
     const { record, applied, wasAbsent, mayRemove, arriving } = this.facts;
     const { overlay, memory, images, changes } = this.parts;
     const name = nameOf(record.key);
     const known = overlay.get(name);
-    const { image: prev, needed } = images.ofPrev(record, placed, offsets.prev, known);
+    const { image: prev, needed } = images.ofPrev(record, location, offsets.prev, known);
 
     const entry: OverlayEntry = {
       name,
       key: record.key,
       stamp: record.stamp,
-      image: images.of(record.image, placed, offsets.image),
-      placed: needed ?? placed,
+      image: images.of(record.image, location, offsets.image),
+      location: needed ?? location,
       doubt: {
-        sequence: placed.sequence,
+        sequence: location.sequence,
         prev: { image: prev, stamp: record.prevStamp },
         newDirs: record.newDirs,
         oldDirs: record.oldDirs,
@@ -83,17 +83,17 @@ export class PendingCommit {
     overlay.set(entry, needed === undefined);
     // The bytes of a heal belong to its caller.
     if (entry.image !== null && applied.single === null && applied.meta !== null && !record.heals) {
-      images.keep(entry.image, applied.meta, known?.image ?? null);
+      images.cache(entry.image, applied.meta, known?.image ?? null);
     }
     memory.accept(name, record.stamp, record.basis === UNKNOWN_BASIS);
-    changes?.changed(placed.sequence, record.key, applied.parsed, record.stamp);
+    changes?.changed(location.sequence, record.key, applied.parsed, record.stamp);
   }
 }
 
 /**
  * A commit that waits only for its record. It holds the key's lock and the bucket's gate until the record is durable.
  */
-export class QuickCommit extends PendingCommit implements Recorded {
+export class QuickCommit extends PendingCommit implements AppendListener {
   constructor(
     parts: CommitParts,
     facts: CommitFacts,
@@ -102,7 +102,7 @@ export class QuickCommit extends PendingCommit implements Recorded {
     super(parts, facts);
   }
 
-  over(failure: DriveError | null): void {
+  onFinished(failure: DriveError | null): void {
     const { lock, waiter } = this.held;
     lock[Symbol.dispose]();
     this.parts.gate.leave(this.record.key.bucket);

@@ -19,7 +19,7 @@ import type { Overlay, OverlayEntry } from "../log/overlay.ts";
 
 export const STUCK_RETRY_MS = 30_000;
 /** Some obstacles escape the test, such as an immutable file. A bucket with this many takes no further keys. */
-const OF_BUCKET_MAX = 10_000;
+const KEYS_PER_BUCKET_MAX = 10_000;
 const PROBE_ATTEMPTS = 4;
 const NO_OPERATION = { prev: null, prevStamp: 0n, fastQuorum: 0, basis: 0, newDirs: [], oldDirs: [] };
 
@@ -66,13 +66,13 @@ export class StuckKeys {
   }
 
   /** True if this state of the key has failed too recently to be tried again. */
-  isResting({ key, name, stamp }: OverlayEntry): boolean {
+  isAwaitingRetry({ key, name, stamp }: OverlayEntry): boolean {
     const failure = this.size === 0 ? undefined : this.buckets.get(key.bucket)?.get(name);
     return failure?.stamp === stamp && this.parts.clock.elapsedMs() - failure.failedMs < STUCK_RETRY_MS;
   }
 
   /** Lets every key be tried again at once. */
-  wake(): void {
+  allowRetries(): void {
     for (const ofBucket of this.buckets.values()) {
       for (const failure of ofBucket.values()) failure.failedMs = Number.NEGATIVE_INFINITY;
     }
@@ -125,8 +125,8 @@ export class StuckKeys {
       return files.error("relocate a record", Errno.ENOSPC);
     }
 
-    return await log.appendUrgent(image === null ? { type: "remove", key } : record, (placed) => {
-      overlay.set({ ...(overlay.get(name) ?? entry), image: images.of(image, placed, 0), placed }, true);
+    return await log.appendUrgent(image === null ? { type: "remove", key } : record, (location) => {
+      overlay.set({ ...(overlay.get(name) ?? entry), image: images.of(image, location, 0), location }, true);
     });
   }
 
@@ -137,7 +137,7 @@ export class StuckKeys {
     if (!hasData && overlay.get(nameOf(key)) !== undefined) return null;
 
     const ofBucket = this.buckets.get(key.bucket);
-    const isCrowded = ofBucket !== undefined && ofBucket.size >= OF_BUCKET_MAX;
+    const isCrowded = ofBucket !== undefined && ofBucket.size >= KEYS_PER_BUCKET_MAX;
     if (!isCrowded && this.folders.get(key.bucket)?.has(topFolderOf(key)) !== true) return null;
 
     const errno = isCrowded ? (ofBucket.values().next().value as Failure).errno : await this.probe(key);
@@ -154,10 +154,10 @@ export class StuckKeys {
     const directory = files.objectDirectory(key);
     const base = files.baseDirectory(key);
     const tmp = files.newTmpPath();
-    const placed = `${directory}/${dataDirectoryName(tmp.slice(tmp.lastIndexOf("/") + 1))}`;
+    const target = `${directory}/${dataDirectoryName(tmp.slice(tmp.lastIndexOf("/") + 1))}`;
 
-    const write = [step.mkdir(tmp), step.mkdirPath(directory, base), step.rename(tmp, placed)];
-    const undo = [step.rmdir(tmp, Ignore.any), step.rmdir(placed, Ignore.any), step.rmdirUp(directory, base)];
+    const write = [step.mkdir(tmp), step.mkdirPath(directory, base), step.rename(tmp, target)];
+    const undo = [step.rmdir(tmp, Ignore.any), step.rmdir(target, Ignore.any), step.rmdirUp(directory, base)];
 
     for (let attempt = 1; ; attempt++) {
       const { error } = await files.disk.run(write);

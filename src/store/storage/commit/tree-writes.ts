@@ -49,7 +49,7 @@ export class TreeWrites {
   }
 
   /** True if the drive takes a new folder with a file elsewhere, so that this errno says something about its path. */
-  async isOfPath(errno: number): Promise<boolean> {
+  async isPathError(errno: number): Promise<boolean> {
     const { files, guard } = this.parts;
     if ((errno === Errno.ENOSPC || errno === Errno.EDQUOT) && !(await this.isRoomy())) return false;
 

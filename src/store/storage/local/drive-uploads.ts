@@ -107,7 +107,8 @@ export class DriveUploads {
     if (known.value.meta === null) return files.outcome(`put part into ${request.uploadPath}`, Errno.ENOENT);
     // A Complete in doubt has taken the data directory. If it is rolled back and finds a new directory in that place,
     // all parts of the upload on this drive go to the trash.
-    if (log.awaits(request.uploadPath)) return files.outcome(`put part into ${request.uploadPath}`, Errno.ENOENT);
+    if (log.needsStagedData(request.uploadPath))
+      return files.outcome(`put part into ${request.uploadPath}`, Errno.ENOENT);
 
     const directory = `${this.directory(request.uploadPath)}/${request.dataDir}`;
     const target = `${directory}/part.${request.part}`;

@@ -36,7 +36,7 @@ const SPACED_MS_MAX = 10_000;
 const GATHER_TICKS = 5;
 const GATHER_MS_MAX = 10;
 /** A batch with this many records stops waiting, and is synced while the next requests are served (ADR 0020). */
-const GATHERED = 32;
+const GATHER_RECORDS_MAX = 32;
 /** Settles that no batch has carried for this long get a batch of their own. */
 const SETTLE_AFTER_MS = 100;
 /** A log that stays full this long refuses the record with "NoSpace". */
@@ -48,34 +48,34 @@ const FULL_WAIT_MS = 10_000;
 export const BUSY_AFTER_MS = 200;
 
 /** The location of a record. */
-export interface Placed {
+export interface RecordLocation {
   readonly sequence: number;
   readonly segment: LogSegment;
   readonly offset: number;
 }
 
 /** Called for a durable record with its location and the offsets of its images. */
-export type Absorb = (placed: Placed, images: ImageOffsets) => void;
+export type Absorb = (location: RecordLocation, images: ImageOffsets) => void;
 /** Receives the outcome of an append. */
-export interface Recorded {
+export interface AppendListener {
   readonly absorb: Absorb;
   /** True if an error with `isBusy` leads to a retry. */
-  readonly retries?: boolean;
+  readonly retriesWhenBusy?: boolean;
   /** Called at the end. Null: the record and its whole batch are durable and absorbed. */
-  over(failure: DriveError | null): void;
+  onFinished(failure: DriveError | null): void;
 }
 
-interface Waiting {
+interface QueuedRecord {
   readonly offset: number;
   readonly images: ImageOffsets;
-  readonly listener: Recorded;
+  readonly listener: AppendListener;
 }
 
 interface Batch {
   readonly bytes: Uint8Array;
   readonly writer: RecordWriter;
   fill: number;
-  waiting: Waiting[];
+  waiting: QueuedRecord[];
 }
 
 export interface CommitLogOptions {
@@ -170,30 +170,32 @@ export class CommitLog {
   }
 
   /** True if the log takes records without delay. */
-  get isOpen(): boolean {
+  get acceptsWithoutDelay(): boolean {
     return this.failure === null && this.usedFraction <= SLOW_FROM;
   }
 
-  /** Appends a record without delay. Allowed only while `isOpen`. */
-  post(record: LogRecord, listener: Recorded): void {
+  /** Appends a record without delay. Allowed only while `acceptsWithoutDelay`. */
+  appendNow(record: LogRecord, listener: AppendListener): void {
     this.enqueue(this.batches, record, listener);
   }
 
   /** Appends a record. Resolves to null when it is durable and absorbed. */
   append(record: LogRecord, absorb: Absorb = NOTHING): Promise<DriveError | null> {
-    return this.isOpen ? this.recorded(this.batches, record, absorb) : this.appendSlowly(record, absorb);
+    return this.acceptsWithoutDelay
+      ? this.enqueueAndWait(this.batches, record, absorb)
+      : this.appendSlowly(record, absorb);
   }
 
   private async appendSlowly(record: LogRecord, absorb: Absorb): Promise<DriveError | null> {
-    const over = (this.usedFraction - SLOW_FROM) / (1 - SLOW_FROM);
+    const excess = (this.usedFraction - SLOW_FROM) / (1 - SLOW_FROM);
     const refusal = this.failure === null ? null : await this.options.health.refusal();
     if (refusal !== null) return refusal;
 
-    if (over > 0) {
+    if (excess > 0) {
       this.options.expedite();
-      await this.options.clock.sleep(this.reserveDelay(over * over));
+      await this.options.clock.sleep(this.reserveDelay(excess * excess));
     }
-    return await this.recorded(this.batches, record, absorb);
+    return await this.enqueueAndWait(this.batches, record, absorb);
   }
 
   /** Returns how long an append must wait, in milliseconds. `pressure` is between 0 and 1. */
@@ -211,7 +213,7 @@ export class CommitLog {
    * segment.
    */
   async appendUrgent(record: LogRecord, absorb: Absorb = NOTHING): Promise<DriveError | null> {
-    const done = this.recorded(this.urgent, record, absorb);
+    const done = this.enqueueAndWait(this.urgent, record, absorb);
     this.wake?.();
     return await done;
   }
@@ -226,7 +228,7 @@ export class CommitLog {
   }
 
   /** True if relocating this record would free nothing, and use up the room for urgent records. */
-  isInLastSegment({ segment }: Placed): boolean {
+  isInLastSegment({ segment }: RecordLocation): boolean {
     const { active, freeCount } = this.options.segments;
     return segment === active && freeCount === 0;
   }
@@ -265,12 +267,12 @@ export class CommitLog {
   /** Writes the settles that no batch has carried yet. */
   flush(): void {
     if (this.settles.length === 0 || this.failure !== null) return;
-    if (this.batches.length === 0) this.batches.push(this.batch());
-    this.start();
+    if (this.batches.length === 0) this.batches.push(this.emptyBatch());
+    this.startWriter();
   }
 
   /** Resolves when nothing is being written. */
-  async quiet(): Promise<void> {
+  async whenIdle(): Promise<void> {
     while (this.running !== null) await this.running;
   }
 
@@ -284,25 +286,25 @@ export class CommitLog {
   }
 
   /** The position of the next record, for the checkpoint file. Correct only while nothing is being written. */
-  get nextPlace(): { readonly segment: number; readonly offset: number } {
+  get nextPosition(): { readonly segment: number; readonly offset: number } {
     const { active } = this.options.segments;
     return active === null ? { segment: -1, offset: 0 } : { segment: active.index, offset: active.fill };
   }
 
-  private recorded(queue: Batch[], record: LogRecord, absorb: Absorb): Promise<DriveError | null> {
+  private enqueueAndWait(queue: Batch[], record: LogRecord, absorb: Absorb): Promise<DriveError | null> {
     const { failure } = this;
     if (failure !== null) return Promise.resolve(failure);
 
     const { promise, resolve } = Promise.withResolvers<DriveError | null>();
-    this.enqueue(queue, record, { absorb, over: resolve, retries: true });
+    this.enqueue(queue, record, { absorb, onFinished: resolve, retriesWhenBusy: true });
     return promise;
   }
 
-  private enqueue(queue: Batch[], record: LogRecord, listener: Recorded): void {
+  private enqueue(queue: Batch[], record: LogRecord, listener: AppendListener): void {
     const room = recordBytesMax(record);
     let batch = queue.at(-1);
     if (batch === undefined || batch.fill + room > batch.bytes.length) {
-      batch = this.batch();
+      batch = this.emptyBatch();
       queue.push(batch);
     }
 
@@ -310,10 +312,10 @@ export class CommitLog {
     const { padded, images } = batch.writer.write(record, offset);
     batch.fill += padded;
     batch.waiting.push({ offset, images, listener });
-    this.start();
+    this.startWriter();
   }
 
-  private batch(): Batch {
+  private emptyBatch(): Batch {
     const spare = this.spare.pop();
     if (spare !== undefined) return spare;
 
@@ -321,11 +323,11 @@ export class CommitLog {
     return { bytes, writer: new RecordWriter(bytes, this.options.salt), fill: 0, waiting: [] };
   }
 
-  private start(): void {
-    this.running ??= this.run();
+  private startWriter(): void {
+    this.running ??= this.runWriter();
   }
 
-  private async run(): Promise<void> {
+  private async runWriter(): Promise<void> {
     for (;;) {
       await this.gather();
       const queue = this.urgent.length > 0 ? this.urgent : this.batches;
@@ -340,7 +342,7 @@ export class CommitLog {
       queue.shift();
       const error = room === "there" ? await this.write(batch) : room;
       this.isConcurrent = batch.waiting.length > 1;
-      for (const { listener } of batch.waiting) listener.over(error);
+      for (const { listener } of batch.waiting) listener.onFinished(error);
 
       batch.fill = 0;
       batch.waiting = [];
@@ -365,7 +367,9 @@ export class CommitLog {
   }
 
   private get isGathered(): boolean {
-    return this.urgent.length > 0 || this.batches.length > 1 || (this.batches[0]?.waiting.length ?? 0) >= GATHERED;
+    return (
+      this.urgent.length > 0 || this.batches.length > 1 || (this.batches[0]?.waiting.length ?? 0) >= GATHER_RECORDS_MAX
+    );
   }
 
   private async write(batch: Batch): Promise<DriveError | null> {
@@ -400,9 +404,9 @@ export class CommitLog {
 
     if (error !== 0) {
       this.settles.unshift(...settles);
-      if (error === Errno.ESTALE && guard.length > 0) return this.taken();
-      const isOfSync = failedStep === 3 + guard.length;
-      return isOfSync ? this.lose(error) : await this.refused(error, segment, bytes);
+      if (error === Errno.ESTALE && guard.length > 0) return this.failAfterTakeover();
+      const hasSyncFailed = failedStep === 3 + guard.length;
+      return hasSyncFailed ? this.failAfterSyncError(error) : await this.failAfterWriteError(error, segment, bytes);
     }
 
     this.next += count;
@@ -445,7 +449,9 @@ export class CommitLog {
     }
 
     if (segments.freeCount < (isUrgent ? 1 : 2)) {
-      return await this.waitForRoom(!isUrgent && batch.waiting.every(({ listener }) => listener.retries === true));
+      return await this.waitForRoom(
+        !isUrgent && batch.waiting.every(({ listener }) => listener.retriesWhenBusy === true),
+      );
     }
 
     const error = await segments.advance();
@@ -453,7 +459,7 @@ export class CommitLog {
       await this.options.onFull?.();
       if (segments.isCapped && segments.missingBytes() === 0) return "wait"; // applying frees a segment
     }
-    return error === 0 ? "wait" : this.stop(error, async () => (await segments.advance()) === 0);
+    return error === 0 ? "wait" : this.stopWriting(error, async () => (await segments.advance()) === 0);
   }
 
   private async waitForRoom(mayGiveUp: boolean): Promise<"wait" | DriveError> {
@@ -474,29 +480,29 @@ export class CommitLog {
 
     const { promise, resolve } = Promise.withResolvers<void>();
     this.wake = resolve;
-    const stop = clock.after(BUSY_AFTER_MS, resolve);
+    const cancelTimer = clock.after(BUSY_AFTER_MS, resolve);
     await promise;
-    stop();
+    cancelTimer();
     this.wake = null;
     return "wait";
   }
 
   /** Fails the log permanently: another process owns the drive. This batch is not acknowledged. */
-  private taken(): DriveError {
+  private failAfterTakeover(): DriveError {
     const { endpoint, health } = this.options;
     const failure = new DriveError(
       "ReadOnly",
       `${endpoint}: another process has taken over the drive; this one has stopped writing to it`,
     );
-    health.end(failure);
+    health.failUntilReopened(failure);
     return failure;
   }
 
   /** Fails the log after a failed fsync, because the on-disk state is unknown. So is the outcome of this batch. */
-  private lose(errno: number): DriveError {
+  private failAfterSyncError(errno: number): DriveError {
     const { endpoint, health } = this.options;
     const explanation = `the commit log cannot be synced: ${errnoText(errno)}. The drive rejects writes until it is reopened, which is retried automatically; reads continue`;
-    health.end(new DriveError("ReadOnly", `${endpoint}: ${explanation}`, { endpoint, errno }));
+    health.failUntilReopened(new DriveError("ReadOnly", `${endpoint}: ${explanation}`, { endpoint, errno }));
     return new DriveError("Io", `${endpoint}: sync the commit log: ${errnoText(errno)}`, { endpoint, errno });
   }
 
@@ -504,7 +510,7 @@ export class CommitLog {
    * Handles a failed write. If the batch's first record is not in the file, or can be wiped, the batch does not exist
    * and its clients get a definite error. Otherwise the outcome is unknown.
    */
-  private async refused(errno: number, segment: LogSegment, bytes: Uint8Array): Promise<DriveError> {
+  private async failAfterWriteError(errno: number, segment: LogSegment, bytes: Uint8Array): Promise<DriveError> {
     const { disk, segments, endpoint } = this.options;
     const from = segment.fill;
     const to = from + bytes.length;
@@ -514,13 +520,13 @@ export class CommitLog {
     const read = await disk.run([step.use(segment.descriptor), step.pread(head, from)], true);
     const isAbsent = read.error === 0 && !head.every((byte, i) => byte === bytes[i]);
 
-    const failure = this.stop(errno, wipe);
+    const failure = this.stopWriting(errno, wipe);
     if (isAbsent || (await wipe())) return failure;
     return new DriveError("Io", `${endpoint}: write the commit log: ${errnoText(errno)}`, { endpoint, errno });
   }
 
   /** Stops writing until `attempt` succeeds. If the drive is broken, writing stops until the log is opened again. */
-  private stop(errno: number, attempt: () => Promise<boolean>): DriveError {
+  private stopWriting(errno: number, attempt: () => Promise<boolean>): DriveError {
     const { endpoint, health } = this.options;
     const isFull = errno === Errno.ENOSPC || errno === Errno.EDQUOT;
     const isTemporary = isFull || errno === Errno.EROFS;
@@ -529,7 +535,7 @@ export class CommitLog {
     const failure = new DriveError(isFull ? "NoSpace" : "ReadOnly", `${endpoint}: ${explanation}`, { endpoint, errno });
 
     if (isTemporary) health.suspend(failure, attempt);
-    else health.end(failure);
+    else health.failUntilReopened(failure);
     return failure;
   }
 }

@@ -33,19 +33,19 @@ export class LogHealth {
   constructor(private readonly options: LogHealthOptions) {}
 
   /** True if only opening the log again can help. */
-  get isOver(): boolean {
+  get needsReopen(): boolean {
     return this.failure !== null && this.attempt === null;
   }
 
   /** Stops writing without logging. For a drive that is being detached. */
-  leave(failure: DriveError): void {
+  stopSilently(failure: DriveError): void {
     this.failure ??= failure;
     this.attempt = null;
     this.stopTimer?.();
   }
 
   /** Stops writing until the log is opened again. */
-  end(failure: DriveError): void {
+  failUntilReopened(failure: DriveError): void {
     if (this.failure !== null && this.attempt === null) return;
 
     this.failures++;

@@ -8,7 +8,7 @@ import { type Disk, Errno, Ignore, step } from "#base/sys/disk.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import { DriveError, type DriveOutcome, type SingleVersion } from "../drive/drive.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
-import type { Placed } from "./commit-log.ts";
+import type { RecordLocation } from "./commit-log.ts";
 import type { CommitRecord, StoredImage } from "./log-record.ts";
 import type { Image, OverlayEntry, SegmentImage } from "./overlay.ts";
 
@@ -17,8 +17,8 @@ const PREFIX = "image-";
 const UNRECORDED = Number.MAX_SAFE_INTEGER;
 const REMOVE_AT_ONCE = 32;
 /** Smaller images are as cheap to copy from the page cache. */
-const KEPT_IMAGE_BYTES_MIN = 4 * 1024;
-const KEPT_BYTES_MAX = 2 * 1024 * 1024;
+const CACHED_IMAGE_BYTES_MIN = 4 * 1024;
+const CACHED_BYTES_MAX = 2 * 1024 * 1024;
 
 export class LogImages {
   /** File name -> sequence of the last record that names the file. */
@@ -27,9 +27,9 @@ export class LogImages {
   private readonly sizes = new Map<string, number>();
   /** The sum of those sizes. */
   fileBytes = 0;
-  /** See `keep`. The oldest first. */
-  private readonly kept = new Map<Image, Uint8Array>();
-  private keptBytes = 0;
+  /** See `cache`. The oldest first. */
+  private readonly cached = new Map<Image, Uint8Array>();
+  private cachedBytes = 0;
 
   constructor(
     private readonly parts: {
@@ -39,8 +39,8 @@ export class LogImages {
       readonly directory: string;
       /** Larger images become files. */
       readonly inRecordBytesMax: number;
-      /** For the cache of large images. Default: KEPT_BYTES_MAX. */
-      readonly keptBytesMax?: number | undefined;
+      /** For the cache of large images. Default: CACHED_BYTES_MAX. */
+      readonly cachedBytesMax?: number | undefined;
     },
   ) {}
 
@@ -109,14 +109,14 @@ export class LogImages {
   }
 
   /** The image of a record that has been written. `at`: where the image begins in the record. */
-  of(stored: StoredImage | null, placed: Placed, at: number): Image | null {
+  of(stored: StoredImage | null, location: RecordLocation, at: number): Image | null {
     if (stored === null) return null;
     if (stored.kind === "file") {
-      this.files.set(stored.name, placed.sequence);
+      this.files.set(stored.name, location.sequence);
       return { kind: "file", name: stored.name };
     }
 
-    const { segment, offset, sequence } = placed;
+    const { segment, offset, sequence } = location;
     const inlineVersion = stored.kind === "made" ? stored.bytes.inlineVersion : null;
     return {
       kind: "segment",
@@ -136,42 +136,42 @@ export class LogImages {
    */
   ofPrev(
     { key, prev }: CommitRecord,
-    placed: Placed,
+    location: RecordLocation,
     at: number,
     known: OverlayEntry | undefined,
-  ): { readonly image: Image | null; readonly needed: Placed | undefined } {
-    if (prev?.kind !== "before") return { image: this.of(prev, placed, at), needed: undefined };
-    return { image: known?.image ?? { kind: "tree", key }, needed: known?.placed };
+  ): { readonly image: Image | null; readonly needed: RecordLocation | undefined } {
+    if (prev?.kind !== "before") return { image: this.of(prev, location, at), needed: undefined };
+    return { image: known?.image ?? { kind: "tree", key }, needed: known?.location };
   }
 
   /**
    * Keeps the image of a key with many versions in memory, in place of the one that it replaces. Such a key is likely
    * to be read and changed again, and readers of the same buffer share its decoding.
    */
-  keep(image: Image, meta: Uint8Array, replaced: Image | null): void {
-    if (replaced !== null) this.forget(replaced);
+  cache(image: Image, meta: Uint8Array, replaced: Image | null): void {
+    if (replaced !== null) this.evict(replaced);
 
-    const { keptBytesMax = KEPT_BYTES_MAX } = this.parts;
-    if (meta.length < KEPT_IMAGE_BYTES_MIN || meta.length > keptBytesMax) return;
+    const { cachedBytesMax = CACHED_BYTES_MAX } = this.parts;
+    if (meta.length < CACHED_IMAGE_BYTES_MIN || meta.length > cachedBytesMax) return;
 
-    this.keptBytes += meta.length;
-    for (const oldest of this.kept.keys()) {
-      if (this.keptBytes <= keptBytesMax) break;
-      this.forget(oldest);
+    this.cachedBytes += meta.length;
+    for (const oldest of this.cached.keys()) {
+      if (this.cachedBytes <= cachedBytesMax) break;
+      this.evict(oldest);
     }
-    this.kept.set(image, meta);
+    this.cached.set(image, meta);
   }
 
-  private forget(image: Image): void {
-    this.keptBytes -= this.kept.get(image)?.length ?? 0;
-    this.kept.delete(image);
+  private evict(image: Image): void {
+    this.cachedBytes -= this.cached.get(image)?.length ?? 0;
+    this.cached.delete(image);
   }
 
   /** The bytes, if they are in memory, the kernel's page cache included. Undefined: the disk must be read. */
   readNow(image: Image | null): Uint8Array | null | undefined {
     if (image === null) return null;
-    const kept = this.kept.get(image);
-    if (kept !== undefined || image.kind === "file") return kept;
+    const cached = this.cached.get(image);
+    if (cached !== undefined || image.kind === "file") return cached;
 
     const { disk, drive } = this.parts;
     if (image.kind === "tree") return drive.readMetaNow(image.key);

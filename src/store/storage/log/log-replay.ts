@@ -38,18 +38,18 @@ export interface LogEnd {
   /** A description of the corruption for the operator; null = none. */
   readonly damage: string | null;
   /** True if the damage is only that the last records are missing. */
-  readonly isShort: boolean;
+  readonly isTruncated: boolean;
 }
 
-/** Calls `each` for every record, and sets `lastSequence` and `fill` of the segments. A number is an errno. */
+/** Calls `onRecord` for every record, and sets `lastSequence` and `fill` of the segments. A number is an errno. */
 export async function readLog(
   disk: Disk,
   segments: LogSegments,
   { note, mark }: { readonly note: CheckpointNote; readonly mark: MarkedEnd | null },
-  each: (found: FoundRecord) => Promise<void> | void,
+  onRecord: (found: FoundRecord) => Promise<void> | void,
 ): Promise<LogEnd | number> {
-  if (note.isClean) return { sequence: note.sequence, segment: null, torn: [], damage: null, isShort: false };
-  return await new LogReader(disk, segments, note, each).read(mark);
+  if (note.isClean) return { sequence: note.sequence, segment: null, torn: [], damage: null, isTruncated: false };
+  return await new LogReader(disk, segments, note, onRecord).read(mark);
 }
 
 /**
@@ -103,7 +103,7 @@ class LogReader {
     private readonly disk: Disk,
     private readonly segments: LogSegments,
     private readonly note: CheckpointNote,
-    private readonly each: (found: FoundRecord) => Promise<void> | void,
+    private readonly onRecord: (found: FoundRecord) => Promise<void> | void,
   ) {
     this.expected = note.sequence + 1;
     this.salt = note.salt;
@@ -126,7 +126,7 @@ class LogReader {
       segment: last,
       torn,
       damage: this.damage ?? lostEnd,
-      isShort: lostEnd !== null,
+      isTruncated: lostEnd !== null,
     };
   }
 
@@ -169,7 +169,7 @@ class LogReader {
     while (piece.kind !== "none" && this.damage === null) {
       if (piece.kind === "unreadable") return piece.errno;
       const { segment } = piece;
-      segment.fill = await this.run(piece);
+      segment.fill = await this.readConsecutive(piece);
 
       // A segment without a record is not marked as visited: the next record may be at its start.
       if (segment.lastSequence > 0) {
@@ -184,7 +184,7 @@ class LogReader {
   }
 
   /** Reads records while their sequences are consecutive. Returns where they end in the segment. */
-  private async run({ segment, from, bytes, verifiedTo }: Piece): Promise<number> {
+  private async readConsecutive({ segment, from, bytes, verifiedTo }: Piece): Promise<number> {
     for (let at = 0; ; ) {
       const header = readHeader(bytes, at, this.salt, verifiedTo);
       if (header === null || header.sequence !== this.expected) return from + at;
@@ -197,7 +197,7 @@ class LogReader {
       }
 
       this.noteImageFiles(decoded);
-      const more = this.each({ ...decoded, sequence: header.sequence, segment, offset: from + at });
+      const more = this.onRecord({ ...decoded, sequence: header.sequence, segment, offset: from + at });
       if (more !== undefined) await more;
       segment.lastSequence = header.sequence;
       this.expected++;
@@ -229,7 +229,7 @@ class LogReader {
       const piece = await this.load(segment, this.visited.has(segment) ? segment.fill : 0);
       if (piece.kind === "unreadable") return piece.errno;
 
-      const rest = this.restOf(piece.bytes);
+      const rest = this.classifyRest(piece.bytes);
       if (rest === "nothing") continue;
       torn.push(segment);
       if (rest === "later") {
@@ -239,7 +239,7 @@ class LogReader {
     return torn;
   }
 
-  private restOf(bytes: Uint8Array): "nothing" | "torn" | "later" {
+  private classifyRest(bytes: Uint8Array): "nothing" | "torn" | "later" {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     let rest: "nothing" | "torn" = "nothing";
     for (let at = 0; at + HEADER_BYTES <= bytes.length; at += 8) {

@@ -98,8 +98,8 @@ export async function salvage(
   }
 
   parts.sort((a, b) => (a.sequences[0] as number) - (b.sequences[0] as number));
-  const present = note === null ? latestEra(parts) : parts;
-  const lost = missing(present, note);
+  const present = note === null ? currentParts(parts) : parts;
+  const lost = findLostRecords(present, note);
   const records = present.flatMap((part) => recordsOf(part, salt));
   return { records, lost, highest, kept: records.length, unreadableBytes, salt, isMixed: false, unknown };
 }
@@ -193,7 +193,7 @@ function intactRecords(segment: LogSegment, bytes: Uint8Array, after: number, sa
  * The segments of the log's current use: from the newest one backwards, while the sequences continue. A gap is accepted
  * if that many records fit into the damaged bytes at the head of the later segment.
  */
-function latestEra(parts: readonly SalvagedPart[]): readonly SalvagedPart[] {
+function currentParts(parts: readonly SalvagedPart[]): readonly SalvagedPart[] {
   let from = parts.length - 1;
   for (; from > 0; from--) {
     const later = parts[from] as SalvagedPart;
@@ -205,7 +205,7 @@ function latestEra(parts: readonly SalvagedPart[]): readonly SalvagedPart[] {
   return parts.slice(Math.max(0, from));
 }
 
-function missing(parts: readonly SalvagedPart[], note: CheckpointNote | null): LostRecords[] {
+function findLostRecords(parts: readonly SalvagedPart[], note: CheckpointNote | null): LostRecords[] {
   const lost: LostRecords[] = [];
   let last = note === null ? (parts[0]?.sequences[0] ?? 1) - 1 : note.sequence;
   let before: SalvagedPart | null = null;

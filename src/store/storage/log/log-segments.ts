@@ -124,8 +124,8 @@ export class LogSegments {
 
   /** The number of segments that can be taken, including those that do not exist yet. */
   get freeCount(): number {
-    const made = this.segments.filter((s) => s.lastSequence === 0 && s !== this.current).length;
-    return made + Math.max(0, this.limit - this.segments.length);
+    const existing = this.segments.filter((s) => s.lastSequence === 0 && s !== this.current).length;
+    return existing + Math.max(0, this.limit - this.segments.length);
   }
 
   private get limit(): number {
@@ -167,10 +167,10 @@ export class LogSegments {
   async allocate(count = SEGMENTS_MIN): Promise<number> {
     using _ = this.making.take("") ?? (await this.making.acquire(""));
     while (this.missingBytes(count) > 0) {
-      const unmade = await this.make();
-      if (unmade !== 0) return unmade;
-      const unfilled = await this.enlarge(this.segments.at(-1) as LogSegment);
-      if (unfilled !== 0) return unfilled;
+      const createErrno = await this.make();
+      if (createErrno !== 0) return createErrno;
+      const fillErrno = await this.enlarge(this.segments.at(-1) as LogSegment);
+      if (fillErrno !== 0) return fillErrno;
     }
     return 0;
   }
@@ -178,8 +178,8 @@ export class LogSegments {
   /** Makes a free segment the active one, and creates it if necessary. Returns the errno. */
   async advance(): Promise<number> {
     await this.preparing;
-    const unmade = await this.allocate();
-    if (unmade !== 0) return unmade;
+    const createErrno = await this.allocate();
+    if (createErrno !== 0) return createErrno;
 
     using _ = this.making.take("") ?? (await this.making.acquire(""));
 
@@ -248,15 +248,15 @@ export class LogSegments {
 
   /** Fills the file with zeros to its full size, and makes the file and its name durable. */
   private async enlarge(segment: LogSegment): Promise<number> {
-    const filled = await this.fillWithZeros(segment.descriptor, 0, this.size.segmentBytes);
-    if (filled !== 0) {
+    const fillErrno = await this.fillWithZeros(segment.descriptor, 0, this.size.segmentBytes);
+    if (fillErrno !== 0) {
       await this.remove(segment);
-      return filled;
+      return fillErrno;
     }
 
-    const synced = await syncDirectory(this.disk, this.directory);
-    if (synced === 0) segment.sizeBytes = this.size.segmentBytes; // until then `advance` repeats this
-    return synced;
+    const syncErrno = await syncDirectory(this.disk, this.directory);
+    if (syncErrno === 0) segment.sizeBytes = this.size.segmentBytes; // until then `advance` repeats this
+    return syncErrno;
   }
 
   /**

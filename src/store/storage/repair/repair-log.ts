@@ -138,7 +138,7 @@ async function damageOf(
   return typeof end === "number" ? `a part of it cannot be read: ${errnoText(end)}` : end.damage;
 }
 
-interface Before {
+interface DamagedLog {
   readonly segments: LogSegments;
   readonly note: CheckpointNote | null;
   readonly noteFile: NoteFile;
@@ -154,7 +154,7 @@ class Repair {
 
   constructor(
     private readonly options: RepairOptions,
-    private readonly before: Before,
+    private readonly before: DamagedLog,
   ) {
     this.highestStamp = before.note?.floor ?? 0n;
   }
@@ -218,7 +218,7 @@ class Repair {
     await this.refuseStarts(found);
 
     const text = new TextEncoder().encode(`${JSON.stringify({ time, ...done }, null, 2)}\n`);
-    await this.must("write the report", [
+    await this.runOrFail("write the report", [
       step.mkdirPath(movedTo, root),
       step.writeFile(`${movedTo}/report.json`, text),
       setLossFlag(root),
@@ -229,7 +229,7 @@ class Repair {
     await this.moveAside(movedTo);
 
     // The key index and the end mark may have seen more or fewer changes than the log now has.
-    await this.must("remove the marks of the key index and of the log's end", [
+    await this.runOrFail("remove the marks of the key index and of the log's end", [
       step.unlink(`${root}/${SYSTEM_BUCKET}/tmp/sherd-index`, Ignore.any),
       step.unlink(endMarkPath(root), Ignore.enoent),
     ]);
@@ -290,7 +290,7 @@ class Repair {
       // A segment appears atomically: a partial one would hide records that the old segments still have.
       const aside = partialSegment(root);
       const path = `${logDirectory(root)}/segment-${index}`;
-      await this.must("write a segment", [step.writeFile(aside, bytes, { sync: true }), step.rename(aside, path)]);
+      await this.runOrFail("write a segment", [step.writeFile(aside, bytes, { sync: true }), step.rename(aside, path)]);
 
       index++;
       bytes = new Uint8Array(new ArrayBuffer(size.segmentBytes));
@@ -331,7 +331,7 @@ class Repair {
     const note = new Uint8Array(new ArrayBuffer(16 * 1024));
     const read = await disk.run([step.readFile(`${directory}/checkpoint`, note)]);
     if (read.error === 0) {
-      await this.must("copy the checkpoint file", [
+      await this.runOrFail("copy the checkpoint file", [
         step.writeFile(`${movedTo}/checkpoint`, note.subarray(0, read.results[0]), { sync: true }),
       ]);
     }
@@ -341,7 +341,7 @@ class Repair {
       if (!this.named.has(image)) names.push(image);
     }
     for (const name of names) {
-      await this.must(`move ${name}`, [step.rename(`${directory}/${name}`, `${movedTo}/${name}`)]);
+      await this.runOrFail(`move ${name}`, [step.rename(`${directory}/${name}`, `${movedTo}/${name}`)]);
     }
     await this.sync();
   }
@@ -361,7 +361,7 @@ class Repair {
   }
 
   /** The steps must be safe to repeat after ENOSPC. */
-  private async must(what: string, steps: Parameters<Disk["run"]>[0]): Promise<void> {
+  private async runOrFail(what: string, steps: Parameters<Disk["run"]>[0]): Promise<void> {
     const { disk, root } = this.options;
     let { error } = await disk.run(steps);
 

@@ -76,7 +76,7 @@ test("a start on another owner's records overwrites none, and names the command"
   await first.close(); // "the log is empty"
   const after = disk.fork(3);
   const started = await openDrive(after, { warn: () => undefined });
-  expect(started.hasGap).toBe(true);
+  expect(started.hasDamagedLog).toBe(true);
   expect(started.writeFailure?.message).toContain("two servers wrote it at the same time");
   expect(started.writeFailure?.message).toContain("sherd drive repair");
   await started.close();
