@@ -9,7 +9,7 @@ import { loadCodec } from "#base/codec/native.ts";
 import { NativePool } from "#base/codec/pool.ts";
 import { LOG_DEFAULTS } from "#store/storage/commit/drive-log.ts";
 import { errnoText } from "#store/storage/drive/errno-text.ts";
-import { clearLossFlag, hasLossFlag } from "#store/storage/log/loss-flag.ts";
+import { clearLossFlag, readLossFlag } from "#store/storage/log/loss-flag.ts";
 import { RepairError, repairLog } from "#store/storage/repair/repair-log.ts";
 import { repairText } from "#store/storage/repair/repair-text.ts";
 import { DriveOwners, OwnerError } from "#store/storage/slot/drive-owners.ts";
@@ -42,7 +42,7 @@ export const repair: RunCommand = async ({ endpoints, flags }, runtime, print) =
 
   /** Returns whether the drive's loss was acknowledged. A running server notices within a few seconds. */
   const acknowledge = async (root: string): Promise<boolean> => {
-    if ((await hasLossFlag(disk, root)) === false) {
+    if ((await readLossFlag(disk, root)) === "absent") {
       print(`${root}: no lost writes are recorded here\n`);
       return false;
     }

@@ -127,15 +127,15 @@ export class MixedLog {
 
     let highest = 0;
     let stamp = 0n;
-    let hole = -1;
-    let behind = 0;
+    let holeOffset: number | null = null;
+    let previousEnd = 0;
     let lastSalt = 0;
 
     for (let at = 0; at + HEADER_BYTES <= bytes.length; ) {
       const length = view.getUint32(at, true);
       const salt = length < HEADER_BYTES ? undefined : intactSalt(bytes, at, salts);
       if (salt === undefined) {
-        if (hole < 0 && length > 0) hole = at;
+        if (length > 0) holeOffset ??= at;
         at += 8;
         continue;
       }
@@ -147,9 +147,9 @@ export class MixedLog {
 
       const end = at + paddedLength(length);
       if (sequence >= from && decoded !== null) {
-        if (hole >= 0) this.holes.push(holeAt(bytes, segment, hole, sequence));
+        if (holeOffset !== null) this.holes.push(holeAt(bytes, segment, holeOffset, sequence));
         // A single writer uses one salt, and puts each record directly after the one before.
-        const isNext = sequence > highest && (sequence > highest + 1 || behind === at);
+        const isNext = sequence > highest && (sequence > highest + 1 || previousEnd === at);
         if (highest > 0 && (!isNext || salt !== lastSalt)) this.isMixed = true;
         lastSalt = salt;
         highest = Math.max(highest, sequence);
@@ -159,8 +159,8 @@ export class MixedLog {
         this.found.push({ segment, offset: at, end, sequence, salt, record, stamp });
       }
 
-      hole = -1;
-      behind = end;
+      holeOffset = null;
+      previousEnd = end;
       at = end;
     }
   }

@@ -19,6 +19,9 @@ const CLEAN = 1;
 const VERSION = 2;
 const FILE_BYTES = SLOT_STRIDE + SLOT_BYTES;
 
+/** The stored value of `CheckpointNote.segment` while the log has no active segment. */
+export const NO_SEGMENT = -1;
+
 export interface CheckpointNote {
   readonly sequence: number;
   /** Keys that the log does not name may have promised up to this stamp. */
@@ -27,7 +30,7 @@ export interface CheckpointNote {
   readonly isClean: boolean;
   /** A UUID. It names the marker that shows whether another program has used the drive since. */
   readonly session: string;
-  /** The position of the record after `sequence`, or of the next one to be written. Segment -1 = none yet. */
+  /** The position of the record after `sequence`, or of the next one to be written. */
   readonly segment: number;
   readonly offset: number;
   /** A secret number in each record of the log. */

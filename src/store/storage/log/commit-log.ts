@@ -12,6 +12,7 @@ import type { Clock } from "#base/sys/clock.ts";
 import { type Disk, Errno, type Step, step } from "#base/sys/disk.ts";
 import { DriveError } from "../drive/drive.ts";
 import { errnoRemedy, errnoText } from "../drive/errno-text.ts";
+import { NO_SEGMENT } from "./checkpoint-note.ts";
 import type { EndMark } from "./end-mark.ts";
 import type { LogHealth } from "./log-health.ts";
 import { HEADER_BYTES, type ImageOffsets, type LogRecord, RecordWriter, recordBytesMax } from "./log-record.ts";
@@ -77,6 +78,13 @@ interface Batch {
   fill: number;
   waiting: QueuedRecord[];
 }
+
+/** The result of making room for a batch. */
+type Room =
+  | { readonly kind: "fits" }
+  /** The segments or the queues may have changed, so the writer must choose the next batch again. */
+  | { readonly kind: "retry" }
+  | { readonly kind: "failed"; readonly error: DriveError };
 
 export interface CommitLogOptions {
   readonly disk: Disk;
@@ -288,7 +296,7 @@ export class CommitLog {
   /** The position of the next record, for the checkpoint file. Correct only while nothing is being written. */
   get nextPosition(): { readonly segment: number; readonly offset: number } {
     const { active } = this.options.segments;
-    return active === null ? { segment: -1, offset: 0 } : { segment: active.index, offset: active.fill };
+    return active === null ? { segment: NO_SEGMENT, offset: 0 } : { segment: active.index, offset: active.fill };
   }
 
   private enqueueAndWait(queue: Batch[], record: LogRecord, absorb: Absorb): Promise<DriveError | null> {
@@ -335,12 +343,15 @@ export class CommitLog {
       if (batch === undefined) break;
 
       const isUrgent = queue === this.urgent;
-      const room = this.failure ?? (await this.makeRoom(batch, isUrgent));
-      if (room === "wait") continue; // an urgent record may have come
-      if (room === "there" && !this.fits(batch, isUrgent)) continue; // a record has joined the batch during the await
+      const { failure } = this;
+      const room: Room = failure === null ? await this.makeRoom(batch, isUrgent) : { kind: "failed", error: failure };
+      if (room.kind === "retry") continue;
+
+      // A record may have joined the batch during the await.
+      if (room.kind === "fits" && !this.fits(batch, isUrgent)) continue;
 
       queue.shift();
-      const error = room === "there" ? await this.write(batch) : room;
+      const error = room.kind === "fits" ? await this.write(batch) : room.error;
       this.isConcurrent = batch.waiting.length > 1;
       for (const { listener } of batch.waiting) listener.onFinished(error);
 
@@ -440,12 +451,12 @@ export class CommitLog {
     return active.fill + Math.max(batch.fill, ROOM_BYTES_MIN) <= active.sizeBytes;
   }
 
-  /** Ensures that the active segment has room for the batch. "wait": something has changed, so retry. */
-  private async makeRoom(batch: Batch, isUrgent: boolean): Promise<"there" | "wait" | DriveError> {
+  /** Ensures that the active segment has room for the batch. */
+  private async makeRoom(batch: Batch, isUrgent: boolean): Promise<Room> {
     const { segments } = this.options;
     if (this.fits(batch, isUrgent)) {
       if (!isUrgent) this.fullSinceMs = null;
-      return "there";
+      return { kind: "fits" };
     }
 
     if (segments.freeCount < (isUrgent ? 1 : 2)) {
@@ -455,14 +466,18 @@ export class CommitLog {
     }
 
     const error = await segments.advance();
+    if (error === 0) return { kind: "retry" };
+
     if (error === Errno.ENOSPC || error === Errno.EDQUOT) {
       await this.options.onFull?.();
-      if (segments.isCapped && segments.missingBytes() === 0) return "wait"; // applying frees a segment
+      if (segments.isCapped && segments.missingBytes() === 0) return { kind: "retry" }; // applying frees a segment
     }
-    return error === 0 ? "wait" : this.stopWriting(error, async () => (await segments.advance()) === 0);
+
+    const failure = this.stopWriting(error, async () => (await segments.advance()) === 0);
+    return { kind: "failed", error: failure };
   }
 
-  private async waitForRoom(mayGiveUp: boolean): Promise<"wait" | DriveError> {
+  private async waitForRoom(mayGiveUp: boolean): Promise<Room> {
     const { clock, endpoint } = this.options;
     // A slow checkpoint is not a lack of space.
     if (this.options.isSyncing?.() === true) this.fullSinceMs = null;
@@ -475,7 +490,7 @@ export class CommitLog {
     if (isOver || isBusy) {
       const explanation =
         "the commit log is full and applying does not free it: is an operation waiting for a missing drive?";
-      return new DriveError("NoSpace", `${endpoint}: ${explanation}`, { isBusy });
+      return { kind: "failed", error: new DriveError("NoSpace", `${endpoint}: ${explanation}`, { isBusy }) };
     }
 
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -484,7 +499,7 @@ export class CommitLog {
     await promise;
     cancelTimer();
     this.wake = null;
-    return "wait";
+    return { kind: "retry" };
   }
 
   /** Fails the log permanently: another process owns the drive. This batch is not acknowledged. */

@@ -17,7 +17,7 @@ import {
   readHeader,
   unknownRecordText,
 } from "./log-record.ts";
-import type { LogSegment, LogSegments } from "./log-segments.ts";
+import type { LogSegment, LogSegments, Unreadable } from "./log-segments.ts";
 
 /** No sequence can be further ahead than this. It keeps old bytes from passing for later records. */
 const AHEAD_MAX = 2 ** 24;
@@ -41,14 +41,19 @@ export interface LogEnd {
   readonly isTruncated: boolean;
 }
 
-/** Calls `onRecord` for every record, and sets `lastSequence` and `fill` of the segments. A number is an errno. */
+type ReadResult = { readonly kind: "read"; readonly end: LogEnd } | Unreadable;
+
+/** Calls `onRecord` for every record, and sets `lastSequence` and `fill` of the segments. */
 export async function readLog(
   disk: Disk,
   segments: LogSegments,
   { note, mark }: { readonly note: CheckpointNote; readonly mark: MarkedEnd | null },
   onRecord: (found: FoundRecord) => Promise<void> | void,
-): Promise<LogEnd | number> {
-  if (note.isClean) return { sequence: note.sequence, segment: null, torn: [], damage: null, isTruncated: false };
+): Promise<ReadResult> {
+  if (note.isClean) {
+    const end = { sequence: note.sequence, segment: null, torn: [], damage: null, isTruncated: false };
+    return { kind: "read", end };
+  }
   return await new LogReader(disk, segments, note, onRecord).read(mark);
 }
 
@@ -83,11 +88,6 @@ interface Piece {
   readonly verifiedTo: number;
 }
 
-interface Unreadable {
-  readonly kind: "unreadable";
-  readonly errno: number;
-}
-
 class LogReader {
   /** Describes the intact record at which reading had to stop; null = there is none. */
   unknown: string | null = null;
@@ -109,25 +109,26 @@ class LogReader {
     this.salt = note.salt;
   }
 
-  async read(mark: MarkedEnd | null): Promise<LogEnd | number> {
+  async read(mark: MarkedEnd | null): Promise<ReadResult> {
     const last = await this.readRecords();
-    if (typeof last === "number") return last;
+    if (last.kind === "unreadable") return last;
 
-    // A log that is not understood or not whole is never written to, so nothing of it is wiped.
-    const torn = this.damage === null ? await this.scanRest() : [];
-    if (typeof torn === "number") return torn;
+    // A damaged log is never written to, so there is no need to find the torn batch.
+    const rest = this.damage === null ? await this.scanRest() : null;
+    if (rest?.kind === "unreadable") return rest;
 
-    const error = this.damage === null ? await this.verifyImageFiles() : 0;
-    if (error !== 0) return error;
+    const errno = this.damage === null ? await this.verifyImageFiles() : 0;
+    if (errno !== 0) return { kind: "unreadable", errno };
 
     const lostEnd = this.damage === null ? this.lostEnd(mark) : null;
-    return {
+    const end: LogEnd = {
       sequence: this.expected - 1,
-      segment: last,
-      torn,
+      segment: last.segment,
+      torn: rest?.torn ?? [],
       damage: this.damage ?? lostEnd,
       isTruncated: lostEnd !== null,
     };
+    return { kind: "read", end };
   }
 
   /** Describes the evidence that records are missing after the last intact record; null = there is none. */
@@ -160,14 +161,14 @@ class LogReader {
   }
 
   /** Returns the segment of the last record, null if there is no record, or an errno. */
-  async readRecords(): Promise<LogSegment | null | number> {
+  async readRecords(): Promise<{ readonly kind: "read"; readonly segment: LogSegment | null } | Unreadable> {
     const { note } = this;
     const noted = this.segments.all.find((s) => s.index === note.segment && s.sizeBytes >= note.offset);
 
     let last: LogSegment | null = null;
     let piece = noted === undefined ? await this.startingWith(this.expected) : await this.load(noted, note.offset);
     while (piece.kind !== "none" && this.damage === null) {
-      if (piece.kind === "unreadable") return piece.errno;
+      if (piece.kind === "unreadable") return piece;
       const { segment } = piece;
       segment.fill = await this.readConsecutive(piece);
 
@@ -180,7 +181,7 @@ class LogReader {
       }
       piece = await this.startingWith(this.expected);
     }
-    return last;
+    return { kind: "read", segment: last };
   }
 
   /** Reads records while their sequences are consecutive. Returns where they end in the segment. */
@@ -223,11 +224,11 @@ class LogReader {
   }
 
   /** Scans all bytes after the end, for the rest of a torn batch or for records that prove corruption. */
-  private async scanRest(): Promise<LogSegment[] | number> {
+  private async scanRest(): Promise<{ readonly kind: "scanned"; readonly torn: LogSegment[] } | Unreadable> {
     const torn: LogSegment[] = [];
     for (const segment of this.segments.all) {
       const piece = await this.load(segment, this.visited.has(segment) ? segment.fill : 0);
-      if (piece.kind === "unreadable") return piece.errno;
+      if (piece.kind === "unreadable") return piece;
 
       const rest = this.classifyRest(piece.bytes);
       if (rest === "nothing") continue;
@@ -236,7 +237,7 @@ class LogReader {
         this.damage ??= `record ${this.expected} is damaged or missing, but later records exist (segment-${segment.index})`;
       }
     }
-    return torn;
+    return { kind: "scanned", torn };
   }
 
   private classifyRest(bytes: Uint8Array): "nothing" | "torn" | "later" {

@@ -36,6 +36,14 @@ export interface LogSegment {
   fill: number;
 }
 
+/** The result of a read of the log's files that the drive has failed. */
+export interface Unreadable {
+  readonly kind: "unreadable";
+  readonly errno: number;
+}
+
+type OpenResult = { readonly kind: "opened"; readonly segments: LogSegments } | Unreadable;
+
 export class LogSegments {
   /** The drive is nearly full: the log makes do with the files that it has. */
   isCapped = false;
@@ -57,22 +65,23 @@ export class LogSegments {
   }
 
   /** Opens the existing segments. Creates nothing. */
-  static async open(disk: Disk, directory: string, size: LogSize): Promise<LogSegments | number> {
+  static async open(disk: Disk, directory: string, size: LogSize): Promise<OpenResult> {
     assert(size.segmentBytes % 4096 === 0 && size.totalBytes >= SEGMENTS_MIN * size.segmentBytes, "enough segments");
     const log = new LogSegments(disk, directory, size);
 
     const listed = await readdir(disk, directory, 256 * 1024);
-    if (listed.error !== 0) return listed.error === Errno.ENOENT ? log : listed.error;
+    if (listed.error === Errno.ENOENT) return { kind: "opened", segments: log };
+    if (listed.error !== 0) return { kind: "unreadable", errno: listed.error };
 
     const found = listed.names.flatMap((name) => /^segment-([0-9]{1,6})$/.exec(name)?.[1] ?? []).map(Number);
     for (const index of found.sort((a, b) => a - b)) {
       const error = await log.openSegment(index);
       if (error !== 0) {
         await log.close();
-        return error;
+        return { kind: "unreadable", errno: error };
       }
     }
-    return log;
+    return { kind: "opened", segments: log };
   }
 
   get all(): readonly LogSegment[] {

@@ -16,11 +16,11 @@ export function setLossFlag(root: string): Step {
   return step.writeFile(pathOf(root), new Uint8Array(0));
 }
 
-/** Returns whether the drive has the flag, or null if the drive fails. */
-export async function hasLossFlag(disk: Disk, root: string): Promise<boolean | null> {
+/** Checks whether the drive at `root` has the flag. */
+export async function readLossFlag(disk: Disk, root: string): Promise<"set" | "absent" | "unreadable"> {
   const { error } = await disk.run([step.stat(pathOf(root))], true);
-  if (error === Errno.ENOENT || error === Errno.ENOTDIR) return false;
-  return error === 0 ? true : null;
+  if (error === Errno.ENOENT || error === Errno.ENOTDIR) return "absent";
+  return error === 0 ? "set" : "unreadable";
 }
 
 /** Durably removes the flag. Returns the errno, or 0. */

@@ -40,11 +40,11 @@ export async function logRefusal(disk: Disk, root: string, size: LogSize): Promi
   if (found.kind === "newer") return { reason: found.what, advice: NEWER_LOG_ADVICE, isNewer: true };
   if (found.kind !== "intact") return null;
 
-  const segments = await LogSegments.open(disk, directoryOf(root), size);
-  if (typeof segments === "number") return null;
+  const opened = await LogSegments.open(disk, directoryOf(root), size);
+  if (opened.kind === "unreadable") return null;
 
-  const unknown = await findUnknownRecord(disk, segments, found.note);
-  await segments.close();
+  const unknown = await findUnknownRecord(disk, opened.segments, found.note);
+  await opened.segments.close();
   return unknown === null ? null : { reason: unknown, advice: NEWER_LOG_ADVICE, isNewer: true };
 }
 

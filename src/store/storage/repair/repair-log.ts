@@ -94,9 +94,10 @@ export async function repairLog(options: RepairOptions): Promise<RepairReport> {
   // A running server may write meanwhile. A mark that is read first is never ahead of the other files.
   const mark = await readEndMark(disk, root);
   const directory = logDirectory(root);
-  const segments = await LogSegments.open(disk, directory, size);
-  if (segments === Errno.ENOENT) return intact;
-  if (typeof segments === "number") return fail(root, "the commit log cannot be opened", segments);
+  const opened = await LogSegments.open(disk, directory, size);
+  if (opened.kind === "unreadable" && opened.errno === Errno.ENOENT) return intact;
+  if (opened.kind === "unreadable") return fail(root, "the commit log cannot be opened", opened.errno);
+  const { segments } = opened;
 
   try {
     const noteFile = new NoteFile(disk, `${directory}/checkpoint`);
@@ -134,8 +135,8 @@ async function damageOf(
   if (found.kind === "unreadable") return `its checkpoint file cannot be read: ${errnoText(found.errno)}`;
   if (isStaleNote(found.note, mark)) return "its checkpoint file is stale";
 
-  const end = await readLog(disk, segments, { note: found.note, mark }, () => undefined);
-  return typeof end === "number" ? `a part of it cannot be read: ${errnoText(end)}` : end.damage;
+  const read = await readLog(disk, segments, { note: found.note, mark }, () => undefined);
+  return read.kind === "unreadable" ? `a part of it cannot be read: ${errnoText(read.errno)}` : read.end.damage;
 }
 
 interface DamagedLog {

@@ -30,7 +30,10 @@ const NOTHING = (): void => undefined;
 
 async function cappedLog(clock: SimulatedClock): Promise<CommitLog> {
   const disk = simulatedDisk();
-  const segments = (await LogSegments.open(disk, ROOT, SIZE)) as LogSegments;
+  const opened = await LogSegments.open(disk, ROOT, SIZE);
+  if (opened.kind !== "opened") throw new Error(`the log cannot be opened: errno ${opened.errno}`);
+
+  const { segments } = opened;
   await segments.allocate();
   segments.isCapped = true;
 
