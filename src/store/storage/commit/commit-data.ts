@@ -9,11 +9,13 @@ import type { DriveFiles } from "../files/drive-files.ts";
 import { directoriesUpTo } from "../files/group-sync.ts";
 
 /**
- * Makes the staged data of a commit and the key's directory durable. The result is false if the key's directory is not
- * ready; the move then tries again, and reports the error. If no record follows, call `abandonKeyDirectory`.
+ * Makes the staged data of a commit and the key's directory durable. Fails with the drive's error if the data cannot be
+ * listed or synced. The value is false if the key's directory is not ready; the move then retries, and reports the
+ * error. If no record follows, call `abandonKeyDirectory`.
  *
- * `mayReuseName`: the key may have had a data directory with the same name. Its removal must be durable too, or a
- * replay would take the old shards for the new ones.
+ * Set `mayReuseName` if the key may have had a data directory with the same name, so that the removal of that directory
+ * is synced too. Crash: (1) the old directory is removed; (2) the new record becomes durable; (3) a power failure
+ * undoes the removal. Without the sync, the replay would mistake the old shards for the new shards.
  */
 export async function syncCommitData(
   files: DriveFiles,
@@ -68,13 +70,15 @@ export async function abandonKeyDirectory(files: DriveFiles, key: ObjectPath): P
 }
 
 /**
- * Makes sure that the key has no data directory with one of the new names. Returns the error, or null.
+ * Ensures that the key has no data directory with one of the new names. Returns null, "Denied" if a commit finds such a
+ * directory, or the drive's error.
  *
- * An upload is completed twice, and this drive still has the first directory. The move of the second fails after its
- * record, and the source is removed. A retry or a replay would then take the old shards for the new ones.
+ * Race: (1) an upload is completed twice, and this drive still has the first directory; (2) the second record becomes
+ * durable; (3) the second move fails, and the source is removed. Without this check, a retry or a replay would mistake
+ * the old shards for the new shards.
  *
- * So a commit is refused. A roll-forward removes the directory, as the next heal would: half of the drives have taken
- * the change, so they had none of that name, and no committed version uses it.
+ * A roll-forward removes the old directory instead, as the next heal would. Half of the drives have accepted the change
+ * and so had no directory of that name, which proves that no committed version uses the directory.
  */
 export async function vacate(
   files: DriveFiles,

@@ -4,8 +4,8 @@ import type { FoundMeta } from "../xl-meta/xl-meta.ts";
 
 export interface CommitSink {
   /**
-   * Called first, at startup: changes from this sequence on will be replayed. Null: the log cannot determine which
-   * changes the sink missed. `after` is valid from then on.
+   * Announces at startup that changes from the sequence `first` on will be replayed. `first` is null if the log cannot
+   * determine which changes the sink has missed. `after` is valid once this call has resolved.
    */
   replayFrom(first: number | null): Promise<void>;
   /** The last sequence that the sink has persisted. Only later changes are replayed. */
@@ -21,12 +21,12 @@ export interface CommitSink {
   /** Resolves when the sink has room for the caller's change. False: that would outlast the deadline of a call. */
   backpressure(): Promise<boolean>;
   /**
-   * Everything up to `sequence` has been delivered and will not be replayed. Resolves when the sink has written it; the
-   * next syncfs makes that durable. A sink that cannot write discards its data.
+   * Writes all changes up to `sequence`, which a checkpoint is about to release. The next syncfs makes the changes
+   * durable. A sink that cannot write discards its data instead of failing.
    */
   keep(sequence: number): Promise<void>;
   /** Changes whenever the sink has written something. */
   readonly progress: number;
-  /** The sink makes no progress or has missed changes. Its data must no longer be used. */
+  /** Invalidates the sink's data, because the sink makes no progress or has missed changes. */
   giveUp(why: string): void;
 }

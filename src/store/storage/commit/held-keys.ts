@@ -63,7 +63,10 @@ export class HeldKeys {
     return removal;
   }
 
-  /** Undefined: no removal is in progress. Data that a holder finds afterwards stay until it releases the key. */
+  /**
+   * Returns a promise for the end of the key's running removals, or undefined if no removal is running. Data that a
+   * holder finds afterwards stay until the holder releases the key.
+   */
   removalsOver(name: string): Promise<unknown> | undefined {
     return this.removing.get(name);
   }
@@ -89,7 +92,7 @@ export class HeldKeys {
   }
 }
 
-/** The scanner collects what cannot be removed now. */
+/** Runs the removals in order. Errors are ignored, because the scanner collects leftover data. */
 async function removeAll(removals: readonly Removal[]): Promise<void> {
   for (const removal of removals) await removal();
 }

@@ -118,7 +118,7 @@ export class KeyReads {
     const image = entry?.image;
     const copied = await (image?.kind === "segment" ? images.copy(image, into) : files.copyMeta(key, into));
 
-    // The segment may have been overwritten, or the key half applied.
+    // Discard the copy if the entry has changed. `wait` describes the two races.
     const isSame = overlay.get(name) === entry && (entry !== undefined || overlay.drops === drops);
     return isSame ? copied : good(-1);
   }
@@ -165,8 +165,9 @@ export class KeyReads {
         const meta = await images.read(entry.image);
         const before = entry.doubt === null || !meta.ok ? NOTHING : await images.read(entry.doubt.prev.image);
 
-        // The read waits for the disk, the key is applied or changed, and a checkpoint frees its record. The segment
-        // may be overwritten then and the image's file removed, so neither the bytes nor an error count.
+        // Retry if the key's record has changed. Race: (1) the read waits for the disk; (2) the key is applied or
+        // changed; (3) a checkpoint frees the record, so the segment is reused or the image file is removed. Without
+        // the retry, the read could return wrong bytes, or report a healthy log as damaged.
         const now = overlay.get(name);
         if (now !== entry && now?.location !== entry.location) continue;
 
@@ -177,7 +178,8 @@ export class KeyReads {
 
       const { drops } = overlay;
       const meta = await files.waitForMeta(key);
-      // The key was applied during the read, so the read may be torn.
+      // Retry if the key may have been applied. Race: (1) the read finds no overlay entry; (2) the key is committed;
+      // (3) a pass writes the xl.meta during the read. Without the retry, the read could return a partial file.
       if (overlay.get(name) !== undefined || overlay.drops !== drops) continue;
 
       const errno = meta.ok ? 0 : meta.error.detail["errno"];

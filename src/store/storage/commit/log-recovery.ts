@@ -1,7 +1,12 @@
 /**
- * LogRecovery: rebuilds a drive's overlay and key memory, including in-doubt operations, from the records after the
- * checkpoint, and redoes the moves of data directories in order. If another program may have used the drive since, the
- * tree is compared with the states in the log. A newer state in the directory tree wins, with a warning.
+ * LogRecovery: restores a drive's state from the records after the checkpoint, in two phases.
+ *
+ * 1. `replayRecord` rebuilds the overlay and the key memory, and lists the moves of data directories that each record
+ *    implies. A commit without a settle or a rollback is in doubt again, and the erasure set resolves the commit later.
+ * 2. `finish` repeats those moves in order, because the crash may have prevented or undone any move.
+ *
+ * If another program, such as MinIO, may have used the drive since the crash, `finish` first compares each key with the
+ * directory tree. The newer state wins, with a warning.
  */
 import { assert } from "#base/core/assert.ts";
 import { Errno, step } from "#base/sys/disk.ts";
@@ -223,7 +228,10 @@ export class LogRecovery {
     }
   }
 
-  /** Called after the last record: checks for conflicts, and redoes the moves if the drive may be written. */
+  /**
+   * Completes the recovery after the last record: resolves conflicts with the directory tree, and repeats the moves
+   * unless the drive is read-only. Returns an error if committed data cannot be moved into place, or else null.
+   */
   async finish(isReadOnly: boolean): Promise<DriveError | null> {
     if (this.parts.isCopy) await this.dropWithoutData();
     await this.dropApplied();
@@ -237,9 +245,15 @@ export class LogRecovery {
   }
 
   /**
-   * A change is settled and applied. A checkpoint frees the record of the previous state, and a crash loses the settle.
-   * Left in doubt, the change would seem to change nothing, so no drive could confirm it, and a rollback would remove
-   * its data. It is forgotten as by a later checkpoint, since in a repaired log an equal file proves no settle.
+   * Drops the in-doubt entries whose change is already in the directory tree.
+   *
+   * Crash: (1) a change is settled and applied; (2) a checkpoint releases the record of the key's previous state; (3) a
+   * crash loses the settle; (4) the replay takes the previous state from the directory tree, which has the new state.
+   * Without this step, the change would seem to change nothing, so no drive could confirm the change, and a rollback
+   * would remove the data.
+   *
+   * The key memory forgets the key, as after a later checkpoint, because in a repaired log an equal file does not prove
+   * that the change was settled.
    */
   private async dropApplied(): Promise<void> {
     const { overlay, memory, images } = this.parts;
@@ -257,8 +271,11 @@ export class LogRecovery {
   }
 
   /**
-   * A bucket was copied, then a key was overwritten, then the log was copied: the record names data that are missing.
-   * The key stays as the directory tree has it, and the record's cleanup must not remove those older data.
+   * Drops the entries of a copied drive whose data were not copied. Such keys keep the state in the directory tree.
+   *
+   * Race: (1) a backup copies a bucket; (2) a client overwrites a key; (3) the backup copies the log. Without this
+   * step, the key would refer to missing data, and the record's cleanup would remove the older data that the backup
+   * has.
    */
   private async dropWithoutData(): Promise<void> {
     const { files, overlay, images } = this.parts;
@@ -284,17 +301,19 @@ export class LogRecovery {
     this.moves = this.moves.filter(({ key }) => !dropped.has(nameOf(key)));
   }
 
+  /** Repeats the moves and cleanups of data directories in log order. The result is the same as for `finish`. */
   private async redoMoves(): Promise<DriveError | null> {
     const { files, warn } = this.parts;
     const staged = await files.readDirectory(`${files.root}/${SYSTEM_BUCKET}/tmp`);
-    // The listing only saves a stat for each record. One that has failed shows nothing to be absent.
+    // The listing saves one stat for each record. If the listing fails, every directory is checked individually.
     const stagedNames = staged.ok ? new Set(staged.value.map((entry) => entry.name)) : null;
     const lastMoveIn = this.lastMovesIn();
     const rolledBack = new Set(this.moves.flatMap((move) => (move.kind === "rollBack" ? move.doubt.newDirs : [])));
 
     for (const [at, move] of this.moves.entries()) {
-      // A commit is rolled back, and a retry, a roll-forward or a heal brings a directory of the same name. The drive
-      // was synced before that record, so the earlier moves are done. Repeating them would remove the new data.
+      // Skip a move if a later record moves in a directory of the same name. The earlier move was made durable before
+      // that record. Crash: (1) a commit is rolled back; (2) a retry, a roll-forward or a heal reuses the directory's
+      // name; (3) the process dies. Without this check, repeating the rollback would remove the new data.
       const isDue = (name: string): boolean => (lastMoveIn.get(`${nameOf(move.key)}/${name}`) ?? -1) <= at;
 
       if (move.kind === "moveIn") {
@@ -317,7 +336,7 @@ export class LogRecovery {
       const done = await (move.kind === "settle"
         ? cleanUpAfterSettle(files, move.key, { newDirs, oldDirs })
         : cleanUpAfterRollBack(files, move.key, { newDirs: newDirs.filter(({ name }) => !needed.includes(name)) }));
-      // Data that nothing refers to only take space, which is no reason to do without the drive.
+      // A failed cleanup only wastes space, so the drive opens anyway.
       if (!done.ok && done.error.code !== "NotFound")
         warn(`${done.error.message}: unused data of ${nameOf(move.key)} stay`);
     }
@@ -337,13 +356,14 @@ export class LogRecovery {
     return typeof meta === "string" ? [] : [...meta.dataDirs()];
   }
 
-  /** For data that cannot be moved into place. Returns the error if the drive must not be used without them. */
+  /** Handles data that cannot be moved into place. Returns an error if the drive must not open, or else null. */
   private leaveUnplaced({ key, replaces }: MoveIn, dir: NewDirectory, errno: number): DriveError | null {
     const { files, overlay, warn } = this.parts;
     const entry = overlay.get(nameOf(key));
 
-    // The commit may have been acknowledged, if a power failure has undone its move. So it is not rolled back here. The
-    // drive does not respond for the key until the data can be moved.
+    // Keep the commit in doubt, and fail requests for the key until the data can be moved. Crash: (1) the data are
+    // moved, and the commit is acknowledged; (2) a power failure undoes the move; (3) the repeated move fails. A
+    // rollback here would discard this drive's part of an acknowledged write.
     if (entry?.doubt?.newDirs.includes(dir) === true && !SUPERSEDED.includes(errno)) {
       const { message, detail } = unplacedDataError(files, key, errno);
       entry.arriving = Promise.resolve(new DriveError("Denied", message, detail)); // "Io" would take the drive offline
@@ -353,7 +373,7 @@ export class LogRecovery {
     }
     if (SUPERSEDED.includes(errno) || errno === Errno.ENOTDIR) return null;
 
-    // What a heal brings is made from the other drives, and can be made again.
+    // A heal's data can be reconstructed from the other drives again.
     const failure = files.error(`move data of ${nameOf(key)}`, errno);
     if (replaces) warn(`${failure.message}: the key is healed later`);
     return replaces ? null : failure;
@@ -369,6 +389,7 @@ export class LogRecovery {
     return last;
   }
 
+  /** Drops the entry if another program has written a newer state of the key. Warns about every conflict. */
   private async reconcileWithTree(entry: OverlayEntry): Promise<void> {
     const { files, overlay, warn } = this.parts;
     const tree = await files.readMeta(entry.key);

@@ -47,7 +47,9 @@ export async function hadConcurrentOwners(
   if (note?.isClean !== true) return false;
   if (before !== undefined && before.session !== note.session) return true;
 
-  // A move with two passes of rsync leaves the markers that the first pass has copied.
+  // Ignore copied markers. Race: (1) rsync copies a running drive, with the markers; (2) the server restarts, and later
+  // stops cleanly; (3) a second rsync updates the copy, but leaves the old markers. Without this exception, the healthy
+  // copy would be reported as damaged.
   const { sessions, areCopied } = await readMarkers(disk, root);
   return !areCopied && sessions.some((session) => session !== note.session);
 }
@@ -82,7 +84,7 @@ export class MixedLog {
     private readonly slots: readonly CheckpointNote[],
   ) {}
 
-  /** `slots`: the slots of the checkpoint file, the newer first. */
+  /** Scans all segments, and sets `isMixed`. `slots` are the checkpoint file's slots, the newer slot first. */
   static async read(
     disk: Disk,
     root: string,

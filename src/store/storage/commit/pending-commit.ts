@@ -132,8 +132,8 @@ export function commitRecord(key: ObjectPath, change: Change, at: Acceptance): C
     image: at.stored.image,
     prev: at.stored.prev,
     prevStamp: at.state.stamp,
-    // A heal is valid without being settled. Otherwise a restart would take its record, which only this drive has, for
-    // a write that missed its quorum, and roll it back.
+    // A heal's record is valid without a settle. Crash: (1) only this drive records the heal; (2) a crash loses the
+    // settle. Without this flag, the heal would look like a write that missed its quorum, and be rolled back.
     heals: change.kind === "replace",
     fastQuorum: at.terms.fastQuorum ?? 0,
     basis: at.terms.basis ?? 0,

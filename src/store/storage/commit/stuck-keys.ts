@@ -1,9 +1,10 @@
 /**
- * StuckKeys: the keys whose path the directory tree refuses while the drive works, for example below a folder of
- * another user. Their records stay in the commit log, where they are read and deleted as usual, and are retried.
+ * StuckKeys: the keys that cannot be applied although the drive works, for example because another user owns a parent
+ * folder. The records of stuck keys stay in the commit log and are retried. Clients can read and delete the keys as
+ * usual.
  *
- * A commit does not test its path, which would make small writes dearer. That is done only in the top folders that have
- * a stuck key, so that no more keys get stuck there.
+ * A commit normally does not test the key's path, because the test would slow down small writes. Paths are tested only
+ * below top-level folders that already have a stuck key, so that no more keys get stuck there.
  */
 
 import { good } from "#base/core/fan-out.ts";
@@ -18,7 +19,7 @@ import type { CommitRecord } from "../log/log-record.ts";
 import type { Overlay, OverlayEntry } from "../log/overlay.ts";
 
 export const STUCK_RETRY_MS = 30_000;
-/** Some obstacles escape the test, such as an immutable file. A bucket with this many takes no further keys. */
+/** A bucket with this many stuck keys rejects further keys, because `probe` misses obstacles like immutable files. */
 const KEYS_PER_BUCKET_MAX = 10_000;
 const PROBE_ATTEMPTS = 4;
 const NO_OPERATION = { prev: null, prevStamp: 0n, fastQuorum: 0, basis: 0, newDirs: [], oldDirs: [] };
@@ -103,8 +104,8 @@ export class StuckKeys {
   }
 
   /**
-   * Writes a settled entry's record again at the end of the log. The key must be locked. The image moves to a file, or
-   * else many stuck keys would fill the log and be copied in every pass.
+   * Appends a copy of a settled entry's record. The key must be locked. The image moves to a file, because many stuck
+   * keys would otherwise fill the log. Returns null, "NoSpace" if the log has no room, or the drive's error.
    */
   async relocate(entry: OverlayEntry, log: CommitLog): Promise<DriveError | null> {
     const { overlay, images, files } = this.parts;
@@ -115,11 +116,11 @@ export class StuckKeys {
     const stored = meta.value === null ? good(null) : await images.storeInFile(meta.value, entry.image);
     if (!stored.ok) return stored.error;
 
-    // Like the record of a heal, it is valid without being settled.
+    // `heals` makes the record valid without a settle.
     const image = stored.value;
     const record: CommitRecord = { ...NO_OPERATION, type: "commit", heals: true, key, stamp, image };
 
-    // It must not wait for room: the pass that would make it is waiting for the relocation.
+    // Waiting for room would deadlock, because the pass that frees segments is waiting for this relocation.
     if (!log.hasRoomFor(record)) {
       images.disown(record, log.durableSequence);
       return files.error("relocate a record", Errno.ENOSPC);
@@ -130,7 +131,7 @@ export class StuckKeys {
     });
   }
 
-  /** For a bucket with stuck keys: the error if this change would get stuck too, else null. */
+  /** Checks a change to a bucket with stuck keys. Returns "Denied" if the change would get stuck too, or else null. */
   async refusal(key: ObjectPath, change: Change): Promise<DriveError | null> {
     const { files, overlay } = this.parts;
     const hasData = change.kind === "replace" || (change.kind === "put" && change.data.kind !== "none");
@@ -162,13 +163,14 @@ export class StuckKeys {
     for (let attempt = 1; ; attempt++) {
       const { error } = await files.disk.run(write);
       await files.disk.run(undo);
-      // The removal of another key may delete an empty parent between mkdir and rename.
+      // Retry after ENOENT. Race: (1) the probe creates the key's directory; (2) the removal of another key deletes the
+      // empty directory; (3) the rename fails. Without the retry, a valid write would be denied.
       if (error !== Errno.ENOENT || attempt === PROBE_ATTEMPTS) return error;
     }
   }
 }
 
-/** "" for a key at the top of its bucket. */
+/** Returns the first component of the key's path with the slash, or "" if the path has only one component. */
 function topFolderOf({ path }: ObjectPath): string {
   return path.slice(0, path.indexOf("/") + 1);
 }

@@ -30,7 +30,10 @@ export class TreeWrites {
     },
   ) {}
 
-  /** An error concerns the drive, not a key. Any of the entries may have been written then. */
+  /**
+   * Writes the entries to the directory tree, and returns the errno of each entry that failed. The call itself fails
+   * only if an error concerns the whole drive. Any of the entries may have been written in that case.
+   */
   async write(entries: readonly OverlayEntry[]): Promise<DriveOutcome<Unwritten>> {
     const unwritten = new Map<OverlayEntry, number>();
     const failed = await this.writeTogether(entries, unwritten);
@@ -48,7 +51,7 @@ export class TreeWrites {
     return good(unwritten);
   }
 
-  /** True if the drive takes a new folder with a file elsewhere, so that this errno says something about its path. */
+  /** True if `errno` is specific to one path. Tests whether the drive can create a folder and a file elsewhere. */
   async isPathError(errno: number): Promise<boolean> {
     const { files, guard } = this.parts;
     if ((errno === Errno.ENOSPC || errno === Errno.EDQUOT) && !(await this.isRoomy())) return false;
@@ -78,7 +81,9 @@ export class TreeWrites {
   ): Promise<DriveError | null> {
     const { files, guard } = this.parts;
 
-    // ENOENT for a key is trusted only if the drive itself is present before and after.
+    // Check that the drive is present before and after the task. Race: (1) the drive is unmounted; (2) the unlink of an
+    // xl.meta returns ENOENT, which counts as success; (3) the drive returns. Without the checks, the removal would be
+    // dropped from the overlay, and the deleted key would reappear.
     const steps: Step[] = [step.stat(files.system), ...guard];
     const entryAt = new Map<number, OverlayEntry>();
     let source = -1;
@@ -97,7 +102,8 @@ export class TreeWrites {
       if (image.segment.descriptor !== source) steps.push(step.use(image.segment.descriptor));
       source = image.segment.descriptor;
 
-      // A damaged image must not replace a good file with all its older versions. The error ends the task and the log.
+      // Verify the record first, so that a damaged image never replaces a good xl.meta with all the key's versions. A
+      // mismatch fails the whole task, and stops the log.
       steps.push(step.verifyRecord(image.recordOffset, image.sequence));
 
       const from = { offset: image.offset, bytes: image.sizeBytes };
@@ -143,6 +149,7 @@ export class TreeWrites {
   }
 }
 
+/** Returns the error for an entry that could not be written to the directory tree. */
 export function applyError(files: DriveFiles, { key }: OverlayEntry, errno: number): DriveError {
   return files.error(`apply ${key.bucket}/${key.path} from the commit log`, errno);
 }

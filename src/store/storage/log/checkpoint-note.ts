@@ -1,10 +1,11 @@
 /**
- * NoteFile: the checkpoint file of a commit log (docs/internals/format.md §9). It records that everything up to
- * `sequence` is in the directory tree. Two slots are written alternately, so one is always intact.
+ * NoteFile: the checkpoint file of a commit log (docs/internals/format.md §9). The file records that all changes up to
+ * `sequence` are in the directory tree. Two slots are written alternately, so a torn write leaves one slot intact.
  *
  * A slot has 64 bytes, at offset 0 or 4096: magic, CRC32C of the rest, u64 counter, u64 sequence, u64 floor, u16 flags
- * (1 = clean: the log is empty), u16 version, 16 bytes session, u32 segment, u32 offset, u32 salt. The places of the
- * slots, magic, checksum and version are frozen, so that every release can tell a later one's slot from a damaged one.
+ * (1 = clean: the log is empty), u16 version, 16 bytes session, u32 segment, u32 offset, u32 salt. The offsets of the
+ * slots, magic, checksum and version never change, so that every release can distinguish a later release's slot from a
+ * damaged slot.
  */
 import { type Disk, Errno, type Step, step } from "#base/sys/disk.ts";
 import type { Stamp } from "../drive/drive.ts";
@@ -24,7 +25,7 @@ export const NO_SEGMENT = -1;
 
 export interface CheckpointNote {
   readonly sequence: number;
-  /** Keys that the log does not name may have promised up to this stamp. */
+  /** An upper bound of the stamps that the drive has promised for keys without a record in the log. */
   readonly floor: Stamp;
   /** The log has no record after `sequence`. */
   readonly isClean: boolean;
@@ -60,6 +61,7 @@ export class NoteFile {
     private readonly guard: readonly Step[] = [],
   ) {}
 
+  /** Reads the newest intact slot, and sets `slots`. Errors are returned as kinds of FoundNote. */
   async read(): Promise<FoundNote> {
     const bytes = new Uint8Array(new ArrayBuffer(2 * SLOT_STRIDE));
     const { error, results } = await this.disk.run([step.readFile(this.path, bytes)], true);
@@ -67,7 +69,7 @@ export class NoteFile {
     if (error !== 0) return { kind: "unreadable", errno: error };
 
     const intact = [0, SLOT_STRIDE].map((at) => bytes.subarray(at, at + SLOT_BYTES)).filter(isIntact);
-    // The other slot must not stand in for a newer one: it may point to a segment that has been reused.
+    // Do not fall back from a later release's slot to the other slot, which may point to a reused segment.
     const [what] = intact.flatMap((slot) => unknownIn(slot) ?? []);
     if (what !== undefined) return { kind: "newer", what };
 
@@ -103,7 +105,10 @@ export class NoteFile {
   }
 
   /**
-   * Writes the note to both slots, one after the other, so that damage to one slot does not bring back a stale note.
+   * Durably writes the note to both slots, one after the other. Returns the errno, or 0.
+   *
+   * Failure: (1) a checkpoint is written to one slot; (2) the released segments are reused; (3) that slot is damaged.
+   * Without the second write, a replay would start from the previous checkpoint, whose records are gone.
    */
   async writeTwice(note: CheckpointNote): Promise<number> {
     const error = await this.write(note);
@@ -139,7 +144,7 @@ function versionOf(slot: Uint8Array): number {
   return new DataView(slot.buffer, slot.byteOffset, slot.byteLength).getUint16(34, true);
 }
 
-/** Describes what this release does not know of an intact slot; null = it knows all. */
+/** Describes an intact slot's unknown version or flags. Returns null if this release understands the slot. */
 function unknownIn(slot: Uint8Array): string | null {
   const view = new DataView(slot.buffer, slot.byteOffset, slot.byteLength);
   const version = versionOf(slot);

@@ -1,11 +1,62 @@
 /**
- * CommitLog: a drive's write-ahead log, with group commit (docs/internals/special-cases.md §11). Records accumulate
- * while the previous fsync runs and, if several clients are writing, for a few more event-loop ticks. One write and one
- * fdatasync then cover them all. There is no timer, so a single client waits for a single fsync.
+ * CommitLog: the write-ahead log of one drive. This comment explains the whole design, and this file implements the
+ * writer. docs/internals/format.md §9 describes the bytes, and ADR 0008 the rejected alternatives.
  *
- * Each record's `absorb` callback runs once the record is durable, in sequence order. After a failed fsync nothing is
- * written until the log is reopened. After ENOSPC or EROFS nothing is written until a retry succeeds. As the log fills
- * up, appends are increasingly delayed so that applying can keep pace.
+ * ## Why there is a log
+ *
+ * MinIO's layout, here called the directory tree, needs a directory, an xl.meta file and four syncs for each key. For a
+ * small object, that is most of the work. So a drive accepts a change by appending one record to the log, and updates
+ * the directory tree later, in bulk. A commit record carries an image, which is the key's complete new xl.meta.
+ * Applying a record twice is therefore harmless, and only the newest record of a key needs to be applied.
+ *
+ * ## The life of a commit record
+ *
+ * 1. Queued. `append` encodes the record into a batch in memory.
+ * 2. Durable. The writer gives the records of the batch consecutive sequence numbers, writes the batch to the active
+ *    segment file (`log-segments.ts`), and calls fdatasync once.
+ * 3. Absorbed. The record's `absorb` callback enters the change into the overlay (`overlay.ts`), which reads consult
+ *    before the directory tree. Only now may the drive acknowledge the change.
+ * 4. Settled. The change stays in doubt, and can be rolled back, until the drive learns that the erasure set has
+ *    committed the change. The resulting settle record usually travels with a later batch.
+ * 5. Applied. `commit/apply-log.ts` writes the image to the directory tree, without a sync, and drops the overlay
+ *    entry.
+ * 6. Released. A checkpoint syncs the file system, and then stores the sequence number up to which all records are
+ *    applied (`checkpoint-note.ts`). Segments without a later record can now be reused.
+ *
+ *                  checkpoint                        durableSequence
+ *                      v                                    v
+ *     ... released ... | applied, or waiting in the overlay | being written | queued
+ *                      |<----- replayed after a crash ----->|
+ *
+ * ## Group commit
+ *
+ * There is one writer, `runWriter`, which writes one batch at a time. Records that arrive during a sync form the next
+ * batch, so batches grow with the load. If the last batch had several records, the writer also waits a few event-loop
+ * ticks for more records. A single client waits only for one sync.
+ *
+ * ## Recovery
+ *
+ * A batch is written only after the previous batch is durable, so a crash can tear only the last batch, of which no
+ * record was acknowledged. `log-replay.ts` relies on this invariant to distinguish a torn batch from damage.
+ * `commit/log-recovery.ts` rebuilds the overlay from the records, and `commit/drive-log.ts` reopens the log for
+ * writing. A damaged log rejects writes until `repair/repair-log.ts` has rewritten the log.
+ *
+ * ## When the log fills up
+ *
+ * The size of the log is limited, which bounds the time for a replay. Above SLOW_FROM, appends are increasingly delayed
+ * so that applying can keep pace. Freeing space can itself require a record, for example to roll back the in-doubt
+ * commit that pins the oldest segment. To avoid a deadlock, such urgent records have a separate queue, and only urgent
+ * records may use the last free segment.
+ *
+ * ## Errors
+ *
+ * Errors are returned as DriveError values, and `log-health.ts` remembers why the log is not writable.
+ *
+ * - "NoSpace": the log or the drive is full. Writing resumes when there is space.
+ * - "ReadOnly": the log has stopped writing. After EROFS, writing resumes when a retry succeeds. After other errors,
+ *   and after another process has taken over the drive, the log must be reopened.
+ * - "Io": a write or a sync failed, and a replay may or may not find the record.
+ * - "Faulty": the log has been closed.
  */
 import { assert } from "#base/core/assert.ts";
 import type { Clock } from "#base/sys/clock.ts";
@@ -28,8 +79,8 @@ const ROOM_BYTES_MIN = 64;
 const SLOW_FROM = 0.65;
 const DELAY_MAX_MS = 40;
 /**
- * That is too little for a hard disk. So appends are also spaced, by up to this many times what a key takes to apply.
- * They match the rate of applying when the log is 77 % full, and wait SPACED_MS_MAX at most.
+ * Appends are also spaced apart, by up to this many times the time to apply one key, because DELAY_MAX_MS is too short
+ * for a hard disk. Appends match the rate of applying when the log is 77 % full, and wait at most SPACED_MS_MAX.
  */
 const SPACING_FACTOR = 8;
 const SPACED_MS_MAX = 10_000;
@@ -43,8 +94,12 @@ const SETTLE_AFTER_MS = 100;
 /** A log that stays full this long refuses the record with "NoSpace". */
 const FULL_WAIT_MS = 10_000;
 /**
- * How long a commit waits for space that commits in doubt hold. Those may be waiting on another drive for the space
- * that this one holds there, so it must give up. Its error has `isBusy`, and the writer retries.
+ * How long a commit waits for log space that in-doubt commits hold. The commit then fails with `isBusy`, and the
+ * commit's sender rolls back and retries.
+ *
+ * Race: (1) commit A fills the log of drive 1, and commit B fills the log of drive 2; (2) A waits for space on drive 2,
+ * and B on drive 1; (3) neither commit reaches a quorum, so neither record can be applied. Without this timeout, the
+ * commits would block each other for FULL_WAIT_MS, and then fail.
  */
 export const BUSY_AFTER_MS = 200;
 
@@ -62,7 +117,7 @@ export interface AppendListener {
   readonly absorb: Absorb;
   /** True if an error with `isBusy` leads to a retry. */
   readonly retriesWhenBusy?: boolean;
-  /** Called at the end. Null: the record and its whole batch are durable and absorbed. */
+  /** Called exactly once: with null when the whole batch is durable and absorbed, or with the error. */
   onFinished(failure: DriveError | null): void;
 }
 
@@ -121,7 +176,7 @@ export class CommitLog {
 
   private next: number;
   private durable: number;
-  /** The sequence of the last checkpoint of this session; 0 = none yet. */
+  /** The sequence of this session's last checkpoint, or 0 before the first checkpoint. */
   private released = 0;
   private isFlushScheduled = false;
   private readonly batches: Batch[] = [];
@@ -130,10 +185,9 @@ export class CommitLog {
   private readonly spare: Batch[] = [];
   private settles: number[] = [];
   private running: Promise<void> | null = null;
-  /**
-   * Set while the log is full: since when, and a function that wakes the writer for freed space or an urgent record.
-   */
+  /** When the log became full, in elapsed milliseconds. Null while the log has room. */
   private fullSinceMs: number | null = null;
+  /** Wakes the writer while the writer waits for room. */
   private wake: (() => void) | null = null;
   /** When the delay of the last append ends. */
   private lastAdmittedMs = 0;
@@ -187,7 +241,10 @@ export class CommitLog {
     this.enqueue(this.batches, record, listener);
   }
 
-  /** Appends a record. Resolves to null when it is durable and absorbed. */
+  /**
+   * Appends a record, after a delay if the log is nearly full. Resolves to null when the record is durable and
+   * absorbed, or to one of the errors that the top of this file lists.
+   */
   append(record: LogRecord, absorb: Absorb = NOTHING): Promise<DriveError | null> {
     return this.acceptsWithoutDelay
       ? this.enqueueAndWait(this.batches, record, absorb)
@@ -217,8 +274,8 @@ export class CommitLog {
   }
 
   /**
-   * Appends a record ahead of others and without delay. For records that resolve an in-doubt operation or free a
-   * segment.
+   * Appends a record ahead of ordinary records and without delay. Use this method only for records that resolve an
+   * in-doubt operation or free a segment. The result is the same as for `append`.
    */
   async appendUrgent(record: LogRecord, absorb: Absorb = NOTHING): Promise<DriveError | null> {
     const done = this.enqueueAndWait(this.urgent, record, absorb);
@@ -241,7 +298,7 @@ export class CommitLog {
     return segment === active && freeCount === 0;
   }
 
-  /** Records that the commit at `sequence` is settled. This is piggybacked on the next batch. */
+  /** Queues a settle for the commit at `sequence`. The settle becomes durable with a later batch. */
   settle(sequence: number): void {
     if (this.failure !== null) return;
 
@@ -249,16 +306,18 @@ export class CommitLog {
     this.scheduleFlush();
   }
 
-  /** Resolves to null when the settles of these commits are durable. */
+  /** Writes the settles of these commits at once. The result is the same as for `append`. */
   settleDurably(sequences: readonly number[]): Promise<DriveError | null> {
     this.settles = this.settles.filter((sequence) => !sequences.includes(sequence));
     return this.appendUrgent({ type: "settle", sequences });
   }
 
   /**
-   * Bounds how long a settle stays only in memory. After a crash, one durable settle proves that a write is committed,
-   * even if other drives have lost their records. A busy log needs no extra fsync, because its batches carry the
-   * settles.
+   * Sets a timer that writes the queued settles, unless a batch carries the settles first.
+   *
+   * Crash: (1) a write is acknowledged, and the logs become idle; (2) the node crashes; (3) some drives lose the
+   * write's record. One durable settle proves that the write is committed. Without the timer, no drive would have that
+   * proof, and a resolver could roll the write back.
    */
   private scheduleFlush(): void {
     if (this.isFlushScheduled || this.settles.length === 0) return;
@@ -335,6 +394,7 @@ export class CommitLog {
     this.running ??= this.runWriter();
   }
 
+  /** Writes the queued batches one at a time, urgent batches first, until both queues are empty. */
   private async runWriter(): Promise<void> {
     for (;;) {
       await this.gather();
@@ -347,7 +407,8 @@ export class CommitLog {
       const room: Room = failure === null ? await this.makeRoom(batch, isUrgent) : { kind: "failed", error: failure };
       if (room.kind === "retry") continue;
 
-      // A record may have joined the batch during the await.
+      // Check the size again. Race: (1) `makeRoom` finds that the batch fits; (2) another record joins the batch before
+      // this function resumes. Without this check, the batch could extend past the end of the segment.
       if (room.kind === "fits" && !this.fits(batch, isUrgent)) continue;
 
       queue.shift();
@@ -383,6 +444,7 @@ export class CommitLog {
     );
   }
 
+  /** Writes and syncs a batch that fits into the active segment, and absorbs the records. Returns null on success. */
   private async write(batch: Batch): Promise<DriveError | null> {
     const segment = this.options.segments.active as LogSegment;
     const settles = this.takeSettles(batch, segment.sizeBytes - segment.fill);
@@ -444,7 +506,7 @@ export class CommitLog {
     return taken;
   }
 
-  /** One segment is kept for urgent records: others are written only while a segment is free. */
+  /** True if the batch may be written to the active segment. The last free segment is reserved for urgent batches. */
   private fits(batch: Batch, isUrgent: boolean): boolean {
     const { active, freeCount } = this.options.segments;
     if (active === null || (freeCount === 0 && !isUrgent)) return false;
@@ -477,6 +539,10 @@ export class CommitLog {
     return { kind: "failed", error: failure };
   }
 
+  /**
+   * Waits briefly for a checkpoint to free a segment. Fails with "NoSpace" once the log has been full for FULL_WAIT_MS.
+   * If `mayGiveUp` is true, the shorter BUSY_AFTER_MS applies while an in-doubt commit holds the space.
+   */
   private async waitForRoom(mayGiveUp: boolean): Promise<Room> {
     const { clock, endpoint } = this.options;
     // A slow checkpoint is not a lack of space.
@@ -513,7 +579,7 @@ export class CommitLog {
     return failure;
   }
 
-  /** Fails the log after a failed fsync, because the on-disk state is unknown. So is the outcome of this batch. */
+  /** Stops the log after a failed sync, and returns "Io" because the batch may or may not be on the disk. */
   private failAfterSyncError(errno: number): DriveError {
     const { endpoint, health } = this.options;
     const explanation = `the commit log cannot be synced: ${errnoText(errno)}. The drive rejects writes until it is reopened, which is retried automatically; reads continue`;

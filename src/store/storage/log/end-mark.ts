@@ -33,7 +33,13 @@ export function endMarkPath(root: string): string {
   return `${root}/${SYSTEM_BUCKET}/sherd/log-end`;
 }
 
-/** Reads the mark of the drive at `root`. Returns null if the mark is missing, unreadable or damaged. */
+/**
+ * Reads the mark of the drive at `root`. Returns null if the mark is missing, unreadable or damaged.
+ *
+ * Read the mark before the other files of the log, because a server may be running. Race: (1) the caller reads the log;
+ * (2) the server appends a batch and advances the mark; (3) the caller reads the mark. In that order, a healthy log
+ * would seem to have lost records.
+ */
 export async function readEndMark(disk: Disk, root: string): Promise<MarkedEnd | null> {
   const bytes = new Uint8Array(new ArrayBuffer(MARK_BYTES));
   const { error } = await disk.run([step.readFile(endMarkPath(root), bytes)], true);

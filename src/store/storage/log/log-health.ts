@@ -37,7 +37,7 @@ export class LogHealth {
     return this.failure !== null && this.attempt === null;
   }
 
-  /** Stops writing without logging. For a drive that is being detached. */
+  /** Stops writing without a warning, and cancels retries. An earlier failure stays the reported reason. */
   stopSilently(failure: DriveError): void {
     this.failure ??= failure;
     this.attempt = null;
@@ -67,7 +67,7 @@ export class LogHealth {
     this.scheduleRetry();
   }
 
-  /** Why nothing can be written now; null = the log is writable. Retries first if a retry is due. */
+  /** Returns the reason why the log rejects writes, or null if the log is writable. Runs a due retry first. */
   async refusal(): Promise<DriveError | null> {
     if (this.failure === null || this.attempt === null) return this.failure;
     if (this.options.clock.elapsedMs() - this.attemptedMs >= this.options.retryMs) await this.try(this.attempt);

@@ -60,7 +60,7 @@ export class LogImages {
     return bytes;
   }
 
-  /** The form in which a record holds `meta`; undefined = it is too large for a record. */
+  /** Returns `meta` in the form that a record embeds. Returns undefined if `meta` is too large, and needs `store`. */
   storeNow(meta: Uint8Array | SingleVersion | null): StoredImage | null | undefined {
     if (meta === null) return null;
     if (this.isTooLargeForRecord(meta.length)) return undefined;
@@ -68,8 +68,8 @@ export class LogImages {
   }
 
   /**
-   * Stores an xl.meta of any size. A file is durable on return. `known`: an image with the same bytes, whose file is
-   * reused.
+   * Stores an xl.meta of any size. If a file is needed, the file is durable on return. `known` is an image with the
+   * same bytes, whose file is reused. Fails with the drive's error if the file cannot be written or synced.
    */
   async store(meta: Uint8Array | null, known: Image | null): Promise<DriveOutcome<StoredImage | null>> {
     const stored = this.storeNow(meta);
@@ -101,14 +101,17 @@ export class LogImages {
     await this.remove([stored.name]);
   }
 
-  /** For a record that the log has refused. Its files stay as long as a record up to `sequence` may name them too. */
+  /**
+   * Schedules the removal of a refused record's image files. The files stay until a checkpoint reaches `sequence`,
+   * because earlier records may refer to the same files.
+   */
   disown({ image, prev }: CommitRecord, sequence: number): void {
     for (const stored of [image, prev]) {
       if (stored?.kind === "file") this.files.set(stored.name, sequence);
     }
   }
 
-  /** The image of a record that has been written. `at`: where the image begins in the record. */
+  /** Returns the image of a durable record, and pins the image's file, if any. `at` is the offset in the record. */
   of(stored: StoredImage | null, location: RecordLocation, at: number): Image | null {
     if (stored === null) return null;
     if (stored.kind === "file") {
@@ -130,9 +133,11 @@ export class LogImages {
   }
 
   /**
-   * The state that a commit replaced. The record either contains it or refers to the key's previous entry, `known`.
-   * Without such an entry it is in the directory tree, because the log frees only what was applied. `needed`: the older
-   * record that this pins.
+   * Returns the image that a commit replaced, which a rollback would restore.
+   *
+   * The record either contains that image or refers to the key's previous overlay entry, `known`. In the second case,
+   * `needed` is the location of the older record, which must stay in the log. If there is no such entry, the image is
+   * in the directory tree, because the log releases only applied records.
    */
   ofPrev(
     { key, prev }: CommitRecord,
@@ -167,7 +172,7 @@ export class LogImages {
     this.cached.delete(image);
   }
 
-  /** The bytes, if they are in memory, the kernel's page cache included. Undefined: the disk must be read. */
+  /** Returns the image's bytes from memory or from the page cache, or undefined if the disk must be read. */
   readNow(image: Image | null): Uint8Array | null | undefined {
     if (image === null) return null;
     const cached = this.cached.get(image);
@@ -213,8 +218,8 @@ export class LogImages {
   }
 
   /**
-   * Reads and verifies the bytes. Afterwards the caller must check that the image's entry is still in the overlay,
-   * because the segment may have been overwritten.
+   * Reads and verifies an image. Fails with "Corrupt" if the image is damaged, or with the drive's read error.
+   * Afterwards the caller must check that the image's entry is still in the overlay; `KeyReads.wait` explains why.
    */
   async read(image: Image | null): Promise<DriveOutcome<Uint8Array | null>> {
     if (image === null) return good(null);

@@ -1,8 +1,12 @@
 /**
- * Reads the records after the checkpoint in order, and determines where the log ends. A batch is written only once the
- * previous one is durable, so only the last batch can be torn. An intact record of a later batch after a missing one
- * therefore means corruption, and so does an end before the end mark. Segments with the rest of a torn batch are
- * returned, to be wiped.
+ * Reads the records after the checkpoint in order, and determines where and why the log ends.
+ *
+ * Reading stops at the first missing sequence. A batch is written only after the previous batch is durable, so the
+ * bytes after that point distinguish three cases:
+ *
+ * - An intact record of a later batch follows. The missing record had been durable, so the log is damaged.
+ * - No such record follows, but the end mark shows that the missing record had been durable. The log is truncated.
+ * - Otherwise the log is complete. Any records that follow belong to a torn batch, and the caller must wipe them.
  */
 import { type Disk, Errno, step } from "#base/sys/disk.ts";
 import { nameOf } from "../drive/drive.ts";
@@ -19,7 +23,7 @@ import {
 } from "./log-record.ts";
 import type { LogSegment, LogSegments, Unreadable } from "./log-segments.ts";
 
-/** No sequence can be further ahead than this. It keeps old bytes from passing for later records. */
+/** The furthest that a record's sequence can be ahead of the log's end. Larger values are leftover bytes. */
 const AHEAD_MAX = 2 ** 24;
 
 export interface FoundRecord extends DecodedRecord {
@@ -43,7 +47,10 @@ export interface LogEnd {
 
 type ReadResult = { readonly kind: "read"; readonly end: LogEnd } | Unreadable;
 
-/** Calls `onRecord` for every record, and sets `lastSequence` and `fill` of the segments. */
+/**
+ * Calls `onRecord` for every record after the checkpoint, and sets `lastSequence` and `fill` of the segments. Writes
+ * nothing. The result is "unreadable" only after an I/O error; damage is reported in `end.damage`.
+ */
 export async function readLog(
   disk: Disk,
   segments: LogSegments,
@@ -160,7 +167,7 @@ class LogReader {
     else this.imageFiles.delete(nameOf(record.key));
   }
 
-  /** Returns the segment of the last record, null if there is no record, or an errno. */
+  /** Reads the consecutive records across segments. `segment` has the last record, and is null for an empty log. */
   async readRecords(): Promise<{ readonly kind: "read"; readonly segment: LogSegment | null } | Unreadable> {
     const { note } = this;
     const noted = this.segments.all.find((s) => s.index === note.segment && s.sizeBytes >= note.offset);
@@ -206,6 +213,7 @@ class LogReader {
     }
   }
 
+  /** Loads the unvisited segment whose first record has this sequence. */
   private async startingWith(sequence: number): Promise<Piece | Unreadable | { readonly kind: "none" }> {
     const head = new Uint8Array(new ArrayBuffer(4096), 0, HEADER_BYTES);
     for (const segment of this.segments.all) {
@@ -240,6 +248,7 @@ class LogReader {
     return { kind: "scanned", torn };
   }
 
+  /** Checks whether bytes after the log's end contain records of the torn batch, or of a later batch. */
   private classifyRest(bytes: Uint8Array): "nothing" | "torn" | "later" {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     let rest: "nothing" | "torn" = "nothing";

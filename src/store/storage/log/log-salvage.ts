@@ -74,7 +74,10 @@ export interface Salvage {
   readonly unknown: string | null;
 }
 
-/** `note`: null = the checkpoint file is lost. */
+/**
+ * Scans all segments, and returns the intact records and the gaps. `note` is null if the checkpoint file is lost. Read
+ * errors do not fail the scan, but are counted in `unreadableBytes`.
+ */
 export async function salvage(
   disk: Disk,
   rng: Rng,
@@ -205,6 +208,7 @@ function currentParts(parts: readonly SalvagedPart[]): readonly SalvagedPart[] {
   return parts.slice(Math.max(0, from));
 }
 
+/** Returns the gaps in the sequences of `parts`, each with the position at which the damage begins. */
 function findLostRecords(parts: readonly SalvagedPart[], note: CheckpointNote | null): LostRecords[] {
   const lost: LostRecords[] = [];
   let last = note === null ? (parts[0]?.sequences[0] ?? 1) - 1 : note.sequence;

@@ -30,7 +30,7 @@ export interface LogSegment {
   readonly index: number;
   readonly descriptor: number;
   sizeBytes: number;
-  /** The sequence of its last record; 0 = it holds nothing that counts. */
+  /** The sequence of the segment's last record, or 0 if the segment is free or still empty. */
   lastSequence: number;
   /** The offset of the next record. */
   fill: number;
@@ -45,7 +45,7 @@ export interface Unreadable {
 type OpenResult = { readonly kind: "opened"; readonly segments: LogSegments } | Unreadable;
 
 export class LogSegments {
-  /** The drive is nearly full: the log makes do with the files that it has. */
+  /** True while the drive is nearly full. The log then creates no segments beyond SEGMENTS_MIN. */
   isCapped = false;
   /** Held while a file is made. */
   private readonly making = processLocks();
@@ -64,7 +64,7 @@ export class LogSegments {
     this.zeros = new Uint8Array(new ArrayBuffer(Math.min(ZERO_BYTES, size.segmentBytes)));
   }
 
-  /** Opens the existing segments. Creates nothing. */
+  /** Opens the existing segments, and creates nothing. A missing directory counts as a log without segments. */
   static async open(disk: Disk, directory: string, size: LogSize): Promise<OpenResult> {
     assert(size.segmentBytes % 4096 === 0 && size.totalBytes >= SEGMENTS_MIN * size.segmentBytes, "enough segments");
     const log = new LogSegments(disk, directory, size);
@@ -148,8 +148,8 @@ export class LogSegments {
   }
 
   /**
-   * Creates the next segment ahead of time, so that no record waits for it. If that fails, `advance` tries again.
-   * `onFull` hears of a full drive while two free segments are left for deletes.
+   * Creates the next segment in the background, so that no record has to wait. After a failure, `advance` retries. If
+   * the drive is full, `onFull` is called early, while two free segments are still left for deletes.
    */
   prepare(onFull?: () => Promise<unknown>): void {
     const { current } = this;
@@ -224,7 +224,7 @@ export class LogSegments {
     return freed;
   }
 
-  /** Overwrites a range with zeros, durably, so that the rest of a torn write is never read again. */
+  /** Durably overwrites a range with zeros, so that no replay finds a torn write there. Returns the errno, or 0. */
   async wipe(segment: LogSegment, from: number, to: number): Promise<number> {
     return await this.fillWithZeros(segment.descriptor, from, to);
   }
@@ -269,8 +269,8 @@ export class LogSegments {
   }
 
   /**
-   * Removes a free segment that cannot be filled. It would take the last blocks of a full drive, and after a failed
-   * fsync it would only seem to have its size.
+   * Removes a free segment that could not be filled with zeros. The partial file would take the last blocks of a full
+   * drive, and after a failed fsync the file's size cannot be trusted.
    */
   private async remove(segment: LogSegment): Promise<void> {
     assert(segment.lastSequence === 0 && segment !== this.current, "only a free segment is removed");

@@ -91,7 +91,7 @@ export async function repairLog(options: RepairOptions): Promise<RepairReport> {
     movedTo: null,
   };
 
-  // A running server may write meanwhile. A mark that is read first is never ahead of the other files.
+  // The mark must be read first: see `readEndMark`.
   const mark = await readEndMark(disk, root);
   const directory = logDirectory(root);
   const opened = await LogSegments.open(disk, directory, size);
@@ -119,11 +119,12 @@ export async function repairLog(options: RepairOptions): Promise<RepairReport> {
   }
 }
 
-/** A repair would drop what it cannot decode. */
+/** Throws RepairError for a later release's log, because a repair would drop the records that it cannot decode. */
 function refuseNewer(root: string, what: string): never {
   fail(root, `${what}. ${NEWER_LOG_ADVICE}`, 0);
 }
 
+/** Describes the damage of a log that had a single writer. Returns null if the log is intact. */
 async function damageOf(
   disk: Disk,
   segments: LogSegments,
@@ -261,8 +262,10 @@ class Repair {
   }
 
   /**
-   * Replaces a "clean" note, which would let a start overwrite the salvaged records. A note of another session prevents
-   * that.
+   * Makes a mixed log with a clean checkpoint count as damaged, by giving the two slots different sessions.
+   *
+   * Crash: (1) the repair is interrupted; (2) a server starts, and finds the clean checkpoint. Without this step, the
+   * server would treat the log as empty, and overwrite the salvaged records.
    */
   private async refuseStarts({ isMixed }: Salvage): Promise<void> {
     const { disk, root, rng } = this.options;
@@ -288,7 +291,8 @@ class Repair {
     let index = first;
 
     const write = async (): Promise<void> => {
-      // A segment appears atomically: a partial one would hide records that the old segments still have.
+      // Create the segment by a rename. Crash: (1) a part of the segment is written; (2) the repair is interrupted, and
+      // run again. Without the rename, the partial segment would hide records that the old segments still have.
       const aside = partialSegment(root);
       const path = `${logDirectory(root)}/segment-${index}`;
       await this.runOrFail("write a segment", [step.writeFile(aside, bytes, { sync: true }), step.rename(aside, path)]);
@@ -308,7 +312,8 @@ class Repair {
       fill += raw.length;
     };
 
-    // A log without records would not count as damaged while the old segments are moved.
+    // Write at least one record. Crash: (1) the old segments are moved aside; (2) the repair is interrupted before the
+    // new checkpoint. Without a record in the new segment, the next start could mistake the log for intact.
     if (found.records.length === 0) await put(settleRecord([], found.salt));
     await this.eachRecord(found, async (raw, record, place) => {
       if (record.type === "settle") {
@@ -361,7 +366,7 @@ class Repair {
     if (error !== 0) fail(root, "sync", error);
   }
 
-  /** The steps must be safe to repeat after ENOSPC. */
+  /** Runs disk steps, and throws RepairError on failure. The steps must be safe to repeat after ENOSPC. */
   private async runOrFail(what: string, steps: Parameters<Disk["run"]>[0]): Promise<void> {
     const { disk, root } = this.options;
     let { error } = await disk.run(steps);
