@@ -22,7 +22,7 @@ import type { Drive } from "#store/storage/drive/drive.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
 import { inspectRoot, type RemoteSlot } from "#store/storage/slot/drive-root.ts";
 import { type DriveFormat, freshFormats } from "#store/storage/slot/format.ts";
-import { prepareFormat, takeFormat, tmpFormat } from "#store/storage/slot/use-drive.ts";
+import { installFormat, prepareFormat, tmpFormat } from "#store/storage/slot/use-drive.ts";
 import { seededRng } from "../../support/seeded.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
@@ -365,7 +365,7 @@ export class SimulatedCluster {
   protected async format(node: SimulatedNode, endpoint: string, format: DriveFormat | undefined): Promise<void> {
     const tmp = tmpFormat(this.rng, endpoint);
     if (format === undefined) return;
-    const { error } = await node.disk.run([...prepareFormat(endpoint, tmp, format), ...takeFormat(endpoint, tmp)]);
+    const { error } = await node.disk.run([...prepareFormat(endpoint, tmp, format), ...installFormat(endpoint, tmp)]);
     if (error !== 0) throw new Error(`${endpoint} cannot be formatted: ${error}`);
   }
 

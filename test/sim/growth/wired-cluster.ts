@@ -33,7 +33,7 @@ import { ProcessKey } from "#store/cluster/proof.ts";
 import { LOG_DEFAULTS } from "#store/storage/commit/drive-log.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
 import { type DriveFormat, freshFormats } from "#store/storage/slot/format.ts";
-import { prepareFormat, takeFormat, tmpFormat } from "#store/storage/slot/use-drive.ts";
+import { installFormat, prepareFormat, tmpFormat } from "#store/storage/slot/use-drive.ts";
 import { seededRng } from "../../support/seeded.ts";
 import { NodeClock } from "../cluster/simulated-time.ts";
 import { MemoryTables } from "../memory-tables.ts";
@@ -122,7 +122,7 @@ export class WiredNode {
 
   async format(path: string, format: DriveFormat): Promise<void> {
     const tmp = tmpFormat(this.rng, path);
-    const { error } = await this.disk.run([...prepareFormat(path, tmp, format), ...takeFormat(path, tmp)]);
+    const { error } = await this.disk.run([...prepareFormat(path, tmp, format), ...installFormat(path, tmp)]);
     if (error !== 0) throw new Error(`${path} cannot be formatted: ${error}`);
   }
 

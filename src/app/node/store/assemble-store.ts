@@ -41,7 +41,7 @@ import { flushDrives } from "#store/storage/slot/flush-drives.ts";
 import { PlainDrive } from "#store/storage/slot/plain-drive.ts";
 import type { DriveDeps, OtherNodes } from "#store/storage/slot/use-drive.ts";
 import { memoryBudget, type QueueBudget } from "../limits/memory-budget.ts";
-import { type OpenedPools, openPools, whenPossible } from "./open-pools.ts";
+import { type OpenedPools, openPools, retryUntilQuorum } from "./open-pools.ts";
 import { ResizeKeeper, saveNotes, wantedResizeOf } from "./resize-keeper.ts";
 import { guardSpellings } from "./spelling-guard.ts";
 import type { StoreDeps, StoreSettings } from "./store-deps.ts";
@@ -248,7 +248,7 @@ async function startDocuments(
   const layoutStore = new LayoutStore({ pools, register, clock, log, loops });
 
   const isRaised = floorOf(sets.flatMap(({ slots }) => slots)) > FIRST_LEVEL;
-  if (deps.isReadOnly !== true) await whenPossible(() => layoutStore.open(reports, isRaised), deps.others);
+  if (deps.isReadOnly !== true) await retryUntilQuorum(() => layoutStore.open(reports, isRaised), deps.others);
   await register.start();
   if (deps.isReadOnly !== true) layoutStore.start();
 

@@ -27,12 +27,12 @@ import { faultText } from "#store/storage/slot/empty-slot.ts";
 import { type DriveFormat, poolIdOf } from "#store/storage/slot/format.ts";
 import { classifiedBy, formatOwnDrives, isDerived, ownEmptyDrives } from "#store/storage/slot/joining-pool.ts";
 import {
+  type ClassifiedPool,
   inspectOnce,
   type OpenedPool,
   openPool,
-  type SeenPool,
   StartError,
-  type UnseenPool,
+  type UnclassifiedPool,
 } from "#store/storage/slot/open-pool.ts";
 import { type DriveDeps, isLenient, type OtherNodes } from "#store/storage/slot/use-drive.ts";
 import {
@@ -41,20 +41,20 @@ import {
   kindOf,
   newFormat,
   ownPoolIds,
-  type Pending,
+  type PendingPool,
   recordedFormat,
   signsOf,
   withoutDrained,
 } from "./pending-pool.ts";
 import {
+  type InspectedPool,
   inspectPools,
   missingPools,
   newBeforeFormatted,
   noSuchPool,
-  placesOf,
+  poolOptionsOf,
+  refuseMissingPools,
   refuseNested,
-  refuseWithout,
-  type SeenLayout,
 } from "./seen-pools.ts";
 import type { StoreDeps, StoreSettings } from "./store-deps.ts";
 
@@ -77,7 +77,7 @@ export interface OpenedPools {
 }
 
 /** A pool whose drives are open. */
-interface Opened {
+interface ManagedPool {
   readonly layout: PoolLayout;
   readonly format: DriveFormat;
   readonly pool: Pool;
@@ -88,7 +88,7 @@ interface Opened {
 export async function openPools(layouts: readonly PoolLayout[], opening: PoolOpening): Promise<OpenedPools> {
   const { others } = opening.deps;
   const opener = new PoolOpener(layouts, opening);
-  const opened = others === undefined ? await opener.onSingleNode() : await opener.inCluster(others);
+  const opened = others === undefined ? await opener.openOnSingleNode() : await opener.openInCluster(others);
   const { pools, sets, reports } = opened;
 
   // MinIO puts versions into other pools whatever their marks say.
@@ -98,7 +98,7 @@ export async function openPools(layouts: readonly PoolLayout[], opening: PoolOpe
 }
 
 /** On a cluster, work that lacks drives is tried again until enough of them are online. */
-export async function whenPossible<T>(work: () => Promise<T>, others: OtherNodes | undefined): Promise<T> {
+export async function retryUntilQuorum<T>(work: () => Promise<T>, others: OtherNodes | undefined): Promise<T> {
   for (;;) {
     try {
       return await work();
@@ -111,8 +111,8 @@ export async function whenPossible<T>(work: () => Promise<T>, others: OtherNodes
 
 class PoolOpener {
   /** In the order of the arguments. */
-  private opened: readonly Opened[] = [];
-  private readonly met = new Set<Opened>();
+  private opened: readonly ManagedPool[] = [];
+  private readonly awaited = new Set<ManagedPool>();
   private isFirstStart = false;
   /** The store over the pools that are open so far, in which a set finds the other sets of a key. */
   private store: Pools | null = null;
@@ -129,19 +129,19 @@ class PoolOpener {
     return this.opened[0]?.format.deploymentId ?? null;
   }
 
-  private get inspectDeps(): Parameters<typeof placesOf>[1] {
+  private get inspectDeps(): Parameters<typeof poolOptionsOf>[1] {
     const { deps, driveDeps } = this.opening;
     return { native: deps.disk, deps: driveDeps, absolute: deps.absolute };
   }
 
   /** Opens formatted pools before new ones: a formatted pool names the pools that the deployment has. */
-  async onSingleNode(): Promise<OpenedPools> {
+  async openOnSingleNode(): Promise<OpenedPools> {
     const { deps, background } = this.opening;
     const absent = await this.absentPools();
-    const others = this.layouts.filter((layout) => !absent.some((one) => one.layout === layout));
-    const seen = await inspectPools(others, { ...this.inspectDeps, refusesNew: deps.refusesNew === true });
-    const open = async (some: readonly SeenLayout[]): Promise<void> => {
-      const opened: Opened[] = [];
+    const present = this.layouts.filter((layout) => !absent.some((one) => one.layout === layout));
+    const inspected = await inspectPools(present, { ...this.inspectDeps, refusesNew: deps.refusesNew === true });
+    const open = async (some: readonly InspectedPool[]): Promise<void> => {
+      const opened: ManagedPool[] = [];
       for (const one of some) opened.push(await this.open(one, one.pool));
       await this.awaitQuorum(opened);
 
@@ -150,37 +150,41 @@ class PoolOpener {
       for (const one of opened) await this.recover(one);
     };
 
-    const formatted = seen.filter(({ pool }) => pool.verdict.kind === "ready");
+    const formatted = inspected.filter(({ pool }) => pool.verdict.kind === "ready");
     await open(formatted);
     await refuseWithoutDrives(this.opened);
 
     const reports = await this.readReports();
-    if (absent.length > 0) await open(await Promise.all(absent.map((one) => this.givenUp(one, reports))));
+    if (absent.length > 0) await open(await Promise.all(absent.map((one) => this.classifyAbsent(one, reports))));
     if (deps.acceptLoss !== true && !isLenient(deps))
-      refuseWithout(missingPools(reports, this.pools), reports, this.layouts);
-    await open(seen.slice(formatted.length));
-    return this.result(this.pools, new KnownLayout(reports.layout ?? undefined), reports);
+      refuseMissingPools(missingPools(reports, this.pools), reports, this.layouts);
+    await open(inspected.slice(formatted.length));
+    return this.buildStore(this.pools, new KnownLayout(reports.layout ?? undefined), reports);
   }
 
   /** The old pools of a resize that their drives do not show. They may have been drained long ago. */
-  private async absentPools(): Promise<(Pending & { readonly seen: UnseenPool })[]> {
-    const absent: (Pending & { readonly seen: UnseenPool })[] = [];
+  private async absentPools(): Promise<(PendingPool & { readonly inspection: UnclassifiedPool })[]> {
+    const absent: (PendingPool & { readonly inspection: UnclassifiedPool })[] = [];
     for (const layout of this.layouts.filter(({ resize }) => resize?.isAdded === false)) {
-      const places = placesOf(layout, this.inspectDeps);
-      const seen = await inspectOnce(places);
-      if ("why" in seen) absent.push({ layout, places, seen });
+      const options = poolOptionsOf(layout, this.inspectDeps);
+      const inspection = await inspectOnce(options);
+      if ("why" in inspection) absent.push({ layout, options, inspection });
     }
     return absent;
   }
 
   /** Throws StartError unless the absent pool is drained, or its loss is accepted. */
-  private async givenUp(one: Pending & { readonly seen: UnseenPool }, reports: Reports): Promise<SeenLayout> {
-    const { layout, places, seen } = one;
+  private async classifyAbsent(
+    one: PendingPool & { readonly inspection: UnclassifiedPool },
+    reports: Reports,
+  ): Promise<InspectedPool> {
+    const { layout, options, inspection } = one;
     const format = recordedFormat(one, this.knownStore(reports));
     const isDrained = entryFor(one, reports)?.state === "drained";
-    if (format === null || !(isDrained || (await this.acceptsAbsence(format)))) throw noSuchPool(layout, seen.why);
+    if (format === null || !(isDrained || (await this.acceptsAbsence(format))))
+      throw noSuchPool(layout, inspection.why);
 
-    return { layout, places, pool: classifiedBy(withoutDrained(one, format, reports), format) };
+    return { layout, options, pool: classifiedBy(withoutDrained(one, format, reports), format) };
   }
 
   /**
@@ -202,26 +206,26 @@ class PoolOpener {
     return true;
   }
 
-  async inCluster(others: OtherNodes): Promise<OpenedPools> {
+  async openInCluster(others: OtherNodes): Promise<OpenedPools> {
     let reports = await this.tryToOpenAll();
     while (typeof reports === "string") {
       await others.wait(reports);
       reports = await this.tryToOpenAll();
     }
 
-    const pools = this.byAge(this.numbered(this.withNewOnes(reports), reports), reports);
+    const pools = this.inRecordedOrder(this.assignNodeNumbers(this.poolsWithNewFlag(reports), reports), reports);
     // Without a layout every pool would count as open.
     const seed = pools.some(({ isNew }) => isNew) ? withPools(NO_LAYOUT, pools, this.deps.clock.nowMs()) : NO_LAYOUT;
     const layout = new KnownLayout(reports.layout ?? seed);
     await this.awaitQuorum(this.opened.filter(({ pool }) => mayHoldKeys(layout.stateOf(pool))));
 
-    const result = this.result(pools, layout, reports);
+    const result = this.buildStore(pools, layout, reports);
     for (const opened of this.opened) await this.recover(opened);
     return result;
   }
 
   /** A node with empty drives cannot know that a resize is turned back, and which pool has had all buckets. */
-  private byAge(pools: readonly Pool[], { layout }: Reports): readonly Pool[] {
+  private inRecordedOrder(pools: readonly Pool[], { layout }: Reports): readonly Pool[] {
     if (layout === null || this.layouts.every(({ resize }) => resize === undefined)) return pools;
 
     const listed = layout.pools.flatMap((entry) => pools.filter(({ id }) => id === entry.id));
@@ -234,14 +238,14 @@ class PoolOpener {
    */
   private async tryToOpenAll(): Promise<Reports | string> {
     const pending = await this.openFormatted();
-    const why = pending.flatMap(({ seen }) => ("why" in seen ? [seen.why] : []))[0];
+    const why = pending.flatMap(({ inspection }) => ("why" in inspection ? [inspection.why] : []))[0];
 
     if (this.opened.length === 0) {
       if (why !== undefined) return why;
       refuseNested(pending);
       this.isFirstStart = true;
-      const first = pending.shift() as Pending;
-      await this.open(first, first.seen as SeenPool);
+      const first = pending.shift() as PendingPool;
+      await this.open(first, first.inspection as ClassifiedPool);
     }
 
     if (this.layouts.length === 1) await this.awaitQuorum(this.opened);
@@ -250,7 +254,7 @@ class PoolOpener {
       // A pool that has not joined yet has no pool.bin, so a missing file implies nothing about the others.
       const isKnown = reports.pools.length > 0 || this.opened.some(({ format }) => !isDerived(format));
       if (!isKnown && why !== undefined) return why;
-      return (await this.openRest(pending, reports)) ?? reports;
+      return (await this.openPending(pending, reports)) ?? reports;
     } catch (error) {
       if (!(error instanceof QuorumError)) throw error;
       return error.message;
@@ -258,31 +262,31 @@ class PoolOpener {
   }
 
   /** Opens the pools of which a quorum of drives shows a format, and returns the others. */
-  private async openFormatted(): Promise<Pending[]> {
-    const pending: Pending[] = [];
+  private async openFormatted(): Promise<PendingPool[]> {
+    const pending: PendingPool[] = [];
     for (const layout of this.layouts.filter((one) => !this.opened.some(({ layout: open }) => open === one))) {
-      const places = placesOf(layout, this.inspectDeps);
-      const seen = await inspectOnce(places);
-      const format = formatOf(seen);
+      const options = poolOptionsOf(layout, this.inspectDeps);
+      const inspection = await inspectOnce(options);
+      const format = formatOf(inspection);
 
       // Only the layout determines whether an empty drive belongs to a new pool, or replaces one and needs a rebuild.
-      const mayBeNew = format !== null && isDerived(format) && ownEmptyDrives(seen.roots).length > 0;
+      const mayBeNew = format !== null && isDerived(format) && ownEmptyDrives(inspection.roots).length > 0;
       // The other nodes may show an earlier pool with the same argument.
-      const mayBeOther = format !== null && layout.resize?.isAdded === true && ownPoolIds(seen).length === 0;
+      const mayBeOther = format !== null && layout.resize?.isAdded === true && ownPoolIds(inspection).length === 0;
       const needsLayout = (mayBeNew || mayBeOther) && this.opened.length > 0;
-      if (format === null || needsLayout) pending.push({ layout, places, seen });
-      else await this.open({ layout, places }, seen as SeenPool);
+      if (format === null || needsLayout) pending.push({ layout, options, inspection });
+      else await this.open({ layout, options }, inspection as ClassifiedPool);
     }
     return pending;
   }
 
   /** Opens new and offline pools. Returns why one of them must be waited for; null = all are open. */
-  private async openRest(pending: readonly Pending[], reports: Reports): Promise<string | null> {
+  private async openPending(pending: readonly PendingPool[], reports: Reports): Promise<string | null> {
     const store = this.knownStore(reports);
-    const fresh: Pending[] = [];
+    const fresh: PendingPool[] = [];
 
     for (const one of pending) {
-      const { layout, seen } = one;
+      const { layout, inspection } = one;
       switch (kindOf(signsOf(one, store))) {
         case "recorded":
           await this.openAs(one, recordedFormat(one, store) as DriveFormat, reports);
@@ -293,40 +297,41 @@ class PoolOpener {
         case "foreign":
           throw noSuchPool(layout, "this store has none");
         case "unknown":
-          if ("why" in seen) return seen.why;
-          await this.open(one, seen);
+          if ("why" in inspection) return inspection.why;
+          await this.open(one, inspection);
       }
     }
     return await this.openNew(fresh, store);
   }
 
-  /** Formats this node's drives of the new pools, unless one may be an old pool. Returns as `openRest`. */
-  private async openNew(fresh: readonly Pending[], store: KnownStore): Promise<string | null> {
+  /** Formats this node's drives of the new pools, unless one may be an old pool. Returns as `openPending`. */
+  private async openNew(fresh: readonly PendingPool[], store: KnownStore): Promise<string | null> {
     const { reports, acceptsLoss } = store;
-    const missing = acceptsLoss ? [] : missingPools(reports, this.withNewOnes(reports));
-    for (const { layout, seen } of fresh) {
+    const missing = acceptsLoss ? [] : missingPools(reports, this.poolsWithNewFlag(reports));
+    for (const { layout, inspection } of fresh) {
       const later = this.opened.find((open) => this.layouts.indexOf(open.layout) > this.layouts.indexOf(layout));
       // Its drives may turn out to be a missing pool under a new name.
-      if ("why" in seen && (missing.length > 0 || later !== undefined)) return seen.why;
+      if ("why" in inspection && (missing.length > 0 || later !== undefined)) return inspection.why;
       if (later !== undefined) throw newBeforeFormatted(layout, later.layout);
     }
-    refuseWithout(missing, reports, this.layouts);
+    refuseMissingPools(missing, reports, this.layouts);
 
-    if (fresh.length > 0) refuseNested(this.layouts.map((layout) => ({ places: placesOf(layout, this.inspectDeps) })));
+    if (fresh.length > 0)
+      refuseNested(this.layouts.map((layout) => ({ options: poolOptionsOf(layout, this.inspectDeps) })));
     for (const one of fresh) {
       const format = newFormat(one.layout, store);
-      await formatOwnDrives(one.places, one.seen.roots, format);
-      await this.openAs({ ...one, seen: await inspectOnce(one.places) }, format, reports);
+      await formatOwnDrives(one.options, one.inspection.roots, format);
+      await this.openAs({ ...one, inspection: await inspectOnce(one.options) }, format, reports);
     }
     return null;
   }
 
-  private async openAs(one: Pending, format: DriveFormat, reports: Reports): Promise<void> {
+  private async openAs(one: PendingPool, format: DriveFormat, reports: Reports): Promise<void> {
     await this.open(one, classifiedBy(withoutDrained(one, format, reports), format));
   }
 
   /** The open pools, with `isNew` on those that other nodes may not read. */
-  private withNewOnes({ layout, pools: listed }: Reports): readonly Pool[] {
+  private poolsWithNewFlag({ layout, pools: listed }: Reports): readonly Pool[] {
     return this.opened.map(({ pool, format }) => {
       const isListed =
         layout === null
@@ -338,7 +343,7 @@ class PoolOpener {
   }
 
   /** Gives this node and its peers their numbers, and returns the pools with them. */
-  private numbered(pools: readonly Pool[], reports: Reports): readonly Pool[] {
+  private assignNodeNumbers(pools: readonly Pool[], reports: Reports): readonly Pool[] {
     const { deps, resources } = this.opening;
     if (deps.hosts === undefined || deps.peers === undefined || deps.hosts.isSingleNode === true) return pools;
 
@@ -364,8 +369,11 @@ class PoolOpener {
     return { deploymentId: this.deploymentId ?? "", reports, acceptsLoss: this.deps.acceptLoss === true };
   }
 
-  private async open({ layout, places }: Omit<SeenLayout, "pool">, seen: SeenPool): Promise<Opened> {
-    const drives = await openPool({ ...places, deploymentId: this.deploymentId }, seen);
+  private async open(
+    { layout, options }: Omit<InspectedPool, "pool">,
+    inspection: ClassifiedPool,
+  ): Promise<ManagedPool> {
+    const drives = await openPool({ ...options, deploymentId: this.deploymentId }, inspection);
     const { format } = drives;
     const managed = setsOf(drives, this.layouts.indexOf(layout), layout, {
       ...this.opening,
@@ -376,7 +384,7 @@ class PoolOpener {
       id: poolIdOf(format),
       argument: layout.argument,
       format: { sets: format.sets.map((ids) => [...ids]), distribution: format.distribution },
-      startsEmpty: seen.verdict.kind === "fresh",
+      startsEmpty: inspection.verdict.kind === "fresh",
       sets: managed.map(({ set }) => set),
       placement: format.distribution,
       isParityLowered: isParityLowered(layout.setSize, this.opening.settings.classes),
@@ -394,14 +402,14 @@ class PoolOpener {
     return opened;
   }
 
-  private async awaitQuorum(some: readonly Opened[]): Promise<void> {
-    const sets = some.filter((opened) => !this.met.has(opened)).flatMap(({ pool }) => pool.sets);
-    for (const opened of some) this.met.add(opened);
+  private async awaitQuorum(some: readonly ManagedPool[]): Promise<void> {
+    const sets = some.filter((opened) => !this.awaited.has(opened)).flatMap(({ pool }) => pool.sets);
+    for (const opened of some) this.awaited.add(opened);
     if (sets.length > 0) await this.deps.awaitQuorum?.(sets);
   }
 
   /** Loads the hinted-handoff records, and resolves the writes that a crash left in doubt. */
-  private async recover({ managed }: Opened): Promise<void> {
+  private async recover({ managed }: ManagedPool): Promise<void> {
     // All sets at once, so that the calls to the drives of one node share their packets.
     const refusals = await Promise.all(managed.map(({ hintStore, slots }) => hintStore.open(this.copyJudge(slots))));
     const refusal = refusals.find((reason) => reason !== null);
@@ -440,7 +448,7 @@ class PoolOpener {
   /** Throws QuorumError if the command line names several pools, one cannot read pool.bin, and no other has it. */
   private async readReports(): Promise<Reports> {
     const { background, deps } = this.opening;
-    const read = (some: readonly Opened[]): Promise<Reports> =>
+    const read = (some: readonly ManagedPool[]): Promise<Reports> =>
       readReports(some.map(({ pool }) => singlePoolStore({ deploymentId: this.deploymentId ?? "", background }, pool)));
 
     const reports = await read(this.opened);
@@ -465,7 +473,7 @@ class PoolOpener {
     if (refusal !== null) throw new StartError("WrongLevel", `the store ${refusal}`);
   }
 
-  private result(pools: readonly Pool[], layout: KnownLayout, reports: Reports): OpenedPools {
+  private buildStore(pools: readonly Pool[], layout: KnownLayout, reports: Reports): OpenedPools {
     const { background, deps } = this.opening;
     const drained = pools.filter((pool) => layout.stateOf(pool) === "drained");
     if (drained.length === pools.length) {
@@ -494,7 +502,7 @@ class PoolOpener {
 }
 
 /** Throws StartError if there are drives, and not one of them can be used. */
-async function refuseWithoutDrives(opened: readonly Opened[]): Promise<void> {
+async function refuseWithoutDrives(opened: readonly ManagedPool[]): Promise<void> {
   const slots = opened.flatMap(({ managed }) => managed.flatMap((one) => one.slots));
   const [first] = slots;
   if (first === undefined || slots.some(({ drive }) => drive !== null)) return;
@@ -504,8 +512,8 @@ async function refuseWithoutDrives(opened: readonly Opened[]): Promise<void> {
   throw new StartError("NoAccess", `none of the drives can be used${cause}`);
 }
 
-function formatOf(seen: SeenPool | UnseenPool): DriveFormat | null {
-  return "verdict" in seen && seen.verdict.kind === "ready" ? seen.verdict.reference : null;
+function formatOf(inspection: ClassifiedPool | UnclassifiedPool): DriveFormat | null {
+  return "verdict" in inspection && inspection.verdict.kind === "ready" ? inspection.verdict.reference : null;
 }
 
 function setsOf(
@@ -521,7 +529,7 @@ function setsOf(
 
   const { format, replaced } = pool;
   const onOnline = (): void => reconnects.emit();
-  const places = pool.places.map((place, position) => {
+  const allSlots = pool.places.map((place, position) => {
     const isReplaced = replaced.includes(position);
     return { place, position, endpoints, format, isReplaced, deps: driveDeps, log: deps.log, onOnline };
   });
@@ -534,7 +542,7 @@ function setsOf(
   }
 
   return Array.from({ length: setCount }, (_, setIndex) => {
-    const slots = places.slice(setIndex * setSize, (setIndex + 1) * setSize);
+    const slots = allSlots.slice(setIndex * setSize, (setIndex + 1) * setSize);
     const shape = { poolIndex, setIndex, slots, standardParity, reducedParity, hooks: { contendedOf, otherPoolsOf } };
     return new ManagedSet({ ...shape, resources, background, log, hintBytesMax, seenAs });
   });

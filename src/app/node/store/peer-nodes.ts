@@ -20,7 +20,7 @@ import { SiblingShards } from "#store/storage/files/sibling-shards.ts";
 import { OwnerError } from "#store/storage/slot/drive-owners.ts";
 import { inspectRoot, type RemoteSlot, type Root } from "#store/storage/slot/drive-root.ts";
 import type { DriveFormat } from "#store/storage/slot/format.ts";
-import { formatRefusal, prepare } from "#store/storage/slot/fresh-pool.ts";
+import { formatRefusal, prepareDrive } from "#store/storage/slot/fresh-pool.ts";
 import { StartError } from "#store/storage/slot/open-pool.ts";
 import { type DriveDeps, type OtherNodes, tmpFormat } from "#store/storage/slot/use-drive.ts";
 import { type PeerCounts, StartPace } from "./start-pace.ts";
@@ -228,7 +228,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
 
         const root = roots.find((one) => one.endpoint === endpoint) as Root;
         if (root.reading.kind !== "unformatted") return "it is not empty";
-        return await prepare(deps, { root, format, tmp: tmpFormat(deps.rng, root.path) });
+        return await prepareDrive(deps, { root, format, tmp: tmpFormat(deps.rng, root.path) });
       },
     };
     serveFormatRpcs(this.cluster, places, deps.clock);

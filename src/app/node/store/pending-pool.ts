@@ -8,12 +8,12 @@ import type { Reports } from "#store/erasure/layout/pool-report.ts";
 import { type Root, unreadable } from "#store/storage/slot/drive-root.ts";
 import { type DriveFormat, poolIdOf } from "#store/storage/slot/format.ts";
 import { derivedFormat } from "#store/storage/slot/joining-pool.ts";
-import type { SeenPool, UnseenPool } from "#store/storage/slot/open-pool.ts";
-import type { SeenLayout } from "./seen-pools.ts";
+import type { ClassifiedPool, UnclassifiedPool } from "#store/storage/slot/open-pool.ts";
+import type { InspectedPool } from "./seen-pools.ts";
 
 /** A pool that is not open yet, as it was last inspected. */
-export interface Pending extends Omit<SeenLayout, "pool"> {
-  readonly seen: SeenPool | UnseenPool;
+export interface PendingPool extends Omit<InspectedPool, "pool"> {
+  readonly inspection: ClassifiedPool | UnclassifiedPool;
 }
 
 /** What the open pools know of the store. */
@@ -52,8 +52,8 @@ export function kindOf(signs: PoolSigns): PoolKind {
   return signs.isListed && !signs.isEmpty ? "unknown" : "new";
 }
 
-export function signsOf(one: Pending, store: KnownStore): PoolSigns {
-  const { layout, places, seen } = one;
+export function signsOf(one: PendingPool, store: KnownStore): PoolSigns {
+  const { layout, options, inspection } = one;
   const { reports } = store;
   const hasLayout = reports.layout !== null;
   const isListed =
@@ -67,16 +67,19 @@ export function signsOf(one: Pending, store: KnownStore): PoolSigns {
   );
 
   const isRecorded = recordedFormat(one, store) !== null;
-  const mustExist = places.mustExist === true;
-  return { isRecorded, isListed, mustExist, hasLayout, hasOtherFormat, isEmpty: isEmpty(seen) };
+  const mustExist = options.mustExist === true;
+  return { isRecorded, isListed, mustExist, hasLayout, hasOtherFormat, isEmpty: isEmpty(inspection) };
 }
 
 /** The format that the layout has for the pool. Null: it has none, or all drives are empty and must not be. */
-export function recordedFormat(one: Pending, { deploymentId, reports, acceptsLoss }: KnownStore): DriveFormat | null {
-  const { layout, seen } = one;
+export function recordedFormat(
+  one: PendingPool,
+  { deploymentId, reports, acceptsLoss }: KnownStore,
+): DriveFormat | null {
+  const { layout, inspection } = one;
   const entry = entryFor(one, reports);
   if (entry?.format == null || entry.format.sets.flat().length !== layout.endpoints.length) return null;
-  if (isEmpty(seen) && entry.state !== "drained" && !acceptsLoss) return null;
+  if (isEmpty(inspection) && entry.state !== "drained" && !acceptsLoss) return null;
   return { ...entry.format, deploymentId, driveId: entry.id };
 }
 
@@ -89,16 +92,16 @@ export function newFormat({ argument, setCount, setSize }: PoolLayout, store: Kn
 }
 
 /** Several pools may have had the argument. All but the last one are drained. */
-export function entryFor({ layout, seen }: Pending, reports: Reports): PoolEntry | undefined {
+export function entryFor({ layout, inspection }: PendingPool, reports: Reports): PoolEntry | undefined {
   const entries = reports.layout?.pools.filter(({ argument }) => argument === layout.argument) ?? [];
   if (layout.resize === undefined) return entries.find(({ isRemoved }) => !isRemoved);
 
-  const own = entries.findLast(({ id }) => ownPoolIds(seen).includes(id));
+  const own = entries.findLast(({ id }) => ownPoolIds(inspection).includes(id));
   return own ?? entries.findLast(({ state }) => state !== "drained" || layout.resize?.isAdded === false);
 }
 
 /** The ids of the pools whose formats this node's drives have. */
-export function ownPoolIds({ roots }: SeenPool | UnseenPool): string[] {
+export function ownPoolIds({ roots }: ClassifiedPool | UnclassifiedPool): string[] {
   const own = roots.filter(({ remote }) => remote == null);
   return own.flatMap(({ reading }) => (reading.kind === "format" ? [poolIdOf(reading.format)] : []));
 }
@@ -107,16 +110,22 @@ export function ownPoolIds({ roots }: SeenPool | UnseenPool): string[] {
  * In a resize, no drive of a drained pool is rebuilt. Nor is one taken for a drive of the new pool: after A to B to A,
  * nodes that have not been restarted yet still show the first A under that argument.
  */
-export function withoutDrained({ layout, seen }: Pending, format: DriveFormat, reports: Reports): readonly Root[] {
-  if (layout.resize === undefined) return seen.roots;
+export function withoutDrained(
+  { layout, inspection }: PendingPool,
+  format: DriveFormat,
+  reports: Reports,
+): readonly Root[] {
+  if (layout.resize === undefined) return inspection.roots;
 
   const isDrained = (one: DriveFormat): boolean =>
     entryOf(reports.layout ?? NO_LAYOUT, { id: poolIdOf(one) })?.state === "drained";
   const isLeftOut = ({ remote, reading }: Root): boolean =>
     reading.kind === "format" ? remote != null && isDrained(reading.format) : isDrained(format);
-  return seen.roots.map((root) => (isLeftOut(root) ? unreadable(root, { problem: "its pool is drained" }) : root));
+  return inspection.roots.map((root) =>
+    isLeftOut(root) ? unreadable(root, { problem: "its pool is drained" }) : root,
+  );
 }
 
-function isEmpty(seen: SeenPool | UnseenPool): boolean {
-  return "verdict" in seen && seen.verdict.kind === "fresh";
+function isEmpty(inspection: ClassifiedPool | UnclassifiedPool): boolean {
+  return "verdict" in inspection && inspection.verdict.kind === "fresh";
 }

@@ -10,13 +10,13 @@ import { omittedPools } from "#store/erasure/layout/pool-meta.ts";
 import type { Reports } from "#store/erasure/layout/pool-report.ts";
 import { driveOf } from "#store/storage/drive/paths.ts";
 import { nestedPaths } from "#store/storage/slot/nested-drives.ts";
-import { inspectPool, type OpenPoolOptions, type SeenPool, StartError } from "#store/storage/slot/open-pool.ts";
+import { type ClassifiedPool, inspectPool, type OpenPoolOptions, StartError } from "#store/storage/slot/open-pool.ts";
 import type { DriveDeps } from "#store/storage/slot/use-drive.ts";
 
-export interface SeenLayout {
+export interface InspectedPool {
   readonly layout: PoolLayout;
-  readonly places: Omit<OpenPoolOptions, "deploymentId">;
-  readonly pool: SeenPool;
+  readonly options: Omit<OpenPoolOptions, "deploymentId">;
+  readonly pool: ClassifiedPool;
 }
 
 export interface InspectDeps {
@@ -25,7 +25,7 @@ export interface InspectDeps {
   readonly absolute: (path: string) => string;
 }
 
-export function placesOf({ endpoints, setSize, resize }: PoolLayout, by: InspectDeps): SeenLayout["places"] {
+export function poolOptionsOf({ endpoints, setSize, resize }: PoolLayout, by: InspectDeps): InspectedPool["options"] {
   const paths = endpoints.map(by.absolute);
   const hasAnySetSize = resize?.isSource === true;
   const mustExist = resize?.isAdded === false;
@@ -39,14 +39,14 @@ export function placesOf({ endpoints, setSize, resize }: PoolLayout, by: Inspect
 export async function inspectPools(
   layouts: readonly PoolLayout[],
   by: InspectDeps & { readonly refusesNew: boolean },
-): Promise<readonly SeenLayout[]> {
-  const seen: SeenLayout[] = [];
+): Promise<readonly InspectedPool[]> {
+  const seen: InspectedPool[] = [];
   for (const layout of layouts) {
-    const places = placesOf(layout, by);
-    seen.push({ layout, places, pool: await inspectPool(places) });
+    const options = poolOptionsOf(layout, by);
+    seen.push({ layout, options, pool: await inspectPool(options) });
   }
 
-  const isNew = ({ pool }: SeenLayout): boolean => pool.verdict.kind === "fresh";
+  const isNew = ({ pool }: InspectedPool): boolean => pool.verdict.kind === "fresh";
   const first = seen.find(isNew);
   if (first === undefined) return seen;
   if (by.refusesNew) {
@@ -64,8 +64,8 @@ export async function inspectPools(
 }
 
 /** Throws StartError if a drive of this node is nested in another. */
-export function refuseNested(pools: readonly Pick<SeenLayout, "places">[]): void {
-  const own = pools.flatMap(({ places: { paths, endpoints, others } }) =>
+export function refuseNested(pools: readonly Pick<InspectedPool, "options">[]): void {
+  const own = pools.flatMap(({ options: { paths, endpoints, others } }) =>
     paths.filter((_, i) => (others?.remote(endpoints[i] as string) ?? null) === null),
   );
   const nested = nestedPaths(own.map(driveOf));
@@ -102,7 +102,7 @@ export function missingPools({ layout, pools }: Reports, found: readonly PoolNam
 }
 
 /** Throws StartError if any pool is `missing`. The message shows what the drives say, and what the arguments say. */
-export function refuseWithout(missing: readonly string[], reports: Reports, named: readonly PoolLayout[]): void {
+export function refuseMissingPools(missing: readonly string[], reports: Reports, named: readonly PoolLayout[]): void {
   if (missing.length === 0) return;
 
   const list = (pools: readonly { readonly argument: string }[]): string =>

@@ -62,11 +62,11 @@ export async function findShape(
   const { serial = 0, drained = [], filled = [] } = last ?? {};
   const slots = drives.flatMap((drive) => drive.slots);
   const inUse = slots.filter(({ format }) => !drained.includes(poolIdOf(format)));
-  if (last !== null && inUse.length === 0) refuseLeft(named, last);
+  if (last !== null && inUse.length === 0) refuseDrainedNode(named, last);
 
   const note = { ...asked, serial: serial + 1, hasEnded: false, drained, filled };
-  if (undoesUnnoted(layouts, last, inUse)) return shapeOf(endpoints, { ...note, isTurnedBack: true }, deps);
-  if (!isNeeded(layouts, last, inUse)) {
+  if (revertsUnrecordedResize(layouts, last, inUse)) return shapeOf(endpoints, { ...note, isTurnedBack: true }, deps);
+  if (!isResizeNeeded(layouts, last, inUse)) {
     if (last !== null && resizeFrom.length > 0) refuseOtherStore(named, last, inUse);
     return { layouts: named, note: last };
   }
@@ -129,7 +129,11 @@ function continued(note: ResizeNote, { from, to }: Direction): ResizeNote {
  * True if this start turns back a resize whose first start has formatted the new pool, and has ended before it wrote
  * the note. The wanted pool is then the one at the roots, and must not be given the inner slots.
  */
-function undoesUnnoted(layouts: readonly PoolLayout[], last: ResizeNote | null, slots: readonly SeenSlot[]): boolean {
+function revertsUnrecordedResize(
+  layouts: readonly PoolLayout[],
+  last: ResizeNote | null,
+  slots: readonly SeenSlot[],
+): boolean {
   const sources = layouts.filter(({ resize }) => resize?.isSource === true);
   const withSource = slots.filter((slot) => sources.some((source) => fits(slot, source)));
   const withTarget = olderTargets(layouts, last, slots);
@@ -137,7 +141,7 @@ function undoesUnnoted(layouts: readonly PoolLayout[], last: ResizeNote | null, 
 }
 
 /** False if `--resize-from` names nothing to move, such as a flag that was left in place. */
-function isNeeded(layouts: readonly PoolLayout[], last: ResizeNote | null, slots: readonly SeenSlot[]): boolean {
+function isResizeNeeded(layouts: readonly PoolLayout[], last: ResizeNote | null, slots: readonly SeenSlot[]): boolean {
   const sources = layouts.filter(({ resize }) => resize?.isSource === true);
   const before = last === null ? [] : formerPools(last.from, 0);
   const after = last === null ? [] : formerPools(last.to, 0);
@@ -175,7 +179,7 @@ function driveIn(layout: PoolLayout, format: DriveFormat): string {
 }
 
 /** When a cluster has become one node, the others have its arguments too. They would format a second, empty store. */
-function refuseLeft(named: readonly PoolLayout[], last: ResizeNote): void {
+function refuseDrainedNode(named: readonly PoolLayout[], last: ResizeNote): void {
   if (named.some(({ endpoints }) => endpoints.some(isUrl))) return;
 
   throw new EndpointsError(

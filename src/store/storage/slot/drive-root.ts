@@ -111,10 +111,10 @@ export function outerRefusal({ outer }: Root, format: DriveFormat): string | nul
 async function inspectFolder(place: SlotFolder): Promise<Root> {
   const { path, disk } = place;
   const folder = await stat(disk, path);
-  if (folder.error === Errno.ENOENT) return await absent(place);
+  if (folder.error === Errno.ENOENT) return await inspectMissing(place);
   // Stat through the directory, not just the directory itself, to trigger an automounter.
   const inside = folder.error === 0 ? await stat(disk, `${path}/.`) : folder;
-  if (inside.error !== 0) return unreadable(place, { problem: await whyNot(place, inside.error) });
+  if (inside.error !== 0) return unreadable(place, { problem: await explainErrno(place, inside.error) });
 
   const { error, bytes } = await readFormat(disk, `${path}/${SYSTEM_BUCKET}/format.json`);
   const found = {
@@ -128,7 +128,7 @@ async function inspectFolder(place: SlotFolder): Promise<Root> {
   if (error === Errno.ENOENT) {
     return { ...found, mount: await mountKindOf(disk, path), reading: { kind: "unformatted" } };
   }
-  if (error !== 0) return unreadable(place, { problem: await whyNot(place, error) });
+  if (error !== 0) return unreadable(place, { problem: await explainErrno(place, error) });
   return { ...found, mount: null, reading: readingOf(bytes) };
 }
 
@@ -167,7 +167,7 @@ function readingOf(bytes: Uint8Array): FormatReading {
   }
 }
 
-async function absent(place: SlotFolder): Promise<Root> {
+async function inspectMissing(place: SlotFolder): Promise<Root> {
   const { disk, path } = place;
   const parent = parentOf(path);
   let above = parent;
@@ -234,7 +234,7 @@ export async function mountOf(disk: DriveDisk, path: string): Promise<string> {
 }
 
 /** Explains an errno and its remedy. For permission errors, names the file's owner and this process's user. */
-export async function whyNot({ disk, path }: Pick<SlotFolder, "disk" | "path">, errno: number): Promise<string> {
+export async function explainErrno({ disk, path }: Pick<SlotFolder, "disk" | "path">, errno: number): Promise<string> {
   if (errno !== Errno.EACCES && errno !== Errno.EPERM) return `${errnoText(errno)}: ${errnoRemedy(errno)}`;
 
   const own = (await stat(disk, "/proc/self")).owner;

@@ -17,7 +17,7 @@ export interface Fault {
 }
 
 /** What is known about the slot besides its directory. */
-export interface SlotFacts {
+export interface SlotContext {
   /** True at startup. At run time a missing directory may just have been moved, so it is not recreated. */
   readonly isStarting: boolean;
   /** Enough drives of the set are intact to rebuild an empty one. */
@@ -46,7 +46,7 @@ export function faultText(endpoint: string, { reason, advice }: Fault): string {
 }
 
 /** Why an unformatted or missing directory is not made a drive; null = it may be. Writes nothing. */
-export async function emptyFault(permissions: Permissions, root: Root, slot: SlotFacts): Promise<Fault | null> {
+export async function emptyFault(permissions: Permissions, root: Root, slot: SlotContext): Promise<Fault | null> {
   const isAccepted = slot.isStarting ? permissions.acceptLoss : permissions.acceptLaterLoss;
   const mayRebuild = slot.canRebuild || isAccepted === true;
   const mayBeOnRoot = permissions.allowRootDrive || slot.belongsOnRoot === true;
@@ -59,7 +59,7 @@ export async function emptyFault(permissions: Permissions, root: Root, slot: Slo
   }
 
   if (root.mount === "root" && !mayBeOnRoot) {
-    const advice = mayRebuild ? (mountAgain(slot) ?? MOUNT_OR_ALLOW) : BRING_BACK;
+    const advice = mayRebuild ? (remountAdvice(slot) ?? MOUNT_OR_ALLOW) : BRING_BACK;
     return { reason: "it is empty and on the root file system", advice };
   }
 
@@ -69,7 +69,7 @@ export async function emptyFault(permissions: Permissions, root: Root, slot: Slo
 
 const MOUNT_OR_ALLOW = "Mount the drive. If it is meant to be on the root file system, start with --allow-root-drive.";
 
-async function adviceForMissing({ disk, path, above }: Root, slot: SlotFacts, mayBeOnRoot: boolean): Promise<string> {
+async function adviceForMissing({ disk, path, above }: Root, slot: SlotContext, mayBeOnRoot: boolean): Promise<string> {
   const create = `mkdir -p ${shellWord(path)}`;
   const isAllowed = mayBeOnRoot || (await mountKindOf(disk, above)) === "mounted";
 
@@ -81,11 +81,11 @@ async function adviceForMissing({ disk, path, above }: Root, slot: SlotFacts, ma
 
   const ifNotMounted = "Mount the drive. If it is not on a disk of its own, create the directory";
   const advice = isAllowed ? `${ifNotMounted}. ${REBUILT}` : `${ifNotMounted} and start with --allow-root-drive.`;
-  return mountAgain(slot) ?? advice;
+  return remountAdvice(slot) ?? advice;
 }
 
 /** The advice for a drive that is known to have had a mount; null = it is not known to. */
-export function mountAgain({ last }: SlotFacts): string | null {
+export function remountAdvice({ last }: SlotContext): string | null {
   if (last == null || last.isOnRoot || last.mountPoint === "" || last.mountPoint === "/") return null;
   return `Mount its disk at ${last.mountPoint} again. If that is broken, mount an empty one there, which is rebuilt without a restart.`;
 }

@@ -8,13 +8,13 @@ import { present } from "#base/core/assert.ts";
 import { Ignore, step } from "#base/sys/disk.ts";
 import { isBucketDirectory, SYSTEM_BUCKET } from "../drive/paths.ts";
 import { whileResponsive } from "../files/while-responsive.ts";
-import { namesIn, outerRefusal, preparedFormats, type Root, whyNot } from "./drive-root.ts";
+import { explainErrno, namesIn, outerRefusal, preparedFormats, type Root } from "./drive-root.ts";
 import { CASE_REFUSAL, ignoresCase } from "./file-system.ts";
 import { classifyDrive, type DriveFormat, freshFormats } from "./format.ts";
 import type { MountNotes } from "./mount-notes.ts";
 import { missingMountPoint } from "./mount-points.ts";
 import { nestingOf } from "./nested-drives.ts";
-import { type DriveDeps, prepareFormat, syncFormat, takeFormat, tmpFormat } from "./use-drive.ts";
+import { type DriveDeps, installFormat, prepareFormat, syncFormat, tmpFormat } from "./use-drive.ts";
 
 const NAMES_BYTES_MAX = 4 * 1024 * 1024;
 const FOLDERS_VISITED_MAX = 500;
@@ -56,8 +56,8 @@ export async function whyNotMounted(
   if (suspicion !== null) return suspicion;
 
   for (const root of roots) {
-    const isInDoubt = poolSize === 1 ? root.mount !== null : root.mount === "below empty folder";
-    const point = isInDoubt ? await missingMountPoint(root, notes) : null;
+    const mayBeUnmounted = poolSize === 1 ? root.mount !== null : root.mount === "below empty folder";
+    const point = mayBeUnmounted ? await missingMountPoint(root, notes) : null;
     if (point === null) continue;
     return `${root.endpoint} is not formatted, and nothing is mounted at ${point}. Nothing was written. Mount the drive and start again. ${WHAT_TO_DO}`;
   }
@@ -89,8 +89,8 @@ function whyBelowEmpty(roots: readonly Root[]): string | null {
   const below = roots.filter(({ mount }) => mount === "below empty folder");
   const parents = new Set(below.map(({ above }) => above));
   const hasOneEach = below.length > 1 && parents.size === below.length;
-  const isWhereDisksAre = below.some(({ above }) => /\/(?:mnt|media)\//.test(above));
-  if (!hasOneEach && !isWhereDisksAre) return null;
+  const isUsualMountLocation = below.some(({ above }) => /\/(?:mnt|media)\//.test(above));
+  if (!hasOneEach && !isUsualMountLocation) return null;
 
   const which = [...parents].join(", ");
   return `empty directories on the root file system: ${which}. Are the drives mounted? Nothing was written. Mount them and start again. ${WHAT_TO_DO}`;
@@ -100,7 +100,7 @@ function whyBelowEmpty(roots: readonly Root[]): string | null {
  * Why several sets must not get new formats; null = they may. The deployment's id decides which set has a key, so under
  * a new one most objects would be listed but not found.
  */
-export async function whyNotSets(roots: readonly Root[], setSize: number): Promise<string | null> {
+export async function lostFormatRefusal(roots: readonly Root[], setSize: number): Promise<string | null> {
   if (roots.length <= setSize) return null;
 
   for (const root of roots) {
@@ -145,13 +145,13 @@ export async function finishFormats(roots: readonly Root[]): Promise<boolean> {
     const own = prepared.find(([, found]) => classifyDrive(found, reference.format, position).kind === "accepted");
     if (own === undefined) continue;
 
-    const { error } = await root.disk.run(takeFormat(root.path, own[0]));
+    const { error } = await root.disk.run(installFormat(root.path, own[0]));
     if (error === 0) isChanged = true;
   }
   return isChanged;
 }
 
-export interface Fresh {
+export interface FreshDrive {
   readonly root: Root;
   readonly format: DriveFormat;
   /** The temporary format file, on a local drive. */
@@ -165,11 +165,14 @@ export interface NewPool extends DriveDeps {
 }
 
 /** Writes a new pool's formats to temporary files on all drives. Returns the reason as a string on failure. */
-export async function prepareFormats(options: NewPool, roots: readonly Root[]): Promise<readonly Fresh[] | string> {
+export async function prepareFormats(
+  options: NewPool,
+  roots: readonly Root[],
+): Promise<readonly FreshDrive[] | string> {
   const { rng, setSize } = options;
   const deploymentId = options.deploymentId ?? rng.uuid();
   const formats = freshFormats(deploymentId, roots.length / setSize, setSize, () => rng.uuid());
-  const fresh = roots.map((root, i): Fresh => {
+  const fresh = roots.map((root, i): FreshDrive => {
     const format = present(formats[i], "a format for every drive");
     return { root, format, tmp: tmpFormat(rng, root.path) };
   });
@@ -190,9 +193,9 @@ export async function prepareFormats(options: NewPool, roots: readonly Root[]): 
 }
 
 /** Returns the reason for a failure, after which these drives are as before, or null. */
-async function prepareSerially(options: NewPool, some: readonly Fresh[]): Promise<string | null> {
+async function prepareSerially(options: NewPool, some: readonly FreshDrive[]): Promise<string | null> {
   for (const [i, one] of some.entries()) {
-    const why = await prepare(options, one);
+    const why = await prepareDrive(options, one);
     if (why === null) continue;
     for (const before of some.slice(0, i + 1)) await undoPrepare(before);
     return `${one.root.endpoint} cannot be formatted: ${why}`;
@@ -201,9 +204,9 @@ async function prepareSerially(options: NewPool, some: readonly Fresh[]): Promis
 }
 
 /** Creates the directory and writes the temporary format file. Returns the reason for a failure, or null. */
-export async function prepare(
+export async function prepareDrive(
   { clock, isOnlyDrive }: Pick<DriveDeps, "clock" | "isOnlyDrive">,
-  { root, format, tmp }: Fresh,
+  { root, format, tmp }: FreshDrive,
 ): Promise<string | null> {
   if (root.remote != null) return await root.remote.prepareFormat(format);
 
@@ -214,11 +217,11 @@ export async function prepare(
   const writing = root.disk.run([...make, ...prepareFormat(root.path, tmp, format), ...syncFormat(root.path)]);
   const written = await whileResponsive(root.disk, clock, writing);
   if (written === null) return "it is not responding";
-  if (written.error !== 0) return await whyNot(root, written.error);
+  if (written.error !== 0) return await explainErrno(root, written.error);
   return (await ignoresCase(root)) && isOnlyDrive !== true ? CASE_REFUSAL : null;
 }
 
-async function undoPrepare({ root, tmp }: Fresh): Promise<void> {
+async function undoPrepare({ root, tmp }: FreshDrive): Promise<void> {
   if (root.remote != null) return; // a leftover file there matches no other format
   const emptied = [step.unlink(tmp, Ignore.any), step.rmdir(`${root.path}/${SYSTEM_BUCKET}`, Ignore.any)];
   await root.disk.run(root.device < 0 ? [...emptied, step.rmdirUp(root.path, root.above)] : emptied);

@@ -6,9 +6,9 @@
 import { createHash } from "node:crypto";
 import type { Root } from "./drive-root.ts";
 import { classifyDrive, type DriveFormat, formatAt, freshFormats } from "./format.ts";
-import { formatRefusal, prepare } from "./fresh-pool.ts";
-import { type OpenPoolOptions, type SeenPool, StartError } from "./open-pool.ts";
-import { takeFormat, tmpFormat } from "./use-drive.ts";
+import { formatRefusal, prepareDrive } from "./fresh-pool.ts";
+import { type ClassifiedPool, type OpenPoolOptions, StartError } from "./open-pool.ts";
+import { installFormat, tmpFormat } from "./use-drive.ts";
 
 /** The version digit of a UUID with a custom layout (RFC 9562 §5.8). Random ids have a 4 there. */
 const DERIVED_VERSION = "8";
@@ -61,14 +61,14 @@ export async function formatOwnDrives(
 
   for (const root of empty) {
     const tmp = tmpFormat(options.rng, root.path);
-    const why = await prepare(options, { root, format: formatAt(reference, roots.indexOf(root)), tmp });
-    if (why === null && (await root.disk.run(takeFormat(root.path, tmp))).error === 0) continue;
+    const why = await prepareDrive(options, { root, format: formatAt(reference, roots.indexOf(root)), tmp });
+    if (why === null && (await root.disk.run(installFormat(root.path, tmp))).error === 0) continue;
     throw new StartError("NoAccess", `${root.endpoint} cannot be formatted: ${why ?? "the rename has failed"}`);
   }
 }
 
 /** Classifies the drives by a format that is known without a quorum of them. */
-export function classifiedBy(roots: readonly Root[], reference: DriveFormat): SeenPool {
+export function classifiedBy(roots: readonly Root[], reference: DriveFormat): ClassifiedPool {
   const drives = roots.map(({ reading }, position) => classifyDrive(reading, reference, position));
   return { roots, verdict: { kind: "ready", reference, drives } };
 }

@@ -20,7 +20,7 @@ export class MountNotes {
   }
 
   /** Where the disk of this drive was mounted; null = it had none at this path. */
-  async recall({ disk, path }: SlotFolder, driveId: string): Promise<string | null> {
+  async lastMountPoint({ disk, path }: SlotFolder, driveId: string): Promise<string | null> {
     const buffer = new Uint8Array(new ArrayBuffer(NOTE_BYTES_MAX));
     const { error, results } = await disk.run([step.readFile(`${this.folder}/${driveId}`, buffer)]);
     if (error !== 0) return null;
@@ -30,29 +30,29 @@ export class MountNotes {
   }
 
   /** Where the disks of all drives that were ever at this path were mounted. */
-  async mountPointsOf(place: SlotFolder): Promise<string[]> {
+  async mountPointsOf(slot: SlotFolder): Promise<string[]> {
     const points: string[] = [];
-    for (const driveId of (await namesIn(place.disk, this.folder)) ?? []) {
-      const point = await this.recall(place, driveId);
+    for (const driveId of (await namesIn(slot.disk, this.folder)) ?? []) {
+      const point = await this.lastMountPoint(slot, driveId);
       if (point !== null) points.push(point);
     }
     return points;
   }
 
   /** Called for a drive that has been opened. */
-  async save(place: SlotFolder, driveId: string, { path, mountPoint, isOnRoot }: DriveRecord): Promise<void> {
-    const hasOwnDisk = !isOnRoot && mountPoint !== "/" && (await isAtTop(place, mountPoint));
-    if ((await this.recall(place, driveId)) === (hasOwnDisk ? mountPoint : null)) return;
+  async save(slot: SlotFolder, driveId: string, { path, mountPoint, isOnRoot }: DriveRecord): Promise<void> {
+    const hasOwnDisk = !isOnRoot && mountPoint !== "/" && (await isAtTopOfMount(slot, mountPoint));
+    if ((await this.lastMountPoint(slot, driveId)) === (hasOwnDisk ? mountPoint : null)) return;
 
     const file = `${this.folder}/${driveId}`;
     const text = Buffer.from(`${path}\n${mountPoint}\n`);
     const write = [step.mkdirPath(this.folder, this.home), step.writeFile(file, text, { sync: true })];
-    await place.disk.run(hasOwnDisk ? write : [step.unlink(file, Ignore.any)]);
+    await slot.disk.run(hasOwnDisk ? write : [step.unlink(file, Ignore.any)]);
   }
 }
 
 /** Whether the drive is the mount point or a folder directly in it. A symbolic link may be in its path. */
-async function isAtTop({ disk, path }: SlotFolder, mountPoint: string): Promise<boolean> {
+async function isAtTopOfMount({ disk, path }: SlotFolder, mountPoint: string): Promise<boolean> {
   if (mountPoint === path || mountPoint === parentOf(path)) return true;
   if (mountPoint === "") return false;
 

@@ -12,7 +12,7 @@ import { whileResponsive } from "../files/while-responsive.ts";
 import type { LocalDrive } from "../local/local-drive.ts";
 import { hasRebuildFlag } from "../repair/rebuild-flag.ts";
 import type { DriveRecord } from "./drive-identity.ts";
-import { inspectRoot, type Root, type SlotFolder, unreadable, whyNot } from "./drive-root.ts";
+import { explainErrno, inspectRoot, type Root, type SlotFolder, unreadable } from "./drive-root.ts";
 import { type Fault, faultText } from "./empty-slot.ts";
 import {
   classifyFormats,
@@ -21,15 +21,15 @@ import {
   type FormatReading,
   type PoolVerdict,
 } from "./format.ts";
-import { type Fresh, finishFormats, formatRefusal, prepareFormats, whyNotSets } from "./fresh-pool.ts";
+import { type FreshDrive, finishFormats, formatRefusal, lostFormatRefusal, prepareFormats } from "./fresh-pool.ts";
 import {
   canRebuild,
   type DriveDeps,
-  open,
+  type DriveOpenResult,
+  installFormat,
+  openFormattedDrive,
   refusalText,
-  takeFormat,
   UNRESPONSIVE,
-  type Used,
   unused,
   useDrive,
 } from "./use-drive.ts";
@@ -76,7 +76,7 @@ export interface OpenedPool {
 }
 
 /** The result of inspecting a pool's paths, and the verdict. Nothing has been written yet. */
-export interface SeenPool {
+export interface ClassifiedPool {
   readonly roots: readonly Root[];
   readonly verdict: Extract<PoolVerdict, { readonly kind: "fresh" | "ready" }>;
 }
@@ -85,7 +85,7 @@ export interface SeenPool {
  * Reads and validates the drives of a pool. In a cluster, waits until enough of them are online. Throws StartError if
  * they do not form a pool.
  */
-export async function inspectPool(options: Omit<OpenPoolOptions, "deploymentId">): Promise<SeenPool> {
+export async function inspectPool(options: Omit<OpenPoolOptions, "deploymentId">): Promise<ClassifiedPool> {
   for (;;) {
     const seen = await inspectOnce(options);
     if (!("why" in seen)) return seen;
@@ -100,15 +100,17 @@ export async function inspectPool(options: Omit<OpenPoolOptions, "deploymentId">
 }
 
 /** A pool of which too few drives have responded to classify it. */
-export interface UnseenPool {
+export interface UnclassifiedPool {
   readonly roots: readonly Root[];
   readonly why: string;
 }
 
 /** As `inspectPool`, but does not wait. */
-export async function inspectOnce(options: Omit<OpenPoolOptions, "deploymentId">): Promise<SeenPool | UnseenPool> {
+export async function inspectOnce(
+  options: Omit<OpenPoolOptions, "deploymentId">,
+): Promise<ClassifiedPool | UnclassifiedPool> {
   const roots = await inspectRoots(options);
-  refuseTwice(roots);
+  refuseDuplicateDrives(roots);
   if (await finishFormats(roots)) return await inspectOnce(options);
 
   const readings = roots.map((root) => root.reading);
@@ -124,7 +126,7 @@ export async function inspectOnce(options: Omit<OpenPoolOptions, "deploymentId">
     return { roots, why: `none of the drives ${options.endpoints[0]}… is formatted${problemsOf(roots)}` };
   }
 
-  if (verdict.kind === "fresh") await refuseFresh(options, roots);
+  if (verdict.kind === "fresh") await refuseUnsafeFormat(options, roots);
   return verdict.kind === "wait" ? { roots, why: `${verdict.reason}${problemsOf(roots)}` } : { roots, verdict };
 }
 
@@ -159,7 +161,7 @@ async function inspectRoots(options: Omit<OpenPoolOptions, "deploymentId">): Pro
 }
 
 /** `seen`: the result of `inspectPool`, if the caller has it. */
-export async function openPool(options: OpenPoolOptions, seen?: SeenPool): Promise<OpenedPool> {
+export async function openPool(options: OpenPoolOptions, seen?: ClassifiedPool): Promise<OpenedPool> {
   let { roots, verdict } = seen ?? (await inspectPool(options));
   while (verdict.kind === "fresh") {
     const formatted = await formatPool(options, roots);
@@ -179,12 +181,12 @@ export async function openPool(options: OpenPoolOptions, seen?: SeenPool): Promi
 
   const setSize = roots.length / reference.sets.length;
   const rebuildable = await rebuildableSets(roots, verdict.drives, setSize);
-  const used: Opening[] = [];
+  const used: OpenAttempt[] = [];
   for (const [i, verdictOfOne] of verdict.drives.entries()) {
     const isRebuildable = rebuildable[Math.floor(i / setSize)] as boolean;
-    used.push(await use(options, roots[i] as Root, verdictOfOne, isRebuildable));
+    used.push(await openUnlessHung(options, roots[i] as Root, verdictOfOne, isRebuildable));
   }
-  return opened(options, reference, roots, used);
+  return toOpenedPool(options, reference, roots, used);
 }
 
 /** For each set, whether its other drives can rebuild an empty one. Only sets with an empty drive are examined. */
@@ -212,21 +214,21 @@ async function rebuildableSets(
   return sets;
 }
 
-interface Opening extends Used {
+interface OpenAttempt extends DriveOpenResult {
   readonly opening: Promise<void> | null;
 }
 
-function opened(
+function toOpenedPool(
   { warn }: Pick<DriveDeps, "warn">,
   format: DriveFormat,
   roots: readonly Root[],
-  used: readonly Opening[],
+  used: readonly OpenAttempt[],
 ): OpenedPool {
-  const open = roots.filter((_, i) => used[i]?.hasOpenBuckets === true);
-  if (open.length > 0) warn(openDrivesText(open.map(({ path }) => path)));
+  const exposed = roots.filter((_, i) => used[i]?.hasOpenBuckets === true);
+  if (exposed.length > 0) warn(openDrivesText(exposed.map(({ path }) => path)));
 
   const places = roots.map(({ endpoint, path, disk, remote = null }, i): OpenedSlot => {
-    const { drive, device, fault, record, opening } = used[i] as Opening;
+    const { drive, device, fault, record, opening } = used[i] as OpenAttempt;
     return { endpoint, path, disk, remote, drive, device, fault, record, opening };
   });
   const replaced = [...used.keys()].filter((i) => used[i]?.drive !== null && used[i]?.isReplaced === true);
@@ -234,12 +236,12 @@ function opened(
 }
 
 /** Opens one drive. If it hangs, the pool starts without it, and a late success is closed again. */
-async function use(
+async function openUnlessHung(
   options: OpenPoolOptions,
   root: Root,
   verdict: DriveVerdict,
   isRebuildable: boolean,
-): Promise<Opening> {
+): Promise<OpenAttempt> {
   if (root.remote != null) {
     // The drive's own node logs this too. Log it here with both positions: the operator may have swapped the hosts.
     if (verdict.kind === "refused") {
@@ -279,7 +281,7 @@ function problemOf({ isUnresponsive, problem, reading, mount, device, remote }: 
   return mount === "root" ? "it is empty and on the root file system: is the drive mounted?" : null;
 }
 
-function refuseTwice(roots: readonly Root[]): void {
+function refuseDuplicateDrives(roots: readonly Root[]): void {
   const seen = new Map<string, string>();
   for (const root of roots) {
     if (root.device < 0) continue;
@@ -296,11 +298,14 @@ function refuseTwice(roots: readonly Root[]): void {
 
 // ---- a fresh pool
 
-async function refuseFresh(deps: DriveDeps & { readonly setSize: number }, roots: readonly Root[]): Promise<void> {
+async function refuseUnsafeFormat(
+  deps: DriveDeps & { readonly setSize: number },
+  roots: readonly Root[],
+): Promise<void> {
   const refusal = await formatRefusal(deps, roots, roots.length);
   if (refusal !== null) throw new StartError(...refusal);
 
-  const why = await whyNotSets(roots, deps.setSize);
+  const why = await lostFormatRefusal(roots, deps.setSize);
   if (why !== null) throw new StartError("WrongDrive", why);
 }
 
@@ -315,19 +320,21 @@ async function formatPool(options: OpenPoolOptions, roots: readonly Root[]): Pro
   const fresh = await prepareFormats(options, roots);
   if (typeof fresh === "string") return fresh;
 
-  const used: Opening[] = [];
+  const used: OpenAttempt[] = [];
   for (const one of fresh) used.push(await openFresh(options, one));
-  return opened(options, present(fresh[0], "a first drive").format, roots, used);
+  return toOpenedPool(options, present(fresh[0], "a first drive").format, roots, used);
 }
 
-async function openFresh(options: OpenPoolOptions, { root, format, tmp }: Fresh): Promise<Opening> {
+async function openFresh(options: OpenPoolOptions, { root, format, tmp }: FreshDrive): Promise<OpenAttempt> {
   if (root.remote != null) return { ...unused(null), opening: null }; // its own node renames the format into place
 
-  const finish = async (): Promise<Used> => {
-    const { error } = await root.disk.run(takeFormat(root.path, tmp));
-    if (error !== 0) return unused(await whyNot(root, error));
+  const finish = async (): Promise<DriveOpenResult> => {
+    const { error } = await root.disk.run(installFormat(root.path, tmp));
+    if (error !== 0) return unused(await explainErrno(root, error));
     const there = root.device < 0 ? await inspectRoot(root) : root;
-    return there.device < 0 ? unused(there.problem ?? "it is gone") : await open(options, there, format, false);
+    return there.device < 0
+      ? unused(there.problem ?? "it is gone")
+      : await openFormattedDrive(options, there, format, false);
   };
 
   const opened = await whileResponsive(root.disk, options.clock, finish().then(boxed));

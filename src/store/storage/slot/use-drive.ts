@@ -27,8 +27,8 @@ import { releaseStartSpace } from "../space/ballast.ts";
 import type { DriveIdentity, DriveRecord } from "./drive-identity.ts";
 import { closeSystemFolder, hasOpenBuckets } from "./drive-modes.ts";
 import { type DriveOwners, inUse } from "./drive-owners.ts";
-import { inspectRoot, outerRefusal, type RemoteSlot, type Root, type SlotFolder, whyNot } from "./drive-root.ts";
-import { emptyFault, type Fault, mountAgain, type Permissions, type SlotFacts } from "./empty-slot.ts";
+import { explainErrno, inspectRoot, outerRefusal, type RemoteSlot, type Root, type SlotFolder } from "./drive-root.ts";
+import { emptyFault, type Fault, type Permissions, remountAdvice, type SlotContext } from "./empty-slot.ts";
 import { CASE_REFUSAL, fileSystemType, ignoresCase } from "./file-system.ts";
 import { type DriveFormat, type DriveVerdict, serializeFormat } from "./format.ts";
 import type { MountNotes } from "./mount-notes.ts";
@@ -78,7 +78,7 @@ export interface OtherNodes {
   wait(why: string): Promise<void>;
 }
 
-export interface Used {
+export interface DriveOpenResult {
   /** Null = the drive is not used. */
   readonly drive: LocalDrive | null;
   /** The drive was replaced and its rebuild has not finished. Until then it does not vote. */
@@ -93,12 +93,12 @@ export interface Used {
 }
 
 /** `why`: a fault, or a reason that includes what to do. */
-export function unused(why: Fault | string | null): Used {
+export function unused(why: Fault | string | null): DriveOpenResult {
   const fault = typeof why === "string" ? { reason: why, advice: "" } : why;
   return { drive: null, isReplaced: false, fault, record: null, device: -1, hasOpenBuckets: false };
 }
 
-export interface PoolOfSlot extends SlotFacts {
+export interface PoolOfSlot extends SlotContext {
   readonly endpoints: readonly string[];
 }
 
@@ -108,7 +108,12 @@ export function canRebuild(whole: number, size: number): boolean {
 }
 
 /** Opens, adopts or refuses a drive according to its verdict. A refusal is reported in `Used.fault`, not thrown. */
-export async function useDrive(deps: DriveDeps, root: Root, verdict: DriveVerdict, pool: PoolOfSlot): Promise<Used> {
+export async function useDrive(
+  deps: DriveDeps,
+  root: Root,
+  verdict: DriveVerdict,
+  pool: PoolOfSlot,
+): Promise<DriveOpenResult> {
   switch (verdict.kind) {
     case "accepted": {
       const fault = await unmountedFault(deps, root, verdict.format, pool);
@@ -116,7 +121,7 @@ export async function useDrive(deps: DriveDeps, root: Root, verdict: DriveVerdic
 
       // An old copy may be just what the operator wants to read.
       if (fault !== null) deps.warn(`${root.endpoint} is served, but ${fault.reason}. ${fault.advice}`);
-      return await open(deps, root, verdict.format, await hasRebuildFlag(root.disk, root.path));
+      return await openFormattedDrive(deps, root, verdict.format, await hasRebuildFlag(root.disk, root.path));
     }
     case "heal":
       return await takeReplacement(deps, root, verdict.format, pool);
@@ -154,10 +159,10 @@ async function unmountedFault(
 ): Promise<Fault | null> {
   if (deps.identify === undefined) return null;
 
-  const mountPoint = (await deps.mountNotes?.recall(root, format.driveId)) ?? null;
+  const mountPoint = (await deps.mountNotes?.lastMountPoint(root, format.driveId)) ?? null;
   const note = `${deps.mountNotes?.folder}/${format.driveId}`;
   const ifNoted = `Mount its disk at ${mountPoint} again. If the drive was moved here, remove the file ${note} and restart.`;
-  const advice = mountAgain(pool) ?? (mountPoint === null ? null : ifNoted);
+  const advice = remountAdvice(pool) ?? (mountPoint === null ? null : ifNoted);
   if (advice === null) return null;
 
   const { record } = await deps.identify(root.disk, root.path);
@@ -191,7 +196,12 @@ export function refusalText(
 /**
  * Adopts an empty drive. The rebuild flag is written first, because a formatted drive without it would count as intact.
  */
-async function takeReplacement(deps: DriveDeps, found: Root, format: DriveFormat, pool: PoolOfSlot): Promise<Used> {
+async function takeReplacement(
+  deps: DriveDeps,
+  found: Root,
+  format: DriveFormat,
+  pool: PoolOfSlot,
+): Promise<DriveOpenResult> {
   if (deps.isReadOnly === true) return unused("it is empty or missing");
 
   const refusal = outerRefusal(found, format) ?? (await emptyFault(deps, found, pool));
@@ -217,13 +227,13 @@ async function takeReplacement(deps: DriveDeps, found: Root, format: DriveFormat
     await setRebuildFlag(root.disk, root.path);
   } catch (error) {
     if (!(error instanceof RebuildFlagError)) throw error;
-    return unused(`it is empty and cannot be written: ${await whyNot(root, Number(error.detail["error"]))}`);
+    return unused(`it is empty and cannot be written: ${await explainErrno(root, Number(error.detail["error"]))}`);
   }
 
   const tmp = tmpFormat(deps.rng, root.path);
-  const { error } = await root.disk.run([...prepareFormat(root.path, tmp, format), ...takeFormat(root.path, tmp)]);
-  if (error !== 0) return unused(`it is empty and cannot be written: ${await whyNot(root, error)}`);
-  return await open(deps, root, format, true);
+  const { error } = await root.disk.run([...prepareFormat(root.path, tmp, format), ...installFormat(root.path, tmp)]);
+  if (error !== 0) return unused(`it is empty and cannot be written: ${await explainErrno(root, error)}`);
+  return await openFormattedDrive(deps, root, format, true);
 }
 
 // ---- format.json: written to a temporary file, then renamed
@@ -242,7 +252,7 @@ export function prepareFormat(path: string, tmp: string, format: DriveFormat): r
 }
 
 /** The steps that durably rename the temporary file to format.json. */
-export function takeFormat(path: string, tmp: string): readonly Step[] {
+export function installFormat(path: string, tmp: string): readonly Step[] {
   return [step.rename(tmp, `${path}/${SYSTEM_BUCKET}/format.json`), ...syncFormat(path)];
 }
 
@@ -256,7 +266,12 @@ export function syncFormat(path: string): readonly Step[] {
 }
 
 /** Opens a drive that has this format. */
-export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isReplaced: boolean): Promise<Used> {
+export async function openFormattedDrive(
+  deps: DriveDeps,
+  root: Root,
+  format: DriveFormat,
+  isReplaced: boolean,
+): Promise<DriveOpenResult> {
   assert(root.device >= 0, "an opened drive was inspected");
 
   const { rng, clock, syncs, owners, index, commitLog, warn, isReadOnly = false } = deps;
@@ -304,7 +319,7 @@ export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isR
   });
   if (!drive.ok) {
     const errno = drive.error.detail["errno"];
-    return unused(`${drive.error.message}${typeof errno === "number" ? `: ${await whyNot(root, errno)}` : ""}`);
+    return unused(`${drive.error.message}${typeof errno === "number" ? `: ${await explainErrno(root, errno)}` : ""}`);
   }
 
   await drive.value.remember();
@@ -360,7 +375,7 @@ async function prepareForWrites({ owners, commitLog, warn }: DriveDeps, root: Ro
   await root.disk.run([step.unrelatedChildren(root.path)]); // makes the file system place buckets apart from each other
   if (commitLog?.reservesSpace === true) await releaseStartSpace(root.disk, root.path);
   const guard = (await owners?.mark(root.path)) ?? [];
-  if (typeof guard === "number") return `its owner file cannot be written: ${await whyNot(root, guard)}`;
+  if (typeof guard === "number") return `its owner file cannot be written: ${await explainErrno(root, guard)}`;
 
   const stillOpen = await closeSystemFolder(root.disk, root.path);
   if (stillOpen !== null) warn(stillOpen);

@@ -10,7 +10,7 @@ import type { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { closeDrives } from "#store/storage/slot/close-drives.ts";
 import { inspectRoot, parentOf, type RemoteSlot } from "#store/storage/slot/drive-root.ts";
 import { type DriveFormat, type FormatReading, formatAt, freshFormats } from "#store/storage/slot/format.ts";
-import { prepare } from "#store/storage/slot/fresh-pool.ts";
+import { prepareDrive } from "#store/storage/slot/fresh-pool.ts";
 import { MountNotes } from "#store/storage/slot/mount-notes.ts";
 import { nestedPaths } from "#store/storage/slot/nested-drives.ts";
 import { type OpenedPool, openPool, StartError } from "#store/storage/slot/open-pool.ts";
@@ -421,7 +421,7 @@ test("a drive with a staged format commits it when another drive of the pool is 
   const [first] = freshFormats(seededRng(1).uuid(), 1, 4, () => seededRng(++opened).uuid()) as [DriveFormat];
   const [root] = await Promise.all([inspectRoot({ endpoint: "/d4", path: "/d4", disk: disk.lane() })]);
   expect(
-    await prepare(
+    await prepareDrive(
       { clock: new SimulatedClock() },
       { root, format: formatAt(first, 3), tmp: tmpFormat(seededRng(2), "/d4") },
     ),
