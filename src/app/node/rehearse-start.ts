@@ -10,7 +10,7 @@ import { stat } from "#base/sys/disk-queries.ts";
 import { driveOf } from "#store/storage/drive/paths.ts";
 import { GroupSyncs } from "#store/storage/files/group-syncs.ts";
 import { DriveOwners } from "#store/storage/slot/drive-owners.ts";
-import { namesIn, parentOf, type Root } from "#store/storage/slot/drive-root.ts";
+import { namesIn, nearestExistingPath, parentOf, type Root } from "#store/storage/slot/drive-root.ts";
 import { CASE_REFUSAL } from "#store/storage/slot/file-system.ts";
 import { formatRefusal } from "#store/storage/slot/fresh-pool.ts";
 import { MountNotes } from "#store/storage/slot/mount-notes.ts";
@@ -89,7 +89,7 @@ async function rehearse(
   if (isOfCluster(shape)) {
     const isNew = roots.every(({ reading }) => reading.kind === "unformatted");
     const refusal = isNew ? await formatRefusal(deps, roots, driveCount) : null;
-    return refusal?.[1] ?? null;
+    return refusal?.message ?? null;
   }
 
   const seen = await inspectPools(shape.layouts, {
@@ -161,10 +161,11 @@ function driveDepsOf({ allowRootDrive }: ServerOptions, { runtime, threads }: Fa
 }
 
 /** A new drive has no system folder to test, so this tries another spelling of any name in or beside the drive. */
-async function seemsToIgnoreCase({ disk, path, above, reading }: Root): Promise<boolean> {
+async function seemsToIgnoreCase(root: Root): Promise<boolean> {
+  const { disk, reading } = root;
   if (reading.kind === "offline") return false;
 
-  const nearest = above || path;
+  const nearest = nearestExistingPath(root);
   const { device } = await stat(disk, nearest);
   for (const folder of [nearest, parentOf(nearest)]) {
     if ((await stat(disk, folder)).device !== device) break;

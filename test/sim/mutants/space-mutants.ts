@@ -16,7 +16,7 @@ export const SPACE_MUTANTS: readonly Mutant[] = [
   {
     name: "space: drives of one file system count apart",
     file: "src/store/storage/slot/use-drive.ts",
-    find: "ledger: syncs.ledgerOf(root.device),",
+    find: "ledger: syncs.ledgerOf(device),",
     replace: "",
     by,
     test: "never meet ENOSPC",

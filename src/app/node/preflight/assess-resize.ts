@@ -112,7 +112,7 @@ export function parityOf({ setSize }: PoolLayout, { view: { options } }: AskedRe
 export function measure(
   pool: PoolLayout,
   resize: AskedResize,
-  isMeasured = ({ root }: OwnDrive): boolean => root.device >= 0,
+  isMeasured = ({ root }: OwnDrive): boolean => root.directory.kind === "present",
 ): OwnPool {
   const { endpoints, setSize, setCount } = pool;
   const sizeOf = ({ slot }: OwnDrive): SizedDrive => {
@@ -132,7 +132,9 @@ export function measure(
 function sameDirectories({ before, after, view }: AskedResize): string[] {
   const endpoints = [...before, ...after].flatMap((pool) => pool.endpoints);
   const roots = endpoints.flatMap((endpoint) => ownDriveAt(endpoint, view)?.root ?? []);
-  const existing = roots.filter(({ device }) => device >= 0);
+  const existing = roots.flatMap(({ path, directory }) =>
+    directory.kind === "present" ? [{ ...directory, path }] : [],
+  );
   const byDirectory = Map.groupBy(existing, ({ device, inode }) => `${device}:${inode}`);
   const names = [...byDirectory.values()].map((same) => [...new Set(same.map(({ path }) => path))]);
   const twice = names.filter((paths) => paths.length > 1);
@@ -225,10 +227,10 @@ function whyNotTaken(pool: PoolLayout, drive: Formatted, deploymentId: string | 
 }
 
 function whyNotFormatted(root: Root, allowRootDrive: boolean): string | null {
-  const { reading, problem, device, mount, path } = root;
+  const { reading, problem, directory, mount, path } = root;
   if (reading.kind === "corrupt") return `cannot be used: ${reading.reason}`;
   if (reading.kind === "offline") return `cannot be used: ${problem ?? "it is not responding"}`;
-  if (device < 0) return "does not exist: mount the drive, or create the directory";
+  if (directory.kind !== "present") return "does not exist: mount the drive, or create the directory";
 
   // Hidden names are no buckets. A file system may have its snapshots there.
   const foreign = driveFiles.names(path).filter((name) => !name.startsWith(".") && !OF_FILE_SYSTEMS.has(name));

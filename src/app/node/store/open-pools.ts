@@ -31,6 +31,7 @@ import {
   inspectOnce,
   type OpenedPool,
   openPool,
+  type PoolInspection,
   StartError,
   type UnclassifiedPool,
 } from "#store/storage/slot/open-pool.ts";
@@ -47,6 +48,7 @@ import {
   withoutDrained,
 } from "./pending-pool.ts";
 import {
+  type InspectDeps,
   type InspectedPool,
   inspectPools,
   missingPools,
@@ -83,6 +85,17 @@ interface ManagedPool {
   readonly pool: Pool;
   readonly managed: readonly ManagedSet[];
 }
+
+/** An old pool of a resize, of which too few drives show a format. */
+interface AbsentPool extends PendingPool {
+  readonly inspection: UnclassifiedPool;
+}
+
+/** The result of one attempt to open all pools of a cluster. */
+type Attempt =
+  | { readonly kind: "opened"; readonly reports: Reports }
+  /** More drives must come online. `why` tells the operator what is missing. */
+  | { readonly kind: "wait"; readonly why: string };
 
 /** Throws StartError. */
 export async function openPools(layouts: readonly PoolLayout[], opening: PoolOpening): Promise<OpenedPools> {
@@ -129,7 +142,7 @@ class PoolOpener {
     return this.opened[0]?.format.deploymentId ?? null;
   }
 
-  private get inspectDeps(): Parameters<typeof poolOptionsOf>[1] {
+  private get inspectDeps(): InspectDeps {
     const { deps, driveDeps } = this.opening;
     return { native: deps.disk, deps: driveDeps, absolute: deps.absolute };
   }
@@ -163,21 +176,18 @@ class PoolOpener {
   }
 
   /** The old pools of a resize that their drives do not show. They may have been drained long ago. */
-  private async absentPools(): Promise<(PendingPool & { readonly inspection: UnclassifiedPool })[]> {
-    const absent: (PendingPool & { readonly inspection: UnclassifiedPool })[] = [];
+  private async absentPools(): Promise<AbsentPool[]> {
+    const absent: AbsentPool[] = [];
     for (const layout of this.layouts.filter(({ resize }) => resize?.isAdded === false)) {
       const options = poolOptionsOf(layout, this.inspectDeps);
       const inspection = await inspectOnce(options);
-      if ("why" in inspection) absent.push({ layout, options, inspection });
+      if (inspection.kind === "unclassified") absent.push({ layout, options, inspection });
     }
     return absent;
   }
 
   /** Throws StartError unless the absent pool is drained, or its loss is accepted. */
-  private async classifyAbsent(
-    one: PendingPool & { readonly inspection: UnclassifiedPool },
-    reports: Reports,
-  ): Promise<InspectedPool> {
+  private async classifyAbsent(one: AbsentPool, reports: Reports): Promise<InspectedPool> {
     const { layout, options, inspection } = one;
     const format = recordedFormat(one, this.knownStore(reports));
     const isDrained = entryFor(one, reports)?.state === "drained";
@@ -207,12 +217,13 @@ class PoolOpener {
   }
 
   async openInCluster(others: OtherNodes): Promise<OpenedPools> {
-    let reports = await this.tryToOpenAll();
-    while (typeof reports === "string") {
-      await others.wait(reports);
-      reports = await this.tryToOpenAll();
+    let attempt = await this.tryToOpenAll();
+    while (attempt.kind === "wait") {
+      await others.wait(attempt.why);
+      attempt = await this.tryToOpenAll();
     }
 
+    const { reports } = attempt;
     const pools = this.inRecordedOrder(this.assignNodeNumbers(this.poolsWithNewFlag(reports), reports), reports);
     // Without a layout every pool would count as open.
     const seed = pools.some(({ isNew }) => isNew) ? withPools(NO_LAYOUT, pools, this.deps.clock.nowMs()) : NO_LAYOUT;
@@ -236,12 +247,12 @@ class PoolOpener {
    * Opens the pools that can be opened now. Returns the reports when all are open, otherwise a description of what is
    * missing.
    */
-  private async tryToOpenAll(): Promise<Reports | string> {
+  private async tryToOpenAll(): Promise<Attempt> {
     const pending = await this.openFormatted();
-    const why = pending.flatMap(({ inspection }) => ("why" in inspection ? [inspection.why] : []))[0];
+    const why = pending.flatMap(({ inspection }) => (inspection.kind === "unclassified" ? [inspection.why] : []))[0];
 
     if (this.opened.length === 0) {
-      if (why !== undefined) return why;
+      if (why !== undefined) return { kind: "wait", why };
       refuseNested(pending);
       this.isFirstStart = true;
       const first = pending.shift() as PendingPool;
@@ -253,11 +264,11 @@ class PoolOpener {
       const reports = await this.readReports();
       // A pool that has not joined yet has no pool.bin, so a missing file implies nothing about the others.
       const isKnown = reports.pools.length > 0 || this.opened.some(({ format }) => !isDerived(format));
-      if (!isKnown && why !== undefined) return why;
-      return (await this.openPending(pending, reports)) ?? reports;
+      if (!isKnown && why !== undefined) return { kind: "wait", why };
+      return await this.openPending(pending, reports);
     } catch (error) {
       if (!(error instanceof QuorumError)) throw error;
-      return error.message;
+      return { kind: "wait", why: error.message };
     }
   }
 
@@ -281,7 +292,7 @@ class PoolOpener {
   }
 
   /** Opens new and offline pools. Returns why one of them must be waited for; null = all are open. */
-  private async openPending(pending: readonly PendingPool[], reports: Reports): Promise<string | null> {
+  private async openPending(pending: readonly PendingPool[], reports: Reports): Promise<Attempt> {
     const store = this.knownStore(reports);
     const fresh: PendingPool[] = [];
 
@@ -297,7 +308,7 @@ class PoolOpener {
         case "foreign":
           throw noSuchPool(layout, "this store has none");
         case "unknown":
-          if ("why" in inspection) return inspection.why;
+          if (inspection.kind === "unclassified") return { kind: "wait", why: inspection.why };
           await this.open(one, inspection);
       }
     }
@@ -305,13 +316,14 @@ class PoolOpener {
   }
 
   /** Formats this node's drives of the new pools, unless one may be an old pool. Returns as `openPending`. */
-  private async openNew(fresh: readonly PendingPool[], store: KnownStore): Promise<string | null> {
+  private async openNew(fresh: readonly PendingPool[], store: KnownStore): Promise<Attempt> {
     const { reports, acceptsLoss } = store;
     const missing = acceptsLoss ? [] : missingPools(reports, this.poolsWithNewFlag(reports));
     for (const { layout, inspection } of fresh) {
       const later = this.opened.find((open) => this.layouts.indexOf(open.layout) > this.layouts.indexOf(layout));
       // Its drives may turn out to be a missing pool under a new name.
-      if ("why" in inspection && (missing.length > 0 || later !== undefined)) return inspection.why;
+      const mayBeExisting = missing.length > 0 || later !== undefined;
+      if (inspection.kind === "unclassified" && mayBeExisting) return { kind: "wait", why: inspection.why };
       if (later !== undefined) throw newBeforeFormatted(layout, later.layout);
     }
     refuseMissingPools(missing, reports, this.layouts);
@@ -323,7 +335,7 @@ class PoolOpener {
       await formatOwnDrives(one.options, one.inspection.roots, format);
       await this.openAs({ ...one, inspection: await inspectOnce(one.options) }, format, reports);
     }
-    return null;
+    return { kind: "opened", reports };
   }
 
   private async openAs(one: PendingPool, format: DriveFormat, reports: Reports): Promise<void> {
@@ -512,8 +524,8 @@ async function refuseWithoutDrives(opened: readonly ManagedPool[]): Promise<void
   throw new StartError("NoAccess", `none of the drives can be used${cause}`);
 }
 
-function formatOf(inspection: ClassifiedPool | UnclassifiedPool): DriveFormat | null {
-  return "verdict" in inspection && inspection.verdict.kind === "ready" ? inspection.verdict.reference : null;
+function formatOf(inspection: PoolInspection): DriveFormat | null {
+  return inspection.kind === "classified" && inspection.verdict.kind === "ready" ? inspection.verdict.reference : null;
 }
 
 function setsOf(

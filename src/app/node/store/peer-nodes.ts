@@ -224,7 +224,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
 
         const roots = await Promise.all((own[place.pool] ?? []).map(inspect));
         const refusal = await formatRefusal(deps, roots, format.sets.flat().length);
-        if (refusal !== null) return refusal[1];
+        if (refusal !== null) return refusal.message;
 
         const root = roots.find((one) => one.endpoint === endpoint) as Root;
         if (root.reading.kind !== "unformatted") return "it is not empty";

@@ -8,12 +8,12 @@ import type { Reports } from "#store/erasure/layout/pool-report.ts";
 import { type Root, unreadable } from "#store/storage/slot/drive-root.ts";
 import { type DriveFormat, poolIdOf } from "#store/storage/slot/format.ts";
 import { derivedFormat } from "#store/storage/slot/joining-pool.ts";
-import type { ClassifiedPool, UnclassifiedPool } from "#store/storage/slot/open-pool.ts";
+import type { PoolInspection } from "#store/storage/slot/open-pool.ts";
 import type { InspectedPool } from "./seen-pools.ts";
 
 /** A pool that is not open yet, as it was last inspected. */
 export interface PendingPool extends Omit<InspectedPool, "pool"> {
-  readonly inspection: ClassifiedPool | UnclassifiedPool;
+  readonly inspection: PoolInspection;
 }
 
 /** What the open pools know of the store. */
@@ -101,7 +101,7 @@ export function entryFor({ layout, inspection }: PendingPool, reports: Reports):
 }
 
 /** The ids of the pools whose formats this node's drives have. */
-export function ownPoolIds({ roots }: ClassifiedPool | UnclassifiedPool): string[] {
+export function ownPoolIds({ roots }: PoolInspection): string[] {
   const own = roots.filter(({ remote }) => remote == null);
   return own.flatMap(({ reading }) => (reading.kind === "format" ? [poolIdOf(reading.format)] : []));
 }
@@ -126,6 +126,6 @@ export function withoutDrained(
   );
 }
 
-function isEmpty(inspection: ClassifiedPool | UnclassifiedPool): boolean {
-  return "verdict" in inspection && inspection.verdict.kind === "fresh";
+function isEmpty(inspection: PoolInspection): boolean {
+  return inspection.kind === "classified" && inspection.verdict.kind === "fresh";
 }

@@ -72,6 +72,9 @@ export interface HeldDrive {
 /** "ours": this process owns the drive. "absent": there is nothing to own. */
 export type Claim = "ours" | "absent" | HeldDrive;
 
+type MarkResult =
+  { readonly kind: "marked"; readonly guard: readonly Step[] } | { readonly kind: "failed"; readonly errno: number };
+
 export class DriveOwners {
   private readonly owned = new Map<string, Owned>();
   private readonly lanes = new Map<string, DriveDisk>();
@@ -203,11 +206,11 @@ export class DriveOwners {
 
   /**
    * Durably writes the owner file of a drive that we own. Returns the guard steps to run before and after each write,
-   * which fail with ESTALE if another process has taken the drive; none where the lock suffices. A number is an errno.
+   * which fail with ESTALE if another process has taken the drive; none where the lock suffices.
    */
-  async mark(root: string): Promise<readonly Step[] | number> {
+  async mark(root: string): Promise<MarkResult> {
     const mine = this.owned.get(root);
-    if (mine === undefined) return Errno.EAGAIN;
+    if (mine === undefined) return { kind: "failed", errno: Errno.EAGAIN };
 
     const { identity, rng, clock } = this.options;
     const { host, pid, command } = identity;
@@ -222,17 +225,19 @@ export class DriveOwners {
       step.rename(tmp, ownerFile(root)),
     ]);
     if (error !== 0) await mine.disk.run([step.unlink(tmp, Ignore.any)]);
-    if (error === Errno.ENOSPC && mine.isEnforced) return []; // the lock is enforced, so the file is only informational
-    if (error !== 0) return error;
+
+    // Where the lock is enforced, the file is only informational.
+    if (error === Errno.ENOSPC && mine.isEnforced) return { kind: "marked", guard: [] };
+    if (error !== 0) return { kind: "failed", errno: error };
 
     mine.ownId = bytesOf(id);
-    if (mine.isEnforced) return [];
+    if (mine.isEnforced) return { kind: "marked", guard: [] };
 
     mine.stopHeartbeat = this.heartbeat(root, mine, bytesOf(text).length);
     await clock.sleep(RETRY_MS); // if two processes race, the later file wins
     const guard = step.expect(ownerFile(root), mine.ownId);
     const { error: lost } = await mine.disk.run([guard]);
-    return lost === 0 ? [guard] : lost;
+    return lost === 0 ? { kind: "marked", guard: [guard] } : { kind: "failed", errno: lost };
   }
 
   /** Releases a drive, removing the owner file first if it is still ours. */

@@ -57,14 +57,18 @@ export type MountKind =
   /** The folder does not exist, and may be created. */
   | "to be made";
 
+/** Whether a drive's directory exists. */
+type Directory =
+  | { readonly kind: "present"; readonly device: number; readonly inode: number }
+  /** `ancestor` is the absolute path of the nearest directory above that exists. */
+  | { readonly kind: "missing"; readonly ancestor: string }
+  /** The drive is on another node, or cannot be read. */
+  | { readonly kind: "unknown" };
+
 export interface Root extends SlotFolder {
-  /** The device number; -1 = the folder does not exist. */
-  readonly device: number;
-  readonly inode: number;
+  readonly directory: Directory;
   /** Null: the drive is formatted, or cannot be read. */
   readonly mount: MountKind | null;
-  /** If the folder does not exist: the nearest existing folder above it. */
-  readonly above: string;
   /** The drive is unresponsive. */
   readonly isUnresponsive: boolean;
   /** Why the drive cannot be read, and what to do. */
@@ -75,8 +79,8 @@ export interface Root extends SlotFolder {
 }
 
 export function unreadable(place: SlotFolder, { isUnresponsive = false, problem = null as string | null }): Root {
-  const nowhere = { device: -1, inode: -1, mount: null, above: "" };
-  return { ...place, ...nowhere, isUnresponsive, problem, reading: { kind: "offline" } };
+  const directory: Directory = { kind: "unknown" };
+  return { ...place, directory, mount: null, isUnresponsive, problem, reading: { kind: "offline" } };
 }
 
 /** Reads what is at a drive's path. Failures are reported in `problem` and `reading`, not thrown. */
@@ -93,9 +97,9 @@ export async function inspectRoot(place: SlotFolder): Promise<Root> {
   if (drive === path || root.reading.kind !== "unformatted") return root;
 
   // Whether an empty inner slot may be used depends on its drive.
-  const { reading, device, mount, problem } = await inspectFolder({ ...place, path: drive });
+  const { reading, directory, mount, problem } = await inspectFolder({ ...place, path: drive });
   if (reading.kind === "format") return { ...root, mount: "mounted", outer: reading.format };
-  if (reading.kind === "unformatted") return device < 0 ? root : { ...root, mount };
+  if (reading.kind === "unformatted") return directory.kind === "missing" ? root : { ...root, mount };
   return unreadable(place, { problem: reading.kind === "corrupt" ? reading.reason : problem });
 }
 
@@ -117,14 +121,8 @@ async function inspectFolder(place: SlotFolder): Promise<Root> {
   if (inside.error !== 0) return unreadable(place, { problem: await explainErrno(place, inside.error) });
 
   const { error, bytes } = await readFormat(disk, `${path}/${SYSTEM_BUCKET}/format.json`);
-  const found = {
-    ...place,
-    device: Number(inside.device),
-    inode: Number(inside.inode),
-    above: "",
-    isUnresponsive: false,
-    problem: null,
-  };
+  const directory: Directory = { kind: "present", device: Number(inside.device), inode: Number(inside.inode) };
+  const found = { ...place, directory, isUnresponsive: false, problem: null };
   if (error === Errno.ENOENT) {
     return { ...found, mount: await mountKindOf(disk, path), reading: { kind: "unformatted" } };
   }
@@ -182,8 +180,14 @@ async function inspectMissing(place: SlotFolder): Promise<Root> {
   if (isNewMount) mount = "below new mount";
   else if (isEmpty && !isMounted) mount = "below empty folder";
 
-  const found = { ...place, device: -1, inode: -1, above, isUnresponsive: false, problem: null };
+  const directory: Directory = { kind: "missing", ancestor: above };
+  const found = { ...place, directory, isUnresponsive: false, problem: null };
   return { ...found, mount, reading: { kind: "unformatted" } };
+}
+
+/** Returns the drive's path or, if the drive's directory is missing, the nearest ancestor that exists. */
+export function nearestExistingPath({ directory, path }: Root): string {
+  return directory.kind === "missing" ? directory.ancestor : path;
 }
 
 export function parentOf(path: string): string {

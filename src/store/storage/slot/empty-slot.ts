@@ -4,7 +4,7 @@
  */
 import { shellWord } from "#base/core/formats/shell-word.ts";
 import { type DriveRecord, mountAt } from "./drive-identity.ts";
-import { mountKindOf, type Root } from "./drive-root.ts";
+import { mountKindOf, nearestExistingPath, type Root } from "./drive-root.ts";
 
 /** Why a drive is not used. */
 export interface Fault {
@@ -69,7 +69,9 @@ export async function emptyFault(permissions: Permissions, root: Root, slot: Slo
 
 const MOUNT_OR_ALLOW = "Mount the drive. If it is meant to be on the root file system, start with --allow-root-drive.";
 
-async function adviceForMissing({ disk, path, above }: Root, slot: SlotContext, mayBeOnRoot: boolean): Promise<string> {
+async function adviceForMissing(root: Root, slot: SlotContext, mayBeOnRoot: boolean): Promise<string> {
+  const { disk, path } = root;
+  const above = nearestExistingPath(root);
   const create = `mkdir -p ${shellWord(path)}`;
   const isAllowed = mayBeOnRoot || (await mountKindOf(disk, above)) === "mounted";
 

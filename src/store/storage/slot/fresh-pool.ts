@@ -8,7 +8,7 @@ import { present } from "#base/core/assert.ts";
 import { Ignore, step } from "#base/sys/disk.ts";
 import { isBucketDirectory, SYSTEM_BUCKET } from "../drive/paths.ts";
 import { whileResponsive } from "../files/while-responsive.ts";
-import { explainErrno, namesIn, outerRefusal, preparedFormats, type Root } from "./drive-root.ts";
+import { explainErrno, namesIn, nearestExistingPath, outerRefusal, preparedFormats, type Root } from "./drive-root.ts";
 import { CASE_REFUSAL, ignoresCase } from "./file-system.ts";
 import { classifyDrive, type DriveFormat, freshFormats } from "./format.ts";
 import type { MountNotes } from "./mount-notes.ts";
@@ -22,6 +22,12 @@ const CHILDREN_VISITED_MAX = 3;
 
 const WHAT_TO_DO = "To store data there anyway, start with --allow-root-drive (or MINIO_CI_CD=1)";
 
+/** The code and the message for a StartError. */
+interface FormatRefusal {
+  readonly code: "NotMounted" | "WrongDrive";
+  readonly message: string;
+}
+
 /**
  * Why the local drives must not be formatted, with the StartError code; null = they may be. `poolSize` is the number of
  * all drives of their pool.
@@ -30,16 +36,16 @@ export async function formatRefusal(
   { allowRootDrive, mountNotes }: Pick<DriveDeps, "allowRootDrive" | "mountNotes">,
   roots: readonly Root[],
   poolSize: number,
-): Promise<["NotMounted" | "WrongDrive", string] | null> {
+): Promise<FormatRefusal | null> {
   const own = roots.filter(({ remote = null }) => remote === null);
 
   // Data written to a mount point would be hidden by the next mount, or fill the system's disk.
   const why = allowRootDrive ? null : await whyNotMounted(own, poolSize, mountNotes);
-  if (why !== null) return ["NotMounted", why];
+  if (why !== null) return { code: "NotMounted", message: why };
 
   for (const root of own) {
     const nesting = await nestingOf(root);
-    if (nesting !== null) return ["WrongDrive", `${root.endpoint} cannot be formatted: ${nesting}`];
+    if (nesting !== null) return { code: "WrongDrive", message: `${root.endpoint} cannot be formatted: ${nesting}` };
   }
   return null;
 }
@@ -87,9 +93,9 @@ function whyBelowEmpty(roots: readonly Root[]): string | null {
   // For example `/mnt/disk1/data`, each in its own empty directory. New sibling directories are taken to be a test
   // setup, unless they are where disks are mounted.
   const below = roots.filter(({ mount }) => mount === "below empty folder");
-  const parents = new Set(below.map(({ above }) => above));
+  const parents = new Set(below.map(nearestExistingPath));
   const hasOneEach = below.length > 1 && parents.size === below.length;
-  const isUsualMountLocation = below.some(({ above }) => /\/(?:mnt|media)\//.test(above));
+  const isUsualMountLocation = [...parents].some((parent) => /\/(?:mnt|media)\//.test(parent));
   if (!hasOneEach && !isUsualMountLocation) return null;
 
   const which = [...parents].join(", ");
@@ -104,7 +110,7 @@ export async function lostFormatRefusal(roots: readonly Root[], setSize: number)
   if (roots.length <= setSize) return null;
 
   for (const root of roots) {
-    if (root.remote != null || root.device < 0 || !(await holdsObjects(root))) continue;
+    if (root.directory.kind !== "present" || !(await holdsObjects(root))) continue;
     return (
       `${root.endpoint} has objects, but no drive has its ${SYSTEM_BUCKET}/format.json, without which the objects of ` +
       "several sets cannot be found. Nothing was written. Restore that file on the drives. If it is lost, serve each " +
@@ -164,11 +170,12 @@ export interface NewPool extends DriveDeps {
   readonly deploymentId: string | null;
 }
 
+type PrepareResult =
+  | { readonly kind: "prepared"; readonly drives: readonly FreshDrive[] }
+  | { readonly kind: "failed"; readonly why: string };
+
 /** Writes a new pool's formats to temporary files on all drives. Returns the reason as a string on failure. */
-export async function prepareFormats(
-  options: NewPool,
-  roots: readonly Root[],
-): Promise<readonly FreshDrive[] | string> {
+export async function prepareFormats(options: NewPool, roots: readonly Root[]): Promise<PrepareResult> {
   const { rng, setSize } = options;
   const deploymentId = options.deploymentId ?? rng.uuid();
   const formats = freshFormats(deploymentId, roots.length / setSize, setSize, () => rng.uuid());
@@ -179,17 +186,17 @@ export async function prepareFormats(
 
   const own = fresh.filter(({ root }) => root.remote == null);
   const ownFailure = await prepareSerially(options, own);
-  if (ownFailure !== null) return ownFailure;
+  if (ownFailure !== null) return { kind: "failed", why: ownFailure };
 
   // A node checks all its drives before it prepares one, so it gets one request at a time.
   const remote = fresh.filter(({ root }) => root.remote != null);
   const byNode = [...Map.groupBy(remote, ({ root }) => root.remote?.host).values()];
   const failures = await Promise.all(byNode.map((some) => prepareSerially(options, some)));
   const failure = failures.find((why) => why !== null);
-  if (failure === undefined) return fresh;
+  if (failure === undefined) return { kind: "prepared", drives: fresh };
 
   for (const one of own) await undoPrepare(one);
-  return failure;
+  return { kind: "failed", why: failure };
 }
 
 /** Returns the reason for a failure, after which these drives are as before, or null. */
@@ -213,7 +220,7 @@ export async function prepareDrive(
   const refusal = outerRefusal(root, format);
   if (refusal !== null) return refusal;
 
-  const make = root.device < 0 ? [step.mkdirPath(root.path, root.above)] : [];
+  const make = root.directory.kind === "missing" ? [step.mkdirPath(root.path, root.directory.ancestor)] : [];
   const writing = root.disk.run([...make, ...prepareFormat(root.path, tmp, format), ...syncFormat(root.path)]);
   const written = await whileResponsive(root.disk, clock, writing);
   if (written === null) return "it is not responding";
@@ -224,5 +231,7 @@ export async function prepareDrive(
 async function undoPrepare({ root, tmp }: FreshDrive): Promise<void> {
   if (root.remote != null) return; // a leftover file there matches no other format
   const emptied = [step.unlink(tmp, Ignore.any), step.rmdir(`${root.path}/${SYSTEM_BUCKET}`, Ignore.any)];
-  await root.disk.run(root.device < 0 ? [...emptied, step.rmdirUp(root.path, root.above)] : emptied);
+  await root.disk.run(
+    root.directory.kind === "missing" ? [...emptied, step.rmdirUp(root.path, root.directory.ancestor)] : emptied,
+  );
 }

@@ -57,7 +57,7 @@ export async function formatOwnDrives(
 ): Promise<void> {
   const empty = ownEmptyDrives(roots);
   const refusal = await formatRefusal(options, empty, roots.length);
-  if (refusal !== null) throw new StartError(...refusal);
+  if (refusal !== null) throw new StartError(refusal.code, refusal.message);
 
   for (const root of empty) {
     const tmp = tmpFormat(options.rng, root.path);
@@ -70,5 +70,5 @@ export async function formatOwnDrives(
 /** Classifies the drives by a format that is known without a quorum of them. */
 export function classifiedBy(roots: readonly Root[], reference: DriveFormat): ClassifiedPool {
   const drives = roots.map(({ reading }, position) => classifyDrive(reading, reference, position));
-  return { roots, verdict: { kind: "ready", reference, drives } };
+  return { kind: "classified", roots, verdict: { kind: "ready", reference, drives } };
 }

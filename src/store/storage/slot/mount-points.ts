@@ -6,7 +6,7 @@ import { readProcFile } from "#base/observe/metrics/kernel-counters.ts";
 import type { DriveDisk } from "#base/sys/disk.ts";
 import { stat } from "#base/sys/disk-queries.ts";
 import { unescapedPath } from "./drive-identity.ts";
-import { isTopOfMount, namesIn, type Root } from "./drive-root.ts";
+import { isTopOfMount, namesIn, nearestExistingPath, type Root } from "./drive-root.ts";
 import type { MountNotes } from "./mount-notes.ts";
 
 const UNITS = "/etc/systemd/system";
@@ -20,7 +20,7 @@ export async function missingMountPoint(root: Root, notes?: MountNotes): Promise
   const known = [...(await configuredPoints(disk)), ...((await notes?.mountPointsOf(root)) ?? [])];
   // File systems that are mounted are not touched, because one of them may hang.
   const mounted = await pointsIn(disk, "/proc/self/mountinfo", MOUNTINFO_POINT);
-  const folders = await foldersFrom(disk, root.device < 0 ? root.above : path);
+  const folders = await foldersFrom(disk, nearestExistingPath(root));
 
   for (const point of known) {
     if (point === "" || mounted.includes(point)) continue;

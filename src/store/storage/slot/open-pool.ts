@@ -77,6 +77,7 @@ export interface OpenedPool {
 
 /** The result of inspecting a pool's paths, and the verdict. Nothing has been written yet. */
 export interface ClassifiedPool {
+  readonly kind: "classified";
   readonly roots: readonly Root[];
   readonly verdict: Extract<PoolVerdict, { readonly kind: "fresh" | "ready" }>;
 }
@@ -88,7 +89,7 @@ export interface ClassifiedPool {
 export async function inspectPool(options: Omit<OpenPoolOptions, "deploymentId">): Promise<ClassifiedPool> {
   for (;;) {
     const seen = await inspectOnce(options);
-    if (!("why" in seen)) return seen;
+    if (seen.kind === "classified") return seen;
     if (options.others === undefined) {
       throw new StartError(
         "NoQuorum",
@@ -101,14 +102,15 @@ export async function inspectPool(options: Omit<OpenPoolOptions, "deploymentId">
 
 /** A pool of which too few drives have responded to classify it. */
 export interface UnclassifiedPool {
+  readonly kind: "unclassified";
   readonly roots: readonly Root[];
   readonly why: string;
 }
 
+export type PoolInspection = ClassifiedPool | UnclassifiedPool;
+
 /** As `inspectPool`, but does not wait. */
-export async function inspectOnce(
-  options: Omit<OpenPoolOptions, "deploymentId">,
-): Promise<ClassifiedPool | UnclassifiedPool> {
+export async function inspectOnce(options: Omit<OpenPoolOptions, "deploymentId">): Promise<PoolInspection> {
   const roots = await inspectRoots(options);
   refuseDuplicateDrives(roots);
   if (await finishFormats(roots)) return await inspectOnce(options);
@@ -123,11 +125,13 @@ export async function inspectOnce(
   }
 
   if (verdict.kind === "fresh" && options.mustExist === true) {
-    return { roots, why: `none of the drives ${options.endpoints[0]}… is formatted${problemsOf(roots)}` };
+    const why = `none of the drives ${options.endpoints[0]}… is formatted${problemsOf(roots)}`;
+    return { kind: "unclassified", roots, why };
   }
+  if (verdict.kind === "wait") return { kind: "unclassified", roots, why: `${verdict.reason}${problemsOf(roots)}` };
 
   if (verdict.kind === "fresh") await refuseUnsafeFormat(options, roots);
-  return verdict.kind === "wait" ? { roots, why: `${verdict.reason}${problemsOf(roots)}` } : { roots, verdict };
+  return { kind: "classified", roots, verdict };
 }
 
 function setSizeOf(options: Omit<OpenPoolOptions, "deploymentId">, readings: readonly FormatReading[]): number {
@@ -164,10 +168,10 @@ async function inspectRoots(options: Omit<OpenPoolOptions, "deploymentId">): Pro
 export async function openPool(options: OpenPoolOptions, seen?: ClassifiedPool): Promise<OpenedPool> {
   let { roots, verdict } = seen ?? (await inspectPool(options));
   while (verdict.kind === "fresh") {
-    const formatted = await formatPool(options, roots);
-    if (typeof formatted !== "string") return formatted;
-    if (options.others === undefined) throw new StartError("NoAccess", formatted);
-    await options.others.wait(formatted);
+    const result = await formatPool(options, roots);
+    if (result.kind === "formatted") return result.pool;
+    if (options.others === undefined) throw new StartError("NoAccess", result.why);
+    await options.others.wait(result.why);
     ({ roots, verdict } = await inspectPool(options));
   }
 
@@ -272,21 +276,21 @@ function problemsOf(roots: readonly Root[]): string {
   return reasons.length === 0 ? "" : `; ${reasons.join("; ")}`;
 }
 
-function problemOf({ isUnresponsive, problem, reading, mount, device, remote }: Root): string | null {
+function problemOf({ isUnresponsive, problem, reading, mount, directory, remote }: Root): string | null {
   if (reading.kind === "corrupt") return reading.reason;
   if (isUnresponsive) return "it is not responding";
   if (problem !== null) return problem;
   if (remote != null) return null; // only its own node knows its directory
-  if (device < 0 && reading.kind === "unformatted") return "the directory does not exist: is the drive mounted?";
+  if (directory.kind === "missing") return "the directory does not exist: is the drive mounted?";
   return mount === "root" ? "it is empty and on the root file system: is the drive mounted?" : null;
 }
 
 function refuseDuplicateDrives(roots: readonly Root[]): void {
   const seen = new Map<string, string>();
   for (const root of roots) {
-    if (root.device < 0) continue;
+    if (root.directory.kind !== "present") continue;
 
-    const name = `${root.device}:${root.inode}`;
+    const name = `${root.directory.device}:${root.directory.inode}`;
     const other = seen.get(name);
     if (other !== undefined) {
       const explanation = `${root.endpoint} and ${other} are the same directory: name each drive once`;
@@ -303,26 +307,33 @@ async function refuseUnsafeFormat(
   roots: readonly Root[],
 ): Promise<void> {
   const refusal = await formatRefusal(deps, roots, roots.length);
-  if (refusal !== null) throw new StartError(...refusal);
+  if (refusal !== null) throw new StartError(refusal.code, refusal.message);
 
   const why = await lostFormatRefusal(roots, deps.setSize);
   if (why !== null) throw new StartError("WrongDrive", why);
 }
 
+type FormatResult =
+  { readonly kind: "formatted"; readonly pool: OpenedPool } | { readonly kind: "not-formatted"; readonly why: string };
+
 /**
  * Formats a new pool. In a cluster, the node of the first drive formats all of them. Returns the reason as a string if
  * nothing was formatted.
  */
-async function formatPool(options: OpenPoolOptions, roots: readonly Root[]): Promise<OpenedPool | string> {
+async function formatPool(options: OpenPoolOptions, roots: readonly Root[]): Promise<FormatResult> {
   const first = present(roots[0], "a first drive");
-  if (first.remote != null) return `all drives are empty, and the node of ${first.endpoint} formats them`;
+  if (first.remote != null) {
+    return { kind: "not-formatted", why: `all drives are empty, and the node of ${first.endpoint} formats them` };
+  }
 
-  const fresh = await prepareFormats(options, roots);
-  if (typeof fresh === "string") return fresh;
+  const prepared = await prepareFormats(options, roots);
+  if (prepared.kind === "failed") return { kind: "not-formatted", why: prepared.why };
 
   const used: OpenAttempt[] = [];
-  for (const one of fresh) used.push(await openFresh(options, one));
-  return toOpenedPool(options, present(fresh[0], "a first drive").format, roots, used);
+  for (const one of prepared.drives) used.push(await openFresh(options, one));
+
+  const { format } = present(prepared.drives[0], "a first drive");
+  return { kind: "formatted", pool: toOpenedPool(options, format, roots, used) };
 }
 
 async function openFresh(options: OpenPoolOptions, { root, format, tmp }: FreshDrive): Promise<OpenAttempt> {
@@ -331,10 +342,10 @@ async function openFresh(options: OpenPoolOptions, { root, format, tmp }: FreshD
   const finish = async (): Promise<DriveOpenResult> => {
     const { error } = await root.disk.run(installFormat(root.path, tmp));
     if (error !== 0) return unused(await explainErrno(root, error));
-    const there = root.device < 0 ? await inspectRoot(root) : root;
-    return there.device < 0
-      ? unused(there.problem ?? "it is gone")
-      : await openFormattedDrive(options, there, format, false);
+
+    const current = root.directory.kind === "present" ? root : await inspectRoot(root);
+    if (current.directory.kind !== "present") return unused(current.problem ?? "it is gone");
+    return await openFormattedDrive(options, current, format, false);
   };
 
   const opened = await whileResponsive(root.disk, options.clock, finish().then(boxed));

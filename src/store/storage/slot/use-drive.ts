@@ -218,10 +218,10 @@ async function takeReplacement(
   const ofLog = await logRefusal(found.disk, found.path, deps.commitLog ?? LOG_DEFAULTS);
   if (ofLog !== null) return unused(ofLog);
 
-  const isAbsent = found.device < 0;
-  if (isAbsent) await found.disk.run([step.mkdirPath(found.path, found.above)]);
-  const root = isAbsent ? await inspectRoot(found) : found;
-  if (root.device < 0) return unused(root.problem ?? "its directory cannot be created");
+  const { directory } = found;
+  if (directory.kind === "missing") await found.disk.run([step.mkdirPath(found.path, directory.ancestor)]);
+  const root = directory.kind === "present" ? found : await inspectRoot(found);
+  if (root.directory.kind !== "present") return unused(root.problem ?? "its directory cannot be created");
 
   try {
     await setRebuildFlag(root.disk, root.path);
@@ -272,7 +272,8 @@ export async function openFormattedDrive(
   format: DriveFormat,
   isReplaced: boolean,
 ): Promise<DriveOpenResult> {
-  assert(root.device >= 0, "an opened drive was inspected");
+  assert(root.directory.kind === "present", "an opened drive was inspected");
+  const { device } = root.directory;
 
   const { rng, clock, syncs, owners, index, commitLog, warn, isReadOnly = false } = deps;
   const claim = await owners?.take(root.path); // only a folder that was just created is not ours yet
@@ -289,8 +290,8 @@ export async function openFormattedDrive(
   const isCaseless = await ignoresCase(root);
   if (isCaseless && !isReadOnly && deps.isOnlyDrive !== true) return unused(CASE_REFUSAL);
 
-  const guard = isReadOnly ? [] : await prepareForWrites(deps, root);
-  if (typeof guard === "string") return unused(guard);
+  const prepared = isReadOnly ? null : await prepareForWrites(deps, root);
+  if (prepared?.kind === "failed") return unused(prepared.why);
 
   const identity = deps.identify === undefined ? null : await deps.identify(root.disk, root.path);
   const isLayered = identity !== null && (await fileSystemType(root)).includes("overlay");
@@ -299,7 +300,7 @@ export async function openFormattedDrive(
 
   const isAlone = format.sets[0]?.length === 1;
   const drive = await openRepaired({
-    guard,
+    guard: prepared?.guard ?? [],
     isAlone,
     isReadOnly,
     id: format.driveId,
@@ -309,8 +310,8 @@ export async function openFormattedDrive(
     spellings,
     rng,
     clock,
-    groupSync: syncs.of(root.device),
-    ledger: syncs.ledgerOf(root.device),
+    groupSync: syncs.of(device),
+    ledger: syncs.ledgerOf(device),
     location: identity?.location,
     level: level.kind === "noted" ? level.note.level : undefined,
     index: index ?? null,
@@ -333,7 +334,7 @@ export async function openFormattedDrive(
     isReplaced: isFlagged,
     fault: null,
     record,
-    device: root.device,
+    device,
     hasOpenBuckets: isOpen,
   };
 }
@@ -370,17 +371,22 @@ async function needsRebuild({ disk, path }: Root, isAlone: boolean): Promise<boo
   return await hasRebuildFlag(disk, path);
 }
 
+type WritePreparation =
+  { readonly kind: "ready"; readonly guard: readonly Step[] } | { readonly kind: "failed"; readonly why: string };
+
 /** Returns the steps that guard each write against another owner, or why the drive cannot be written. */
-async function prepareForWrites({ owners, commitLog, warn }: DriveDeps, root: Root): Promise<readonly Step[] | string> {
+async function prepareForWrites({ owners, commitLog, warn }: DriveDeps, root: Root): Promise<WritePreparation> {
   await root.disk.run([step.unrelatedChildren(root.path)]); // makes the file system place buckets apart from each other
   if (commitLog?.reservesSpace === true) await releaseStartSpace(root.disk, root.path);
-  const guard = (await owners?.mark(root.path)) ?? [];
-  if (typeof guard === "number") return `its owner file cannot be written: ${await explainErrno(root, guard)}`;
+  const marked = await owners?.mark(root.path);
+  if (marked?.kind === "failed") {
+    return { kind: "failed", why: `its owner file cannot be written: ${await explainErrno(root, marked.errno)}` };
+  }
 
   const stillOpen = await closeSystemFolder(root.disk, root.path);
   if (stillOpen !== null) warn(stillOpen);
   if (owners?.isTakeover(root.path) === true && (await detachLog(root.disk, root.path)) !== 0) {
-    return "its commit log, which another process may still write to, cannot be copied";
+    return { kind: "failed", why: "its commit log, which another process may still write to, cannot be copied" };
   }
-  return guard;
+  return { kind: "ready", guard: marked?.guard ?? [] };
 }

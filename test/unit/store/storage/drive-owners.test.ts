@@ -30,8 +30,9 @@ const unheard = (message: string): never => {
 };
 
 async function openAs(owners: DriveOwners, disk: SharedDisk, clock: SimulatedClock): Promise<LocalDrive> {
-  const guard = await owners.mark(ROOT);
-  if (typeof guard === "number") throw new Error(`errno ${guard}`);
+  const marked = await owners.mark(ROOT);
+  if (marked.kind === "failed") throw new Error(`errno ${marked.errno}`);
+  const { guard } = marked;
   if (owners.isTakeover(ROOT)) expect(await detachLog(disk, ROOT)).toBe(0);
   const opened = LocalDrive.open({
     id: "id",
@@ -57,7 +58,7 @@ test("the kernel's lock: a second owner learns who has the drives, and gets them
     new DriveOwners({ disk, clock, rng: seededRng(pid), identity: nameOf(pid) });
   const [first, second] = [make(1), make(2)];
   await first.takeAll([one], 0, unheard);
-  expect(await first.mark(one)).toEqual([]);
+  expect(await first.mark(one)).toEqual({ kind: "marked", guard: [] });
   expect(second.takeAll([one, two], 0, unheard)).rejects.toThrow(
     /one is in use by sherd server, process 1 on host, since 2/,
   );
