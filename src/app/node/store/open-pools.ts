@@ -1,7 +1,53 @@
 /**
- * openPools: from the pools of the command line to the sets of a store. A single node needs every pool. A node of a
- * cluster needs one pool whose pool.bin it can read: that file records which of the others are new, drained or only
- * offline, so that a rolling restart can change the arguments (ADR 0085).
+ * Startup: turns the pools on the command line into the erasure sets of a running store. This comment explains the
+ * whole design. ADR 0085 gives the reasons for the rules on adding and removing pools.
+ *
+ * ## The problem
+ *
+ * An empty directory is ambiguous. The directory can be a new drive, a replacement for a failed drive, or the mount
+ * point of a disk that is not mounted. Likewise, a pool without a visible format can be new, drained or merely offline.
+ * A wrong guess is expensive: formatting an unmounted pool, or starting without the pool, hides the pool's objects. So
+ * startup inspects drives before writing to them, and waits or refuses when the evidence is insufficient.
+ *
+ * ## The evidence
+ *
+ * - The command line lists the pools that the operator wants, each as a PoolLayout.
+ * - Each drive's format.json names the deployment, all drives of the pool, and the drive itself.
+ * - Each pool has a copy of pool.bin, here called a report. A report contains the store's layout, which lists every
+ *   pool with its format and state. A pool.bin that MinIO wrote lists the pools, but has no layout.
+ *
+ * pool.bin is an erasure-coded object. Startup must therefore open one pool before it can learn about the others.
+ *
+ * ## The steps
+ *
+ * Before this file runs, `store-shape.ts` has added the pools of an unfinished resize, and `open-store.ts` has locked
+ * the local drives.
+ *
+ * 1. Inspect each pool, and open the pools whose drives agree on a format (`slot/open-pool.ts`). Opening a drive
+ *    replays the drive's commit log.
+ * 2. Read the reports of the open pools.
+ * 3. Refuse to start if a pool that may hold objects is missing, unless the operator has accepted the loss.
+ * 4. Format and open the new pools.
+ *
+ * Before the store is returned, `recover` checks each set for stale drives, and resolves the writes that a crash left
+ * in doubt.
+ *
+ * ## Single nodes and clusters
+ *
+ * A single node sees all drives at once and has nobody to wait for, so the node takes the steps once.
+ *
+ * A cluster node repeats the steps until all pools are open. Pools stay open between attempts, and the node serves
+ * their drives to its peers at once, because the peers need those drives to start. During a rolling restart the nodes
+ * have different arguments, so a node cannot expect to see every pool. One readable report is enough: `pending-pool.ts`
+ * uses the report to classify the other pools. The node then waits for a quorum only in the pools that may hold
+ * objects.
+ *
+ * For example, an operator adds pool B to pool A, and restarts node 1 first. Node 1 opens A, finds that A's report does
+ * not list B, and concludes that B is new. Node 1 formats only its own drives of B, with ids that every node derives in
+ * the same way (`slot/joining-pool.ts`), and starts without waiting for B's other drives.
+ *
+ * On the very first start, there is no report. All drives must then be online and empty. The node with the first drive
+ * formats the first pool (`slot/fresh-pool.ts`).
  */
 
 import type { PoolLayout } from "#app/config/endpoints.ts";
@@ -72,7 +118,7 @@ export interface PoolOpening extends Pick<SetHooks, "contendedOf"> {
 export interface OpenedPools {
   readonly pools: Pools;
   readonly sets: readonly ManagedSet[];
-  /** As they were before any new pool was formatted. */
+  /** The content of pool.bin, as read before any added pool was formatted. */
   readonly reports: Reports;
   /** This node has found all pools of a cluster empty. */
   readonly isFirstStart: boolean;
@@ -97,20 +143,29 @@ type Attempt =
   /** More drives must come online. `why` tells the operator what is missing. */
   | { readonly kind: "wait"; readonly why: string };
 
-/** Throws StartError. */
+/**
+ * Opens all pools, formats the new pools, and resolves in-doubt writes. In a cluster, waits for enough drives.
+ *
+ * Throws StartError if the drives do not match the arguments or are unsafe to use, and FormatError if pool.bin is
+ * malformed. A single node with several pools throws QuorumError if too few drives are online to read pool.bin.
+ */
 export async function openPools(layouts: readonly PoolLayout[], opening: PoolOpening): Promise<OpenedPools> {
   const { others } = opening.deps;
   const opener = new PoolOpener(layouts, opening);
   const opened = others === undefined ? await opener.openOnSingleNode() : await opener.openInCluster(others);
   const { pools, sets, reports } = opened;
 
-  // MinIO puts versions into other pools whatever their marks say.
+  // A pool mark proves that no other pool holds a key, but MinIO ignores the marks when writing. If MinIO may have used
+  // the drives, a new era must invalidate all marks.
   const hasMinioRun = reports.layout === null || sets.some(({ hintStore }) => hintStore.hasForeignWrites);
   pools.layout.needsNewEra = hasMinioRun && pools.hasSeveralPools;
   return opened;
 }
 
-/** On a cluster, work that lacks drives is tried again until enough of them are online. */
+/**
+ * Runs `work`, and in a cluster retries after each QuorumError. Rethrows all other errors. On a single node, `others`
+ * is undefined, and QuorumError is rethrown too.
+ */
 export async function retryUntilQuorum<T>(work: () => Promise<T>, others: OtherNodes | undefined): Promise<T> {
   for (;;) {
     try {
@@ -123,8 +178,9 @@ export async function retryUntilQuorum<T>(work: () => Promise<T>, others: OtherN
 }
 
 class PoolOpener {
-  /** In the order of the arguments. */
+  /** The pools that are open so far, in the order of the arguments. */
   private opened: readonly ManagedPool[] = [];
+  /** The pools for which `awaitQuorum` has already been called. */
   private readonly awaited = new Set<ManagedPool>();
   private isFirstStart = false;
   /** The store over the pools that are open so far, in which a set finds the other sets of a key. */
@@ -147,7 +203,7 @@ class PoolOpener {
     return { native: deps.disk, deps: driveDeps, absolute: deps.absolute };
   }
 
-  /** Opens formatted pools before new ones: a formatted pool names the pools that the deployment has. */
+  /** Opens the pools of a single node. Formatted pools come first, because their reports reveal missing pools. */
   async openOnSingleNode(): Promise<OpenedPools> {
     const { deps, background } = this.opening;
     const absent = await this.absentPools();
@@ -158,7 +214,7 @@ class PoolOpener {
       for (const one of some) opened.push(await this.open(one, one.pool));
       await this.awaitQuorum(opened);
 
-      // pool.bin itself may be in doubt, so writes are resolved before the layout is known.
+      // Resolve in-doubt writes before reading the layout, because the last write of pool.bin may be in doubt.
       this.store = new Pools({ deploymentId: this.deploymentId ?? "", background, pools: this.pools });
       for (const one of opened) await this.recover(one);
     };
@@ -175,7 +231,7 @@ class PoolOpener {
     return this.buildStore(this.pools, new KnownLayout(reports.layout ?? undefined), reports);
   }
 
-  /** The old pools of a resize that their drives do not show. They may have been drained long ago. */
+  /** Finds the old pools of a resize that have too few formatted drives, perhaps because a drain has finished. */
   private async absentPools(): Promise<AbsentPool[]> {
     const absent: AbsentPool[] = [];
     for (const layout of this.layouts.filter(({ resize }) => resize?.isAdded === false)) {
@@ -186,7 +242,10 @@ class PoolOpener {
     return absent;
   }
 
-  /** Throws StartError unless the absent pool is drained, or its loss is accepted. */
+  /**
+   * Classifies an absent pool by the format that the layout has recorded, so that the pool can open without drives.
+   * Throws StartError unless the pool is recorded, and is either drained or accepted as lost.
+   */
   private async classifyAbsent(one: AbsentPool, reports: Reports): Promise<InspectedPool> {
     const { layout, options, inspection } = one;
     const format = recordedFormat(one, this.knownStore(reports));
@@ -198,8 +257,10 @@ class PoolOpener {
   }
 
   /**
-   * Whether this start or an earlier start has accepted the pool's loss. `--accept-loss` counts for one start, but dead
-   * drives stay absent, so the other pools keep a note. The note never lets an empty drive be formatted.
+   * Returns true if this start or an earlier start has accepted the pool's loss.
+   *
+   * `--accept-loss` applies to one start, but dead drives stay absent. So this method records the acceptance in a state
+   * file on the other pools' drives. That file never allows an empty drive to be formatted.
    */
   private async acceptsAbsence(format: DriveFormat): Promise<boolean> {
     const name = `lost-pool-${poolIdOf(format)}`;
@@ -216,6 +277,7 @@ class PoolOpener {
     return true;
   }
 
+  /** Opens the pools of a cluster node, and retries for as long as too few drives are online. */
   async openInCluster(others: OtherNodes): Promise<OpenedPools> {
     let attempt = await this.tryToOpenAll();
     while (attempt.kind === "wait") {
@@ -225,7 +287,7 @@ class PoolOpener {
 
     const { reports } = attempt;
     const pools = this.inRecordedOrder(this.assignNodeNumbers(this.poolsWithNewFlag(reports), reports), reports);
-    // Without a layout every pool would count as open.
+    // If no layout is stored yet, build a provisional layout. Otherwise new pools would accept writes at once.
     const seed = pools.some(({ isNew }) => isNew) ? withPools(NO_LAYOUT, pools, this.deps.clock.nowMs()) : NO_LAYOUT;
     const layout = new KnownLayout(reports.layout ?? seed);
     await this.awaitQuorum(this.opened.filter(({ pool }) => mayHoldKeys(layout.stateOf(pool))));
@@ -235,7 +297,10 @@ class PoolOpener {
     return result;
   }
 
-  /** A node with empty drives cannot know that a resize is turned back, and which pool has had all buckets. */
+  /**
+   * During a resize, sorts the pools in the layout's order, oldest first. Buckets are listed from the first pool. A
+   * node with empty drives cannot know that a resize was reverted, so that node's own order may be wrong.
+   */
   private inRecordedOrder(pools: readonly Pool[], { layout }: Reports): readonly Pool[] {
     if (layout === null || this.layouts.every(({ resize }) => resize === undefined)) return pools;
 
@@ -244,8 +309,7 @@ class PoolOpener {
   }
 
   /**
-   * Opens the pools that can be opened now. Returns the reports when all are open, otherwise a description of what is
-   * missing.
+   * Makes one attempt to open the remaining pools. Throws like `openPools`, but returns "wait" for a missing quorum.
    */
   private async tryToOpenAll(): Promise<Attempt> {
     const pending = await this.openFormatted();
@@ -282,7 +346,7 @@ class PoolOpener {
 
       // Only the layout determines whether an empty drive belongs to a new pool, or replaces one and needs a rebuild.
       const mayBeNew = format !== null && isDerived(format) && ownEmptyDrives(inspection.roots).length > 0;
-      // The other nodes may show an earlier pool with the same argument.
+      // Nodes that have not been restarted yet may still show an earlier pool with the same argument.
       const mayBeOther = format !== null && layout.resize?.isAdded === true && ownPoolIds(inspection).length === 0;
       const needsLayout = (mayBeNew || mayBeOther) && this.opened.length > 0;
       if (format === null || needsLayout) pending.push({ layout, options, inspection });
@@ -291,7 +355,10 @@ class PoolOpener {
     return pending;
   }
 
-  /** Opens new and offline pools. Returns why one of them must be waited for; null = all are open. */
+  /**
+   * Opens the new and offline pools that `openFormatted` has left. Throws StartError if a resize names a pool that the
+   * store never had, and as `openNew` does.
+   */
   private async openPending(pending: readonly PendingPool[], reports: Reports): Promise<Attempt> {
     const store = this.knownStore(reports);
     const fresh: PendingPool[] = [];
@@ -315,13 +382,16 @@ class PoolOpener {
     return await this.openNew(fresh, store);
   }
 
-  /** Formats this node's drives of the new pools, unless one may be an old pool. Returns as `openPending`. */
+  /**
+   * Formats this node's drives of the new pools, and opens the pools. Throws StartError if a required pool is missing,
+   * a new pool precedes a formatted pool, or a drive cannot be formatted.
+   */
   private async openNew(fresh: readonly PendingPool[], store: KnownStore): Promise<Attempt> {
     const { reports, acceptsLoss } = store;
     const missing = acceptsLoss ? [] : missingPools(reports, this.poolsWithNewFlag(reports));
     for (const { layout, inspection } of fresh) {
       const later = this.opened.find((open) => this.layouts.indexOf(open.layout) > this.layouts.indexOf(layout));
-      // Its drives may turn out to be a missing pool under a new name.
+      // Wait for the unseen drives before refusing to start. They may belong to an existing pool under a new name.
       const mayBeExisting = missing.length > 0 || later !== undefined;
       if (inspection.kind === "unclassified" && mayBeExisting) return { kind: "wait", why: inspection.why };
       if (later !== undefined) throw newBeforeFormatted(layout, later.layout);
@@ -338,11 +408,12 @@ class PoolOpener {
     return { kind: "opened", reports };
   }
 
+  /** Opens a pool with a known format, however few of the pool's drives are online. */
   private async openAs(one: PendingPool, format: DriveFormat, reports: Reports): Promise<void> {
     await this.open(one, classifiedBy(withoutDrained(one, format, reports), format));
   }
 
-  /** The open pools, with `isNew` on those that other nodes may not read. */
+  /** Returns the open pools, with `isNew` set on each added pool that the other nodes may not know yet. */
   private poolsWithNewFlag({ layout, pools: listed }: Reports): readonly Pool[] {
     return this.opened.map(({ pool, format }) => {
       const isListed =
@@ -354,7 +425,7 @@ class PoolOpener {
     });
   }
 
-  /** Gives this node and its peers their numbers, and returns the pools with them. */
+  /** Numbers this node and its peers, and returns the pools with the numbers of their nodes. */
   private assignNodeNumbers(pools: readonly Pool[], reports: Reports): readonly Pool[] {
     const { deps, resources } = this.opening;
     if (deps.hosts === undefined || deps.peers === undefined || deps.hosts.isSingleNode === true) return pools;
@@ -381,6 +452,7 @@ class PoolOpener {
     return { deploymentId: this.deploymentId ?? "", reports, acceptsLoss: this.deps.acceptLoss === true };
   }
 
+  /** Opens a pool's drives, builds the erasure sets, and serves the local drives to peers. Throws StartError. */
   private async open(
     { layout, options }: Omit<InspectedPool, "pool">,
     inspection: ClassifiedPool,
@@ -414,13 +486,17 @@ class PoolOpener {
     return opened;
   }
 
+  /** Waits until the sets of these pools have a quorum. Each pool is awaited only once. */
   private async awaitQuorum(some: readonly ManagedPool[]): Promise<void> {
     const sets = some.filter((opened) => !this.awaited.has(opened)).flatMap(({ pool }) => pool.sets);
     for (const opened of some) this.awaited.add(opened);
     if (sets.length > 0) await this.deps.awaitQuorum?.(sets);
   }
 
-  /** Loads the hinted-handoff records, and resolves the writes that a crash left in doubt. */
+  /**
+   * Loads a pool's hints, and resolves the writes that a crash left in doubt. Throws StartError if too many drives of a
+   * set are stale.
+   */
   private async recover({ managed }: ManagedPool): Promise<void> {
     // All sets at once, so that the calls to the drives of one node share their packets.
     const refusals = await Promise.all(managed.map(({ hintStore, slots }) => hintStore.open(this.copyJudge(slots))));
@@ -441,8 +517,11 @@ class PoolOpener {
   }
 
   /**
-   * Old copies of half of a set are a quorum for what was deleted since, and would bring it back. In a cluster,
-   * the nodes that have such a copy refuse to start. Each finds that out from its own runs.
+   * Returns the check that refuses a start if the stale drives of a set form a read quorum.
+   *
+   * Failure: (1) half of a set's drives are copied to a snapshot; (2) a client deletes an object; (3) those drives are
+   * restored. Without this check, the stale drives would be a quorum for the deleted object, which would reappear. In a
+   * cluster, only the nodes that own a stale drive refuse to start.
    */
   private copyJudge(slots: ManagedSet["slots"]): CopyJudge {
     return (outdated) => {
@@ -457,7 +536,10 @@ class PoolOpener {
     };
   }
 
-  /** Throws QuorumError if the command line names several pools, one cannot read pool.bin, and no other has it. */
+  /**
+   * Reads pool.bin in the open pools. Throws QuorumError if the command line names several pools, one pool cannot be
+   * read, and no other pool has the file. Throws StartError if this release cannot run the store's feature level.
+   */
   private async readReports(): Promise<Reports> {
     const { background, deps } = this.opening;
     const read = (some: readonly ManagedPool[]): Promise<Reports> =>
@@ -479,12 +561,16 @@ class PoolOpener {
     return again;
   }
 
-  /** For a node whose drives and peers have not shown the level, such as one with drives that were away. */
+  /**
+   * Throws StartError if this release cannot run the feature level in the layout. Earlier checks can miss the level,
+   * for example if this node's drives were offline when the level was raised.
+   */
   private refuseLevel({ layout }: Reports): void {
     const refusal = layout === null ? null : levelRefusal(layout.level ?? FIRST_LEVEL, this.deps.levels ?? LEVELS);
     if (refusal !== null) throw new StartError("WrongLevel", `the store ${refusal}`);
   }
 
+  /** Builds the store over the open pools. Throws StartError if every pool is drained. */
   private buildStore(pools: readonly Pool[], layout: KnownLayout, reports: Reports): OpenedPools {
     const { background, deps } = this.opening;
     const drained = pools.filter((pool) => layout.stateOf(pool) === "drained");
@@ -528,6 +614,7 @@ function formatOf(inspection: PoolInspection): DriveFormat | null {
   return inspection.kind === "classified" && inspection.verdict.kind === "ready" ? inspection.verdict.reference : null;
 }
 
+/** Divides the drives of an open pool into erasure sets. */
 function setsOf(
   pool: OpenedPool,
   poolIndex: number,

@@ -131,8 +131,10 @@ export async function openStore(
 }
 
 /**
- * Throws EndpointsError. A worker takes the note that its supervisor has found: its siblings may have changed the one
- * on the drives, and all must have the same pools.
+ * Determines the pools of this start. Throws EndpointsError or StartError, as `findShape` does.
+ *
+ * A worker uses the resize note that the supervisor has read. Race: (1) one worker starts, and updates the note on the
+ * drives; (2) another worker starts. If each worker read the drives, the workers could have different pools.
  */
 export async function shapeOfNode(
   options: ServerOptions,
@@ -144,7 +146,7 @@ export async function shapeOfNode(
   return await findShape(endpoints, { options, absolute, disk, clock });
 }
 
-/** The arguments may be those of a single node, while the source of its resize is a cluster. */
+/** True if any pool has a URL as an endpoint, including the source of a resize from a cluster to a single node. */
 export function isOfCluster({ layouts }: StoreShape): boolean {
   return layouts.some(({ endpoints }) => endpoints.some(isUrl));
 }
@@ -153,14 +155,14 @@ export function isOfCluster({ layouts }: StoreShape): boolean {
 export interface LockedDrives extends StoreShape {
   /** The absolute paths of the locked drives. */
   readonly roots: readonly string[];
-  /** The slots on them. */
+  /** The number of slots on the locked drives, but at least 1. Memory budgets are divided by this number. */
   readonly ownCount: number;
   readonly owners: DriveOwners;
   readonly threads: RunningCodec;
   readonly peerNodes: PeerNodes | null;
 }
 
-/** Throws OwnerError if another process keeps a drive locked. */
+/** Locks this process's drives. Throws OwnerError if another process holds a lock beyond `driveWaitMs`. */
 export async function lockDrives(
   { layouts, note }: StoreShape,
   runtime: Runtime,
@@ -178,7 +180,10 @@ export async function lockDrives(
   return { layouts, note, roots, ownCount: Math.max(1, own.length), owners, threads, peerNodes };
 }
 
-/** Closing the store releases the locks. Throws StartError, and they are then still held. */
+/**
+ * Opens the store on locked drives. Closing the store releases the locks. Throws StorageClassError, and the errors of
+ * `openPools`. After an error, the caller must release the locks.
+ */
 export async function openLocked(options: ServerOptions, locked: LockedDrives, runtime: Runtime): Promise<OpenedStore> {
   const { layouts, note, roots, ownCount, owners, threads, peerNodes } = locked;
   const { clock, log, memoryLimitBytes = Number.POSITIVE_INFINITY } = runtime;
@@ -195,7 +200,7 @@ export async function openLocked(options: ServerOptions, locked: LockedDrives, r
   const load = new ClientLoad();
   const deps = depsOf(options, locked, runtime, { budget, tables, loops, keeper, load });
 
-  // Before the peers can read the formats.
+  // Finish the renames of a resize before the peers can read this node's formats.
   if (note !== null && !options.readOnly) await makeDrivesPlain(roots, note, deps);
   peerNodes?.registerHandlers(threads.native, deps);
   peerNodes?.readSiblingsWith(threads.native);
@@ -216,7 +221,7 @@ export async function openLocked(options: ServerOptions, locked: LockedDrives, r
   return { ...store, owners, timeKeeper: keeper, load, close };
 }
 
-/** Throws StorageClassError. */
+/** Derives the store's settings. Throws StorageClassError if a storage class does not fit the pools. */
 function settingsOf(options: ServerOptions, layouts: readonly PoolLayout[], budget: MemoryBudget): StoreSettings {
   const classes = { standard: options.standardClass, reduced: options.reducedClass };
   checkStorageClasses(wantedPools(layouts), classes);
@@ -331,6 +336,7 @@ function depsOf(
   };
 }
 
+/** Returns the dependencies through which a store reaches its peers. */
 export function clusterDeps(
   peerNodes: PeerNodes,
 ): Pick<StoreDeps, "others" | "hosts" | "peers" | "node" | "nodesWith"> {

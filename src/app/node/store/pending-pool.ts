@@ -1,6 +1,6 @@
 /**
- * Decides what a pool is that its drives do not show as formatted: new, drained, or only offline (ADR 0085). Pure:
- * open-pools.ts inspects the drives, and acts on the result.
+ * Classifies a pool whose drives do not show a format: the pool may be new, drained, or only offline (ADR 0085). This
+ * file does no I/O. `open-pools.ts` inspects the drives, and acts on the result.
  */
 import type { PoolLayout } from "#app/config/endpoints.ts";
 import { entryOf, NO_LAYOUT, type PoolEntry } from "#store/erasure/layout/layout.ts";
@@ -23,28 +23,32 @@ export interface KnownStore {
   readonly acceptsLoss: boolean;
 }
 
+/** The evidence about a pending pool. */
 export interface PoolSigns {
-  /** The layout has a format for it. */
+  /** The store's layout has a usable format for the pool. */
   readonly isRecorded: boolean;
-  /** The layout or a pool.bin names it. */
+  /** The layout or a pool.bin names the pool. */
   readonly isListed: boolean;
-  /** It is the old pool of a resize. */
+  /** The pool is the old pool of a resize. */
   readonly mustExist: boolean;
   readonly hasLayout: boolean;
   /** A drive has another format than a new pool would get. */
   readonly hasOtherFormat: boolean;
-  /** All of its drives were seen, and none has a format. */
+  /** All drives of the pool have responded, and none has a format. */
   readonly isEmpty: boolean;
 }
 
 /**
- * - "recorded": it is opened with the layout's format, however few of its drives are online.
- * - "new": this node formats its own drives.
- * - "foreign": this store never had it.
- * - "unknown": only a quorum of its own drives can tell.
+ * How startup treats a pending pool.
+ *
+ * - "recorded": open the pool with the layout's format, however few drives are online.
+ * - "new": format this node's drives of the pool.
+ * - "foreign": refuse to start, because this store never had the pool.
+ * - "unknown": wait until enough of the pool's own drives show a format.
  */
 export type PoolKind = "recorded" | "new" | "foreign" | "unknown";
 
+/** Decides how startup treats a pool with these signs. */
 export function kindOf(signs: PoolSigns): PoolKind {
   if (signs.isRecorded) return "recorded";
   if (signs.mustExist) return signs.hasLayout && !signs.isListed ? "foreign" : "unknown";
@@ -52,6 +56,7 @@ export function kindOf(signs: PoolSigns): PoolKind {
   return signs.isListed && !signs.isEmpty ? "unknown" : "new";
 }
 
+/** Collects the evidence about a pending pool from the pool's drives and from the reports. */
 export function signsOf(one: PendingPool, store: KnownStore): PoolSigns {
   const { layout, options, inspection } = one;
   const { reports } = store;
@@ -71,7 +76,10 @@ export function signsOf(one: PendingPool, store: KnownStore): PoolSigns {
   return { isRecorded, isListed, mustExist, hasLayout, hasOtherFormat, isEmpty: isEmpty(inspection) };
 }
 
-/** The format that the layout has for the pool. Null: it has none, or all drives are empty and must not be. */
+/**
+ * Returns the format that the layout has recorded for the pool, or null if no recorded format fits. Also returns null
+ * if all drives are empty although the pool should hold objects, because the drives may just be unmounted.
+ */
 export function recordedFormat(
   one: PendingPool,
   { deploymentId, reports, acceptsLoss }: KnownStore,
@@ -91,7 +99,7 @@ export function newFormat({ argument, setCount, setSize }: PoolLayout, store: Kn
   return derivedFormat({ deploymentId, argument, generation }, setCount, setSize);
 }
 
-/** Several pools may have had the argument. All but the last one are drained. */
+/** Finds the pool's entry in the layout. Earlier pools, now drained, may have had the same argument. */
 export function entryFor({ layout, inspection }: PendingPool, reports: Reports): PoolEntry | undefined {
   const entries = reports.layout?.pools.filter(({ argument }) => argument === layout.argument) ?? [];
   if (layout.resize === undefined) return entries.find(({ isRemoved }) => !isRemoved);
@@ -107,8 +115,12 @@ export function ownPoolIds({ roots }: PoolInspection): string[] {
 }
 
 /**
- * In a resize, no drive of a drained pool is rebuilt. Nor is one taken for a drive of the new pool: after A to B to A,
- * nodes that have not been restarted yet still show the first A under that argument.
+ * Returns the pool's drives. During a resize, drives of a drained pool are marked as unreadable, so that they are
+ * neither rebuilt nor mistaken for drives of the new pool.
+ *
+ * Race: (1) a store is resized from A to B; (2) a rolling restart begins a resize back to A; (3) nodes that have not
+ * been restarted still show the first A under that argument. Without this filter, the drained pool's format would count
+ * as evidence about the new pool.
  */
 export function withoutDrained(
   { layout, inspection }: PendingPool,

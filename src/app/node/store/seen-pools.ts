@@ -13,6 +13,7 @@ import { nestedPaths } from "#store/storage/slot/nested-drives.ts";
 import { type ClassifiedPool, inspectPool, type OpenPoolOptions, StartError } from "#store/storage/slot/open-pool.ts";
 import type { DriveDeps } from "#store/storage/slot/use-drive.ts";
 
+/** A pool from the command line, with the options for opening the pool and the result of the inspection. */
 export interface InspectedPool {
   readonly layout: PoolLayout;
   readonly options: Omit<OpenPoolOptions, "deploymentId">;
@@ -25,6 +26,7 @@ export interface InspectDeps {
   readonly absolute: (path: string) => string;
 }
 
+/** Builds the options with which a pool is inspected and opened. */
 export function poolOptionsOf({ endpoints, setSize, resize }: PoolLayout, by: InspectDeps): InspectedPool["options"] {
   const paths = endpoints.map(by.absolute);
   const hasAnySetSize = resize?.isSource === true;
@@ -33,8 +35,8 @@ export function poolOptionsOf({ endpoints, setSize, resize }: PoolLayout, by: In
 }
 
 /**
- * Returns the pools of a single node in the order of the arguments. Throws StartError if a new pool precedes a
- * formatted one, or if drives of a new pool are nested in each other. `refusesNew`: also if there is a new pool.
+ * Inspects the pools of a single node, in the order of the arguments. Throws StartError as `inspectPool` does, and also
+ * if there is a new pool and either `refusesNew` is set, a formatted pool follows, or drives are nested.
  */
 export async function inspectPools(
   layouts: readonly PoolLayout[],
@@ -73,6 +75,7 @@ export function refuseNested(pools: readonly Pick<InspectedPool, "options">[]): 
   throw new StartError("SameDriveTwice", `${nested[1]} is inside ${nested[0]}: a drive must not contain another`);
 }
 
+/** Returns the error for an empty pool that precedes a formatted pool, and so is probably not mounted. */
 export function newBeforeFormatted(empty: PoolLayout, later: PoolLayout): StartError {
   return new StartError(
     "PoolAway",
@@ -82,7 +85,7 @@ export function newBeforeFormatted(empty: PoolLayout, later: PoolLayout): StartE
   );
 }
 
-/** For a pool that a resize needs and does not add. `why`: what its drives show. */
+/** Returns the error for an old pool of a resize that cannot be found. `why` says what the drives show. */
 export function noSuchPool({ argument }: PoolLayout, why: string): StartError {
   return new StartError(
     "PoolAway",

@@ -6,7 +6,7 @@ import { delayAfter } from "#base/core/backoff.ts";
 
 /** Up to this many peers, every poll is an attempt. */
 const FEW_PEERS = 4;
-/** For what the peers do not announce, such as a drive that an operator has mounted. */
+/** The most polls between two attempts. Peers do not announce every change, such as a newly mounted drive. */
 const POLLS_MAX = 40;
 
 /** Processes other than this one. */
@@ -23,7 +23,7 @@ export class StartPace {
   private attempts = 0;
   private polls = 0;
 
-  /** Called at each poll of the peers. True: it is time for an attempt, which is counted. */
+  /** Returns true, and counts an attempt, if the next attempt is due. Call this method at each poll of the peers. */
   claimAttempt(peers: PeerCounts): boolean {
     const stage = stageOf(peers);
     if (stage !== this.stage) this.attempts = 0;
@@ -39,8 +39,9 @@ export class StartPace {
 }
 
 /**
- * Changes when an attempt may get further than the last: half of the drives tell a format, all of them tell that a pool
- * is new, and the first node that serves has formatted it.
+ * Returns a value that changes whenever a new attempt could get further than the last attempt. Half of the drives are
+ * needed to agree on a format, and all drives to prove that a pool is new. Once a peer serves drives, the pool is
+ * formatted.
  */
 function stageOf({ all, connected, serving }: PeerCounts): string {
   const hasHalf = (count: number): boolean => 2 * (count + 1) >= all + 1;

@@ -1,6 +1,7 @@
 /**
- * From the arguments, `--resize-from` and the notes on the drives to the pools of this start (ADR 0145). That is
- * decided once for a node, before it knows which host it is, and nothing is written. Throws EndpointsError.
+ * Determines the pools of this start from the arguments, `--resize-from` and the resize notes on the drives (ADR 0145).
+ * During a resize, the store has both the old and the new pools. A node decides once, before the node knows which host
+ * it is. This file writes nothing.
  */
 
 import { EndpointsError, layoutPools, type PoolLayout } from "#app/config/endpoints.ts";
@@ -23,9 +24,9 @@ import { isDerived } from "#store/storage/slot/joining-pool.ts";
 import { StartError } from "#store/storage/slot/open-pool.ts";
 import { type ResizeNote, readResizeNotes } from "#store/storage/slot/resize-note.ts";
 
-/** When one drive has responded, how long the others may take. All of them have the same note. */
+/** How long to wait for the other drives once a formatted drive has responded. All drives have the same note. */
 const OTHER_DRIVES_MS = 2_000;
-/** One of them divides any pool, also one that has no set size by default. */
+/** Fallback set sizes. Every valid pool of several drives is divisible by one of these primes. */
 const SMALLEST_SETS = [2, 3, 5, 7, 11, 13];
 
 export interface StoreShape {
@@ -41,7 +42,10 @@ export interface ShapeDeps {
   readonly absolute: (path: string) => string;
 }
 
-/** Reads the drives that may be this node's. Throws StartError if this release cannot use their format or level. */
+/**
+ * Reads the drives that may belong to this node, and returns the pools of this start. Throws EndpointsError if the
+ * arguments are invalid or contradict a resize, and StartError if the drives' format or feature level is unsupported.
+ */
 export async function findShape(
   endpoints: readonly string[],
   deps: ShapeDeps & { readonly disk: SharedDisk; readonly clock: Clock; readonly levels?: VersionRange | undefined },
@@ -98,7 +102,10 @@ function refuseUnpublished(drives: readonly SeenDrive[]): void {
   throw new StartError("BadFormat", `${reason}. ${UNPUBLISHED_ADVICE}`);
 }
 
-/** One note speaks for the store: the other drives may have been away, or a crash came before theirs. */
+/**
+ * Throws StartError if the highest feature level on any drive is unsupported. One drive is enough evidence, because the
+ * other drives may have missed the update.
+ */
 function refuseLevel(drives: readonly SeenDrive[], levels: VersionRange): void {
   const [highest] = drives.flatMap((drive) => drive.levels).sort((a, b) => b.level - a.level);
   const refusal = highest === undefined ? null : levelRefusal(highest.level, levels, highest.release);
@@ -107,7 +114,7 @@ function refuseLevel(drives: readonly SeenDrive[], levels: VersionRange): void {
 
 type Direction = Pick<ResizeNote, "from" | "to" | "isTurnedBack">;
 
-/** A resize that has not ended can only go on, or be turned back. */
+/** Returns the note that continues or reverts an unfinished resize. Throws EndpointsError for other arguments. */
 function continued(note: ResizeNote, { from, to }: Direction): ResizeNote {
   const isSame = (one: readonly string[], other: readonly string[]): boolean => one.join(" ") === other.join(" ");
   if (isSame(to, note.to) && (from.length === 0 || isSame(from, note.from))) return note;
@@ -126,8 +133,11 @@ function continued(note: ResizeNote, { from, to }: Direction): ResizeNote {
 }
 
 /**
- * True if this start turns back a resize whose first start has formatted the new pool, and has ended before it wrote
- * the note. The wanted pool is then the one at the roots, and must not be given the inner slots.
+ * True if this start reverts a resize that has left no note.
+ *
+ * Crash: (1) the first start of a resize formats the new pool; (2) the process dies before writing the note; (3) the
+ * operator swaps the arguments to revert the resize. Without this check, the original pool, which is at the roots of
+ * the drives, would be treated as new and assigned the inner slots.
  */
 function revertsUnrecordedResize(
   layouts: readonly PoolLayout[],
@@ -178,7 +188,10 @@ function driveIn(layout: PoolLayout, format: DriveFormat): string {
   return driveOf(layout.endpoints[positionOf(format, format.driveId)] as string);
 }
 
-/** When a cluster has become one node, the others have its arguments too. They would format a second, empty store. */
+/**
+ * Throws EndpointsError for a single node whose drives have all been drained. After a cluster has shrunk to one node, a
+ * removed node may be started with the same arguments, and would format a second, empty store.
+ */
 function refuseDrainedNode(named: readonly PoolLayout[], last: ResizeNote): void {
   if (named.some(({ endpoints }) => endpoints.some(isUrl))) return;
 
@@ -189,7 +202,10 @@ function refuseDrainedNode(named: readonly PoolLayout[], last: ResizeNote): void
   );
 }
 
-/** With the flag of a resize that has ended, other arguments would make a second, empty store. */
+/**
+ * Throws EndpointsError if `--resize-from` names a finished resize, and the arguments name none of the store's pools.
+ * Such a start would format a second, empty store.
+ */
 function refuseOtherStore(named: readonly PoolLayout[], last: ResizeNote, slots: readonly SeenSlot[]): void {
   const after = formerPools(last.to, 0);
   const isKnown = (layout: PoolLayout): boolean => isAmong(layout, after) || slots.some((one) => fits(one, layout));
@@ -203,6 +219,7 @@ function refuseOtherStore(named: readonly PoolLayout[], last: ResizeNote, slots:
   );
 }
 
+/** Throws EndpointsError unless the resize adds a pool, and the added pools are the last arguments. */
 function refuseOrder(layouts: readonly PoolLayout[], named: readonly PoolLayout[]): void {
   const added = layouts.filter(({ resize }) => resize?.isAdded === true);
   if (added.length === 0) {
@@ -219,7 +236,10 @@ function refuseOrder(layouts: readonly PoolLayout[], named: readonly PoolLayout[
 
 // ---- the pools of both shapes
 
-/** The older pools lie at the roots of their drives. On these, a newer pool has the inner slot. */
+/**
+ * Returns the old and new pools of a resize. On a shared drive, the older pool is at the root, and the newer pool is in
+ * a subdirectory, the inner slot.
+ */
 function poolsDuring({ from, to, isTurnedBack }: Direction, deps: ShapeDeps): PoolLayout[] {
   const { setDriveCount, address } = deps.options;
   const named = layoutPools(to, setDriveCount);
@@ -252,7 +272,7 @@ function poolsDuring({ from, to, isTurnedBack }: Direction, deps: ShapeDeps): Po
   return [...older.map(asOlder), ...added.map(asAdded)];
 }
 
-/** The configured set size is that of the wanted shape. The drives will show that of the old one. */
+/** Parses the old arguments with any set size that fits. The drives' formats supply the real set size later. */
 function formerPools(words: readonly string[], setDriveCount: number): PoolLayout[] {
   for (const size of [setDriveCount, 0, ...SMALLEST_SETS]) {
     try {
@@ -313,7 +333,7 @@ function localDrives(layouts: readonly PoolLayout[], { options, absolute }: Shap
   return Map.groupBy(own.length > 0 ? own : all, nodes.pathOf);
 }
 
-/** Leaves out drives that do not respond, and those of another deployment than most have. */
+/** Reads the formats and notes of the drives. Omits unresponsive drives, and drives of a minority deployment. */
 async function readDrives(
   paths: ReadonlyMap<string, readonly string[]>,
   { disk, clock }: { readonly disk: SharedDisk; readonly clock: Clock },
@@ -347,7 +367,7 @@ async function readDrives(
   return seen.filter(({ format }) => format === null || most.includes(format));
 }
 
-/** A note that cannot be read stops only its own drive, when that is opened. */
+/** Reads the feature levels of a drive's slots. An unreadable level is reported later, when the drive is opened. */
 async function readLevels(disk: DriveDisk, root: string): Promise<LevelNote[]> {
   const found = await Promise.all([root, innerSlotOf(root), risingSlotOf(root)].map((slot) => readLevel(disk, slot)));
   return found.flatMap((one) => (one.kind === "noted" ? [one.note] : []));

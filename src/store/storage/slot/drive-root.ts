@@ -65,9 +65,10 @@ type Directory =
   /** The drive is on another node, or cannot be read. */
   | { readonly kind: "unknown" };
 
+/** What an inspection has found at a drive's path. */
 export interface Root extends SlotFolder {
   readonly directory: Directory;
-  /** Null: the drive is formatted, or cannot be read. */
+  /** Where an unformatted drive is located. Null if the drive is formatted, remote or unreadable. */
   readonly mount: MountKind | null;
   /** The drive is unresponsive. */
   readonly isUnresponsive: boolean;
@@ -78,6 +79,7 @@ export interface Root extends SlotFolder {
   readonly outer?: DriveFormat;
 }
 
+/** Returns the Root of a drive that counts as offline. */
 export function unreadable(place: SlotFolder, { isUnresponsive = false, problem = null as string | null }): Root {
   const directory: Directory = { kind: "unknown" };
   return { ...place, directory, mount: null, isUnresponsive, problem, reading: { kind: "offline" } };
@@ -103,7 +105,10 @@ export async function inspectRoot(place: SlotFolder): Promise<Root> {
   return unreadable(place, { problem: reading.kind === "corrupt" ? reading.reason : problem });
 }
 
-/** Why an inner slot must not get this format; null = it may, or is no inner slot. */
+/**
+ * Checks that an inner slot, the subdirectory for the new pool of a resize, may get this format. Returns the reason for
+ * a refusal, or null. Other slots are never refused.
+ */
 export function outerRefusal({ outer }: Root, format: DriveFormat): string | null {
   if (outer === undefined) return null;
   if (outer.deploymentId !== format.deploymentId) {
@@ -165,6 +170,7 @@ function readingOf(bytes: Uint8Array): FormatReading {
   }
 }
 
+/** Classifies a missing directory by the nearest ancestor that exists. */
 async function inspectMissing(place: SlotFolder): Promise<Root> {
   const { disk, path } = place;
   const parent = parentOf(path);

@@ -1,7 +1,18 @@
 /**
- * Formatting a new pool: the safety checks and the initial formats. Formatting has two phases: every drive gets its
- * format in a temporary file before the first one is renamed into place. A failure in the first phase leaves all drives
- * unchanged. Once any drive is formatted, the others finish from their temporary files.
+ * Formats a pool whose drives are all empty, after checking that the drives are really new.
+ *
+ * The checks (`formatRefusal`, `lostFormatRefusal`) look for three mistakes: disks that are not mounted, a drive inside
+ * another drive, and drives that hold objects but have lost format.json. The checks for mounts are heuristics, which
+ * `--allow-root-drive` turns off.
+ *
+ * Formatting has two phases:
+ *
+ * 1. `prepareFormats` writes each drive's format to a temporary file. After a failure, the pool still counts as empty.
+ * 2. Each node renames the files on its own drives to format.json. The first rename commits the pool: from then on,
+ *    `finishFormats` completes the other drives.
+ *
+ * Crash: (1) one of four drives gets format.json; (2) the process dies. Without the temporary files, the next start
+ * would find a pool that is not empty but has too few formats for a quorum, and could never open the pool.
  */
 
 import { present } from "#base/core/assert.ts";
@@ -29,8 +40,8 @@ interface FormatRefusal {
 }
 
 /**
- * Why the local drives must not be formatted, with the StartError code; null = they may be. `poolSize` is the number of
- * all drives of their pool.
+ * Checks that the local drives among `roots` are mounted and not nested. Returns the refusal, or null if the drives may
+ * be formatted. `poolSize` counts the pool's drives on all nodes. Writes nothing.
  */
 export async function formatRefusal(
   { allowRootDrive, mountNotes }: Pick<DriveDeps, "allowRootDrive" | "mountNotes">,
@@ -50,13 +61,13 @@ export async function formatRefusal(
   return null;
 }
 
-/** An error message that names the drives that seem not to be mounted; null = the drives may be formatted. */
+/** Checks whether unformatted drives look like unmounted disks. Returns a message for the operator, or null. */
 export async function whyNotMounted(
   roots: readonly Root[],
   poolSize: number,
   notes?: MountNotes,
 ): Promise<string | null> {
-  // A store of one drive is often a folder that a script has just made.
+  // A single drive may be an empty directory on the root file system, as after `mkdir /data`.
   const existing = poolSize === 1 ? null : await whyOnRoot(roots);
   const suspicion = existing ?? whyBelowEmpty(roots);
   if (suspicion !== null) return suspicion;
@@ -70,12 +81,13 @@ export async function whyNotMounted(
   return null;
 }
 
-/** Why several drives look like empty mount points on the root file system; null = they do not. */
+/** Returns a message if any drive is an unformatted directory on the root file system, or else null. */
 async function whyOnRoot(roots: readonly Root[]): Promise<string | null> {
   const existing: Root[] = [];
   for (const root of roots) {
     if (root.mount !== "root") continue;
-    // A directory that contains a system directory was being formatted when a start was interrupted.
+    // Exempt a directory that has `.minio.sys`. Crash: (1) a first start creates the drive's directory; (2) the process
+    // dies before the format is in place. Without the exemption, the next start would refuse that directory.
     const system = await root.disk.run([step.stat(`${root.path}/${SYSTEM_BUCKET}`)]);
     if (system.error !== 0) existing.push(root);
   }
@@ -88,10 +100,10 @@ async function whyOnRoot(roots: readonly Root[]): Promise<string | null> {
   return null;
 }
 
-/** Why the empty folders above drives that do not exist yet look like mount points; null = they do not. */
+/** Returns a message if missing drive directories are below empty folders that look like mount points, or null. */
 function whyBelowEmpty(roots: readonly Root[]): string | null {
-  // For example `/mnt/disk1/data`, each in its own empty directory. New sibling directories are taken to be a test
-  // setup, unless they are where disks are mounted.
+  // Two patterns are suspicious: each drive has a separate empty parent, as in `/disk{1...4}/data`, or an empty parent
+  // is below a folder named mnt or media. Other siblings, such as `/srv/test/d{1...4}`, are accepted.
   const below = roots.filter(({ mount }) => mount === "below empty folder");
   const parents = new Set(below.map(nearestExistingPath));
   const hasOneEach = below.length > 1 && parents.size === below.length;
@@ -103,8 +115,10 @@ function whyBelowEmpty(roots: readonly Root[]): string | null {
 }
 
 /**
- * Why several sets must not get new formats; null = they may. The deployment's id decides which set has a key, so under
- * a new one most objects would be listed but not found.
+ * Checks that an unformatted pool of several sets holds no objects. Returns a message for the operator, or null.
+ *
+ * The deployment id determines which set holds a key. Under a new id, most existing objects would be listed but not
+ * found. A pool with one set is not affected.
  */
 export async function lostFormatRefusal(roots: readonly Root[], setSize: number): Promise<string | null> {
   if (roots.length <= setSize) return null;
@@ -137,8 +151,9 @@ async function holdsObjects({ disk, path }: Root): Promise<boolean> {
 }
 
 /**
- * Renames into place the formats that an interrupted first start left on local drives. If the pool has run without such
- * a drive since, it is treated as having been offline. Returns true if any drive was formatted.
+ * Completes the second phase on the local drives: renames each temporary file that matches an already formatted drive.
+ * Such files come from an interrupted start, or from the node that formats the pool. Returns true if any drive was
+ * formatted. A drive whose rename fails stays unformatted.
  */
 export async function finishFormats(roots: readonly Root[]): Promise<boolean> {
   const reference = roots.map(({ reading }) => reading).find((reading) => reading.kind === "format");
@@ -157,6 +172,7 @@ export async function finishFormats(roots: readonly Root[]): Promise<boolean> {
   return isChanged;
 }
 
+/** An empty drive, and the format that the drive will get. */
 export interface FreshDrive {
   readonly root: Root;
   readonly format: DriveFormat;
@@ -174,7 +190,10 @@ type PrepareResult =
   | { readonly kind: "prepared"; readonly drives: readonly FreshDrive[] }
   | { readonly kind: "failed"; readonly why: string };
 
-/** Writes a new pool's formats to temporary files on all drives. Returns the reason as a string on failure. */
+/**
+ * Runs the first phase: writes a new pool's formats to temporary files on all drives, including remote drives. After a
+ * failure, the local files are removed again.
+ */
 export async function prepareFormats(options: NewPool, roots: readonly Root[]): Promise<PrepareResult> {
   const { rng, setSize } = options;
   const deploymentId = options.deploymentId ?? rng.uuid();
@@ -199,7 +218,7 @@ export async function prepareFormats(options: NewPool, roots: readonly Root[]): 
   return { kind: "failed", why: failure };
 }
 
-/** Returns the reason for a failure, after which these drives are as before, or null. */
+/** Prepares drives one at a time. Returns null, or the reason for a failure after undoing the local changes. */
 async function prepareSerially(options: NewPool, some: readonly FreshDrive[]): Promise<string | null> {
   for (const [i, one] of some.entries()) {
     const why = await prepareDrive(options, one);
@@ -228,6 +247,7 @@ export async function prepareDrive(
   return (await ignoresCase(root)) && isOnlyDrive !== true ? CASE_REFUSAL : null;
 }
 
+/** Removes the temporary file and the directories that `prepareDrive` has created on a local drive. */
 async function undoPrepare({ root, tmp }: FreshDrive): Promise<void> {
   if (root.remote != null) return; // a leftover file there matches no other format
   const emptied = [step.unlink(tmp, Ignore.any), step.rmdir(`${root.path}/${SYSTEM_BUCKET}`, Ignore.any)];

@@ -47,8 +47,8 @@ export function ownEmptyDrives(roots: readonly Root[]): readonly Root[] {
 }
 
 /**
- * Formats the empty drives of this node. The caller knows that the pool has never taken a write, so they need no
- * rebuild. Throws StartError.
+ * Formats this node's empty drives without flagging a rebuild, so the pool must never have accepted a write. Throws
+ * StartError if `formatRefusal` objects, or if a drive cannot be written.
  */
 export async function formatOwnDrives(
   options: Omit<OpenPoolOptions, "deploymentId">,

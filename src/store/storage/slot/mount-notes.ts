@@ -1,8 +1,13 @@
 /**
- * MountNotes remember outside of the drives which of them had a disk of their own. A disk may be mounted over an older
- * copy of its drive. If no disk is mounted at a start, nothing in those copies shows that they are old.
+ * MountNotes: remembers which drives were on a separately mounted disk, so that startup notices a missing mount.
  *
- * A note is a file with the drive's id as its name. If the folder cannot be written, there are none.
+ * Failure: (1) a drive begins as the directory /data on the root file system; (2) the operator copies the drive to a
+ * new disk, and mounts the disk over /data; (3) after a reboot, the mount fails and the old directory reappears. The
+ * old directory has a valid format.json, so without a note sherd would serve stale data.
+ *
+ * The notes must survive the missing mount, and are therefore stored outside the drives. A note is the file
+ * `~/.sherd/mounted/<drive id>` with two lines: the drive's path and the mount point. I/O errors are ignored, so a
+ * server without a writable home folder runs without this safeguard.
  */
 import { Ignore, step } from "#base/sys/disk.ts";
 import { stat } from "#base/sys/disk-queries.ts";
@@ -19,7 +24,7 @@ export class MountNotes {
     this.folder = `${home}/.sherd/mounted`;
   }
 
-  /** Where the disk of this drive was mounted; null = it had none at this path. */
+  /** Returns where this drive's disk was last mounted, or null if no note exists for this drive at this path. */
   async lastMountPoint({ disk, path }: SlotFolder, driveId: string): Promise<string | null> {
     const buffer = new Uint8Array(new ArrayBuffer(NOTE_BYTES_MAX));
     const { error, results } = await disk.run([step.readFile(`${this.folder}/${driveId}`, buffer)]);
@@ -29,7 +34,7 @@ export class MountNotes {
     return notedPath === path && mountPoint !== "" ? mountPoint : null;
   }
 
-  /** Where the disks of all drives that were ever at this path were mounted. */
+  /** Returns the noted mount points of all drives at this path. An empty directory has no drive id to look up. */
   async mountPointsOf(slot: SlotFolder): Promise<string[]> {
     const points: string[] = [];
     for (const driveId of (await namesIn(slot.disk, this.folder)) ?? []) {
@@ -39,7 +44,7 @@ export class MountNotes {
     return points;
   }
 
-  /** Called for a drive that has been opened. */
+  /** Updates the note of an opened drive: writes the note if the drive has its own disk, and else removes the note. */
   async save(slot: SlotFolder, driveId: string, { path, mountPoint, isOnRoot }: DriveRecord): Promise<void> {
     const hasOwnDisk = !isOnRoot && mountPoint !== "/" && (await isAtTopOfMount(slot, mountPoint));
     if ((await this.lastMountPoint(slot, driveId)) === (hasOwnDisk ? mountPoint : null)) return;
@@ -51,7 +56,7 @@ export class MountNotes {
   }
 }
 
-/** Whether the drive is the mount point or a folder directly in it. A symbolic link may be in its path. */
+/** True if the drive is the mount point or a direct child. Compares inodes too, because of symbolic links. */
 async function isAtTopOfMount({ disk, path }: SlotFolder, mountPoint: string): Promise<boolean> {
   if (mountPoint === path || mountPoint === parentOf(path)) return true;
   if (mountPoint === "") return false;

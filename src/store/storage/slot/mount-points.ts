@@ -33,6 +33,7 @@ export async function missingMountPoint(root: Root, notes?: MountNotes): Promise
   return null;
 }
 
+/** Returns the mount points in /etc/fstab and in systemd's mount units. */
 async function configuredPoints(disk: DriveDisk): Promise<string[]> {
   const points = await pointsIn(disk, "/etc/fstab", FSTAB_POINT);
   for (const name of (await namesIn(disk, UNITS)) ?? []) {
@@ -41,7 +42,7 @@ async function configuredPoints(disk: DriveDisk): Promise<string[]> {
   return points;
 }
 
-/** The paths have no slash at their end, so the root is "". */
+/** Returns the mount points that `pattern` finds in a file, without trailing slashes. The root is therefore "". */
 async function pointsIn(disk: DriveDisk, file: string, pattern: RegExp): Promise<string[]> {
   const text = await readProcFile(disk, file);
   return [...text.matchAll(pattern)].map(([, point = ""]) => unescapedPath(point).replace(/\/$/, ""));

@@ -34,6 +34,7 @@ import {
   useDrive,
 } from "./use-drive.ts";
 
+/** A reason why the store cannot start. The message is written for the operator. */
 export class StartError extends OperatingError<
   "SameDriveTwice" | "WrongDrive" | "NoQuorum" | "BadFormat" | "NoAccess" | "NotMounted" | "PoolAway" | "WrongLevel"
 > {}
@@ -43,9 +44,9 @@ export interface OpenPoolOptions extends DriveDeps {
   readonly endpoints: readonly string[];
   readonly paths: readonly string[];
   readonly setSize: number;
-  /** Its drives say how large its sets are, and `setSize` counts only if none does. Default: false. */
+  /** Takes the set size from the drives' formats, with `setSize` only as a fallback. Default: false. */
   readonly hasAnySetSize?: boolean;
-  /** It is never formatted. If all its drives are empty, it counts as offline. Default: false. */
+  /** Never formats the pool. If all drives are empty, the pool counts as offline. Default: false. */
   readonly mustExist?: boolean;
   /** The deployment id of the first pool; null = this is the first. */
   readonly deploymentId: string | null;
@@ -60,7 +61,7 @@ export interface OpenedSlot extends SlotFolder {
   readonly device: number;
   /** Why the drive is not used; null = it is. */
   readonly fault: Fault | null;
-  /** What it is on; null = unknown. */
+  /** The drive's mount and hardware, or null if unknown. */
   readonly record: DriveRecord | null;
   /** Set if opening timed out but may still complete. A drive that opens late is closed again before this resolves. */
   readonly opening: Promise<void> | null;
@@ -75,7 +76,7 @@ export interface OpenedPool {
   readonly replaced: readonly number[];
 }
 
-/** The result of inspecting a pool's paths, and the verdict. Nothing has been written yet. */
+/** A pool whose drives are all empty ("fresh"), or sufficiently agree on a format ("ready"). */
 export interface ClassifiedPool {
   readonly kind: "classified";
   readonly roots: readonly Root[];
@@ -100,7 +101,7 @@ export async function inspectPool(options: Omit<OpenPoolOptions, "deploymentId">
   }
 }
 
-/** A pool of which too few drives have responded to classify it. */
+/** A pool of which too few drives show a format. `why` tells the operator what is missing. */
 export interface UnclassifiedPool {
   readonly kind: "unclassified";
   readonly roots: readonly Root[];
@@ -109,7 +110,11 @@ export interface UnclassifiedPool {
 
 export type PoolInspection = ClassifiedPool | UnclassifiedPool;
 
-/** As `inspectPool`, but does not wait. */
+/**
+ * Reads and classifies the drives of a pool, without waiting for more drives. The only write is to finish a format that
+ * has already begun. Throws StartError if a drive is named twice, the formats contradict the arguments, or an empty
+ * pool is unsafe to format.
+ */
 export async function inspectOnce(options: Omit<OpenPoolOptions, "deploymentId">): Promise<PoolInspection> {
   const roots = await inspectRoots(options);
   refuseDuplicateDrives(roots);
@@ -159,12 +164,18 @@ async function inspectRoots(options: Omit<OpenPoolOptions, "deploymentId">): Pro
     }),
   );
 
-  // The own drives come first, so that other nodes need not send what their format says.
+  // Remote drives are read last, so that peers need not send the parts of the format that this node already knows.
   const [known] = own.flatMap((root) => (root?.reading.kind === "format" ? [root.reading.format] : []));
   return await Promise.all(own.map((root, i) => root ?? inspectRoot(placeAt(i, known))));
 }
 
-/** `seen`: the result of `inspectPool`, if the caller has it. */
+/**
+ * Opens the local drives of a pool, after formatting the pool if all drives are empty. Pass `seen` to reuse the result
+ * of an inspection.
+ *
+ * An unusable drive of an existing pool is reported in the slot's `fault`. Throws StartError if the pool belongs to
+ * another deployment or cannot be formatted, and as `inspectPool` does.
+ */
 export async function openPool(options: OpenPoolOptions, seen?: ClassifiedPool): Promise<OpenedPool> {
   let { roots, verdict } = seen ?? (await inspectPool(options));
   while (verdict.kind === "fresh") {
@@ -285,6 +296,7 @@ function problemOf({ isUnresponsive, problem, reading, mount, directory, remote 
   return mount === "root" ? "it is empty and on the root file system: is the drive mounted?" : null;
 }
 
+/** Throws StartError if two endpoints lead to the same directory. */
 function refuseDuplicateDrives(roots: readonly Root[]): void {
   const seen = new Map<string, string>();
   for (const root of roots) {
@@ -302,6 +314,7 @@ function refuseDuplicateDrives(roots: readonly Root[]): void {
 
 // ---- a fresh pool
 
+/** Throws StartError if the unformatted drives fail a check of `fresh-pool.ts`. */
 async function refuseUnsafeFormat(
   deps: DriveDeps & { readonly setSize: number },
   roots: readonly Root[],
@@ -317,8 +330,8 @@ type FormatResult =
   { readonly kind: "formatted"; readonly pool: OpenedPool } | { readonly kind: "not-formatted"; readonly why: string };
 
 /**
- * Formats a new pool. In a cluster, the node of the first drive formats all of them. Returns the reason as a string if
- * nothing was formatted.
+ * Formats and opens a new pool. The result is "not-formatted" if the first phase fails, or if another node owns the
+ * first drive and so must format the pool. Throws StartError if the second phase fails.
  */
 async function formatPool(options: OpenPoolOptions, roots: readonly Root[]): Promise<FormatResult> {
   const first = present(roots[0], "a first drive");
@@ -336,6 +349,7 @@ async function formatPool(options: OpenPoolOptions, roots: readonly Root[]): Pro
   return { kind: "formatted", pool: toOpenedPool(options, format, roots, used) };
 }
 
+/** Renames a prepared format into place, and opens the drive. Throws StartError if either step fails. */
 async function openFresh(options: OpenPoolOptions, { root, format, tmp }: FreshDrive): Promise<OpenAttempt> {
   if (root.remote != null) return { ...unused(null), opening: null }; // its own node renames the format into place
 

@@ -78,6 +78,7 @@ export interface OtherNodes {
   wait(why: string): Promise<void>;
 }
 
+/** The result of an attempt to open a drive. */
 export interface DriveOpenResult {
   /** Null = the drive is not used. */
   readonly drive: LocalDrive | null;
@@ -92,7 +93,7 @@ export interface DriveOpenResult {
   readonly hasOpenBuckets: boolean;
 }
 
-/** `why`: a fault, or a reason that includes what to do. */
+/** Returns the result for a drive that is not opened. `why` is null for a remote drive. */
 export function unused(why: Fault | string | null): DriveOpenResult {
   const fault = typeof why === "string" ? { reason: why, advice: "" } : why;
   return { drive: null, isReplaced: false, fault, record: null, device: -1, hasOpenBuckets: false };
@@ -150,7 +151,7 @@ export async function faultOf(
   }
 }
 
-/** A disk may have been mounted over a directory that was the drive before. That reappears when the disk is gone. */
+/** Returns a fault if a drive that had its own disk is now on the root file system. See `mount-notes.ts`. */
 async function unmountedFault(
   deps: DriveDeps,
   root: Root,
@@ -194,7 +195,10 @@ export function refusalText(
 }
 
 /**
- * Adopts an empty drive. The rebuild flag is written first, because a formatted drive without it would count as intact.
+ * Formats and opens an empty drive of an existing pool.
+ *
+ * The rebuild flag is written before the format. Crash in the opposite order: (1) the format is written; (2) the
+ * process dies. The empty drive would then count as intact, and would vote that existing objects are absent.
  */
 async function takeReplacement(
   deps: DriveDeps,
@@ -207,7 +211,9 @@ async function takeReplacement(
   const refusal = outerRefusal(found, format) ?? (await emptyFault(deps, found, pool));
   if (refusal !== null) return unused(refusal);
 
-  // The last renames of a resize have failed. Once the root has a format, their retry would discard the drive's data.
+  // Never format a drive that is in the middle of a resize's final renames. Failure: (1) the renames stop while the
+  // root has no format; (2) the root is formatted as a replacement; (3) the renames are retried. Without this check,
+  // the retry would discard the drive's data.
   const rising = await inspectRoot({ ...found, path: risingSlotOf(found.path) });
   if (rising.reading.kind !== "unformatted") return unused("it still has the folders of a resize");
 
@@ -265,7 +271,7 @@ export function syncFormat(path: string): readonly Step[] {
   return [step.openRead(`${path}/${SYSTEM_BUCKET}`), sync, step.openRead(path), sync];
 }
 
-/** Opens a drive that has this format. */
+/** Locks and opens a formatted drive, and replays the commit log. Failures are reported in `fault`, not thrown. */
 export async function openFormattedDrive(
   deps: DriveDeps,
   root: Root,
@@ -361,7 +367,10 @@ async function openRepaired(options: LocalDriveOptions): Promise<DriveOutcome<Lo
   return await LocalDrive.open(options);
 }
 
-/** For a drive whose log was repaired. A single drive has nothing to be rebuilt from, so only its loss flag stays. */
+/**
+ * Returns true if a drive whose log was repaired must be rebuilt. A single drive has no source for a rebuild, so the
+ * rebuild flag is cleared, and only the loss flag stays.
+ */
 async function needsRebuild({ disk, path }: Root, isAlone: boolean): Promise<boolean> {
   try {
     if (isAlone) await clearRebuildFlag(disk, path);
@@ -374,7 +383,7 @@ async function needsRebuild({ disk, path }: Root, isAlone: boolean): Promise<boo
 type WritePreparation =
   { readonly kind: "ready"; readonly guard: readonly Step[] } | { readonly kind: "failed"; readonly why: string };
 
-/** Returns the steps that guard each write against another owner, or why the drive cannot be written. */
+/** Marks this process as the drive's owner. `guard` has the steps that protect each write against another owner. */
 async function prepareForWrites({ owners, commitLog, warn }: DriveDeps, root: Root): Promise<WritePreparation> {
   await root.disk.run([step.unrelatedChildren(root.path)]); // makes the file system place buckets apart from each other
   if (commitLog?.reservesSpace === true) await releaseStartSpace(root.disk, root.path);
