@@ -14,7 +14,7 @@ run: build ## a server on ./data{1...4}; NODES=4: a four-node cluster; SITES=2: 
 help: ## this list
 	@awk -f scripts/help.awk Makefile
 
-check: setup ## format, lint, floating promises, types, tidy rules
+check: setup ## format, lint, floating promises, types, unused exports, tidy rules
 	@scripts/check.sh
 
 format: setup ## rewrite the sources in the project's format
