@@ -90,7 +90,7 @@ async function check(machine: Machine, { to, drives }: Resize, where: string): P
 
   const first = machine.disk.tree("/d1");
   const lost = OWN_FILES.filter((name, i) => !first.some((path) => (i < 2 ? path === name : path.endsWith(name))));
-  expect([where, lost, log.includes("warn a drive keeps the folders of a resize")]).toEqual([where, [], false]);
+  expect([where, lost, log.includes("warn resize cleanup failed on a drive")]).toEqual([where, [], false]);
 }
 
 test.each(seedsToRun(1).flatMap((seed) => RESIZES.map((resize) => [resize.from, seed, resize] as const)))(
@@ -159,6 +159,6 @@ test("the last renames wait for a disk that another program keeps busy", async (
   disk.fail({ prefix: "/d1", ops: [Op.syncfs], effect: () => clock.sleep(2 * SILENT_MS), times: 2 });
   await time.finish(node.store.makeDrivesPlain());
 
-  expect(node.log).not.toContain("warn a drive keeps the folders of a resize");
+  expect(node.log).not.toContain("warn resize cleanup failed on a drive");
   expect(disk.tree("/d1/bucket")).toContain("folder/50/xl.meta");
 });

@@ -85,7 +85,7 @@ test("a drive that cannot do the last renames stops no start, and does them when
 
   const lift = machine.disk.fail({ prefix: "/d2", effect: Errno.EROFS });
   const plain = await start(machine, FOUR);
-  expect(plain.log).toContain("warn a drive keeps the folders of a resize");
+  expect(plain.log).toContain("warn resize cleanup failed on a drive");
   expect(usedSlots(plain)).toEqual(["/d1", "/d3", "/d4"]);
 
   lift();

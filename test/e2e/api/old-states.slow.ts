@@ -29,7 +29,7 @@ test.each(["stopped", "running"])("half of a mirror that was copied while %s bri
 
   rmSync(at("d1"), { recursive: true });
   renameSync(at("copy"), at("d1"));
-  for (const _ of ["first", "again"]) expect(await s3.refusal()).toContain("bring back deleted objects: ./d1");
+  for (const _ of ["first", "again"]) expect(await s3.refusal()).toContain("restore deleted objects: ./d1");
 
   rmSync(at("d1"), { recursive: true });
   await s3.restart(undefined, { SHERD_ALLOW_ROOT_DRIVE: "on" });
@@ -109,7 +109,7 @@ test("a server on old copies of half of a set exits when the current drives come
   await exits;
 
   await s3.halt();
-  expect(await s3.refusal()).toContain("bring back deleted objects: ./d1");
+  expect(await s3.refusal()).toContain("restore deleted objects: ./d1");
 
   rmSync(at("d1"), { recursive: true });
   await s3.restart(undefined, { SHERD_ALLOW_ROOT_DRIVE: "on" });

@@ -216,7 +216,7 @@ const SAFEGUARDS: Safeguard[] = [
     name: "old copies of half of a set",
     stores: [TWO],
     danger: [TWO, (machine) => machine.rollBack(TWO, "d1")],
-    message: "bring back deleted objects",
+    message: "restore deleted objects",
     harmless: [TWO, (machine) => machine.rollBack(TWO, "d1", "d2")],
   },
   {
@@ -287,10 +287,10 @@ test("an override that stays in the configuration accepts one incident, and can 
 
   await machine.rollBack(TWO, "d1");
   expect(await machine.isApprovedByPlan(TWO)).toBe(false);
-  expect(await machine.heal(TWO)).toContain("bring back deleted objects");
-  expect(await machine.start(TWO)).toContain("bring back deleted objects");
+  expect(await machine.heal(TWO)).toContain("restore deleted objects");
+  expect(await machine.start(TWO)).toContain("restore deleted objects");
 
-  expect(await machine.start(`${TWO} --accept-loss=off`)).toContain("bring back deleted objects");
+  expect(await machine.start(`${TWO} --accept-loss=off`)).toContain("restore deleted objects");
   expect(await machine.start(TWO)).toBe("served");
 });
 

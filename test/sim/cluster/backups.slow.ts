@@ -46,7 +46,7 @@ test.each([
 
   const starts = await all.time.finish(Promise.allSettled(nodes.map((node) => node.start())));
   const reasons = starts.flatMap((start) => (start.status === "rejected" ? [String(start.reason)] : []));
-  expect(reasons).toEqual(new Array(refusals).fill(expect.stringContaining("older than the other drives")));
+  expect(reasons).toEqual(new Array(refusals).fill(expect.stringContaining("these drives are stale")));
 });
 
 test("an old copy and a drive that missed a removal bring nothing back, whichever node reads", async () => {
@@ -95,10 +95,10 @@ test.each(["stop", "kill"] as const)("old copies that were started alone give wa
   const { refusal } = present(all.store(2).sets[0], "a set").hintStore;
 
   await all.time.finish(current.start());
-  expect(await all.time.finish(refusal)).toContain("older than the other drives");
+  expect(await all.time.finish(refusal)).toContain("these drives are stale");
 
   await all.time.finish(restored.stop());
-  expect(await all.time.finish(restored.start().catch(String))).toContain("older than the other drives");
+  expect(await all.time.finish(restored.start().catch(String))).toContain("these drives are stale");
 });
 
 test("current drives that were started alone are joined by the others", async () => {
@@ -132,7 +132,7 @@ test("a late drive without notes does not lift the refusal of old copies", async
   await all.time.finish(present(all.store(2).sets[0], "a set").hintStore.meetLateDrives());
 
   await all.time.finish(restored.stop());
-  expect(await all.time.finish(restored.start().catch(String))).toContain("older than the other drives");
+  expect(await all.time.finish(restored.start().catch(String))).toContain("these drives are stale");
 });
 
 test.each([

@@ -293,7 +293,7 @@ function warnAboutUnflushed(slots: readonly DriveSlot[], log: Log): void {
     if (remote !== null || drive?.isFlushed === true) continue;
 
     const cause = drive === null ? "is offline, so its commit log may have writes" : "has writes in its commit log";
-    const message = `${endpoint} ${cause} that only the next startup applies. Do not start MinIO on it before that`;
+    const message = `${endpoint} ${cause} that only the next startup applies. Do not start MinIO on this drive yet`;
     log.warn("not flushed", { message });
   }
 }

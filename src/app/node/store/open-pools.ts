@@ -530,7 +530,7 @@ class PoolOpener {
 
       const which = outdated.map((position) => slots[position]?.endpoint).join(", ");
       return (
-        `older than the other drives of the set, and would bring back deleted objects: ${which}. Put the current ` +
+        `these drives are stale, and using them would restore deleted objects: ${which}. Put the current ` +
         "drives back, or restore all drives from the same time. To merge both states, start once with --accept-loss"
       );
     };
@@ -577,7 +577,7 @@ class PoolOpener {
     if (drained.length === pools.length) {
       throw new StartError(
         "PoolAway",
-        "every pool of the command line is drained: name the pools that took their objects",
+        "every pool on the command line is drained: name the pools that received the objects",
       );
     }
     for (const { argument } of drained) {

@@ -118,7 +118,7 @@ export async function openStore(
   const threads = startCodec(options, runtime);
   const shape = await shapeOfNode(options, endpoints, runtime, threads.native);
   if (isOfCluster(shape)) {
-    throw new EndpointsError("BadEndpoints", "these drives are in a resize with other nodes, which must end first");
+    throw new EndpointsError("BadEndpoints", "these drives are part of a cluster resize, which must finish first");
   }
 
   const drives = await lockDrives(shape, runtime, { threads, peerNodes: null });

@@ -157,7 +157,7 @@ export async function makeDrivesPlain(roots: readonly string[], note: ResizeNote
     };
 
     const { value: why } = (await whileResponsive(lane, clock, renames().then(boxed))) ?? boxed("it is not responding");
-    if (why !== null) log.warn("a drive keeps the folders of a resize", { drive: root, message: why });
+    if (why !== null) log.warn("resize cleanup failed on a drive", { drive: root, message: why });
   };
   await Promise.all(roots.map(restore));
 }
@@ -169,7 +169,7 @@ async function deleteOld(roots: readonly string[], deps: DriveWork, stop: AbortS
 
     const lane = disk.lane();
     const kept = await whileResponsive(lane, clock, new PlainDrive(lane, root, rng, clock).deleteOld(stop));
-    for (const folder of kept ?? []) log.warn("a resize has kept files of the old pool", { folder });
+    for (const folder of kept ?? []) log.warn("resize left files in the old pool", { folder });
   });
   await Promise.all(each);
 }

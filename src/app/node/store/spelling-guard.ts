@@ -107,7 +107,7 @@ class SpellingGuard implements KeyGate {
 
     const hasRival = this.hasRival(path);
     const spelling = await (hasRival ? spellings.lookUp(path) : spellings.lookUpForWrite(path));
-    if (typeof spelling === "number") throw new QuorumError("WriteQuorum", `the drive fails: ${errnoText(spelling)}`);
+    if (typeof spelling === "number") throw new QuorumError("WriteQuorum", `drive error: ${errnoText(spelling)}`);
     if (spelling === "other") return COLLIDES;
     if (hasRival) throw new QuorumError("WriteQuorum", "a similar name is still being written");
 

@@ -126,9 +126,9 @@ function continued(note: ResizeNote, { from, to }: Direction): ResizeNote {
   const wanted = note.to.join(" ");
   throw new EndpointsError(
     "BadEndpoints",
-    `these drives are being resized from ${old} to ${wanted}, and that must end first. Nothing was written.\n` +
-      `To go on:     ${resizeCommand(note.from, note.to)}\n` +
-      `To turn back: ${resizeCommand(note.to, note.from)}`,
+    `these drives are being resized from ${old} to ${wanted}, and that resize must finish first. Nothing was written.\n` +
+      `To continue: ${resizeCommand(note.from, note.to)}\n` +
+      `To revert:   ${resizeCommand(note.to, note.from)}`,
   );
 }
 
@@ -198,7 +198,7 @@ function refuseDrainedNode(named: readonly PoolLayout[], last: ResizeNote): void
   throw new EndpointsError(
     "BadEndpoints",
     `a resize has moved all objects from these drives to ${last.to.join(" ")}, and no drive here has them. ` +
-      "Nothing was written. Mount those drives. If they are in another node, switch this one off",
+      "Nothing was written. Mount those drives. If those drives are in another node, shut this node down",
   );
 }
 
@@ -215,7 +215,7 @@ function refuseOtherStore(named: readonly PoolLayout[], last: ResizeNote, slots:
   throw new EndpointsError(
     "BadEndpoints",
     `the resize from ${last.from.join(" ")} has ended, and the objects are on ${last.to.join(" ")}. ` +
-      `Nothing was written.\nTo move them on: ${resizeCommand(last.to, wanted)}`,
+      `Nothing was written.\nTo resize again: ${resizeCommand(last.to, wanted)}`,
   );
 }
 
@@ -231,7 +231,7 @@ function refuseOrder(layouts: readonly PoolLayout[], named: readonly PoolLayout[
   const kept = named.filter((layout) => !isAmong(layout, added));
   if (kept.every((layout, i) => named[i] === layout)) return;
   const order = [...kept, ...added].map(({ argument }) => argument).join(" ");
-  throw new EndpointsError("BadEndpoints", `a resized pool is new, so name it after the others: ${order}`);
+  throw new EndpointsError("BadEndpoints", `a resized pool counts as new, so name it last: ${order}`);
 }
 
 // ---- the pools of both shapes
