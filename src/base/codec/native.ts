@@ -9,9 +9,9 @@
 import { dlopen, FFIType, JSCallback, ptr } from "bun:ffi";
 import { readFileSync, writeSync } from "node:fs";
 import { assert } from "#base/core/assert.ts";
-import { OperatingError } from "#base/core/errors.ts";
 import embeddedLibrary from "../../../build/libsherd-codec.so" with { type: "file" };
 import { HASH_BYTES } from "./bitrot.ts";
+import { codecLoadError } from "./load-error.ts";
 import { MetaComparer } from "./meta-comparer.ts";
 
 const { ptr: P, u64, u64_fast: U, u32, i32, void: VOID } = FFIType;
@@ -326,12 +326,13 @@ export function loadCodec(options: CodecOptions = {}): Codec {
 
 /** Throws an OperatingError if the library does not load, for example under systemd's MemoryDenyWriteExecute. */
 function openLibrary(file: string): { readonly library: string; readonly symbols: CodecSymbols } {
+  let lacksMemoryFile = false;
   try {
     const library = loadable(file);
+    lacksMemoryFile = process.platform === "linux" && library === file;
     return { library, symbols: dlopen(library, SYMBOLS).symbols as unknown as CodecSymbols };
   } catch (error) {
-    const advice = "the security policy must allow executable memory and memory files (memfd_create)";
-    throw new OperatingError("CodecNotLoaded", `cannot load the codec (${(error as Error).message}); ${advice}`);
+    throw codecLoadError(error, lacksMemoryFile);
   }
 }
 
